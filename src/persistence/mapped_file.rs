@@ -12,6 +12,9 @@
 //!   bare append and fdatasync 206 µs: 200 B map 134, pwrite 139 µs; 4 KiB map 212, pwrite 203 µs;
 //!   50 KB map 226, pwrite 211 µs. `fdatasync` is as fast as `msync` of the range (134, 132 µs),
 //!   and also reports errors of earlier write-backs, so we use it.
+//! - It keeps the system from reading ahead into the padding. Linux would cache that in pieces of up to
+//!   2 MiB (large folios: XFS, and ext4 since 6.16), and a store through a map makes the whole piece
+//!   dirty. Each sync of 200 bytes then wrote 512 KiB here, and took 1.1 ms instead of 0.15.
 //! - It maps files only on file systems that need no new space to write to reserved blocks (ext4,
 //!   XFS, tmpfs). Others, above all copy-on-write ones, get `pwrite` with Java's sparse padding.
 //!
@@ -26,7 +29,8 @@ use std::sync::atomic::{Ordering, compiler_fence};
 
 use memmap2::{MmapMut, MmapOptions};
 use rustix::fs::{
-    AtFlags, FallocateFlags, StatxFlags, fallocate, fdatasync, fstatfs, fstatvfs, statx,
+    Advice, AtFlags, FallocateFlags, StatxFlags, fadvise, fallocate, fdatasync, fstatfs, fstatvfs,
+    statx,
 };
 use rustix::io::Errno;
 
@@ -73,6 +77,8 @@ pub(super) struct MappedFile {
     /// The step of reservation; 0 switches it off.
     pre_alloc: u64,
     window: Option<Window>,
+    /// The padding from this offset on was dropped from the system's cache last.
+    uncached_from: u64,
 }
 
 /// A mapped part of the file.
@@ -92,8 +98,17 @@ impl MappedFile {
         let method =
             if pre_alloc > 0 && writes_in_place(&file) { Method::Map } else { Method::Write };
         let (_, counts_names) = size_and_name(&file)?;
-        let (position, allocated, window) = (0, 0, None);
-        Ok(MappedFile { file, counts_names, method, position, allocated, pre_alloc, window })
+        let (position, allocated, window, uncached_from) = (0, 0, None, 0);
+        Ok(MappedFile {
+            file,
+            counts_names,
+            method,
+            position,
+            allocated,
+            pre_alloc,
+            window,
+            uncached_from,
+        })
     }
 
     /// Reserves space for `bytes` more bytes.
@@ -146,9 +161,20 @@ impl MappedFile {
         Ok(())
     }
 
+    /// Drops the padding behind `end` from the system's cache, once for each [`WINDOW_ALIGN`] bytes of
+    /// the log. Other readers of the file, a backup for example, leave it there in large pieces.
+    fn uncache_padding(&mut self, end: u64) {
+        if end > self.uncached_from {
+            self.uncached_from = end.next_multiple_of(WINDOW_ALIGN);
+            // Only a hint, which never drops bytes that are not on the disk.
+            let _ = fadvise(&self.file, self.uncached_from, None, Advice::DontNeed);
+        }
+    }
+
     /// Copies a small batch into the map. The space must be reserved.
     fn copy(&mut self, bytes: &[u8]) -> io::Result<()> {
         let end = self.position + bytes.len() as u64;
+        self.uncache_padding(end);
         let is_mapped = self.window.as_ref().is_some_and(|window| {
             window.start <= self.position && end <= window.start + window.map.len() as u64
         });
@@ -163,6 +189,8 @@ impl MappedFile {
             // SIGBUS unless somebody cuts the file from outside, which is a misuse of a live data
             // directory.
             let map = unsafe { MmapOptions::new().offset(start).len(length).map_mut(&self.file)? };
+            // A fault then brings in one page. Without the hint syncs are only slower.
+            let _ = map.advise(memmap2::Advice::Random);
             self.window = Some(Window { start, map });
         }
         let target = self.window.as_mut().and_then(|window| {
@@ -426,6 +454,43 @@ mod tests {
     #[test]
     fn windows_follow_the_position() {
         check(4096, &[4000; 100], None);
+    }
+
+    /// The number of bytes that this thread has made dirty; `None` if the kernel does not count them.
+    fn dirtied_bytes() -> Option<u64> {
+        let counters = std::fs::read_to_string("/proc/thread-self/io").ok()?;
+        counters.lines().find_map(|line| line.strip_prefix("write_bytes: ")?.parse().ok())
+    }
+
+    #[test]
+    fn a_short_batch_writes_a_page_or_two() {
+        const BATCH: [u8; 4000] = [1; 4000];
+        const MEASURED: u64 = 32;
+        for has_other_reader in [false, true] {
+            let dir = tempfile::tempdir().unwrap();
+            let path = dir.path().join("f");
+            let mut file = MappedFile::create(&path, 16 << 20).unwrap();
+            file.append(&[1; 16], 0).unwrap();
+            file.append(&BATCH, 0).unwrap();
+            if has_other_reader {
+                std::fs::read(&path).unwrap();
+            }
+            // The system reads ahead in ever larger pieces.
+            while file.position() < 5 << 20 {
+                file.append(&BATCH, 0).unwrap();
+            }
+            file.sync().unwrap();
+            let Some(before) = dirtied_bytes() else { return };
+            for _ in 0..MEASURED {
+                file.append(&BATCH, 0).unwrap();
+                file.sync().unwrap();
+            }
+            let each = (dirtied_bytes().unwrap() - before) / MEASURED;
+            // Two pages of the file, and some of the file system's own.
+            // SAFETY: the call only returns a number.
+            let pages = each / unsafe { libc::sysconf(libc::_SC_PAGESIZE) } as u64;
+            assert!(pages <= 8, "{each} bytes for each batch; other reader: {has_other_reader}");
+        }
     }
 
     #[test]
