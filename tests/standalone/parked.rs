@@ -3,8 +3,10 @@
 use std::fs;
 use std::time::Duration;
 
-use zabkeeper::client::{ClientError, ZooKeeper};
-use zabkeeper::proto::{Acl, CreateMode, EventType};
+use zabkeeper::client::{ClientError, ZooKeeper, request_frame};
+use zabkeeper::jute::Jute;
+use zabkeeper::proto::messages::{EVENT_XID, SetDataRequest, SetDataResponse};
+use zabkeeper::proto::{Acl, CreateMode, EventType, OpCode};
 
 use crate::support::pipelines::check_pipelines;
 use crate::support::server::{Setup, Target, TestServer};
@@ -86,5 +88,49 @@ fn many_clients_with_several_requests_under_way_are_answered_in_order() {
         check_pipelines(server.addr());
         let report = server.word("srvr");
         assert!(report.contains("\nOutstanding: 0\n"), "{limit}: {report}");
+    }
+}
+
+/// Selector threads send the replies of such a batch while the rest of it is applied.
+#[test]
+fn a_long_batch_loses_no_reply_no_event_and_no_end_of_a_session() {
+    const WRITES: i32 = 20;
+    // The log waits for more, so that the writes of all clients are one batch.
+    let conf = ["maxClientCnxns=0", "flushDelay=400", "maxWriteQueuePollTime=50"];
+    let server = TestServer::start(Target::Zabkeeper, &Setup::new(&conf, &[]));
+    let prepare = |number| {
+        let (mut client, path) = (connect(&server, 40_000), format!("/n-{number}"));
+        client.create(&path, None, &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
+        client.get(&path, true).unwrap();
+        (client, path)
+    };
+    let mut clients: Vec<_> = std::thread::scope(|scope| {
+        let threads: Vec<_> = (0..40).map(|number| scope.spawn(move || prepare(number))).collect();
+        threads.into_iter().map(|thread| thread.join().unwrap()).collect()
+    });
+    let closes = |number: usize| number.is_multiple_of(3);
+    for (number, (client, path)) in clients.iter_mut().enumerate() {
+        let set = SetDataRequest { path: path.as_str().into(), data: None, version: -1 }.to_bytes();
+        let frames =
+            (1..=WRITES).flat_map(|xid| request_frame(xid, OpCode::SetData.as_i32(), &set));
+        let mut bytes: Vec<u8> = frames.collect();
+        if closes(number) {
+            bytes.extend(request_frame(WRITES + 1, OpCode::CloseSession.as_i32(), &[]));
+        }
+        client.raw().send_bytes(&bytes).unwrap();
+    }
+    for (number, (client, _)) in clients.iter_mut().enumerate() {
+        assert_eq!(client.raw().read_reply().unwrap().header.xid, EVENT_XID, "client {number}");
+        for xid in 1..=WRITES {
+            let reply = client.raw().read_reply().unwrap();
+            let version = reply.decode::<SetDataResponse>().unwrap().stat.version;
+            assert_eq!((reply.header.xid, version), (xid, xid), "client {number}");
+        }
+        if closes(number) {
+            assert_eq!(client.raw().read_reply().unwrap().header.xid, WRITES + 1);
+            client.raw().expect_closed().unwrap();
+        } else {
+            client.ping().unwrap();
+        }
     }
 }

@@ -1,9 +1,10 @@
 //! `FinalRequestProcessor`: applies transactions and answers requests.
 //!
 //! The thread that owns the last stage calls it with batches of requests. It puts replies and watch
-//! events into the connections' outboxes while it holds the tree's write guard, and then sends them
-//! all at once. It releases the guard now and then to let readers in: see [`GuardBudget`]. Reads do
-//! not come here if nothing of their session is under way.
+//! events into the connections' outboxes while it holds the tree's write guard, and then sends them.
+//! It releases the guard now and then to let readers in: see [`GuardBudget`]. During a long batch
+//! selector threads send the replies so far, so that their clients go on while the rest is applied.
+//! Reads do not come here if nothing of their session is under way.
 //! [`replies`](crate::server::answer::replies) has the code that both ways share.
 
 use std::sync::Arc;
@@ -31,11 +32,13 @@ use crate::server::state::zookeeper_server::{State, ZooKeeperServer};
 use crate::server::throttle::request_throttler::Finished;
 use crate::tree::{DataTree, FoundNode, ProcessTxnResult};
 
-/// If applying a batch takes longer than this (ns), replies are sent before it is complete.
+/// If applying a batch takes longer than this (ns), events are sent too before it is complete.
 const SEND_AFTER_NS: i64 = 10_000_000;
 /// The number of connections that the applying thread flushes itself. Selector threads flush the
 /// others.
 const FLUSH_SELF_MAX: usize = 64;
+/// While so many requests are left to apply, it is worth waking another thread for the replies so far.
+const LEFT_FOR_HAND_OVER_MIN: usize = 64;
 
 /// The last stage of every chain.
 pub struct FinalRequestProcessor {
@@ -163,6 +166,8 @@ impl FinalRequestProcessor {
             {
                 std::mem::take(&mut unsent).send(server);
                 unsent_since_ns = None;
+            } else if work.len() >= LEFT_FOR_HAND_OVER_MIN {
+                unsent.hand_over_replies(server);
             }
         }
         unsent.send(server);
@@ -213,9 +218,29 @@ struct Unsent {
     closing: Vec<Arc<ServerCnxn>>,
     /// The clocks of the clients' writes among them.
     writes: Vec<WriteClock>,
+    /// Whether selector threads send everything. Once they are awake they get the rest of the batch too.
+    is_handed_over: bool,
 }
 
 impl Unsent {
+    /// Lets selector threads send the replies so far. The connection that was answered last stays,
+    /// because more of its requests may follow.
+    fn hand_over_replies(&mut self, server: &ZooKeeperServer) {
+        if self.answered.len() < 2 {
+            return;
+        }
+        self.is_handed_over = true;
+        let last = self.answered.split_off(self.answered.len() - 1);
+        let replies = Unsent {
+            answered: std::mem::replace(&mut self.answered, last),
+            notified: Vec::new(),
+            closing: std::mem::take(&mut self.closing),
+            writes: std::mem::take(&mut self.writes),
+            is_handed_over: true,
+        };
+        replies.send(server);
+    }
+
     fn send(mut self, server: &ZooKeeperServer) {
         // Do this before the client can see its reply: it may connect again at once, and the server
         // must not refuse that connection because of the one that is ending.
@@ -227,9 +252,10 @@ impl Unsent {
             // A reconnect may have come in between. Its client must learn that the session is gone.
             server.cnxns().close_session(cnxn.session_id());
         }
+        let self_max = if self.is_handed_over { 0 } else { FLUSH_SELF_MAX };
         for (index, cnxn) in self.answered.into_iter().chain(self.notified).enumerate() {
             match server.cnxns().selector(&cnxn) {
-                Some(selector) if index >= FLUSH_SELF_MAX || cnxn.outbox().is_full() => {
+                Some(selector) if index >= self_max || cnxn.outbox().is_full() => {
                     selector.flush(cnxn);
                 }
                 _ => {
@@ -237,6 +263,10 @@ impl Unsent {
                     server.cnxns().flush(&cnxn);
                 }
             }
+        }
+        // Selector threads do not look at the total.
+        if server.cnxns().unsent().is_exceeded() {
+            server.cnxns().close_debtors();
         }
         for cnxn in self.closing.iter().filter(|cnxn| cnxn.outbox().is_closing()) {
             cnxn.stop_reading();
