@@ -28,6 +28,8 @@ impl DataTree {
             *hash = self.nodes.hash(path);
             count += 1;
         }
+        let places = hashes.iter().take(count).filter_map(|hash| self.nodes.first_place(*hash));
+        black_box(places.fold(0, |sum, place| sum ^ place));
         for (id, hash) in ids.iter_mut().zip(&hashes).take(count) {
             *id = self.nodes.likely(*hash);
         }

@@ -180,6 +180,11 @@ impl NodeHashMap {
         self.index.likely(hash).map_or(NodeId::NONE, NodeId)
     }
 
+    /// See [`PathIndex::first_place`].
+    pub(super) fn first_place(&self, hash: PathHash) -> Option<u64> {
+        self.index.first_place(hash)
+    }
+
     /// Compares the names from the last to the first.
     fn has_path(&self, mut id: NodeId, path: &str) -> bool {
         let mut rest = path.as_bytes();

@@ -21,6 +21,8 @@ const SHARD_BITS: u32 = 10;
 const FULL: (usize, usize) = (17, 20);
 /// The most places behind the range. The entries with the highest hashes may be displaced to there.
 const TAIL_MAX: usize = 32;
+/// Few entries are further from their home than this.
+const DISPLACED_USUAL: usize = 7;
 /// The number of new entries that are worth a second thread.
 const WORTH_A_THREAD: u32 = 1 << 16;
 /// A place without an entry. No entry has this id.
@@ -83,6 +85,15 @@ impl PathIndex {
     /// The id that [`find`](Self::find) would look at first: most likely the right one.
     pub(super) fn likely(&self, hash: PathHash) -> Option<u32> {
         self.find(hash, |_| true)
+    }
+
+    /// The content of the place where a search for this hash begins. It takes no decision that
+    /// depends on that content, so the processor can load many such places at once.
+    pub(super) fn first_place(&self, hash: PathHash) -> Option<u64> {
+        let shard = self.shards.get(hash.shard())?;
+        let home = shard.home(hash.entry(0));
+        // Most entries are displaced by a few places, perhaps into the next cache line.
+        Some(shard.places.get(home)? ^ shard.places.get(home + DISPLACED_USUAL)?)
     }
 
     /// Adds an id that is not there.
