@@ -15,6 +15,7 @@
 
 use super::acl_cache::AclWalk;
 use super::data_node::NodeId;
+use super::digest::STAT_BYTES;
 use super::node_store::WalkToken;
 use super::{DataTree, TreeError};
 use crate::jute::{Jute, OutputExt};
@@ -22,6 +23,8 @@ use crate::proto::Zxid;
 
 /// Ends the list of nodes.
 const END_MARK: &str = "/";
+/// The bytes of a node besides path and data: their lengths, the ACL's id, and the statistics.
+const NODE_OVERHEAD_BYTES: usize = 4 + 4 + 8 + STAT_BYTES;
 /// A piece ends at this size, however few nodes or ACLs it has.
 const PIECE_BYTES_MAX: usize = 4 << 20;
 
@@ -58,6 +61,13 @@ impl SnapshotWalk {
 }
 
 impl DataTree {
+    /// About the length of the nodes in a snapshot of this tree, before compression. Takes the same
+    /// short time for any number of nodes.
+    pub fn snapshot_bytes(&self) -> u64 {
+        let paths_and_data = u64::try_from(self.node_data_size).unwrap_or(0);
+        paths_and_data + (self.nodes.len() * NODE_OVERHEAD_BYTES) as u64
+    }
+
     /// Starts a snapshot of the current tree.
     pub fn begin_walk(&self) -> SnapshotWalk {
         SnapshotWalk {
@@ -158,5 +168,35 @@ impl DataTree {
         let mut walk = self.begin_walk();
         while let Ok(false) = self.walk_chunk(&mut walk, &mut out, usize::MAX) {}
         out
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::proto::txn::CreateTxn;
+    use crate::proto::{Acl, SessionId, Txn, TxnHeader};
+    use crate::tree::{NoWatches, TreeOptions};
+
+    #[test]
+    fn the_estimate_grows_as_the_snapshot_does() {
+        let mut tree = DataTree::new(TreeOptions::default());
+        let (estimate, length) = (tree.snapshot_bytes(), tree.serialize().len());
+        for number in 1..100 {
+            let txn = Txn::Create(CreateTxn {
+                path: format!("/node-{number}").into(),
+                data: Some(vec![1; 10 * number].into()),
+                acl: Acl::open_unsafe(),
+                ephemeral: false,
+                parent_cversion: -1,
+            });
+            let (zxid, txn_type) = (Zxid(number as i64), txn.op_code().as_i32());
+            let header = TxnHeader { client_id: SessionId(1), cxid: 1, zxid, time: 0, txn_type };
+            tree.process_txn(&header, &txn, &mut NoWatches);
+        }
+        let growth = (tree.serialize().len() - length) as u64;
+        assert!(growth > 50_000);
+        // The snapshot also has the new ACL, if it is one.
+        assert!(growth.abs_diff(tree.snapshot_bytes() - estimate) < 50);
     }
 }

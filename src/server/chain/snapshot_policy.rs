@@ -3,14 +3,20 @@
 //! Java takes one every `snapCount` transactions, whatever the size of the tree. Below a large tree
 //! that costs far more than the transactions themselves. So by default the next snapshot also waits
 //! until the log has grown as large as the last one. Then snapshots cost no more than logging does,
-//! and a start replays at most about as much as it loads. `snapSizeLimitInKb` and `snapshotTxnsMax`
-//! limit the log of a large tree. If `snapCount` is set, Java's rule holds, for each batch of transactions.
+//! and a start reads two to two and a half times the size of the tree.
+//!
+//! The log of a growing tree consists of nodes that are still there. A snapshot would only write them
+//! again, and a start would have as much to read. So once a tree is large, the part of the log that
+//! has made it grow does not count.
+//!
+//! `snapSizeLimitInKb` and `snapshotTxnsMax` limit the log in any case. If `snapCount` is set, Java's
+//! rule holds, for each batch of transactions.
 
 use crate::common::config::StorageSettings;
 use crate::persistence::LogSinceSnapshot;
 
-/// A start writes a snapshot of up to this size, as Java does: it takes a moment, and the next start
-/// has nothing to replay.
+/// A snapshot of up to this size takes a moment. So a start writes it, as Java does, and it does not
+/// wait for the end of the tree's growth.
 const SMALL_SNAPSHOT_BYTES: u64 = 16 << 20;
 
 /// The limits, each with a random part, so that the servers of an ensemble do not all write at
@@ -75,8 +81,8 @@ impl SnapshotPolicy {
         self.log_factor > 0.0
     }
 
-    /// Whether to take a snapshot, with this log behind the last one.
-    pub fn should_snapshot(&self, log: &LogSinceSnapshot) -> bool {
+    /// Whether to take a snapshot of about `next_bytes`, with this log behind the last one.
+    pub fn should_snapshot(&self, log: &LogSinceSnapshot, next_bytes: u64) -> bool {
         if !self.is_proportional() {
             return log.appended_txns > self.snap_count.found_max
                 || log.appended_bytes > self.snap_size_bytes.found_max;
@@ -84,7 +90,10 @@ impl SnapshotPolicy {
         let (txns, bytes) = (log.txns(), log.bytes());
         let is_log_as_large = || {
             let factor = self.log_factor * (1.0 + self.random / 2.0);
-            bytes as f64 >= log.snapshot_bytes as f64 * factor
+            let is_small = next_bytes <= SMALL_SNAPSHOT_BYTES;
+            let growth = if is_small { 0 } else { next_bytes.saturating_sub(log.snapshot_bytes) };
+            let tree_bytes = log.snapshot_bytes.saturating_add(growth);
+            bytes.saturating_sub(growth) as f64 >= tree_bytes as f64 * factor
         };
         txns > self.snap_count.found_max && is_log_as_large()
             || txns > self.txns_max.found_max
@@ -96,7 +105,8 @@ impl SnapshotPolicy {
     pub fn should_snapshot_at_start(&self, log: &LogSinceSnapshot) -> bool {
         !self.is_proportional()
             || log.snapshot_bytes <= SMALL_SNAPSHOT_BYTES
-            || self.should_snapshot(log)
+            // The replay has taken its time, whatever the log holds.
+            || self.should_snapshot(log, log.snapshot_bytes)
     }
 }
 
@@ -104,6 +114,7 @@ impl SnapshotPolicy {
 mod tests {
     use super::*;
 
+    const MIB: u64 = 1 << 20;
     const RANDOM: [u64; 3] = [0, u64::MAX / 3, u64::MAX];
 
     fn by_java(snap_count: i32, snap_size_limit_kb: i64) -> StorageSettings {
@@ -121,35 +132,60 @@ mod tests {
         LogSinceSnapshot { appended_txns, appended_bytes, snapshot_bytes, ..Default::default() }
     }
 
+    /// Asks for a tree that has kept its size.
+    fn is_due(policy: &SnapshotPolicy, log: &LogSinceSnapshot) -> bool {
+        policy.should_snapshot(log, log.snapshot_bytes)
+    }
+
     #[test]
     fn with_snap_count_snapshots_come_between_half_of_it_and_all_of_it() {
         for random in RANDOM {
             let policy = SnapshotPolicy::new(&by_java(100, -1), random);
-            assert!(!policy.should_snapshot(&appended(50, u64::MAX, 0)));
-            assert!(policy.should_snapshot(&appended(101, 0, u64::MAX)), "whatever the tree");
+            assert!(!is_due(&policy, &appended(50, u64::MAX, 0)));
+            assert!(is_due(&policy, &appended(101, 0, u64::MAX)), "whatever the tree");
             let policy = SnapshotPolicy::new(&by_java(i32::MAX, 1), random);
-            assert!(!policy.should_snapshot(&appended(1, 512, 0)));
-            assert!(policy.should_snapshot(&appended(1, 1025, 0)));
+            assert!(!is_due(&policy, &appended(1, 512, 0)));
+            assert!(is_due(&policy, &appended(1, 1025, 0)));
             let policy = SnapshotPolicy::new(&by_java(0, -1), random);
-            assert!(!policy.should_snapshot(&appended(1, 0, 0)));
-            assert!(policy.should_snapshot(&appended(3, 0, 0)));
+            assert!(!is_due(&policy, &appended(1, 0, 0)));
+            assert!(is_due(&policy, &appended(3, 0, 0)));
         }
         // The start has put the replayed transactions into the snapshot that it writes.
         let replayed = LogSinceSnapshot { replayed_txns: 1000, ..Default::default() };
         let policy = SnapshotPolicy::new(&by_java(100, -1), 0);
-        assert!(!policy.should_snapshot(&replayed) && policy.should_snapshot_at_start(&replayed));
+        assert!(!is_due(&policy, &replayed) && policy.should_snapshot_at_start(&replayed));
     }
 
     #[test]
     fn by_default_a_snapshot_waits_until_the_log_is_as_large_as_the_last_one() {
-        const MIB: u64 = 1 << 20;
         for random in RANDOM {
             let policy = SnapshotPolicy::new(&StorageSettings::default(), random);
-            assert!(!policy.should_snapshot(&appended(50_000, 9 * MIB, 0)), "never before Java");
-            assert!(policy.should_snapshot(&appended(100_001, 9 * MIB, 0)));
-            assert!(policy.should_snapshot(&appended(100_001, 9 * MIB, 6 * MIB)));
-            assert!(!policy.should_snapshot(&appended(900_000, 199 * MIB, 200 * MIB)));
-            assert!(policy.should_snapshot(&appended(900_000, 300 * MIB, 200 * MIB)));
+            assert!(!is_due(&policy, &appended(50_000, 9 * MIB, 0)), "never before Java");
+            assert!(is_due(&policy, &appended(100_001, 9 * MIB, 0)));
+            assert!(is_due(&policy, &appended(100_001, 9 * MIB, 6 * MIB)));
+            assert!(!is_due(&policy, &appended(900_000, 199 * MIB, 200 * MIB)));
+            assert!(is_due(&policy, &appended(900_000, 300 * MIB, 200 * MIB)));
+        }
+    }
+
+    #[test]
+    fn the_log_that_has_made_a_large_tree_grow_does_not_count() {
+        for random in RANDOM {
+            let settings = StorageSettings::default();
+            let policy = SnapshotPolicy::new(&settings, random);
+            let check = |log_mib, last_mib, next_mib| {
+                let log = appended(900_000, log_mib * MIB, last_mib * MIB);
+                policy.should_snapshot(&log, next_mib * MIB)
+            };
+            assert!(!check(500, 20, 480), "all its nodes are still there");
+            assert!(!check(179, 20, 100));
+            assert!(check(230, 20, 100), "most of it was overwritten or deleted");
+            assert!(check(17, 0, 16), "a small tree is written as in Java");
+            assert!(!check(199, 200, 1) && check(300, 200, 1), "a shrinking tree is no reason");
+            let long = appended(settings.snapshot_txns_max as u64 + 1, 900 * MIB, 0);
+            assert!(policy.should_snapshot(&long, 900 * MIB), "the limits hold");
+            let java = SnapshotPolicy::new(&by_java(100, -1), random);
+            assert!(java.should_snapshot(&appended(101, MIB, 0), 900 * MIB));
         }
     }
 
@@ -159,9 +195,9 @@ mod tests {
             let settings = StorageSettings::default();
             let policy = SnapshotPolicy::new(&settings, random);
             let txns_max = settings.snapshot_txns_max as u64;
-            assert!(!policy.should_snapshot(&appended(txns_max / 2, 1 << 30, 1 << 40)));
-            assert!(policy.should_snapshot(&appended(txns_max + 1, 1 << 30, 1 << 40)));
-            assert!(policy.should_snapshot(&appended(9, (4 << 30) + 1, 1 << 40)));
+            assert!(!is_due(&policy, &appended(txns_max / 2, 1 << 30, 1 << 40)));
+            assert!(is_due(&policy, &appended(txns_max + 1, 1 << 30, 1 << 40)));
+            assert!(is_due(&policy, &appended(9, (4 << 30) + 1, 1 << 40)));
         }
     }
 
@@ -179,6 +215,6 @@ mod tests {
         assert!(!policy.should_snapshot_at_start(&replayed(large, large)));
         assert!(policy.should_snapshot_at_start(&replayed(2 * large, large)));
         let with_more = LogSinceSnapshot { appended_bytes: large, ..replayed(large, large) };
-        assert!(policy.should_snapshot(&with_more));
+        assert!(is_due(&policy, &with_more));
     }
 }

@@ -194,7 +194,9 @@ impl<T: ToLog, N: FnMut(&mut Vec<T>)> SyncThread<T, N> {
         }
         if request.txns() > 0 {
             request.append_to(&mut self.log)?;
-            if self.snapshot_policy.should_snapshot(&self.log.log_since_snapshot()) {
+            let (log, next_bytes) =
+                (self.log.log_since_snapshot(), self.server.db().snapshot_bytes());
+            if self.snapshot_policy.should_snapshot(&log, next_bytes) {
                 self.roll_and_snapshot()?;
             }
         } else if self.to_flush.is_empty() {

@@ -4,7 +4,7 @@
 
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 use super::committed_log::CommittedLog;
 use crate::auth::AuthServer;
@@ -22,6 +22,8 @@ pub struct ZkDatabase {
     sessions: Mutex<Sessions>,
     /// A copy of the tree's zxid, readable without its guard. Written under the write guard.
     last_processed_zxid: AtomicI64,
+    /// A copy of [`DataTree::snapshot_bytes`], written in the same way. Only a hint, so Relaxed.
+    snapshot_bytes: AtomicU64,
     /// The transactions for learners that lag a little.
     committed_log: RwLock<CommittedLog>,
     /// False on a standalone server, which then does not even take the lock.
@@ -31,11 +33,11 @@ pub struct ZkDatabase {
 impl ZkDatabase {
     /// Creates a database without a committed log, for a standalone server.
     pub fn new(tree: DataTree, sessions: Sessions) -> ZkDatabase {
-        let zxid = tree.last_processed_zxid();
         ZkDatabase {
+            last_processed_zxid: AtomicI64::new(tree.last_processed_zxid().0),
+            snapshot_bytes: AtomicU64::new(tree.snapshot_bytes()),
             tree: RwLock::new(Rank::Tree, tree),
             sessions: Mutex::new(Rank::Sessions, sessions),
-            last_processed_zxid: AtomicI64::new(zxid.0),
             committed_log: RwLock::new(Rank::CommittedLog, CommittedLog::new(0)),
             keeps_committed_log: false,
         }
@@ -74,10 +76,9 @@ impl ZkDatabase {
     /// `loadDataBase` or `deserializeSnapshot`). Call it only while no server uses the database.
     pub fn replace(&self, tree: DataTree, sessions: Sessions) {
         self.committed_log.write().clear();
-        let zxid = tree.last_processed_zxid();
         let mut guard = self.tree.write();
         let old = std::mem::replace(&mut *guard, tree);
-        self.publish_zxid(zxid);
+        self.publish(&guard);
         drop(guard);
         *self.sessions.lock() = sessions;
         // Not under the guard, because this may take a while.
@@ -95,7 +96,7 @@ impl ZkDatabase {
     /// Puts the tree and the sessions back. They may have advanced; the committed log stays valid.
     pub fn put_back(&self, tree: DataTree, sessions: Sessions) {
         let mut guard = self.tree.write();
-        self.publish_zxid(tree.last_processed_zxid());
+        self.publish(&tree);
         let empty = std::mem::replace(&mut *guard, tree);
         drop(guard);
         *self.sessions.lock() = sessions;
@@ -117,9 +118,15 @@ impl ZkDatabase {
         Zxid(self.last_processed_zxid.load(Ordering::Acquire))
     }
 
-    /// Publishes the tree's zxid, under the write guard.
-    fn publish_zxid(&self, zxid: Zxid) {
-        self.last_processed_zxid.store(zxid.0, Ordering::Release);
+    /// About the length that a snapshot would have now. Takes no lock.
+    pub fn snapshot_bytes(&self) -> u64 {
+        self.snapshot_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Publishes the tree's zxid and size, under the write guard.
+    fn publish(&self, tree: &DataTree) {
+        self.snapshot_bytes.store(tree.snapshot_bytes(), Ordering::Relaxed);
+        self.last_processed_zxid.store(tree.last_processed_zxid().0, Ordering::Release);
     }
 
     /// A copy of the sessions' timeouts, for a snapshot.
@@ -173,7 +180,7 @@ impl TreeWriter<'_> {
     ) -> ProcessTxnResult<'t> {
         let result = apply_txn(&mut self.tree, || self.db.sessions.lock(), entry, found, sink);
         self.notes.append(self.tree.notes());
-        self.db.publish_zxid(self.tree.last_processed_zxid());
+        self.db.publish(&self.tree);
         result
     }
 
@@ -187,7 +194,7 @@ impl TreeWriter<'_> {
     /// Sets the zxid that the next transaction follows.
     pub fn set_last_processed_zxid(&mut self, zxid: Zxid) {
         self.tree.set_last_processed_zxid(zxid);
-        self.db.publish_zxid(zxid);
+        self.db.publish(&self.tree);
     }
 
     /// Hands the lock to a waiting thread.
