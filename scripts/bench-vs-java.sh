@@ -16,6 +16,7 @@ Usage: scripts/bench-vs-java.sh [OPTION]...
   --markdown FILE   write the table as Markdown; "-" is standard output
   --json FILE       write all figures and the medians as JSON
   --only KIND       java, ours or limit: no pairs, only this one
+  --nodes N         size of the tree in the rows with 1,000,000 nodes; Java's heap grows with it
   --tls-key KIND    rsa (2048 bits, default) or ec (P-256): the key of the rows with TLS
   --tls-client-auth none (default) or need: whether the servers ask for a certificate in these rows
   --list            name the rows and stop
@@ -29,7 +30,7 @@ EOF
 }
 
 rows_all=(get8 get1 mixed8 set8 set32 crowd8 create8 create32 single set-half connect children watch
-    idle-rss idle-sessions start-empty start-log start-snapshot rss-million snapshot-stall
+    idle-rss idle-sessions reconnect start-empty start-log start-snapshot rss-million snapshot-stall
     tls-get8 tls-set8 tls-connect tls-idle tls-unfinished browse)
 
 root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
@@ -51,12 +52,14 @@ make_quick() {
 own_option() {
     own_words=2
     case $1 in
+    --nodes) million=${2:?--nodes N} ;;
     --tls-key) tls_key=${2:?--tls-key KIND} ;;
     --tls-client-auth) tls_client_auth=${2:?--tls-client-auth none or need} ;;
     *) return 1 ;;
     esac
 }
 parse_options "$@"
+[[ $million =~ ^[1-9][0-9]*$ ]] || die "--nodes: not a number: $million"
 [[ $tls_key =~ ^(rsa|ec)$ ]] || die "--tls-key: rsa or ec"
 [[ $tls_client_auth =~ ^(none|need)$ ]] || die "--tls-client-auth: none or need"
 
@@ -176,13 +179,20 @@ wait_for_snapshot() {
 # Both servers and the generator need a file for each session.
 ulimit -n "$(ulimit -Hn)" || say "the limit of open files stays at $(ulimit -n)"
 timing=(--duration "$duration" --warmup "$warmup")
+# For a bare server whose file grows as a log does.
+writes=(--fdatasync --unwritten --dir "$work")
 
 measure_limits() {
-    local writes=(--fdatasync --dir "$work") echo_p50
+    local echo_p50 row
     load_row get8 limit run_bench echo "${timing[@]}"
     load_row get1 limit run_bench echo --window 1 "${timing[@]}"
-    load_row set8 limit run_bench echo --workload set "${writes[@]}" "${timing[@]}"
-    load_row create8 limit run_bench echo --workload create "${writes[@]}" "${timing[@]}"
+    for row in set8 create8; do
+        wants "$row" || continue
+        load_row "$row" limit run_bench echo --workload "${row%8}" "${writes[@]}" "${timing[@]}"
+        # No log can do this, because its records have to stay.
+        run_bench echo --workload "${row%8}" --fdatasync --dir "$work" "${timing[@]}"
+        record "$row" 'overwriting its file' ops/s more limit "$(figure .throughput)"
+    done
     if wants single; then
         run_bench echo --sessions 1 --window 1 "${timing[@]}"
         echo_p50=$(figure .latency_us.p50)
@@ -205,7 +215,7 @@ measure_stall_limit() {
         sleep 6
     done &
     writer=$!
-    run_bench echo --workload set --fdatasync --dir "$work" --rate "$stall_rate" --window 0 \
+    run_bench echo --workload set "${writes[@]}" --rate "$stall_rate" --window 0 \
         --duration "$stall_seconds" --warmup 1
     record_stall limit
     rm "$work/go-on"
@@ -240,7 +250,7 @@ measure_load() {
         [[ $kind != java ]] || half_rate=$(figure '.throughput / 2 | floor')
     fi
     if wants set-half && [[ $kind == java ]]; then
-        run_bench echo --workload set --fdatasync --dir "$work" --rate "$half_rate" --window 0 \
+        run_bench echo --workload set "${writes[@]}" --rate "$half_rate" --window 0 \
             "${timing[@]}"
         record set-half p99 ms less limit "$(figure '.latency_us.p99 / 1000')"
     fi
@@ -270,7 +280,7 @@ measure_load() {
 
 measure_idle() {
     local kind=$1 dir=$work/idle run
-    wants idle-rss idle-sessions start-empty || return 0
+    wants idle-rss idle-sessions reconnect start-empty || return 0
     if wants start-empty; then
         # The second start: the first one makes the data directory.
         for run in 1 2; do
@@ -280,7 +290,7 @@ measure_idle() {
             ((run == 1)) || record start-empty 'start to first read' ms less "$kind" "$took"
         done
     fi
-    if wants idle-rss idle-sessions; then
+    if wants idle-rss idle-sessions reconnect; then
         start_server "$kind" "$dir" 1g
         first_read "$dir"
         sleep 3
@@ -295,21 +305,27 @@ measure_idle() {
         record idle-sessions 'sessions lost' '' less "$kind" "$(figure .sessions_lost)"
         record idle-sessions 'CPU per ping' us less "$kind" "$(figure .server.cpu_us_per_op)"
     fi
+    if wants reconnect; then
+        bench reconnect --sessions "$idle_sessions"
+        record reconnect 'all are back' ms less "$kind" "$(figure '.latency_us.max / 1000')"
+        record reconnect 'sessions lost' '' less "$kind" "$(figure .sessions_lost)"
+    fi
     stop_server
     rm -rf "$dir"
 }
 
 measure_million() {
-    local kind=$1 dir=$work/million
+    local kind=$1 dir=$work/million millions=$(((million + 999999) / 1000000))
+    local heap=$((2 * millions))g
     wants start-log start-snapshot rss-million snapshot-stall || return 0
-    start_server "$kind" "$dir" 2g snapCount=100000000
+    start_server "$kind" "$dir" "$heap" snapCount=100000000
     first_read "$dir"
     say "  filling with $million nodes"
     bench create --count "$million" --keep
     stop_server
 
     # The fill has left an empty snapshot and log files.
-    start_server "$kind" "$dir" 2g snapCount=100000000
+    start_server "$kind" "$dir" "$heap" snapCount=100000000
     first_read "$dir"
     wants start-log && record start-log 'start to first read' ms less "$kind" "$took"
     if ! wants start-snapshot rss-million snapshot-stall; then
@@ -323,7 +339,7 @@ measure_million() {
 
     # A Java server with room takes it: 1 GiB is too little for this tree, this is just enough.
     if wants rss-million; then
-        start_server "$kind" "$dir" 1500m snapCount=100000000
+        start_server "$kind" "$dir" $((1500 * millions))m snapCount=100000000
         first_read "$dir"
         sleep 5
         record rss-million 'resident memory' MiB less "$kind" "$(rss_mib)"
@@ -335,7 +351,7 @@ measure_million() {
     fi
 
     # Java snapshots after snapCount/2 to snapCount transactions.
-    start_server "$kind" "$dir" 2g snapCount=20000
+    start_server "$kind" "$dir" "$heap" snapCount=20000
     first_read "$dir"
     wants start-snapshot && record start-snapshot 'start to first read' ms less "$kind" "$took"
     if wants snapshot-stall; then

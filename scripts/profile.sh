@@ -24,7 +24,7 @@ ZABKEEPER is the binary to profile; by default target/release/zabkeeper, built w
 USAGE
 }
 
-rows_all=(get8 get1 set8 create8 mixed8 watch set8x3 create8x3)
+rows_all=(get8 get1 set8 create8 mixed8 watch set8x3 create8x3 set8x5)
 
 root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 rows=${rows_all[*]}
@@ -141,8 +141,8 @@ start_one() {
     }
 }
 
-start_three() {
-    ZABKEEPER_BIN=$bin "$root/scripts/zkCluster.sh" start -n 3 --conf maxClientCnxns=0 \
+start_ensemble() { # HOW_MANY
+    ZABKEEPER_BIN=$bin "$root/scripts/zkCluster.sh" start -n "$1" --conf maxClientCnxns=0 \
         --dir "$cluster" >"$work/start.log" 2>&1 || {
         cat "$work/start.log" >&2
         die "the ensemble does not start"
@@ -361,7 +361,7 @@ count_allocations() {
 profile() { # TITLE HOW_MANY BENCH_ARGUMENT...
     local title=$1 count=$2
     shift 2
-    "start_$count"
+    if ((count == 1)); then start_one; else start_ensemble "$count"; fi
     start_load "$@"
     cpu_by_stage >"$work/table"
     printf '\n== %s: %d operations a second\n' "$title" "$((done_ops / duration))"
@@ -380,13 +380,14 @@ profile() { # TITLE HOW_MANY BENCH_ARGUMENT...
 echo "$(nproc) CPUs, Linux $(uname -r), commit $(git -C "$root" rev-parse --short HEAD 2>/dev/null || echo unknown)"
 for row in $rows; do
     case $row in
-    get8) profile 'getData, 100 sessions, window 8' one get ;;
-    get1) profile 'getData, 100 sessions, window 1' one get --window 1 ;;
-    set8) profile 'setData, 100 sessions, window 8' one set ;;
-    create8) profile 'create, 100 sessions, window 8' one create ;;
-    mixed8) profile '90 % getData, 10 % setData, 100 sessions, window 8' one mixed ;;
-    watch) profile 'one-shot watches of 100 sessions on one node' one watch ;;
-    set8x3) profile 'three nodes: setData, 100 sessions, window 8' three set ;;
-    create8x3) profile 'three nodes: create, 100 sessions, window 8' three create ;;
+    get8) profile 'getData, 100 sessions, window 8' 1 get ;;
+    get1) profile 'getData, 100 sessions, window 1' 1 get --window 1 ;;
+    set8) profile 'setData, 100 sessions, window 8' 1 set ;;
+    create8) profile 'create, 100 sessions, window 8' 1 create ;;
+    mixed8) profile '90 % getData, 10 % setData, 100 sessions, window 8' 1 mixed ;;
+    watch) profile 'one-shot watches of 100 sessions on one node' 1 watch ;;
+    set8x3) profile 'three nodes: setData, 100 sessions, window 8' 3 set ;;
+    create8x3) profile 'three nodes: create, 100 sessions, window 8' 3 create ;;
+    set8x5) profile 'five nodes: setData, 100 sessions, window 8' 5 set ;;
     esac
 done

@@ -208,6 +208,10 @@ pub struct EchoArgs {
     /// Write the requests to a file and sync it before answering: the limit for writes.
     #[arg(long)]
     pub fdatasync: bool,
+    /// Let that file grow into blocks that are only reserved, as a transaction log does. Otherwise the
+    /// same 64 MiB are written again and again.
+    #[arg(long, requires = "fdatasync")]
+    pub unwritten: bool,
     /// Directory of that file.
     #[arg(long, value_name = "DIR", default_value = ".")]
     pub dir: PathBuf,

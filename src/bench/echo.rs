@@ -5,7 +5,6 @@
 
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
-use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
@@ -61,13 +60,10 @@ struct Conversation {
 impl EchoServer {
     /// Listens on a free local port. Answers gets with `size` bytes of data. Each connection has a
     /// thread, or with `one_thread` all have the same.
-    pub fn start(size: usize, log_dir: Option<&Path>, one_thread: bool) -> io::Result<EchoServer> {
+    pub fn start(size: usize, log: Option<SyncFile>, one_thread: bool) -> io::Result<EchoServer> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let addr = listener.local_addr()?;
-        let sync = match log_dir {
-            Some(dir) => Some(start_sync_thread(SyncFile::create(dir, true)?)?),
-            None => None,
-        };
+        let sync = log.map(start_sync_thread).transpose()?;
         let is_stopping = Arc::new(AtomicBool::new(false));
         let stopping = Arc::clone(&is_stopping);
         let answers = Answers { data: super::requests::data(size), watchers: Arc::default() };
@@ -319,13 +315,15 @@ fn connect_response(request: &ConnectRequest) -> ConnectResponse {
 
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
     use std::time::Duration;
 
     use super::*;
     use crate::client::ZooKeeper;
 
     fn check(log_dir: Option<&Path>, one_thread: bool) {
-        let server = EchoServer::start(100, log_dir, one_thread).unwrap();
+        let log = log_dir.map(|dir| SyncFile::create(dir, true).unwrap());
+        let server = EchoServer::start(100, log, one_thread).unwrap();
         let connect = || ZooKeeper::connect(server.addr(), 4000, Duration::from_secs(10)).unwrap();
         let mut zk = connect();
         assert_eq!(zk.get("/any", false).unwrap().0.unwrap().len(), 100);

@@ -25,6 +25,7 @@ use super::requests::{Template, node_path};
 use super::sessions::{OpenSession, lift_file_limit, open_sessions, set_watches};
 use super::setup::{self, Setup};
 use super::single;
+use super::sync_file::SyncFile;
 use super::unfinished::UnfinishedWorker;
 use super::usage::{Usage, machine_available_kb};
 use super::watch::WatchWorker;
@@ -349,7 +350,8 @@ fn unfinished(load: &LoadArgs) -> anyhow::Result<Report> {
 fn echo(args: &EchoArgs) -> anyhow::Result<Report> {
     let load = &args.load;
     let log_dir: Option<&Path> = args.fdatasync.then_some(args.dir.as_path());
-    let server = EchoServer::start(load.size as usize, log_dir, args.one_thread)?;
+    let log = log_dir.map(|dir| SyncFile::create(dir, !args.unwritten)).transpose()?;
+    let server = EchoServer::start(load.size as usize, log, args.one_thread)?;
     let servers = vec![server.addr().into()];
     let watching = Watching { live: load.live, pids: vec![std::process::id()] };
     let dir = "/zabkeeper-bench/echo-123456789ab";

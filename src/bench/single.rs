@@ -35,9 +35,6 @@ pub fn fdatasync(args: &FdatasyncArgs) -> anyhow::Result<Report> {
     let mut outcome = Outcome::default();
     let (start, cpu) = (Instant::now(), thread_cpu_ns());
     while start.elapsed().as_secs_f64() < args.duration {
-        if args.unwritten && file.is_full(bytes.len() as u64) {
-            file = SyncFile::create(&args.dir, false)?;
-        }
         let began = Instant::now();
         file.append(&bytes)?;
         let nanos = u64::try_from(began.elapsed().as_nanos()).unwrap_or(u64::MAX);

@@ -1,10 +1,13 @@
-//! A file for measuring syncs. Its blocks exist and were written before, so appends change only
-//! data. It is unlinked at once, so it leaves nothing behind.
+//! A file for measuring syncs. Either its blocks were written before and are used in rounds, so appends
+//! change only data, or it grows as a transaction log does. It is unlinked at once, so it leaves nothing
+//! behind.
 
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+
+use rustix::fs::{FallocateFlags, fallocate};
 
 /// The size that a transaction log preallocates at a time.
 const FILE_BYTES: u64 = 64 * 1024 * 1024;
@@ -13,6 +16,9 @@ const FILE_BYTES: u64 = 64 * 1024 * 1024;
 pub struct SyncFile {
     file: File,
     end: u64,
+    /// The length of the file.
+    size: u64,
+    is_written: bool,
 }
 
 impl SyncFile {
@@ -29,27 +35,27 @@ impl SyncFile {
                 file.write_all_at(&zeros, offset)?;
             }
         } else {
-            use rustix::fs::{FallocateFlags, fallocate};
             fallocate(&file, FallocateFlags::empty(), 0, FILE_BYTES)?;
         }
         file.sync_all()?;
-        Ok(SyncFile { file, end: 0 })
+        Ok(SyncFile { file, end: 0, size: FILE_BYTES, is_written: written })
     }
 
-    /// Writes the bytes behind the last ones, or at the start if the file is full, and syncs.
+    /// Writes the bytes behind the last ones, and syncs. A full file of written blocks begins again.
+    /// Another one reserves more.
     pub fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
         let length = bytes.len() as u64;
-        if self.end + length > FILE_BYTES {
-            self.end = 0;
+        if self.end + length > self.size {
+            if self.is_written {
+                self.end = 0;
+            } else {
+                fallocate(&self.file, FallocateFlags::empty(), self.size, FILE_BYTES)?;
+                self.size += FILE_BYTES;
+            }
         }
         self.file.write_all_at(bytes, self.end)?;
         self.end += length;
         self.file.sync_data()
-    }
-
-    /// Whether the next append of `length` bytes starts from the beginning.
-    pub fn is_full(&self, length: u64) -> bool {
-        self.end + length > FILE_BYTES
     }
 }
 
@@ -58,13 +64,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_file_is_used_in_rounds_and_leaves_nothing() {
-        for written in [true, false] {
+    fn a_full_file_begins_again_or_grows_and_leaves_nothing() {
+        for (written, end, size) in
+            [(true, 200, FILE_BYTES), (false, FILE_BYTES + 100, 2 * FILE_BYTES)]
+        {
             let dir = tempfile::tempdir().unwrap();
             let mut file = SyncFile::create(dir.path(), written).unwrap();
+            file.end = FILE_BYTES - 100;
             file.append(&[1; 200]).unwrap();
-            assert!(!file.is_full(200));
-            assert!(file.is_full(FILE_BYTES));
+            assert_eq!((file.end, file.file.metadata().unwrap().len()), (end, size));
             assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
         }
     }
