@@ -1,27 +1,35 @@
 //! `NIOServerCnxnFactory.SelectorThread`: sends the bytes that the sockets of slow clients did not
-//! take.
+//! take, and those that the applying thread has no time for.
 //!
-//! It has only connections with unsent bytes. It sleeps in `poll` on their sockets, and on an
-//! eventfd that announces new connections.
+//! It has only connections with unsent bytes. It sleeps in `epoll` on their sockets, and on an
+//! eventfd that announces new connections. New ones come first, and their cost does not grow with the
+//! number of slow clients.
 
-use std::os::fd::{AsFd, OwnedFd};
+use std::mem::MaybeUninit;
+use std::os::fd::{AsFd, AsRawFd, OwnedFd, RawFd};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, TryRecvError, unbounded};
-use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
+use hashbrown::HashMap;
+use rustix::event::epoll::{self, EventData, EventFlags};
+use rustix::event::{EventfdFlags, Timespec, eventfd};
 use rustix::io::Errno;
 
 use super::outbox::Flush;
 use super::server_cnxn::ServerCnxn;
 use crate::common::thread::{self, OwnedThread};
 
-/// The interval of trying every socket. `poll` reports a socket only when a third of its buffer is
+/// The interval of trying every socket. `epoll` reports a socket only when a third of its buffer is
 /// free. For a slow client that can take longer than a client that reads nothing may stay
 /// connected.
 const TRY_ALL: Duration = Duration::from_secs(1);
 const TRY_ALL_TIMEOUT: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
+/// The number of sockets that one wait reports.
+const READY_MAX: usize = 64;
+/// Stands for the [`Bell`] among the descriptors of connections.
+const BELL: u64 = u64::MAX;
 
 enum Message {
     /// A connection whose socket took no more.
@@ -92,10 +100,15 @@ impl SelectorThread {
     pub fn start(index: usize) -> std::io::Result<SelectorThread> {
         let (inbox, messages) = unbounded();
         let wake = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
+        let epoll = epoll::create(epoll::CreateFlags::CLOEXEC)?;
+        epoll::add(&epoll, &wake, EventData::new_u64(BELL), EventFlags::IN)?;
+        let blocked =
+            Blocked { epoll, cnxns: HashMap::new(), due: Vec::new(), tried_all: Instant::now() };
         let bell = Arc::new(Bell { wake, has_rung: AtomicBool::new(false) });
         let own_bell = Arc::clone(&bell);
         let name = format!("NIOServerCxnFactory.SelectorThread-{index}");
-        let thread = thread::spawn(&name, thread::STACK_BYTES, move || run(&messages, &own_bell))?;
+        let thread =
+            thread::spawn(&name, thread::STACK_BYTES, move || run(&messages, &own_bell, blocked))?;
         Ok(SelectorThread { handle: SelectorHandle { inbox, bell }, thread: Some(thread) })
     }
 
@@ -119,52 +132,80 @@ impl Drop for SelectorThread {
     }
 }
 
-fn run(messages: &Receiver<Message>, bell: &Bell) {
-    let mut blocked: Vec<Arc<ServerCnxn>> = Vec::new();
-    let mut ready: Vec<bool> = Vec::new();
-    let mut tried_all = Instant::now();
+fn run(messages: &Receiver<Message>, bell: &Bell, mut blocked: Blocked) {
     loop {
-        loop {
+        // Not until none is left: slow clients get their turn while messages keep coming. Later ones
+        // have rung the bell.
+        for _ in 0..=messages.len() {
             match messages.try_recv() {
-                Ok(Message::Blocked(cnxn)) => blocked.push(cnxn),
+                Ok(Message::Blocked(cnxn)) => blocked.add(cnxn),
                 Ok(Message::Flush(cnxn)) => {
                     cnxn.release_flush();
                     if cnxn.flush() == Flush::Blocked {
-                        blocked.push(cnxn);
+                        blocked.add(cnxn);
                     }
                 }
                 Ok(Message::Stop) | Err(TryRecvError::Disconnected) => return,
                 Err(TryRecvError::Empty) => break,
             }
         }
-        {
-            let mut fds: Vec<PollFd<'_>> = Vec::with_capacity(blocked.len() + 1);
-            fds.push(PollFd::new(&bell.wake, PollFlags::IN));
-            fds.extend(
-                blocked
-                    .iter()
-                    .map(|cnxn| PollFd::from_borrowed_fd(cnxn.wire().as_fd(), PollFlags::OUT)),
-            );
-            match poll(&mut fds, (!blocked.is_empty()).then_some(&TRY_ALL_TIMEOUT)) {
-                Ok(_) | Err(Errno::INTR) => {}
-                Err(error) => log::warn!("Ignoring error while selecting: {error}"),
+        match blocked.due.pop() {
+            Some(fd) => blocked.resume(fd),
+            None => blocked.wait(bell),
+        }
+    }
+}
+
+/// The connections whose sockets took no more.
+struct Blocked {
+    /// Watches their sockets, and the bell.
+    epoll: OwnedFd,
+    /// By descriptor, which stays open as long as its connection is here.
+    cnxns: HashMap<RawFd, Arc<ServerCnxn>>,
+    /// Those to try before the next wait.
+    due: Vec<RawFd>,
+    tried_all: Instant,
+}
+
+impl Blocked {
+    fn add(&mut self, cnxn: Arc<ServerCnxn>) {
+        let fd = cnxn.wire().as_fd().as_raw_fd();
+        let data = EventData::new_u64(fd as u64);
+        if let Err(error) = epoll::add(&self.epoll, cnxn.wire(), data, EventFlags::OUT) {
+            log::debug!("A slow client gets its replies only once a second: {error}");
+        }
+        self.cnxns.insert(fd, cnxn);
+    }
+
+    /// Sends more, and forgets the connection unless its socket is full again.
+    fn resume(&mut self, fd: RawFd) {
+        let Some(cnxn) = self.cnxns.get(&fd) else { return };
+        if cnxn.outbox().flush_blocked() != Flush::Blocked {
+            let _ = epoll::delete(&self.epoll, cnxn.wire()); // Perhaps it could not be added.
+            self.cnxns.remove(&fd);
+        }
+    }
+
+    /// Sleeps until the bell rings, or some connections are due.
+    fn wait(&mut self, bell: &Bell) {
+        let mut events = [MaybeUninit::uninit(); READY_MAX];
+        let timeout = (!self.cnxns.is_empty()).then_some(&TRY_ALL_TIMEOUT);
+        match epoll::wait(&self.epoll, &mut events, timeout) {
+            Ok((events, _)) => {
+                for event in events {
+                    let data = event.data; // The event is packed.
+                    match data.u64() {
+                        BELL => bell.heard(),
+                        fd => self.due.extend(RawFd::try_from(fd)),
+                    }
+                }
             }
-            ready.clear();
-            ready.extend(fds.iter().map(|fd| !fd.revents().is_empty()));
+            Err(Errno::INTR) => {}
+            Err(error) => log::warn!("Ignoring error while selecting: {error}"),
         }
-        if ready.first() == Some(&true) {
-            bell.heard();
+        if self.tried_all.elapsed() >= TRY_ALL {
+            self.tried_all = Instant::now();
+            self.due = self.cnxns.keys().copied().collect();
         }
-        let tries_all = tried_all.elapsed() >= TRY_ALL;
-        if tries_all {
-            tried_all = Instant::now();
-        }
-        let mut is_ready = ready.iter().skip(1);
-        blocked.retain(|cnxn| {
-            if is_ready.next() != Some(&true) && !tries_all {
-                return true;
-            }
-            cnxn.outbox().flush_blocked() == Flush::Blocked
-        });
     }
 }
