@@ -218,30 +218,23 @@ fn sizes_make_snapshots_and_logs() {
 }
 
 #[test]
-fn a_large_tree_is_written_when_its_log_has_more_than_its_nodes() {
-    const NODES: usize = 60;
+fn a_bulk_load_gets_its_snapshot_although_no_write_follows() {
+    const NODES: i64 = 60;
     let setup = Setup::new(&["snapCount=2", "snapshotLogFactor=1", "forceSync=no"], &[]);
-    let mut server = TestServer::start(Target::Zabkeeper, &setup);
+    let server = TestServer::start(Target::Zabkeeper, &setup);
     let mut client = ZooKeeper::connect(server.addr(), 40_000, LONG).unwrap();
     let data = vec![7; 1_000_000];
     for number in 0..NODES {
         let (path, acl) = (format!("/n-{number}"), Acl::open_unsafe());
         client.create(&path, Some(&data), &acl, CreateMode::Persistent).unwrap();
     }
-    // Each snapshot begins a log, and does so before the next answer. 17 nodes make a large tree.
-    let newest = |kind| files(&server.version_dir(), kind).last().map_or(0, |(zxid, _)| *zxid);
-    assert!(newest("log") <= 21, "a snapshot of a growing tree at {}", newest("log"));
-    let mut sets = 0;
+    // With less than two fifths of the nodes in the snapshot, the log is long enough for the next one.
+    let newest = || files(&server.version_dir(), "snapshot").last().map_or(0, |(zxid, _)| *zxid);
     let written = wait_until(LONG, || {
-        client.set("/n-0", Some(&data), -1).unwrap();
-        sets += 1;
-        (newest("log") > 21).then_some(())
+        client.ping().unwrap();
+        (newest() >= NODES * 2 / 5).then_some(())
     });
-    assert!(written.is_some() && sets >= NODES / 2, "after {sets} sets");
-    assert!(wait_until(LONG, || (newest("snapshot") > 21).then_some(())).is_some());
-    server.restart();
-    let mut client = ZooKeeper::connect(server.addr(), 40_000, LONG).unwrap();
-    assert_eq!(client.get("/n-0", false).unwrap().1.version as usize, sets);
+    assert!(written.is_some(), "the newest snapshot is that of {}", newest());
 }
 
 #[test]

@@ -30,8 +30,8 @@ options! {
         /// log bytes between snapshots, same random rule; 0 or less = off
         snap_size_limit_kb: i64 = 4_194_304 => "snapSizeLimitInKb";
         /// a snapshot also waits until the log since the last one is this many times as large as that
-        /// one, plus up to a half at random. If a tree beyond 16 MiB has grown, its present size counts,
-        /// and the log that made it grow does not. 0: only snapCount counts, as in Java
+        /// one, plus up to a half at random. It also waits for the end of a bulk load.
+        /// 0: only snapCount counts, as in Java
         snapshot_log_factor: f64 = 1.0 => "snapshotLogFactor",
             shown "1.0, but 0 if snapCount is set", by snapshot_log_factor;
         /// txns between snapshots at most, unless snapshotLogFactor is 0; same random rule. Limits

@@ -223,8 +223,8 @@ struct Unsent {
 }
 
 impl Unsent {
-    /// Lets selector threads send the replies so far. The connection that was answered last stays,
-    /// because more of its requests may follow.
+    /// Lets selector threads send the replies so far. The newest connection stays, because more of
+    /// its requests are likely to follow.
     fn hand_over_replies(&mut self, server: &ZooKeeperServer) {
         if self.answered.len() < 2 {
             return;

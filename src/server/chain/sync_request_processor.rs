@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::flush_policy::FlushPolicy;
-use super::snapshot_policy::SnapshotPolicy;
+use super::snapshot_policy::{Snapshot, SnapshotPolicy};
 use crate::common::exit_code::ExitCode;
 use crate::common::linked_blocking_queue::{
     Receiver, RecvTimeoutError, Sender, TryRecvError, unbounded,
@@ -25,6 +25,8 @@ use crate::server::state::zookeeper_server::ZooKeeperServer;
 
 /// The number of requests to take from the queue at once, besides the next one.
 const TAKEN_MAX: usize = 64;
+/// The interval at which an idle thread looks after a snapshot that was put off.
+const LOOK_AFTER_SNAPSHOT: Duration = Duration::from_millis(500);
 
 /// Keeps the log of a server while no thread uses it. The SyncThread takes it at its start, and
 /// puts it back, closed, after an orderly end. After an I/O error, which the listener has heard of,
@@ -98,6 +100,8 @@ struct SyncThread<T, N> {
     log: FileTxnSnapLog,
     next: N,
     snapshot_policy: SnapshotPolicy,
+    /// Whether a snapshot is due, but waits for the end of a bulk load or of the snapshot before it.
+    is_snapshot_put_off: bool,
     /// Appended transactions that are not synced yet, and reads behind them, in order.
     to_flush: Vec<T>,
     /// The number of requests in `to_flush`.
@@ -116,6 +120,7 @@ impl<T: ToLog, N: FnMut(&mut Vec<T>)> SyncThread<T, N> {
     ) -> SyncThread<T, N> {
         SyncThread {
             snapshot_policy: SnapshotPolicy::new(&server.config().storage, random()),
+            is_snapshot_put_off: false,
             server,
             requests,
             taken: VecDeque::new(),
@@ -169,6 +174,13 @@ impl<T: ToLog, N: FnMut(&mut Vec<T>)> SyncThread<T, N> {
             }
             self.flush()?;
         }
+        while self.is_snapshot_put_off {
+            match self.requests.recv_timeout(LOOK_AFTER_SNAPSHOT) {
+                Ok(request) => return Ok(Some(request)),
+                Err(RecvTimeoutError::Disconnected) => return Ok(None),
+                Err(RecvTimeoutError::Timeout) => self.snapshot_if_due()?,
+            }
+        }
         Ok(self.requests.recv().ok())
     }
 
@@ -194,16 +206,13 @@ impl<T: ToLog, N: FnMut(&mut Vec<T>)> SyncThread<T, N> {
         }
         if request.txns() > 0 {
             request.append_to(&mut self.log)?;
-            let (log, next_bytes) =
-                (self.log.log_since_snapshot(), self.server.db().snapshot_bytes());
-            if self.snapshot_policy.should_snapshot(&log, next_bytes) {
-                self.roll_and_snapshot()?;
-            }
+            self.snapshot_if_due()?;
         } else if self.to_flush.is_empty() {
             // No earlier request needs the disk, so pass this read on.
             self.to_flush.push(request);
             (self.next)(&mut self.to_flush);
-            return Ok(());
+            // Such requests may keep the thread from ever being idle.
+            return if self.is_snapshot_put_off { self.snapshot_if_due() } else { Ok(()) };
         }
         self.to_flush.push(request);
         self.to_flush_count += count;
@@ -214,11 +223,20 @@ impl<T: ToLog, N: FnMut(&mut Vec<T>)> SyncThread<T, N> {
         Ok(())
     }
 
-    fn roll_and_snapshot(&mut self) -> Result<(), CriticalError> {
-        if self.snapshot_policy.is_proportional() && self.server.snapshots().is_writing() {
-            // Due again as soon as that one is complete.
-            return Ok(());
+    fn snapshot_if_due(&mut self) -> Result<(), CriticalError> {
+        let (log, tree_bytes) = (self.log.log_since_snapshot(), self.server.db().snapshot_bytes());
+        let mut snapshot = self.snapshot_policy.decide(&log, tree_bytes, time::elapsed_ms());
+        if snapshot == Snapshot::Due
+            && self.snapshot_policy.is_proportional()
+            && self.server.snapshots().is_writing()
+        {
+            snapshot = Snapshot::PutOff;
         }
+        self.is_snapshot_put_off = snapshot == Snapshot::PutOff;
+        if snapshot == Snapshot::Due { self.roll_and_snapshot() } else { Ok(()) }
+    }
+
+    fn roll_and_snapshot(&mut self) -> Result<(), CriticalError> {
         self.snapshot_policy.reset(random());
         self.log.begin_snapshot();
         if self.server.snapshots().is_waiting() {
