@@ -473,7 +473,9 @@ mod tests {
             file.append(&[1; 16], 0).unwrap();
             file.append(&BATCH, 0).unwrap();
             if has_other_reader {
-                std::fs::read(&path).unwrap();
+                // In pieces, as `cat` does. For one long read the system reads nothing ahead.
+                let (mut other, mut piece) = (File::open(&path).unwrap(), vec![0; 128 << 10]);
+                while io::Read::read(&mut other, &mut piece).unwrap() > 0 {}
             }
             // The system reads ahead in ever larger pieces.
             while file.position() < 5 << 20 {
