@@ -729,7 +729,10 @@ impl Node {
     /// The last lines.
     pub fn log_tail(&self, count: usize) -> String {
         let log = self.log();
-        let lines: Vec<&str> = log.lines().collect();
+        // A test that waits in vain has asked hundreds of times.
+        let is_question =
+            |line: &str| line.contains("Processing ") && line.contains(" command from ");
+        let lines: Vec<&str> = log.lines().filter(|line| !is_question(line)).collect();
         lines[lines.len().saturating_sub(count)..].join("\n")
     }
 
