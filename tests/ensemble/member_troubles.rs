@@ -14,8 +14,8 @@ use crate::cluster::{Cluster, ClusterSetup, Node};
 use crate::load::Load;
 use crate::ports::{self, addresses, await_moved};
 use crate::scenarios::{
-    await_same_members, lines, new_members, newest_log, reconfigure, stop_and_compare, version,
-    with_suffix,
+    await_same_members, lines, new_members, newest_log, reconfigure, reconfigure_beside_java,
+    stop_and_compare, version, with_suffix,
 };
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
 use crate::support::tracer::Tracer;
@@ -89,7 +89,7 @@ fn all_but(ids: &[usize]) -> Vec<usize> {
 fn choose_leader(cluster: &mut Cluster) -> usize {
     let leaders = LEADERS.map(|id| cluster.node(id).line("participant"));
     reconfigure(cluster, &IDS, &leaders.join(","));
-    reconfigure(cluster, &IDS, &lines(cluster, &IDS));
+    reconfigure_beside_java(cluster, &IDS, &lines(cluster, &IDS));
     cluster.await_serving(&IDS);
     // A Java server that dies with the members of before, without itself, does not start again.
     await_same_members(cluster);

@@ -8,6 +8,7 @@ use zabkeeper::proto::messages::{CreateRequest, ReconfigRequest};
 use zabkeeper::proto::{Acl, Code, CreateMode, OpCode, Zxid};
 
 use crate::cluster::{Cluster, Node};
+use crate::support::server::Target;
 
 /// Creates a persistent node.
 pub fn create(client: &mut ZooKeeper, path: &str, data: &[u8]) {
@@ -132,6 +133,29 @@ pub fn await_same_members(cluster: &Cluster) -> String {
         let first = version(&configs[0])?;
         configs.iter().all(|one| version(one) == Some(first)).then(|| configs[0].clone())
     })
+}
+
+/// As [`reconfigure`], for a moment in which a Java server may be synchronising. That server overlooks a
+/// reconfiguration that is committed behind another transaction between NEWLEADER and UPTODATE: it
+/// applies it to its tree, and keeps its old members (`Learner.syncWithLeader` looks only at the first
+/// transaction that it has not logged). So this asks again if that has happened.
+pub fn reconfigure_beside_java(cluster: &Cluster, through: &[usize], lines: &str) {
+    reconfigure(cluster, through, lines);
+    let version_of = |id| version(&in_force(cluster.node(id))?);
+    cluster.await_that("Java's servers have the new members", || {
+        let versions: Option<Vec<Zxid>> = cluster.ids().map(version_of).collect();
+        let newest = versions?.into_iter().max()?;
+        for id in cluster.ids().filter(|id| cluster.node(*id).target() == Target::Java) {
+            let has_applied = cluster.node(id).zxid()? >= newest;
+            if version_of(id)? < newest {
+                if has_applied {
+                    reconfigure(cluster, through, lines);
+                }
+                return None;
+            }
+        }
+        Some(())
+    });
 }
 
 /// A file beside another one.
