@@ -131,7 +131,8 @@ fn kill_at_step(node: &Node, step: usize) -> Tracer {
 /// The leader and the joiner die at the same step.
 fn die_while_it_changes(cluster: &mut Cluster, step: usize) {
     let leader = choose_leader(cluster);
-    let tracers = [leader, JOINER].map(|id| kill_at_step(cluster.node(id), step));
+    // The joiner first: once the leader is dead, it goes on with another log than the traced one.
+    let tracers = [JOINER, leader].map(|id| kill_at_step(cluster.node(id), step));
     ask(cluster, leader, &CORE);
     for id in [leader, JOINER] {
         // The joiner may not have heard of it before the leader died.
@@ -224,11 +225,11 @@ fn move_servers(cluster: &mut Cluster) {
     let old = [1, leader].map(|id| cluster.node(id).election_port());
     let rename = |lines: String| lines.replacen("server.1=127.0.0.1:", "server.1=localhost:", 1);
     cluster.change_server_ports(1);
-    reconfigure(cluster, &IDS, &rename(lines(cluster, &IDS)));
+    reconfigure_beside_java(cluster, &IDS, &rename(lines(cluster, &IDS)));
     let config = await_same_members(cluster);
     assert!(config.contains("server.1=localhost:"), "{config}");
     cluster.change_server_ports(leader);
-    reconfigure(cluster, &IDS, &rename(lines(cluster, &IDS)));
+    reconfigure_beside_java(cluster, &IDS, &rename(lines(cluster, &IDS)));
     await_same_members(cluster);
     for (id, old) in [1, leader].into_iter().zip(old) {
         let is_open = |port| TcpStream::connect(("127.0.0.1", port)).is_ok();
