@@ -6,8 +6,10 @@
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Once;
 
 use log::warn;
+use rustix::io::Errno;
 
 /// Java appends this to the name while it writes the file.
 const TMP_EXTENSION: &str = ".tmp";
@@ -49,8 +51,7 @@ impl AtomicFileOutputStream {
             self.remove();
         }
         result?;
-        let parent = self.target.parent().filter(|parent| !parent.as_os_str().is_empty());
-        File::open(parent.unwrap_or(Path::new(".")))?.sync_all()
+        sync_dir(self.target.parent().unwrap_or(Path::new("")))
     }
 
     fn remove(&self) {
@@ -86,6 +87,27 @@ pub fn write_atomically(
     let mut file = AtomicFileOutputStream::create(target)?;
     write(&mut file)?;
     file.commit()
+}
+
+/// Makes the entries of a directory durable. An empty path is the working directory.
+///
+/// Some file systems (CIFS, shared folders of virtual machines, some FUSE drivers) cannot sync a
+/// directory. Java never asks them to, and serves there, so that is one warning and no error.
+pub fn sync_dir(dir: &Path) -> io::Result<()> {
+    static WARNING: Once = Once::new();
+    let dir = if dir.as_os_str().is_empty() { Path::new(".") } else { dir };
+    let Err(error) = File::open(dir)?.sync_all() else { return Ok(()) };
+    if !matches!(Errno::from_io_error(&error), Some(Errno::INVAL | Errno::NOTSUP | Errno::NOSYS)) {
+        return Err(error);
+    }
+    WARNING.call_once(|| {
+        warn!(
+            "The file system of {} cannot sync directories: {error}. Whether a new file survives \
+             a power failure is up to that file system",
+            dir.display()
+        );
+    });
+    Ok(())
 }
 
 #[cfg(test)]

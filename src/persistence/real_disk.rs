@@ -10,6 +10,7 @@ use rustix::fs::{Access, Advice, OFlags, SeekFrom, access, fadvise, fdatasync, s
 
 use super::disk::{Disk, InputFile, LogFile, OutputFile};
 use super::mapped_file::MappedFile;
+use crate::common::atomic_file::sync_dir;
 
 /// The operating system's files.
 #[derive(Debug, Clone, Copy, Default)]
@@ -104,14 +105,14 @@ impl Disk for RealDisk {
         fs::create_dir_all(dir)?;
         for dir in missing {
             if let Some(parent) = dir.parent() {
-                self.sync_dir(if parent.as_os_str().is_empty() { Path::new(".") } else { parent })?;
+                sync_dir(parent)?;
             }
         }
         Ok(())
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        File::open(dir)?.sync_all()
+        sync_dir(dir)
     }
 
     fn modified_s(&self, path: &Path) -> io::Result<i64> {

@@ -7,6 +7,7 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
+use crate::common::atomic_file::sync_dir;
 use crate::persistence::real_disk::create_like;
 
 /// The first part of the name of an unfinished file. No server reads such a file.
@@ -44,8 +45,7 @@ impl NewFile {
         }
         fs::rename(&self.temporary, &self.target)?;
         self.out = None;
-        let parent = self.target.parent().filter(|parent| !parent.as_os_str().is_empty());
-        File::open(parent.unwrap_or(Path::new(".")))?.sync_all()
+        sync_dir(self.target.parent().unwrap_or(Path::new("")))
     }
 }
 
