@@ -30,6 +30,7 @@ pub mod resolver;
 pub mod rolling_file;
 pub mod send_queue;
 pub mod sync;
+pub mod text_file;
 pub mod thread;
 pub mod time;
 mod tls_session;
