@@ -32,7 +32,7 @@ use rustix::fs::{
     Advice, AtFlags, FallocateFlags, StatxFlags, fadvise, fallocate, fdatasync, fstatfs, fstatvfs,
     statx,
 };
-use rustix::io::Errno;
+use rustix::io::{Errno, retry_on_intr};
 
 use super::disk::LogFile;
 
@@ -155,7 +155,7 @@ impl MappedFile {
     /// Reserves the next `step` bytes.
     fn allocate(&mut self, step: u64) -> rustix::io::Result<()> {
         if step > 0 {
-            fallocate(&self.file, FallocateFlags::empty(), self.allocated, step)?;
+            retry_on_intr(|| fallocate(&self.file, FallocateFlags::empty(), self.allocated, step))?;
             self.allocated += step;
         }
         Ok(())
@@ -242,12 +242,7 @@ impl LogFile for MappedFile {
     }
 
     fn sync(&mut self) -> io::Result<()> {
-        loop {
-            match fdatasync(&self.file) {
-                Err(Errno::INTR) => {}
-                other => return Ok(other?),
-            }
-        }
+        Ok(retry_on_intr(|| fdatasync(&self.file))?)
     }
 
     fn position(&self) -> u64 {
@@ -339,7 +334,8 @@ fn affordable_step(wanted: u64, needed: u64, free: u64) -> u64 {
 /// The space that is left for ordinary users on the disk of this file; without limit if the system
 /// does not tell.
 fn free_bytes(file: &File) -> u64 {
-    fstatvfs(file).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+    retry_on_intr(|| fstatvfs(file))
+        .map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
 /// The file's length, and whether it still has a name in a directory.
@@ -364,7 +360,8 @@ fn size_and_name(file: &File) -> io::Result<(u64, bool)> {
 fn writes_in_place(file: &File) -> bool {
     /// `f_type` of ext2 to ext4, XFS and tmpfs.
     const IN_PLACE: [u64; 3] = [0xef53, 0x5846_5342, 0x0102_1994];
-    fstatfs(file).is_ok_and(|stat| IN_PLACE.contains(&(stat.f_type as u64 & 0xffff_ffff)))
+    retry_on_intr(|| fstatfs(file))
+        .is_ok_and(|stat| IN_PLACE.contains(&(stat.f_type as u64 & 0xffff_ffff)))
 }
 
 #[cfg(test)]

@@ -1,4 +1,7 @@
 //! The operating system's files, as a [`disk`](super::disk).
+//!
+//! No call here ends with EINTR. `std` repeats opening, writing, syncing and cutting by itself, but
+//! not reading at an offset; `rustix` repeats nothing.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind};
@@ -6,7 +9,8 @@ use std::num::NonZeroU64;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, fchown};
 use std::path::Path;
 
-use rustix::fs::{Access, Advice, OFlags, SeekFrom, access, fadvise, fdatasync, seek};
+use rustix::fs::{Access, Advice, OFlags, SeekFrom, access, fadvise, seek};
+use rustix::io::{pread, retry_on_intr};
 
 use super::disk::{Disk, InputFile, LogFile, OutputFile};
 use super::mapped_file::MappedFile;
@@ -79,7 +83,7 @@ impl Disk for RealDisk {
     }
 
     fn sync_file(&self, path: &Path) -> io::Result<()> {
-        Ok(fdatasync(File::open(path)?)?)
+        File::open(path)?.sync_data()
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -138,7 +142,7 @@ impl OutputFile for RealOutput {
     }
 
     fn sync(&mut self) -> io::Result<()> {
-        Ok(fdatasync(&self.0)?)
+        self.0.sync_data()
     }
 
     fn uncache(&mut self, offset: u64, bytes: u64) {
@@ -151,7 +155,7 @@ struct RealInput(File);
 
 impl InputFile for RealInput {
     fn read_at(&mut self, offset: u64, out: &mut [u8]) -> io::Result<usize> {
-        FileExt::read_at(&self.0, out, offset)
+        Ok(retry_on_intr(|| pread(&self.0, &mut *out, offset))?)
     }
 
     fn size(&self) -> io::Result<u64> {
