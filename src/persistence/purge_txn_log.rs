@@ -12,6 +12,7 @@ use super::disk::Disk;
 use super::error::{AtPath, PersistenceError};
 use super::file_names::{LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, log_files_from, sort_data_dir};
 use super::file_snap::FileSnap;
+use super::replaced::find_replaced;
 use super::stream_mode::StreamMode;
 
 /// The lowest number of snapshots to keep.
@@ -39,7 +40,7 @@ pub fn purge(
     Ok(removed)
 }
 
-/// The files that [`purge`] removes: logs, then snapshots, oldest first.
+/// The files that [`purge`] removes: logs, then snapshots, oldest first; then those in `replaced`.
 pub fn find_purgeable(
     disk: &Arc<dyn Disk>,
     log_dir: &Path,
@@ -60,7 +61,12 @@ pub fn find_purgeable(
     let old_logs = logs.iter().take(logs.len() - kept);
     let old_snapshots = sort_data_dir(disk.as_ref(), snap_dir, SNAPSHOT_FILE_PREFIX)?;
     let old_snapshots = old_snapshots.iter().filter(|file| file.zxid < oldest.zxid);
-    Ok(old_logs.chain(old_snapshots).map(|file| file.path.clone()).collect())
+    // Java leaves replaced files in place, where a purge removes them at the same time.
+    let mut replaced = find_replaced(disk.as_ref(), log_dir, snap_dir)?;
+    if snapshots.len() < count || replaced.iter().any(|file| file.zxid >= oldest.zxid) {
+        replaced.clear();
+    }
+    Ok(old_logs.chain(old_snapshots).chain(&replaced).map(|file| file.path.clone()).collect())
 }
 
 #[cfg(test)]
@@ -107,6 +113,19 @@ mod tests {
             ["log.20", "log.30", "snapshot.28", "snapshot.40", "snapshot.50"]
         );
         assert!(purge(&disk, &dir, &dir, 3).unwrap().is_empty());
+    }
+
+    #[test]
+    fn replaced_files_go_together_when_all_kept_snapshots_are_newer() {
+        for (snapshots, left) in [(&[40, 50][..], 2), (&[20, 40, 50], 2), (&[40, 50, 60], 0)] {
+            let (sim, disk, dir) = data_dir(&[21], snapshots);
+            let folder = dir.join("replaced");
+            sim.create_dir_all(&folder).unwrap();
+            sim.put(&folder.join("snapshot.0"), b"old");
+            sim.put(&folder.join("log.1e"), b"old");
+            purge(&disk, &dir, &dir, 3).unwrap();
+            assert_eq!(names(&sim, &folder).len(), left, "{snapshots:?}");
+        }
     }
 
     #[test]

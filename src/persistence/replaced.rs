@@ -1,8 +1,9 @@
 //! Replaces a learner's files with its leader's history (`ZKDatabase.truncateLog`).
 //!
 //! Nothing is deleted. Old files move into the folder `replaced` beside them, where recovery does
-//! not look, and stay there until the next replacement. (After a snapshot from the leader, Java
-//! leaves old files in place.)
+//! not look. (After a snapshot from the leader, Java leaves old files in place.) Logs are of no use
+//! without their snapshot, so the folder's content goes all together: when other files take its
+//! place, or when a purge finds all of it older than the snapshots that it keeps.
 //!
 //! A snapshot that replaces everything is first written into the folder `replacing`, where recovery
 //! does not look either. When it is complete, a plan beside it lists all files in place, with their
@@ -30,7 +31,6 @@
 //!   the process (exit code 13).
 
 use std::collections::HashSet;
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -65,10 +65,24 @@ impl FileTxnSnapLog {
         self.check_reaches(zxid)?;
         self.discard_log_after(zxid)?;
         let snapshots = sort_data_dir(self.disk().as_ref(), self.snap_dir(), SNAPSHOT_FILE_PREFIX)?;
-        let newer = snapshots.into_iter().filter(|file| file.zxid > zxid);
-        let dir = self.snap_dir();
-        make_room(self.disk().as_ref(), dir, SNAPSHOT_FILE_PREFIX)?;
-        set_aside(self.disk().as_ref(), dir, newer)
+        let newer: Vec<ZxidFile> = snapshots.into_iter().filter(|file| file.zxid > zxid).collect();
+        if newer.is_empty() {
+            return Ok(());
+        }
+        self.remove_replaced()?;
+        set_aside(self.disk().as_ref(), self.snap_dir(), newer)
+    }
+
+    /// Removes the files that were set aside earlier, durably.
+    fn remove_replaced(&self) -> Result<(), PersistenceError> {
+        let disk = self.disk().as_ref();
+        let old = find_replaced(disk, self.data_log_dir(), self.snap_dir())?;
+        for ZxidFile { path, .. } in &old {
+            disk.remove(path).at("remove", path)?;
+        }
+        let mut folders: Vec<&Path> = old.iter().filter_map(|file| file.path.parent()).collect();
+        folders.dedup();
+        folders.into_iter().try_for_each(|folder| disk.sync_dir(folder).at("sync", folder))
     }
 
     /// Cuts off everything behind `zxid` in the log, durably. Does nothing if there is nothing to
@@ -97,8 +111,6 @@ impl FileTxnSnapLog {
     /// durably. The log goes on behind it.
     pub fn finish_replacement(&mut self) -> Result<(), PersistenceError> {
         self.close()?;
-        make_room(self.disk().as_ref(), self.snap_dir(), SNAPSHOT_FILE_PREFIX)?;
-        make_room(self.disk().as_ref(), self.data_log_dir(), LOG_FILE_PREFIX)?;
         self.write_plan()?;
         self.resume_replacement()
     }
@@ -174,6 +186,7 @@ impl FileTxnSnapLog {
         };
         if disk.exists(&from) {
             log::info!("{} takes the place of all others", to.display());
+            self.remove_replaced()?;
             keep_same_name(disk, self.snap_dir(), &to)?;
             disk.rename(&from, &to).at("rename", &from)?;
             disk.sync_dir(self.snap_dir()).at("sync", self.snap_dir())?;
@@ -251,8 +264,6 @@ fn keep_same_name(disk: &dyn Disk, dir: &Path, path: &Path) -> Result<(), Persis
     disk.create_dir_all(&folder).at("create", &folder)?;
     let to = folder.join(path.file_name().unwrap_or_default());
     match disk.hard_link(path, &to) {
-        // It was already kept before the crash.
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
         // The file system has no hard links.
         Err(error) => log::warn!("{} is overwritten, not set aside: {error}", path.display()),
         Ok(()) => {}
@@ -260,16 +271,20 @@ fn keep_same_name(disk: &dyn Disk, dir: &Path, path: &Path) -> Result<(), Persis
     disk.sync_dir(&folder).at("sync", &folder)
 }
 
-/// Removes the files with this prefix that were set aside from `dir` earlier.
-fn make_room(disk: &dyn Disk, dir: &Path, prefix: &str) -> Result<(), PersistenceError> {
-    let folder = dir.join(REPLACED_DIR);
-    if !disk.exists(&folder) {
-        return Ok(());
+/// The files that were set aside from these directories: logs, then snapshots.
+pub(super) fn find_replaced(
+    disk: &dyn Disk,
+    log_dir: &Path,
+    snap_dir: &Path,
+) -> Result<Vec<ZxidFile>, PersistenceError> {
+    let mut files = Vec::new();
+    for (dir, prefix) in [(log_dir, LOG_FILE_PREFIX), (snap_dir, SNAPSHOT_FILE_PREFIX)] {
+        let folder = dir.join(REPLACED_DIR);
+        if disk.exists(&folder) {
+            files.extend(sort_data_dir(disk, &folder, prefix)?);
+        }
     }
-    for old in sort_data_dir(disk, &folder, prefix)? {
-        disk.remove(&old.path).at("remove", &old.path)?;
-    }
-    Ok(())
+    Ok(files)
 }
 
 /// Moves `files` of `dir` into its folder of replaced files.
@@ -388,6 +403,21 @@ mod tests {
         assert_eq!(recover(&disk).unwrap(), (1..=20).collect::<Vec<_>>());
         replace(&mut store, 30).unwrap();
         assert_eq!(names(&disk, "/data/version-2/replaced"), ["snapshot.14"]);
+    }
+
+    #[test]
+    fn replaced_files_go_all_together_and_only_for_new_ones() {
+        let (disk, mut store) = database(&[3]);
+        let aside = || names(&disk, "/data/version-2/replaced");
+        replace(&mut store, 20).unwrap();
+        (21..=25).for_each(|zxid| store.append(&entry(zxid)).unwrap());
+        store.truncate_history(Zxid(24)).unwrap();
+        store.begin_replacement().unwrap();
+        store.finish_replacement().unwrap();
+        assert_eq!(aside(), ["log.1", "log.6", "snapshot.0", "snapshot.3"]);
+        save(&store, 24);
+        store.truncate_history(Zxid(22)).unwrap();
+        assert_eq!(aside(), ["snapshot.18"]);
     }
 
     #[test]
