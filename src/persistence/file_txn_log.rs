@@ -30,6 +30,7 @@ use super::disk::{Disk, LogFile};
 use super::error::{AtPath, PersistenceError};
 use super::file_names::{find_logs, make_log_name};
 use super::log_end::BATCH_RECORDS_MAX;
+use super::log_index::{LogIndex, LogPosition, SPACING_BYTES};
 use super::log_reader::{FILE_HEADER_BYTES, RECORD_HEAD_BYTES};
 use super::log_records::{LogRecords, put_record};
 use super::sync_mark::{self, MARK_BYTES};
@@ -82,6 +83,10 @@ struct OpenLog {
     path: PathBuf,
     /// The number of durable bytes.
     synced: u64,
+    /// The zxid in the name.
+    first_zxid: Zxid,
+    /// The last record that was added to the index.
+    indexed_offset: u64,
 }
 
 /// The transaction log of one data directory.
@@ -98,6 +103,7 @@ pub struct FileTxnLog {
     /// The transactions since the last sync.
     unsynced_txns: u64,
     failure: Option<String>,
+    index: LogIndex,
 }
 
 impl FileTxnLog {
@@ -112,7 +118,13 @@ impl FileTxnLog {
             last_zxid_seen: Zxid::NONE,
             unsynced_txns: 0,
             failure: None,
+            index: LogIndex::new(),
         }
+    }
+
+    /// The known positions of transactions in the files.
+    pub(super) fn index(&self) -> &LogIndex {
+        &self.index
     }
 
     /// Sets the last zxid that the log or a snapshot already holds.
@@ -125,8 +137,9 @@ impl FileTxnLog {
     /// [`commit`]: FileTxnLog::commit
     pub fn append(&mut self, entry: &TxnLogEntry) -> Result<(), PersistenceError> {
         self.make_room(1)?;
+        let start = self.buffer.len();
         put_record(&mut self.buffer, self.last_zxid_seen, entry)?;
-        self.appended(entry.zxid(), entry.zxid(), 1)
+        self.appended(start, entry.zxid(), entry.zxid(), 1)
     }
 
     /// Appends records, as [`append`](FileTxnLog::append) does.
@@ -138,8 +151,9 @@ impl FileTxnLog {
                 let last = self.last_zxid_seen;
                 return Err(PersistenceError::ZxidOrder { zxid: first, last });
             }
+            let start = self.buffer.len();
             self.buffer.extend_from_slice(&bytes);
-            self.appended(first, last, txns)?;
+            self.appended(start, first, last, txns)?;
         }
         refusal.map_or(Ok(()), Err)
     }
@@ -154,11 +168,24 @@ impl FileTxnLog {
         Ok(())
     }
 
-    /// Called when the buffer has the records of these transactions.
-    fn appended(&mut self, first: Zxid, last: Zxid, txns: u64) -> Result<(), PersistenceError> {
+    /// Called when the buffer has the records of these transactions, from `start` on.
+    fn appended(
+        &mut self,
+        start: usize,
+        first: Zxid,
+        last: Zxid,
+        txns: u64,
+    ) -> Result<(), PersistenceError> {
         if self.current.is_none() {
             let opened = self.open_log(first);
             self.current = Some(self.note_failure(opened)?);
+        }
+        if let Some(log) = &mut self.current {
+            let offset = log.file.position() + start as u64;
+            if offset >= log.indexed_offset + SPACING_BYTES {
+                log.indexed_offset = offset;
+                self.index.add(log.first_zxid, LogPosition { zxid: first, offset });
+            }
         }
         self.last_zxid_seen = last;
         self.unsynced_txns += txns;
@@ -205,7 +232,7 @@ impl FileTxnLog {
 
     /// The transactions from `zxid` on. Uncommitted ones may be missing.
     pub fn read(&self, zxid: Zxid) -> Result<TxnLogIterator, PersistenceError> {
-        TxnLogIterator::new(&self.disk, &self.log_dir, zxid)
+        Ok(TxnLogIterator::new(&self.disk, &self.log_dir, zxid)?.with_index(&self.index))
     }
 
     /// The last transaction in the files, `Zxid::NONE` if there is none. Unlike in Java, a file
@@ -241,6 +268,7 @@ impl FileTxnLog {
         if found.zxid() > zxid {
             cut = cut.saturating_sub((RECORD_HEAD_BYTES + found.bytes().len() + 1) as u64);
         }
+        self.index.clear();
         // Newest first, so that a crash in between leaves a log without a gap.
         let later: Vec<PathBuf> = entries.following_files().map(|file| file.path.clone()).collect();
         for path in later.iter().rev() {
@@ -268,6 +296,7 @@ impl FileTxnLog {
         let name = make_log_name(zxid);
         let path = self.log_dir.join(&name);
         log::info!("Creating new log file: {name}");
+        self.index.forget(|file| !self.disk.exists(&self.log_dir.join(make_log_name(file))));
         if self.disk.exists(&path) {
             // A crash left this file before its first commit. If it had readable records,
             // `last_zxid_seen` would be at least `zxid`, so this check is a second line of defence.
@@ -286,7 +315,7 @@ impl FileTxnLog {
             file.sync().at("fdatasync", &path)?;
             self.disk.sync_dir(&self.log_dir).at("sync", &self.log_dir)?;
         }
-        Ok(OpenLog { file, path, synced: FILE_HEADER_BYTES })
+        Ok(OpenLog { file, path, synced: FILE_HEADER_BYTES, first_zxid: zxid, indexed_offset: 0 })
     }
 
     /// Writes the buffered records to the file.

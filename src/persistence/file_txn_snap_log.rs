@@ -25,6 +25,7 @@ use super::file_names::{
 use super::file_snap::{FileSnap, Sessions, SnapshotInfo, SnapshotSink, SnapshotSource};
 use super::file_txn_log::{CommitReport, FileTxnLog, TxnLogOptions};
 use super::log_feed::{LogFeed, LoggedTxn};
+use super::log_index::LogIndex;
 use super::log_reader::{FILE_HEADER_BYTES, RECORD_HEAD_BYTES};
 use super::log_records::LogRecords;
 use super::log_since_snapshot::LogSinceSnapshot;
@@ -198,6 +199,11 @@ impl FileTxnSnapLog {
         &self.snap_log
     }
 
+    /// The known positions of transactions in the logs, for readers on other threads.
+    pub fn log_index(&self) -> &LogIndex {
+        self.txn_log.index()
+    }
+
     /// The log.
     #[cfg(test)]
     pub fn txn_log(&self) -> &FileTxnLog {
@@ -224,6 +230,7 @@ impl FileTxnSnapLog {
         listener: &mut dyn FnMut(ReplayedTxn<'_>),
     ) -> Result<RestoreReport, PersistenceError> {
         self.txn_log.close()?;
+        self.log_index().clear();
         check_restored(self.disk.as_ref(), &self.snap_dir)?;
         self.resume_replacement()?;
         self.snap_log.remove_temporary_files()?;
@@ -450,6 +457,7 @@ impl FileTxnSnapLog {
     /// Called when the logs were set aside. The next transaction follows `zxid`.
     pub(super) fn log_replaced(&mut self, zxid: Zxid) {
         self.begin_snapshot();
+        self.log_index().clear();
         self.txn_log.set_last_zxid_seen(zxid);
     }
 

@@ -47,6 +47,8 @@ pub(super) struct LogReader {
     pub(super) first_zxid: Zxid,
     /// Whether this is the newest file.
     pub(super) is_newest: bool,
+    /// The last record that was offered to a [`LogIndex`](super::LogIndex).
+    pub(super) indexed_offset: u64,
     /// No record from this offset on is read. Set when a server is seen to write the file: it may add
     /// records faster than they are read.
     horizon: u64,
@@ -75,6 +77,7 @@ impl LogReader {
             from,
             first_zxid,
             is_newest,
+            indexed_offset: 0,
             horizon: u64::MAX,
         })
     }

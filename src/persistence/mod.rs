@@ -16,6 +16,7 @@ mod file_txn_log;
 mod file_txn_snap_log;
 mod log_end;
 mod log_feed;
+mod log_index;
 mod log_reader;
 mod log_records;
 mod log_rest;
@@ -51,6 +52,7 @@ pub use file_txn_log::{CommitReport, FileTxnLog, TxnLogOptions};
 pub use file_txn_snap_log::{
     FileTxnSnapLog, ReplayedTxn, RestoreReport, RestoreTarget, SnapLogOptions, VERSION_DIR,
 };
+pub use log_index::LogIndex;
 pub use log_reader::{FILE_HEADER_BYTES, RECORD_BYTES_MAX, RECORD_HEAD_BYTES, RECORD_TRAILER};
 pub use log_records::LogRecords;
 pub use log_rest::{LogRest, find_log_rest};

@@ -14,6 +14,7 @@ use super::disk::Disk;
 use super::error::{AtPath, PersistenceError};
 use super::file_names::{LOG_FILE_PREFIX, ZxidFile, find_logs, log_files_from};
 use super::log_end::LogEnd;
+use super::log_index::{LogIndex, LogPosition, SPACING_BYTES};
 use super::log_reader::{FILE_HEADER_BYTES, LogReader, RECORD_HEAD_BYTES};
 use crate::jute::{Input, Jute, JuteError};
 use crate::proto::file::{FileHeader, TXNLOG_MAGIC};
@@ -43,6 +44,10 @@ pub struct TxnLogIterator {
     /// The number of them that [`take_doubt`](TxnLogIterator::take_doubt) has checked.
     settled_tails: usize,
     has_failed: bool,
+    /// Tells where to begin, and learns the positions that are passed.
+    index: Option<LogIndex>,
+    /// The transaction to look up there.
+    wanted: Zxid,
 }
 
 impl TxnLogIterator {
@@ -55,6 +60,23 @@ impl TxnLogIterator {
         let files = find_logs(disk.as_ref(), dir)?;
         let files = log_files_from(&files, from).iter().cloned().collect();
         Ok(TxnLogIterator::over(disk, files, from))
+    }
+
+    /// The same transactions, and some before them. The first one is after `zxid` only if the logs do
+    /// not go back so far.
+    pub fn near(
+        disk: &Arc<dyn Disk>,
+        dir: &Path,
+        zxid: Zxid,
+        index: &LogIndex,
+    ) -> Result<TxnLogIterator, PersistenceError> {
+        let entries = TxnLogIterator::new(disk, dir, zxid)?.with_index(index);
+        Ok(TxnLogIterator { from: Zxid(0), ..entries })
+    }
+
+    /// Skips as much of the first file as `index` allows. Damage in that part goes unnoticed.
+    pub(super) fn with_index(self, index: &LogIndex) -> TxnLogIterator {
+        TxnLogIterator { index: Some(index.clone()), ..self }
     }
 
     /// All transactions of one log, whatever its name.
@@ -79,6 +101,8 @@ impl TxnLogIterator {
             torn_tails: Vec::new(),
             settled_tails: 0,
             has_failed: false,
+            index: None,
+            wanted: from,
         }
     }
 
@@ -167,10 +191,14 @@ impl TxnLogIterator {
                     let Some(file) = self.files.pop_front() else { return Ok(None) };
                     let is_newest = self.files.is_empty();
                     let disk = self.disk.as_ref();
-                    self.reader.insert(LogReader::open(disk, file, self.from, is_newest)?)
+                    let mut reader = LogReader::open(disk, file, self.from, is_newest)?;
+                    if let Some(index) = &self.index {
+                        reader.skip_towards(self.wanted, index)?;
+                    }
+                    self.reader.insert(reader)
                 }
             };
-            match reader.next_record(decode)? {
+            match reader.next_record(self.index.as_ref(), decode)? {
                 Some(decoded) => return Ok(Some(decoded)),
                 None => {
                     if let Some(reader) = self.reader.take()
@@ -222,9 +250,23 @@ impl LogReader {
         Ok(reader)
     }
 
+    /// Goes to the last record that `index` knows and that is not after `zxid`, if it is still there.
+    fn skip_towards(&mut self, zxid: Zxid, index: &LogIndex) -> Result<(), PersistenceError> {
+        if self.offset == FILE_HEADER_BYTES
+            && let Some(known) = index.find(self.first_zxid, zxid)
+            && let Some(payload) = self.record_at(known.offset)?
+            && TxnHeader::decode(&mut Input::unbounded(&self.window[payload]))
+                .is_ok_and(|header| header.zxid == known.zxid)
+        {
+            self.offset = known.offset;
+        }
+        Ok(())
+    }
+
     /// The next record that the caller wants, decoded, or `None` at the end of the file.
     fn next_record<T>(
         &mut self,
+        index: Option<&LogIndex>,
         decode: &mut impl FnMut(&TxnHeader, &[u8]) -> Result<T, JuteError>,
     ) -> Result<Option<T>, PersistenceError> {
         loop {
@@ -247,6 +289,12 @@ impl LogReader {
             self.offset += (RECORD_HEAD_BYTES + payload.len() + 1) as u64;
             let header = TxnHeader::decode(&mut Input::unbounded(payload)).map_err(decode_error)?;
             self.last_zxid = header.zxid;
+            if let Some(index) = index
+                && start >= self.indexed_offset + SPACING_BYTES
+            {
+                self.indexed_offset = start;
+                index.add(self.first_zxid, LogPosition { zxid: header.zxid, offset: start });
+            }
             if header.zxid >= self.from {
                 return Ok(Some(decode(&header, payload).map_err(decode_error)?));
             }

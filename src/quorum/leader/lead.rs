@@ -53,12 +53,7 @@ pub fn lead(peer: &Arc<QuorumPeer>, mut database: QuorumDatabase) -> RoleResult 
         current_epoch: peer.epochs().current_epoch(),
         last_zxid: database.last_logged_zxid(),
     };
-    let source = TxnLogSource::new(
-        Arc::clone(database.snap_log.disk()),
-        database.snap_log.data_log_dir().to_owned(),
-        Arc::clone(database.snap_log.snap_log()),
-        peer.config().storage.snapshot_size_factor,
-    );
+    let source = TxnLogSource::new(&database.snap_log, peer.config().storage.snapshot_size_factor);
     let leader = Leader::new(peer, &database.db, source, summary, has_changed_tree, sender);
     let ended = Arc::clone(&leader);
     let _hook = peer.shutdown().on_request(move || ended.end("the server shuts down"));

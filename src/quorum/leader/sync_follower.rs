@@ -114,7 +114,16 @@ fn sync_from_log(
     peer: Zxid,
     writer: &mut Writer,
 ) -> Result<bool, LearnerError> {
-    let snapshots = match master.txn_log_source().snapshots() {
+    let (source, tree_bytes) = (master.txn_log_source(), master.zk_database().snapshot_bytes());
+    match source.is_worth_sending(peer, master.last_committed(), tree_bytes) {
+        Ok(true) => {}
+        Ok(false) => return Ok(false),
+        Err(error) => {
+            crate::client_line!(Error, "Unable to read txnlog from disk: {error}");
+            return Ok(false);
+        }
+    }
+    let snapshots = match source.snapshots() {
         Ok(snapshots) => snapshots,
         Err(error) => {
             crate::client_line!(Error, "Unable to list snapshots: {error}");
@@ -153,9 +162,8 @@ fn read_pass(
     let is_continued = sync.has_started();
     let from = sync.last();
     let committed = master.last_committed();
-    let mut records = match master.txn_log_source().read(from, is_continued) {
-        Ok(Some(records)) => records,
-        Ok(None) => return Ok(false),
+    let mut records = match master.txn_log_source().read(from) {
+        Ok(records) => records,
         Err(error) if !is_continued => {
             crate::client_line!(Error, "Unable to read txnlog from disk: {error}");
             return Ok(false);

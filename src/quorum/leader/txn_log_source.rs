@@ -4,40 +4,50 @@
 //! Reads the files while the SyncThread appends to them. An unreadable record in the newest file
 //! counts as its end: only committed transactions are sent, and memory has those that the files
 //! lack. In an older file it is a hole, and the learner needs a snapshot.
+//!
+//! Deliberate difference: `snapshotSizeFactor` compares what the learner lacks with the tree. Java
+//! compares whole log files, padding included, with the newest snapshot. Here a log may be larger
+//! than the tree, and that snapshot far smaller.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::persistence::disk::Disk;
-use crate::persistence::file_names::{find_logs, log_files_from};
-use crate::persistence::{FileSnap, PersistenceError, TxnLogIterator};
+use crate::persistence::{FileSnap, FileTxnSnapLog, LogIndex, PersistenceError, TxnLogIterator};
 use crate::proto::{TxnLogEntry, Zxid};
 
 /// Java's `snapshotSizeFactor`.
 const DEFAULT_SNAPSHOT_SIZE_FACTOR: f64 = 0.33;
+/// A DIFF within this limit and the next is sent however small the tree is. A snapshot might be
+/// shorter, but it ends the history in the learner's logs, and that of a backup which runs there.
+const SHORT_DIFF_TXNS_MAX: u64 = 10_000;
+/// Java's learners hold a whole DIFF in memory. Its leaders send as much from theirs: 500
+/// transactions of a megabyte.
+const SHORT_DIFF_BYTES_MAX: u64 = 500 << 20;
 
 /// Reads committed transactions from the log on disk, for learners.
 pub struct TxnLogSource {
     disk: Arc<dyn Disk>,
     log_dir: PathBuf,
+    index: LogIndex,
     snap: Arc<FileSnap>,
     snapshot_size_factor: f64,
 }
 
 impl TxnLogSource {
-    /// The log in `log_dir`. It is used if it is at most `snapshot_size_factor` times as large as
-    /// the newest snapshot in `snap`. A negative factor means never. Above 1 the default is used,
-    /// as in Java.
-    pub fn new(
-        disk: Arc<dyn Disk>,
-        log_dir: PathBuf,
-        snap: Arc<FileSnap>,
-        snapshot_size_factor: f64,
-    ) -> TxnLogSource {
+    /// The log of `files`. A negative `snapshot_size_factor` means that it is never used, and 0 that
+    /// there is no limit. Above 1 the default is used. All that is as in Java.
+    pub fn new(files: &FileTxnSnapLog, snapshot_size_factor: f64) -> TxnLogSource {
         let is_valid = snapshot_size_factor <= 1.0;
         let snapshot_size_factor =
             if is_valid { snapshot_size_factor } else { DEFAULT_SNAPSHOT_SIZE_FACTOR };
-        TxnLogSource { disk, log_dir, snap, snapshot_size_factor }
+        TxnLogSource {
+            disk: Arc::clone(files.disk()),
+            log_dir: files.data_log_dir().to_owned(),
+            index: files.log_index().clone(),
+            snap: Arc::clone(files.snap_log()),
+            snapshot_size_factor,
+        }
     }
 
     /// Whether the log may be used (`isTxnLogSyncEnabled`).
@@ -45,43 +55,46 @@ impl TxnLogSource {
         self.snapshot_size_factor >= 0.0
     }
 
-    /// The transactions from `zxid` on, if the log may be used. If there is no transaction `zxid`,
-    /// they begin at the start of the file that would have it. `is_continued` lifts the limit of
-    /// the size, because some were sent already.
-    pub fn read(
+    /// Whether the log goes back to `peer`, and the transactions after it, up to `committed`, are few
+    /// enough beside a tree of `tree_bytes`. Reads them as far as it has to.
+    pub fn is_worth_sending(
         &self,
-        zxid: Zxid,
-        is_continued: bool,
-    ) -> Result<Option<TxnLogRecords>, PersistenceError> {
-        let mut entries = TxnLogIterator::new(&self.disk, &self.log_dir, zxid)?;
-        if !is_continued {
-            let (size, limit) = (entries.storage_size()?, self.size_limit()?);
-            if limit > 0 && size > limit {
+        peer: Zxid,
+        committed: Zxid,
+        tree_bytes: u64,
+    ) -> Result<bool, PersistenceError> {
+        let limit = (tree_bytes as f64 * self.snapshot_size_factor) as u64;
+        let mut records = self.read(peer)?;
+        if records.first.as_ref().is_none_or(|first| first.zxid() > peer) {
+            return Ok(false);
+        }
+        if self.snapshot_size_factor <= 0.0 {
+            return Ok(true);
+        }
+        let (mut txns, mut size) = (0, 0);
+        while let Some(entry) = records.next()?.filter(|entry| entry.zxid() <= committed) {
+            if entry.zxid() > peer {
+                (txns, size) = (txns + 1, size + entry.bytes().len() as u64);
+            }
+            if size > limit && (txns > SHORT_DIFF_TXNS_MAX || size > SHORT_DIFF_BYTES_MAX) {
                 crate::client_line!(Info, "Txnlog size: {size} exceeds sizeLimit: {limit}");
-                return Ok(None);
+                return Ok(false);
             }
         }
-        let mut first = entries.next_of_history()?;
-        if first.as_ref().is_none_or(|first| first.zxid() != zxid) {
-            let files = find_logs(&*self.disk, &self.log_dir)?;
-            let start = log_files_from(&files, zxid).first().map_or(zxid, |file| file.zxid);
-            entries = TxnLogIterator::new(&self.disk, &self.log_dir, start)?;
-            first = entries.next_of_history()?;
-        }
-        Ok(Some(TxnLogRecords { first, entries }))
+        Ok(true)
+    }
+
+    /// The transactions from `zxid` on, and some before it. So the first one is after `zxid` only if
+    /// the log does not go back so far.
+    pub fn read(&self, zxid: Zxid) -> Result<TxnLogRecords, PersistenceError> {
+        let mut entries = TxnLogIterator::near(&self.disk, &self.log_dir, zxid, &self.index)?;
+        Ok(TxnLogRecords { first: entries.next_of_history()?, entries })
     }
 
     /// The zxids in the names of the snapshots, unordered. Includes unreadable ones.
     pub fn snapshots(&self) -> Result<Vec<Zxid>, PersistenceError> {
         let files = self.snap.find_n_recent_snapshots(usize::MAX)?;
         Ok(files.into_iter().map(|file| file.zxid).collect())
-    }
-
-    /// The limit in bytes. 0, if there is no snapshot, means no limit, as in Java.
-    fn size_limit(&self) -> Result<u64, PersistenceError> {
-        let Some(newest) = self.snap.find_most_recent_snapshot()? else { return Ok(0) };
-        let size = self.disk.open(&newest.path).and_then(|file| file.size()).unwrap_or(0);
-        Ok((size as f64 * self.snapshot_size_factor) as u64)
     }
 }
 

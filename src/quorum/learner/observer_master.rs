@@ -113,9 +113,7 @@ impl ObserverMaster {
             state: Mutex::new(Rank::LeaderState, state),
             has_committed: Condvar::new(),
             txn_log_source: TxnLogSource::new(
-                Arc::clone(database.snap_log.disk()),
-                database.snap_log.data_log_dir().to_owned(),
-                Arc::clone(database.snap_log.snap_log()),
+                &database.snap_log,
                 peer.config().storage.snapshot_size_factor,
             ),
             diff_throttler: throttler(SyncType::Diff, &live.max_concurrent_diff_syncs),
