@@ -31,6 +31,7 @@ pub mod rolling_file;
 pub mod send_queue;
 pub mod sync;
 pub mod text_file;
+pub mod text_lines;
 pub mod thread;
 pub mod time;
 mod tls_session;

@@ -22,7 +22,7 @@ pub const BYTES_MAX: u64 = 16 << 20;
 const PIPE_TIMEOUT_SECS: i64 = 30;
 
 const BOM: char = '\u{feff}';
-const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
+pub(super) const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
 
 /// A file that could not be read as text. Shown as `PATH: CAUSE`, without any of its content.
 #[derive(Debug, thiserror::Error)]
@@ -185,7 +185,8 @@ fn read_to_end(file: &File, bytes_max: u64) -> Result<Vec<u8>, Cause> {
     }
 }
 
-fn from_utf16(bytes: &[u8], is_big_endian: bool) -> Result<String, DecodeError> {
+/// The text as it is, with its BOM and line ends.
+pub(super) fn from_utf16(bytes: &[u8], is_big_endian: bool) -> Result<String, DecodeError> {
     let (pairs, rest) = bytes.as_chunks::<2>();
     let unit = if is_big_endian { u16::from_be_bytes } else { u16::from_le_bytes };
     let mut text = String::with_capacity(pairs.len());

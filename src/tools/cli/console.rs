@@ -1,38 +1,45 @@
 //! Lines from a pipe or a file. They are echoed behind the prompt, as Java's line editor (JLine)
 //! does without a terminal: it assumes one of 80 columns.
 
-use std::io::{self, BufRead};
+use std::io::{self, StdinLock};
 
+use crate::common::text_file::Cause;
+use crate::common::text_lines::TextLines;
 use crate::tools::output::Output;
 
 const COLUMNS: usize = 80;
+/// Far above any `jute.maxbuffer` in use.
+const LINE_BYTES_MAX: usize = 256 << 20;
 
 /// Prints one event.
 pub(super) type Printer = Box<dyn FnMut(String) + Send>;
 
 /// The source of the shell's lines.
 pub(super) trait Console {
-    /// The next line; `None` at the end.
-    fn read_line(&mut self, prompt: &str, out: &mut Output) -> Option<String>;
+    /// The next line; `None` at the end. Errors: the line is no text, and must not run.
+    fn read_line(&mut self, prompt: &str, out: &mut Output) -> Option<Result<String, Cause>>;
 }
 
 /// Standard input that is no terminal.
-pub(super) struct Pipe;
+///
+/// Difference: Java shows a last line without a line end, but does not run it.
+pub(super) struct Pipe(TextLines<StdinLock<'static>>);
+
+impl Pipe {
+    pub(super) fn stdin() -> Pipe {
+        Pipe(TextLines::new(io::stdin().lock(), LINE_BYTES_MAX))
+    }
+}
 
 impl Console for Pipe {
-    fn read_line(&mut self, prompt: &str, out: &mut Output) -> Option<String> {
+    fn read_line(&mut self, prompt: &str, out: &mut Output) -> Option<Result<String, Cause>> {
         out.print(format_args!("{prompt}"));
         out.flush();
-        let mut bytes = Vec::new();
-        // An unreadable input is at its end.
-        io::stdin().lock().read_until(b'\n', &mut bytes).unwrap_or(0);
-        let text = String::from_utf8_lossy(&bytes);
-        let line = text.strip_suffix('\n').map(|line| line.strip_suffix('\r').unwrap_or(line));
-        out.print(format_args!("{}", folded(prompt, line.unwrap_or(&text))));
-        // Compat: Java shows a last line without its end, and does not run it. It may be half a line.
-        let line = line?;
-        out.println(format_args!(""));
-        Some(line.to_owned())
+        let line = self.0.next()?;
+        out.println(format_args!("{}", folded(prompt, line.as_deref().unwrap_or(""))));
+        // Another thread prints the events that the command causes.
+        out.flush();
+        Some(line)
     }
 }
 

@@ -29,6 +29,10 @@ use std::ffi::OsString;
 
 /// Runs the shell. `version` is the answer to its command `version`.
 pub fn run(args: impl Iterator<Item = OsString>, version: &str) -> std::process::ExitCode {
-    let args: Vec<String> = args.map(|arg| arg.to_string_lossy().into_owned()).collect();
+    // A replacement character would be stored as data.
+    let Ok(args) = args.map(OsString::into_string).collect::<Result<Vec<_>, _>>() else {
+        eprintln!("Not run: an argument is not valid UTF-8");
+        return std::process::ExitCode::FAILURE;
+    };
     shell::run(&args, version).into()
 }

@@ -79,7 +79,7 @@ pub(super) fn run(args: &[String], version: &str) -> Code {
         if shell.options.command.is_empty() {
             match terminal {
                 Some(mut terminal) => shell.talk(&mut terminal, &mut out),
-                None => shell.talk(&mut Pipe, &mut out),
+                None => shell.talk(&mut Pipe::stdin(), &mut out),
             }
         } else {
             let words = shell.options.command.clone();
@@ -192,10 +192,19 @@ impl<'v> Shell<'v> {
         if let Some(zk) = self.session.borrow().as_ref() {
             zk.wait_for_connection(PROMPT_WAIT);
         }
+        let mut has_refused_line = false;
         while !self.is_over {
             let state = self.state().name();
             let prompt = format!("[zk: {}({state}) {}] ", self.host, self.history.len());
-            let Some(mut line) = console.read_line(&prompt, out) else { return };
+            let mut line = match console.read_line(&prompt, out) {
+                Some(Ok(line)) => line,
+                Some(Err(cause)) => {
+                    out.complain(&format!("Not run: standard input: {cause}"));
+                    has_refused_line = true;
+                    continue;
+                }
+                None => break,
+            };
             if let Some(expanded) = expanded(&line, self.history.last().map(String::as_str)) {
                 out.println(format_args!("{expanded}"));
                 line = expanded;
@@ -206,6 +215,9 @@ impl<'v> Shell<'v> {
                 self.process(&words, out);
                 out.flush();
             }
+        }
+        if has_refused_line {
+            self.exit_code = self.exit_code.max(1);
         }
     }
 
@@ -224,7 +236,8 @@ impl<'v> Shell<'v> {
     }
 
     fn process_zk_cmd(&mut self, words: &[String], out: &mut Output) -> Result<(), Failure> {
-        let name = words.first().map_or("", String::as_str);
+        // ZooKeeper 3.10 has `exit`. The usage stays that of 3.9.
+        let name = words.first().map_or("", |name| if name == "exit" { "quit" } else { name });
         let command = COMMANDS.iter().find(|command| command.name == name);
         if command.is_none() && !LOCAL_COMMANDS.iter().any(|(local, _)| *local == name) {
             out.note(&usage());

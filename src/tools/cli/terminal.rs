@@ -15,6 +15,7 @@ use super::commands;
 use super::console::{Console, Printer};
 use super::subtree::sorted;
 use super::zoo_keeper::Session;
+use crate::common::text_file::Cause;
 use crate::tools::output::{Output, is_colored};
 
 /// A terminal.
@@ -43,7 +44,7 @@ impl Terminal {
 }
 
 impl Console for Terminal {
-    fn read_line(&mut self, prompt: &str, out: &mut Output) -> Option<String> {
+    fn read_line(&mut self, prompt: &str, out: &mut Output) -> Option<Result<String, Cause>> {
         out.flush();
         let shown = match is_colored() {
             true => format!("\x1b[1;34m{prompt}\x1b[0m"),
@@ -51,7 +52,7 @@ impl Console for Terminal {
         };
         loop {
             match self.editor.readline(&(prompt, shown.as_str())) {
-                Ok(line) => return Some(line),
+                Ok(line) => return Some(Ok(line)),
                 // Ctrl-C drops the line.
                 Err(ReadlineError::Interrupted) => {}
                 // So does a pasted byte that is not UTF-8.
