@@ -1,16 +1,26 @@
 //! The syntax of property files (Java: `java.util.Properties.load` of an `InputStream`), and changes
 //! of such files that leave everything else in them as it was.
 //!
-//! Bytes are ISO-8859-1. We do not use the `java-properties` crate: it refuses escaped surrogate
-//! pairs (`\u`), treats comments after a continued empty line differently, and needs two regular
-//! expressions.
+//! Bytes are ISO-8859-1. Unlike Java we also read what [`text_file`] recognises: UTF-8 with a BOM,
+//! and UTF-16.
+//!
+//! We do not use the `java-properties` crate: it refuses escaped surrogate pairs (`\u`), treats
+//! comments after a continued empty line differently, and needs two regular expressions.
 
 use std::collections::BTreeMap;
 
-/// A `\u` escape without four hexadecimal digits; the text is Java's.
+use super::text_file::{self, DecodeError, Encoding, UTF8_BOM};
+
+/// A file that is no properties file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("Malformed \\uxxxx encoding.")]
-pub struct MalformedEscape;
+pub enum SyntaxError {
+    /// A `\u` escape without four hexadecimal digits, in this line. The first sentence is Java's.
+    #[error("Malformed \\uxxxx encoding. In line {0}, write a backslash as \\\\")]
+    MalformedEscape(usize),
+    /// Invalid UTF-16.
+    #[error(transparent)]
+    Decode(#[from] DecodeError),
+}
 
 /// A key with its value, and its place in the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,38 +31,96 @@ pub struct Entry {
     pub value: String,
     /// The line in which the key stands; the first one is 1.
     pub line: usize,
+    /// Whether a single backslash precedes a letter or digit of the value, as in a Windows path.
+    /// It is not part of the value.
+    pub has_lost_backslash: bool,
 }
 
 /// Returns the entries in the order of the file, also those that a later one replaces.
-pub fn entries(bytes: &[u8]) -> Result<Vec<Entry>, MalformedEscape> {
+pub fn entries(bytes: &[u8]) -> Result<Vec<Entry>, SyntaxError> {
+    match Encoding::of(bytes) {
+        Encoding::Unmarked => parse(bytes, latin_1),
+        Encoding::Utf8 | Encoding::Utf16 { .. } => {
+            parse(text_file::decode_lenient(bytes)?.as_bytes(), utf_8)
+        }
+    }
+}
+
+/// Returns the keys and values, sorted by key. The last value of a repeated key counts.
+pub fn load(bytes: &[u8]) -> Result<BTreeMap<String, String>, SyntaxError> {
+    entries(bytes).map(by_key)
+}
+
+/// Returns the file without the entries whose key `is_dropped` selects, and with `lines` at its
+/// end. Comments, escapes, the order of the others, the encoding and the line ends stay.
+pub fn replace(
+    bytes: &[u8],
+    is_dropped: impl Fn(&str) -> bool,
+    lines: &str,
+) -> Result<Vec<u8>, SyntaxError> {
+    entries(bytes)?; // Its errors know their line.
+    let Encoding::Utf16 { is_big_endian } = Encoding::of(bytes) else {
+        let end = line_end(bytes);
+        let mut new = without(bytes, is_dropped, end);
+        new.extend_from_slice(lines.replace('\n', end).as_bytes());
+        return Ok(new);
+    };
+    let text = text_file::from_utf16(bytes, is_big_endian)?;
+    let new = utf_8(&replace(text.as_bytes(), is_dropped, lines)?);
+    let bytes_of = if is_big_endian { u16::to_be_bytes } else { u16::to_le_bytes };
+    Ok(new.encode_utf16().flat_map(bytes_of).collect())
+}
+
+fn parse(bytes: &[u8], decode: fn(&[u8]) -> String) -> Result<Vec<Entry>, SyntaxError> {
     let (mut rest, mut line) = (bytes, Vec::new());
     let (mut found, mut number, mut counted) = (Vec::new(), 1, 0);
     while let Some(entry) = read_line(&mut rest, &mut line) {
         let start = bytes.len().saturating_sub(rest.len() + entry.len());
-        let before = bytes.get(counted..start).unwrap_or_default();
-        number += before.iter().filter(|byte| **byte == b'\n').count();
+        let ends_line =
+            |at: &usize| matches!(bytes[*at..], [b'\n', ..] | [b'\r', 0..=9 | 11.., ..]);
+        number += (counted..start).filter(ends_line).count();
         counted = start;
         let (key, value) = split(&line);
-        found.push(Entry { key: unescape(key)?, value: unescape(value)?, line: number });
+        let (key, value) = (decode(key), decode(value));
+        let malformed = SyntaxError::MalformedEscape(number);
+        found.push(Entry {
+            key: unescape(&key).ok_or(malformed)?,
+            value: unescape(&value).ok_or(malformed)?,
+            line: number,
+            has_lost_backslash: has_lost_backslash(&value),
+        });
     }
     Ok(found)
 }
 
-/// Returns the keys and values, sorted by key. The last value of a repeated key counts.
-pub fn load(bytes: &[u8]) -> Result<BTreeMap<String, String>, MalformedEscape> {
-    let mut properties = BTreeMap::new();
-    for entry in entries(bytes)? {
-        properties.insert(entry.key, entry.value);
-    }
-    Ok(properties)
+fn by_key(entries: Vec<Entry>) -> BTreeMap<String, String> {
+    entries.into_iter().map(|entry| (entry.key, entry.value)).collect()
 }
 
-/// Returns the file without the entries whose key `is_dropped` selects. Comments, escapes and the
-/// order of the others stay. Further lines may be appended to the result.
-pub fn without(
-    bytes: &[u8],
-    is_dropped: impl Fn(&str) -> bool,
-) -> Result<Vec<u8>, MalformedEscape> {
+fn latin_1(bytes: &[u8]) -> String {
+    bytes.iter().copied().map(char::from).collect()
+}
+
+fn utf_8(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}
+
+fn has_lost_backslash(raw: &str) -> bool {
+    let is_lost = |after: &str| after.starts_with(|c: char| c.is_alphanumeric() && c != 'u');
+    raw.replace("\\\\", "").split('\\').skip(1).any(is_lost)
+}
+
+/// The end of the first line.
+fn line_end(bytes: &[u8]) -> &'static str {
+    match bytes.iter().position(|byte| matches!(byte, b'\r' | b'\n')).map(|at| &bytes[at..]) {
+        Some([b'\r', b'\n', ..]) => "\r\n",
+        Some([b'\r', ..]) => "\r",
+        _ => "\n",
+    }
+}
+
+/// The file without some entries, ready for further lines.
+fn without(bytes: &[u8], is_dropped: impl Fn(&str) -> bool, end: &str) -> Vec<u8> {
     let (mut rest, mut line, mut kept) = (bytes, Vec::new(), Vec::with_capacity(bytes.len()));
     loop {
         let before = rest;
@@ -61,7 +129,7 @@ pub fn without(
         let comments = before.len().saturating_sub(rest.len() + entry_bytes);
         kept.extend_from_slice(before.get(..comments).unwrap_or_default());
         let Some(entry) = entry else { break };
-        if !is_dropped(&unescape(split(&line).0)?) {
+        if !unescape(&latin_1(split(&line).0)).is_some_and(|key| is_dropped(&key)) {
             kept.extend_from_slice(entry);
             continue;
         }
@@ -72,14 +140,15 @@ pub fn without(
             rest = rest.strip_prefix(b"\n").unwrap_or(rest);
         }
     }
-    if kept.last().is_some_and(|last| *last != b'\n') {
-        kept.push(b'\n');
+    if kept != UTF8_BOM && kept.last().is_some_and(|last| !matches!(last, b'\r' | b'\n')) {
+        kept.extend_from_slice(end.as_bytes());
     }
-    // Behind a backslash the appended line would continue the last one.
+    // After a backslash the appended line would continue the last one. An LF after a CR would be no
+    // line of its own.
     if kept.iter().rfind(|byte| !matches!(byte, b'\r' | b'\n')) == Some(&b'\\') {
-        kept.push(b'\n');
+        kept.extend_from_slice(if kept.ends_with(b"\r") { b"\r" } else { end.as_bytes() });
     }
-    Ok(kept)
+    kept
 }
 
 /// The text that stands for a value in a file, behind the `=`.
@@ -98,19 +167,8 @@ pub fn escape_value(value: &str) -> String {
 }
 
 /// As [`load`], of text (Java: `Properties.load` of a `Reader`).
-pub fn load_text(text: &str) -> Result<BTreeMap<String, String>, MalformedEscape> {
-    let mut bytes = Vec::with_capacity(text.len());
-    for c in text.chars() {
-        match u8::try_from(c) {
-            Ok(byte) => bytes.push(byte),
-            Err(_) => {
-                for unit in c.encode_utf16(&mut [0; 2]) {
-                    bytes.extend_from_slice(format!("\\u{unit:04x}").as_bytes());
-                }
-            }
-        }
-    }
-    load(&bytes)
+pub fn load_text(text: &str) -> Result<BTreeMap<String, String>, SyntaxError> {
+    parse(text.as_bytes(), utf_8).map(by_key)
 }
 
 const fn is_blank(byte: u8) -> bool {
@@ -128,6 +186,10 @@ fn read_line<'a>(rest: &mut &'a [u8], line: &mut Vec<u8>) -> Option<&'a [u8]> {
         *rest = after;
         let is_newline = matches!(byte, b'\r' | b'\n');
         if at_start {
+            if let Some(after_bom) = from_here.strip_prefix(UTF8_BOM) {
+                *rest = after_bom;
+                continue;
+            }
             if is_blank(byte) || (is_newline && !is_continued) {
                 continue;
             }
@@ -196,34 +258,31 @@ fn split(line: &[u8]) -> (&[u8], &[u8]) {
     (key, value)
 }
 
-fn unescape(raw: &[u8]) -> Result<String, MalformedEscape> {
+/// `None` if a `\u` lacks its four hexadecimal digits.
+fn unescape(raw: &str) -> Option<String> {
     // Collects UTF-16 units, because two escapes may form one character. Half a pair becomes
     // U+FFFD.
     let mut units = Vec::with_capacity(raw.len());
-    let mut rest = raw.iter();
-    while let Some(&byte) = rest.next() {
-        if byte != b'\\' {
-            units.push(u16::from(byte));
-            continue;
+    let mut rest = raw.chars();
+    while let Some(mut c) = rest.next() {
+        if c == '\\' {
+            c = match rest.next() {
+                Some('u') => {
+                    let add_digit = |unit: u32, _| Some(unit * 16 + rest.next()?.to_digit(16)?);
+                    units.push(u16::try_from((0..4).try_fold(0, add_digit)?).ok()?);
+                    continue;
+                }
+                Some('t') => '\t',
+                Some('r') => '\r',
+                Some('n') => '\n',
+                Some('f') => '\x0c',
+                Some(other) => other,
+                None => break,
+            };
         }
-        match rest.next() {
-            Some(b'u') => {
-                let (digits, after) = rest.as_slice().split_at_checked(4).ok_or(MalformedEscape)?;
-                let unit = digits.iter().try_fold(0_u32, |unit, digit| {
-                    Some(unit * 16 + char::from(*digit).to_digit(16)?)
-                });
-                units.push(unit.and_then(|unit| u16::try_from(unit).ok()).ok_or(MalformedEscape)?);
-                rest = after.iter();
-            }
-            Some(b't') => units.push(u16::from(b'\t')),
-            Some(b'r') => units.push(u16::from(b'\r')),
-            Some(b'n') => units.push(u16::from(b'\n')),
-            Some(b'f') => units.push(0x0c),
-            Some(&other) => units.push(u16::from(other)),
-            None => {}
-        }
+        units.extend_from_slice(c.encode_utf16(&mut [0; 2]));
     }
-    Ok(String::from_utf16_lossy(&units))
+    Some(String::from_utf16_lossy(&units))
 }
 
 #[cfg(test)]
@@ -253,8 +312,8 @@ mod tests {
         check("a\\ b\\=c=1", &[("a b=c", "1")]);
         check("a=\\t\\n\\q\\\\", &[("a", "\t\nq\\")]);
         check("a=\\u00e9\\ud83d\\ude00", &[("a", "é😀")]);
-        assert_eq!(load(b"a=\\u00g0"), Err(MalformedEscape));
-        assert_eq!(load(b"a=\\u00"), Err(MalformedEscape));
+        assert_eq!(load(b"a=\\u00g0"), Err(SyntaxError::MalformedEscape(1)));
+        assert_eq!(load(b"\ra=\\u00"), Err(SyntaxError::MalformedEscape(2)));
     }
 
     #[test]
@@ -293,7 +352,7 @@ mod tests {
     #[test]
     fn other_entries_and_comments_survive_a_change() {
         let check = |text: &str, expected: &str| {
-            let kept = without(text.as_bytes(), |key| key.starts_with("server.")).unwrap();
+            let kept = replace(text.as_bytes(), |key| key.starts_with("server."), "").unwrap();
             assert_eq!(String::from_utf8(kept).unwrap(), expected, "{text:?}");
         };
         check("", "");
@@ -302,16 +361,32 @@ mod tests {
         check("server.1=x\\\n  y\\\n  z\n  b=2\n", "  b=2\n");
         check("se\\u0072ver.1=x\n#server.2=y", "#server.2=y\n");
         check("a=b\\", "a=b\\\n\n");
-        check("a=b\\\r\n", "a=b\\\r\n\n");
-        assert_eq!(without(b"\\u00=1", |_| false), Err(MalformedEscape));
+        check("a=b\\\r\n", "a=b\\\r\n\r\n");
+        assert_eq!(replace(b"\\u00=1", |_| false, ""), Err(SyntaxError::MalformedEscape(1)));
+    }
+
+    #[test]
+    fn a_change_keeps_the_encoding_and_the_line_ends() {
+        let encodings: [fn(&str) -> Vec<u8>; 3] = [
+            |text| text.as_bytes().to_vec(),
+            |text| text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            |text| text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        ];
+        for encode in encodings {
+            for (bom, end) in
+                ["", "\u{feff}"].map(|b| ["\n", "\r\n", "\r"].map(|e| (b, e))).concat()
+            {
+                let file = |text: &str| encode(&format!("{bom}{}", text.replace('\n', end)));
+                let new = replace(&file("a=1\n# für €\nb=\\\\é"), |key| key == "a", "c=3\n");
+                assert_eq!(new, Ok(file("# für €\nb=\\\\é\nc=3\n")), "{bom:?} {end:?}");
+            }
+        }
     }
 
     /// The same values after a change, and an appended line that nothing swallows. `a` is dropped.
     fn check_change(text: &[u8]) {
-        let (Ok(mut expected), Ok(mut kept)) = (load(text), without(text, |key| key == "a")) else {
-            return;
-        };
-        kept.extend_from_slice(b"appended=1\n");
+        let kept = replace(text, |key| key == "a", "appended=1\n");
+        let (Ok(mut expected), Ok(kept)) = (load(text), kept) else { return };
         expected.remove("a");
         // A lone backslash at the end of a file is an empty key. In front of a line it is nothing.
         expected.remove("");

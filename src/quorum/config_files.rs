@@ -13,8 +13,8 @@
 //! whole, old or new.
 //!
 //! Deliberate differences:
-//! - `zoo.cfg` keeps comments, order and escapes. Java drops the first two, and a backslash of a
-//!   value halves with each change.
+//! - `zoo.cfg` keeps comments, order, escapes, encoding and line ends. Java drops the first two, and
+//!   a backslash of a value halves with each change.
 //! - `clientPortListenBacklog` stays. Java drops every key that begins with `clientPort`.
 //! - New files have the owner and the access rights of `zoo.cfg`, which may hold passwords.
 
@@ -27,7 +27,7 @@ use std::sync::Arc;
 use super::verifier::QuorumVerifier;
 use crate::common::config::is_member_key;
 use crate::common::java_number::trim;
-use crate::common::properties::{self, MalformedEscape, escape_value};
+use crate::common::properties::{self, SyntaxError, escape_value};
 use crate::persistence::disk::{Disk, read_file};
 use crate::proto::{ServerId, Zxid};
 
@@ -120,10 +120,9 @@ impl ConfigFiles {
             ports.extend(["secureClientPort", "secureClientPortAddress"]);
         }
         let old = self.read(&self.config_file)?;
-        let mut new = properties::without(&old, |key| is_replaced(trim(key), &ports))
+        let pointer = format!("dynamicConfigFile={}\n", escape_value(&canonical(&dynamic)?));
+        let new = properties::replace(&old, |key| is_replaced(trim(key), &ports), &pointer)
             .map_err(|error| at("read", &self.config_file, malformed(error)))?;
-        let pointer = escape_value(&canonical(&dynamic)?);
-        new.extend_from_slice(format!("dynamicConfigFile={pointer}\n").as_bytes());
         if new != old {
             self.write(&self.config_file, &new)?;
         }
@@ -227,7 +226,7 @@ fn directory(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-fn malformed(error: MalformedEscape) -> io::Error {
+fn malformed(error: SyntaxError) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, error)
 }
 

@@ -14,7 +14,7 @@ use super::four_letter_word_main::{client_properties, tls_settings};
 use super::output::Output;
 use crate::client::{ClientError, Endpoint, Security, ZooKeeper};
 use crate::common::exit_code::ExitCode;
-use crate::common::krb5_conf;
+use crate::common::{krb5_conf, text_file};
 use crate::proto::messages::ReconfigRequest;
 use crate::proto::{Code, Zxid};
 use crate::tree::quotas::CONFIG_NODE;
@@ -123,7 +123,9 @@ fn request(
     let new_members = match (text("members"), line.value("file")) {
         (Some(_), Some(_)) => return Err(wrong("-members and -file exclude each other")),
         (members, None) => members,
-        (None, Some(file)) => Some(read(file)?),
+        (None, Some(file)) => {
+            Some(read(file)?.lines().map(str::trim).collect::<Vec<_>>().join("\n"))
+        }
     };
     if is_incremental && new_members.is_some() {
         return Err(wrong("-add and -remove cannot stand beside -members or -file"));
@@ -139,8 +141,7 @@ fn request(
 }
 
 fn read(file: &str) -> Result<String, ToolError> {
-    std::fs::read_to_string(Path::new(file))
-        .map_err(|error| ToolError::unexpected(format!("{file}: {error}")))
+    text_file::read(Path::new(file)).map_err(ToolError::unexpected)
 }
 
 fn read_credentials(file: &str) -> Result<(String, String), ToolError> {

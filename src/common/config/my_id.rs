@@ -6,6 +6,7 @@ use std::path::Path;
 use super::error::ConfigError;
 use super::surroundings::Surroundings;
 use crate::common::java_number::parse_long;
+use crate::common::text_file;
 use crate::proto::ServerId;
 
 /// Stands for "not set" (`UNSET_SERVERID`).
@@ -14,23 +15,26 @@ const UNSET_SERVER_ID: ServerId = ServerId(-1);
 const SHOWN_CHARS_MAX: usize = 64;
 
 /// The number in `data_dir/myid`; `None` if there is no such file, or -1 in it. Errors: the file
-/// cannot be read, or its first line is no number.
+/// cannot be read, or its first line that is not empty is no number.
 pub(crate) fn read_my_id(
     data_dir: &Path,
     surroundings: &dyn Surroundings,
 ) -> Result<Option<ServerId>, ConfigError> {
     let path = data_dir.join("myid");
-    let bytes = surroundings
-        .read_file(&path)
-        .map_err(|error| ConfigError::config(format!("{}: {error}", path.display())))?;
+    let in_file = |why: String| ConfigError::config(format!("{}: {why}", path.display()));
+    let bytes = surroundings.read_file(&path).map_err(|error| in_file(error.to_string()))?;
     let Some(bytes) = bytes else { return Ok(None) };
-    let text = String::from_utf8_lossy(&bytes);
-    let line = text.split(['\n', '\r']).next().unwrap_or_default();
+    let text = text_file::decode_lenient(&bytes).map_err(|error| in_file(error.to_string()))?;
+    let mut lines = text.lines().map(str::trim).zip(1..);
+    let (line, number) = lines.find(|(line, _)| !line.is_empty()).unwrap_or(("", 1));
     let id = parse_long(line).ok_or_else(|| {
         // After a crash the file may be full of zeros.
         let visible = |c: char| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c };
         let shown: String = line.chars().take(SHOWN_CHARS_MAX).map(visible).collect();
-        ConfigError::config(format!("serverid {shown} is not a number"))
+        in_file(format!(
+            "serverid {shown} is not a number. Line {number} must hold this server's id and nothing \
+             else"
+        ))
     })?;
     Ok(Some(ServerId(id)).filter(|id| *id != UNSET_SERVER_ID))
 }

@@ -27,6 +27,7 @@ use super::surroundings::{Machine, Surroundings};
 use super::system_properties::SystemProperties;
 use crate::common::java_number::{parse_boolean, parse_long, trim};
 use crate::common::properties;
+use crate::common::text_file::{self, Encoding};
 use crate::proto::{ServerId, Zxid};
 
 /// A checked configuration.
@@ -88,9 +89,8 @@ impl Configuration {
         let is_replaced = |key: &str| {
             is_member_key(trim(key)) || ["dynamicConfigFile", "peerType"].contains(&trim(key))
         };
-        let mut text = properties::without(&read(file, &Machine)?, is_replaced)
+        let text = properties::replace(&read(file, &Machine)?, is_replaced, members)
             .map_err(|error| ConfigError::config(error.to_string()).in_file(file))?;
-        text.extend_from_slice(members.as_bytes());
         Self::from_file(&text, file, system, &Machine)
     }
 
@@ -220,8 +220,7 @@ impl<'a> Parser<'a> {
     }
 
     fn run(&mut self, bytes: &[u8]) -> Result<Configuration, ConfigError> {
-        let untrimmed = load(bytes)?;
-        let file = trimmed(&untrimmed);
+        let file = load(bytes)?;
         let given = self.system.clone();
         for (key, value) in &file {
             self.read_key(key, value, file.contains_key("dynamicConfigFile"))?;
@@ -229,13 +228,12 @@ impl<'a> Parser<'a> {
         self.check_keys()?;
         self.read_metrics_provider(&file)?;
         let members = match self.quorum.dynamic_config_file.clone() {
-            // Compat: Java trims the values of all keys except these.
-            None => untrimmed,
+            None => file.clone(),
             Some(path) => self.read_dynamic_file(&path)?,
         };
         let (server_id, is_distributed, is_member) = self.check_members(&members)?;
         self.server.read_system_properties(&self.system, self.surroundings, &mut self.notes)?;
-        self.server.initial_config = Secret::new(bytes);
+        self.server.initial_config = Secret::new(&readable(bytes));
         let quorum = match server_id {
             Some(server_id) if is_distributed => {
                 Some(self.ensemble(server_id, is_member, members)?)
@@ -254,11 +252,10 @@ impl<'a> Parser<'a> {
 
     /// The steps of `run`, also behind an error.
     fn run_to_the_end(&mut self, bytes: &[u8]) -> (Configuration, Vec<ConfigError>) {
-        let untrimmed = match load(bytes) {
+        let file = match load(bytes) {
             Ok(file) => file,
             Err(error) => return (Configuration::default(), vec![error]),
         };
-        let file = trimmed(&untrimmed);
         let is_dynamic = file.contains_key("dynamicConfigFile");
         let read = |(key, value): (&String, &String)| self.read_key(key, value, is_dynamic).err();
         let mut errors: Vec<ConfigError> = file.iter().filter_map(read).collect();
@@ -268,7 +265,7 @@ impl<'a> Parser<'a> {
         add(&mut errors, self.check_keys().err());
         add(&mut errors, self.read_metrics_provider(&file).err());
         let members = match self.quorum.dynamic_config_file.clone() {
-            None => Ok(untrimmed),
+            None => Ok(file.clone()),
             Some(path) => self.read_dynamic_file(&path),
         };
         let members = members.unwrap_or_else(|error| {
@@ -496,7 +493,10 @@ impl<'a> Parser<'a> {
                 }
             }
             if server_id.is_none() {
-                return Err(ConfigError::config("myid file is missing"));
+                return Err(ConfigError::config(format!(
+                    "myid file is missing: {} must hold the N of this server's line server.N",
+                    self.server.data_dir.join("myid").display()
+                )));
             }
         }
         Ok((server_id, is_distributed, is_member))
@@ -600,14 +600,18 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// Parses the keys and values of a file.
+/// The keys and values of a file, without blanks around them. Java keeps those of members, and then
+/// refuses them.
 fn load(bytes: &[u8]) -> Result<BTreeMap<String, String>, ConfigError> {
-    properties::load(bytes).map_err(|error| ConfigError::config(error.to_string()))
+    let file = properties::load(bytes).map_err(|error| ConfigError::config(error.to_string()))?;
+    Ok(file.iter().map(|(key, value)| (trim(key).to_owned(), trim(value).to_owned())).collect())
 }
 
-/// Trims values as Java does for most settings.
-fn trimmed(file: &BTreeMap<String, String>) -> BTreeMap<String, String> {
-    file.iter().map(|(key, value)| (trim(key).to_owned(), trim(value).to_owned())).collect()
+/// The file for those who show it, and must find its secrets: never UTF-16.
+fn readable(bytes: &[u8]) -> Vec<u8> {
+    let is_marked = Encoding::of(bytes) != Encoding::Unmarked;
+    let text = text_file::decode_lenient(bytes).ok().filter(|_| is_marked);
+    text.map_or_else(|| bytes.to_vec(), String::into_bytes)
 }
 
 /// Java: `getVersionFromFilename`; `zoo.cfg.dynamic.1a` has version 1a.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::error::ConfigError;
 use super::surroundings::Surroundings;
+use crate::common::text_file::{self, Encoding};
 
 /// Shown in place of a value that may be a secret.
 pub const HIDDEN: &str = "(hidden)";
@@ -39,7 +40,8 @@ impl Secret {
         &self.0
     }
 
-    /// Reads the file that `key` names, without blanks and line ends around its content.
+    /// Reads the file that `key` names, as text if it is text, without blanks and line ends around
+    /// its content.
     ///
     /// Errors: the file does not exist, cannot be read, or holds less than 16 bytes.
     pub(super) fn read(
@@ -51,7 +53,10 @@ impl Secret {
         let bytes = surroundings.read_file(Path::new(path));
         let bytes = bytes.map_err(|error| refused(error.to_string()))?;
         let bytes = bytes.ok_or_else(|| refused("no such file".to_owned()))?;
-        let secret = bytes.trim_ascii();
+        // Random bytes may look like UTF-16, but not like ASCII in it. They count as they are.
+        let is_utf_16 = matches!(Encoding::of(&bytes), Encoding::Utf16 { .. });
+        let text = text_file::decode(&bytes).ok().filter(|text| !is_utf_16 || text.is_ascii());
+        let secret = text.as_ref().map_or(bytes.as_slice(), String::as_bytes).trim_ascii();
         if secret.len() < SECRET_BYTES_MIN {
             return Err(refused(format!("less than {SECRET_BYTES_MIN} bytes")));
         }

@@ -5,6 +5,7 @@ use std::io;
 use std::path::Path;
 
 use crate::common::inet_address::InetAddress;
+use crate::common::text_file;
 
 /// Files, names and cores.
 pub(crate) trait Surroundings {
@@ -27,7 +28,11 @@ pub(crate) struct Machine;
 
 impl Surroundings for Machine {
     fn read_file(&self, path: &Path) -> io::Result<Option<Vec<u8>>> {
-        if path.is_file() { std::fs::read(path).map(Some) } else { Ok(None) }
+        if !path.is_file() {
+            return Ok(None);
+        }
+        let bytes = text_file::read_bytes(path, text_file::BYTES_MAX);
+        bytes.map(Some).map_err(|error| error.cause.into())
     }
 
     fn list(&self, dir: &Path) -> Vec<String> {

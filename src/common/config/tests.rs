@@ -285,12 +285,8 @@ fn one_server_line_is_a_standalone_server() {
     assert_eq!(config.listeners.client_port, None);
     let error = parse_on(files, &format!("secureClientPort=2281\n{secure}")).unwrap_err();
     assert!(error.message.contains("different"), "{error}");
-    assert!(
-        parse_on(&[("/data/myid", " 1")], &text)
-            .unwrap_err()
-            .message
-            .contains("serverid  1 is not")
-    );
+    let error = parse_on(&[("/data/myid", "\n one")], &text).unwrap_err().message;
+    assert!(error.contains("/data/myid: serverid one is not a number. Line 2 "), "{error}");
 }
 
 const LIMITS: &str = "initLimit=5\nsyncLimit=2\n";

@@ -1,16 +1,16 @@
 //! `zabkeeper compare` without a subcommand: runs scenarios, random sequences and single scripts.
 
-use std::fs;
 use std::io::IsTerminal;
 use std::path::PathBuf;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use clap::Args;
 
 use super::output::{print, print_line};
 use super::report::publish;
 use super::run::Bench;
 use super::sides::SidesArgs;
+use crate::common::text_file;
 use crate::compare::launch::flavor::Flavor;
 use crate::compare::launch::side_spec::SideSpec;
 use crate::compare::report::Report;
@@ -133,7 +133,7 @@ pub(super) fn compare(args: &RunArgs) -> Result<Report> {
 
 fn given_script(args: &RunArgs) -> Result<Option<Script>> {
     let text = match (&args.replay, &args.script) {
-        (Some(path), _) => fs::read_to_string(path).with_context(|| path.display().to_string())?,
+        (Some(path), _) => text_file::read(path)?,
         (None, Some(text)) => text.replace(" / ", "\n"),
         (None, None) => return Ok(None),
     };

@@ -217,7 +217,9 @@ fn lines_and_configurations_are_read_and_printed_as_java_did() {
                 // The texts of Java's own library need not match.
                 let is_javas_own = ["For input string", "Cannot invoke", "Index ", "null"];
                 if !is_javas_own.iter().any(|start| output.starts_with(start)) {
-                    assert_eq!(error.message, output, "{text}");
+                    // We add the cause to "Address unresolved".
+                    let javas_part = error.message.split(": the port ").next().unwrap();
+                    assert_eq!(javas_part, output, "{text}");
                 }
             }
             (actual, _) => panic!("{text}: {actual:?}, Java: {outcome} {output}"),
@@ -262,6 +264,16 @@ fn ids_and_addresses_are_read_as_java_did() {
         let Some((id, _)) = output.strip_prefix("id ").and_then(|rest| rest.split_once('\n'))
         else {
             assert_eq!(*outcome, "error");
+            // Java refuses blanks and a BOM around an id, and blanks at the end of a member's line.
+            let id = unhex(my_id.trim_matches('-'));
+            let has_extras = id.trim().trim_start_matches('\u{feff}') != id.trim_end_matches('\n')
+                || [conf, dynamic].iter().any(|hex| {
+                    let lines = unhex(hex.trim_matches('-'));
+                    lines.lines().any(|line| line.trim_end() != line)
+                });
+            if has_extras && described.is_ok() {
+                continue;
+            }
             assert_eq!(described.unwrap_err().exit_code(), ExitCode::InvalidInvocation, "{what}");
             continue;
         };

@@ -1,6 +1,7 @@
 //! The settings of the shell's connections (`ZKClientConfig`): the `-D` settings in
 //! `CLIENT_JVMFLAGS` and its kin, and a file with the same names, which comes first.
 
+use std::path::Path;
 use std::time::Duration;
 
 use super::failure::Failure;
@@ -8,7 +9,7 @@ use crate::client::Security;
 use crate::common::config::{SystemProperties, TlsSettings};
 use crate::common::exit_code::ExitCode;
 use crate::common::java_number::parse_long;
-use crate::common::properties;
+use crate::common::{properties, text_file};
 use crate::tools::client_login::with_login;
 
 /// TLS, SASL, and the behaviour of the session.
@@ -76,15 +77,15 @@ fn read_file(file: &str, settings: &mut SystemProperties) -> Result<(), Failure>
         exit_code: ExitCode::InvalidInvocation.value(),
         message: format!("Error while processing {file}\n{why}"),
     };
-    let bytes = match std::fs::read(file) {
+    let bytes = match text_file::read_bytes(Path::new(file), text_file::BYTES_MAX) {
         Ok(bytes) => bytes,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
+        Err(error) if error.is_not_found() => {
             return Err(wrong(format!("{file} file is missing")));
         }
-        Err(error) => return Err(wrong(error.to_string())),
+        Err(error) => return Err(wrong(error.cause.to_string())),
     };
     for (name, value) in properties::load(&bytes).map_err(|error| wrong(error.to_string()))? {
-        settings.set(name, value);
+        settings.set(name.trim(), value.trim());
     }
     Ok(())
 }

@@ -1,13 +1,13 @@
 //! The commands about the session and the ensemble: close, config, reconfig, sync and version.
 
-use std::fs;
+use std::path::Path;
 
 use super::context::Context;
 use super::failure::{CallError, Failure, KeeperException};
 use super::nodes::path;
 use super::texts;
 use crate::common::config::QuorumServer;
-use crate::common::properties;
+use crate::common::{properties, text_file};
 use crate::proto::messages::ReconfigRequest;
 use crate::proto::{Code, ServerId, Zxid};
 use crate::tools::default_parser::CommandLine;
@@ -123,14 +123,15 @@ fn reconfig_request(line: &CommandLine) -> Result<ReconfigRequest, Failure> {
 /// The lines of a file that describe members. The leader checks how they fit together.
 fn read_members(file: &str) -> Result<String, Failure> {
     let wrong = |why: String| Failure::new(format!("Error processing {file}{why}"));
-    let bytes = fs::read(file).map_err(|error| {
-        let why = error.to_string();
+    let bytes = text_file::read_bytes(Path::new(file), text_file::BYTES_MAX).map_err(|error| {
+        let why = error.cause.to_string();
         let why = why.split(" (os error").next().unwrap_or_default();
         wrong(format!("{file} ({why})"))
     })?;
     let members = properties::load(&bytes).map_err(|error| wrong(format!(": {error}")))?;
     let mut text = String::new();
     for (key, value) in &members {
+        let value = value.trim();
         if key.starts_with("server.") {
             QuorumServer::parse(ServerId(-1), value, true)
                 .map_err(|error| wrong(format!(": {key}: {error}")))?;
