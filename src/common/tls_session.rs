@@ -22,6 +22,10 @@ use super::turns::Turns;
 const READ_BYTES: usize = 4096;
 /// The number of bytes that are encrypted before the first of them is sent.
 const WRITE_BYTES: usize = 64 << 10;
+/// The number of bytes of the length before a frame.
+const LENGTH_BYTES: usize = 4;
+/// `rustls` queues no more records than this at once, because its queue never shrinks.
+const QUEUED_RECORDS_MAX: usize = 16;
 /// An emptied buffer of records up to this capacity is kept.
 const SPARE_BYTES: usize = 1024;
 
@@ -86,6 +90,17 @@ struct Outgoing {
     sent: usize,
     /// The number of the caller's bytes in them.
     plain: usize,
+    /// The number of bytes of a begun frame that are not encrypted yet.
+    frame_left: usize,
+}
+
+/// Where records end.
+#[derive(Clone, Copy)]
+pub(super) enum Framing {
+    /// Anywhere.
+    Stream,
+    /// Also after each frame: a length of four bytes, which no slice splits, and as many bytes.
+    Frames,
 }
 
 struct Records {
@@ -182,11 +197,16 @@ impl TlsSession {
     pub(super) fn send(
         &self,
         slices: &[IoSlice<'_>],
+        framing: Framing,
         mut send: impl FnMut(&[u8]) -> io::Result<usize>,
     ) -> io::Result<usize> {
         let mut outgoing = self.outgoing.lock();
         if outgoing.plain == 0 {
-            outgoing.plain = self.records.lock().encrypt(slices, &mut outgoing.bytes)?;
+            let mut records = self.records.lock();
+            outgoing.plain = match framing {
+                Framing::Stream => records.encrypt(slices, &mut outgoing.bytes)?,
+                Framing::Frames => records.encrypt_frames(slices, &mut outgoing)?,
+            };
         }
         outgoing.flush(&mut send)
     }
@@ -324,6 +344,52 @@ impl Records {
         };
         self.take_records(records)?;
         Ok(count)
+    }
+
+    /// As [`Records::encrypt`], but each frame begins a record.
+    fn encrypt_frames(&mut self, slices: &[IoSlice<'_>], to: &mut Outgoing) -> io::Result<usize> {
+        let (mut count, mut queued) = (0, 0);
+        // The start of a frame that goes on in the next slice. Most frames lie in one.
+        let mut parts = Vec::new();
+        for slice in slices {
+            let mut rest: &[u8] = slice;
+            while !rest.is_empty() && count < WRITE_BYTES {
+                if to.frame_left == 0 {
+                    let length = rest.first_chunk().expect("a frame begins with its length");
+                    to.frame_left = LENGTH_BYTES + u32::from_be_bytes(*length) as usize;
+                }
+                let part;
+                (part, rest) =
+                    rest.split_at(to.frame_left.min(rest.len()).min(WRITE_BYTES - count));
+                count += part.len();
+                to.frame_left -= part.len();
+                if to.frame_left > 0 {
+                    parts.push(IoSlice::new(part));
+                } else if parts.is_empty() {
+                    self.connection.writer().write_all(part)?;
+                } else {
+                    parts.push(IoSlice::new(part));
+                    self.write_parts(&mut parts)?;
+                }
+                queued += 1;
+                if queued % QUEUED_RECORDS_MAX == 0 {
+                    self.take_records(&mut to.bytes)?;
+                }
+            }
+        }
+        self.write_parts(&mut parts)?;
+        self.take_records(&mut to.bytes)?;
+        Ok(count)
+    }
+
+    /// Encrypts the parts as one piece, and empties the list.
+    fn write_parts(&mut self, parts: &mut Vec<IoSlice<'_>>) -> io::Result<()> {
+        let length: usize = parts.iter().map(|part| part.len()).sum();
+        if length > 0 && self.connection.writer().write_vectored(parts)? < length {
+            return Err(ErrorKind::WriteZero.into());
+        }
+        parts.clear();
+        Ok(())
     }
 
     fn take_records(&mut self, records: &mut Vec<u8>) -> io::Result<()> {

@@ -20,7 +20,7 @@ use rustls::Connection;
 use rustls::pki_types::CertificateDer;
 use socket2::{SockRef, Socket};
 
-use super::tls_session::{TlsSession, handshake};
+use super::tls_session::{Framing, TlsSession, handshake};
 
 /// A handle of the connection; dropping the last one closes it. Clones share the connection. One
 /// thread may read while another writes.
@@ -60,8 +60,19 @@ impl Wire {
     /// received more. The next call must then begin with the same bytes, because part of them may
     /// have left in another form.
     pub fn send_now(&self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+        self.send_as(Framing::Stream, slices)
+    }
+
+    /// As [`Wire::send_now`], for the frames of a client's connection, each with its length in one
+    /// slice. No TLS record holds bytes of two frames, as with Java: kazoo reads one frame and then
+    /// polls the socket, so it would not see the rest of a record until the next ping.
+    pub fn send_frames_now(&self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+        self.send_as(Framing::Frames, slices)
+    }
+
+    fn send_as(&self, framing: Framing, slices: &[IoSlice<'_>]) -> io::Result<usize> {
         if let Some(tls) = self.tls() {
-            return tls.send(slices, |bytes| self.send_socket(&[IoSlice::new(bytes)]));
+            return tls.send(slices, framing, |bytes| self.send_socket(&[IoSlice::new(bytes)]));
         }
         self.send_socket(slices)
     }
@@ -333,7 +344,8 @@ impl Write for &Wire {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match self.tls() {
             None => self.socket().write(bytes),
-            Some(tls) => tls.send(&[IoSlice::new(bytes)], |bytes| self.socket().write(bytes)),
+            Some(tls) => tls
+                .send(&[IoSlice::new(bytes)], Framing::Stream, |bytes| self.socket().write(bytes)),
         }
     }
 

@@ -35,3 +35,17 @@ fn clients_log_in_inside_tls() {
     ];
     java.tell(&address, &["certificate", "saslDigest", "watches"], &flags);
 }
+
+#[test]
+fn kazoo_gets_each_answer_over_tls_without_a_ping() {
+    let certificates = Certificates::new("both");
+    let [key_store, trust_store] = certificates.conf("ssl.");
+    let port = Port::claim().unwrap();
+    let secure = format!("secureClientPort={}", port.number());
+    let conf = [&*secure, &key_store, &trust_store, "maxSessionTimeout=600000"];
+    let server = TestServer::start(Target::Zabkeeper, &Setup::new(&conf, &[]));
+    let address = port.addr().to_string();
+    if let Err(why) = kazoo::tell(&address, "answers_that_come_together", Some(&certificates)) {
+        panic!("{why}\n{}", server.log_tail());
+    }
+}

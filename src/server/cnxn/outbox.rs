@@ -402,9 +402,9 @@ fn send_now(wire: &Wire, batch: &mut Batch) -> Sent {
 fn send_batch(wire: &Wire, batch: &mut Batch) -> io::Result<()> {
     while !batch.is_sent() {
         batch.sent += if batch.segments.is_empty() {
-            wire.send_now(&[IoSlice::new(batch.bytes.get(batch.sent..).unwrap_or_default())])?
+            wire.send_frames_now(&[IoSlice::new(&batch.bytes[batch.sent..])])?
         } else {
-            wire.send_now(&batch.slices())?
+            wire.send_frames_now(&batch.slices())?
         };
     }
     Ok(())
@@ -413,6 +413,8 @@ fn send_batch(wire: &Wire, batch: &mut Batch) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use std::io::Read;
+    use std::net::TcpStream;
+    use std::os::fd::AsFd;
 
     use super::*;
     use crate::common::wire::tests::pair;
@@ -524,6 +526,49 @@ mod tests {
         assert!(outbox.in_debt_since_ms().is_some());
         outbox.close_now();
         assert_eq!((total.bytes(), outbox.in_debt_since_ms()), (0, None));
+    }
+
+    #[test]
+    fn no_tls_record_holds_bytes_of_two_frames() {
+        /// The header of a record of TLS 1.3, and its type and tag.
+        const HEADER_BYTES: usize = 5;
+        const TRAILER_BYTES: usize = 17;
+        let (server, client) = encrypted_pair();
+        let total = Arc::new(UnsentTotal::default());
+        let outbox = Outbox::new(server, Arc::clone(&total));
+        let events = b"\0\0\0\x01a\0\0\0\x02bc";
+        let mut lengths = Vec::new();
+        // Over the limits of slices and of bytes per call, with frames that span records.
+        for size in (0..100).chain([16_378, 70_000, 65_529, 1]) {
+            frame(&outbox, b"ab", None);
+            frame(&outbox, b"c!", Some(&vec![7; size]));
+            outbox.lock().push_bytes(events);
+            outbox.lock().push_shared_events(&SharedBytes::new(events.to_vec(), &total));
+            lengths.extend([6, 6 + size, 5, 6, 5, 6]);
+        }
+        let mut socket = TcpStream::from(client.as_fd().try_clone_to_owned().unwrap());
+        let reader = std::thread::spawn(move || {
+            let mut records = 0;
+            for mut left in lengths.clone() {
+                while left > 0 {
+                    let mut header = [0; HEADER_BYTES];
+                    socket.read_exact(&mut header).unwrap();
+                    let length = usize::from(u16::from_be_bytes([header[3], header[4]]));
+                    socket.read_exact(&mut vec![0; length]).unwrap();
+                    left = left.checked_sub(length - TRAILER_BYTES).expect("one frame a record");
+                    records += 1;
+                }
+            }
+            assert!(
+                records < lengths.len() + 30,
+                "{records}: segments get no records of their own"
+            );
+        });
+        let mut flush = outbox.flush();
+        while flush == Flush::Blocked && !reader.is_finished() {
+            flush = outbox.flush_blocked();
+        }
+        reader.join().unwrap();
     }
 
     #[test]

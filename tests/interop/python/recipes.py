@@ -499,6 +499,21 @@ def chroot():
     assert b.create("/x/seq-", sequence=True) == "/x/seq-0000000001"
 
 
+def answers_that_come_together():
+    """Over TLS kazoo sees only the first message of a record, until the next one arrives."""
+    zk = client(timeout=600.0)  # No ping comes before the limit.
+    path = ROOT + "/a"
+    zk.create(path)
+    for _ in range(20):
+        fired = threading.Event()
+        zk.get_async(path, watch=lambda _, fired=fired: fired.set()).get(timeout=LIMIT)
+        zk.set_async(path, b"x").get(timeout=LIMIT)
+        assert fired.wait(LIMIT)
+        for ask in (lambda: zk.get_async(path), lambda: zk.set_async(path, b"y")):
+            for result in [ask() for _ in range(5)]:
+                result.get(timeout=LIMIT)
+
+
 def main():
     global HOSTS, ROOT
     HOSTS, story, *stores = sys.argv[1:]
