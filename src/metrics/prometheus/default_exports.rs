@@ -5,14 +5,13 @@
 //! is no garbage collection. Names, types, labels and texts are those of version 0.9.0.
 
 use std::fs;
-use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use rustix::process::{Resource, getrlimit};
 use rustix::time::{ClockId, clock_gettime};
 
 use super::text_format::{Family, Kind};
-use crate::common::time;
+use crate::common::{memory, time};
 
 /// The states of at most this many threads are read. The others wait.
 const THREADS_MAX: usize = 1000;
@@ -151,7 +150,7 @@ fn memory() -> Vec<Family> {
     let bytes = |key| kilobytes(&status, key).unwrap_or(0.0) * 1024.0;
     let heap = bytes("RssAnon:");
     let mapped = bytes("RssFile:") + bytes("RssShmem:");
-    let max = memory_max();
+    let max = memory::limit_bytes() as f64;
     let area = |name, help, [in_heap, elsewhere]: [f64; 2]| {
         let mut family = Family { help, ..Family::new(name, Kind::Gauge) };
         family.push(&[("area", "heap")], in_heap);
@@ -181,17 +180,6 @@ fn memory() -> Vec<Family> {
         pool("jvm_memory_pool_bytes_max", "Max bytes of a given JVM memory pool.", max),
         pool("jvm_memory_pool_bytes_init", "Initial bytes of a given JVM memory pool.", 0.0),
     ]
-}
-
-/// The memory that the process may use: the limit of its container, or all of the machine's.
-fn memory_max() -> f64 {
-    let limit = |path: &str| fs::read_to_string(Path::new(path)).ok()?.trim().parse::<f64>().ok();
-    let machine = fs::read_to_string("/proc/meminfo").unwrap_or_default();
-    let machine = kilobytes(&machine, "MemTotal:").map_or(f64::INFINITY, |kb| kb * 1024.0);
-    ["/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"]
-        .into_iter()
-        .filter_map(limit)
-        .fold(machine, f64::min)
 }
 
 /// The memory of this process in RAM, in bytes; 0 if the system does not say.
