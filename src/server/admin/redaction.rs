@@ -3,6 +3,9 @@
 use crate::common::config::options::{OPTIONS, find};
 use crate::common::config::{HIDDEN, is_secret_key};
 
+/// The characters that end a key.
+const SEPARATORS: [char; 5] = ['=', ':', ' ', '\t', '\u{c}'];
+
 /// The value of a system property, or a word in its place.
 pub(super) fn property<'a>(name: &str, value: &'a str) -> &'a str {
     let is_known = OPTIONS.iter().any(|option| option.property == Some(name))
@@ -11,10 +14,11 @@ pub(super) fn property<'a>(name: &str, value: &'a str) -> &'a str {
 }
 
 /// The text of a configuration file without its secrets. An unknown key may be the misspelt one of a
-/// password, so its value is hidden as well. Keeps all other lines as they are.
+/// password, so its value is hidden as well. So is the rest of a comment after a word that
+/// names a secret. Keeps all other lines as they are.
 pub(super) fn configuration(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
-    let (mut is_hidden, mut continues) = (false, false);
+    let (mut is_hidden, mut has_backslash, mut continues) = (false, false, false);
     let mut rest = text;
     while !rest.is_empty() {
         // A lone carriage return ends a line as well.
@@ -27,26 +31,51 @@ pub(super) fn configuration(text: &str) -> String {
         rest = behind;
         let content = line.trim_end_matches(['\r', '\n']);
         let line_end = line.get(content.len()..).unwrap_or_default();
-        let is_comment = !continues && content.trim_start().starts_with(['#', '!']);
-        if !continues {
+        let start = content.trim_start_matches(['\u{feff}', ' ', '\t', '\u{c}']);
+        let is_comment = !continues && start.starts_with(['#', '!']);
+        if is_comment && is_hidden && has_backslash {
+            // The rest of an entry that was turned off line by line.
+            shown.extend(["#", HIDDEN, line_end]);
+        } else if !continues {
             // A comment may be an entry that is turned off.
-            let entry = content.trim_start_matches(['#', '!', ' ', '\t', '\u{c}']);
-            let is_text = entry.is_empty() || (is_comment && !entry.contains(['=', ':']));
-            let end = entry.find(['=', ':', ' ', '\t', '\u{c}']).unwrap_or(entry.len());
-            let key = entry.get(..end).unwrap_or_default();
-            is_hidden = !is_text && (find(key).is_none() || is_secret_key(key));
+            let entry = start.trim_start_matches(['#', '!', ' ', '\t', '\u{c}']);
+            let key = entry.split(SEPARATORS).next().unwrap_or_default();
+            let has_inner_dot = key.trim_end_matches('.').contains('.');
+            let is_prose = is_comment && !entry.contains(['=', ':']) && !has_inner_dot;
+            let is_text = entry.is_empty() || is_prose;
+            is_hidden = is_secret_key(key) || (!is_text && find(key).is_none());
             if is_hidden {
                 let mark = if is_comment { "#" } else { "" };
                 shown.extend([mark, key, "=", HIDDEN, line_end]);
             }
         }
         if !is_hidden {
-            shown.push_str(line);
+            match before_secret_in_comment(content) {
+                Some(before) => {
+                    shown.extend([before, " ", HIDDEN, line_end]);
+                    is_hidden = true;
+                }
+                None => shown.push_str(line),
+            }
         }
         let backslashes = content.bytes().rev().take_while(|byte| *byte == b'\\').count();
-        continues = !is_comment && backslashes % 2 == 1;
+        has_backslash = backslashes % 2 == 1;
+        continues = !is_comment && has_backslash;
     }
     shown
+}
+
+/// `line` up to the first word of its comment that names a secret, if more follows that word.
+fn before_secret_in_comment(line: &str) -> Option<&str> {
+    let mut at = line.find(['#', '!'])?;
+    for word in line[at..].split(SEPARATORS) {
+        at += word.len();
+        if is_secret_key(word) {
+            return (at < line.len()).then(|| &line[..at]);
+        }
+        at += 1; // Each separator is one byte.
+    }
+    None
 }
 
 #[cfg(test)]
@@ -65,6 +94,29 @@ mod tests {
                         #maxClientCnxns=60\nserver.1=a:1:2\ndata\\u0044ir=(hidden)\n\
                         dataDir=c\\\\\nclientPort=1";
         assert_eq!(configuration(text), expected);
+    }
+
+    #[test]
+    fn secrets_in_comments_are_hidden_in_each_form() {
+        for (text, expected) in [
+            ("# ssl.keyStore.password x0", "#ssl.keyStore.password=(hidden)"),
+            ("!\tssl.keyStore.password\tx0", "#ssl.keyStore.password=(hidden)"),
+            ("\u{feff}## ssl.keyStore.pasword x0", "#ssl.keyStore.pasword=(hidden)"),
+            ("# the old password was x0\n", "# the old password (hidden)\n"),
+            (
+                "tickTime=1 # ssl.keyStore.password x0",
+                "tickTime=1 # ssl.keyStore.password (hidden)",
+            ),
+            (
+                "#a.password=x\\\n#  x0\\\n#x1\n# b",
+                "#a.password=(hidden)\n#(hidden)\n#(hidden)\n# b",
+            ),
+            ("#a.password=x\\\ntickTime=1", "#a.password=(hidden)\ntickTime=1"),
+            ("# Änderung. No password", "# Änderung. No password"),
+            ("\u{feff}dataDir=/run/secrets/a b", "\u{feff}dataDir=/run/secrets/a b"),
+        ] {
+            assert_eq!(configuration(text), expected);
+        }
     }
 
     #[test]
