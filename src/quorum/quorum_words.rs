@@ -8,6 +8,7 @@ use super::zab::ServerState;
 use crate::common::config::{LearnerType, QuorumServer};
 use crate::common::net_utils::{HostPort, MultipleAddresses};
 use crate::metrics::MetricValue;
+use crate::proto::Zxid;
 use crate::server::live_settings::LiveQuorumSettings;
 use crate::server::report::{
     EnsembleMember, EnsembleMemberReport, EnsembleReport, MemberReport, QuorumConf, VoterReport,
@@ -41,7 +42,11 @@ impl QuorumPeer {
         let me = membership.me();
         // Its own line may leave the port to `clientPort`.
         let listeners = &self.config().listeners;
-        let own_client = listeners.client_port.map(|port| {
+        // Compat: Java writes that into the members of its file, and loses it with the next ones.
+        let version = self.settings().members.get("version").and_then(|text| Zxid::from_hex(text));
+        let is_from_file = !self.config().reconfig_enabled
+            || membership.committed().version() == version.unwrap_or_default();
+        let own_client = listeners.client_port.filter(|_| is_from_file).map(|port| {
             let host = listeners.client_port_address.map(|address| address.to_string());
             HostPort::new(host.unwrap_or_else(|| "0.0.0.0".to_owned()), port)
         });

@@ -26,6 +26,26 @@ fn administered(setup: &ClusterSetup) -> (Cluster, Vec<Port>) {
     (cluster, ports)
 }
 
+/// The lines of the members have no addresses for clients.
+#[test]
+fn a_member_shows_its_client_port_only_with_the_members_of_its_file() {
+    let other = if java_home().is_some() { Java } else { Zabkeeper };
+    for is_reconfigurable in [false, true] {
+        let line = format!("reconfigEnabled={is_reconfigurable}");
+        let (mut cluster, ports) =
+            administered(&ClusterSetup::new(&[other, Zabkeeper]).conf(&line));
+        cluster.start_all();
+        for (id, port) in cluster.ids().zip(&ports) {
+            let own = (!is_reconfigurable).then(|| cluster.node(id).addr().to_string());
+            cluster.await_that(&format!("server {id} shows {own:?} with {line}"), || {
+                let state = get(port.addr(), "/commands/zabstate").content;
+                let state: Value = serde_json::from_slice(&state).unwrap();
+                (state.get("client_address") == Some(&own.clone().into())).then_some(())
+            });
+        }
+    }
+}
+
 /// Two voters and an observer; then the observer alone.
 #[test]
 fn each_role_has_its_probes_and_the_beans_of_java() {
