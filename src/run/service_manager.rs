@@ -3,9 +3,13 @@
 //!
 //! `READY=1` means that clients get answers. The first servers of an ensemble have no quorum yet, and a
 //! script that starts one server after the other has to get on. So a member says it after
-//! [`PATIENCE_MS`] in any case.
+//! [`QUORUM_WAIT_MS`] in any case.
 
+use std::ffi::OsStr;
 use std::io;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,11 +22,13 @@ use crate::common::time;
 use crate::server::admin::{Health, ProcessView};
 
 /// How long a member whose data is in memory may look for a quorum before it counts as started.
-const PATIENCE_MS: i64 = 5000;
+const QUORUM_WAIT_MS: i64 = 5000;
 /// The interval of checking the server until it is ready: a part of the time that a restart takes.
 const STARTING: Duration = Duration::from_millis(10);
 /// The interval after that.
 const RUNNING: Duration = Duration::from_secs(2);
+/// The shutdown waits for this thread, so a manager that reads nothing must not hold it.
+const SEND_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The thread that checks the server and reports. Dropping this reports the end.
 #[derive(Debug)]
@@ -35,9 +41,7 @@ pub(super) struct ServiceManager {
 impl ServiceManager {
     /// Starts the thread `ServiceManager`, if a service manager has started this process and listens.
     pub(super) fn start(process: &Arc<ProcessView>) -> io::Result<Option<ServiceManager>> {
-        if std::env::var_os("NOTIFY_SOCKET").is_none() {
-            return Ok(None);
-        }
+        let Some(address) = std::env::var_os("NOTIFY_SOCKET") else { return Ok(None) };
         // Three reports for each that the manager needs, so that a late one does not count.
         let watchdog = sd_notify::watchdog_enabled().map(|within| within / 3);
         let running = watchdog.map_or(RUNNING, |within| within.min(RUNNING));
@@ -46,24 +50,42 @@ impl ServiceManager {
         let thread = thread::spawn("ServiceManager", thread::STACK_BYTES, move || {
             let mut reports = Reports { has_watchdog: watchdog.is_some(), ..Reports::default() };
             loop {
-                send(&reports.next(time::elapsed_ms(), Health::new(&process)));
+                send(&address, &reports.next(time::elapsed_ms(), Health::new(&process)));
                 let pause = if reports.is_ready { running } else { STARTING };
                 if stopped.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
                     break;
                 }
             }
-            send(&[NotifyState::Stopping, NotifyState::Status("stopping")]);
+            send(&address, &[NotifyState::Stopping, NotifyState::Status("stopping")]);
         })?;
         Ok(Some(ServiceManager { _stop: stop, _thread: thread }))
     }
 }
 
-fn send(states: &[NotifyState<'_>]) {
+fn send(address: &OsStr, states: &[NotifyState<'_>]) {
     if !states.is_empty()
-        && let Err(error) = sd_notify::notify(states)
+        && let Err(error) = notify(address, states)
     {
         // It will miss the reports, and act on that.
         log::debug!("The service manager cannot be told: {error}");
+    }
+}
+
+/// Sends one message. An address that begins with `@` is in the abstract namespace (sd_notify(3)),
+/// which the crate's own function takes for a path.
+fn notify(address: &OsStr, states: &[NotifyState<'_>]) -> io::Result<()> {
+    let address = match address.as_bytes().strip_prefix(b"@") {
+        Some(name) => SocketAddr::from_abstract_name(name)?,
+        None => SocketAddr::from_pathname(address)?,
+    };
+    let message: String = states.iter().map(|state| format!("{state}\n")).collect();
+    let socket = UnixDatagram::unbound()?;
+    socket.set_write_timeout(Some(SEND_TIMEOUT))?;
+    loop {
+        match socket.send_to_addr(message.as_bytes(), &address) {
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            sent => return sent.map(drop),
+        }
     }
 }
 
@@ -82,7 +104,7 @@ impl Reports {
         let mut news = Vec::new();
         if health.is_started && !self.is_ready {
             let loaded_ms = *self.loaded_ms.get_or_insert(now_ms);
-            self.is_ready = health.is_ready || now_ms - loaded_ms >= PATIENCE_MS;
+            self.is_ready = health.is_ready || now_ms - loaded_ms >= QUORUM_WAIT_MS;
             if self.is_ready {
                 news.push(NotifyState::Ready);
             }
@@ -127,9 +149,9 @@ mod tests {
     fn member_without_a_quorum_counts_as_started_after_a_while() {
         let mut reports = Reports::default();
         next(&mut reports, 100, health(true, false, "looking"));
-        assert_eq!(next(&mut reports, 99 + PATIENCE_MS, health(true, false, "looking")), "");
+        assert_eq!(next(&mut reports, 99 + QUORUM_WAIT_MS, health(true, false, "looking")), "");
         assert_eq!(
-            next(&mut reports, 100 + PATIENCE_MS, health(true, false, "looking")),
+            next(&mut reports, 100 + QUORUM_WAIT_MS, health(true, false, "looking")),
             "READY=1"
         );
         assert_eq!(next(&mut reports, 20_000, health(true, true, "leads")), "STATUS=leads");

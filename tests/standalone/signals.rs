@@ -1,9 +1,13 @@
 //! Tests the signals that operators send, and the log lines that their tools wait for.
 
 use std::fs;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
 use zabkeeper::client::{ClientError, SessionCredentials, ZooKeeper};
+use zabkeeper::compare::launch::process::Process;
 use zabkeeper::proto::{Acl, CreateMode, SessionId, Zxid};
 
 use crate::support::server::{Setup, Target, TestServer};
@@ -99,5 +103,29 @@ fn lines_that_tools_wait_for_are_those_of_java() {
     await_log(&server, "Too many connections from /127.0.0.1 - max is 2");
     for line in ["binding to port /127.0.0.1:", "Created server with tickTime 500 ms"] {
         await_log(&server, line);
+    }
+}
+
+#[test]
+fn a_service_manager_is_notified_at_a_path_or_an_abstract_name() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("notify").display().to_string();
+    let conf = directory.path().join("zoo.cfg");
+    let text =
+        "dataDir=./data\nclientPort=0\nclientPortAddress=127.0.0.1\nadmin.enableServer=false\n";
+    fs::write(&conf, text).unwrap();
+    for (name, address) in [
+        (path.clone(), SocketAddr::from_pathname(&path)),
+        (format!("@{path}"), SocketAddr::from_abstract_name(&path)),
+    ] {
+        let manager = UnixDatagram::bind_addr(&address.unwrap()).unwrap();
+        manager.set_read_timeout(Some(PATIENCE)).unwrap();
+        let mut command = Target::Zabkeeper.command(&conf, &[]);
+        command.env("NOTIFY_SOCKET", &name).current_dir(directory.path()).stdout(Stdio::null());
+        let _server = Process::spawn(&mut command, None).unwrap();
+        let mut message = [0; 1024];
+        while !message.starts_with(b"READY=1\n") {
+            manager.recv(&mut message).unwrap_or_else(|error| panic!("{name}: {error}"));
+        }
     }
 }
