@@ -2,7 +2,7 @@
 
 use std::io::{self, ErrorKind, Read};
 
-use super::client_socket::{ClientSocket, Patience};
+use super::client_socket::{ClientSocket, TimeBudget};
 use super::head::Framing;
 
 /// The longest line before a chunk, and the longest lines behind the last one.
@@ -17,7 +17,7 @@ pub(super) struct Unread(pub(super) Vec<u8>);
 pub(super) struct Body<'a> {
     socket: &'a ClientSocket,
     unread: &'a mut Unread,
-    patience: Patience,
+    budget: TimeBudget,
     state: State,
     /// The client waits for an interim answer.
     is_expected: bool,
@@ -46,7 +46,7 @@ impl<'a> Body<'a> {
             Framing::Length(length) => State::Length(length),
             Framing::Chunked => State::ChunkLength,
         };
-        Body { socket, unread, patience: socket.patience(), state, is_expected }
+        Body { socket, unread, budget: socket.time_budget(), state, is_expected }
     }
 
     /// Whether all of it was read, so that the next bytes are another request.
@@ -57,7 +57,7 @@ impl<'a> Body<'a> {
     /// Waits until there are bytes in `unread`.
     fn fill(&mut self) -> io::Result<()> {
         let mut buffer = [0; 8192];
-        let count = self.socket.read(&mut buffer, &mut self.patience)?;
+        let count = self.socket.read(&mut buffer, &mut self.budget)?;
         if count == 0 {
             return Err(ErrorKind::UnexpectedEof.into());
         }
@@ -70,7 +70,7 @@ impl<'a> Body<'a> {
         let wanted = buffer.len().min(usize::try_from(left).unwrap_or(usize::MAX));
         let buffer = buffer.get_mut(..wanted).unwrap_or_default();
         if self.unread.0.is_empty() {
-            let count = self.socket.read(buffer, &mut self.patience)?;
+            let count = self.socket.read(buffer, &mut self.budget)?;
             return if count == 0 { Err(ErrorKind::UnexpectedEof.into()) } else { Ok(count) };
         }
         let count = self.unread.0.as_slice().read(buffer)?;
@@ -125,7 +125,7 @@ impl Read for Body<'_> {
             return Ok(0);
         }
         if std::mem::take(&mut self.is_expected) {
-            self.socket.write(CONTINUE, &mut self.patience)?;
+            self.socket.write(CONTINUE, &mut self.budget)?;
         }
         if self.state == State::ChunkLength {
             self.state = self.next_chunk()?;

@@ -46,13 +46,13 @@ pub(super) struct ClientSocket {
 }
 
 /// The time for one part of a conversation, say a body. It grows with the bytes that have passed.
-pub(super) struct Patience {
+pub(super) struct TimeBudget {
     start: Instant,
     timeout: Duration,
     passed_bytes: u64,
 }
 
-impl Patience {
+impl TimeBudget {
     /// How long to wait for the next bytes.
     fn left(&self, now: Instant) -> io::Result<Duration> {
         let earned = Duration::from_secs(self.passed_bytes / BYTES_PER_SECOND_MIN);
@@ -128,39 +128,60 @@ impl ClientSocket {
         result
     }
 
-    pub(super) fn patience(&self) -> Patience {
-        Patience { start: Instant::now(), timeout: self.timeout, passed_bytes: 0 }
+    pub(super) fn time_budget(&self) -> TimeBudget {
+        TimeBudget { start: Instant::now(), timeout: self.timeout, passed_bytes: 0 }
     }
 
-    /// Reads some bytes; 0 is the end.
-    pub(super) fn read(&self, buffer: &mut [u8], patience: &mut Patience) -> io::Result<usize> {
-        self.wire.set_read_timeout(Some(patience.left(Instant::now())?))?;
-        let count = self.waiting(|| (&self.wire).read(buffer))?;
-        patience.passed(count);
+    /// Reads some bytes; 0 is the end. Never fails with `Interrupted`.
+    pub(super) fn read(&self, buffer: &mut [u8], budget: &mut TimeBudget) -> io::Result<usize> {
+        let count = self.retry(budget, |timeout| {
+            self.wire.set_read_timeout(Some(timeout))?;
+            (&self.wire).read(buffer)
+        })?;
+        budget.passed(count);
         Ok(count)
     }
 
     /// Writes all bytes.
-    pub(super) fn write(&self, mut bytes: &[u8], patience: &mut Patience) -> io::Result<()> {
+    pub(super) fn write(&self, mut bytes: &[u8], budget: &mut TimeBudget) -> io::Result<()> {
         while !bytes.is_empty() {
-            self.wire.set_write_timeout(Some(patience.left(Instant::now())?))?;
-            let count = self.waiting(|| (&self.wire).write(bytes))?;
+            let count = self.retry(budget, |timeout| {
+                self.wire.set_write_timeout(Some(timeout))?;
+                (&self.wire).write(bytes)
+            })?;
             if count == 0 {
                 return Err(ErrorKind::WriteZero.into());
             }
-            patience.passed(count);
+            budget.passed(count);
             bytes = bytes.get(count..).unwrap_or_default();
         }
         Ok(())
+    }
+
+    /// Calls `transfer` with the time that is left, again as long as it is interrupted: by a signal,
+    /// also by SIGSTOP and SIGCONT, or because only a part of a TLS record has come.
+    fn retry(
+        &self,
+        budget: &TimeBudget,
+        mut transfer: impl FnMut(Duration) -> io::Result<usize>,
+    ) -> io::Result<usize> {
+        self.waiting(|| {
+            loop {
+                match transfer(budget.left(Instant::now())?) {
+                    Err(error) if error.kind() == ErrorKind::Interrupted => {}
+                    result => return result,
+                }
+            }
+        })
     }
 
     /// Ends the connection behind an answer. Ignores what the client is still sending: if the server
     /// closed at once, the client would get a reset, which removes an unread answer.
     pub(super) fn finish(&self) {
         let _ = self.wire.shutdown(Shutdown::Write); // It may be closed already.
-        let (mut patience, mut buffer) = (self.patience(), [0; 4096]);
-        while let Ok(1..) = self.read(&mut buffer, &mut patience) {
-            if patience.passed_bytes > IGNORED_BYTES_MAX {
+        let (mut budget, mut buffer) = (self.time_budget(), [0; 4096]);
+        while let Ok(1..) = self.read(&mut buffer, &mut budget) {
+            if budget.passed_bytes > IGNORED_BYTES_MAX {
                 return;
             }
         }
@@ -183,15 +204,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn patience_grows_with_the_bytes_but_not_for_silence() {
+    fn budget_grows_with_the_bytes_but_not_for_silence() {
         let start = Instant::now();
         let second = Duration::from_secs(1);
-        let mut patience = Patience { start, timeout: 2 * second, passed_bytes: 0 };
-        assert_eq!(patience.left(start + second).unwrap(), second);
-        assert!(patience.left(start + 2 * second).is_err());
-        patience.passed(100 * 16 * 1024);
-        assert_eq!(patience.left(start + 2 * second).unwrap(), 2 * second);
-        assert_eq!(patience.left(start + 101 * second).unwrap(), second);
-        assert!(patience.left(start + 102 * second).is_err());
+        let mut budget = TimeBudget { start, timeout: 2 * second, passed_bytes: 0 };
+        assert_eq!(budget.left(start + second).unwrap(), second);
+        assert!(budget.left(start + 2 * second).is_err());
+        budget.passed(100 * 16 * 1024);
+        assert_eq!(budget.left(start + 2 * second).unwrap(), 2 * second);
+        assert_eq!(budget.left(start + 101 * second).unwrap(), second);
+        assert!(budget.left(start + 102 * second).is_err());
     }
 }

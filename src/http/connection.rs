@@ -8,7 +8,7 @@ use super::client_socket::ClientSocket;
 use super::head::{BadRequest, Head};
 use super::open_sockets::OpenSockets;
 use super::request::Request;
-use super::response::Response;
+use super::response::{Persistence, Response};
 use super::service::Service;
 
 /// Serves the connection to its end. Errors: the client has gone or is too slow.
@@ -25,7 +25,7 @@ pub(super) fn serve(
             Ok(Some(head)) => head,
             Ok(None) => return Ok(()),
             Err(bad) => {
-                Response::bad_request(bad).send(socket, false, true)?;
+                Response::bad_request(bad).send(socket, false, Persistence::Close)?;
                 break;
             }
         };
@@ -35,8 +35,13 @@ pub(super) fn serve(
         let mut request = Request { head: &head, body, remote, wire, interest };
         let response = service.answer(&mut request);
         let closes = !head.keeps_alive() || !request.body.is_read();
+        let persistence = match (closes, head.is_version_1_1) {
+            (true, _) => Persistence::Close,
+            (false, true) => Persistence::Implied,
+            (false, false) => Persistence::KeepAlive,
+        };
         sockets.make_room(socket, response.memory_bytes());
-        response.send(socket, head.method == "HEAD", closes)?;
+        response.send(socket, head.method == "HEAD", persistence)?;
         socket.set_unsent_bytes(0);
         socket.set_answered(true);
         if closes {
@@ -60,7 +65,7 @@ fn read_head(
     socket: &ClientSocket,
     unread: &mut Unread,
 ) -> io::Result<Result<Option<Head>, BadRequest>> {
-    let mut patience = socket.patience();
+    let mut budget = socket.time_budget();
     let mut buffer = [0; 4096];
     let mut has_line_end = !unread.0.is_empty();
     loop {
@@ -75,7 +80,7 @@ fn read_head(
                 Err(bad) => return Ok(Err(bad)),
             }
         }
-        let count = socket.read(&mut buffer, &mut patience)?;
+        let count = socket.read(&mut buffer, &mut budget)?;
         let bytes = buffer.get(..count).unwrap_or_default();
         if bytes.is_empty() {
             return Ok(Ok(None));

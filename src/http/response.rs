@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind, Read};
 
 use jiff::Timestamp;
 
-use super::client_socket::{ClientSocket, Patience};
+use super::client_socket::{ClientSocket, TimeBudget};
 use super::head::BadRequest;
 use super::request::Request;
 
@@ -30,6 +30,17 @@ pub enum Content {
         /// If it fails or ends early, the connection ends, so the client notices.
         source: Box<dyn Read + Send>,
     },
+}
+
+/// What an answer says about its connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Persistence {
+    /// It ends after this answer.
+    Close,
+    /// It stays open. A client of HTTP/1.0 must be told, or it waits for the end (RFC 9112, C.2.2).
+    KeepAlive,
+    /// It stays open, which HTTP/1.1 implies.
+    Implied,
 }
 
 impl Response {
@@ -72,36 +83,40 @@ impl Response {
         }
     }
 
-    fn head(&self, closes: bool) -> String {
+    fn head(&self, persistence: Persistence) -> String {
         let now = Timestamp::now().strftime("%a, %d %b %Y %H:%M:%S GMT");
         let mut head =
             format!("HTTP/1.1 {} {}\r\nDate: {now}\r\n", self.status, reason(self.status));
         for (name, value) in &self.headers {
             let _ = write!(head, "{name}: {value}\r\n"); // Memory only.
         }
-        let closes = if closes { "Connection: close\r\n" } else { "" };
-        let _ = write!(head, "Content-Length: {}\r\n{closes}\r\n", self.length());
+        let connection = match persistence {
+            Persistence::Close => "Connection: close\r\n",
+            Persistence::KeepAlive => "Connection: keep-alive\r\n",
+            Persistence::Implied => "",
+        };
+        let _ = write!(head, "Content-Length: {}\r\n{connection}\r\n", self.length());
         head
     }
 
-    /// Sends the answer. `closes` tells the client that this is the last one.
+    /// Sends the answer.
     pub(super) fn send(
         self,
         socket: &ClientSocket,
         is_head_only: bool,
-        closes: bool,
+        persistence: Persistence,
     ) -> io::Result<()> {
-        let mut patience = socket.patience();
-        let mut head = self.head(closes).into_bytes();
+        let mut budget = socket.time_budget();
+        let mut head = self.head(persistence).into_bytes();
         match self.content {
-            _ if is_head_only => socket.write(&head, &mut patience),
+            _ if is_head_only => socket.write(&head, &mut budget),
             Content::Bytes(bytes) => {
                 head.extend_from_slice(&bytes);
-                socket.write(&head, &mut patience)
+                socket.write(&head, &mut budget)
             }
             Content::Stream { length, source } => {
-                socket.write(&head, &mut patience)?;
-                copy(source.take(length), length, socket, &mut patience)
+                socket.write(&head, &mut budget)?;
+                copy(source.take(length), length, socket, &mut budget)
             }
         }
     }
@@ -111,7 +126,7 @@ fn copy(
     mut source: impl Read,
     mut left: u64,
     socket: &ClientSocket,
-    patience: &mut Patience,
+    budget: &mut TimeBudget,
 ) -> io::Result<()> {
     let mut buffer = vec![0; 64 << 10];
     while left > 0 {
@@ -119,7 +134,7 @@ fn copy(
         if count == 0 {
             return Err(ErrorKind::UnexpectedEof.into());
         }
-        socket.write(buffer.get(..count).unwrap_or_default(), patience)?;
+        socket.write(buffer.get(..count).unwrap_or_default(), budget)?;
         left = left.saturating_sub(count as u64);
     }
     Ok(())

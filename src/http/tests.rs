@@ -82,12 +82,15 @@ fn requests_of_one_connection_are_answered_in_turn() {
         POST /echo HTTP/1.1\r\nHost:\r\nTransfer-Encoding: chunked\r\n\r\n\
         3;x=y\r\nabc\r\n1\r\nd\r\n0\r\nTrailer: x\r\n\r\n\
         HEAD /abc HTTP/1.1\r\nHost:\r\n\r\n\
+        GET /c HTTP/1.0\r\nConnection: Keep-Alive\r\n\r\n\
         GET /b HTTP/1.0\r\n\r\n\
         GET /never HTTP/1.0\r\n\r\n";
     let expected = "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 2\r\n\r\n/a\
         HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nbody\
         HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nabcd\
         HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 4\r\n\r\n\
+        HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 2\r\n\
+        Connection: keep-alive\r\n\r\n/c\
         HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 2\r\n\
         Connection: close\r\n\r\n/b";
     assert_eq!(talk(&server, requests), expected);

@@ -43,13 +43,18 @@ pub fn detect(wire: &Wire, deadline: Instant) -> io::Result<bool> {
 }
 
 fn peek_until(wire: &Wire, bytes: &mut [u8], deadline: Instant) -> io::Result<usize> {
-    wire.wait_until_readable(deadline)?;
-    let left = deadline.saturating_duration_since(Instant::now());
-    wire.set_read_timeout(Some(left.max(Duration::from_millis(1))))?;
-    wire.peek(bytes).map_err(|error| match error.kind() {
-        ErrorKind::WouldBlock => ErrorKind::TimedOut.into(),
-        _ => error,
-    })
+    loop {
+        wire.wait_until_readable(deadline)?;
+        let left = deadline.saturating_duration_since(Instant::now());
+        wire.set_read_timeout(Some(left.max(Duration::from_millis(1))))?;
+        match wire.peek(bytes) {
+            Err(error) if error.kind() == ErrorKind::Interrupted => {}
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                return Err(ErrorKind::TimedOut.into());
+            }
+            result => return result,
+        }
+    }
 }
 
 #[cfg(test)]
