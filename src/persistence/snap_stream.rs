@@ -337,12 +337,16 @@ impl SnapReader {
         let (mut stored, _) = StoredBytes::open(disk, path)?;
         let mut head = [0; SNAPPY_MAGIC.len()];
         read_full(stored.file.as_mut(), 0, &mut head).at("read", path)?;
-        let mode = match head {
-            SNAPPY_MAGIC => StreamMode::Snappy,
-            [0x1f, 0x8b, ..] => StreamMode::Gzip,
-            _ => StreamMode::Checked,
-        };
+        let mode = mode_of_content(&head);
         Ok((SnapReader::new(buffered(stored), mode), mode))
+    }
+
+    /// Reads a stream from any source, compressed as its first bytes say. Waits for these.
+    pub fn by_content(mut stored: impl BufRead + Send + 'static) -> io::Result<SnapReader> {
+        let mut head = Vec::new();
+        stored.by_ref().take(SNAPPY_MAGIC.len() as u64).read_to_end(&mut head)?;
+        let mode = mode_of_content(&head);
+        Ok(SnapReader::new(io::Cursor::new(head).chain(stored), mode))
     }
 
     /// Reads a stream from any source, compressed as `mode` says.
@@ -419,6 +423,15 @@ impl BufRead for SnapReader {
 /// The compression that the name of a file tells.
 fn mode_of(path: &Path) -> StreamMode {
     StreamMode::of_file(path.file_name().and_then(|name| name.to_str()).unwrap_or_default())
+}
+
+/// The compression that the first bytes of a stream tell.
+fn mode_of_content(head: &[u8]) -> StreamMode {
+    match head {
+        [0x1f, 0x8b, ..] => StreamMode::Gzip,
+        _ if head.starts_with(&SNAPPY_MAGIC) => StreamMode::Snappy,
+        _ => StreamMode::Checked,
+    }
 }
 
 fn expand(stored: impl BufRead + Send + 'static, mode: StreamMode) -> Box<dyn BufRead + Send> {

@@ -245,6 +245,10 @@ impl Job {
     }
 
     fn answer(&self, reply: &Sender<Result<SnapshotInfo, PersistenceError>>) {
+        // The server ends. It waits for the current snapshot, but not for each one that was asked for.
+        if self.is_awaited.load(Ordering::Relaxed) {
+            return;
+        }
         let result = self.write_snapshot();
         if result.is_err() {
             self.parts.metrics.snapshot_error_count.increment();

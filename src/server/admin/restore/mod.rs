@@ -18,8 +18,9 @@ mod upload;
 
 use std::collections::VecDeque;
 use std::io;
+use std::time::Duration;
 
-use crossbeam_channel::{Receiver, bounded};
+use crossbeam_channel::{Receiver, RecvTimeoutError, bounded};
 use differences::{Chain, Differences, make_equal};
 
 use super::json::Json;
@@ -36,8 +37,10 @@ use crate::server::state::zk_database::ZkDatabase;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::tree::DataTree;
 
-/// The number of transactions that may be under way, each of about 256 KiB or 500 nodes.
-const UNDER_WAY_MAX: usize = 8;
+/// The number of transactions that may be in flight, each of about 256 KiB or 500 nodes.
+const IN_FLIGHT_MAX: usize = 8;
+/// How often a wait for one of them checks that the server still runs.
+const SERVER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The reason for restoring nothing: the status and the text for the client.
 pub(super) type Refusal = (u16, String);
@@ -57,8 +60,8 @@ pub(super) fn restore(
         follow(process, server.db(), &wanted, txn_bytes_max)?;
     } else {
         check::check(&wanted, txn_bytes_max).map_err(io::Error::other).map_err(failed)?;
-        let mut under_way = UnderWay { server, waiting: VecDeque::new() };
-        let made = make_equal(&wanted, server.db(), txn_bytes_max, &mut under_way);
+        let mut in_flight = InFlight { server, waiting: VecDeque::new() };
+        let made = make_equal(&wanted, server.db(), txn_bytes_max, &mut in_flight);
         let count = made.map_err(failed)?;
         let (remote, elapsed_ms) = (request.remote(), time::elapsed_ms() - started_ms);
         log::info!(
@@ -95,15 +98,15 @@ fn follow(
 }
 
 /// The requests in the chain.
-struct UnderWay<'a> {
+struct InFlight<'a> {
     server: &'a ZooKeeperServer,
     /// Each gets the error of its request, and is disconnected when that has left the chain.
     waiting: VecDeque<Receiver<Code>>,
 }
 
-impl Chain for UnderWay<'_> {
+impl Chain for InFlight<'_> {
     fn send(&mut self, request: RestoreRequest) -> io::Result<()> {
-        if self.waiting.len() >= UNDER_WAY_MAX {
+        if self.waiting.len() >= IN_FLIGHT_MAX {
             self.wait_for_first()?;
         }
         self.check_server()?;
@@ -123,11 +126,20 @@ impl Chain for UnderWay<'_> {
     }
 }
 
-impl UnderWay<'_> {
+impl InFlight<'_> {
     fn wait_for_first(&mut self) -> io::Result<()> {
         let Some(first) = self.waiting.pop_front() else { return Ok(()) };
-        // Ends when the request has left the chain.
-        match first.iter().last() {
+        let mut error = None;
+        // A server that has ended may keep the request for as long as this thread keeps the server.
+        loop {
+            match first.recv_timeout(SERVER_POLL_INTERVAL) {
+                Ok(code) => error = Some(code),
+                Err(RecvTimeoutError::Timeout) => self.check_server()?,
+                // The request has left the chain.
+                Err(RecvTimeoutError::Disconnected) => break,
+            }
+        }
+        match error {
             // A client has deleted the node. The next comparison finds that.
             None | Some(Code::NoNode) => Ok(()),
             Some(code) => Err(io::Error::other(format!("the server refuses a part of it: {code}"))),
