@@ -44,11 +44,18 @@ impl AuthenticationHelper {
         Ok(helper)
     }
 
+    /// Whether a client with these ids has authenticated as the settings demand. Sessions and the
+    /// admin server share this rule.
+    #[must_use]
+    pub fn admits(&self, ids: &[Id]) -> bool {
+        !self.is_enabled || ids.iter().any(|id| self.schemes.iter().any(|s| **s == *id.scheme))
+    }
+
     /// Whether requests of a connection with these ids are accepted. If not, the caller answers with
     /// `SessionClosedRequireSaslAuth` (zxid 0) and closes the connection.
     #[must_use]
     pub fn enforce_authentication(&self, ids: &[Id]) -> bool {
-        if !self.is_enabled || ids.iter().any(|id| self.schemes.iter().any(|s| **s == *id.scheme)) {
+        if self.admits(ids) {
             return true;
         }
         let have: Vec<&str> = ids.iter().map(|id| &*id.scheme).collect();

@@ -65,8 +65,8 @@ fn segments(segments: [u16; 8]) -> String {
 }
 
 /// The address of an HTTP client. With `use_x_forwarded_for`
-/// (`IPAuthenticationProvider.usexforwardedfor`) it is the first one in the header
-/// `X-Forwarded-For`.
+/// (`IPAuthenticationProvider.usexforwardedfor`) it is the last one in the header
+/// `X-Forwarded-For`: a proxy appends that one, and the client chooses the others (ZOOKEEPER-5042).
 #[must_use]
 pub fn client_ip_address(
     remote: &SocketAddr,
@@ -75,8 +75,10 @@ pub fn client_ip_address(
 ) -> String {
     x_forwarded_for
         .filter(|_| use_x_forwarded_for)
-        .and_then(|header| header.split(',').find(|part| !part.is_empty()))
-        .map_or_else(|| host_address(remote), |client| client.trim_matches(|c| c <= ' ').to_owned())
+        .and_then(|header| header.rsplit(',').next())
+        .map(|client| client.trim_matches(|c| c <= ' '))
+        .filter(|client| !client.is_empty())
+        .map_or_else(|| host_address(remote), str::to_owned)
 }
 
 /// An address, and the number of its bits that count.
@@ -323,7 +325,8 @@ mod tests {
         };
         check(None, true, "10.0.0.1");
         check(Some("1.1.1.1, 2.2.2.2"), false, "10.0.0.1");
-        check(Some(" 1.1.1.1 , 2.2.2.2"), true, "1.1.1.1");
+        check(Some(" 1.1.1.1 , 2.2.2.2 "), true, "2.2.2.2");
+        check(Some("1.1.1.1,"), true, "10.0.0.1");
         check(Some(",2.2.2.2"), true, "2.2.2.2");
         check(Some(","), true, "10.0.0.1");
     }

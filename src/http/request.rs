@@ -3,8 +3,6 @@
 use std::io::Read;
 use std::net::SocketAddr;
 
-use rustls::pki_types::CertificateDer;
-
 use super::body::Body;
 use super::client_socket::Interest;
 use super::head::Head;
@@ -46,6 +44,12 @@ impl Request<'_> {
         self.head.header(name)
     }
 
+    /// The last header of this name, in any case: the one that a proxy has added.
+    pub fn last_header(&self, name: &str) -> Option<&str> {
+        let header = self.head.headers.iter().rfind(|(key, _)| key.eq_ignore_ascii_case(name));
+        header.map(|(_, value)| value.as_str())
+    }
+
     /// The client's address.
     pub fn remote(&self) -> SocketAddr {
         self.remote
@@ -61,9 +65,9 @@ impl Request<'_> {
         self.wire.is_tls()
     }
 
-    /// The certificates that the client has shown, its own first.
-    pub fn certificates(&self) -> Vec<CertificateDer<'static>> {
-        self.wire.peer_certificates()
+    /// The connection, for its certificates. Do not read from it or write to it.
+    pub fn wire(&self) -> &Wire {
+        self.wire
     }
 
     /// The body, which may have any length. Errors: the client is too slow, breaks the rules or has gone.

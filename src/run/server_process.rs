@@ -116,7 +116,7 @@ impl<S: Serving> ServerProcess<S> {
         }
         let acl_policy = AclPolicy::new(providers, config.auth.skip_acl);
         let live = factory.slot().live_settings();
-        let view = ProcessView::new(config, live, acl_policy.clone());
+        let view = ProcessView::new(config, live, acl_policy.clone(), auth_helper.clone());
         let mut admin = Admin { process: Arc::new(view), server: None };
         let service_manager = ServiceManager::start(&admin.process).map_err(unexpected)?;
         let serving = serve(Foundation {
@@ -130,6 +130,9 @@ impl<S: Serving> ServerProcess<S> {
             admin: &mut admin,
             client_listeners,
         })?;
+        if let Some(server) = &admin.server {
+            server.warn_if_open();
+        }
         let mut process = ServerProcess { serving, factory, admin, service_manager, services };
         match process.start_services(cleanup, config, &metrics) {
             Ok(()) => Ok(process),

@@ -18,8 +18,9 @@ use log::{info, warn};
 use rustls::client::Resumption;
 use rustls::crypto::CryptoProvider;
 use rustls::crypto::ring::kx_group::{SECP256R1, X25519};
-use rustls::pki_types::ServerName;
+use rustls::pki_types::{ServerName, UnixTime};
 use rustls::server::NoServerSessionStorage;
+use rustls::server::danger::ClientCertVerifier as _;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{
     ClientConfig, ClientConnection, ConfigBuilder, ServerConfig, ServerConnection, WantsVerifier,
@@ -96,6 +97,22 @@ impl TlsContext {
         let config = identity.server_config(Arc::clone(&verifier))?;
         let session = ServerConnection::new(config.into()).map_err(io::Error::other)?;
         wire.start_tls(session.into(), deadline).map_err(|error| verifier.explain(error))
+    }
+
+    /// Checks the certificates that a client has shown in the handshake of another context, as
+    /// [`TlsContext::accept`] would have. Blocks as long as that check does.
+    ///
+    /// Errors: there are none, or the text says why they are refused.
+    pub fn check_client(&self, wire: &Wire) -> io::Result<()> {
+        self.look_for_changes();
+        let chain = wire.peer_certificates();
+        let (own, issuers) = chain.split_first().ok_or(io::Error::other("no certificate"))?;
+        let address = wire.peer_addr()?.ip().to_canonical();
+        let host = self.verifies_clients().then(|| self.peer_host(address, None));
+        let identity = self.current.load_full();
+        let verifier = self.verifier(&identity, ClientAuth::Need, host, wire.end_signal());
+        let checked = verifier.verify_client_cert(own, issuers, UnixTime::now());
+        checked.map(drop).map_err(|error| verifier.explain(io::Error::other(error)))
     }
 
     /// Does the handshake of a connection that this side has made to `host`, a name or an address as

@@ -1,29 +1,27 @@
 //! The admin server answers as Java's does: status codes, keys, types and layout.
 
+mod access;
+mod transfers;
+
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::time::Instant;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use zabkeeper::auth::DigestAlgorithm;
 use zabkeeper::client::ZooKeeper;
-use zabkeeper::common::config::{ClientAuth, TlsSettings, TlsSide};
-use zabkeeper::common::wire::Wire;
 use zabkeeper::compare::drive::words::numbers_masked;
 use zabkeeper::compare::launch::port::Port;
 use zabkeeper::proto::{Acl, CreateMode, Id};
-use zabkeeper::tls::context::TlsContext;
 
-use crate::support::PATIENCE;
 use crate::support::beans;
 use crate::support::both::check_lines;
 use crate::support::certificates::Certificates;
-use crate::support::http::{Answer, get, request, try_request};
+use crate::support::http::{Answer, get, request, request_over_tls, tls_client, try_request};
 use crate::support::peer::{Story, op_create};
 use crate::support::server::{Setup, Target, TestServer, targets};
+use crate::support::{PATIENCE, wait_until};
 
 /// A server with its admin server. The port stays reserved as long as this lives.
 struct Administered {
@@ -377,32 +375,13 @@ fn connections_are_shed_as_the_next_release_of_java_does() {
     client.expect_closed();
 }
 
-/// The answer to a request over TLS, or the error.
-fn get_over_tls(server: &Administered, client: &TlsContext, path: &str) -> Result<String, String> {
-    let wire = Wire::connect(&server.admin.addr(), PATIENCE).map_err(|error| error.to_string())?;
-    let text = |error: std::io::Error| error.to_string();
-    client.connect(&wire, "127.0.0.1", Instant::now() + PATIENCE).map_err(text)?;
-    wire.set_read_timeout(Some(PATIENCE)).map_err(text)?;
-    let head = format!("GET {path} HTTP/1.0\r\nAuthorization: x509\r\n\r\n");
-    (&wire).write_all(head.as_bytes()).map_err(text)?;
-    let mut answer = Vec::new();
-    (&wire).read_to_end(&mut answer).map_err(text)?;
-    Ok(String::from_utf8(answer).unwrap())
-}
-
 #[test]
 fn the_admin_port_takes_tls_as_java_does() {
     let certificates = Certificates::new("both");
     // Java's scheme x509 checks certificates again, with the stores of the port for clients.
     let stores = [certificates.conf("ssl."), certificates.conf("ssl.quorum.")].concat();
-    let context = |has_certificate: bool| {
-        let mut settings = TlsSettings::new(TlsSide::Quorum);
-        settings.client_auth = ClientAuth::None;
-        settings.key_store_location = has_certificate.then(|| certificates.key_store());
-        settings.trust_store_location = Some(certificates.trust_store());
-        TlsContext::load_for_client(&settings).unwrap()
-    };
-    let (known, unknown) = (context(true), context(false));
+    let known = tls_client(&certificates, Some(&certificates));
+    let unknown = tls_client(&certificates, None);
     check_lines("the_admin_port_takes_tls_as_java_does", &|target| {
         let mut lines = Vec::new();
         for options in [
@@ -418,12 +397,13 @@ fn the_admin_port_takes_tls_as_java_does() {
             let plain = try_request(server.admin.addr(), plain, b"").map(|answer| answer.status);
             lines.push(format!("{options:?} plain: {:?}", plain.ok()));
             for (name, client) in [("known", &known), ("unknown", &unknown)] {
-                let answer = get_over_tls(&server, client, "/commands/snap?streaming=false");
-                let answer = answer.ok().filter(|answer| !answer.is_empty());
-                let is_strict = answer.as_ref().is_some_and(|answer| {
-                    answer.contains("Strict-Transport-Security: max-age=86400; includeSubDomains")
-                });
-                let status = answer.as_ref().and_then(|answer| answer.split(' ').nth(1));
+                let head =
+                    "GET /commands/snap?streaming=false HTTP/1.0\r\nAuthorization: x509\r\n\r\n";
+                let answer = request_over_tls(server.admin.addr(), client, head, b"").ok();
+                let strict =
+                    answer.as_ref().and_then(|one| one.header("strict-transport-security"));
+                let is_strict = strict == Some("max-age=86400; includeSubDomains");
+                let status = answer.map(|answer| answer.status.to_string());
                 lines.push(format!("{options:?} {name}: {status:?} {is_strict}"));
             }
         }
@@ -458,6 +438,19 @@ fn a_standalone_server_needs_its_admin_port() {
         // Only the exact text `false` turns it off.
         check("admin.enableServer=False", 4);
     }
+}
+
+/// Two servers on one machine, neither of which names an admin port.
+#[test]
+fn a_server_starts_although_the_default_admin_port_is_taken() {
+    // An address that no other test uses. If this fails, the port is taken all the same.
+    let _taken = TcpListener::bind("127.0.80.80:8080");
+    let conf = ["admin.enableServer=true", "admin.serverAddress=127.0.80.80"];
+    let server = TestServer::start(Target::Zabkeeper, &Setup::new(&conf, &[]));
+    let advice = "Set admin.serverPort to a free port, or admin.enableServer=false";
+    let is_warning = |line: &str| line.contains("WARN") && line.contains(advice);
+    let is_logged = || server.log().lines().any(is_warning).then_some(());
+    assert!(wait_until(PATIENCE, is_logged).is_some(), "{}", server.log_tail());
 }
 
 #[test]

@@ -2,8 +2,14 @@
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::time::Instant;
+
+use zabkeeper::common::config::{ClientAuth, TlsSettings, TlsSide};
+use zabkeeper::common::wire::Wire;
+use zabkeeper::tls::context::TlsContext;
 
 use super::PATIENCE;
+use super::certificates::Certificates;
 
 /// An answer.
 #[derive(Debug)]
@@ -41,6 +47,35 @@ pub fn try_request(server: SocketAddr, head: &str, body: &[u8]) -> std::io::Resu
     let mut socket = TcpStream::connect(server)?;
     socket.set_read_timeout(Some(PATIENCE))?;
     socket.write_all(&[head.as_bytes(), body].concat())?;
+    read_answer(socket)
+}
+
+/// As [`try_request`], over TLS.
+pub fn request_over_tls(
+    server: SocketAddr,
+    client: &TlsContext,
+    head: &str,
+    body: &[u8],
+) -> std::io::Result<Answer> {
+    let mut wire = Wire::connect(&server, PATIENCE)?;
+    client.connect(&wire, "127.0.0.1", Instant::now() + PATIENCE)?;
+    wire.set_read_timeout(Some(PATIENCE))?;
+    wire.set_write_timeout(Some(PATIENCE))?;
+    wire.write_all(&[head.as_bytes(), body].concat())?;
+    read_answer(wire)
+}
+
+/// A client that trusts the CA of `server`, and shows the certificate `own`.
+pub fn tls_client(server: &Certificates, own: Option<&Certificates>) -> TlsContext {
+    let mut settings = TlsSettings::new(TlsSide::Quorum);
+    settings.client_auth = ClientAuth::None;
+    settings.key_store_location = own.map(Certificates::key_store);
+    settings.trust_store_location = Some(server.trust_store());
+    TlsContext::load_for_client(&settings).unwrap()
+}
+
+/// Reads to the end of the connection.
+pub fn read_answer(mut socket: impl Read) -> std::io::Result<Answer> {
     let mut bytes = Vec::new();
     socket.read_to_end(&mut bytes)?;
     let end = bytes.windows(4).position(|part| part == b"\r\n\r\n");

@@ -11,8 +11,9 @@ options! {
         is_enabled: bool = true => "admin.enableServer", by unless_false, after "jdk.tls.rejectClientInitiatedRenegotiation";
         /// bind host
         server_address: String = "0.0.0.0".to_owned() => "admin.serverAddress";
-        /// port; 0 lets the system choose one, which the log names. If it cannot be bound, a standalone
-        /// server ends with code 4, and a member of an ensemble goes on without the admin server
+        /// port; 0 lets the system choose one, which the log names. If it is set and cannot be bound, a
+        /// standalone server ends with code 4. If it is not set, or in an ensemble, the server warns and
+        /// goes on without the admin server
         server_port: i32 = 8080 => "admin.serverPort";
         /// how long a client may be silent
         idle_timeout_ms: i32 = 30_000 => "admin.idleTimeout", note "ms";
@@ -37,8 +38,8 @@ options! {
         restore_enabled: bool = true => "admin.restore.enabled";
         /// the beans of Java's server as JSON, in the protocol of Jolokia, at /jolokia of the admin port
         jolokia_enabled: bool = false => "admin.jolokia.enabled";
-        /// the address of a client of the admin server is the first one in X-Forwarded-For. Only behind
-        /// a proxy that sets this header
+        /// the address of a client of the admin server is the last one in X-Forwarded-For. Only behind
+        /// a proxy that sets or extends this header
         use_x_forwarded_for: bool = false => "IPAuthenticationProvider.usexforwardedfor",
             after "messageTracker.Enabled";
     }

@@ -145,6 +145,12 @@ impl ServerConfig {
         self.listeners.secure_client_port.is_some() || self.client_tls.port_unification
     }
 
+    /// Whether somebody has chosen the port of the admin server, and so counts on it.
+    #[must_use]
+    pub fn sets_admin_port(&self) -> bool {
+        self.system_properties.get("zookeeper.admin.serverPort").is_some()
+    }
+
     /// Reads every setting that Java's classes take from system properties, with their leniency:
     /// a bad number is the default, for some with a warning.
     pub(crate) fn read_system_properties(

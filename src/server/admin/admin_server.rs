@@ -7,7 +7,7 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::authorization::authorize;
+use super::authorization::Authorizer;
 use super::command::Command;
 use super::health::Probe;
 use super::jolokia;
@@ -36,10 +36,13 @@ const TLS_HANDSHAKE: u8 = 0x16;
 const STRICT_TRANSPORT: &str = "max-age=86400; includeSubDomains";
 
 /// The running server. Dropping it ends it.
-pub struct AdminServer(HttpServer);
+pub struct AdminServer {
+    http: HttpServer,
+    commands: Arc<Commands>,
+}
 
 impl AdminServer {
-    /// Starts it; `None` if it is turned off.
+    /// Starts it; `None` if it is turned off, or nobody has chosen its port and the default is taken.
     ///
     /// Errors: the port cannot be bound, or the keys of TLS cannot be used.
     pub fn start(
@@ -65,11 +68,24 @@ impl AdminServer {
         };
         let tls = config.admin_tls.as_ref().map(TlsContext::load).transpose();
         let tls = tls.map_err(|error| named(io::Error::other(error)))?;
+        let listener = match bind() {
+            // Servers that ran side by side without an admin server must still start.
+            Err(error) if error.kind() == ErrorKind::AddrInUse && !config.sets_admin_port() => {
+                log::warn!(
+                    "The default port {port} of the admin server is taken, so this server runs \
+                     without admin commands and health probes. Set admin.serverPort to a free \
+                     port, or admin.enableServer=false"
+                );
+                return Ok(None);
+            }
+            bound => bound.map_err(named)?,
+        };
         let commands = Commands {
             config: Arc::clone(config),
             metrics: Arc::clone(metrics),
             process: Arc::clone(process),
             tls,
+            authorizer: Authorizer::new(process),
             maintenance: Maintenance::new(config, metrics),
             page: settings
                 .page_enabled
@@ -82,16 +98,37 @@ impl AdminServer {
             idle_timeout: Duration::from_millis(idle_ms),
             ..HttpSettings::default()
         };
-        let listener = bind().map_err(named)?;
         let commands = Arc::new(commands);
-        let server = AdminServer(HttpServer::start("AdminServer", listener, limits, commands)?);
+        let http = HttpServer::start("AdminServer", listener, limits, Arc::clone(&commands) as _)?;
+        let server = AdminServer { http, commands };
         log::info!("Started AdminServer on {place}, listening at {}", server.address());
         Ok(Some(server))
     }
 
     /// The address, because the kernel may have chosen the port.
     pub fn address(&self) -> std::net::SocketAddr {
-        self.0.address()
+        self.http.address()
+    }
+
+    /// Warns if any caller may download or replace all data. Call it once the data is loaded.
+    pub fn warn_if_open(&self) {
+        let admin = &self.commands.config.admin;
+        let (what, keys) = match (admin.snapshot_enabled, admin.restore_enabled) {
+            (true, true) => (
+                "download and replace",
+                "admin.snapshot.enabled=false and admin.restore.enabled=false",
+            ),
+            (true, false) => ("download", "admin.snapshot.enabled=false"),
+            (false, true) => ("replace", "admin.restore.enabled=false"),
+            (false, false) => return,
+        };
+        if self.commands.authorizer.is_open_to_all() {
+            log::warn!(
+                "Everybody who reaches the admin server at {} may {what} all data, because the ACL \
+                 of / allows everything. Set an ACL on /, or {keys}, or admin.enableServer=false",
+                self.address()
+            );
+        }
     }
 }
 
@@ -100,6 +137,7 @@ struct Commands {
     metrics: Arc<ServerMetrics>,
     process: Arc<ProcessView>,
     tls: Option<TlsContext>,
+    authorizer: Authorizer,
     maintenance: Maintenance,
     page: Option<Page>,
     long_commands: LongCommands,
@@ -109,7 +147,8 @@ impl Service for Commands {
     fn secure(&self, wire: &Wire, deadline: Instant) -> io::Result<()> {
         let Some(tls) = &self.tls else { return Ok(()) };
         if !self.config.admin.force_https {
-            wire.set_read_timeout(Some(deadline.saturating_duration_since(Instant::now())))?;
+            // After this the peek does not wait, so no signal interrupts it.
+            wire.wait_until_readable(deadline)?;
             let mut first = [0];
             if wire.peek(&mut first)? == 1 && first != [TLS_HANDSHAKE] {
                 self.metrics.insecure_admin_count.increment();
@@ -151,7 +190,7 @@ impl Commands {
         let Some(_turn) = self.long_commands.take_turn(request.interest()) else {
             return Some(Response::status_page(503));
         };
-        Some(jolokia::answer(&self.process, &path, request, &body))
+        Some(jolokia::answer(&self.process, &self.authorizer, &path, request, &body))
     }
 
     fn answer_path(&self, request: &mut Request<'_>) -> Response {
@@ -162,7 +201,8 @@ impl Commands {
             (Some("" | "/"), _) => Response::new(200, "", links(url)),
             (_, Some(name)) => self.run(name, request),
             _ => {
-                let page = self.page.as_ref().and_then(|page| page.answer(request));
+                let page =
+                    self.page.as_ref().and_then(|page| page.answer(&self.authorizer, request));
                 page.unwrap_or_else(|| Response::status_page(404))
             }
         }
@@ -180,7 +220,7 @@ impl Commands {
             return refusal(status, name, NOT_SERVING);
         }
         if command.needs_authorization()
-            && let Err((status, why)) = authorize(&self.process, request)
+            && let Err((status, why)) = self.authorizer.authorize(request)
         {
             let remote = request.remote();
             crate::client_line!(Warn, "Command {} of {remote} is refused: {why}", Shown(name));

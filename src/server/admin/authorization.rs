@@ -1,12 +1,19 @@
-//! Checks that a client may run a command that reads or changes everything
-//! (`Commands.handleAuthentication`, `handleAuthorization`).
+//! Who may reach the tree through the admin port (`Commands.handleAuthentication`,
+//! `handleAuthorization`).
+//!
+//! The page, `snapshot`, `restore` and all other changes pass [`Authorizer::admit`], which asks for
+//! what the ports for clients ask for. Java checks only the ACL of `/`, so its admin port gives all
+//! data to callers that could not open a session.
+
+use std::sync::Arc;
 
 use super::process_view::ProcessView;
 use crate::auth::{AclPolicy, AuthContext, AuthServer, client_ip_address};
-use crate::common::config::AdminSettings;
+use crate::common::config::{ClientAuth, ServerConfig};
 use crate::http::Request;
 use crate::jute::Buffer;
 use crate::proto::{Acl, Code, Id, perms};
+use crate::tls::context::TlsContext;
 use crate::tls::distinguished_name::subject_name;
 
 /// A refusal: the status and the text for the client.
@@ -17,100 +24,183 @@ const NOT_AUTHENTICATED: Denied = (401, "Not authenticated");
 /// The schemes that authenticate a request. Java's others need the packets of a session.
 const SCHEMES: [&str; 3] = ["digest", "ip", "x509"];
 
-/// Checks that the client has all permissions on `/`. The client proves its identity with the
-/// header `Authorization`: `digest user:password`, `ip` or `x509`.
-///
-/// Between two roles the ACL from the end of the last role counts.
-pub(super) fn authorize(process: &ProcessView, request: &Request<'_>) -> Result<(), Denied> {
-    let info = request.header("authorization");
-    let info = info.ok_or((401, "Auth info is missing for the command"))?;
-    let policy = process.acl_policy();
-    let settings = &process.config().admin;
-    let ids = authenticate(policy, settings, request, info).ok_or(NOT_AUTHENTICATED)?;
-    let acl = process.root_acl().ok_or((503, "The data is still loading"))?;
-    // Check each permission by itself, because different entries of the ACL may grant them.
-    let all = [perms::READ, perms::WRITE, perms::CREATE, perms::DELETE, perms::ADMIN];
-    let may = |ids: &[Id]| all.into_iter().all(|perm| policy.check_acl(&acl, perm, ids).is_ok());
-    if !may(&ids) {
-        return Err((403, "Not authorized"));
-    }
-    if may(&[]) {
-        crate::client_line!(
-            Warn,
-            "Everybody who reaches the admin port may do this: set an ACL on / to change that"
-        );
-    }
-    Ok(())
+/// Identifies the callers of the admin server.
+pub(super) struct Authorizer {
+    process: Arc<ProcessView>,
+    /// The trust of the ports for clients. The handshake of the admin port checks certificates
+    /// against `ssl.quorum.trustStore`, whose CA may issue the same subjects to others.
+    client_trust: Option<TlsContext>,
 }
 
-/// Somebody who looks at the page, and may see what a session with the same ids may read.
-pub(super) struct Viewer<'a> {
+/// A caller that could open a session, and may see what a session with the same ids may read.
+pub(super) struct Caller<'a> {
     policy: &'a AclPolicy,
+    /// Its address, its certificate, and `header_ids`.
     ids: Vec<Id>,
+    /// What the header `Authorization` proves.
+    header_ids: Vec<Id>,
 }
 
-impl<'a> Viewer<'a> {
-    /// The ids are the client's address, its certificate, and what the header proves, if there is one.
-    /// Errors: the header proves nothing.
-    pub(super) fn new(
-        policy: &'a AclPolicy,
-        settings: &AdminSettings,
-        request: &Request<'_>,
-    ) -> Result<Viewer<'a>, Denied> {
-        let authenticate = |info| authenticate(policy, settings, request, info);
+impl Authorizer {
+    /// Reads `ssl.trustStore`, if callers show certificates.
+    pub(super) fn new(process: &Arc<ProcessView>) -> Authorizer {
+        let config = process.config();
+        let has_certificates = config.admin_tls.is_some() && config.admin.need_client_auth;
+        let client_trust = has_certificates.then(|| load_client_trust(config)).flatten();
+        Authorizer { process: Arc::clone(process), client_trust }
+    }
+
+    /// Identifies a caller by its address, its certificate, and the header `Authorization`:
+    /// `digest user:password`, `ip` or `x509`.
+    ///
+    /// Errors: the header proves nothing, or a port for clients would refuse the caller.
+    pub(super) fn admit(&self, request: &Request<'_>) -> Result<Caller<'_>, Denied> {
+        let has_certificate = self.has_trusted_certificate(request);
+        let certificates = request.wire().peer_certificates();
+        let subject = certificates.first().filter(|_| has_certificate).and_then(subject_name);
+        let authenticate = |info| self.authenticate(request, subject.as_deref(), info);
+        let header_ids = match request.header("authorization") {
+            Some(info) => authenticate(info).ok_or(NOT_AUTHENTICATED)?,
+            None => Vec::new(),
+        };
         let mut ids = authenticate("ip").unwrap_or_default();
-        if !request.certificates().is_empty() {
+        if subject.is_some() {
             ids.extend(authenticate("x509").unwrap_or_default());
         }
-        if let Some(info) = request.header("authorization") {
-            ids.extend(authenticate(info).ok_or(NOT_AUTHENTICATED)?);
+        ids.extend_from_slice(&header_ids);
+        self.check_requirements(&ids, has_certificate)?;
+        Ok(Caller { policy: self.process.acl_policy(), ids, header_ids })
+    }
+
+    /// Checks that a caller is admitted, and that its header gives it all permissions on `/`.
+    ///
+    /// Between two roles the ACL from the end of the last role counts.
+    pub(super) fn authorize(&self, request: &Request<'_>) -> Result<(), Denied> {
+        request.header("authorization").ok_or((401, "Auth info is missing for the command"))?;
+        let caller = self.admit(request)?;
+        let acl = self.process.root_acl().ok_or((503, "The data is still loading"))?;
+        if !self.has_all_permissions(&acl, &caller.header_ids) {
+            return Err((403, "Not authorized"));
         }
-        Ok(Viewer { policy, ids })
+        if self.is_open_to_all() {
+            crate::client_line!(
+                Warn,
+                "Everybody who reaches the admin port may do this: set an ACL on / to change that"
+            );
+        }
+        Ok(())
     }
 
-    /// Somebody without any id.
-    pub(super) fn nobody(policy: &'a AclPolicy) -> Viewer<'a> {
-        Viewer { policy, ids: Vec::new() }
+    /// Whether a caller without any secret passes [`Authorizer::authorize`] now.
+    pub(super) fn is_open_to_all(&self) -> bool {
+        let admin = &self.process.config().admin;
+        // Everybody has an address, and any name with any password gives a digest.
+        let has_provider =
+            |id: &Id| self.process.acl_policy().providers().provider(&id.scheme).is_some();
+        let ids: Vec<Id> =
+            [Id::new("ip", ""), Id::new("digest", "")].into_iter().filter(has_provider).collect();
+        !(admin.force_https && admin.need_client_auth)
+            && self.check_requirements(&ids, false).is_ok()
+            && self.process.root_acl().is_some_and(|acl| self.has_all_permissions(&acl, &[]))
     }
 
-    /// Whether a node with this ACL gives the viewer one of the permissions `perm`.
+    /// Checks what a client needs for a session, whatever the ACLs say.
+    fn check_requirements(&self, ids: &[Id], has_certificate: bool) -> Result<(), Denied> {
+        // HTTP has no SASL, and the handshake may refuse the clients' CA. Without this exception
+        // nobody could restore such a server.
+        if ids.iter().any(|id| &*id.scheme == "super") {
+            return Ok(());
+        }
+        if !has_certificate && clients_need_certificates(self.process.config()) {
+            let why = "Clients of this server need a certificate that ssl.trustStore accepts. \
+                       Without one only the super user is accepted here";
+            return Err((401, why));
+        }
+        if !self.process.auth_helper().admits(ids) {
+            let why = "Clients of this server must authenticate (enforce.auth.schemes, \
+                       sessionRequireClientSASLAuth). Without such an id only the super user is \
+                       accepted here";
+            return Err((401, why));
+        }
+        Ok(())
+    }
+
+    /// Checks each permission by itself, because different entries of the ACL may grant them.
+    fn has_all_permissions(&self, acl: &[Acl], ids: &[Id]) -> bool {
+        let all = [perms::READ, perms::WRITE, perms::CREATE, perms::DELETE, perms::ADMIN];
+        all.into_iter().all(|perm| self.process.acl_policy().check_acl(acl, perm, ids).is_ok())
+    }
+
+    fn has_trusted_certificate(&self, request: &Request<'_>) -> bool {
+        let Some(trust) = self.client_trust.as_ref().filter(|_| request.is_tls()) else {
+            return false;
+        };
+        // Not a warning: a caller may use its certificate only for the handshake, beside a digest.
+        let log =
+            |error: &std::io::Error| log::debug!("{} gets no x509 id: {error}", request.remote());
+        trust.check_client(request.wire()).inspect_err(log).is_ok()
+    }
+
+    /// The ids that `info` proves, at least one. `subject` is that of a trusted certificate.
+    fn authenticate(
+        &self,
+        request: &Request<'_>,
+        subject: Option<&str>,
+        info: &str,
+    ) -> Option<Vec<Id>> {
+        let (scheme, auth) = split(info)?;
+        if !SCHEMES.contains(&scheme) || (scheme == "x509" && subject.is_none()) {
+            return None;
+        }
+        let provider = self.process.acl_policy().providers().provider(scheme)?;
+        let remote = request.remote();
+        if scheme == "ip" {
+            let forwarded = request.last_header("x-forwarded-for");
+            let uses_forwarded = self.process.config().admin.use_x_forwarded_for;
+            return Some(vec![Id::new(
+                "ip",
+                &client_ip_address(&remote, forwarded, uses_forwarded),
+            )]);
+        }
+        let mut ids = Vec::new();
+        let mut context = AuthContext {
+            remote,
+            certificate_subject: subject,
+            server: &NoTree,
+            ids: &mut ids,
+            must_close: false,
+            has_too_many: false,
+        };
+        let code = provider.handle_authentication(&mut context, auth.map(str::as_bytes));
+        let is_proven = code == Code::Ok && !context.has_too_many && !ids.is_empty();
+        is_proven.then_some(ids)
+    }
+}
+
+impl Caller<'_> {
+    /// Whether a node with this ACL gives the caller one of the permissions `perm`.
     pub(super) fn may(&self, perm: i32, acl: &[Acl]) -> bool {
         self.policy.check_acl(acl, perm, &self.ids).is_ok()
     }
 }
 
-/// The ids that the client proves, at least one.
-fn authenticate(
-    policy: &AclPolicy,
-    settings: &AdminSettings,
-    request: &Request<'_>,
-    info: &str,
-) -> Option<Vec<Id>> {
-    let (scheme, auth) = split(info)?;
-    if !SCHEMES.contains(&scheme) {
+/// Whether the only port for clients refuses those without a certificate.
+fn clients_need_certificates(config: &ServerConfig) -> bool {
+    config.listeners.client_port.is_none()
+        && config.listeners.secure_client_port.is_some()
+        && config.tls.client_auth == ClientAuth::Need
+}
+
+/// A failure does not stop the start, because a server without TLS for clients needs no `ssl.*`.
+fn load_client_trust(config: &ServerConfig) -> Option<TlsContext> {
+    const EFFECT: &str = "Certificates at the admin port give no x509 ids";
+    if config.tls.trust_store_location.is_none() {
+        log::info!("{EFFECT}: ssl.trustStore.location is not set");
         return None;
     }
-    let provider = policy.providers().provider(scheme)?;
-    let remote = request.remote();
-    if scheme == "ip" {
-        let forwarded = request.header("x-forwarded-for");
-        let uses_forwarded = settings.use_x_forwarded_for;
-        return Some(vec![Id::new("ip", &client_ip_address(&remote, forwarded, uses_forwarded))]);
-    }
-    let certificates = request.certificates();
-    let subject = certificates.first().and_then(subject_name);
-    let mut ids = Vec::new();
-    let mut context = AuthContext {
-        remote,
-        certificate_subject: subject.as_deref(),
-        server: &NoTree,
-        ids: &mut ids,
-        must_close: false,
-        has_too_many: false,
-    };
-    let code = provider.handle_authentication(&mut context, auth.map(str::as_bytes));
-    let is_proven = code == Code::Ok && !context.has_too_many && !ids.is_empty();
-    is_proven.then_some(ids)
+    TlsContext::load_for_client(&config.tls)
+        .inspect_err(|error| log::warn!("{EFFECT}: {error}"))
+        .ok()
 }
 
 /// One or two parts around a single blank. Compat: blanks at the end do not count.

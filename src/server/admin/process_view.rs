@@ -4,7 +4,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use crate::auth::AclPolicy;
+use crate::auth::{AclPolicy, AuthenticationHelper};
 use crate::common::config::ServerConfig;
 use crate::common::millis::ElapsedMs;
 use crate::common::time;
@@ -20,6 +20,7 @@ pub struct ProcessView {
     config: Arc<ServerConfig>,
     live: Arc<LiveSettings>,
     acl_policy: AclPolicy,
+    auth_helper: AuthenticationHelper,
     started_ms: ElapsedMs,
     member: OnceLock<Arc<dyn EnsembleMember>>,
     is_loaded: AtomicBool,
@@ -32,12 +33,14 @@ impl ProcessView {
         config: &Arc<ServerConfig>,
         live: &Arc<LiveSettings>,
         acl_policy: AclPolicy,
+        auth_helper: AuthenticationHelper,
     ) -> ProcessView {
         ProcessView {
             current_server: Arc::default(),
             config: Arc::clone(config),
             live: Arc::clone(live),
             acl_policy,
+            auth_helper,
             started_ms: time::elapsed_ms(),
             member: OnceLock::new(),
             is_loaded: AtomicBool::new(false),
@@ -58,6 +61,11 @@ impl ProcessView {
     /// Access control.
     pub fn acl_policy(&self) -> &AclPolicy {
         &self.acl_policy
+    }
+
+    /// The authentication that clients need.
+    pub fn auth_helper(&self) -> &AuthenticationHelper {
+        &self.auth_helper
     }
 
     /// The ACL of `/`, also between the roles; `None` until the data is loaded.

@@ -15,7 +15,7 @@ use std::io::Read as _;
 
 use beans::Beans;
 
-use super::authorization::authorize;
+use super::authorization::Authorizer;
 use super::process_view::ProcessView;
 use crate::common::time;
 use crate::http::{Request, Response};
@@ -33,13 +33,14 @@ pub(super) fn read_body(request: &mut Request<'_>) -> Option<Vec<u8>> {
 /// Answers a request with this body. `path` is the part of its path behind `/jolokia`.
 pub(super) fn answer(
     process: &ProcessView,
+    authorizer: &Authorizer,
     path: &str,
     request: &Request<'_>,
     body: &[u8],
 ) -> Response {
     let now = time::wall_ms();
     let answer = if request.method() == "POST" {
-        let refusal = authorize(process, request).err().map(|(_, why)| why);
+        let refusal = authorizer.authorize(request).err().map(|(_, why)| why);
         protocol::answer_body(&Beans::new(process, refusal, request.interest()), body, now)
     } else {
         let beans = Beans::new(process, Some("Writing needs a POST"), request.interest());

@@ -3,7 +3,7 @@
 //!
 //! It only reads. Each answer takes a short time for any number of nodes and clients, so no client
 //! of the server notices that somebody looks. Whoever reaches the port sees as much as with the
-//! admin commands. Nodes are shown as far as the viewer's own identities may read them.
+//! admin commands. Nodes are shown as far as a session of the viewer could read them.
 //!
 //! | path | content |
 //! | --- | --- |
@@ -29,7 +29,7 @@ use history::History;
 use json_response::json_response;
 use others::Others;
 
-use super::authorization::{Denied, Viewer};
+use super::authorization::{Authorizer, Denied};
 use super::json::Json;
 use crate::http::{Request, Response, refuse_method};
 use crate::metrics::ServerMetrics;
@@ -59,7 +59,11 @@ impl Page {
     }
 
     /// The answer to a request for the page or its data; `None` for any other path.
-    pub(super) fn answer(&self, request: &Request<'_>) -> Option<Response> {
+    pub(super) fn answer(
+        &self,
+        authorizer: &Authorizer,
+        request: &Request<'_>,
+    ) -> Option<Response> {
         let path = request.path();
         if path != "/" && !path.starts_with("/page/") {
             return None;
@@ -69,12 +73,13 @@ impl Page {
         }
         let answer = match path {
             "/" => Ok(self.document.response()),
-            "/page/overview" => Ok(overview::overview(&self.server, &self.others, request)),
+            "/page/overview" => {
+                Ok(overview::overview(&self.server, &self.others, authorizer, request))
+            }
             "/page/history" => Ok(self.history.answer(request.parameter("since"))),
             "/page/clients" => self.with_server(|server| Ok(clients::clients(server.cnxns()))),
             "/page/node" => self.with_server(|server| {
-                let admin = &server.config().admin;
-                let viewer = Viewer::new(server.acl_policy(), admin, request)?;
+                let viewer = authorizer.admit(request)?;
                 let after: Vec<&str> = request.parameters("after").collect();
                 node::node(server.db(), &viewer, request.parameter("path").unwrap_or("/"), &after)
             }),

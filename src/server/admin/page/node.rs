@@ -10,7 +10,7 @@ use crate::auth::redact_digest_ids;
 use crate::http::Response;
 use crate::jute::Buffer;
 use crate::proto::{Acl, EphemeralType, Stat, perms};
-use crate::server::admin::authorization::{Denied, Viewer};
+use crate::server::admin::authorization::{Caller, Denied};
 use crate::server::admin::json::Json;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::tree::{DataTree, NodeRef};
@@ -76,7 +76,7 @@ impl Picture {
 /// Answers as `getData`, `getACL` and `getChildren2` together would answer the viewer.
 pub(super) fn node(
     db: &ZkDatabase,
-    viewer: &Viewer<'_>,
+    viewer: &Caller<'_>,
     path: &str,
     after: &[&str],
 ) -> Result<Response, Denied> {

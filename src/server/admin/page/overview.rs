@@ -7,7 +7,7 @@ use super::others::Others;
 use crate::http::{Request, Response};
 use crate::metrics::prometheus::resident_bytes;
 use crate::proto::{Acl, ServerId, Zxid, perms};
-use crate::server::admin::authorization::Viewer;
+use crate::server::admin::authorization::{Authorizer, Caller};
 use crate::server::admin::json::Json;
 use crate::server::report::{LearnerReport, MemberReport, MemoryReport, ServerReport};
 use crate::server::state::server_role::ServerRole;
@@ -24,6 +24,7 @@ const PATHS_MAX: usize = 10;
 pub(super) fn overview(
     current: &Arc<CurrentServer>,
     others: &Others,
+    authorizer: &Authorizer,
     request: &Request<'_>,
 ) -> Response {
     let mut json = Json::new();
@@ -36,10 +37,10 @@ pub(super) fn overview(
         describe_server(&server, &mut json);
         describe_ensemble(&**server.role(), server.db(), others, &mut json);
         if let Some(path_stats) = server.path_stats() {
-            let policy = server.acl_policy();
-            let viewer = Viewer::new(policy, &server.config().admin, request);
-            let viewer = viewer.unwrap_or_else(|_| Viewer::nobody(policy));
-            describe_paths(path_stats, server.db(), &viewer, &mut json);
+            match authorizer.admit(request) {
+                Ok(viewer) => describe_paths(path_stats, server.db(), &viewer, &mut json),
+                Err(_) => json.key("paths").texts([""; 0]),
+            }
         }
     }
     json_response(200, json)
@@ -142,7 +143,7 @@ fn describe_learner(learner: &LearnerReport, last: Zxid, json: &mut Json) {
 fn describe_paths(
     path_stats: &RequestPathMetricsCollector,
     db: &ZkDatabase,
-    viewer: &Viewer<'_>,
+    viewer: &Caller<'_>,
     json: &mut Json,
 ) {
     let paths = path_stats.recent_paths(PATHS_MAX);

@@ -59,7 +59,7 @@ function keepList(path, node) {
 
 function showNodeError(error) {
   const texts = {
-    401: 'The server does not accept this sign-in.',
+    401: error.message === 'Not authenticated' ? 'The server does not accept this sign-in.' : `${error.message}.`,
     403: credentials.user
       ? `${credentials.user} may not read this node.` : 'You may not read this node without signing in.',
     404: 'This node does not exist.',
