@@ -13,3 +13,5 @@ mod operators;
 mod replay;
 mod report;
 mod servers;
+#[path = "../support/skip.rs"]
+mod skip;

@@ -68,7 +68,7 @@ fn the_page_parses_as_xml_and_refers_to_nothing_outside() {
             assert!(parsed.status.success(), "{}", String::from_utf8_lossy(&parsed.stderr));
             assert_eq!(parsed.stdout, b"1 1\n");
         }
-        Err(error) => eprintln!("skipped: there is no python3: {error}"),
+        Err(error) => crate::skip::skip(&format!("no python3: {error}")),
     }
 }
 

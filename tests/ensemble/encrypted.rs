@@ -128,7 +128,7 @@ fn a_server_with_a_wrong_certificate_is_kept_out_and_the_others_say_why() {
 #[test]
 fn a_server_whose_certificate_was_revoked_is_kept_out() {
     let Some(certificates) = RevocableCertificates::new() else {
-        return eprintln!("skipped: revoked certificates: there is no openssl");
+        return crate::support::skip::skip("revoked certificates: there is no openssl");
     };
     let other = if java_home().is_some() { J } else { Z };
     let trust_store = certificates.trust_store().display().to_string();

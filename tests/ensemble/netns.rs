@@ -69,12 +69,13 @@ pub fn within(test: &str, body: impl FnOnce()) {
 }
 
 fn is_possible() -> bool {
-    static POSSIBLE: OnceLock<bool> = OnceLock::new();
-    *POSSIBLE.get_or_init(|| {
+    static PROBE: OnceLock<Result<(), String>> = OnceLock::new();
+    let probe = PROBE.get_or_init(|| {
         let mut setup = unshare(Path::new("sh"));
         setup.args(["-c", SETUP, "setup", "1"]);
-        is_allowed("no networks of their own for servers", run(&mut setup))
-    })
+        run(&mut setup)
+    });
+    is_allowed("no network namespaces", probe)
 }
 
 fn unshare(program: &Path) -> Command {

@@ -2,7 +2,7 @@
 //! inputs. The same seed gives the same inputs, so a failure is found again by its numbers.
 //!
 //! `ZABKEEPER_FUZZ_ITERATIONS` (per target) and `ZABKEEPER_FUZZ_SEED` make it longer or different;
-//! `ZABKEEPER_FUZZ_CORPUS=fuzz/corpus` makes it write the valid inputs there for `cargo fuzz run`.
+//! `ZABKEEPER_FUZZ_CORPUS=fuzz/corpus` and `-- --ignored` write the valid inputs for `cargo fuzz run`.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test: failing is its work")]
 
 use std::fs;
@@ -143,10 +143,11 @@ fn target(name: &str) -> &'static Target {
     TARGETS.iter().find(|target| target.name == name).unwrap()
 }
 
-/// Not a test of anything: writes the inputs to start from, when asked to.
+/// Writes the inputs that `cargo fuzz` starts from.
 #[test]
+#[ignore = "a tool: writes the fuzz corpus to the folder in ZABKEEPER_FUZZ_CORPUS"]
 fn corpus_is_written_when_asked_for() {
-    let Some(folder) = std::env::var_os("ZABKEEPER_FUZZ_CORPUS") else { return };
+    let folder = std::env::var_os("ZABKEEPER_FUZZ_CORPUS").expect("ZABKEEPER_FUZZ_CORPUS is set");
     for target in TARGETS {
         let folder = Path::new(&folder).join(target.name);
         fs::create_dir_all(&folder).unwrap();

@@ -12,7 +12,7 @@ fn cli_mt_reads_and_writes() {
     let cli = std::env::var("ZOOKEEPER_C_CLI").unwrap_or("/usr/lib/zookeeper/bin/cli_mt".into());
     if !std::path::Path::new(&cli).exists() {
         // Optional even where the other clients are required.
-        eprintln!("skipped: the C client: cli_mt is not installed");
+        crate::support::skip::skip("the C client: cli_mt is not installed");
         return;
     }
     for &target in targets() {

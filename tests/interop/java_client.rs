@@ -7,20 +7,19 @@ use std::time::Duration;
 
 use zabkeeper::compare::launch::class_path;
 
-use crate::support::server::{java_command, java_home, java_version, targets};
+use crate::support::server::{java_command, java_home, targets};
 use crate::{LOGIN, SHARED, run, skip};
 
 /// The directory of the compiled stories.
 fn classes(home: &Path) -> Option<&'static Path> {
     static CLASSES: OnceLock<Option<PathBuf>> = OnceLock::new();
-    CLASSES
+    let classes = CLASSES
         .get_or_init(|| {
             let classes = Path::new(env!("CARGO_TARGET_TMPDIR")).join("interop-classes");
             std::fs::create_dir_all(&classes).unwrap();
             let source =
                 Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/interop/java/ClientStories.java");
             if Command::new("javac").arg("-version").output().is_err() {
-                skip("the Java client's stories", "there is no javac");
                 return None;
             }
             let mut javac = Command::new("javac");
@@ -29,7 +28,11 @@ fn classes(home: &Path) -> Option<&'static Path> {
             assert!(done, "javac: {output}");
             Some(classes)
         })
-        .as_deref()
+        .as_deref();
+    if classes.is_none() {
+        skip("the Java client's stories", "there is no javac");
+    }
+    classes
 }
 
 #[test]
@@ -71,15 +74,7 @@ pub struct JavaClient {
 impl JavaClient {
     /// `None`, with the reason, if there is no Java, or another one.
     pub fn find() -> Option<JavaClient> {
-        let Some(home) = java_home() else {
-            skip("the Java client", "no Java");
-            return None;
-        };
-        if java_version().is_some_and(|version| !version.starts_with("3.9.")) {
-            // Older clients lack what some stories call.
-            eprintln!("skipped: the stories of the Java client: it is no 3.9");
-            return None;
-        }
+        let home = java_home()?;
         Some(JavaClient { home, classes: classes(home)? })
     }
 
@@ -126,7 +121,7 @@ pub fn zk_cli(home: &Path, connect_string: &str, command: &[&str]) -> Vec<String
 
 #[test]
 fn zk_cli_prints_the_same() {
-    let Some(home) = java_home() else { return skip("zkCli", "no Java") };
+    let Some(home) = java_home() else { return };
     let commands: &[&[&str]] = &[
         &["create", "/cli", "data"],
         &["create", "-s", "/cli/seq-", "x"],

@@ -9,24 +9,16 @@ use crate::support::certificates::Certificates;
 use crate::support::server::targets;
 use crate::{SHARED, run, skip};
 
-/// The Python with kazoo, made at the first use.
+/// The Python with kazoo, which `scripts/test.sh` installs.
 pub fn python() -> Option<&'static Path> {
     static PYTHON: OnceLock<Result<PathBuf, String>> = OnceLock::new();
     let python = PYTHON.get_or_init(|| {
         let venv = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../interop-venv");
         let python = venv.join("bin/python");
-        let has_kazoo = |python: &Path| {
-            let mut command = Command::new(python);
-            command.args(["-c", "import kazoo, puresasl"]);
-            python.exists() && run(&mut command, Duration::from_secs(30)).0
-        };
-        if !has_kazoo(&python) {
-            let setup = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/interop/setup.sh");
-            let (done, output) =
-                run(Command::new("sh").arg(setup).arg(&venv), Duration::from_secs(180));
-            if !done || !has_kazoo(&python) {
-                return Err(format!("setup.sh could not install it: {}", output.trim()));
-            }
+        let mut import = Command::new(&python);
+        import.args(["-c", "import kazoo, puresasl"]);
+        if !python.exists() || !run(&mut import, Duration::from_secs(30)).0 {
+            return Err("not installed: scripts/test.sh does that".to_owned());
         }
         Ok(python)
     });

@@ -46,11 +46,9 @@ pub static SHARED: Flavor = Flavor::bare(
     &["znode.container.checkIntervalMs=3600000", LOGIN],
 );
 
-/// Says why something is skipped, or fails when skipping is not allowed.
+/// Counts the calling test as skipped, or fails when skipping is not allowed.
 pub fn skip(what: &str, why: &str) {
-    let required = std::env::var("ZABKEEPER_REQUIRE_INTEROP").is_ok_and(|value| value == "1");
-    assert!(!required, "ZABKEEPER_REQUIRE_INTEROP=1, but {what}: {why}");
-    eprintln!("skipped: {what}: {why}");
+    support::skip::skip_unless_required("INTEROP", &format!("{what}: {why}"));
 }
 
 /// Runs a command to its end, within `limit`: success and all it printed.

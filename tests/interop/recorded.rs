@@ -14,8 +14,8 @@ use zabkeeper::compare::recording::script::{Replay, replay_of};
 
 use crate::java_client::zk_cli;
 use crate::kazoo::python;
+use crate::run;
 use crate::support::server::{Target, java_home, targets};
-use crate::{run, skip};
 
 fn setup() -> Setup {
     Setup::new(
@@ -100,7 +100,7 @@ fn kazoo_is_recorded_and_replayed() {
 
 #[test]
 fn zk_cli_is_recorded_and_replayed() {
-    let Some(home) = java_home() else { return skip("zkCli", "no Java") };
+    let Some(home) = java_home() else { return };
     let commands: &[&[&str]] = &[
         &["create", "/cli", "data"],
         &["create", "-s", "/cli/seq-", "x"],

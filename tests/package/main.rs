@@ -2,8 +2,8 @@
 //! uses them there as the documentation says.
 //!
 //! `scripts/package.sh` packages the binary of the tests. The tests need root, for a root directory and mounts
-//! of their own, and the Debian that `scripts/setup.sh` makes. Without these they say so and pass, unless
-//! `ZABKEEPER_REQUIRE_DEBIAN` is set.
+//! of their own, and the Debian that `scripts/setup.sh` makes. Without these they are skipped, unless
+//! `ZABKEEPER_REQUIRE_DEBIAN` is 1.
 #![expect(clippy::unwrap_used, reason = "a test: failing is its work")]
 
 mod archive;
@@ -15,6 +15,8 @@ mod container;
 mod debian;
 mod image;
 mod operator;
+#[path = "../support/skip.rs"]
+mod skip;
 mod tree;
 
 use std::path::{Path, PathBuf};

@@ -53,10 +53,8 @@ impl Tree {
             debian.exists() && holder.stdout.take().unwrap().read_exact(&mut answer).is_ok();
         let tree = Tree { holder, _dir: dir };
         if !is_ready {
-            let why =
-                "skipped: no Debian to install packages in (scripts/test.sh makes it, as root)";
-            assert!(std::env::var_os("ZABKEEPER_REQUIRE_DEBIAN").is_none(), "{why}");
-            eprintln!("{why}");
+            let why = "no Debian to install packages in: scripts/test.sh makes it, as root";
+            crate::skip::skip_unless_required("DEBIAN", why);
             return None;
         }
         // Scripts that install and purge must never run in the root directory of this machine.

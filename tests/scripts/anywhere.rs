@@ -142,7 +142,7 @@ fn scripts_for_developers_print_their_usage_from_anywhere() {
 #[test]
 fn a_server_of_another_user_is_neither_started_twice_nor_taken_for_ended() {
     if !rustix::process::geteuid().is_root() {
-        eprintln!("skipped: needs root, to have a process of another user");
+        crate::skip::skip("needs root, to have a process of another user");
         return;
     }
     let installation = Installation::new();

@@ -155,7 +155,7 @@ fn has_java() -> bool {
 #[test]
 fn java_nodes_are_replaced_one_after_the_other() {
     if !has_java() {
-        eprintln!("no Java server: ZOOKEEPER_HOME is not set");
+        crate::skip::skip_unless_required("JAVA", "no Java server: ZOOKEEPER_HOME is not set");
         return;
     }
     let cluster = Cluster::new();

@@ -97,7 +97,7 @@ fn a_missing_java_is_told_with_what_to_do() {
     clone.refuses(&["--zookeeper", empty], &[], words);
     clone.refuses(&[], &[("ZOOKEEPER_HOME", empty)], words);
     if Path::new("/usr/share/java/zookeeper.jar").exists() {
-        eprintln!("skipped: Debian's ZooKeeper is installed, so one is always found");
+        crate::skip::skip("Debian's ZooKeeper is installed, so one is always found");
         return;
     }
     let words =

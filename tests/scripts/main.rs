@@ -10,6 +10,8 @@ mod cluster;
 mod compare_with_java;
 mod java_scripts;
 mod setup;
+#[path = "../support/skip.rs"]
+mod skip;
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};

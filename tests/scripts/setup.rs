@@ -26,7 +26,7 @@ fn run(dir: &TempDir, commands: &str) -> Outcome {
 #[test]
 fn missing_jars_come_from_a_release_with_the_right_digest() {
     if Command::new("curl").arg("--version").output().is_err() {
-        eprintln!("skipped: there is no curl, and the script would install it");
+        crate::skip::skip("there is no curl, and the script would install it");
         return;
     }
     let dir = TempDir::with_prefix("zabkeeper-setup-").unwrap();

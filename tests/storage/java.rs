@@ -13,11 +13,12 @@ use zabkeeper::persistence::real_disk::RealDisk;
 use zabkeeper::persistence::snap_stream::verify_last_seal;
 
 use crate::model::{Store, lines, options};
+use crate::skip::skip_unless_required;
 
 /// `java` with ZooKeeper's classes, or `None` with a message.
 fn java() -> Option<Command> {
     let skip = |why: &str| {
-        eprintln!("skipped: {why}");
+        skip_unless_required("JAVA", &format!("no Java server: {why}"));
         None
     };
     let Some(home) = std::env::var_os("ZOOKEEPER_HOME").map(PathBuf::from) else {

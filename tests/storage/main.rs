@@ -10,5 +10,7 @@ mod golden;
 mod java;
 mod model;
 mod real_disk;
+#[path = "../support/skip.rs"]
+mod skip;
 #[path = "../support/small_disk.rs"]
 mod small_disk;

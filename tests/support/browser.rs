@@ -10,6 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use zabkeeper::compare::launch::process::Process;
 
+use super::skip::skip_unless_required;
 use super::{PATIENCE, wait_until};
 
 /// A browser with one page. Dropping it ends it.
@@ -24,13 +25,7 @@ impl Browser {
     /// `ZABKEEPER_REQUIRE_BROWSER=1` that is a failure.
     pub fn start() -> Option<Browser> {
         if !has_chromium() {
-            let is_required =
-                std::env::var("ZABKEEPER_REQUIRE_BROWSER").is_ok_and(|value| value == "1");
-            assert!(
-                !is_required,
-                "ZABKEEPER_REQUIRE_BROWSER=1, but chromium or chromedriver is missing"
-            );
-            eprintln!("no browser: chromium and chromedriver are not installed");
+            skip_unless_required("BROWSER", "chromium or chromedriver is missing");
             return None;
         }
         let (process, driver) = start_driver();

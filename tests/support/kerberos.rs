@@ -11,6 +11,7 @@ use std::process::{Command, Stdio};
 use zabkeeper::compare::launch::port::Port;
 use zabkeeper::compare::launch::process::Process;
 
+use super::skip::skip_unless_required;
 use super::{PATIENCE, wait_until};
 
 /// The name of the realm.
@@ -58,9 +59,7 @@ impl Kdc {
     fn start() -> Option<Kdc> {
         let home = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../kerberos");
         if !home.join("usr/sbin/krb5kdc").exists() {
-            let required = std::env::var("ZABKEEPER_REQUIRE_INTEROP").is_ok_and(|v| v == "1");
-            assert!(!required, "ZABKEEPER_REQUIRE_INTEROP=1, but there is no {}", home.display());
-            eprintln!("skipped: Kerberos: no KDC; scripts/test.sh --setup-only unpacks one");
+            skip_unless_required("INTEROP", "no Kerberos KDC: scripts/test.sh unpacks one");
             return None;
         }
         let dir = tempfile::tempdir().unwrap();

@@ -8,7 +8,8 @@ use std::path::PathBuf;
 use zabkeeper::compare::operators::metrics_shape;
 
 use super::both::diff;
-use super::server::{Target, java_home};
+use super::server::{Target, find_java};
+use super::skip::assert_optional;
 use super::{PATIENCE, wait_until};
 
 /// The class of the provider.
@@ -16,17 +17,13 @@ pub const PROMETHEUS: &str = "org.apache.zookeeper.metrics.prometheus.Prometheus
 
 /// Whether the Java server has the provider, whose jars are not in every installation.
 pub fn java_has_provider() -> bool {
-    let jars = java_home().and_then(|home| fs::read_dir(home.join("lib")).ok());
+    let jars = find_java().ok().and_then(|home| fs::read_dir(home.join("lib")).ok());
     let is_there =
         jars.into_iter().flatten().flatten().any(|jar| {
             jar.file_name().to_string_lossy().starts_with("zookeeper-prometheus-metrics")
         });
     if !is_there {
-        let is_required = std::env::var("ZABKEEPER_REQUIRE_PROMETHEUS").is_ok_and(|v| v == "1");
-        assert!(
-            !is_required,
-            "ZABKEEPER_REQUIRE_PROMETHEUS=1, but the Java server has no such jar"
-        );
+        assert_optional("PROMETHEUS", "the Java server has no such jar");
         eprintln!("no Java server with PrometheusMetricsProvider: comparing with what it answered");
     }
     is_there

@@ -5,13 +5,15 @@
 //!
 //! | variable | meaning |
 //! | --- | --- |
-//! | `ZOOKEEPER_HOME` | an unpacked Apache ZooKeeper 3.9.4 (`lib/*.jar`); without it and `java` the Java half is skipped |
+//! | `ZOOKEEPER_HOME` | an unpacked Apache ZooKeeper 3.9.4 (`lib/*.jar`); without it and `java`, tests that need Java are skipped, and the others compare with its recorded answers |
+//! | `ZABKEEPER_SKIP_LOG` | the file in which skipped tests are noted: see [`skip`] |
 //! | `ZABKEEPER_REQUIRE_JAVA=1` | fail instead of skipping when there is no Java server |
 //! | `ZABKEEPER_REQUIRE_PROMETHEUS=1` | fail instead of skipping when the Java server lacks the jars of `PrometheusMetricsProvider` |
+//! | `ZABKEEPER_REQUIRE_INTEROP=1` | fail instead of skipping when kazoo or the KDC is missing |
 //! | `ZABKEEPER_REQUIRE_BROWSER=1` | fail instead of skipping when Chromium is missing |
 //! | `ZABKEEPER_REQUIRE_NAMESPACES=1` | fail instead of skipping where the machine gives its users no mount and network namespaces, or has no `strace` |
 //! | `ZABKEEPER_JAVA_ARCHIVE` | an archive of the classes of Java's server, for faster starts |
-//! | `ZABKEEPER_TEST_TARGETS` | `java`, `zabkeeper` or both, separated by a comma (both) |
+//! | `ZABKEEPER_TEST_TARGETS` | `java`, `zabkeeper` or both, separated by a comma (both); if it is set, a Java server of any release is used |
 //! | `ZABKEEPER_TEST_BINARY` | test this build instead of the one that cargo has just made: to see what a change brought |
 //! | `ZABKEEPER_SCREENSHOTS=1` | make the pictures of the documents |
 //! | `ZABKEEPER_BLESS=1` | write the transcripts of the Java server to `expected/` |
@@ -29,6 +31,7 @@ pub mod peer;
 pub mod pipelines;
 pub mod server;
 pub mod shell;
+pub mod skip;
 pub mod small_disk;
 pub mod tracer;
 pub mod wire;

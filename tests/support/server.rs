@@ -14,6 +14,8 @@ use zabkeeper::compare::launch;
 pub use zabkeeper::compare::launch::Setup;
 use zabkeeper::compare::launch::{Implementation, LaunchError, Server};
 
+use super::skip::{assert_optional, skip};
+
 /// The kind of server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Target {
@@ -55,56 +57,58 @@ impl fmt::Display for Target {
     }
 }
 
-/// The targets whose answers are compared, Java first. Says once why Java is left out. Servers older
-/// than the release that is ported differ in details, so Java is one of them only when it is a
-/// 3.9, or asked for by name in `ZABKEEPER_TEST_TARGETS`.
+/// The release that is ported. Others differ from it in answers and log lines.
+pub const REFERENCE_VERSION: &str = "3.9.4";
+
+/// The targets whose answers are compared, Java first. Without Java a test still compares zabkeeper
+/// with the recorded answers, so it does not count as skipped.
 pub fn targets() -> &'static [Target] {
     static TARGETS: OnceLock<Vec<Target>> = OnceLock::new();
-    TARGETS.get_or_init(|| {
-        let asked = std::env::var("ZABKEEPER_TEST_TARGETS");
-        let is_same_release = asked.is_ok() || java_version().is_none_or(|v| v.starts_with("3.9."));
-        if !is_same_release {
-            eprintln!("the Java server is no 3.9: comparing with what 3.9.4 answered");
+    let targets = TARGETS.get_or_init(|| {
+        let wanted = std::env::var("ZABKEEPER_TEST_TARGETS").unwrap_or("java,zabkeeper".into());
+        let is_wanted = |name| wanted.split(',').any(|one| one == name);
+        let mut targets = Vec::new();
+        if is_wanted("java") && find_java().is_ok() {
+            targets.push(Target::Java);
         }
-        let mut targets = exchange_targets();
-        targets.retain(|target| is_same_release || *target != Target::Java);
+        if is_wanted("zabkeeper") {
+            targets.push(Target::Zabkeeper);
+        }
         targets
-    })
-}
-
-/// The targets that read each other's files, Java first: of whatever release it is.
-fn exchange_targets() -> Vec<Target> {
-    let wanted = std::env::var("ZABKEEPER_TEST_TARGETS").unwrap_or("java,zabkeeper".into());
-    let is_wanted = |name| wanted.split(',').any(|one| one == name);
-    let mut targets = Vec::new();
-    if is_wanted("java") && java_home().is_some() {
-        targets.push(Target::Java);
-    }
-    if is_wanted("zabkeeper") {
-        targets.push(Target::Zabkeeper);
+    });
+    if !targets.contains(&Target::Zabkeeper) {
+        skip("ZABKEEPER_TEST_TARGETS leaves out zabkeeper");
     }
     targets
 }
 
 /// The release of the Java server, from the name of its jar: "3.9.4".
 pub fn java_version() -> Option<String> {
-    Implementation::Java { home: java_home()?.into() }.version()
+    Implementation::Java { home: find_java().ok()?.into() }.version()
 }
 
-/// The unpacked release to compare with; `None` (said once on stderr) when there is none.
+/// The unpacked release to compare with. If there is none, the calling test counts as skipped.
 pub fn java_home() -> Option<&'static Path> {
-    static HOME: OnceLock<Option<PathBuf>> = OnceLock::new();
-    HOME.get_or_init(|| match Implementation::java_from_environment() {
-        Ok(Implementation::Java { home }) => Some(home),
-        Ok(Implementation::Zabkeeper { .. }) => None,
-        Err(why) => {
-            let required = std::env::var("ZABKEEPER_REQUIRE_JAVA").is_ok_and(|v| v == "1");
-            assert!(!required, "ZABKEEPER_REQUIRE_JAVA=1, but {why}");
-            eprintln!("no Java server to compare with: {why}");
-            None
+    find_java().inspect_err(|why| skip(why)).ok()
+}
+
+/// The unpacked release to compare with, or why there is none: for tests that do as well without it.
+pub fn find_java() -> Result<&'static Path, &'static str> {
+    static HOME: OnceLock<Result<PathBuf, String>> = OnceLock::new();
+    let home = HOME.get_or_init(|| {
+        let java = Implementation::java_from_environment().map_err(|why| {
+            let why = format!("no Java server: {why}");
+            assert_optional("JAVA", &why);
+            why
+        })?;
+        let version = java.version().expect("the name of the server's jar has a version");
+        if version != REFERENCE_VERSION && std::env::var_os("ZABKEEPER_TEST_TARGETS").is_none() {
+            return Err(format!("needs Java's server {REFERENCE_VERSION}, not {version}"));
         }
-    })
-    .as_deref()
+        let Implementation::Java { home } = java else { unreachable!("{java} is not Java") };
+        Ok(home)
+    });
+    home.as_deref().map_err(String::as_str)
 }
 
 /// Several tests run at the same time.

@@ -14,9 +14,7 @@ use std::time::{Duration, Instant};
 use rustix::fs::statvfs;
 use tempfile::TempDir;
 
-/// With this variable at 1 tests fail where the machine has no namespaces (or no `strace`), instead of
-/// being skipped.
-pub const REQUIRE_VARIABLE: &str = "ZABKEEPER_REQUIRE_NAMESPACES";
+use super::skip::skip_unless_required;
 
 /// Mounts with the options of the first line at `$1`, and again with those of each further one;
 /// answers with a line each.
@@ -38,10 +36,10 @@ pub struct SmallDisk {
 }
 
 impl SmallDisk {
-    /// Whether the machine lets us; says once why not.
+    /// Whether the machine allows it. If not, the calling test counts as skipped.
     pub fn is_possible() -> bool {
-        static POSSIBLE: OnceLock<bool> = OnceLock::new();
-        *POSSIBLE.get_or_init(|| is_allowed("no small disk", SmallDisk::try_new(1 << 20)))
+        static PROBE: OnceLock<Result<(), String>> = OnceLock::new();
+        is_allowed("no small disk", PROBE.get_or_init(|| SmallDisk::try_new(1 << 20).map(drop)))
     }
 
     /// A file system for this many bytes.
@@ -126,12 +124,9 @@ fn retry(what: &str, mut act: impl FnMut() -> Result<(), String>) {
     }
 }
 
-/// True if `tried` is no error; else says why the tests that need it are skipped, or fails if that is
-/// asked for.
-pub fn is_allowed<T>(what: &str, tried: Result<T, String>) -> bool {
-    let Err(why) = tried else { return true };
-    let required = std::env::var(REQUIRE_VARIABLE).is_ok_and(|value| value == "1");
-    assert!(!required, "{REQUIRE_VARIABLE}=1, but {what}: {why}");
-    eprintln!("{what} on this machine, its tests are skipped: {why}");
+/// Whether a probe of the machine has succeeded. If not, the calling test counts as skipped.
+pub fn is_allowed(what: &str, probe: &Result<(), String>) -> bool {
+    let Err(why) = probe else { return true };
+    skip_unless_required("NAMESPACES", &format!("{what} on this machine: {why}"));
     false
 }

@@ -24,16 +24,17 @@ pub struct Tracer {
 }
 
 impl Tracer {
-    /// Whether the machine lets us; says once why not.
+    /// Whether the machine allows it. If not, the calling test counts as skipped.
     pub fn is_possible() -> bool {
-        static POSSIBLE: OnceLock<bool> = OnceLock::new();
-        *POSSIBLE.get_or_init(|| {
+        static PROBE: OnceLock<Result<(), String>> = OnceLock::new();
+        let probe = PROBE.get_or_init(|| {
             let mut child = Command::new("cat").stdin(Stdio::piped()).spawn().unwrap();
             let tried = Tracer::attach(child.id(), &["-e", "inject=fdatasync:error=EIO"]);
             child.kill().unwrap();
             child.wait().unwrap();
-            is_allowed("no system calls that fail", tried)
-        })
+            tried.map(drop)
+        });
+        is_allowed("no system calls that fail", probe)
     }
 
     /// From now on the process gets I/O errors from these system calls.

@@ -36,7 +36,7 @@ const STEPS: [&str; 12] = [
 #[test]
 fn clients_get_tls_and_passwords_as_the_guide_says() {
     if Command::new("openssl").arg("version").output().is_err() {
-        eprintln!("skipped: there is no openssl");
+        crate::support::skip::skip("there is no openssl");
         return;
     }
     let (dir, ports) = (tempfile::tempdir().unwrap(), [(); 2].map(|()| Port::claim().unwrap()));

@@ -241,9 +241,9 @@ fn outstanding_changes_are_as_good_as_applied_ones() {
 
 /// Replays any transcript.
 #[test]
+#[ignore = "a tool: replays the file in ZABKEEPER_TRANSCRIPT"]
 fn the_transcript_of_the_environment() {
-    if let Ok(path) = std::env::var("ZABKEEPER_TRANSCRIPT") {
-        let lag = std::env::var("ZABKEEPER_TRANSCRIPT_LAG").map_or(0, |lag| lag.parse().unwrap());
-        replay(&std::fs::read_to_string(path).unwrap(), lag);
-    }
+    let path = std::env::var("ZABKEEPER_TRANSCRIPT").expect("ZABKEEPER_TRANSCRIPT is set");
+    let lag = std::env::var("ZABKEEPER_TRANSCRIPT_LAG").map_or(0, |lag| lag.parse().unwrap());
+    replay(&std::fs::read_to_string(path).unwrap(), lag);
 }
