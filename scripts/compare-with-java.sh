@@ -102,6 +102,8 @@ html=${html:-$out/compare.html}
 
 # shellcheck source=scripts/setup.sh
 . "$root/scripts/setup.sh"
+# shellcheck source=scripts/setup-releases.sh
+. "$root/scripts/setup-releases.sh"
 if [[ -n $install ]]; then
     unset ZABKEEPER_NO_INSTALL
 else
@@ -131,11 +133,11 @@ if [[ -z $left ]]; then
     if [[ -n ${ZOOKEEPER_HOME:-} ]] && ! has_zookeeper_jars "$ZOOKEEPER_HOME"; then
         die "$ZOOKEEPER_HOME has no lib/zookeeper-*.jar: name the directory of an unpacked apache-zookeeper-3.9.4-bin.tar.gz"
     fi
-    if ! ensure_zookeeper "$target"; then
+    if ! { ensure_zookeeper "$target" || ensure_any_zookeeper "$target"; }; then
         say "no Java ZooKeeper was found. One of these helps:"
         say "  --zookeeper DIR or ZOOKEEPER_HOME=DIR, with an unpacked release: the tarball"
         say "      apache-zookeeper-3.9.4-bin.tar.gz of https://zookeeper.apache.org/releases.html"
-        say "  --install, on a Debian-like machine: its package libzookeeper-java"
+        say "  --install, on a Debian-like machine: 3.9.4 from PyPI, or else libzookeeper-java"
         exit 2
     fi
     version=$(zookeeper_version)

@@ -140,11 +140,25 @@ ensure_browser() {
     apt_install chromium chromium-driver fonts-dejavu-core
 }
 
-# strace and ip, by which tests make system calls fail and cut networks. Fails also if this machine does
-# not let them.
+# strace and ip, by which tests make system calls fail, fill disks and cut networks. Fails also if this
+# machine does not allow what the tests do with them.
 ensure_fault_tools() {
+  local process answer
   { type -P strace && type -P ip; } >/dev/null || apt_install strace iproute2 || return 1
-  strace -o /dev/null true >&2 && unshare --user --map-root-user --mount --net true >&2
+  # Tracing a process that is no child of the tracer takes more rights than tracing a child.
+  sleep 2 &
+  process=$!
+  answer="$(strace -o /dev/null -e inject=fdatasync:error=EIO -p "$process" 2>&1)" || true
+  if [[ $answer != *attached* ]]; then
+    note "$answer"
+    return 1
+  fi
+  unshare --user --map-root-user --mount --net sh -ec 'mount -t tmpfs tmpfs /run; mkdir /run/netns
+    ip netns add n1; ip link add b1 type bridge; ip link add p1 type veth peer name eth0 netns n1' >&2
+}
+
+ensure_shellcheck() {
+  type -P shellcheck >/dev/null || apt_install shellcheck
 }
 
 # Kerberos's KDC and tools, in the directory that tests/support/kerberos.rs looks for. The packages
@@ -204,170 +218,4 @@ ensure_debian_tree() { # TARGET_DIR
   # Installing starts nothing, as there is no init system.
   printf '#!/bin/sh\nexit 101\n' >"$home/new/usr/sbin/policy-rc.d" || return 1
   chmod 755 "$home/new/usr/sbin/policy-rc.d" && mv "$home/new" "$home/tree"
-}
-
-# Apache's release of the ported version, and its digest as Apache publishes it.
-zookeeper_release=3.9.4
-zookeeper_release_sha512=36bffae6440ed0d71ed83a621b8c52c583860b414812197373237f0c148bd16e6b599977c90e5eb81c0fce6b82ef44aa782621535417cffc4c2a0a51a56f2cdf
-
-# Unpacks that release in TARGET_DIR, where the network allows it. ZOOKEEPER_RELEASES names a mirror:
-# the digest tells whether its file is the right one. A network that blocks it or stalls costs
-# seconds, once.
-ensure_release() { # TARGET_DIR
-  local name="apache-zookeeper-$zookeeper_release-bin" new="$1/zookeeper-release" from
-  if has_zookeeper_jars "$1/$name"; then
-    return 0
-  fi
-  if [ -n "${setup_release_failed:-}" ]; then
-    return 1
-  fi
-  installing_allowed "Apache's release of ZooKeeper $zookeeper_release" || return 1
-  type -P curl >/dev/null || apt_install curl ca-certificates || return 1
-  from="${ZOOKEEPER_RELEASES:-https://archive.apache.org/dist/zookeeper}"
-  note "fetching $name from $from"
-  rm -rf "$new"
-  mkdir -p "$new" || return 1
-  curl --fail --silent --show-error --location --connect-timeout 10 \
-    --speed-limit 100000 --speed-time 15 --max-time 120 \
-    --output "$new/release" "$from/zookeeper-$zookeeper_release/$name.tar.gz" </dev/null >&2 &&
-    echo "$zookeeper_release_sha512  $new/release" | sha512sum --check --quiet >&2 &&
-    tar -xzf "$new/release" -C "$new" && rm -rf "${1:?}/$name" && mv "$new/$name" "$1/$name"
-  local status=$?
-  [ "$status" -eq 0 ] || setup_release_failed=1
-  rm -rf "$new"
-  return "$status"
-}
-
-has_zookeeper_jars() { # DIRECTORY
-  compgen -G "$1/lib/zookeeper-[0-9]*.jar" >/dev/null
-}
-
-# The version of the server in ZOOKEEPER_HOME, from the name of its jar.
-zookeeper_version() {
-  local jar
-  for jar in "$ZOOKEEPER_HOME"/lib/zookeeper-[0-9]*.jar; do
-    jar="${jar##*/zookeeper-}"
-    echo "${jar%.jar}"
-    return 0
-  done
-}
-
-# The Java reference server. Sets ZOOKEEPER_HOME to a directory with lib/*.jar: the one given, else
-# an unpacked release in or beside the source tree, else the one that can be fetched, else Debian's
-# packages, whose jars are linked together under the target directory. These are 3.8: enough to
-# exchange files and clients, while the tests compare answers with what 3.9.4 gave when they were
-# recorded.
-ensure_zookeeper() { # TARGET_DIR
-  local candidate home="$1/java-zookeeper" jar
-  if [ -n "${ZOOKEEPER_HOME:-}" ]; then
-    if has_zookeeper_jars "$ZOOKEEPER_HOME"; then
-      # For links, and for servers with other working directories.
-      ZOOKEEPER_HOME="$(cd "$ZOOKEEPER_HOME" && pwd)"
-      export ZOOKEEPER_HOME
-      return 0
-    fi
-    note "ZOOKEEPER_HOME=$ZOOKEEPER_HOME has no lib/zookeeper-*.jar"
-    return 1
-  fi
-  for candidate in "$setup_top"{,/..,/../*}/{apache-zookeeper-*-bin,java-zookeeper}; do
-    if has_zookeeper_jars "$candidate"; then
-      ZOOKEEPER_HOME="$(cd "$candidate" && pwd -P)"
-      export ZOOKEEPER_HOME
-      return 0
-    fi
-  done
-  candidate="$1/apache-zookeeper-$zookeeper_release-bin"
-  if has_zookeeper_jars "$candidate" ||
-    { [ -z "${ZABKEEPER_NO_INSTALL:-}" ] && ensure_release "$1"; }; then
-    ZOOKEEPER_HOME="$candidate"
-    export ZOOKEEPER_HOME
-    return 0
-  fi
-  if [ ! -e /usr/share/java/zookeeper.jar ]; then
-    apt_install libzookeeper-java || return 1
-  fi
-  mkdir -p "$home/lib" || return 1
-  # Debian's zookeeper.jar names what it needs in its manifest; lines of a manifest are folded.
-  # The server itself under its name with the version, as in a release.
-  ln -sfn /usr/share/java/zookeeper-[0-9]*.jar "$home/lib/" || return 1
-  for jar in $(
-    python3 - <<'PYTHON'
-import os, re, zipfile
-with zipfile.ZipFile("/usr/share/java/zookeeper.jar") as jar:
-    text = jar.read("META-INF/MANIFEST.MF").decode()
-text = text.replace("\r\n", "\n").replace("\n ", "")
-path = re.search(r"^Class-Path: (.*)$", text, re.M)
-print(" ".join(os.path.basename(name) for name in path.group(1).split()) if path else "")
-PYTHON
-  ) zookeeper-jute.jar netty-all.jar netty.jar netty-codec.jar netty-resolver.jar \
-    netty-transport-native-unix-common.jar netty-transport-classes-epoll.jar \
-    slf4j-log4j12.jar slf4j-reload4j.jar log4j-1.2.jar jetty9-util-ajax.jar servlet-api-3.1.jar \
-    servlet-api.jar guava.jar; do
-    if [ -e "/usr/share/java/$jar" ]; then
-      ln -sfn "/usr/share/java/$jar" "$home/lib/$jar" || return 1
-    fi
-  done
-  ZOOKEEPER_HOME="$home"
-  export ZOOKEEPER_HOME
-  note "using Debian's ZooKeeper, linked together in $home"
-}
-
-has_metrics_provider() { # DIRECTORY
-  compgen -G "$1/lib/zookeeper-prometheus-metrics-*.jar" >/dev/null
-}
-
-# Java's metrics for Prometheus, whose jars are in Apache's release and not in every installation. If
-# ZOOKEEPER_HOME lacks them, it is left as it is, and a directory that links to its files and to these
-# jars takes its place.
-ensure_metrics_provider() { # TARGET_DIR
-  local home="$1/java-with-metrics" release="$1/apache-zookeeper-$zookeeper_release-bin" version
-  if has_metrics_provider "$ZOOKEEPER_HOME"; then
-    return 0
-  fi
-  version="$(zookeeper_version)"
-  if [ "$version" != "$zookeeper_release" ]; then
-    note "no jars of the metrics provider for ZooKeeper $version"
-    return 1
-  fi
-  if ! has_metrics_provider "$home" || ! [ "$home/replaced" -ef "$ZOOKEEPER_HOME" ]; then
-    ensure_release "$1" && link_metrics_provider "$release" "$home" || return 1
-    # That was for another class path.
-    rm -f "$1/java-server.jsa"
-  fi
-  ZOOKEEPER_HOME="$home"
-  export ZOOKEEPER_HOME
-}
-
-link_metrics_provider() { # RELEASE NEW_HOME
-  local release="$1" home="$2"
-  rm -rf "$home"
-  mkdir -p "$home/lib" || return 1
-  find "$ZOOKEEPER_HOME" -mindepth 1 -maxdepth 1 ! -name lib -exec ln -s -t "$home" {} + &&
-    ln -s -t "$home/lib" "$ZOOKEEPER_HOME"/lib/*.jar &&
-    ln -s -t "$home/lib" "$release"/lib/{zookeeper-prometheus-metrics,simpleclient}*.jar &&
-    ln -s "$ZOOKEEPER_HOME" "$home/replaced"
-}
-
-# An archive of the classes of Java's server, with which it starts in two thirds of the time. Only the
-# JVM that made it uses it.
-ensure_java_archive() { # TARGET_DIR
-  local archive="$1/java-server.jsa" dir server
-  if [ ! -e "$archive" ]; then
-    dir="$(mktemp -d)" || return 1
-    # At any free port, with the class path of the tests.
-    java -XX:ArchiveClassesAtExit="$dir/new" -XX:+UseSerialGC -Dzookeeper.admin.enableServer=false \
-      -cp "$ZOOKEEPER_HOME/lib/*:$ZOOKEEPER_HOME/conf" \
-      org.apache.zookeeper.server.quorum.QuorumPeerMain 0 "$dir/data" >"$dir/log" 2>&1 &
-    server=$!
-    for _ in {1..100}; do
-      if [ -e "$dir/data/version-2/snapshot.0" ]; then break; fi
-      sleep 0.1
-    done
-    kill "$server" 2>/dev/null || true # It may have ended by itself.
-    wait "$server" || true             # By the signal.
-    if [ -e "$dir/new" ]; then mv "$dir/new" "$archive"; fi
-    rm -r "$dir"
-  fi
-  # Without the file a JVM would not even use its own archive.
-  if [ -e "$archive" ]; then export ZABKEEPER_JAVA_ARCHIVE="$archive"; fi
 }

@@ -64,7 +64,8 @@ pub fn within(test: &str, body: impl FnOnce()) {
         .unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let (out, err) = (text(&output.stdout), text(&output.stderr));
-    eprintln!("{out}\n{err}");
+    // Indented, or the inner result would be counted as that of a binary.
+    out.lines().chain(err.lines()).for_each(|line| eprintln!("  {line}"));
     assert!(output.status.success() && out.contains("1 passed"), "inside: {}", output.status);
 }
 

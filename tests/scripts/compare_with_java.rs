@@ -27,7 +27,7 @@ impl Clone {
         for folder in ["nest/clone/scripts", "tools"] {
             fs::create_dir_all(home.path().join(folder)).unwrap();
         }
-        for name in ["bench-common.sh", "compare-with-java.sh", "setup.sh"] {
+        for name in ["bench-common.sh", "compare-with-java.sh", "setup.sh", "setup-releases.sh"] {
             let to = home.path().join("nest/clone/scripts").join(name);
             fs::copy(from.join("scripts").join(name), to).unwrap();
         }

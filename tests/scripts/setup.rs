@@ -1,5 +1,5 @@
-//! `scripts/setup.sh`: how it gets the jars of Java's metrics. A file takes the place of the network,
-//! and a few words that of the jars.
+//! The set-up of `scripts/test.sh`: how it gets other servers, and how it counts tests. Files take the
+//! place of the network, and a few words that of the jars.
 
 use std::fs;
 use std::path::Path;
@@ -9,11 +9,14 @@ use tempfile::TempDir;
 
 use crate::Outcome;
 
-/// Runs commands behind the functions of the script.
+/// Runs commands that may call the functions of the scripts.
 fn run(dir: &TempDir, commands: &str) -> Outcome {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/setup.sh");
+    let start = r#"set -eu; . "$SCRIPTS/setup.sh"; . "$SCRIPTS/setup-releases.sh""#;
     let output = Command::new("bash")
-        .args(["-c", &format!("set -eu; . '{}'; {commands}", script.display())])
+        .args(["-c", &format!("{start}; {commands}")])
+        .env("SCRIPTS", Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts"))
+        .env("PIP_NO_INDEX", "1")
+        .env("PIP_FIND_LINKS", dir.path().join("index"))
         .current_dir(dir.path())
         .env("ZOOKEEPER_HOME", "given")
         .env("ZOOKEEPER_RELEASES", format!("file://{}", dir.path().join("mirror").display()))
@@ -61,4 +64,82 @@ fn missing_jars_come_from_a_release_with_the_right_digest() {
     fs::remove_dir_all(dir.path().join("mirror")).unwrap();
     let again = run(&dir, ensure);
     assert_eq!((again.code, again.stdout), (0, taken.stdout), "{}", again.stderr);
+}
+
+/// A source archive whose build backend needs nothing from an index.
+const PACKAGE: &str = r#"
+mkdir -p index p-1/deps/jars
+echo server >p-1/deps/jars/zookeeper-3.9.5.jar
+echo other >p-1/deps/jars/spark.jar
+printf '[build-system]\nrequires = []\nbuild-backend = "b"\nbackend-path = ["."]\n' >p-1/pyproject.toml
+cat >p-1/b.py <<'END'
+import os
+def prepare_metadata_for_build_wheel(folder, config_settings=None):
+    os.mkdir(folder + "/p-1.dist-info")
+    with open(folder + "/p-1.dist-info/METADATA", "w") as out:
+        out.write("Metadata-Version: 2.1\nName: p\nVersion: 1\n")
+    return "p-1.dist-info"
+END
+tar -czf index/p-1.tar.gz p-1
+"#;
+
+#[test]
+fn only_the_jars_of_a_package_with_the_right_digest_are_kept() {
+    let pip = Command::new("python3").args(["-m", "pip", "--version"]).output();
+    if !pip.is_ok_and(|output| output.status.success()) {
+        return crate::skip::skip("there is no pip, and the script would install it");
+    }
+    let dir = TempDir::with_prefix("zabkeeper setup ").unwrap();
+    assert_eq!(run(&dir, PACKAGE).code, 0);
+    let fetch = |digest: &str| {
+        let package = format!("zookeeper_packages[3.9.5]=\"p==1 {digest}\"");
+        let ensure = "ensure_java_release \"$PWD/target\" 3.9.5; find target -type f";
+        run(&dir, &format!("{package}; export PIP_FIND_LINKS=../../../index; {ensure}"))
+    };
+    let refused = fetch(&"0".repeat(64));
+    assert!(refused.code != 0 && refused.stderr.contains("DO NOT MATCH"), "{refused:?}");
+    assert_eq!(fs::read_dir(dir.path().join("target/releases")).unwrap().count(), 0);
+
+    let taken = fetch("$(sha256sum index/p-1.tar.gz | cut -d ' ' -f1)");
+    let kept = "target/releases/zookeeper-3.9.5/lib/zookeeper-3.9.5.jar\n";
+    assert_eq!(taken.stdout, kept, "{taken:?}");
+    // What is there is not fetched again.
+    fs::remove_dir_all(dir.path().join("index")).unwrap();
+    assert_eq!(fetch("").stdout, kept);
+}
+
+#[test]
+fn an_earlier_release_needs_the_history() {
+    let dir = TempDir::with_prefix("zabkeeper-setup-").unwrap();
+    let outcome = run(&dir, "setup_top=$PWD; ensure_zabkeeper_release \"$PWD/target\" 547e723");
+    assert!(outcome.code == 1 && outcome.stderr.contains("has no history"), "{outcome:?}");
+}
+
+/// The output of cargo for two binaries, which have a test of the same name.
+const TEST_LOG: &str = "     Running tests/one/main.rs (target/debug/deps/one-0123)
+test a::passes ... ok
+test a::lacks ... ok
+test a::tool ... ignored, a tool
+test result: ok. 2 passed; 0 failed; 1 ignored; 0 measured; 0 filtered out; finished in 0.00s
+     Running tests/two/main.rs (target/debug/deps/two-4567)
+test a::lacks ... FAILED
+test b::lacks ... ok
+  test result: FAILED. 0 passed; 1 failed; 0 ignored; 0 measured; 9 filtered out; finished in 0.00s
+test result: FAILED. 1 passed; 1 failed; 0 ignored; 0 measured; 0 filtered out; finished in 0.00s
+";
+
+#[test]
+fn a_test_that_lacks_its_tool_counts_as_skipped_once_unless_it_fails() {
+    let dir = TempDir::with_prefix("zabkeeper-setup-").unwrap();
+    fs::write(dir.path().join("log"), TEST_LOG).unwrap();
+    let summary = |skipped: &str| {
+        fs::write(dir.path().join("skipped"), skipped).unwrap();
+        run(&dir, "awk -f \"$SCRIPTS/test-summary.awk\" log skipped").stdout
+    };
+    let ignored = "\nskipped: a tool\n    one a::tool\n";
+    assert_eq!(summary(""), format!("{ignored}\n3 passed, 1 failed, 1 skipped\n"));
+    let skipped = "one\ta::lacks\tno Java\none\ta::lacks\tno KDC\n\
+                   two\ta::lacks\tno Java\ntwo\tb::lacks\tno Java\n";
+    let lacking = "\nskipped: no Java\n    one a::lacks\n    two b::lacks\n";
+    assert_eq!(summary(skipped), format!("{ignored}{lacking}\n1 passed, 1 failed, 3 skipped\n"));
 }

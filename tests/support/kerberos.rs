@@ -34,6 +34,8 @@ pub fn in_realm(test: &str, settings: &str, body: impl FnOnce(&Realm)) {
     realm.environment(&mut command);
     let output = command.args([test, "--exact", "--nocapture"]).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+    // Indented, or the inner result would be counted as that of a binary.
+    let text = text.replace('\n', "\n  ");
     assert!(output.status.success() && text.contains("1 passed"), "{test}:\n{text}");
 }
 
