@@ -38,7 +38,7 @@ if [ -z "$quick" ]; then
     cargo doc --no-deps --document-private-items --locked
 fi
 
-# Tools that are used when they are there: building cargo-deny takes longer than all other checks.
+# cargo-deny is used when it is there: building it takes longer than all other checks.
 # tests/tidy.rs checks the licences in any case.
 if type -P cargo-deny >/dev/null; then
   step "cargo deny"
@@ -52,9 +52,9 @@ if type -P cargo-deny >/dev/null; then
 else
   step "cargo deny: not installed, left out (cargo install cargo-deny)"
 fi
-if type -P shellcheck >/dev/null; then
-  step "shellcheck"
-  shellcheck -x scripts/*.sh .ci/run packaging/docker/*.sh packaging/debian/*.{pre,post}{inst,rm}
-else
-  step "shellcheck: not installed, left out (apt-get install shellcheck)"
-fi
+
+step "shellcheck"
+ensure_shellcheck
+find scripts tests packaging fuzz .ci -name target -prune -o -type f \
+  \( -name '*.sh' -o -name '*.p*inst' -o -name '*.p*rm' -o -path .ci/run \) \
+  -exec shellcheck -x {} +

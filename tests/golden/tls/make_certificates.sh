@@ -157,7 +157,7 @@ else
         printf '%s\t%s\t%s\n' "$1" "$(hex "$1")" "$4"
     }
     names=localhost,LOCALHOST,a.example.com,A.Example.com,a.b.example.com,example.com,b.example.com
-    names+=,aXb.example.com,ab.example.com,10.0.0.1,10.0.0.2,0:0:0:0:0:0:0:1,fe80:0:0:0:0:0:0:1,*
+    names+=',aXb.example.com,ab.example.com,10.0.0.1,10.0.0.2,0:0:0:0:0:0:0:1,fe80:0:0:0:0:0:0:1,*'
     host common_name /CN=a.example.com '' "$names"
     host common_names '/CN=b.example.com/O=x/CN=a.example.com' '' "$names"
     host common_name_wildcard '/CN=*.example.com' '' "$names"
