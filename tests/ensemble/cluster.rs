@@ -23,6 +23,7 @@ use zabkeeper::tree::{DataTree, TreeOptions};
 
 use crate::netns::{Host, Hosts};
 use crate::proxy::{Link, LinkState};
+use crate::release::Release;
 use crate::support::server::{Target, four_letter_word, java_home};
 use crate::support::small_disk::SmallDisk;
 use crate::support::wait_until;
@@ -151,6 +152,8 @@ pub struct Cluster {
 pub struct Node {
     id: usize,
     target: Target,
+    /// Set if it is not the usual server of its kind.
+    release: Option<Release>,
     is_observer: bool,
     client_port: u16,
     quorum_port: u16,
@@ -194,6 +197,7 @@ impl Cluster {
                 Node {
                     id,
                     target,
+                    release: None,
                     is_observer,
                     client_port,
                     quorum_port,
@@ -504,7 +508,13 @@ impl Node {
     /// Another implementation from the next start on.
     pub fn set_target(&mut self, target: Target) {
         assert!(self.running.is_none(), "stopped first");
-        self.target = target;
+        (self.target, self.release) = (target, None);
+    }
+
+    /// Another release from the next start on; without one, the zabkeeper under test.
+    pub fn set_release(&mut self, release: Option<Release>) {
+        self.set_target(release.as_ref().map_or(Target::Zabkeeper, |release| release.target));
+        self.release = release;
     }
 
     /// A system property of this server alone, from the next start on.
@@ -569,7 +579,10 @@ impl Node {
         }
         let log = File::options().create(true).append(true).open(self.log_path()).unwrap();
         let properties = [properties, &self.properties].concat();
-        let mut command = self.target.command(&self.conf_path(), &properties);
+        let mut command = match &self.release {
+            Some(release) => release.command(&self.conf_path(), &properties),
+            None => self.target.command(&self.conf_path(), &properties),
+        };
         if let Some(host) = &self.host {
             command = host.enter(&command);
         }

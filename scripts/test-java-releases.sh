@@ -1,0 +1,44 @@
+#!/usr/bin/env bash
+# Replaces each server of a Java ensemble by zabkeeper and puts it back, while clients write: with one
+# release of each line of ZooKeeper. Fetches those that are missing (see scripts/setup-releases.sh).
+#
+#   scripts/test-java-releases.sh [VERSION...]
+#
+# VERSION is 3.4.14, 3.5.9, 3.6.3, 3.7.2, 3.8.0 or 3.9.5; all of them by default. 3.8.0 is Debian 12's.
+# The exit code is 0 only if each has been tested and has passed.
+set -euo pipefail
+cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
+# shellcheck source=scripts/setup.sh
+. scripts/setup.sh
+# shellcheck source=scripts/setup-releases.sh
+. scripts/setup-releases.sh
+
+known=(3.4.14 3.5.9 3.6.3 3.7.2 3.8.0 3.9.5)
+[ "$#" -gt 0 ] || set -- "${known[@]}"
+for version in "$@"; do
+  if ! printf '%s\n' "${known[@]}" | grep -Fqx -- "$version"; then
+    sed -n -E '2,/^set /{/^#/s/^# ?//p}' scripts/test-java-releases.sh >&2
+    exit 2
+  fi
+done
+
+target="${CARGO_TARGET_DIR:-$PWD/target}"
+mkdir -p "$target"
+target="$(cd "$target" && pwd)"
+
+ensure_compiler
+ensure_rust
+ensure_java
+ensure_zookeeper "$target"
+if [ "$(zookeeper_version)" != "$zookeeper_release" ]; then
+  note "the libraries come from ZooKeeper $zookeeper_release, and ZOOKEEPER_HOME has another release"
+  exit 2
+fi
+filters=()
+for version in "$@"; do
+  ensure_java_release "$target" "$version" || note "ZooKeeper $version is missing: its tests will fail"
+  filters+=("java_releases::java_${version//./_}_")
+done
+
+export ZABKEEPER_REQUIRE_JAVA=1 ZABKEEPER_REQUIRE_RELEASES=1
+cargo test --locked --test ensemble -- --include-ignored "${filters[@]}"

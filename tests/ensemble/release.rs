@@ -1,0 +1,78 @@
+//! Released servers other than the two that most tests run: other releases of Java's, and earlier ones
+//! of zabkeeper. `scripts/setup-releases.sh` puts them into `target/releases`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use zabkeeper::compare::launch::{Implementation, Setup};
+
+use crate::support::server::{Target, java_command, java_home};
+use crate::support::skip::skip_unless_required;
+
+/// A release that is on this machine.
+#[derive(Debug, Clone)]
+pub struct Release {
+    /// The kind of its server.
+    pub target: Target,
+    /// Java's version, or zabkeeper's commit.
+    pub version: &'static str,
+    dir: PathBuf,
+}
+
+impl Release {
+    /// A release of Java's server. If it is missing, the calling test counts as skipped.
+    pub fn java(version: &'static str) -> Option<Release> {
+        java_home()?; // For the libraries.
+        let why = format!("no ZooKeeper {version}: scripts/test-java-releases.sh fetches it");
+        Release::find(Target::Java, "zookeeper", version, &why)
+    }
+
+    /// A release of zabkeeper. If it is missing, the calling test counts as skipped.
+    pub fn zabkeeper(commit: &'static str) -> Option<Release> {
+        let why = format!("no zabkeeper {commit}: scripts/test.sh builds it from the git history");
+        Release::find(Target::Zabkeeper, "zabkeeper", commit, &why)
+    }
+
+    fn find(target: Target, name: &str, version: &'static str, why: &str) -> Option<Release> {
+        let releases = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../releases");
+        let dir = releases.join(format!("{name}-{version}"));
+        if !dir.is_dir() {
+            skip_unless_required("RELEASES", why);
+            return None;
+        }
+        Some(Release { target, version, dir })
+    }
+
+    /// A command that starts its server.
+    pub fn command(&self, conf: &Path, properties: &[String]) -> Command {
+        match self.target {
+            Target::Java => self.java_command(conf, properties),
+            Target::Zabkeeper => {
+                let setup = Setup { properties: properties.to_vec(), ..Setup::default() };
+                let binary = self.dir.join("zabkeeper");
+                Implementation::Zabkeeper { binary }.command(conf, &setup)
+            }
+        }
+    }
+
+    /// With its own jars, and the libraries of the ported release, but none of that one's classes.
+    fn java_command(&self, conf: &Path, properties: &[String]) -> Command {
+        let home = java_home().expect("the release was found");
+        let jars = |dir: &Path| fs::read_dir(dir.join("lib")).unwrap().map(|jar| jar.unwrap());
+        let is_named =
+            |jar: &fs::DirEntry, start| jar.file_name().to_string_lossy().starts_with(start);
+        let libraries = jars(home).filter(|jar| !is_named(jar, "zookeeper"));
+        let class_path = jars(&self.dir).chain(libraries).map(|jar| jar.path());
+        let class_path = std::env::join_paths(class_path.chain([home.join("conf")])).unwrap();
+        // Flink has moved the classes to another package.
+        let is_shaded = jars(&self.dir).any(|jar| is_named(&jar, "flink-shaded"));
+        let package = if is_shaded { "org.apache.flink.shaded.zookeeper3." } else { "" };
+        let mut java = java_command(home);
+        // Of two class paths the last one counts. Log4j 2 lacks the beans that 3.4 and 3.5 register.
+        java.arg("-cp").arg(class_path).arg("-Dzookeeper.jmx.log4j.disable=true");
+        java.args(properties.iter().map(|property| format!("-D{property}")));
+        java.arg(format!("{package}org.apache.zookeeper.server.quorum.QuorumPeerMain")).arg(conf);
+        java
+    }
+}
