@@ -18,12 +18,18 @@ use crate::run::user_process::{Directories, User, is_started_with};
 pub(super) struct Listener {
     setting: String,
     address: SocketAddr,
+    /// Whether the server does without it if it is taken: the default port of the admin server.
+    is_optional: bool,
 }
 
 impl Listener {
+    fn new(setting: String, address: SocketAddr) -> Listener {
+        Listener { setting, address, is_optional: false }
+    }
+
     /// Any port of this address, to find out whether this machine has the address.
     pub(super) fn any_port(ip: IpAddr) -> Listener {
-        Listener { setting: String::new(), address: SocketAddr::new(ip, 0) }
+        Listener::new(String::new(), SocketAddr::new(ip, 0))
     }
 
     /// Whether the admin server asks for it.
@@ -45,7 +51,9 @@ pub(super) fn listeners(
     let mut all = Vec::new();
     let mut add = |setting: String, ip: IpAddr, port: u16| {
         if port != 0 {
-            all.push(Listener { setting, address: SocketAddr::new(ip, port) });
+            let listener = Listener::new(setting, SocketAddr::new(ip, port));
+            let is_optional = listener.is_of_admin_server() && !server.sets_admin_port();
+            all.push(Listener { is_optional, ..listener });
         }
     };
     let ip_of = |address: Option<InetAddress>| address.map_or(EVERYWHERE, |address| address.ip);
@@ -169,9 +177,9 @@ impl OwnServer<'_> {
         let is_taken = |listener: &&Listener| {
             check_free(listener.address).is_err_and(|error| error.kind() == ErrorKind::AddrInUse)
         };
-        let taken = listeners.iter().filter(is_taken);
+        let taken = listeners.iter().filter(|listener| !listener.is_optional).filter(is_taken);
         taken
-            .filter_map(|Listener { setting, address }| {
+            .filter_map(|Listener { setting, address, .. }| {
                 let (text, is_free_soon) = match self.holder(*address) {
                     Holder::Own(_) => return None,
                     Holder::Other(who) => (format!("{setting}: {who} has this port"), false),
@@ -193,7 +201,7 @@ pub(super) fn are_here(listeners: &[Listener]) -> bool {
 pub(super) fn taken(listeners: &[Listener], own: &OwnServer<'_>) -> Vec<Finding> {
     let mut running = None;
     let mut findings = Vec::new();
-    for Listener { setting, address } in listeners {
+    for Listener { setting, address, is_optional } in listeners {
         let Err(problem) = check_free(*address) else { continue };
         let finding = match problem.kind() {
             ErrorKind::AddrInUse => match own.holder(*address) {
@@ -201,6 +209,9 @@ pub(super) fn taken(listeners: &[Listener], own: &OwnServer<'_>) -> Vec<Finding>
                     running = Some(id);
                     continue;
                 }
+                Holder::Other(who) if *is_optional => warning(format!(
+                    "{setting} (the default): {who} has this port, so there will be no admin server"
+                )),
                 Holder::Other(who) => error(format!("{setting}: {who} has this port")),
                 Holder::EndedConnection => warning(format!("{setting}: {ENDED_CONNECTION}")),
             },
@@ -257,9 +268,12 @@ mod tests {
     fn a_taken_port_names_its_process() {
         let taken_port = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = taken_port.local_addr().unwrap();
-        let listener = Listener { setting: "clientPort".to_owned(), address };
+        let listener = Listener::new("clientPort".to_owned(), address);
         let directories = Directories::of(&ServerConfig::default());
         let own = OwnServer { file: Path::new("zoo.cfg"), directories };
+        let optional = Listener { is_optional: true, ..Listener::new(String::new(), address) };
+        assert_eq!(own.ports_of_others(std::slice::from_ref(&optional)), []);
+        assert_eq!(taken(&[optional], &own)[0].severity, Severity::Warning);
         let found = taken(std::slice::from_ref(&listener), &own);
         let expected = format!("clientPort: process {} (", std::process::id());
         assert!(found[0].text.starts_with(&expected), "{found:?}");
@@ -271,7 +285,7 @@ mod tests {
         let is_free = |_| {
             let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
             let setting = "clientPort".to_owned();
-            taken(&[Listener { setting, address }], &own).is_empty()
+            taken(&[Listener::new(setting, address)], &own).is_empty()
         };
         assert!((0..100).any(is_free));
         // The side that closes a connection first keeps its port for a while.
@@ -280,13 +294,13 @@ mod tests {
         let (accepted, address) = server.accept().unwrap();
         drop(client);
         drop(accepted);
-        let listener = Listener { setting: "clientPort".to_owned(), address };
+        let listener = Listener::new("clientPort".to_owned(), address);
         let found = own.ports_of_others(std::slice::from_ref(&listener));
         assert!(found.len() == 1 && found[0].is_free_soon, "{found:?}");
         assert_eq!(taken(&[listener], &own)[0].severity, Severity::Warning);
         // An address for documentation, which no machine has.
         let address = "192.0.2.1:7777".parse().unwrap();
-        let listener = Listener { setting: "server.1".to_owned(), address };
+        let listener = Listener::new("server.1".to_owned(), address);
         assert!(!are_here(std::slice::from_ref(&listener)));
         let found = taken(&[listener], &own);
         assert!(found[0].text.contains("does not have the address 192.0.2.1"), "{found:?}");
