@@ -7,6 +7,8 @@ use super::{AvgMinMax, AvgMinMaxSet, Counter, CounterSet, Percentile, Percentile
 pub enum MetricRef<'a> {
     /// A counter.
     Counter(&'a Counter),
+    /// The sum of other counters.
+    Sum(i64),
     /// Counters by key.
     CounterSet(&'a CounterSet),
     /// A summary.
@@ -23,7 +25,7 @@ impl MetricRef<'_> {
     /// The position of this kind in Java's dump.
     pub(super) const fn kind(&self) -> u8 {
         match self {
-            Self::Counter(_) => 0,
+            Self::Counter(_) | Self::Sum(_) => 0,
             Self::CounterSet(_) => 1,
             Self::AvgMinMax(_) => 2,
             Self::Percentile(_) => 3,

@@ -8,8 +8,8 @@ use std::sync::OnceLock;
 
 use super::prometheus::{Exports, Family, PrometheusMetricsProvider, own_families};
 use super::{
-    AvgMinMax, AvgMinMaxSet, Counter, CounterSet, Gauges, MetricRef, MetricValue, Percentile,
-    PercentileSet, WriteTimes,
+    AvgMinMax, AvgMinMaxSet, Counter, CounterSet, Gauges, MetricRef, MetricValue, OpCounts,
+    Percentile, PercentileSet, WriteTimes, op_counts,
 };
 
 /// Declares [`ServerMetrics`] and the methods that visit every field.
@@ -24,6 +24,8 @@ macro_rules! server_metrics {
             pub own_gauges: Gauges,
             /// Where the time of writes goes. Only Prometheus gets it.
             pub write_times: WriteTimes,
+            /// The counters `op_count_*`.
+            pub op_counts: OpCounts,
             /// Set if the metrics are for Prometheus.
             prometheus: OnceLock<PrometheusMetricsProvider>,
             $($(#[doc = $doc])+ pub $field: $kind,)+
@@ -33,7 +35,9 @@ macro_rules! server_metrics {
             /// All metrics except the gauges, in the order of declaration.
             #[must_use]
             pub fn metrics(&self) -> Vec<(&'static str, MetricRef<'_>)> {
-                vec![$((stringify!($field), MetricRef::$kind(&self.$field)),)+]
+                let mut all = vec![$((stringify!($field), MetricRef::$kind(&self.$field)),)+];
+                all.extend(self.op_counts.metrics());
+                all
             }
         }
     };
@@ -49,6 +53,7 @@ impl ServerMetrics {
                 MetricRef::AvgMinMax(summary) => summary.keep_values(),
                 MetricRef::AvgMinMaxSet(set) => set.keep_values(),
                 MetricRef::Counter(_)
+                | MetricRef::Sum(_)
                 | MetricRef::CounterSet(_)
                 | MetricRef::Percentile(_)
                 | MetricRef::PercentileSet(_) => {}
@@ -87,6 +92,7 @@ impl ServerMetrics {
         for (name, metric) in metrics {
             match metric {
                 MetricRef::Counter(counter) => sink(name, MetricValue::Integer(counter.get())),
+                MetricRef::Sum(sum) => sink(name, MetricValue::Integer(sum)),
                 MetricRef::CounterSet(set) => set.dump(name, sink),
                 MetricRef::AvgMinMax(summary) => summary.dump(name, sink),
                 MetricRef::Percentile(summary) => summary.dump(name, sink),
@@ -104,6 +110,7 @@ impl ServerMetrics {
         for (_, metric) in self.metrics() {
             match metric {
                 MetricRef::Counter(counter) => counter.reset(),
+                MetricRef::Sum(_) => {}
                 MetricRef::CounterSet(set) => set.reset(),
                 MetricRef::AvgMinMax(summary) => summary.reset(),
                 MetricRef::Percentile(summary) => summary.reset(),
@@ -112,6 +119,20 @@ impl ServerMetrics {
             }
         }
     }
+}
+
+/// Whether `mntr` of Java 3.9.4 lacks this name, which may begin with `zk_`: it is zabkeeper's own, or
+/// one of Java 3.10.
+#[must_use]
+pub fn is_unknown_to_java(name: &str) -> bool {
+    const NAMES: [&str; 4] = [
+        "sequence_numbers_near_end",
+        "tree_differences",
+        "ttl_node_created_count",
+        "ttl_node_deleted_count",
+    ];
+    let name = name.strip_prefix("zk_").unwrap_or(name);
+    NAMES.contains(&name) || name.starts_with(op_counts::PREFIX)
 }
 
 server_metrics! {
@@ -359,6 +380,10 @@ server_metrics! {
     watch_bytes: Counter,
     /// Overshoot of the pause monitor.
     jvm_pause_time_ms: Percentile,
+    /// Nodes with a time to live that were created in this tree. Since Java 3.10.
+    ttl_node_created_count: Counter,
+    /// Those that were deleted from it, by expiry or by a client. Since Java 3.10.
+    ttl_node_deleted_count: Counter,
     /// Hard quota rejections per first path element.
     quota_exceeded_error_per_namespace: CounterSet,
 }
@@ -422,7 +447,7 @@ mod tests {
             let kind = if matches!(value, MetricValue::Double(_)) { "double" } else { "integer" };
             assert_eq!(keys.insert(key.to_owned(), kind), None, "{key} comes twice");
         });
-        assert_eq!(keys.remove("sequence_numbers_near_end"), Some("integer"), "a name of our own");
+        keys.retain(|key, _| !is_unknown_to_java(key));
         let golden = include_str!("../../tests/golden/common/mntr_keys.tsv").lines();
         let golden = golden.map(|line| line.split_once('\t').unwrap());
         let golden = golden.filter(|(_, kind)| *kind != "text");

@@ -37,9 +37,6 @@ const COUNTED: &[&str] = &[
     "sync_processor_request_queued",
 ];
 
-/// Metrics of our own.
-const OURS: [&str; 2] = ["zk_sequence_numbers_near_end", "zk_tree_differences"];
-
 /// By role and word.
 type Lines = BTreeMap<(String, &'static str), BTreeSet<String>>;
 
@@ -57,8 +54,10 @@ fn words_of_each_role_have_the_lines_that_java_has() {
     for ((role, word), expected) in &java {
         let actual = &ours[&(role.clone(), *word)];
         let missing: Vec<_> = expected.difference(actual).collect();
-        let new: Vec<_> =
-            actual.difference(expected).filter(|line| !OURS.contains(&line.as_str())).collect();
+        let new: Vec<_> = actual
+            .difference(expected)
+            .filter(|line| !zabkeeper::metrics::is_unknown_to_java(line))
+            .collect();
         if !missing.is_empty() || !new.is_empty() {
             differences.push(format!("{role}, {word}: missing {missing:?}, new {new:?}"));
         }

@@ -13,6 +13,7 @@ use zabkeeper::auth::DigestAlgorithm;
 use zabkeeper::client::ZooKeeper;
 use zabkeeper::compare::drive::words::numbers_masked;
 use zabkeeper::compare::launch::port::Port;
+use zabkeeper::metrics::is_unknown_to_java;
 use zabkeeper::proto::{Acl, CreateMode, Id};
 
 use crate::support::beans;
@@ -117,8 +118,7 @@ fn admin_commands_have_the_layout_of_java() {
             let answer = server.get(&format!("/commands/{command}"));
             lines.push(format!("{command}: {}", answer.status));
             let mut value: Value = serde_json::from_slice(&answer.content).unwrap();
-            // A metric of our own.
-            value.as_object_mut().unwrap().remove("sequence_numbers_near_end");
+            value.as_object_mut().unwrap().retain(|key, _| !is_unknown_to_java(key));
             let mut members = Vec::new();
             shape("", &value, &mut members);
             members.sort();

@@ -3,9 +3,9 @@
 use zabkeeper::compare::launch::port::Port;
 
 use crate::support::metrics_page::{
-    PROMETHEUS, check_own_families, check_shape, java_has_provider, request, shape,
+    PROMETHEUS, check_own_families, check_shape, java_has_provider, request, shape, value,
 };
-use crate::support::peer::Story;
+use crate::support::peer::{Story, op_check, op_create};
 use crate::support::server::{Setup, Target, TestServer, targets};
 
 /// Starts a server with the page, and gives it something to count.
@@ -108,4 +108,44 @@ fn taken_port_stops_the_start() {
     assert_eq!(output.status.code(), Some(1), "{log}");
     assert!(log.contains("Cannot boot MetricsProvider") && log.contains("Address already in use"));
     assert!(!directory.path().join("data").exists());
+}
+
+#[test]
+fn operations_and_ttl_nodes_are_counted() {
+    // The start has had a session with two creates and a getData.
+    let (server, port) = start(Target::Zabkeeper, &["extendedTypesEnabled=true"]);
+    let story = Story::new(&server);
+    let mut client = story.client_for("a", 8000);
+    client.create_ttl("/t", 5, 600_000);
+    client.create_ttl("/u", 5, 600_000);
+    client.create("/t", "exists already", 0);
+    client.delete("/t", -1);
+    client.delete("/a/b", -1);
+    client.get("/none", false);
+    client.children("/", false);
+    client.children2("/", false);
+    client.multi(vec![op_create("/m", 0), op_check("/none", -1)]);
+    client.set("/a", "x", -1);
+    client.sync("/");
+    client.ping();
+    let (_, page) = request(port.number(), "GET /metrics");
+    for (name, expected) in [
+        ("op_count_create_session", 2),
+        ("op_count_close_session", 1),
+        ("op_count_create", 4),
+        ("op_count_delete", 2),
+        ("op_count_get_data", 2),
+        ("op_count_get_children", 2),
+        ("op_count_multi", 1),
+        ("op_count_check", 0),
+        ("op_count_set_data", 1),
+        ("op_count_sync", 1),
+        ("op_count_ping", 1),
+        ("op_count_total", 17),
+        ("ttl_node_created_count", 2),
+        ("ttl_node_deleted_count", 1),
+    ] {
+        assert_eq!(value(&page, name), f64::from(expected), "{name}");
+    }
+    assert!(server.word("mntr").contains("zk_op_count_total\t17.0\n"));
 }

@@ -374,9 +374,10 @@ fn b39_mntr_has_every_name_that_java_has() {
                 let missing: Vec<&String> =
                     java.difference(&names).filter(|key| !jvm(key)).collect();
                 assert!(missing.is_empty(), "missing in mntr: {missing:?}");
-                let is_ours = |key: &str| key == "zk_sequence_numbers_near_end";
-                let new: Vec<&String> =
-                    names.difference(&java).filter(|key| !is_ours(key)).collect();
+                let new: Vec<&String> = names
+                    .difference(&java)
+                    .filter(|key| !zabkeeper::metrics::is_unknown_to_java(key))
+                    .collect();
                 assert!(java.is_empty() || new.is_empty(), "unknown to Java: {new:?}");
             }
         }

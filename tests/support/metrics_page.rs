@@ -6,6 +6,7 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::path::PathBuf;
 
 use zabkeeper::compare::operators::metrics_shape;
+use zabkeeper::metrics::is_unknown_to_java;
 
 use super::both::diff;
 use super::server::{Target, find_java};
@@ -48,7 +49,7 @@ pub fn shape(page: &str) -> Vec<String> {
 }
 
 /// The value of a sample, by its name with all labels.
-fn value(page: &str, name: &str) -> f64 {
+pub fn value(page: &str, name: &str) -> f64 {
     let mut values = page.lines().filter_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     values.next_back().unwrap_or_else(|| panic!("no {name}:\n{page}")).parse().unwrap()
 }
@@ -77,14 +78,14 @@ pub fn check_shape(role: &str, target: Target, page: &str) {
         return;
     }
     if target == Target::Zabkeeper {
-        let own = [
-            "memory_bytes ",
-            "sequence_numbers_near_end ",
-            "tree_differences ",
-            "write_stage_seconds ",
-            "zookeeper_",
-        ];
-        seen.retain(|line| !own.iter().any(|name| line.starts_with(name)));
+        seen.retain(|line| {
+            let name = line.split(' ').next().unwrap();
+            let is_alias = name.starts_with("zookeeper_")
+                || (name.starts_with("jvm_memory_") && name.ends_with("_bytes"));
+            !(is_alias
+                || is_unknown_to_java(name)
+                || ["memory_bytes", "write_stage_seconds"].contains(&name))
+        });
     }
     let expected = fs::read_to_string(&file).unwrap_or_else(|e| panic!("{}: {e}", file.display()));
     let expected: Vec<&str> = expected.lines().collect();

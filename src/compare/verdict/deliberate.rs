@@ -532,7 +532,6 @@ fn behind_set_acl(case: &Case<'_>) -> bool {
 
 /// The same answer, except for our own metrics.
 fn own_metrics(case: &Case<'_>) -> bool {
-    const OURS: [&str; 2] = ["zk_sequence_numbers_near_end", "zk_tree_differences"];
     let lines = |said: &Said<'_>| -> Vec<String> {
         let texts = said.entries.iter().map(|entry| match &entry.seen {
             Seen::Answer { word, text } if word == "mntr" => words::mask(word, text),
@@ -541,7 +540,7 @@ fn own_metrics(case: &Case<'_>) -> bool {
         texts.flat_map(|text| text.lines().map(str::to_owned).collect::<Vec<_>>()).collect()
     };
     let (java, mut here) = (lines(&case.java), lines(&case.here));
-    here.retain(|line| !OURS.contains(&&**line));
+    here.retain(|line| !crate::metrics::is_unknown_to_java(line));
     java == here
 }
 

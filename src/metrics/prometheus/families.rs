@@ -56,7 +56,9 @@ impl PrometheusMetricsProvider {
         let rotations = windows.rotations_due(time::elapsed_ms());
         for (name, metric) in metrics {
             let kind = match metric {
-                MetricRef::Counter(_) | MetricRef::CounterSet(_) => Kind::Counter,
+                MetricRef::Counter(_) | MetricRef::Sum(_) | MetricRef::CounterSet(_) => {
+                    Kind::Counter
+                }
                 _ => Kind::Summary,
             };
             let mut family = Family::new(name, kind);
@@ -67,6 +69,7 @@ impl PrometheusMetricsProvider {
             };
             match metric {
                 MetricRef::Counter(counter) => family.push(&[], counter.get() as f64),
+                MetricRef::Sum(sum) => family.push(&[], *sum as f64),
                 MetricRef::CounterSet(set) => {
                     set.each(&mut |key, counter| {
                         family.push(&[("key", key)], counter.get() as f64)

@@ -168,6 +168,14 @@ impl WatchSink for EventSink<'_> {
     fn written(&mut self, path: &str, data_bytes: usize) {
         self.writes.written(path, data_bytes);
     }
+
+    fn ttl_node_created(&mut self) {
+        self.writes.ttl_node_created();
+    }
+
+    fn ttl_node_deleted(&mut self) {
+        self.writes.ttl_node_deleted();
+    }
 }
 
 #[cfg(test)]

@@ -107,6 +107,10 @@ pub fn send(
         created_ms: request.created_ms,
         now_ms,
     };
+    // Compat: a write that has failed does not count, but a multi and a read do.
+    if code == Code::Ok {
+        count_operation(server, &request.body);
+    }
     let size = cnxn.send_reply(reply, code, body);
     if request.outcome.entry.is_some() {
         server.stats().update_client_response_size(i32::try_from(size).unwrap_or(i32::MAX));
@@ -124,6 +128,14 @@ pub fn send(
         now_ms,
         clock: Some(&request.outcome.clock),
     });
+}
+
+/// Counts a request in `op_count_*`. Call it before its client can see the reply.
+#[inline]
+pub fn count_operation(server: &ZooKeeperServer, body: &RequestBody) {
+    if let Some(op) = body.op_code() {
+        server.metrics().op_counts.count(op);
+    }
 }
 
 /// A read that is about to be answered.
@@ -188,6 +200,7 @@ pub fn answer_read(
         now_ms,
     };
     let body = ReplyBody { bytes: scratch, splices: &answer.splices };
+    count_operation(server, request.body);
     let size = cnxn.send_reply(reply, answer.code, &body);
     count_response(server, size);
     server.stats().update_latency(request.created_ms, now_ms, false);

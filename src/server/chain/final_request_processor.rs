@@ -20,7 +20,7 @@ use crate::server::answer::audit_helper::{add_audit_log, add_deleted_ephemerals}
 use crate::server::answer::connect;
 use crate::server::answer::event_sink::EventSink;
 use crate::server::answer::replies::{
-    Answering, ReadRequest, answer_read, last_op, send, set_watches_ahead,
+    Answering, ReadRequest, answer_read, count_operation, last_op, send, set_watches_ahead,
 };
 use crate::server::answer::write_replies;
 use crate::server::audit::AuditLines;
@@ -377,6 +377,7 @@ fn process(
         let zxid = tree.last_processed_zxid();
         let op = last_op(&request.body);
         cnxn.outbox().lock().stats.responded(request.cxid, zxid, op, request.created_ms, now_ms);
+        count_operation(server, &request.body);
         connect::send_connect_response(server, cnxn, Some(session));
     } else if let Some((txn, result)) = &result {
         if let (Some(path_stats), None) = (server.path_stats(), failure)

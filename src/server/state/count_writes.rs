@@ -18,7 +18,7 @@ pub struct CountWrites<'a> {
 }
 
 impl<'a> CountWrites<'a> {
-    /// Counts in `write_per_namespace`.
+    /// Counts in `write_per_namespace` and `ttl_node_*_count`.
     pub fn new(metrics: &'a ServerMetrics) -> CountWrites<'a> {
         CountWrites { metrics, namespace: String::new(), bytes: Run::default() }
     }
@@ -36,6 +36,14 @@ impl<'a> CountWrites<'a> {
 
 impl WatchSink for CountWrites<'_> {
     fn deliver(&mut self, _: EventType, _: &str, _: Zxid, _: &[Acl], _: &[WatcherId]) {}
+
+    fn ttl_node_created(&mut self) {
+        self.metrics.ttl_node_created_count.increment();
+    }
+
+    fn ttl_node_deleted(&mut self) {
+        self.metrics.ttl_node_deleted_count.increment();
+    }
 
     /// `DataTree.updateWriteStat`.
     fn written(&mut self, path: &str, data_bytes: usize) {

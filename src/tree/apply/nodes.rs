@@ -6,7 +6,9 @@ use log::Level;
 
 use crate::jute::Buffer;
 use crate::proto::txn::CreateTxn;
-use crate::proto::{Acl, Code, EventType, SessionId, Stat, StatPersisted, TxnHeader, Zxid};
+use crate::proto::{
+    Acl, Code, EphemeralType, EventType, SessionId, Stat, StatPersisted, TxnHeader, Zxid,
+};
 use crate::tree::Counters;
 use crate::tree::contents::Data;
 use crate::tree::data_node::{NewNode, NodeId};
@@ -92,6 +94,9 @@ impl DataTree {
 
         self.quota_node_created(parent_path, name);
         self.update_quota(path, data_len as i64, 1);
+        if EphemeralType::of(new.owner, self.options.extended_types) == EphemeralType::Ttl {
+            sink.ttl_node_created();
+        }
         sink.written(path, data_len);
         if let Some(parent_acl) = parent_acl {
             let watches = &mut self.watches;
@@ -137,6 +142,9 @@ impl DataTree {
         let acl_of = |tree: &DataTree, id| Arc::clone(tree.at(id).acl());
         let acls = is_watched.then(|| (acl_of(self, id), acl_of(self, parent)));
 
+        if self.at(id).ephemeral_type() == EphemeralType::Ttl {
+            sink.ttl_node_deleted();
+        }
         self.remove_below(id);
         self.remove_node(id, path, parent_path, name);
         sink.written(path, 0);

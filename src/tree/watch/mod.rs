@@ -52,6 +52,12 @@ pub trait WatchSink {
     fn written(&mut self, path: &str, data_bytes: usize) {
         let _ = (path, data_bytes);
     }
+
+    /// A node with a time to live was created.
+    fn ttl_node_created(&mut self) {}
+
+    /// A node with a time to live was deleted.
+    fn ttl_node_deleted(&mut self) {}
 }
 
 /// Ignores all events, for replay.
