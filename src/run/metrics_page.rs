@@ -19,10 +19,11 @@ const BACKLOG: i32 = 50;
 /// Errors: the address is wrong or taken.
 pub(super) fn start(
     settings: &PrometheusSettings,
+    tick_time_ms: i32,
     metrics: &Arc<ServerMetrics>,
 ) -> std::io::Result<HttpServer> {
     let (jvm_info, jmx_names) = (settings.export_jvm_info, settings.has_jmx_names);
-    metrics.use_prometheus(Exports { jvm_info, jmx_names });
+    metrics.use_prometheus(Exports { jvm_info, jmx_names, tick_time_ms });
     let (host, port) = (&settings.http_host, settings.http_port.unwrap_or_default());
     let address = HostPort::new(host, port).resolve()?;
     let listener = listen(address, BACKLOG, |_| Ok(()))?;

@@ -89,11 +89,15 @@ impl<S: Serving> ServerProcess<S> {
         let metrics = Arc::new(ServerMetrics::default());
         let mut services: Vec<Service> = Vec::new();
         if let Some(settings) = &config.prometheus {
-            let page = metrics_page::start(settings, &metrics).map_err(|error| {
-                let (host, port) = (&settings.http_host, settings.http_port.unwrap_or_default());
-                let class = &config.metrics_provider_class_name;
-                unexpected(format!("Cannot boot MetricsProvider {class}: {host}:{port}: {error}"))
-            })?;
+            let page = metrics_page::start(settings, config.sessions.tick_time_ms, &metrics)
+                .map_err(|error| {
+                    let (host, port) =
+                        (&settings.http_host, settings.http_port.unwrap_or_default());
+                    let class = &config.metrics_provider_class_name;
+                    unexpected(format!(
+                        "Cannot boot MetricsProvider {class}: {host}:{port}: {error}"
+                    ))
+                })?;
             services.push(Box::new(page));
         }
         let snap_log = open_data_dir(config, is_lost_tail_fatal)?;

@@ -149,3 +149,19 @@ fn operations_and_ttl_nodes_are_counted() {
     }
     assert!(server.word("mntr").contains("zk_op_count_total\t17.0\n"));
 }
+
+#[test]
+fn dashboards_for_jmx_exporter_find_their_names() {
+    let (_server, port) = start(Target::Zabkeeper, &["metricsProvider.jmxNames=true"]);
+    let (_, page) = request(port.number(), "GET /metrics");
+    check_shape("standalone", Target::Zabkeeper, &page);
+    for (alias, name) in [
+        ("zookeeper_nodecount", "znode_count"),
+        ("zookeeper_watchcount", "watch_count"),
+        ("jvm_memory_used_bytes{area=\"heap\",}", "jvm_memory_bytes_used{area=\"heap\",}"),
+        ("jvm_memory_max_bytes{area=\"heap\",}", "jvm_memory_bytes_max{area=\"heap\",}"),
+    ] {
+        assert_eq!(value(&page, alias), value(&page, name), "{alias}");
+    }
+    assert_eq!(value(&page, "zookeeper_ticktime"), 500.0);
+}

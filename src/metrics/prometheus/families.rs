@@ -21,6 +21,8 @@ pub struct Exports {
     pub jvm_info: bool,
     /// The names of jmx_exporter.
     pub jmx_names: bool,
+    /// The setting `tickTime`, which is among those.
+    pub tick_time_ms: i32,
 }
 
 /// Turns the metrics into families.
@@ -28,7 +30,7 @@ pub struct Exports {
 pub struct PrometheusMetricsProvider {
     windows: Mutex<QuantileWindows>,
     jvm_info: Option<DefaultExports>,
-    has_jmx_names: bool,
+    exports: Exports,
 }
 
 impl PrometheusMetricsProvider {
@@ -37,7 +39,7 @@ impl PrometheusMetricsProvider {
         PrometheusMetricsProvider {
             windows: Mutex::new(QuantileWindows::new(time::elapsed_ms())),
             jvm_info: exports.jvm_info.then(DefaultExports::default),
-            has_jmx_names: exports.jmx_names,
+            exports,
         }
     }
 
@@ -49,8 +51,12 @@ impl PrometheusMetricsProvider {
     ) -> Vec<Family> {
         let mut families = Vec::with_capacity(200);
         gauges.read(&mut |name, reading| families.push(gauge(name, reading)));
-        if self.has_jmx_names {
-            families.extend(jmx_names::aliases(&families, gauges.member()));
+        if self.exports.jmx_names {
+            families.extend(jmx_names::aliases(
+                &families,
+                gauges.member(),
+                self.exports.tick_time_ms,
+            ));
         }
         let mut windows = self.windows.lock();
         let rotations = windows.rotations_due(time::elapsed_ms());
@@ -89,6 +95,9 @@ impl PrometheusMetricsProvider {
         drop(windows);
         if let Some(jvm_info) = &self.jvm_info {
             families.extend(jvm_info.families());
+            if self.exports.jmx_names {
+                families.extend(jmx_names::jvm_aliases(&families));
+            }
         }
         families
     }

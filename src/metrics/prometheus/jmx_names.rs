@@ -1,4 +1,4 @@
-//! The names that jmx_exporter gives to Java's beans with the rules that most installations use.
+//! The names that jmx_exporter gives to Java's beans with the rules of Strimzi and of Confluent.
 //! Dashboards that were made for them work without a Java machine.
 
 use super::text_format::{Family, Kind};
@@ -21,12 +21,23 @@ const NAMES: &[(&str, &str, Kind)] = &[
     ("non_mtls_local_conn_count", "zookeeper_nonmtlslocalconncount", Kind::Gauge),
     ("znode_count", "zookeeper_inmemorydatatree_nodecount", Kind::Gauge),
     ("watch_count", "zookeeper_inmemorydatatree_watchcount", Kind::Gauge),
+    ("znode_count", "zookeeper_nodecount", Kind::Gauge),
+    ("watch_count", "zookeeper_watchcount", Kind::Gauge),
 ];
-/// The only one without the labels of a member.
-const QUORUM_SIZE: (&str, &str) = ("quorum_size", "zookeeper_quorumsize");
+/// The families of the Java machine, and their names since version 1.0 of the exporter.
+const JVM_NAMES: &[(&str, &str)] = &[
+    ("jvm_memory_bytes_used", "jvm_memory_used_bytes"),
+    ("jvm_memory_bytes_committed", "jvm_memory_committed_bytes"),
+    ("jvm_memory_bytes_max", "jvm_memory_max_bytes"),
+    ("jvm_memory_bytes_init", "jvm_memory_init_bytes"),
+    ("jvm_memory_pool_bytes_used", "jvm_memory_pool_used_bytes"),
+    ("jvm_memory_pool_bytes_committed", "jvm_memory_pool_committed_bytes"),
+    ("jvm_memory_pool_bytes_max", "jvm_memory_pool_max_bytes"),
+    ("jvm_memory_pool_bytes_init", "jvm_memory_pool_init_bytes"),
+];
 
 /// The aliases of these gauges. `member` is `None` on a standalone server.
-pub(super) fn aliases(gauges: &[Family], member: Option<Member>) -> Vec<Family> {
+pub(super) fn aliases(gauges: &[Family], member: Option<Member>, tick_time_ms: i32) -> Vec<Family> {
     let id = member.map(|member| member.id.to_string()).unwrap_or_default();
     let labels = match member {
         Some(member) => vec![("replicaId", &*id), ("memberType", bean(member.role))],
@@ -38,10 +49,32 @@ pub(super) fn aliases(gauges: &[Family], member: Option<Member>) -> Vec<Family> 
         family.push(labels, value);
         Some(family)
     };
-    let (gauge, name) = QUORUM_SIZE;
-    let quorum_size = alias(gauge, name, Kind::Gauge, &[]);
-    let others = NAMES.iter().filter_map(|(gauge, name, kind)| alias(gauge, name, *kind, &labels));
-    quorum_size.into_iter().chain(others).collect()
+    let mut families = Vec::new();
+    families.extend(alias("quorum_size", "zookeeper_quorumsize", Kind::Gauge, &[]));
+    families.extend(alias(
+        "quorum_size",
+        "zookeeper_status_quorumsize",
+        Kind::Gauge,
+        &[("server_id", &id)],
+    ));
+    families
+        .extend(NAMES.iter().filter_map(|(gauge, name, kind)| alias(gauge, name, *kind, &labels)));
+    // Dashboards multiply the latencies by it, so it comes and goes with them and has their labels.
+    if gauges.iter().any(|family| family.name == "avg_latency") {
+        let mut tick_time = Family::new("zookeeper_ticktime", Kind::Gauge);
+        tick_time.push(&labels, tick_time_ms.into());
+        families.push(tick_time);
+    }
+    families
+}
+
+/// The aliases of these families of the Java machine.
+pub(super) fn jvm_aliases(families: &[Family]) -> Vec<Family> {
+    let alias = |family: &Family| {
+        let &(_, name) = JVM_NAMES.iter().find(|(old, _)| *old == family.name)?;
+        Some(Family { name, ..family.clone() })
+    };
+    families.iter().filter_map(alias).collect()
 }
 
 /// The name of the bean of a role.
@@ -70,13 +103,15 @@ mod tests {
         };
         let gauges = [gauge("quorum_size", 3.0), gauge("packets_sent", 7.0), gauge("uptime", 1.0)];
         let text = |member| {
-            let page = page(&aliases(&gauges, member), &[]);
+            let page = page(&aliases(&gauges, member, 2000), &[]);
             page.lines().filter(|line| !line.starts_with("# HELP")).collect::<Vec<_>>().join("\n")
         };
         let leader = Member { id: ServerId(2), role: "leader" };
         assert_eq!(
             text(Some(leader)),
             "# TYPE zookeeper_quorumsize gauge\nzookeeper_quorumsize 3.0\n\
+             # TYPE zookeeper_status_quorumsize gauge\n\
+             zookeeper_status_quorumsize{server_id=\"2\",} 3.0\n\
              # TYPE zookeeper_packetssent counter\n\
              zookeeper_packetssent{replicaId=\"2\",memberType=\"Leader\",} 7.0"
         );
