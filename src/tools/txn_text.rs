@@ -21,11 +21,7 @@ pub(super) fn txn_text(payload: &[u8]) -> Result<String, JuteError> {
         header.zxid.0,
         op_name(header.txn_type)
     );
-    if header.txn_type == OpCode::Multi.as_i32() {
-        put_multi(&mut text, &mut input)?;
-    } else {
-        put_txn(&mut text, &Txn::decode(header.txn_type, &mut input)?);
-    }
+    put_txn(&mut text, &Txn::decode(header.txn_type, &mut input)?);
     if !text.ends_with('\n') {
         text.push('\n');
     }
@@ -80,24 +76,23 @@ fn put_txn(text: &mut String, txn: &Txn) {
         }
         Txn::CreateSession(txn) => put(text, format_args!("{}", txn.timeout_ms)),
         Txn::Error(txn) => put(text, format_args!("{}", txn.err)),
-        // Never a transaction of its own. Here for completeness.
-        Txn::CheckVersion(txn) => {
-            put_string(text, &txn.path);
-            put(text, format_args!(",{}", txn.version));
-        }
-        Txn::Multi(txns) => txns.iter().for_each(|txn| put_txn(text, txn)),
+        // Only a part of a multi.
+        Txn::CheckVersion(txn) => put(text, format_args!("{},{}", &*txn.path, txn.version)),
+        Txn::Multi(txns) => put_multi(text, txns),
     }
 }
 
-/// Compat: 3.9.4 prints the parts of a multi as the bytes of their records.
-fn put_multi(text: &mut String, input: &mut Input<'_>) -> Result<(), JuteError> {
-    for n in 0..input.read_count()?.unwrap_or(0) {
+/// The parts of a multi, decoded as by Java 3.10 (ZOOKEEPER-4864). 3.9.4 prints the bytes of their
+/// records.
+fn put_multi(text: &mut String, txns: &[Txn]) {
+    for (n, txn) in txns.iter().enumerate() {
         let separator = if n == 0 { "" } else { ";" };
-        let name = op_name(input.read_i32()?);
-        let record = String::from_utf8_lossy(input.read_bytes()?.unwrap_or_default());
-        put(text, format_args!("{separator}{name}:{record}"));
+        put(text, format_args!("{separator}{}:", txn.op_code().name()));
+        match txn {
+            Txn::Delete(txn) | Txn::DeleteContainer(txn) => text.push_str(&txn.path),
+            txn => put_txn(text, txn),
+        }
     }
-    Ok(())
 }
 
 /// `path,data,`

@@ -57,6 +57,22 @@ fn logs_of_every_release_are_printed() {
 }
 
 #[test]
+fn parts_of_a_multi_are_decoded() {
+    let dump = |name: &str| {
+        let log = format!("{}/tests/golden/storage/plain/{name}", env!("CARGO_MANIFEST_DIR"));
+        let mut toolkit = std::process::Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
+        String::from_utf8(toolkit.args(["txn-log-toolkit", &log]).output().unwrap().stdout).unwrap()
+    };
+    for (name, parts) in [
+        ("log.1", "/m1,1,ACL,false,4;setData:/a,multi,2;check:/m1,1;delete:/a/b\n"),
+        ("log.11", "/m2,1,ACL,false,5;error:-110\n"),
+    ] {
+        let parts = parts.replace("ACL", "[31,s{'world,'anyone}\n]");
+        assert!(dump(name).contains(&format!(" multi create:{parts}")), "{}", dump(name));
+    }
+}
+
+#[test]
 fn mistakes_are_answered_as_in_java() {
     let mut files = files(log());
     files.push(("snapshot.0".to_owned(), stored("golden/storage/plain/snapshot.0")));

@@ -166,6 +166,23 @@ fn transcript(files: &Files, lines: &[Line], run: fn(&Path, &Line) -> Output) ->
         }
         before = after;
     }
+    without_parts_of_multis(&text)
+}
+
+/// Java 3.9.4 prints their bytes, and zabkeeper decodes them. An ACL there continues on the next line.
+fn without_parts_of_multis(transcript: &str) -> String {
+    let (mut text, mut is_in_multi) = (String::new(), false);
+    for line in transcript.split_inclusive('\n') {
+        if is_in_multi && line.starts_with("| ],") {
+            continue;
+        }
+        let multi = line.split_once(" multi ").filter(|(start, _)| start.contains(" zxid 0x"));
+        is_in_multi = multi.is_some();
+        match multi {
+            Some((start, _)) => writeln!(text, "{start} multi …").unwrap(),
+            None => text.push_str(line),
+        }
+    }
     text
 }
 
