@@ -16,8 +16,6 @@ pub enum ExitCode {
     ErrorStartingAdminServer,
     /// 5: only from `zabkeeper doctor`. Nothing is damaged, but acknowledged transactions may be missing.
     DoubtfulData,
-    /// 13: the tree is not that of a Java leader.
-    QuorumPacketError,
     /// 14: the election port could not be bound.
     UnableToBindQuorumPort,
 }
@@ -33,7 +31,6 @@ impl ExitCode {
             Self::UnableToAccessDatadir => 3,
             Self::ErrorStartingAdminServer => 4,
             Self::DoubtfulData => 5,
-            Self::QuorumPacketError => 13,
             Self::UnableToBindQuorumPort => 14,
         }
     }

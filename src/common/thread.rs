@@ -298,8 +298,8 @@ mod tests {
             Some((ExitCode::UnexpectedError, "disk")),
         );
         check_critical(
-            || Err(CriticalError::new(ExitCode::QuorumPacketError, "full")),
-            Some((ExitCode::QuorumPacketError, "full")),
+            || Err(CriticalError::new(ExitCode::UnableToAccessDatadir, "full")),
+            Some((ExitCode::UnableToAccessDatadir, "full")),
         );
     }
 

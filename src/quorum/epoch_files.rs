@@ -136,6 +136,14 @@ impl EpochFiles {
         self.is_tree_copied.load(Ordering::Acquire)
     }
 
+    /// Called when a quorum has this tree, which then is no longer a mere copy.
+    pub fn confirm_copied_tree(&self) {
+        if let Err(error) = self.set_tree_copied(false) {
+            // The tree just stays without a vote for longer.
+            crate::client_line!(Warn, "{error}");
+        }
+    }
+
     /// Creates or removes `copiedTree`, durably.
     pub fn set_tree_copied(&self, is_copied: bool) -> io::Result<()> {
         if self.is_tree_copied() == is_copied {

@@ -235,6 +235,7 @@ impl QuorumDatabase {
         let mut sessions = Sessions::new();
         read_stream(stream, &mut tree, &mut sessions).map_err(DatabaseError::Stream)?;
         tree.snapshot_loaded(zxid, None);
+        tree.set_fuzzy(true);
         let membership = self.membership.load();
         settle_config_node(&mut tree, &membership, &self.config, &self.metrics, false);
         self.db.replace(tree, sessions);

@@ -64,8 +64,8 @@ pub struct DataTree {
     digest_mismatches: u64,
     /// The number of wrong digests since the last correct one.
     mismatches_in_a_row: u32,
-    /// Whether a digest was correct since `begin_comparing`.
-    has_agreed: bool,
+    /// See [`DataTree::set_fuzzy`].
+    is_fuzzy: bool,
     pub(super) notes: Notes,
 }
 
@@ -101,7 +101,7 @@ impl DataTree {
             digest_from_loaded_snapshot: None,
             digest_mismatches: 0,
             mismatches_in_a_row: 0,
-            has_agreed: false,
+            is_fuzzy: false,
             notes: Notes::default(),
         };
         tree.update_digest(NodeId::ROOT, "");
@@ -306,7 +306,7 @@ impl DataTree {
         } else if expected.digest != self.tree_digest() {
             self.report_digest_mismatch(zxid, expected.digest);
         } else {
-            self.agreed();
+            self.mismatches_in_a_row = 0;
         }
     }
 
@@ -341,7 +341,7 @@ impl DataTree {
         match self.fits_digest(digest) {
             None => return true,
             Some(true) => {
-                self.agreed();
+                self.mismatches_in_a_row = 0;
                 return true;
             }
             Some(false) => {}
@@ -354,6 +354,7 @@ impl DataTree {
     pub fn fits_digest(&self, digest: &TxnDigest) -> Option<bool> {
         let is_comparable = self.options.digest_enabled
             && self.digest_from_loaded_snapshot.is_none()
+            && !self.is_fuzzy
             && digest.version == DIGEST_VERSION;
         is_comparable.then(|| digest.tree_digest as u64 == self.tree_digest())
     }
@@ -366,7 +367,6 @@ impl DataTree {
     /// Call this when transactions of another source follow. Earlier digests then no longer count.
     pub fn begin_comparing(&mut self) {
         self.mismatches_in_a_row = 0;
-        self.has_agreed = false;
     }
 
     /// The number of wrong digests since the last correct one.
@@ -374,14 +374,10 @@ impl DataTree {
         self.mismatches_in_a_row
     }
 
-    /// Whether a digest was correct since [`begin_comparing`](Self::begin_comparing).
-    pub fn has_agreed(&self) -> bool {
-        self.has_agreed
-    }
-
-    fn agreed(&mut self) {
-        self.mismatches_in_a_row = 0;
-        self.has_agreed = true;
+    /// Says whether the tree may hold parts of later transactions, as after a leader's snapshot, which
+    /// does not name the last of them. The digests of transactions are not compared meanwhile.
+    pub fn set_fuzzy(&mut self, is_fuzzy: bool) {
+        self.is_fuzzy = is_fuzzy;
     }
 
     /// Whether all paths are ASCII. Visits all nodes.

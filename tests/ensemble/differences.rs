@@ -2,9 +2,15 @@
 //! zxids, and the server that was away then has another history.
 
 use std::fs;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
 
-use crate::cluster::{Cluster, ClusterSetup};
-use crate::scenarios::{create, read, stop_and_compare};
+use zabkeeper::client::ZooKeeper;
+use zabkeeper::proto::messages::CreateRequest;
+use zabkeeper::proto::{Acl, CreateMode, OpCode};
+
+use crate::cluster::{Cluster, ClusterSetup, ELECTION_PATIENCE};
+use crate::scenarios::{create, read, send_create, start_with_leader_3, stop_and_compare};
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
 
 /// The one that keeps its disk.
@@ -82,20 +88,88 @@ fn a_longer_history_of_a_lost_majority_is_replaced_as_well() {
     check(&[Z, Z, Z], 30, 5);
 }
 
-/// Nobody can tell which of the two is right, so nothing is replaced.
+/// Nobody can tell which of the two is right, or whether they differ at all. Java's members do the same.
 #[test]
-fn a_server_with_another_tree_than_its_java_leader_lets_its_operator_choose() {
+fn a_server_with_another_tree_than_its_java_leader_counts_the_mismatches() {
     let Some(mut cluster) = lose_majority(&[Z, J, J], 5) else { return };
     come_back(&mut cluster, 30);
-    let status = cluster.node_mut(OLD).await_end().unwrap();
-    assert_eq!(status.code(), Some(13));
-    let log = cluster.node(OLD).log();
-    assert!(log.contains(SAID) && log.contains("version-2 of this server aside"), "{log}");
-    let dir = cluster.node(OLD).version_dir();
-    assert!(!dir.join("replaced").exists());
-    fs::rename(&dir, dir.with_file_name("aside")).unwrap();
-    cluster.start_node(OLD);
     cluster.await_serving(&[OLD]);
+    cluster.node(OLD).await_log("First digest mismatch");
+    write(&cluster, OLD, "/later", 10);
+    assert!(mismatches(&cluster, OLD) > 10);
+    assert!(!cluster.node(OLD).version_dir().join("replaced").exists());
+}
+
+fn mismatches(cluster: &Cluster, id: usize) -> u64 {
+    cluster.node(id).metric("digest_mismatches_count").unwrap().parse().unwrap()
+}
+
+/// Java predicts a wrong digest for a container that create2 makes, and builds the next predictions on
+/// that one while writes are in flight.
+#[test]
+fn wrong_predictions_of_a_java_leader_stop_no_follower() {
+    // The delay keeps writes in flight.
+    let setup = ClusterSetup::new(&[Z, J, J]).property("zookeeper.flushDelay=200");
+    if !setup.is_possible() {
+        return;
+    }
+    let mut cluster = Cluster::prepare(&setup);
+    start_with_leader_3(&mut cluster);
+    let mut client = cluster.node(3).client(60_000);
+    cluster.await_same_zxid(&[1, 2, 3]);
+    cluster.node_mut(1).stop();
+    let (acl, flags) = (Acl::open_unsafe(), CreateMode::Container as i32);
+    let container = CreateRequest { path: "/container".into(), data: None, acl, flags };
+    let first = client.send(OpCode::Create2, &container).unwrap();
+    (0..50).for_each(|n| send_create(&mut client, &format!("/after{n}")));
+    (first..=first + 50).for_each(|xid| assert_eq!(client.receive(xid).unwrap().header.err, 0));
+
+    cluster.start_node(1);
+    cluster.await_same_zxid(&[1, 2, 3]);
+    let wrong = mismatches(&cluster, 1);
+    assert!(wrong >= 8, "Java's predictions were right: {}", cluster.report());
+    write(&cluster, 1, "/later", 1);
+    assert_eq!(mismatches(&cluster, 1), wrong, "the tree is right");
+    assert_eq!(cluster.node(1).metric("tree_differences"), None);
+    stop_and_compare(&mut cluster);
+    assert!(!cluster.node(1).log().contains(SAID));
+}
+
+/// Java's snapshot holds parts of the transactions that follow it, and does not say of how many.
+#[test]
+fn the_snapshot_of_a_busy_java_leader_causes_no_mismatch() {
+    let setup = ClusterSetup::new(&[Z, J, J]).property("zookeeper.forceSnapshotSync=true");
+    if !setup.is_possible() {
+        return;
+    }
+    let mut cluster = Cluster::prepare(&setup);
+    start_with_leader_3(&mut cluster);
+    let mut client = cluster.node(3).client(60_000);
+    // Writing these takes long enough for other writes to come in between.
+    (0..40).for_each(|n| create(&mut client, &format!("/large{n}"), &[0; 500_000]));
+    let address = cluster.node(3).addr();
+    let is_done = AtomicBool::new(false);
+    let counts = thread::scope(|scope| {
+        scope.spawn(|| {
+            // A failure of the test ends the leader, and so this loop.
+            let mut client = ZooKeeper::connect(address, 60_000, ELECTION_PATIENCE).unwrap();
+            for n in (0..40).cycle().take(1_000_000) {
+                client.set_acl(&format!("/large{n}"), &Acl::open_unsafe(), -1).unwrap();
+                if is_done.load(Ordering::Relaxed) {
+                    break;
+                }
+            }
+        });
+        let mut cluster = cluster;
+        let counts = [(); 3].map(|()| {
+            cluster.restart(1);
+            mismatches(&cluster, 1)
+        });
+        is_done.store(true, Ordering::Relaxed);
+        (counts, cluster)
+    });
+    let (counts, mut cluster) = counts;
+    assert_eq!(counts, [0; 3]);
     stop_and_compare(&mut cluster);
 }
 

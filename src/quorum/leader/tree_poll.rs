@@ -11,7 +11,6 @@ use crate::common::time;
 use crate::jute::OutputExt;
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{ServerId, Zxid};
-use crate::quorum::epoch_files::EpochFiles;
 use crate::quorum::packet_stream::PacketType;
 use crate::quorum::quorum_peer::QuorumPeer;
 use crate::quorum::zab::tree_standing::{TreeDigest, TreeVote, TreeVotes};
@@ -93,7 +92,7 @@ impl TreePoll {
         let (differing, copied) = (votes.differing().clone(), votes.copied().clone());
         drop(votes);
         if is_confirmed && vote != TreeVote::Differs {
-            forget_copy(self.peer.epochs());
+            self.peer.epochs().confirm_copied_tree();
             for other in learners.all() {
                 if differing.contains(&other.sid()) {
                     // It will reconnect and take the tree.
@@ -127,12 +126,4 @@ pub(super) fn encode_tree_digest(tree: &TreeDigest) -> Vec<u8> {
     data.put_i64(tree.digest as i64);
     data.put_bool(tree.is_confirmed);
     data
-}
-
-/// Called when a quorum has the copied tree, which then is no longer a mere copy.
-fn forget_copy(epochs: &EpochFiles) {
-    if let Err(error) = epochs.set_tree_copied(false) {
-        // The tree just stays without a vote for longer.
-        crate::client_line!(Warn, "{error}");
-    }
 }

@@ -18,12 +18,11 @@ use super::leader_link::{LeaderLink, LearnerSender};
 use super::leader_packet;
 use super::leader_questions::Step;
 use super::learner_zookeeper_server::LearnerZooKeeperServer;
+use super::tree_check::{ToLeader, TreeCheck, TreeDiffers};
 use crate::common::config::QuorumServer;
-use crate::common::exit_code::ExitCode;
 use crate::common::millis::WallMs;
 use crate::common::rate_logger::RateLogger;
 use crate::common::resolver::Resolver;
-use crate::common::thread::CriticalError;
 use crate::common::time;
 use crate::common::wire::Wire;
 use crate::jute::{Jute, JuteError, OutputExt};
@@ -43,12 +42,10 @@ use crate::quorum::zab::learner_sync::{
     LeaderPacket, LearnerAction, LearnerKind, LearnerStart, LearnerSync, LearnerSyncError,
     PROTOCOL_VERSION,
 };
-use crate::quorum::zab::tree_standing::{MISMATCHES_IN_A_ROW, Remedy, Suspicion, TreeDigest};
 use crate::server::answer::audit_helper::add_deleted_ephemerals;
 use crate::server::audit::AuditLines;
 use crate::server::state::count_writes::CountWrites;
 use crate::server::state::zk_database::ZkDatabase;
-use crate::tree::ZxidDigest;
 
 /// The number of packets to handle together.
 const BATCH_MAX: usize = 1000;
@@ -91,12 +88,9 @@ enum LearnerError {
         "the leader names members that are in no log, and they cannot be kept here: {0}. This server follows when it can write the files beside zoo.cfg, or when the others have agreed"
     )]
     Members(io::Error),
-    /// The details are logged already.
-    #[error("the tree of this server is not its leader's")]
-    TreeDiffers,
-    /// The same, with a Java leader. Nobody can tell which tree is right, so the process ends.
+    /// The learner comes back for the leader's snapshot.
     #[error("{0}")]
-    TreeToChoose(String),
+    TreeDiffers(#[from] TreeDiffers),
     /// The disk failed. The process ends.
     #[error("{0}")]
     Disk(PersistenceError),
@@ -121,22 +115,18 @@ impl From<PersistenceError> for LearnerError {
 /// Learns from `master`, or else from the leader of the current vote, until the role ends. Returns
 /// the database with the log closed.
 ///
-/// Errors end the process: the disk has failed, or its data does not fit (see
-/// [`LearnerError::TreeToChoose`]).
+/// Errors end the process: the disk has failed.
 pub(super) fn learn(
     peer: &Arc<QuorumPeer>,
     kind: LearnerKind,
     master: Option<QuorumServer>,
     database: QuorumDatabase,
 ) -> RoleResult {
-    database.db.tree_mut().begin_comparing();
     let mut learner = Learner {
         peer,
         kind,
         db: Arc::clone(&database.db),
-        mismatches: peer.metrics().digest_mismatches_count.get(),
-        has_doubted: false,
-        is_leader_confirmed: false,
+        tree_check: TreeCheck::new(peer, &database.db),
         phase: Phase::Synchronizing(Box::new(database)),
         tree_is_ahead: false,
         connected: None,
@@ -152,9 +142,6 @@ pub(super) fn learn(
     let ended = learner.end();
     match outcome {
         Err(LearnerError::Disk(error)) => Err(error.into()),
-        Err(error @ LearnerError::TreeToChoose(_)) => {
-            Err(CriticalError::new(ExitCode::QuorumPacketError, error.to_string()))
-        }
         _ => Ok(ended?),
     }
 }
@@ -163,12 +150,7 @@ struct Learner<'a> {
     peer: &'a Arc<QuorumPeer>,
     kind: LearnerKind,
     db: Arc<ZkDatabase>,
-    /// The last seen value of the metric.
-    mismatches: i64,
-    /// Whether a row of wrong digests was judged already.
-    has_doubted: bool,
-    /// Whether the leader has said that a quorum has its tree.
-    is_leader_confirmed: bool,
+    tree_check: TreeCheck,
     phase: Phase,
     /// Whether the tree holds a leader's snapshot that is not on the disk yet.
     tree_is_ahead: bool,
@@ -195,6 +177,12 @@ struct Connected {
     _sender: Option<LearnerSender>,
     _hook: ShutdownHook,
     since: Instant,
+}
+
+impl Connected {
+    fn to_leader(&self) -> ToLeader<'_> {
+        (self.leader.id, &self.link)
+    }
 }
 
 impl Learner<'_> {
@@ -244,7 +232,11 @@ impl Learner<'_> {
                 self.peer.reconfiguration().settle();
             }
             outcome?;
-            self.look_at_digests(&core)?;
+            // The history, and what an observer gets from a follower, may be from a Java leader.
+            if self.kind == LearnerKind::Follower && self.is_serving() {
+                let leader = self.connected.as_ref().ok_or(LearnerError::NoLeader)?.to_leader();
+                self.tree_check.check_transactions(&core, leader)?;
+            }
             if !was_acknowledged && core.has_acknowledged() {
                 // The leader sends a PING every half tick from now on.
                 self.set_timeout(&reader, self.peer.live_settings().sync_limit.int())?;
@@ -372,7 +364,8 @@ impl Learner<'_> {
                 LearnerAction::CommitSync => to_commit.extend(self.server()?.next_sync()),
                 LearnerAction::CompareTree(digest) => {
                     self.apply(&mut to_apply)?;
-                    self.compare_tree(core, digest)?;
+                    let leader = self.connected.as_ref().ok_or(LearnerError::NoLeader)?.to_leader();
+                    self.tree_check.compare(core, digest, leader)?;
                 }
                 other => {
                     self.apply(&mut to_apply)?;
@@ -445,11 +438,13 @@ impl Learner<'_> {
                 self.tree_is_ahead = false;
             }
             LearnerAction::ReplaceFiles => {
+                // The leader has sent everything that it applied while it wrote the snapshot.
+                self.db.tree_mut().set_fuzzy(false);
                 if let Err(error) = self.database()?.write_replacement() {
                     self.peer.metrics().snapshot_error_count.increment();
                     return Err(LearnerError::Snapshot(error));
                 }
-                let is_copied = !self.is_leader_confirmed;
+                let is_copied = !self.tree_check.is_leader_confirmed();
                 if is_copied {
                     // First mark the tree as a copy. A copy without the mark would have a vote.
                     let written = self.peer.epochs().set_tree_copied(true);
@@ -457,7 +452,7 @@ impl Learner<'_> {
                 }
                 self.database()?.snap_log.finish_replacement()?;
                 if !is_copied {
-                    self.set_tree_copied(false);
+                    self.peer.epochs().confirm_copied_tree();
                 }
                 self.tree_is_ahead = false;
             }
@@ -623,127 +618,6 @@ impl Learner<'_> {
         Ok(())
     }
 
-    /// Called when the leader has sent the digest of its tree.
-    fn compare_tree(&mut self, core: &LearnerSync, told: TreeDigest) -> Result<(), LearnerError> {
-        let TreeDigest { zxid, version: digest_version, digest, is_confirmed } = told;
-        self.is_leader_confirmed |= is_confirmed;
-        if digest_version == TreeDigest::NOT_COMPARED {
-            if is_confirmed && !self.has_doubted && core.has_acknowledged() {
-                self.set_tree_copied(false);
-            }
-            return Ok(());
-        }
-        let mut tree = self.db.tree_mut();
-        let is_same = tree.expect_digest(ZxidDigest { zxid, digest_version, digest });
-        let (own, now) = (tree.tree_digest(), tree.digest_now());
-        drop(tree);
-        if is_same {
-            let is_known =
-                |now: ZxidDigest| (now.digest_version, now.digest) == (digest_version, digest);
-            if !core.is_own_tree() {
-                self.connected()?.link.send(&[PacketType::TreeCopied.packet(Zxid(0), None)]);
-            } else if now.is_some_and(is_known) {
-                if is_confirmed {
-                    self.set_tree_copied(false);
-                }
-                let is_copy = self.peer.epochs().is_tree_copied();
-                let vote = if is_copy { PacketType::TreeCopied } else { PacketType::TreeAgrees };
-                self.connected()?.link.send(&[vote.packet(Zxid(0), None)]);
-            }
-            return Ok(());
-        }
-        self.peer.metrics().digest_mismatches_count.increment();
-        self.has_doubted = true;
-        let remedy = self.peer.tree_standing().lock().tree_differs(
-            self.peer.settings().learner.digest_repair_enabled,
-            is_confirmed,
-            time::elapsed_ms(),
-        );
-        let what = format!("after {zxid} its digest is {own:#x}, the leader's {digest:#x}");
-        self.act_on_difference(core, remedy, &what)
-    }
-
-    /// Remembers whether the tree is a mere copy. An error is not worth ending the role.
-    fn set_tree_copied(&self, is_copied: bool) {
-        if let Err(error) = self.peer.epochs().set_tree_copied(is_copied) {
-            log::warn!("{error}");
-        }
-    }
-
-    /// Judges the digests of transactions if many in a row were wrong.
-    fn look_at_digests(&mut self, core: &LearnerSync) -> Result<(), LearnerError> {
-        let mismatches = self.peer.metrics().digest_mismatches_count.get();
-        // A leader that sends its tree's digest does so at the end of the history.
-        if self.has_doubted || mismatches == self.mismatches || !core.has_acknowledged() {
-            return Ok(());
-        }
-        self.mismatches = mismatches;
-        let tree = self.db.tree();
-        let in_a_row = tree.mismatches_in_a_row();
-        if in_a_row < MISMATCHES_IN_A_ROW {
-            return Ok(());
-        }
-        self.has_doubted = true;
-        let suspicion = Suspicion {
-            is_told_digest: core.is_told_digest(),
-            has_joined_quorum: core.has_joined_quorum() || self.kind != LearnerKind::Follower,
-            is_own_tree: core.is_own_tree(),
-            has_agreed: tree.has_agreed(),
-            has_only_ascii_paths: core.is_told_digest() || tree.has_only_ascii_paths(),
-        };
-        let zxid = tree.last_processed_zxid();
-        drop(tree);
-        let remedy = self
-            .peer
-            .tree_standing()
-            .lock()
-            .suspect(self.peer.settings().learner.digest_repair_enabled, suspicion);
-        let what =
-            format!("up to {zxid} the digests of {in_a_row} transactions in a row are wrong");
-        self.act_on_difference(core, remedy, &what)
-    }
-
-    fn act_on_difference(
-        &self,
-        core: &LearnerSync,
-        remedy: Remedy,
-        what: &str,
-    ) -> Result<(), LearnerError> {
-        let leader = self.connected()?.leader.id;
-        let head =
-            format!("The tree of this server differs from that of the leader, {leader}: {what}");
-        match remedy {
-            Remedy::TakeSnapshot => {
-                log::error!(
-                    "{head}. A quorum has the leader's, whose snapshot will take the place of all logs and \
-                     snapshots here; these are then set aside in the folders 'replaced'"
-                );
-                Err(LearnerError::TreeDiffers)
-            }
-            Remedy::Tell => {
-                log::error!(
-                    "{head}. It is served all the same, until a quorum has confirmed one of the two"
-                );
-                // A tree copied from a leader proves nothing.
-                if core.is_own_tree() && !self.peer.epochs().is_tree_copied() {
-                    self.connected()?.link.send(&[PacketType::TreeDiffers.packet(Zxid(0), None)]);
-                }
-                Ok(())
-            }
-            Remedy::End => Err(LearnerError::TreeToChoose(format!(
-                "{head}. One of the two is wrong, and this server cannot tell which; nothing was \
-                 replaced. To take the leader's tree, move the directories version-2 of this server aside \
-                 and start it again. To keep the tree of this server, stop all servers, move the \
-                 directories version-2 of the others aside instead, and start all. With \
-                 digest.repair.enabled=false this server serves its tree as it is"
-            ))),
-            Remedy::GoOn(why) => {
-                log::error!("{head}. It is served all the same: {why}");
-                Ok(())
-            }
-        }
-    }
-
     fn start_serving(&mut self, epoch: Epoch) -> Result<(), LearnerError> {
         let connected = self.connected()?;
         let (leader, link) = (connected.leader.id, Arc::clone(&connected.link));
@@ -753,9 +627,10 @@ impl Learner<'_> {
         };
         self.peer.tree_standing().lock().serves();
         database.show_config();
+        database.db.tree_mut().begin_comparing();
         match LearnerZooKeeperServer::start(self.peer, self.kind, leader, &link, *database) {
             Ok(server) => {
-                if self.is_leader_confirmed && !self.has_doubted {
+                if self.tree_check.is_confirmed() {
                     server.tree_confirmed();
                 }
                 self.phase = Phase::Serving(Box::new(server));

@@ -19,6 +19,7 @@ pub mod observer;
 mod observer_master;
 mod observer_master_sync;
 mod send_ack_request_processor;
+mod tree_check;
 
 pub use leader_link::{LeaderLink, LearnerSender};
 pub use learner_zookeeper_server::LearnerZooKeeperServer;

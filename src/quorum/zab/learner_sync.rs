@@ -445,12 +445,6 @@ impl LearnerSync {
         self.has_refused_history
     }
 
-    /// Whether the leader had its quorum before this server started to follow it. Only then do
-    /// votes name the leader's new epoch.
-    pub fn has_joined_quorum(&self) -> bool {
-        self.start.leader.current_epoch == self.epoch
-    }
-
     /// Whether only transactions have changed the tree, and no snapshot has replaced it.
     pub fn is_own_tree(&self) -> bool {
         self.is_own_tree

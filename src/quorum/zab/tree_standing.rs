@@ -17,9 +17,9 @@
 //!   Then it is a learner whose tree differs.
 //! - Each of these happens to a member at most once an hour, so that a wrong verdict does not
 //!   repeat itself.
-//! - Java's leaders send digests only within transactions. These are predictions and sometimes
-//!   wrong, and Java's followers do not vote. So they never cause a replacement. If a row of them
-//!   proves that the trees differ, the server ends, and its operator chooses.
+//! - Java's leaders send digests only within transactions. These are predictions that build on each
+//!   other, and an ordinary client can make any number of them wrong. They are counted, as in Java,
+//!   and have no consequences.
 
 use std::collections::BTreeSet;
 
@@ -52,8 +52,7 @@ impl TreeDigest {
 const REPAIR_INTERVAL_MS: i64 = 3_600_000;
 /// The number of elections in which a leader that stepped down does not stand.
 const ABSTENTIONS: u32 = 3;
-/// The number of wrong digests in a row that prove a difference. Java's predictions are wrong for a
-/// few transactions at a time.
+/// The number of wrong digests in a row, from one of our leaders, that count as a difference.
 pub const MISMATCHES_IN_A_ROW: u32 = 8;
 
 /// A learner's reaction to a difference.
@@ -63,25 +62,8 @@ pub enum Remedy {
     TakeSnapshot,
     /// Continue to serve, and tell the leader.
     Tell,
-    /// End the process, so that an operator can choose.
-    End,
     /// Only log this.
     GoOn(&'static str),
-}
-
-/// The facts about a row of transactions with wrong digests, received from a leader.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Suspicion {
-    /// Whether the leader sends the digest of its tree during the synchronisation.
-    pub is_told_digest: bool,
-    /// Whether a quorum followed the leader before this server did.
-    pub has_joined_quorum: bool,
-    /// Whether only transactions have changed the tree, and it is not a copy of the leader's.
-    pub is_own_tree: bool,
-    /// Whether a digest was correct since then.
-    pub has_agreed: bool,
-    /// Whether all paths are ASCII. Java's digests of other paths depend on the locale.
-    pub has_only_ascii_paths: bool,
 }
 
 /// A member's knowledge about its tree, which lasts from one role to the next.
@@ -140,32 +122,6 @@ impl TreeStanding {
         self.repaired_ms = Some(now_ms);
         self.wants_snapshot = true;
         Remedy::TakeSnapshot
-    }
-
-    /// Called when the digests of many transactions in a row did not match this tree.
-    pub fn suspect(&mut self, is_enabled: bool, suspicion: Suspicion) -> Remedy {
-        self.differences += 1;
-        if !is_enabled {
-            return NOT_ENABLED;
-        }
-        if suspicion.is_told_digest {
-            return Remedy::Tell;
-        }
-        if !suspicion.has_only_ascii_paths {
-            return Remedy::GoOn(
-                "there are paths beyond ASCII, whose digests depend on the locale of a Java leader",
-            );
-        }
-        if !suspicion.is_own_tree {
-            return Remedy::GoOn("the tree is the leader's own snapshot");
-        }
-        if suspicion.has_agreed {
-            return Remedy::GoOn("the two have agreed before, and either may be wrong");
-        }
-        if !suspicion.has_joined_quorum {
-            return Remedy::GoOn("no quorum followed this leader before, and either may be wrong");
-        }
-        Remedy::End
     }
 
     /// Called when this leader's tree differs from a quorum's, or from the digests of its own
@@ -311,31 +267,6 @@ mod tests {
         assert_eq!(standing.tree_differs(false, true, ElapsedMs(0)), NOT_ENABLED);
         assert!(!standing.wants_snapshot());
         assert_eq!(standing.differences(), 6);
-    }
-
-    #[test]
-    fn digests_of_a_java_leader_never_replace_anything() {
-        let proof = Suspicion {
-            is_told_digest: false,
-            has_joined_quorum: true,
-            is_own_tree: true,
-            has_agreed: false,
-            has_only_ascii_paths: true,
-        };
-        let mut standing = TreeStanding::default();
-        assert_eq!(standing.suspect(true, proof), Remedy::End);
-        assert_eq!(standing.suspect(false, proof), NOT_ENABLED);
-        for doubtful in [
-            Suspicion { has_joined_quorum: false, ..proof },
-            Suspicion { is_own_tree: false, ..proof },
-            Suspicion { has_agreed: true, ..proof },
-            Suspicion { has_only_ascii_paths: false, ..proof },
-        ] {
-            assert!(matches!(standing.suspect(true, doubtful), Remedy::GoOn(_)), "{doubtful:?}");
-        }
-        let told = Suspicion { is_told_digest: true, ..proof };
-        assert_eq!(standing.suspect(true, told), Remedy::Tell);
-        assert!(!standing.wants_snapshot());
     }
 
     #[test]

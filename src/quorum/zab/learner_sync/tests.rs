@@ -321,15 +321,6 @@ fn trees_are_compared_where_both_have_the_same_history() {
 }
 
 #[test]
-fn a_learner_knows_whether_it_makes_the_quorum_or_joins_it() {
-    for (leader, has_joined) in [((4, 9), false), ((5, 0), true)] {
-        let mut learner = LearnerSync::new(refused(leader), &mut Vec::new());
-        learner.on_packet(packet("info5"), &mut Vec::new()).unwrap();
-        assert_eq!(learner.has_joined_quorum(), has_joined);
-    }
-}
-
-#[test]
 fn zookeeper_3642_nothing_is_logged_on_a_snapshot_that_is_not_written() {
     check_sync(
         FOLLOWER,

@@ -1,0 +1,161 @@
+//! A learner compares its tree with its leader's, and acts on a difference.
+//! [`tree_standing`](crate::quorum::zab::tree_standing) has the rule.
+
+use std::sync::Arc;
+
+use super::leader_link::LeaderLink;
+use crate::common::time;
+use crate::proto::{ServerId, Zxid};
+use crate::quorum::packet_stream::PacketType;
+use crate::quorum::quorum_peer::QuorumPeer;
+use crate::quorum::zab::learner_sync::LearnerSync;
+use crate::quorum::zab::tree_standing::{MISMATCHES_IN_A_ROW, Remedy, TreeDigest};
+use crate::server::state::zk_database::ZkDatabase;
+use crate::tree::ZxidDigest;
+
+/// The learner has to leave its leader, and come back for a snapshot. The details are logged.
+#[derive(Debug, thiserror::Error)]
+#[error("the tree of this server is not its leader's")]
+pub(super) struct TreeDiffers;
+
+/// What a learner has found out about its tree in one role.
+pub(super) struct TreeCheck {
+    peer: Arc<QuorumPeer>,
+    db: Arc<ZkDatabase>,
+    /// The last seen value of `digest_mismatches_count`.
+    mismatches: i64,
+    /// Whether a difference was found.
+    has_differed: bool,
+    /// Whether the leader has said that a quorum has its tree.
+    is_leader_confirmed: bool,
+}
+
+/// The leader, and the connection to it.
+pub(super) type ToLeader<'a> = (ServerId, &'a LeaderLink);
+
+impl TreeCheck {
+    pub(super) fn new(peer: &Arc<QuorumPeer>, db: &Arc<ZkDatabase>) -> TreeCheck {
+        TreeCheck {
+            peer: Arc::clone(peer),
+            db: Arc::clone(db),
+            mismatches: peer.metrics().digest_mismatches_count.get(),
+            has_differed: false,
+            is_leader_confirmed: false,
+        }
+    }
+
+    pub(super) fn is_leader_confirmed(&self) -> bool {
+        self.is_leader_confirmed
+    }
+
+    /// Whether a quorum has the leader's tree, and nothing says that this one is another.
+    pub(super) fn is_confirmed(&self) -> bool {
+        self.is_leader_confirmed && !self.has_differed
+    }
+
+    /// Called when the leader has sent the digest of its tree.
+    pub(super) fn compare(
+        &mut self,
+        core: &LearnerSync,
+        told: TreeDigest,
+        leader: ToLeader<'_>,
+    ) -> Result<(), TreeDiffers> {
+        let TreeDigest { zxid, version: digest_version, digest, is_confirmed } = told;
+        self.is_leader_confirmed |= is_confirmed;
+        if digest_version == TreeDigest::NOT_COMPARED {
+            if is_confirmed && !self.has_differed && core.has_acknowledged() {
+                self.peer.epochs().confirm_copied_tree();
+            }
+            return Ok(());
+        }
+        let mut tree = self.db.tree_mut();
+        let is_same = tree.expect_digest(ZxidDigest { zxid, digest_version, digest });
+        let (own, now) = (tree.tree_digest(), tree.digest_now());
+        drop(tree);
+        if is_same {
+            let is_known =
+                |now: ZxidDigest| (now.digest_version, now.digest) == (digest_version, digest);
+            if !core.is_own_tree() {
+                vote(leader, PacketType::TreeCopied);
+            } else if now.is_some_and(is_known) {
+                if is_confirmed {
+                    self.peer.epochs().confirm_copied_tree();
+                }
+                let is_copy = self.peer.epochs().is_tree_copied();
+                vote(leader, if is_copy { PacketType::TreeCopied } else { PacketType::TreeAgrees });
+            }
+            return Ok(());
+        }
+        self.peer.metrics().digest_mismatches_count.increment();
+        let what = format!("after {zxid} its digest is {own:#x}, the leader's {digest:#x}");
+        self.differs(core, is_confirmed, &what, leader)
+    }
+
+    /// Looks for a row of wrong digests in the transactions of a follower's leader. Only a leader that
+    /// sends the digest of its tree makes exact ones. Java's are predictions that build on each
+    /// other, so one wrong prediction makes a row for as long as writes are in flight.
+    pub(super) fn check_transactions(
+        &mut self,
+        core: &LearnerSync,
+        leader: ToLeader<'_>,
+    ) -> Result<(), TreeDiffers> {
+        let mismatches = self.peer.metrics().digest_mismatches_count.get();
+        if self.has_differed || mismatches == self.mismatches || !core.is_told_digest() {
+            return Ok(());
+        }
+        self.mismatches = mismatches;
+        let tree = self.db.tree();
+        let (in_a_row, zxid) = (tree.mismatches_in_a_row(), tree.last_processed_zxid());
+        drop(tree);
+        if in_a_row < MISMATCHES_IN_A_ROW {
+            return Ok(());
+        }
+        let what =
+            format!("up to {zxid} the digests of {in_a_row} transactions in a row are wrong");
+        // The leader's tree may be the one that has changed since a quorum confirmed it.
+        self.differs(core, false, &what, leader)
+    }
+
+    fn differs(
+        &mut self,
+        core: &LearnerSync,
+        is_confirmed: bool,
+        what: &str,
+        leader: ToLeader<'_>,
+    ) -> Result<(), TreeDiffers> {
+        self.has_differed = true;
+        let remedy = self.peer.tree_standing().lock().tree_differs(
+            self.peer.settings().learner.digest_repair_enabled,
+            is_confirmed,
+            time::elapsed_ms(),
+        );
+        let head = format!(
+            "The tree of this server differs from that of the leader, {}: {what}",
+            leader.0
+        );
+        match remedy {
+            Remedy::TakeSnapshot => {
+                log::error!(
+                    "{head}. A quorum has the leader's, whose snapshot will take the place of all logs and \
+                     snapshots here; these are then set aside in the folders 'replaced'"
+                );
+                return Err(TreeDiffers);
+            }
+            Remedy::Tell => {
+                log::error!(
+                    "{head}. It is served all the same, until a quorum has confirmed one of the two"
+                );
+                // A tree copied from a leader proves nothing.
+                if core.is_own_tree() && !self.peer.epochs().is_tree_copied() {
+                    vote(leader, PacketType::TreeDiffers);
+                }
+            }
+            Remedy::GoOn(why) => log::error!("{head}. It is served all the same: {why}"),
+        }
+        Ok(())
+    }
+}
+
+fn vote((_, link): ToLeader<'_>, vote: PacketType) {
+    link.send(&[vote.packet(Zxid(0), None)]);
+}
