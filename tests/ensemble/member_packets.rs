@@ -254,23 +254,21 @@ fn check_late_learners(ensemble: &mut Ensemble, target: Target) {
         ahead.next(PacketType::LeaderInfo);
     }
 
-    // Java sends it the pending configuration, which Java's learners put into force. Our leader waits.
+    // Java sends it the pending configuration, which Java's learners put into force. Our leader sends the
+    // one in force, and then the proposal.
     let mut late = FakeLearner::connect(port, PacketType::FollowerInfo, 8, before);
-    let mut history = Vec::new();
+    let mut history = late.take_history();
+    let named = version_of(&history.pop().unwrap().data.unwrap());
+    let is_proposed = history.iter().any(|packet| packet.zxid.0 == pending);
     if target == Java {
-        history = late.take_history();
+        assert_eq!((named, is_proposed), (Zxid(pending), true));
     } else {
+        assert_eq!((named, is_proposed), (version_in_force(ensemble.cluster.node(1)), false));
+        assert_eq!(late.next(PacketType::Proposal).zxid.0, pending);
         let text = "so every write needs quorums of both [1, 4, 5] and [1, 2, 4]. Found: [1],[1].";
         ensemble.cluster.node(1).await_log(text);
     }
     ensemble.ack_by_all();
-    if history.is_empty() {
-        history = late.take_history();
-    }
-    let new_leader = history.pop().unwrap();
-    assert_eq!(version_of(&new_leader.data.unwrap()), Zxid(pending), "{target}");
-    let is_committed = history.iter().any(|packet| is(packet, PacketType::CommitAndActivate));
-    assert_eq!(is_committed, target != Java, "{history:?}");
 
     introduce(pending).next(PacketType::LeaderInfo);
 }

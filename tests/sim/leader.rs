@@ -73,9 +73,6 @@ struct Handler {
     is_forwarded_to: bool,
     /// `Some` until the sync has begun to stream.
     queue: Option<Vec<Outgoing>>,
-    /// NEWLEADER waits for the commit of a reconfiguration. Java's learners would forget or activate
-    /// a pending one.
-    waits_for_config: bool,
     last_heard: u64,
 }
 
@@ -194,7 +191,6 @@ impl Leading {
             acks: LearnerAcks::default(),
             is_forwarded_to: false,
             queue: Some(Vec::new()),
-            waits_for_config: false,
             last_heard: sh.now,
         };
         self.handlers.insert(conn, handler);
@@ -428,6 +424,17 @@ impl Leading {
     pub fn stream_sync(&mut self, sh: &mut Shared, core: &mut Core, conn: ConnId) -> Step {
         let Some(handler) = self.handlers.get_mut(&conn) else { return Ok(()) };
         let mut queue = handler.queue.take().unwrap_or_default();
+        // A pending reconfiguration, and all proposals since, follow NEWLEADER.
+        let pending = self.proposals.as_ref().and_then(Proposals::pending_reconfig);
+        let first =
+            pending.filter(|_| !names_pending(sh, core)).map(|(rule, _)| rule.newest().version());
+        let is_later = |outgoing: &mut Outgoing| match outgoing {
+            Outgoing::Packet(LeaderPacket::Proposal(entry)) => {
+                first.is_some_and(|first| entry.zxid() >= first)
+            }
+            _ => false,
+        };
+        let later: Vec<Outgoing> = queue.extract_if(.., is_later).collect();
         let breaks_off = sh.has_faults && sh.rng.is_one_in(16);
         if breaks_off {
             queue.truncate(sh.rng.between(1, queue.len() as u64) as usize);
@@ -462,27 +469,22 @@ impl Leading {
             return Ok(());
         }
         self.send_new_leader(sh, core, conn);
+        for outgoing in later {
+            if let Outgoing::Packet(packet) = outgoing {
+                send(sh, core, conn, packet);
+            }
+        }
         Ok(())
     }
 
-    /// NEWLEADER has the configuration that a learner has to know: before the epoch begins the last
-    /// one proposed, which its quorum commits, and later the one in force.
+    /// NEWLEADER has the configuration that a learner has to know.
     fn send_new_leader(&mut self, sh: &mut Shared, core: &Core, conn: ConnId) {
-        let Some(handler) = self.handlers.get_mut(&conn) else { return };
-        let membership = core.membership();
-        let [committed, last_seen] = membership.configurations();
-        let is_java = sh.settings.java >> core.me.node & 1 == 1 || sh.activates_pending();
-        let config = if !self.negotiation.has_quorum_formed() || is_java {
-            last_seen
-        } else if last_seen.version() > committed.version() {
-            handler.waits_for_config = true;
-            return;
-        } else {
-            committed
+        let (membership, zxid) = (core.membership(), self.negotiation.new_leader_zxid());
+        let config = match names_pending(sh, core) {
+            true => membership.last_seen(),
+            false => membership.for_new_leader(zxid),
         };
-        handler.waits_for_config = false;
         let text = sh.settings.has_reconfig.then(|| config.to_string().into_bytes().into());
-        let zxid = self.negotiation.new_leader_zxid();
         self.send_to(sh, core, conn, LeaderPacket::NewLeader { zxid, config: text });
     }
 
@@ -674,10 +676,6 @@ impl Leading {
         if let Some(chain) = &mut self.chain {
             chain.commit(sh, core.me, entry);
         }
-        let waiting = self.handlers.iter().filter(|(_, handler)| handler.waits_for_config);
-        for conn in waiting.map(|(conn, _)| *conn).collect::<Vec<_>>() {
-            self.send_new_leader(sh, core, conn);
-        }
         if has_new_role {
             let delay = sh.rng.skewed(sh.settings.tick_ms);
             sh.timer(core.me, delay, Timer::HandOver(self.generation));
@@ -817,6 +815,11 @@ impl Leading {
         }
         Ok(())
     }
+}
+
+/// Whether the leader names a pending configuration in NEWLEADER, as Java's do.
+fn names_pending(sh: &Shared, core: &Core) -> bool {
+    sh.settings.java >> core.me.node & 1 == 1 || sh.activates_pending()
 }
 
 fn send(sh: &mut Shared, core: &Core, conn: ConnId, packet: LeaderPacket) {

@@ -6,13 +6,12 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use crossbeam_channel::Sender;
 
 use super::forwarding::{Forwarding, Receivers};
 use super::learner_link::LearnerLink;
-use super::learner_master::LearnerError;
 use super::out_packet::OutPacket;
 use crate::common::sync::{Condvar, Mutex, MutexGuard, Rank};
 use crate::common::time;
@@ -21,7 +20,7 @@ use crate::quorum::commit_processor::{Commit, CommitProcessor};
 use crate::quorum::packet_stream::PacketType;
 use crate::quorum::quorum_peer::QuorumPeer;
 use crate::quorum::reconfiguration::Activated;
-use crate::quorum::verifier::{OracleSays, QuorumVerifier};
+use crate::quorum::verifier::OracleSays;
 use crate::quorum::zab::JointQuorum;
 use crate::quorum::zab::proposals::{AckSource, Forward, ProposalAction, Proposals, ProposeError};
 use crate::quorum::zab::speakers::Voice;
@@ -76,9 +75,6 @@ pub(crate) struct State {
     commit_processor: Option<Arc<CommitProcessor>>,
 }
 
-/// How often a learner's thread that waits for a reconfiguration looks whether its link is closed.
-const RECONFIGURATION_LOOK: Duration = Duration::from_millis(50);
-
 fn is_reconfig(entry: &Arc<TxnLogEntry>) -> bool {
     matches!(entry.txn, Txn::Reconfig(_))
 }
@@ -93,12 +89,6 @@ fn sampled(zxids: &[Zxid], every: i64) -> impl Iterator<Item = &Zxid> {
     zxids.iter().filter(move |zxid| zxid.0 % every == 0)
 }
 
-/// NEWLEADER with a configuration.
-pub(super) fn new_leader(zxid: Zxid, config: &QuorumVerifier) -> OutPacket {
-    let text = config.to_string().into_bytes();
-    OutPacket::Other(PacketType::NewLeader.packet(zxid, Some(text.into())))
-}
-
 /// Sends proposals and commits to the learners and to the leader's own chain.
 pub struct Broadcast {
     peer: Arc<QuorumPeer>,
@@ -106,8 +96,6 @@ pub struct Broadcast {
     /// The last transaction of the history that the epoch starts with.
     base: Zxid,
     state: Mutex<State>,
-    /// Signalled after the commit of a reconfiguration.
-    has_reconfigured: Condvar,
     /// Signalled when a learner has shown that it is still there.
     has_answered: Condvar,
     events: Sender<LeaderEvent>,
@@ -135,7 +123,6 @@ impl Broadcast {
             db: Arc::clone(db),
             base,
             state: Mutex::new(Rank::LeaderState, state),
-            has_reconfigured: Condvar::new(),
             has_answered: Condvar::new(),
             events,
             proposal_stats: BufferStats::default(),
@@ -444,37 +431,18 @@ impl Broadcast {
         if let Some(activated) = activated {
             self.tell(LeaderEvent::Reconfigured { activated, designated_leader, zxid });
         }
-        self.has_reconfigured.notify_all();
     }
 
-    /// Queues NEWLEADER for a learner that came after the quorum had formed. It has the
-    /// configuration in force, because Java's learners activate what it has, and a pending one may
-    /// still be lost. So it waits while one is pending. A reconfiguration that is proposed later
-    /// stands behind NEWLEADER in the queue.
-    ///
-    /// Errors: the wait has lasted until `deadline`, or the learner has gone.
-    pub fn queue_new_leader(
-        &self,
-        link: &LearnerLink,
-        zxid: Zxid,
-        deadline: Instant,
-    ) -> Result<(), LearnerError> {
-        let mut state = self.state.lock();
-        loop {
-            let membership = self.peer.membership();
-            if membership.quorum().newest().version() == membership.committed().version() {
-                link.queue([new_leader(zxid, membership.committed())]);
-                return Ok(());
-            }
-            if link.is_closed() || !self.peer.is_running() {
-                return Err(LearnerError::Stopped);
-            }
-            if Instant::now() >= deadline {
-                return Err(LearnerError::Timeout("a reconfiguration to be committed"));
-            }
-            // The end of the role closes the link, but signals nothing here.
-            let soon = Instant::now() + RECONFIGURATION_LOOK;
-            self.has_reconfigured.wait_until(&mut state, soon.min(deadline));
+    /// Queues NEWLEADER, which never waits: a pending reconfiguration may need this learner. That
+    /// proposal and all later ones go after NEWLEADER, as if they had been made then. A Java learner
+    /// that got them first would forget the pending configuration because of the older one.
+    pub fn queue_new_leader(&self, link: &LearnerLink, zxid: Zxid) {
+        let state = self.state.lock();
+        let text = self.peer.membership().for_new_leader(zxid).to_string().into_bytes();
+        let packet = OutPacket::Other(PacketType::NewLeader.packet(zxid, Some(text.into())));
+        match state.proposals.as_ref().and_then(Proposals::pending_reconfig) {
+            Some((rule, _)) => link.queue_before_proposals(packet, rule.newest().version()),
+            None => link.queue([packet]),
         }
     }
 

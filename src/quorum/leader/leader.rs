@@ -7,11 +7,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
-use std::time::{Duration, Instant};
 
 use crossbeam_channel::Sender;
 
-use super::broadcast::{Broadcast, LeaderEvent, new_leader};
+use super::broadcast::{Broadcast, LeaderEvent};
 use super::epoch_gate::EpochGate;
 use super::learner_link::{BEHIND_BYTES_MAX, LearnerLink};
 use super::learner_master::{
@@ -195,15 +194,8 @@ impl LearnerMaster for Leader {
         &self.sessions
     }
 
-    fn queue_new_leader(&self, link: &LearnerLink, zxid: Zxid) -> Result<(), LearnerError> {
-        // Read it first: a quorum that forms in between completes this one.
-        let membership = self.peer.membership();
-        if !self.epoch.has_quorum_formed() {
-            link.queue([new_leader(zxid, membership.last_seen())]);
-            return Ok(());
-        }
-        let patience = Duration::from_millis(self.peer.init_timeout_ms());
-        self.broadcast.queue_new_leader(link, zxid, Instant::now() + patience)
+    fn queue_new_leader(&self, link: &LearnerLink, zxid: Zxid) {
+        self.broadcast.queue_new_leader(link, zxid);
     }
 
     fn process_acks(&self, link: &LearnerLink, zxids: &[Zxid]) -> Result<(), LearnerError> {

@@ -311,7 +311,7 @@ impl LearnerHandler {
         } else {
             // It goes behind the transactions that were forwarded meanwhile, as Java's learners
             // expect.
-            self.master.queue_new_leader(&self.link, zxid)?;
+            self.master.queue_new_leader(&self.link, zxid);
         }
         Ok(writer.flush()?)
     }

@@ -256,6 +256,17 @@ impl LearnerLink {
         packets.into_iter().for_each(|packet| queue.add(packet));
     }
 
+    /// Adds a packet, and moves the proposals from `first` on after it. None of these may be committed,
+    /// and `first` must begin a batch. Call it before the link has a sender.
+    pub fn queue_before_proposals(&self, packet: OutPacket, first: Zxid) {
+        assert!(!self.has_sender(), "packets may have left");
+        let mut queue = self.packets.lock();
+        let is_later = |packet: &mut OutPacket| packet.proposed().is_some_and(|it| it.0 >= first);
+        let later: Vec<OutPacket> = queue.waiting.extract_if(.., is_later).collect();
+        queue.add(packet);
+        queue.waiting.extend(later);
+    }
+
     /// Sends the added packets, or leaves them to the sender's thread. Never waits for the learner.
     pub fn flush(&self, metrics: &ServerMetrics) {
         self.packets.flush(|wire, batch| {

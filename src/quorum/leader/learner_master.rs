@@ -87,7 +87,7 @@ pub(crate) trait LearnerMaster: Send + Sync {
     fn sessions(&self) -> &dyn SessionMaster;
 
     /// Queues NEWLEADER with the configuration that the learner has to know.
-    fn queue_new_leader(&self, link: &LearnerLink, zxid: Zxid) -> Result<(), LearnerError>;
+    fn queue_new_leader(&self, link: &LearnerLink, zxid: Zxid);
 
     /// Called when a learner has these proposals on its disk.
     ///

@@ -59,12 +59,11 @@ impl LearnerMaster for ObserverMaster {
 
     /// The configuration in force. The commit of a pending one will bring that to the observer, and
     /// it may still be lost.
-    fn queue_new_leader(&self, link: &LearnerLink, zxid: Zxid) -> Result<(), LearnerError> {
+    fn queue_new_leader(&self, link: &LearnerLink, zxid: Zxid) {
         // Nothing may be committed in between, or the observer would hear of the older one last.
         let _state = self.state.lock();
         let config = self.peer.membership().committed().to_string().into_bytes();
         link.queue([OutPacket::Other(PacketType::NewLeader.packet(zxid, Some(config.into())))]);
-        Ok(())
     }
 
     /// Observers acknowledge only NEWLEADER and UPTODATE.

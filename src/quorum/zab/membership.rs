@@ -100,6 +100,13 @@ impl Membership {
         learner_version <= self.committed().version() || learner_version == self.last_seen.version()
     }
 
+    /// The configuration for NEWLEADER with the zxid `start`, which Java's learners activate. One that
+    /// was pending when the epoch began is committed by then. One that this leader has proposed may
+    /// still be lost, so the learner gets it as a proposal after NEWLEADER.
+    pub fn for_new_leader(&self, start: Zxid) -> &Arc<QuorumVerifier> {
+        if self.last_seen.version() <= start { &self.last_seen } else { self.committed() }
+    }
+
     /// The configuration that gives `sid` its weight.
     pub fn weighing(&self, sid: ServerId) -> &QuorumVerifier {
         if self.committed().is_voter(sid) { self.committed() } else { &self.last_seen }
