@@ -1,7 +1,7 @@
 //! The start of an epoch: `Leader.getEpochToPropose`, `waitForEpochAck`, `waitForNewLeaderAck`.
 //!
-//! 1. A quorum has sent FOLLOWERINFO. The new epoch is one above all accepted ones. The leader
-//!    writes it to `acceptedEpoch` before it tells anybody.
+//! 1. A quorum has sent FOLLOWERINFO. The new epoch is above all accepted ones, and not below the
+//!    version of the configuration. The leader writes it to `acceptedEpoch` before it tells anybody.
 //! 2. A quorum has sent ACKEPOCH, and none of its members is ahead of the leader. The election is
 //!    over, `currentEpoch` is written, and histories are synchronised.
 //! 3. A quorum has acknowledged NEWLEADER. The leader may serve.
@@ -147,13 +147,17 @@ impl EpochNegotiation {
         summary: StateSummary,
         quorum: Arc<JointQuorum>,
     ) -> EpochNegotiation {
+        // Versions may be ahead of the data: an operator has forced members, or emptied the data
+        // beside a dynamic file. A reconfiguration needs a zxid above them.
+        let version = quorum.newest().version();
+        let lowest = if version.counter() == 0 { version.epoch() } else { version.epoch().next() };
         EpochNegotiation {
             my_id,
             quorum,
             ahead_in_config: BTreeSet::new(),
             observing: BTreeSet::new(),
             summary,
-            epoch: Epoch(-1),
+            epoch: lowest.min(EPOCH_MAX),
             choice: Choice::Open,
             connecting: BTreeSet::new(),
             electing: BTreeSet::new(),
