@@ -29,7 +29,7 @@ use super::zab::learner_masters::LearnerMasters;
 use super::zab::tree_standing::TreeStanding;
 use super::zab::{Membership, ServerState, Vote};
 use crate::auth::{AclPolicy, AuthenticationHelper};
-use crate::common::config::{LearnerType, QuorumSettings, ServerConfig};
+use crate::common::config::{ClientAuth, LearnerType, QuorumSettings, ServerConfig};
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::ServerListener;
 use crate::metrics::ServerMetrics;
@@ -418,6 +418,14 @@ impl ElectionPeer for QuorumPeer {
 
     fn auth(&self) -> Option<&QuorumAuth> {
         QuorumPeer::auth(self)
+    }
+
+    fn are_peers_authenticated(&self) -> bool {
+        let settings = &self.settings;
+        let needs_certificate = settings.ssl_quorum
+            && !settings.port_unification
+            && settings.tls.client_auth == ClientAuth::Need;
+        needs_certificate || self.quorum_auth.as_ref().is_some_and(QuorumAuth::is_required)
     }
 
     fn oracle_says(&self) -> OracleSays {

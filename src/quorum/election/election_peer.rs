@@ -77,6 +77,10 @@ pub trait ElectionPeer: Send + Sync {
     fn auth(&self) -> Option<&QuorumAuth> {
         None
     }
+    /// Whether every server that connects has to prove who it is, by SASL or by its certificate.
+    fn are_peers_authenticated(&self) -> bool {
+        false
+    }
     /// The oracle's current answer. This may read a file.
     fn oracle_says(&self) -> OracleSays {
         OracleSays::Nothing

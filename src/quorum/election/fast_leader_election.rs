@@ -89,13 +89,14 @@ impl FastLeaderElection {
         let on_lost = Box::new(move |sid| absent.offer(Inbox::Lost(sid)));
         let manager = Arc::new(QuorumCnxManager::new(Arc::clone(&peer), on_lost)?);
         let published = (core.clock(), core.proposal());
+        let gossip = ConfigGossip::new(peer.are_peers_authenticated());
         let shared = Arc::new(Shared {
             peer,
             manager,
             inbox,
             core: Mutex::new(Rank::Leaf, Some(core)),
             published: Mutex::new(Rank::Inbox, published),
-            gossip: Mutex::new(Rank::Leaf, ConfigGossip::default()),
+            gossip: Mutex::new(Rank::Leaf, gossip),
             answers: Mutex::new(Rank::Leaf, Pacer::new(ANSWER_PAUSE)),
             questions: Mutex::new(Rank::Leaf, Pacer::new(ASK_PAUSE)),
         });
@@ -218,8 +219,8 @@ impl Shared {
     }
 
     /// Waits for a message until `deadline`. Meanwhile says once a second which quorums a pending
-    /// configuration demands, because nothing else tells an operator why the servers that are there
-    /// elect nobody.
+    /// configuration demands, and which newer one is not believed, because nothing else tells an
+    /// operator why the servers that are there elect nobody.
     fn poll_inbox(
         &self,
         core: &ElectionCore,
@@ -233,6 +234,16 @@ impl Shared {
                 let membership = self.peer.membership();
                 if let Some(text) = membership.quorum().pending_text("a leader", core.agreeing()) {
                     log::warn!("{text}");
+                }
+                let unproven = self.gossip.lock().unproven(&membership);
+                if let Some((version, sid)) = unproven {
+                    log::warn!(
+                        "Server {sid} has newer members, of version {version:x}. This server does not \
+                         take them over, because nothing proves that its ensemble has committed them. \
+                         Start more of those members. Or, if `zabkeeper membership show CONF` on server \
+                         {sid} lists the right ones, stop this server and run `zabkeeper membership \
+                         force CONF MEMBERS` with them"
+                    );
                 }
             }
             let wake = deadline.map_or(*next_report, |at| at.min(*next_report));

@@ -7,9 +7,9 @@
 //! elect a leader that has no data. So here one of these must prove that the configuration was
 //! committed:
 //!
-//! - A server that [this one knows](Membership::knows) confirms it.
-//! - A quorum of its voters confirm it. This server may know none of them, if all others were replaced
-//!   while it was away.
+//! - A server that [this one knows](Membership::knows) confirms it, or one that has authenticated.
+//! - Its voters that confirm it are a quorum, with this server if that is one of them. This server may
+//!   know none of them, if all others were replaced while it was away.
 //! - An ensemble runs with it: its leader and a quorum of its voters say so.
 //! - This server has the reconfiguration in its log, and so many voters of the old configuration
 //!   have the new one in force that the rest is no quorum. Then nobody can go on with the old one,
@@ -19,14 +19,15 @@
 //! committed ones, or if the version has the counter 0. A leader has given such a version to the members
 //! of the configuration files, and servers activate it only after a quorum has acknowledged that.
 //!
-//! A single stranger proves nothing, because it can invent a configuration in which it has the only
-//! vote. Without authentication between servers it can also use the id of a member.
+//! A single unknown server that needs nobody else for its quorum proves nothing: it may belong to
+//! another ensemble. This guards against mistakes only. Without authentication between servers anybody
+//! can use the id of a member.
 //!
 //! Without a proof the server connects to the voters of that configuration, to hear more. A server that
 //! follows a leader of a later epoch proves nothing: it names that leader as soon as it has chosen
 //! it, and the leader may still refuse it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::membership::Membership;
@@ -82,9 +83,22 @@ struct Report {
 #[derive(Debug, Default)]
 pub struct ConfigGossip {
     reports: BTreeMap<ServerId, Report>,
+    /// Whether only servers that have authenticated can report.
+    are_peers_authenticated: bool,
 }
 
 impl ConfigGossip {
+    /// Starts without reports.
+    pub fn new(are_peers_authenticated: bool) -> ConfigGossip {
+        ConfigGossip { reports: BTreeMap::new(), are_peers_authenticated }
+    }
+
+    /// The newest version that was reported and not adopted, and a server that has it in force.
+    pub fn unproven(&self, membership: &Membership) -> Option<(Zxid, ServerId)> {
+        let newest = self.reports.iter().map(|(sid, report)| (report.config.version, *sid)).max();
+        newest.filter(|(version, _)| *version > membership.committed().version())
+    }
+
     /// Handles a notification of `sid`, which is in the state `sender` and has `config` in force.
     /// `is_vouched` tells whether the text has the mark of our servers.
     #[expect(clippy::too_many_arguments, reason = "all of them are parts of one notification")]
@@ -105,7 +119,7 @@ impl ConfigGossip {
         }
         let is_known = membership.knows(sid);
         let is_confirmed = is_vouched || version.counter() == 0;
-        if is_confirmed && is_known {
+        if is_confirmed && (is_known || self.are_peers_authenticated) {
             return Gossip::Adopt;
         }
         let vote = Vote { state: sender, ..*vote };
@@ -113,7 +127,14 @@ impl ConfigGossip {
         if is_known || self.reports.len() < REPORTS_MAX {
             self.reports.insert(sid, report);
         }
-        let is_proven = self.is_confirmed_by_quorum(config, &report)
+        let confirming = self.confirming_voters(config, &report);
+        let me = Some(membership.my_id()).filter(|me| config.is_voter(*me));
+        let with_me: BTreeSet<ServerId> = confirming.iter().copied().chain(me).collect();
+        let has_quorum = config.contains_quorum(&confirming);
+        if !has_quorum && !confirming.is_empty() && config.contains_quorum(&with_me) {
+            return Gossip::Adopt;
+        }
+        let is_proven = has_quorum
             || self.is_running(config, &report)
             || self.is_only_way_on(membership, &report);
         if is_proven && !self.is_from_one_stranger(membership, &report) {
@@ -133,9 +154,9 @@ impl ConfigGossip {
             && !self.backers(report).any(|(sid, _)| membership.knows(*sid))
     }
 
-    fn is_confirmed_by_quorum(&self, config: &QuorumVerifier, report: &Report) -> bool {
+    fn confirming_voters(&self, config: &QuorumVerifier, report: &Report) -> BTreeSet<ServerId> {
         let confirming = self.backers(report).filter(|(_, other)| other.is_confirmed);
-        config.contains_quorum(confirming.map(|(sid, _)| sid).filter(|sid| config.is_voter(**sid)))
+        confirming.map(|(sid, _)| *sid).filter(|sid| config.is_voter(*sid)).collect()
     }
 
     /// Whether this server's log has the configuration, and the old one has no quorum without those
@@ -197,8 +218,17 @@ log has 5.6 1 4 5
 9 looking! 9    5.7 9        dial
 9 leading! 9    5.7 9        dial
 9 leading 9     6.0 9        dial
-9 leading! 9    6.0 1 9      dial
-4 observing 1   6.0 1 2 4    dial
+4 observing 1   6.0 1 2 3    dial
+
+# Unless it has authenticated.
+authenticated
+9 leading 9     5.7 9        dial
+9 leading! 9    5.7 9        adopt
+
+# This server completes the quorum of those that confirm.
+9 looking 9     5.7 1 9      dial
+8 looking! 8    5.7 1 6 7 8  dial
+9 looking 9     6.0 1 9      adopt
 
 # Nor does it with the name of a configuration that others confirm.
 4 looking! 4    5.7 4 5 6    dial
@@ -260,6 +290,8 @@ log has 5.6 3 4 6
                 if line.is_empty() {
                     (gossip, my_state) = (ConfigGossip::default(), ServerState::Looking);
                     membership = first.clone();
+                } else if line == "authenticated" {
+                    gossip = ConfigGossip::new(true);
                 } else if line == "following 1" {
                     my_state = ServerState::Following;
                 }
