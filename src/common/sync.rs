@@ -14,6 +14,8 @@ use std::time::{Duration, Instant};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Rank {
+    /// The file `activatedConfig`. The only lock that is held while a file is written.
+    ActivatedConfig = 10,
     /// The latest committed transactions.
     CommittedLog = 20,
     /// Proposals of the leader.

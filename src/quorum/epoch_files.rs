@@ -10,33 +10,24 @@
 //! refuses to start with some of them. This server raises the lower value, because the logged
 //! transactions came from a leader whose epoch a quorum had accepted.
 //!
-//! The file `activatedConfig` is our own, too: the version of the newest configuration that this server
-//! knows to be committed. The log has its members, so both survive a configuration directory that
-//! cannot be written, and other servers can rely on what this one says (see
-//! [`config_gossip`](super::zab::config_gossip)).
-//!
 //! The empty file `copiedTree` is our own, and Java ignores it. It says that this tree was copied
 //! from a leader whose tree no quorum had confirmed, so it proves nothing when trees are compared.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
-use crate::common::atomic_file::write_atomically;
-use crate::common::java_number::parse_long;
+use super::activated_config::ActivatedConfig;
+use super::number_file::{self, TMP_EXTENSION, at, check_temporary_name};
+use crate::common::atomic_file::{sync_dir, write_atomically};
 use crate::proto::{Epoch, Zxid};
 
 const CURRENT_EPOCH_FILE: &str = "currentEpoch";
 const ACCEPTED_EPOCH_FILE: &str = "acceptedEpoch";
-const TMP_EXTENSION: &str = ".tmp";
 const COPIED_TREE_FILE: &str = "copiedTree";
-const ACTIVATED_CONFIG_FILE: &str = "activatedConfig";
-/// The length of a line that an error shows. After a crash a file may be full of zeros.
-const SHOWN_CHARS_MAX: usize = 32;
 
 /// The two epochs of a server. Only the peer's thread writes them; any thread may read them.
-#[derive(Debug)]
 pub struct EpochFiles {
     snap_dir: PathBuf,
     /// Updated after the file is durable.
@@ -44,8 +35,7 @@ pub struct EpochFiles {
     accepted: AtomicI64,
     /// Whether the file `copiedTree` exists.
     is_tree_copied: AtomicBool,
-    /// The content of `activatedConfig`; 0 without the file.
-    activated_config: AtomicI64,
+    activated_config: ActivatedConfig,
 }
 
 impl EpochFiles {
@@ -53,8 +43,7 @@ impl EpochFiles {
     ///
     /// Errors: a file holds no number, or cannot be read or written.
     pub fn load(snap_dir: &Path, last_logged: Zxid) -> io::Result<EpochFiles> {
-        let StartEpochs { current, accepted, activated_config } =
-            StartEpochs::read(snap_dir, last_logged)?;
+        let StartEpochs { current, accepted } = StartEpochs::read(snap_dir, last_logged)?;
         match current.in_file {
             Some(epoch) if epoch == current.at_start => {}
             Some(epoch) => log::warn!(
@@ -87,7 +76,7 @@ impl EpochFiles {
             current: AtomicI64::new(current.at_start.0),
             accepted: AtomicI64::new(accepted.at_start.0),
             is_tree_copied: AtomicBool::new(snap_dir.join(COPIED_TREE_FILE).exists()),
-            activated_config: AtomicI64::new(activated_config.0),
+            activated_config: ActivatedConfig::load(snap_dir)?,
         })
     }
 
@@ -116,19 +105,9 @@ impl EpochFiles {
         Ok(())
     }
 
-    /// The version of the newest configuration that is known to be committed; 0 if there is none.
-    pub fn activated_config(&self) -> Zxid {
-        Zxid(self.activated_config.load(Ordering::Acquire))
-    }
-
-    /// Notes that the configuration of this version is committed, durably. An older one changes
-    /// nothing.
-    pub fn set_activated_config(&self, version: Zxid) -> io::Result<()> {
-        if version > self.activated_config() {
-            write(&self.snap_dir, ACTIVATED_CONFIG_FILE, version.0)?;
-            self.activated_config.store(version.0, Ordering::Release);
-        }
-        Ok(())
+    /// The newest configuration that is known to be committed.
+    pub fn activated_config(&self) -> &ActivatedConfig {
+        &self.activated_config
     }
 
     /// Whether the tree was copied from a leader whose tree no quorum has confirmed.
@@ -154,7 +133,7 @@ impl EpochFiles {
             write_atomically(&path, |_| Ok(())).map_err(|error| at(&path, &error))?;
         } else {
             remove(&path)?;
-            File::open(&self.snap_dir)?.sync_all()?;
+            sync_dir(&self.snap_dir)?;
         }
         self.is_tree_copied.store(is_copied, Ordering::Release);
         Ok(())
@@ -168,7 +147,6 @@ pub struct StartEpochs {
     pub current: StartEpoch,
     /// `acceptedEpoch`.
     pub accepted: StartEpoch,
-    activated_config: Zxid,
 }
 
 /// One of them.
@@ -190,7 +168,7 @@ impl StartEpoch {
 impl StartEpochs {
     /// Reads the files in `snap_dir`. Errors: a file holds no number, or cannot be read.
     pub fn read(snap_dir: &Path, last_logged: Zxid) -> io::Result<StartEpochs> {
-        for name in [CURRENT_EPOCH_FILE, ACCEPTED_EPOCH_FILE, ACTIVATED_CONFIG_FILE] {
+        for name in [CURRENT_EPOCH_FILE, ACCEPTED_EPOCH_FILE] {
             check_temporary_name(snap_dir, name)?;
         }
         let epoch_of_zxid = last_logged.epoch();
@@ -202,8 +180,8 @@ impl StartEpochs {
         let in_file = read(snap_dir, ACCEPTED_EPOCH_FILE)?.map(Epoch);
         let at_start = in_file.unwrap_or(epoch_of_zxid).max(current.at_start);
         let accepted = StartEpoch { in_file, at_start };
-        let activated_config = read(snap_dir, ACTIVATED_CONFIG_FILE)?.map_or(Zxid(0), Zxid);
-        Ok(StartEpochs { current, accepted, activated_config })
+        ActivatedConfig::read(snap_dir)?;
+        Ok(StartEpochs { current, accepted })
     }
 }
 
@@ -238,43 +216,13 @@ fn log_default(name: &str, epoch: Epoch) {
     );
 }
 
-/// Fails if no new epoch can be written, because a directory has the temporary name.
-fn check_temporary_name(dir: &Path, name: &str) -> io::Result<()> {
-    let path = dir.join(format!("{name}{TMP_EXTENSION}"));
-    match path.is_dir() {
-        true => Err(at(&path, &ErrorKind::IsADirectory.into())),
-        false => Ok(()),
-    }
-}
-
-/// The number in the first line; `None` if the file is missing.
+/// The number in a file; `None` if the file is missing.
 fn read(dir: &Path, name: &str) -> io::Result<Option<i64>> {
-    let path = dir.join(name);
-    // Opening a pipe would wait for a writer.
-    if path.exists() && !path.is_file() {
-        let error = io::Error::new(ErrorKind::InvalidInput, "not a regular file");
-        return Err(at(&path, &error));
-    }
-    let text = match fs::read_to_string(&path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        other => other.map_err(|error| at(&path, &error))?,
-    };
-    let line = text.split(['\n', '\r']).next().unwrap_or_default();
-    let number = parse_long(line);
-    let error = || {
-        let shown: String = line.chars().take(SHOWN_CHARS_MAX).collect();
-        io::Error::new(ErrorKind::InvalidData, format!("Found {shown:?} in {}", path.display()))
-    };
-    number.ok_or_else(error).map(Some)
+    Ok(number_file::read(dir, name)?.map(|(number, _)| number))
 }
 
 fn write(dir: &Path, name: &str, number: i64) -> io::Result<()> {
-    let path = dir.join(name);
-    write_atomically(&path, |out| write!(out, "{number}")).map_err(|error| at(&path, &error))
-}
-
-fn at(path: &Path, error: &io::Error) -> io::Error {
-    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+    number_file::write(dir, name, number, "")
 }
 
 #[cfg(test)]
@@ -354,7 +302,7 @@ mod tests {
         for name in ["currentEpoch", "currentEpoch.tmp", "acceptedEpoch", "acceptedEpoch.tmp"] {
             let dir = tempfile::tempdir().unwrap();
             fs::create_dir(dir.path().join(name)).unwrap();
-            let error = EpochFiles::load(dir.path(), Zxid(0)).unwrap_err().to_string();
+            let error = EpochFiles::load(dir.path(), Zxid(0)).err().unwrap().to_string();
             assert!(error.contains(name), "{error}");
         }
     }

@@ -3,9 +3,11 @@
 //! [`verifier`] defines quorums, [`zab`] has the pure state machines, and [`election`] finds a
 //! leader.
 
+pub mod activated_config;
 pub mod auth;
 pub mod commit_processor;
 pub mod config_files;
+mod config_writer;
 mod dialler;
 pub mod election;
 pub mod epoch_files;
@@ -15,6 +17,7 @@ pub mod link_security;
 pub mod logged_config;
 pub mod membership;
 pub mod message_tracker;
+mod number_file;
 pub mod oracle;
 pub mod packet_stream;
 pub mod peer_state;

@@ -34,7 +34,7 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::ServerListener;
 use crate::metrics::ServerMetrics;
 use crate::persistence::real_disk::RealDisk;
-use crate::persistence::{FileSnap, VERSION_DIR};
+use crate::persistence::{FileSnap, PersistenceError, VERSION_DIR};
 use crate::proto::{Epoch, ServerId, Zxid};
 use crate::server::cnxn::client_ports::ClientPorts;
 use crate::server::cnxn::server_slot::ServerSlot;
@@ -223,7 +223,7 @@ impl QuorumPeer {
     /// no role uses the database.
     pub fn take_logged_config(&self, database: &QuorumDatabase) {
         let Some(logged) = database.logged_config(self.reconfiguration.options()) else { return };
-        if logged.version() <= self.epochs.activated_config() {
+        if logged.version() <= self.epochs.activated_config().version() {
             let _ = self.reconfiguration.activate(&Arc::new(logged)); // It is newer.
             return;
         }
@@ -233,6 +233,25 @@ impl QuorumPeer {
             logged.version()
         );
         self.reconfiguration.see_logged(logged);
+    }
+
+    /// Puts a committed configuration into force in memory; see [`Reconfiguration::activate`]. It is
+    /// durable after [`sync_activated_config`](Self::sync_activated_config).
+    pub fn activate_committed(&self, config: &Arc<QuorumVerifier>) -> Option<Activated> {
+        if self.reconfiguration.is_enabled() {
+            self.epochs.activated_config().note(config);
+        }
+        self.reconfiguration.activate(config)
+    }
+
+    /// See [`ActivatedConfig::sync`](super::activated_config::ActivatedConfig::sync). An error ends the
+    /// process.
+    pub fn sync_activated_config(&self) -> Result<(), PersistenceError> {
+        self.epochs.activated_config().sync().map_err(|source| PersistenceError::Io {
+            action: "write the members in",
+            path: self.config.data_dir.join(VERSION_DIR),
+            source,
+        })
     }
 
     /// Whether this server's role has to end after a committed reconfiguration (Java:
@@ -463,7 +482,7 @@ impl ElectionPeer for QuorumPeer {
     }
 
     fn vouches_for(&self, config: &QuorumVerifier) -> bool {
-        config.version() <= self.epochs.activated_config()
+        config.version() <= self.epochs.activated_config().version()
     }
 
     fn on_config(&self, config: &Arc<QuorumVerifier>) -> bool {

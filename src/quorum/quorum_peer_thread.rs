@@ -110,7 +110,12 @@ fn run(
             ServerState::Observing => roles.observe(peer, database)?,
             ServerState::Leading => roles.lead(peer, database)?,
         };
+        // The last reconfiguration may have ended the role. If its commit has reached nobody else, the
+        // others believe in it because this server vouches for it.
+        peer.sync_activated_config()?;
         if !peer.is_running() {
+            // Java's server may be the next one to start here.
+            peer.reconfiguration().settle_files();
             break;
         }
         let has_served = peer.state().zab_state() == ZabState::Broadcast;

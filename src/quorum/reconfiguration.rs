@@ -1,10 +1,10 @@
 //! How a member takes over new configurations (Java: `setLastSeenQuorumVerifier`,
 //! `setQuorumVerifier` and `processReconfig` of `QuorumPeer`).
 //!
-//! The membership in memory changes at once, on any thread and without a lock. The files and the
-//! ports follow in [`Reconfiguration::settle`], which only the member's own thread calls, with no
-//! lock held. A crash in between loses nothing: the log has every proposed configuration, and the
-//! next start takes it from there.
+//! The membership in memory changes at once, on any thread and without a lock. The ports follow on the
+//! member's own thread. So do the files between the roles; while a role serves, `ConfigWriter` writes
+//! them. A crash in between loses nothing: the log has every proposed configuration, and the next
+//! start takes it from there.
 //!
 //! Deliberate differences:
 //! - Java writes the files of a configuration while it holds the leader's lock, and acknowledges a
@@ -43,11 +43,13 @@ pub struct Reconfiguration {
     /// The election, which has ports and connections of its own.
     on_reconfigured: OnceLock<OnReconfigured>,
     settled: Mutex<Settled>,
+    /// The version that the ports are at. Only the member's own thread uses it.
+    ports_version: AtomicI64,
     /// The version of the last proposal of the present role; 0 if there was none.
     proposed: AtomicI64,
 }
 
-/// The versions that the files and the ports are at.
+/// The versions that the files are at.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Settled {
     committed: Zxid,
@@ -100,6 +102,7 @@ impl Reconfiguration {
             secure_address: now.me().and_then(|me| me.secure_client_addr.clone()),
             on_reconfigured: OnceLock::new(),
             settled: Mutex::new(Rank::Leaf, Settled::of(&now)),
+            ports_version: AtomicI64::new(now.committed().version().0),
             proposed: AtomicI64::new(0),
         }
     }
@@ -239,39 +242,56 @@ impl Reconfiguration {
     }
 
     /// Brings files, ports and the election to the present membership. Only the member's own thread
-    /// calls this, with no lock held. Errors are logged; see the module's head.
+    /// calls this, with no lock held, while no role serves.
     pub fn settle(&self) {
-        if !self.is_enabled {
+        self.settle_files();
+        self.settle_ports();
+    }
+
+    /// Whether [`settle_files`](Self::settle_files) has anything to do.
+    pub fn are_files_outdated(&self) -> bool {
+        self.is_enabled && *self.settled.lock() != Settled::of(&self.membership.load())
+    }
+
+    /// Brings the files to the present membership. Errors are logged; see the module's head.
+    pub fn settle_files(&self) {
+        if !self.are_files_outdated() {
             return;
         }
         let membership = self.membership.load();
         let (settled, now) = (*self.settled.lock(), Settled::of(&membership));
-        if settled == now {
-            return;
-        }
-        let written = self.write(&membership, settled, now);
-        if let Err(error) = written {
+        if let Err(error) = self.write(&membership, settled, now) {
             crate::client_line!(
                 Error,
                 "Cannot write the members into the files of the configuration: {error}. This server \
-                 goes on with them, and will find them in its log when it starts again"
+                 goes on with them, and will find them in its data when it starts again"
             );
         }
         *self.settled.lock() = now;
-        if settled.committed != now.committed {
-            if let Some(address) = self.client_address(&membership) {
-                self.client_ports.move_to(Some(address));
-            }
-            let secure = membership.me().and_then(|me| me.secure_client_addr.as_ref());
-            if let Some(secure) = secure.filter(|_| secure != self.secure_address.as_ref()) {
-                crate::client_line!(
-                    Warn,
-                    "This server's address for clients with TLS is {secure} from its next start on"
-                );
-            }
-            if let Some(hook) = self.on_reconfigured.get() {
-                hook();
-            }
+    }
+
+    /// Brings the ports and the election to the present membership. Waits for no disk.
+    pub fn settle_ports(&self) {
+        if !self.is_enabled {
+            return;
+        }
+        let membership = self.membership.load();
+        let version = membership.committed().version().0;
+        if self.ports_version.swap(version, Ordering::Relaxed) == version {
+            return;
+        }
+        if let Some(address) = self.client_address(&membership) {
+            self.client_ports.move_to(Some(address));
+        }
+        let secure = membership.me().and_then(|me| me.secure_client_addr.as_ref());
+        if let Some(secure) = secure.filter(|_| secure != self.secure_address.as_ref()) {
+            crate::client_line!(
+                Warn,
+                "This server's address for clients with TLS is {secure} from its next start on"
+            );
+        }
+        if let Some(hook) = self.on_reconfigured.get() {
+            hook();
         }
     }
 

@@ -9,6 +9,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use super::quorum_peer::QuorumPeer;
 use crate::common::linked_blocking_queue::Sender;
 use crate::common::millis::ElapsedMs;
 use crate::common::sync::{Mutex, Rank};
@@ -32,6 +33,7 @@ pub struct SyncedTxn {
 
 /// Proposals that are logged together.
 struct TxnBatch {
+    peer: Arc<QuorumPeer>,
     /// `None` once they are appended.
     records: Option<LogRecords>,
     txns: Vec<SyncedTxn>,
@@ -43,6 +45,7 @@ struct TxnBatch {
 
 impl ToLog for TxnBatch {
     fn append_to(&mut self, log: &mut FileTxnSnapLog) -> Result<(), PersistenceError> {
+        self.peer.sync_activated_config()?;
         self.records.take().map_or(Ok(()), |records| log.append_records(records))
     }
 
@@ -69,6 +72,7 @@ impl ToLog for TxnBatch {
 
 /// The running SyncThread. Dropping it ends the thread as well.
 pub struct TxnLogger {
+    peer: Arc<QuorumPeer>,
     server: Arc<ZooKeeperServer>,
     /// The number of transactions in the queue, for a metric.
     queued: Arc<AtomicUsize>,
@@ -80,6 +84,7 @@ impl TxnLogger {
     /// Starts the thread with the log of `holder`. It calls `acknowledge` with transactions that have
     /// become durable, in their order.
     pub fn start(
+        peer: &Arc<QuorumPeer>,
         server: &Arc<ZooKeeperServer>,
         holder: &LogHolder,
         mut acknowledge: impl FnMut(&[SyncedTxn]) + Send + 'static,
@@ -93,6 +98,7 @@ impl TxnLogger {
         };
         let (queue, thread) = sync_request_processor::start_thread(server, holder, next)?;
         Ok(TxnLogger {
+            peer: Arc::clone(peer),
             server: Arc::clone(server),
             queued: Arc::default(),
             queue: Mutex::new(Rank::Inbox, Some(queue)),
@@ -115,6 +121,7 @@ impl TxnLogger {
         let logged =
             |entry: &Arc<TxnLogEntry>| SyncedTxn { zxid: entry.zxid(), time_ms: entry.header.time };
         let batch = TxnBatch {
+            peer: Arc::clone(&self.peer),
             records: Some(LogRecords::of(entries.iter().map(|entry| &**entry))),
             txns: entries.iter().map(logged).collect(),
             queued: Arc::clone(&self.queued),

@@ -294,7 +294,7 @@ fn check_old_leader(ensemble: Ensemble) {
     if cluster.node(1).target() != Java {
         // It vouches for that one to others, of whom nobody may have got the commit.
         let file = cluster.node(1).version_dir().join("activatedConfig");
-        assert_eq!(fs::read_to_string(file).unwrap(), config.to_string());
+        assert!(fs::read_to_string(file).unwrap().starts_with(&format!("{config}\nserver.")));
     }
     let voters: Vec<&FakeVoter> = voters.values().collect();
     assert_eq!(has_looked(&voters), 0, "{}", cluster.report());

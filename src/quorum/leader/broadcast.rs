@@ -414,7 +414,7 @@ impl Broadcast {
     ) {
         let zxid = entry.zxid();
         let config = Arc::clone(self.peer.membership().last_seen());
-        let activated = self.peer.reconfiguration().activate(&config);
+        let activated = self.peer.activate_committed(&config);
         let leader = designated_leader.0.to_be_bytes();
         let packet = PacketType::CommitAndActivate.packet(zxid, Some(leader.into()));
         for link in state.forwarding.iter() {

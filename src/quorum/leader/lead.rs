@@ -22,6 +22,7 @@ use super::txn_log_source::TxnLogSource;
 use crate::common::time;
 use crate::persistence::PersistenceError;
 use crate::proto::{ServerId, Zxid};
+use crate::quorum::config_writer::ConfigWriter;
 use crate::quorum::peer_state::ZabState;
 use crate::quorum::quorum_database::QuorumDatabase;
 use crate::quorum::quorum_peer::QuorumPeer;
@@ -100,11 +101,11 @@ fn lead_with(
         Ok(server) => {
             leader.peer().state().update_election_vote(start.epoch());
             leader.peer().set_zab_state(ZabState::Broadcast);
-            settle(leader, &mut acceptor);
-            let why = tick(leader, &mut acceptor, server.server(), events);
-            // The last reconfiguration may have ended this role. If its commit has reached nobody, the
-            // others believe in it because this server vouches for it.
-            note_activated(leader);
+            let writer = ConfigWriter::start(leader.peer());
+            let why = match &writer {
+                Ok(writer) => tick(leader, &mut acceptor, server.server(), writer, events),
+                Err(error) => error.to_string(),
+            };
             server.close_clients();
             shut_down(leader, &mut acceptor, &why);
             server.shutdown()
@@ -148,10 +149,8 @@ fn begin_epoch(leader: &Leader, summary: StateSummary) -> Result<Zxid, LearnerEr
     // The quorums of a pending configuration have the history, which commits it. If this server has
     // no vote in it, its learners leave when they hear of that, and so its role ends.
     let pending = Arc::clone(peer.membership().last_seen());
-    let _ = peer.reconfiguration().activate(&pending); // `None` if nothing was pending.
-    if peer.reconfiguration().is_enabled() {
-        peer.epochs().set_activated_config(peer.membership().committed().version())?;
-    }
+    let _ = peer.activate_committed(&pending); // `None` if nothing was pending.
+    peer.epochs().activated_config().sync()?;
     Ok(start)
 }
 
@@ -168,6 +167,7 @@ fn tick(
     leader: &Arc<Leader>,
     acceptor: &mut LearnerCnxAcceptor,
     server: &ZooKeeperServer,
+    writer: &ConfigWriter,
     events: &Receiver<LeaderEvent>,
 ) -> String {
     let peer = leader.peer();
@@ -178,6 +178,7 @@ fn tick(
     // Set at the end of the counter. Followers may be silent, and clients wait meanwhile.
     let mut last_moment: Option<Instant> = None;
     let mut pending = PendingReports::new();
+    settle(leader, acceptor, writer);
     loop {
         pending.look(leader);
         let wake = next.min(pending.next);
@@ -205,7 +206,7 @@ fn tick(
                     hand_over(leader);
                     return format!("server {designated_leader} leads the new configuration");
                 }
-                settle(leader, acceptor);
+                settle(leader, acceptor, writer);
                 continue;
             }
             Err(RecvTimeoutError::Timeout) if Instant::now() < next => continue,
@@ -267,19 +268,10 @@ impl PendingReports {
 }
 
 /// Brings files and all ports to the configuration in force.
-fn settle(leader: &Leader, acceptor: &mut LearnerCnxAcceptor) {
-    note_activated(leader);
-    leader.peer().reconfiguration().settle();
+fn settle(leader: &Leader, acceptor: &mut LearnerCnxAcceptor, writer: &ConfigWriter) {
+    writer.write_members();
+    leader.peer().reconfiguration().settle_ports();
     move_listeners(leader, acceptor);
-}
-
-/// Notes that the configuration in force is committed. It is, because this server leads with it.
-fn note_activated(leader: &Leader) {
-    let peer = leader.peer();
-    if let Err(error) = peer.epochs().set_activated_config(peer.membership().committed().version())
-    {
-        log::error!("Cannot note the configuration in force: {error}");
-    }
 }
 
 fn move_listeners(leader: &Leader, acceptor: &mut LearnerCnxAcceptor) {

@@ -29,6 +29,7 @@ use crate::jute::{Jute, JuteError, OutputExt};
 use crate::persistence::PersistenceError;
 use crate::proto::quorum::LearnerInfo;
 use crate::proto::{Epoch, ServerId, TxnLogEntry, Zxid};
+use crate::quorum::config_writer::ConfigWriter;
 use crate::quorum::message_tracker::MessageTracker;
 use crate::quorum::packet_stream::{PacketReader, PacketType, link_limits};
 use crate::quorum::peer_state::{SyncMode, ZabState};
@@ -127,6 +128,7 @@ pub(super) fn learn(
         kind,
         db: Arc::clone(&database.db),
         tree_check: TreeCheck::new(peer, &database.db),
+        writer: None,
         phase: Phase::Synchronizing(Box::new(database)),
         tree_is_ahead: false,
         connected: None,
@@ -151,6 +153,8 @@ struct Learner<'a> {
     kind: LearnerKind,
     db: Arc<ZkDatabase>,
     tree_check: TreeCheck,
+    /// Runs while the learner serves.
+    writer: Option<ConfigWriter>,
     phase: Phase,
     /// Whether the tree holds a leader's snapshot that is not on the disk yet.
     tree_is_ahead: bool,
@@ -226,10 +230,14 @@ impl Learner<'_> {
                 }
                 return Ok(());
             }
-            if core.is_serving() {
-                // Files may still have to follow a change of the role or a proposal. Nothing is lost
-                // without them, so the clients come first.
-                self.peer.reconfiguration().settle();
+            if let Some(writer) = &self.writer {
+                self.peer.reconfiguration().settle_ports();
+                if self.peer.reconfiguration().are_files_outdated() {
+                    writer.write_members();
+                }
+                if self.tree_check.take_copy_confirmed() {
+                    writer.confirm_copied_tree();
+                }
             }
             outcome?;
             // The history, and what an observer gets from a follower, may be from a Java leader.
@@ -506,6 +514,9 @@ impl Learner<'_> {
         let Some(config) = reconfiguration.read(text) else { return Ok(()) };
         if is_logged {
             reconfiguration.see_proposal(&config);
+        } else if self.is_serving() {
+            // An observer without a log: the commit follows at once.
+            reconfiguration.see(&config);
         } else {
             let last = self.database()?.last_logged_zxid();
             if self.kind == LearnerKind::Follower {
@@ -528,11 +539,10 @@ impl Learner<'_> {
         zxid: Option<Zxid>,
     ) -> Result<(), LearnerError> {
         let reconfiguration = self.peer.reconfiguration();
-        let activated = reconfiguration.activate(config);
-        if reconfiguration.is_enabled() {
-            // Before this server acknowledges anything that needs the new quorum alone.
-            let written = self.peer.epochs().set_activated_config(config.version());
-            self.epoch_written(written)?;
+        let activated = self.peer.activate_committed(config);
+        if !self.is_serving() {
+            // Otherwise the SyncThread does it, because this thread has to answer pings.
+            self.peer.sync_activated_config()?;
         }
         if let (Some(leader), Some(zxid), Ok(server)) = (designated_leader, zxid, self.server()) {
             server.config_activated(zxid, leader);
@@ -542,8 +552,10 @@ impl Learner<'_> {
             && self.peer.has_new_role(&activated, leader, zxid)
         {
             self.new_role_at = Some(zxid);
-        } else {
+        } else if self.is_serving() {
             // A client that asked for another port finds it when it has its answer.
+            reconfiguration.settle_ports();
+        } else {
             reconfiguration.settle();
         }
         Ok(())
@@ -643,6 +655,7 @@ impl Learner<'_> {
                 return Err(error.into());
             }
         }
+        self.writer = Some(ConfigWriter::start(self.peer)?);
         // All members must name the same vote to servers that come later (ZOOKEEPER-1732).
         self.peer.state().update_election_vote(epoch);
         Ok(())

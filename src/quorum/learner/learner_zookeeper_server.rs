@@ -86,7 +86,7 @@ impl LearnerZooKeeperServer {
         database.show_config();
         let (database, log) = database.lend_log();
         let started = RunningServer::start(parts, Some(log), |server, log| {
-            LearnerChain::start(kind, &questions, server, log)
+            LearnerChain::start(peer, kind, &questions, server, log)
         });
         let running = match started {
             Ok(running) => running,
@@ -208,6 +208,7 @@ struct LearnerChain {
 
 impl LearnerChain {
     fn start(
+        peer: &Arc<QuorumPeer>,
         kind: LearnerKind,
         questions: &Arc<LeaderQuestions>,
         server: &Arc<ZooKeeperServer>,
@@ -217,7 +218,7 @@ impl LearnerChain {
             None
         } else {
             let (link, metrics) = (Arc::clone(questions.link()), server.metrics_arc());
-            Some(TxnLogger::start(server, log, move |txns| {
+            Some(TxnLogger::start(peer, server, log, move |txns| {
                 send_ack_request_processor::process(kind, &link, &metrics, txns);
             })?)
         };

@@ -28,6 +28,8 @@ pub(super) struct TreeCheck {
     has_differed: bool,
     /// Whether the leader has said that a quorum has its tree.
     is_leader_confirmed: bool,
+    /// Whether it has said so after the synchronisation, and `copiedTree` is still to be removed.
+    is_copy_confirmed: bool,
 }
 
 /// The leader, and the connection to it.
@@ -41,6 +43,7 @@ impl TreeCheck {
             mismatches: peer.metrics().digest_mismatches_count.get(),
             has_differed: false,
             is_leader_confirmed: false,
+            is_copy_confirmed: false,
         }
     }
 
@@ -53,6 +56,11 @@ impl TreeCheck {
         self.is_leader_confirmed && !self.has_differed
     }
 
+    /// True once after a quorum has confirmed the tree that this server has copied.
+    pub(super) fn take_copy_confirmed(&mut self) -> bool {
+        std::mem::take(&mut self.is_copy_confirmed)
+    }
+
     /// Called when the leader has sent the digest of its tree.
     pub(super) fn compare(
         &mut self,
@@ -63,9 +71,7 @@ impl TreeCheck {
         let TreeDigest { zxid, version: digest_version, digest, is_confirmed } = told;
         self.is_leader_confirmed |= is_confirmed;
         if digest_version == TreeDigest::NOT_COMPARED {
-            if is_confirmed && !self.has_differed && core.has_acknowledged() {
-                self.peer.epochs().confirm_copied_tree();
-            }
+            self.is_copy_confirmed |= is_confirmed && !self.has_differed && core.has_acknowledged();
             return Ok(());
         }
         let mut tree = self.db.tree_mut();

@@ -1,0 +1,53 @@
+//! The small files beside the snapshots whose first line is a decimal number (Java:
+//! `readLongFromFile` and `writeLongToFile` of `QuorumPeer`). Errors name the file.
+
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+use crate::common::atomic_file::write_atomically;
+use crate::common::java_number::parse_long;
+
+pub(super) const TMP_EXTENSION: &str = ".tmp";
+/// The length of a line that an error shows. After a crash a file may be full of zeros.
+const SHOWN_CHARS_MAX: usize = 32;
+
+/// The number in the first line, and the lines after it; `None` if the file is missing.
+pub(super) fn read(dir: &Path, name: &str) -> io::Result<Option<(i64, String)>> {
+    let path = dir.join(name);
+    // Opening a pipe would wait for a writer.
+    if path.exists() && !path.is_file() {
+        let error = io::Error::new(ErrorKind::InvalidInput, "not a regular file");
+        return Err(at(&path, &error));
+    }
+    let text = match fs::read_to_string(&path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        other => other.map_err(|error| at(&path, &error))?,
+    };
+    let (line, rest) = text.split_once(['\n', '\r']).unwrap_or((&text, ""));
+    let error = || {
+        let shown: String = line.chars().take(SHOWN_CHARS_MAX).collect();
+        io::Error::new(ErrorKind::InvalidData, format!("Found {shown:?} in {}", path.display()))
+    };
+    Ok(Some((parse_long(line).ok_or_else(error)?, rest.trim().to_owned())))
+}
+
+/// Replaces the file durably. `rest` may be empty.
+pub(super) fn write(dir: &Path, name: &str, number: i64, rest: &str) -> io::Result<()> {
+    let path = dir.join(name);
+    let text = if rest.is_empty() { number.to_string() } else { format!("{number}\n{rest}\n") };
+    write_atomically(&path, |out| out.write_all(text.as_bytes())).map_err(|error| at(&path, &error))
+}
+
+/// Fails if the file cannot be replaced, because a directory has its temporary name.
+pub(super) fn check_temporary_name(dir: &Path, name: &str) -> io::Result<()> {
+    let path = dir.join(format!("{name}{TMP_EXTENSION}"));
+    match path.is_dir() {
+        true => Err(at(&path, &ErrorKind::IsADirectory.into())),
+        false => Ok(()),
+    }
+}
+
+pub(super) fn at(path: &Path, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
