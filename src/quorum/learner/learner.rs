@@ -361,6 +361,7 @@ impl Learner<'_> {
                 LearnerAction::Apply(entry) => to_apply.push(entry),
                 LearnerAction::LogProposal(entry) => {
                     self.server()?.saw_proposal(entry.zxid());
+                    self.server()?.expect(&entry);
                     to_log.push(entry);
                 }
                 LearnerAction::Commit(entry) if self.new_role_at == Some(entry.zxid()) => {
@@ -368,7 +369,12 @@ impl Learner<'_> {
                     // The old leader may have proposed more. The next one would refuse us with that.
                     break;
                 }
-                LearnerAction::Commit(entry) => to_commit.push(Step::Commit(entry)),
+                LearnerAction::Commit(entry) => {
+                    if self.kind == (LearnerKind::Observer { has_log: false }) {
+                        self.server()?.expect(&entry);
+                    }
+                    to_commit.push(Step::Commit(entry));
+                }
                 LearnerAction::CommitSync => to_commit.extend(self.server()?.next_sync()),
                 LearnerAction::CompareTree(digest) => {
                     self.apply(&mut to_apply)?;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::leader_questions::LeaderQuestions;
 use super::master_name::master_named;
 use super::observer_master::ObserverMaster;
+use super::proposed_paths::ProposedPaths;
 use crate::common::net_utils::HostPort;
 use crate::common::thread::ServerListener;
 use crate::jute::OutputExt;
@@ -22,7 +23,9 @@ use crate::server::answer::connect::finish_session_init;
 use crate::server::cnxn::server_cnxn::ServerCnxn;
 use crate::server::report::{MemberReport, ObserverReport, PeerReport, QuorumConf};
 use crate::server::request::Request;
+use crate::server::request_body::RequestBody;
 use crate::server::state::server_role::{Revalidation, ServerRole, shared_outstanding_limit};
+use crate::server::state::zk_database::ZkDatabase;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::session::{SessionExpirer, SessionTracker, SessionTrackerThread};
 
@@ -35,6 +38,7 @@ pub(super) struct LearnerRole {
     tracker: Arc<LearnerSessionTracker>,
     /// Serves observers, if this is a follower with an `observerMasterPort`.
     observer_master: Option<Arc<ObserverMaster>>,
+    pub(super) proposed_paths: ProposedPaths,
 }
 
 impl LearnerRole {
@@ -46,6 +50,7 @@ impl LearnerRole {
         questions: &Arc<LeaderQuestions>,
         tracker: &Arc<LearnerSessionTracker>,
         observer_master: Option<Arc<ObserverMaster>>,
+        db: &Arc<ZkDatabase>,
     ) -> Arc<LearnerRole> {
         Arc::new(LearnerRole {
             peer: Arc::clone(peer),
@@ -54,6 +59,7 @@ impl LearnerRole {
             questions: Arc::clone(questions),
             tracker: Arc::clone(tracker),
             observer_master,
+            proposed_paths: ProposedPaths::new(db),
         })
     }
 
@@ -87,6 +93,10 @@ impl ServerRole for LearnerRole {
 
     fn server_id(&self) -> ServerId {
         self.peer.my_id()
+    }
+
+    fn before_direct_read(&self, read: &RequestBody) {
+        self.proposed_paths.await_commit(read);
     }
 
     fn forwards_sync(&self) -> bool {

@@ -75,7 +75,15 @@ impl LearnerZooKeeperServer {
         };
         let master =
             sockets.is_some().then(|| ObserverMaster::new(peer, &database, &questions, &tracker));
-        let role = LearnerRole::new(peer, kind, leader, &questions, &tracker, master.clone());
+        let role = LearnerRole::new(
+            peer,
+            kind,
+            leader,
+            &questions,
+            &tracker,
+            master.clone(),
+            &database.db,
+        );
         let snap = database.snap_log.snap_log();
         let parts = peer.server_parts(
             Arc::clone(&role) as _,
@@ -117,6 +125,11 @@ impl LearnerZooKeeperServer {
         if let Some(logger) = &self.running.chain().logger {
             logger.log(entries);
         }
+    }
+
+    /// Tells reads of a transaction that the tree is about to get.
+    pub fn expect(&self, entry: &TxnLogEntry) {
+        self.role.proposed_paths.note(entry);
     }
 
     /// See [`CommitProcessor::saw_proposal`].

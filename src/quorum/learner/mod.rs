@@ -18,6 +18,7 @@ mod master_name;
 pub mod observer;
 mod observer_master;
 mod observer_master_sync;
+mod proposed_paths;
 mod send_ack_request_processor;
 mod tree_check;
 

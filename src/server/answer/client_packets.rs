@@ -170,6 +170,9 @@ fn submit_request(
         cnxn.send_reply(reply, Code::Unimplemented, &ReplyBody::default());
         return Err(Disconnect::AfterFlush);
     }
+    if session.in_flight() == 0 && server.is_direct_read(&body) {
+        server.role().before_direct_read(&body);
+    }
     let outlook = look_ahead(server, &body);
     let listing_bytes = outlook.bytes;
     let _room = wait_for_room(server, cnxn, session, listing_bytes);

@@ -83,6 +83,7 @@ fn answer_reads(
     if reads.is_empty() {
         return false;
     }
+    reads.iter().for_each(|read| server.role().before_direct_read(&read.body));
     let mut answered: Vec<&Arc<ServerCnxn>> = Vec::with_capacity(runs.len());
     // The run whose next read takes longer, or has to wait.
     let mut stopped = None;

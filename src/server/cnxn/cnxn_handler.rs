@@ -98,7 +98,7 @@ pub trait CnxnHandler: Send + Sync {
     /// Overwrites `scratch`.
     ///
     /// The threads that listen to parked connections call this, so it waits for nothing but the
-    /// tree.
+    /// tree, and on a learner for a moment for a commit.
     fn handle_at_once(&self, _runs: &mut [ShortRun<'_>], _scratch: &mut Vec<u8>) {}
 
     /// About the number of requests that the chain has room for; 0 while it is nearly full.

@@ -16,6 +16,7 @@ use crate::server::cnxn::server_cnxn::ServerCnxn;
 use crate::server::prep::Ensemble;
 use crate::server::report::{LearnerReport, MemberReport, ObserverReport, PeerReport, QuorumConf};
 use crate::server::request::Request;
+use crate::server::request_body::RequestBody;
 use crate::session::{Session, SessionExpirer, SessionTracker, SessionTrackerThread};
 
 /// The answer to a client that asks for its session again (`revalidateSession`).
@@ -83,6 +84,9 @@ pub trait ServerRole: Send + Sync {
     fn ensemble(&self) -> Option<&dyn Ensemble> {
         None
     }
+
+    /// Called before a read is answered outside the chain. A learner may wait a moment for a commit.
+    fn before_direct_read(&self, _read: &RequestBody) {}
 
     /// Whether clients may connect (`leaderServes`). Asked once, at the end of the start.
     fn serves_clients(&self) -> bool {
