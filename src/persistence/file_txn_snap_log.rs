@@ -29,10 +29,10 @@ use super::log_index::LogIndex;
 use super::log_reader::{FILE_HEADER_BYTES, RECORD_HEAD_BYTES};
 use super::log_records::LogRecords;
 use super::log_since_snapshot::LogSinceSnapshot;
+use super::restore_marks::check_restored;
 use super::stream_mode::StreamMode;
 use super::sync_mark;
 use super::txn_log_iterator::{TornTail, TxnLogIterator};
-use super::unfinished_restore::check_restored;
 use crate::proto::{TxnDigest, TxnLogEntry, Zxid};
 use crate::tree::{LoggedCreate, LoggedCreates, ZxidDigest};
 

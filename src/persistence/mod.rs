@@ -28,6 +28,7 @@ mod purge_txn_log;
 mod read_ahead;
 pub mod real_disk;
 mod replaced;
+mod restore_marks;
 #[cfg(any(test, feature = "testing"))]
 pub mod sim_disk;
 pub mod snap_stream;
@@ -39,7 +40,6 @@ mod testing;
 mod tree_snapshot;
 mod trial_disk;
 mod txn_log_iterator;
-mod unfinished_restore;
 
 pub use apply_txn::{apply_txn, change_sessions};
 pub use error::{PersistenceError, behind, followed, packed_with};
@@ -61,10 +61,10 @@ pub use log_survey::{LogSurvey, survey_log};
 pub use log_tail::{LogRecord, LogTail};
 pub use purge_txn_log::{RETAIN_COUNT_MIN, find_purgeable, purge};
 pub use replaced::{REPLACED_DIR, REPLACING_DIR};
+pub use restore_marks::{begin_restore, check_restored, end_restore, restored_at};
 pub use snap_stream::SnapReader;
 pub use snapshot_check::SnapshotCheck;
 pub use stream_mode::StreamMode;
 pub use tree_snapshot::TreeSnapshot;
 pub use trial_disk::{TrialChange, TrialDisk};
 pub use txn_log_iterator::{TornTail, TxnLogIterator};
-pub use unfinished_restore::{begin_restore, check_restored, end_restore};

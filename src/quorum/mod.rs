@@ -29,6 +29,7 @@ pub mod read_only;
 pub mod reconfiguration;
 pub mod session;
 pub mod shutdown;
+pub mod start_members;
 pub mod txn_logger;
 pub mod verifier;
 pub mod zab;

@@ -100,7 +100,7 @@ impl QuorumDatabase {
     ) -> Result<QuorumDatabase, PersistenceError> {
         let mut committed = CommittedLog::new(commit_log_count(config));
         let (mut tree, sessions) = load(&mut snap_log, config, metrics, &mut committed)?;
-        settle_config_node(&mut tree, &membership.load(), config, metrics, true);
+        settle_config_node(&mut tree, &membership.load(), config, metrics);
         Ok(QuorumDatabase {
             db: Arc::new(ZkDatabase::new(tree, sessions).with_committed_log(committed)),
             snap_log,
@@ -188,7 +188,7 @@ impl QuorumDatabase {
         let (mut tree, sessions) =
             load(&mut self.snap_log, &self.config, &self.metrics, &mut committed)?;
         let membership = self.membership.load();
-        settle_config_node(&mut tree, &membership, &self.config, &self.metrics, true);
+        settle_config_node(&mut tree, &membership, &self.config, &self.metrics);
         self.db.replace(tree, sessions);
         *self.db.committed_log().write() = committed;
         Ok(self.db.last_processed_zxid())
@@ -237,7 +237,7 @@ impl QuorumDatabase {
         tree.snapshot_loaded(zxid, None);
         tree.set_fuzzy(true);
         let membership = self.membership.load();
-        settle_config_node(&mut tree, &membership, &self.config, &self.metrics, false);
+        settle_config_node(&mut tree, &membership, &self.config, &self.metrics);
         self.db.replace(tree, sessions);
         Ok(())
     }
@@ -302,19 +302,14 @@ impl QuorumDatabase {
     }
 }
 
-/// Puts the configuration in force into its node, unless that has a newer one. `is_from_disk`: the
-/// tree was read from files that may be a copy of another server's; see [`logged_config`].
+/// Puts the configuration in force into its node, unless that has a newer one.
 fn settle_config_node(
     tree: &mut DataTree,
     membership: &Membership,
     config: &ServerConfig,
     metrics: &ServerMetrics,
-    is_from_disk: bool,
 ) {
-    let newer = logged_config::newer_text(tree, membership)
-        .filter(|_| config.reconfig_enabled)
-        .filter(|text| !is_from_disk || !logged_config::is_from_elsewhere(text, membership));
-    if newer.is_none() {
+    if !config.reconfig_enabled || logged_config::newer_text(tree, membership).is_none() {
         set_config_node(tree, membership.committed(), metrics);
     }
 }
@@ -533,27 +528,16 @@ mod tests {
     }
 
     #[test]
-    fn copied_data_do_not_lead_back_to_their_ensemble() {
-        let check = |text: &str, expected: Option<Zxid>| {
-            let dir = tempfile::tempdir().unwrap();
-            let mut database = open_with(dir.path(), true);
-            log(&mut database, 1, 1..=1);
-            log_config(&mut database, RECONFIG, OpCode::Reconfig, RECONFIG);
-            drop(database);
-            let mut database = open_as(dir.path(), ServerId(2), text, true);
-            assert_eq!(logged(&database), expected, "{text}");
-            database.reload().unwrap();
-            assert_eq!(logged(&database), expected, "{text}");
-        };
-        let with = |second: &str| format!("server.1=h:1:2\nserver.2={second}\n");
-        check(&with("h:3:4"), Some(RECONFIG));
-        check(&with("0.0.0.0:3:4"), Some(RECONFIG));
-        check(&with("other:3:4"), None);
-        check(&with("h:3:5"), None);
-        // A reconfiguration may change an address.
-        check(&(with("other:3:4") + "version=7"), Some(RECONFIG));
-        // This server was removed.
-        check("server.1=h:1:2\nserver.4=h:3:4", Some(RECONFIG));
+    fn members_of_another_ensemble_stay_ignored() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut database = open_with(dir.path(), true);
+        log(&mut database, 1, 1..=1);
+        log_config(&mut database, RECONFIG, OpCode::Reconfig, RECONFIG);
+        database.fast_forward().unwrap();
+        database.membership.update(|membership| Some(membership.ignoring_up_to(RECONFIG)));
+        assert_eq!(logged(&database), None);
+        database.reload().unwrap();
+        assert_eq!((logged(&database), config_node(&database).1), (None, Zxid(7)));
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! `zabkeeper membership`: shows the members that a server knows, and changes them by force.
+//! `zabkeeper membership`: shows the members that a server knows, chooses between those of its data and
+//! of its configuration, and changes them by force.
 //!
 //! A proposed reconfiguration survives every crash, and while it is pending, nothing is served
 //! without quorums of the old and the new members. In Java two restarts happen to forget it. So
@@ -6,12 +7,12 @@
 //!
 //! Both forced changes do the same: they give the wanted members a version that is newer than all
 //! that this server has heard of, and older than the next transaction. So the log's proposal no
-//! longer counts, and servers with older members take over the new ones in the next election. The
-//! data are never touched.
+//! longer counts, and servers with older members take over the new ones in the next election. Logs
+//! and snapshots are never touched.
 
 use std::fmt::Write as _;
 use std::io::{self, ErrorKind, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::command_line::CommandLine;
@@ -25,10 +26,12 @@ use crate::persistence::disk::Disk;
 use crate::persistence::real_disk::RealDisk;
 use crate::persistence::{PersistenceError, VERSION_DIR};
 use crate::proto::{Epoch, Zxid};
+use crate::quorum::activated_config::ActivatedConfig;
 use crate::quorum::config_files::ConfigFiles;
 use crate::quorum::epoch_files::EpochFiles;
 use crate::quorum::logged_config;
 use crate::quorum::membership::{CurrentMembership, verifier_options};
+use crate::quorum::start_members::{MemberFiles, StartMembers, StartMembersError, StartRecord};
 use crate::quorum::verifier::QuorumVerifier;
 use crate::quorum::zab::Membership;
 
@@ -36,11 +39,14 @@ const USAGE: &str = "\
 Usage: zabkeeper membership COMMAND CONF ...
 
   show CONF                     the members that the server of this zoo.cfg knows
+  choose CONF data              the server belongs to the ensemble that its data are from
+  choose CONF config            its data are a copy: only the members of this zoo.cfg count
   forget-pending CONF [--yes]   keep the members in force, and drop a reconfiguration that hangs
   force CONF MEMBERS [--yes]    make these the only members: server.1=HOST:PORT:PORT;PORT,server.2=...
 
-The last two are for a stopped ensemble, and may lose data. They say so, and ask before they write;
---yes answers for you. docs/OPERATIONS.md has the whole procedure.
+`choose` is for a server that refuses to start, and names it. The last two are for a stopped ensemble,
+and may lose data. They say so, and ask before they write; --yes answers for you. docs/OPERATIONS.md has
+the whole procedure.
 ";
 
 const FORGET: &str = "\
@@ -75,6 +81,8 @@ enum Failure {
     #[error("{0}")]
     Io(#[from] io::Error),
     #[error("{0}")]
+    Members(#[from] StartMembersError),
+    #[error("{0}")]
     Refused(String),
 }
 
@@ -83,7 +91,9 @@ impl Failure {
         match self {
             Failure::Usage => ExitCode::InvalidInvocation,
             Failure::Config(error) => error.exit_code(),
-            Failure::Data(_) | Failure::Io(_) | Failure::Refused(_) => ExitCode::UnexpectedError,
+            Failure::Data(_) | Failure::Io(_) | Failure::Members(_) | Failure::Refused(_) => {
+                ExitCode::UnexpectedError
+            }
         }
     }
 }
@@ -98,6 +108,8 @@ pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
     let result = match args.as_slice() {
         ["help" | "--help" | "-h"] => print(USAGE),
         ["show", file] => show(file, &system),
+        ["choose", file, "data"] => choose(file, &system, Choice::Data),
+        ["choose", file, "config"] => choose(file, &system, Choice::Config),
         ["forget-pending", file] => forget_pending(file, &system, is_confirmed),
         ["force", file, members] => force(file, members, &system, is_confirmed),
         _ => Err(Failure::Usage),
@@ -120,7 +132,9 @@ fn print(text: &str) -> Result<(), Failure> {
 struct Known {
     server: ServerConfig,
     settings: QuorumSettings,
-    /// From the configuration files.
+    /// The members that the configuration files list.
+    listed: Arc<QuorumVerifier>,
+    /// From the configuration files; after [`Known::decide`] as a start has it.
     membership: Arc<Membership>,
     /// From the log. `None` if it is not newer than the one in force.
     logged: Option<QuorumVerifier>,
@@ -139,11 +153,33 @@ impl Known {
         let tree = logged_config::read_tree(&real_disk(), &server)?;
         let logged = logged_config::newer_text(&tree, &membership)
             .filter(|_| server.reconfig_enabled)
-            .filter(|text| !logged_config::is_from_elsewhere(text, &membership))
             .map(|text| QuorumVerifier::from_config_text(&text, &verifier_options(&settings)))
             .transpose()?;
         let last_zxid = tree.last_processed_zxid();
-        Ok(Known { server, settings, membership, logged, last_zxid })
+        let listed = Arc::clone(membership.committed());
+        Ok(Known { server, settings, listed, membership, logged, last_zxid })
+    }
+
+    fn snap_dir(&self) -> PathBuf {
+        self.server.data_dir.join(VERSION_DIR)
+    }
+
+    /// Keeps of the members in the data what a start would keep.
+    fn decide(mut self) -> Result<Known, Failure> {
+        if !self.server.reconfig_enabled {
+            return Ok(self);
+        }
+        let files = MemberFiles {
+            config_file: &self.settings.config_file,
+            snap_dir: self.snap_dir(),
+            options: verifier_options(&self.settings),
+        };
+        let found = StartMembers::read(&files, &self.membership, self.logged.as_ref())?;
+        let membership = self.membership.ignoring_up_to(found.record.ignored_up_to);
+        let activated = found.in_force.and_then(|config| membership.activated(config));
+        self.membership = Arc::new(activated.unwrap_or(membership));
+        self.logged.take_if(|logged| !self.membership.counts(logged.version()));
+        Ok(self)
     }
 
     /// The proposed members, with the places that have them.
@@ -194,9 +230,12 @@ fn lines(config: &QuorumVerifier) -> String {
 }
 
 fn show(file: &str, system: &SystemProperties) -> Result<(), Failure> {
-    let known = Known::read(file, system)?;
+    let known = Known::read(file, system)?.decide()?;
     let committed = known.membership.committed();
-    let place = known.settings.dynamic_config_file.as_deref().unwrap_or(file);
+    let place = match committed.version() == known.listed.version() {
+        true => known.settings.dynamic_config_file.as_deref().unwrap_or(file),
+        false => "the data directory",
+    };
     let mut text = format!(
         "Server {}, last transaction {}\n\nIn force: version {:x}, from {place}\n{}\n",
         known.settings.server_id,
@@ -231,8 +270,33 @@ fn show(file: &str, system: &SystemProperties) -> Result<(), Failure> {
     }
 }
 
-fn forget_pending(file: &str, system: &SystemProperties, yes: bool) -> Result<(), Failure> {
+/// The members that count if the data and the configuration files disagree.
+#[derive(Clone, Copy)]
+enum Choice {
+    Data,
+    Config,
+}
+
+fn choose(file: &str, system: &SystemProperties, choice: Choice) -> Result<(), Failure> {
     let known = Known::read(file, system)?;
+    check_changeable(file, &known.server, &known.settings, &known.listed)?;
+    let snap_dir = known.snap_dir();
+    let ignored_up_to = match choice {
+        Choice::Data => Zxid(0),
+        Choice::Config => {
+            let logged = known.logged.as_ref().map_or(Zxid(0), QuorumVerifier::version);
+            logged.max(ActivatedConfig::read(&snap_dir)?.0)
+        }
+    };
+    // This command also replaces a damaged record.
+    let before = StartRecord::read(&snap_dir).ok().flatten();
+    let forced = before.map_or(Zxid(0), |before| before.forced);
+    StartRecord { listed: Arc::clone(&known.listed), ignored_up_to, forced }.write(&snap_dir)?;
+    show(file, system)
+}
+
+fn forget_pending(file: &str, system: &SystemProperties, yes: bool) -> Result<(), Failure> {
+    let known = Known::read(file, system)?.decide()?;
     let Some((pending, place)) = known.pending() else {
         return print("Nothing is proposed, so there is nothing to forget.\n");
     };
@@ -247,6 +311,7 @@ fn forget_pending(file: &str, system: &SystemProperties, yes: bool) -> Result<()
         file,
         server: &known.server,
         settings: &known.settings,
+        listed: &known.listed,
         members,
         newest_version: pending.version(),
         last_zxid: known.last_zxid,
@@ -279,6 +344,7 @@ fn force(file: &str, members: &str, system: &SystemProperties, yes: bool) -> Res
         file,
         server: &wanted.server,
         settings: &settings,
+        listed: known.as_ref().map_or(membership.committed(), |known| &known.listed),
         members: membership.committed(),
         newest_version: newest.unwrap_or_default(),
         last_zxid,
@@ -292,6 +358,8 @@ struct Change<'a> {
     file: &'a str,
     server: &'a ServerConfig,
     settings: &'a QuorumSettings,
+    /// The members that the configuration files list.
+    listed: &'a Arc<QuorumVerifier>,
     members: &'a QuorumVerifier,
     /// The newest version that the configuration files and the log have.
     newest_version: Zxid,
@@ -301,45 +369,70 @@ struct Change<'a> {
 impl Change<'_> {
     /// Explains the change, asks, and writes the files.
     fn make(&self, plan: &str, is_confirmed: bool) -> Result<(), Failure> {
-        if !self.server.reconfig_enabled {
-            let text = "reconfigEnabled is false, so the lines server.N of zoo.cfg are the members, and \
-                        this command is not needed";
-            return Err(Failure::Refused(format!("{}: {text}", self.file)));
-        }
-        if let Some(port) = self.port_in_use() {
-            return Err(Failure::Refused(format!(
-                "{port} is in use: this server still runs, and has to be stopped first"
-            )));
-        }
+        check_changeable(self.file, self.server, self.settings, self.members)?;
         print(plan)?;
         if !is_confirmed {
             confirm().map_err(Failure::Refused)?;
         }
         let snap_dir = self.server.data_dir.join(VERSION_DIR);
         let epochs = EpochFiles::load(&snap_dir, self.last_zxid)?;
-        let newest = epochs.accepted_epoch().max(self.newest_version.epoch());
+        let activated = epochs.activated_config();
+        let newest_version = self.newest_version.max(activated.version());
+        let newest = epochs.accepted_epoch().max(newest_version.epoch());
         // The next leader's epoch is at least this one, so the next reconfiguration is newer.
         let version = Zxid::new(Epoch(newest.0 + 1), 0);
-        let files = ConfigFiles::new(Path::new(self.file), real_disk());
-        let copies = files.save_copies(&format!("before-{version:x}"))?;
-        files.write_committed(&self.members.with_version(version), self.settings.server_id)?;
-        files.remove_next()?;
-        let mut text =
-            format!("\nDone: these members have version {version:x}. The old files are\n");
-        copies.iter().for_each(|copy| text += &format!("  {}\n", copy.display()));
-        print(&text)
+        let members = Arc::new(self.members.with_version(version));
+        // First the data directory, because zoo.cfg may be read-only, or generated at each start.
+        let before = StartRecord::read(&snap_dir).ok().flatten();
+        let ignored_up_to = before.map_or(Zxid(0), |before| before.ignored_up_to);
+        StartRecord { listed: Arc::clone(self.listed), ignored_up_to, forced: version }
+            .write(&snap_dir)?;
+        activated.note(&members);
+        activated.sync()?;
+        let rest = match self.write_files(&members) {
+            Ok(copies) => copies.iter().fold("The old files are".to_owned(), |text, copy| {
+                format!("{text}\n  {}", copy.display())
+            }),
+            Err(error) => {
+                format!("Only the data directory has them, where Java does not look: {error}")
+            }
+        };
+        print(&format!("\nDone: these members have version {version:x}. {rest}\n"))
     }
 
-    /// An address at which this server listens while it runs.
-    fn port_in_use(&self) -> Option<HostPort> {
-        let me = self.members.all_members().get(&self.settings.server_id);
-        let elections = me.iter().flat_map(|me| me.election_addr.all_addresses()).cloned();
-        let clients = self.server.listeners.client_port;
-        let clients = clients.map(|port| HostPort::new("0.0.0.0", port));
-        elections.chain(clients.filter(|client| client.port != 0)).find(|address| {
-            // An address that is not of this machine says nothing.
-            let listener = address.resolve().and_then(|address| listen(address, 1, |_| Ok(())));
-            listener.is_err_and(|error| error.kind() == ErrorKind::AddrInUse)
-        })
+    /// Writes the files beside `zoo.cfg`. Returns the copies of the old ones.
+    fn write_files(&self, members: &QuorumVerifier) -> io::Result<Vec<PathBuf>> {
+        let files = ConfigFiles::new(Path::new(self.file), real_disk());
+        let copies = files.save_copies(&format!("before-{:x}", members.version()))?;
+        files.write_committed(members, self.settings.server_id)?;
+        files.remove_next()?;
+        Ok(copies)
     }
+}
+
+/// Fails unless reconfiguration is on, and the server is stopped.
+fn check_changeable(
+    file: &str,
+    server: &ServerConfig,
+    settings: &QuorumSettings,
+    members: &QuorumVerifier,
+) -> Result<(), Failure> {
+    if !server.reconfig_enabled {
+        return Err(Failure::Refused(format!(
+            "{file}: reconfigEnabled is false, so the lines server.N of zoo.cfg are the members, and \
+             this command is not needed"
+        )));
+    }
+    let me = members.all_members().get(&settings.server_id);
+    let elections = me.iter().flat_map(|me| me.election_addr.all_addresses()).cloned();
+    let clients = server.listeners.client_port.map(|port| HostPort::new("0.0.0.0", port));
+    let in_use = elections.chain(clients.filter(|client| client.port != 0)).find(|address| {
+        // An address that is not of this machine says nothing.
+        let listener = address.resolve().and_then(|address| listen(address, 1, |_| Ok(())));
+        listener.is_err_and(|error| error.kind() == ErrorKind::AddrInUse)
+    });
+    in_use.map_or(Ok(()), |port| {
+        let text = format!("{port} is in use: this server still runs, and has to be stopped first");
+        Err(Failure::Refused(text))
+    })
 }

@@ -25,10 +25,12 @@ use crate::common::thread::OwnedThread;
 use crate::quorum::auth::QuorumAuth;
 use crate::quorum::epoch_files::EpochFiles;
 use crate::quorum::link_security::LinkSecurity;
-use crate::quorum::membership::CurrentMembership;
+use crate::quorum::membership::{CurrentMembership, verifier_options};
 use crate::quorum::quorum_database::{QuorumDatabase, is_lost_tail_fatal};
 use crate::quorum::quorum_peer::{QuorumPeer, QuorumPeerParts};
 use crate::quorum::quorum_peer_thread::{self, Roles};
+use crate::quorum::start_members::{MemberFiles, StartMembers, StartMembersError};
+use crate::quorum::verifier::QuorumVerifier;
 use crate::server::report::environment;
 use crate::server::server_cnxn_factory::ServerCnxnFactory;
 
@@ -161,6 +163,10 @@ fn start(
     let last_logged_zxid = database.last_logged_zxid();
     let epochs = EpochFiles::load(database.snap_log.snap_dir(), last_logged_zxid)
         .map_err(|error| unexpected(with_doctor(error, config)))?;
+    let in_force = match config.reconfig_enabled {
+        true => find_members(&settings, &membership, &database)?,
+        false => None,
+    };
     let peer = QuorumPeer::new(QuorumPeerParts {
         config: Arc::clone(config),
         settings,
@@ -178,6 +184,9 @@ fn start(
         link_security,
     });
     peer.reconfiguration().start(peer.settings().dynamic_config_file.is_none());
+    if let Some(in_force) = &in_force {
+        let _ = peer.reconfiguration().activate(in_force); // It is newer.
+    }
     peer.take_logged_config(&database);
     if let Some(why) = &peer.settings().not_a_member
         && !peer.membership().is_member(peer.my_id())
@@ -203,6 +212,41 @@ fn start(
     let thread = quorum_peer_thread::start(&peer, database, Arc::clone(&roles) as Arc<dyn Roles>)
         .map_err(unexpected)?;
     Ok(Member { peer, roles, thread })
+}
+
+/// Decides which members in the data count, and records that. Returns those in force, if they are newer
+/// than the configuration files.
+fn find_members(
+    settings: &QuorumSettings,
+    membership: &CurrentMembership,
+    database: &QuorumDatabase,
+) -> Result<Option<Arc<QuorumVerifier>>, StartFailure> {
+    let files = MemberFiles {
+        config_file: &settings.config_file,
+        snap_dir: database.snap_log.snap_dir().to_owned(),
+        options: verifier_options(settings),
+    };
+    let logged = database.logged_config(&files.options);
+    let found = StartMembers::read(&files, &membership.load(), logged.as_ref());
+    let StartMembers { in_force, record, foreign } = found.map_err(|error| match error {
+        StartMembersError::Undecided(text) => (ExitCode::InvalidInvocation, text),
+        StartMembersError::File(error) => unexpected(error),
+    })?;
+    if let Some(version) = foreign {
+        log::warn!(
+            "Ignoring the members of version {version:x} in the log: the configuration lists none of \
+             them, so the data were copied from another ensemble"
+        );
+    }
+    membership.update(|membership| Some(membership.ignoring_up_to(record.ignored_up_to)));
+    if logged.is_some_and(|logged| logged.version() <= record.ignored_up_to) {
+        database.show_config();
+    }
+    if let Err(error) = record.write(&files.snap_dir) {
+        // The next start decides again, with the older record.
+        log::warn!("Cannot record the members of the configuration: {error}");
+    }
+    Ok(in_force)
 }
 
 #[cfg(test)]

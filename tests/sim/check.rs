@@ -508,18 +508,6 @@ impl Checker {
         self.views[node].cut = None;
     }
 
-    /// Whether the `logged` configuration gives the server another address than its `zoo.cfg`, which
-    /// the disk has refused to change. Then the server takes its data for a copy, and keeps to the file
-    /// (`logged_config`).
-    fn is_from_elsewhere(&self, node: NodeIx, config: &QuorumVerifier, logged: Zxid) -> bool {
-        let id = ServerId(node as i64 + 1);
-        let address = |config: &QuorumVerifier| {
-            config.all_members().get(&id).map(|me| (me.addr.clone(), me.election_addr.clone()))
-        };
-        let logged = self.configs.get(&logged).and_then(|logged| address(logged));
-        config.version() == Zxid(0) && logged.is_some() && logged != address(config)
-    }
-
     /// Its membership at a start or between two roles: what is in force, and the last version that it
     /// knows. That must be the one in its log, which may be committed, or a newer one. But none that
     /// a leader has cut off.
@@ -530,8 +518,7 @@ impl Checker {
             self.in_force(node, config);
         }
         let logged = self.last_reconfig(self.views[node].logged);
-        let is_known =
-            newest >= logged || self.is_global_only || self.is_from_elsewhere(node, config, logged);
+        let is_known = newest >= logged || self.is_global_only;
         self.require(is_known, node, || {
             format!("knows the configuration {newest}, but its log has {logged}")
         });

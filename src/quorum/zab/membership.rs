@@ -23,6 +23,8 @@ pub struct Membership {
     home: Option<QuorumServer>,
     /// The configuration of the files when the process started.
     first: Arc<QuorumVerifier>,
+    /// Configurations in the data up to this version are those of another ensemble.
+    ignored_up_to: Zxid,
 }
 
 impl Membership {
@@ -31,7 +33,19 @@ impl Membership {
         let committed = committed.into();
         let quorum = Arc::new(JointQuorum::new(Arc::clone(&committed)));
         let home = committed.all_members().get(&my_id).cloned();
-        Membership { my_id, quorum, last_seen: Arc::clone(&committed), home, first: committed }
+        let last_seen = Arc::clone(&committed);
+        Membership { my_id, quorum, last_seen, home, first: committed, ignored_up_to: Zxid(0) }
+    }
+
+    /// The membership for which configurations in the data up to this version do not count.
+    #[must_use]
+    pub fn ignoring_up_to(&self, version: Zxid) -> Membership {
+        Membership { ignored_up_to: version, ..self.clone() }
+    }
+
+    /// Whether a configuration of this version in the data is news, and of this ensemble.
+    pub fn counts(&self, version: Zxid) -> bool {
+        version > self.committed().version().max(self.ignored_up_to)
     }
 
     /// Sets the last proposed configuration.
@@ -90,7 +104,8 @@ impl Membership {
         let last_seen = if is_newer { Arc::clone(&self.last_seen) } else { Arc::clone(&config) };
         let next = Membership::new(self.my_id, config).with_last_seen(last_seen);
         let home = next.home.or_else(|| self.home.clone());
-        Some(Membership { home, first: Arc::clone(&self.first), ..next })
+        let (first, ignored_up_to) = (Arc::clone(&self.first), self.ignored_up_to);
+        Some(Membership { home, first, ignored_up_to, ..next })
     }
 
     /// Whether a learner with a configuration of this version in force may follow this server. A newer

@@ -301,5 +301,12 @@ pub(super) fn restore(words: &[String], out: &mut Output) -> Result<ExitCode, To
         data_dir.display(),
         first_of(epoch)
     ));
+    if point.is_member {
+        out.note(
+            "To take an ensemble back to this state, restore all of its members before any of them \
+             starts. A member that has only lost its disk needs no restore: start it with an empty \
+             directory, and it gets everything from its leader",
+        );
+    }
     Ok(ExitCode::ExecutionFinished)
 }

@@ -88,8 +88,8 @@ impl Target {
     }
 
     /// Called when everything is there, durably: servers may start.
-    pub(super) fn finish(&self) -> Result<(), BackupError> {
-        Ok(end_restore(self.disk.as_ref(), &self.snap_dir)?)
+    pub(super) fn finish(&self, epoch: Epoch) -> Result<(), BackupError> {
+        Ok(end_restore(self.disk.as_ref(), &self.snap_dir, first_of(epoch))?)
     }
 
     /// Writes the log with the empty transaction, durably: a refused request, as every log has them.

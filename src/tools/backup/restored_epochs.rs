@@ -59,7 +59,7 @@ impl Restored {
         target: &Target,
     ) -> Result<Option<BackupError>, BackupError> {
         let unrecorded = self.record(store).err();
-        target.finish()?;
+        target.finish(self.epoch)?;
         Ok(unrecorded)
     }
 

@@ -296,7 +296,7 @@ impl Backup {
         let made = Target::create(disk, data(), data()).unwrap();
         let epoch = Restored::plan(&store, &point, None, "here").unwrap().epoch;
         restore::restore(&store, &point, &made, epoch).unwrap();
-        made.finish().unwrap();
+        made.finish(epoch).unwrap();
         let (_, restored, _) = recover(&target.after_power_loss(Unsynced::Lost));
         assert_eq!(restored.tree_digest(), tree.tree_digest());
         assert_eq!(restored.last_processed_zxid(), Zxid::new(epoch, 1));
@@ -551,7 +551,7 @@ fn a_time_belongs_to_the_history_that_was_in_force() {
     let point = RestorePoint::find(&store, Wanted::Time(early_ms), None).unwrap();
     assert_eq!((point.history, point.last, point.time_ms), (1, early, Some(early_ms)));
     restore::restore(&store, &point, &made, Epoch(100)).unwrap();
-    made.finish().unwrap();
+    made.finish(Epoch(100)).unwrap();
     server.restart(target);
     server.clock_ms.set(late_ms + 600_000);
     server.write_some(10);

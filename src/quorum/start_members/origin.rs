@@ -1,0 +1,179 @@
+//! Decides whether the configuration files describe the ensemble that the data are from.
+//!
+//! | the data | the files list | origin |
+//! | --- | --- | --- |
+//! | any | the same servers as at the last start, or as the data do | same |
+//! | have a record | no quorum without a server that the data know | same |
+//! | have a record | anything else | unknown |
+//! | have none | a server that the data know | same |
+//! | have none | a quorum of servers that are certainly others | other |
+//! | have none | anything else | unknown |
+//!
+//! The data know a server if they have its id at the same address, however the host is spelled. Java and
+//! earlier releases wrote no record, and their directories have to start as they did.
+
+use std::net::SocketAddr;
+
+use crate::common::config::QuorumServer;
+use crate::common::net_utils::HostPort;
+use crate::proto::ServerId;
+use crate::quorum::verifier::QuorumVerifier;
+
+/// The ensemble that the data are from, compared with that of the configuration files.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Origin {
+    Same,
+    Other,
+    /// With the hosts in the files that DNS has no address for.
+    Unknown(Vec<String>),
+}
+
+/// The addresses of a host; empty if there are none at the moment.
+pub(super) type Resolve<'a> = &'a dyn Fn(&HostPort) -> Vec<SocketAddr>;
+
+/// A server of the files, compared with those that the data know.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Likeness {
+    Same,
+    Other,
+    /// The port is the same, and a wildcard stands for any host.
+    Wildcard,
+    Unresolved(String),
+}
+
+/// `listed` is from the configuration files, `recorded` is their list at the last start, and `stored`
+/// are the configurations in the data.
+pub(super) fn origin(
+    listed: &QuorumVerifier,
+    recorded: Option<&QuorumVerifier>,
+    stored: &[&QuorumVerifier],
+    resolve: Resolve<'_>,
+) -> Origin {
+    let known: Vec<&QuorumVerifier> = stored.iter().copied().chain(recorded).collect();
+    if known.iter().any(|one| has_same_servers(listed, one)) {
+        return Origin::Same;
+    }
+    let compared: Vec<(ServerId, Likeness)> = (listed.voting_members().iter())
+        .map(|(sid, server)| (*sid, compare(server, &known, resolve)))
+        .collect();
+    let is_quorum = |counts: fn(&Likeness) -> bool| {
+        listed.contains_quorum(compared.iter().filter(|(_, it)| counts(it)).map(|(sid, _)| sid))
+    };
+    let is_same = match recorded {
+        Some(_) => !is_quorum(|it| *it != Likeness::Same),
+        None => {
+            compared.iter().any(|(_, it)| *it == Likeness::Same)
+                || compared.iter().all(|(_, it)| *it == Likeness::Wildcard)
+        }
+    };
+    if is_same {
+        return Origin::Same;
+    }
+    if recorded.is_none() && is_quorum(|it| *it == Likeness::Other) {
+        return Origin::Other;
+    }
+    let unresolved = compared.into_iter().filter_map(|(_, it)| match it {
+        Likeness::Unresolved(host) => Some(host),
+        Likeness::Same | Likeness::Other | Likeness::Wildcard => None,
+    });
+    Origin::Unknown(unresolved.collect())
+}
+
+fn has_same_servers(a: &QuorumVerifier, b: &QuorumVerifier) -> bool {
+    let (a, b) = (a.all_members(), b.all_members());
+    a.keys().eq(b.keys())
+        && a.values().zip(b.values()).all(|(a, b)| a.election_addr == b.election_addr)
+}
+
+fn compare(server: &QuorumServer, known: &[&QuorumVerifier], resolve: Resolve<'_>) -> Likeness {
+    let namesakes = known.iter().filter_map(|one| one.all_members().get(&server.id));
+    let theirs: Vec<&HostPort> =
+        namesakes.flat_map(|one| one.election_addr.all_addresses()).collect();
+    let mut likeness = Likeness::Other;
+    for own in server.election_addr.all_addresses() {
+        let mut candidates: Vec<&HostPort> =
+            theirs.iter().copied().filter(|other| other.port == own.port).collect();
+        if candidates.is_empty() {
+            continue;
+        }
+        candidates.retain(|other| !other.is_wildcard());
+        if own.is_wildcard() || candidates.is_empty() {
+            likeness = Likeness::Wildcard;
+            continue;
+        }
+        if candidates.contains(&own) {
+            return Likeness::Same;
+        }
+        let addresses = resolve(own);
+        if addresses.is_empty() {
+            likeness = Likeness::Unresolved(own.host.clone());
+        } else if candidates
+            .iter()
+            .flat_map(|other| resolve(other))
+            .any(|it| addresses.contains(&it))
+        {
+            return Likeness::Same;
+        }
+    }
+    likeness
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::quorum::verifier::VerifierOptions;
+
+    /// Each line: the files, the record (`-`: none), the data, and the origin. `2b` is server 2 on host
+    /// `b`. `A` is another name of `a`, `x` to `z` have no address, and `*` is the wildcard.
+    const CASES: &str = "
+1a 2b 3c       | 1a 2b 3c | 1A 2B 3C 4d 5e | same
+1a 2b 3c       | 1a 2b 3c | 4d 5e 6f       | same
+1x 2y 3z       | 1x 2y 3z | 1a 2b 3c 4d 5e | same
+1a 2b 3c 4d 5e | 1a 2b 3c | 1A 2B 3C 4D 5E | same
+4d 5e 6f       | 1a 2b 3c | 4d 5e 6f       | same
+1a 2b 3g       | 1a 2b 3c | 1a 2b 3c 4d    | same
+1g 2h 3i       | 1a 2b 3c | 2b 3c 4d       | unknown
+1* 2h 3i       | 1* 2b 3c | 1a 2b 3c 4d    | unknown
+1* 2h          | 1* 2b 3c | 1a 2b 3c 4d    | unknown
+1a 7h 8i       | 1a 2b 3c | 1a 2b 3c 4d    | unknown
+1a 2b 3c       | -        | 1A 2B 3C 4d 5e | same
+1a 2b 3c       | -        | 3c 4d 5e       | same
+1*             | -        | 1a 2b 3c       | same
+1g 2h 3i       | -        | 2b 3c 4d       | other
+1* 2h 3i       | -        | 1a 2b 3c 4d    | other
+1a 2b 3c       | -        | 4a 5b 6c       | other
+1a 2b 3c       | -        | 1x 2y 3z 4d    | other
+1* 2h          | -        | 1a 2b 3c       | unknown
+1* 2y 3z       | -        | 1a 2b 3c 4d 5e | unknown y z
+";
+
+    fn config(text: &str) -> QuorumVerifier {
+        let line = |word: &str| {
+            let (id, host) = word.split_at(1);
+            format!("server.{id}={}:2888:3888\n", host.replace('*', "0.0.0.0"))
+        };
+        let text: String = text.split_whitespace().map(line).collect();
+        QuorumVerifier::from_config_text(&text, &VerifierOptions::default()).unwrap()
+    }
+
+    fn resolve(address: &HostPort) -> Vec<SocketAddr> {
+        let letter = address.host.to_lowercase().as_bytes()[0];
+        let resolved = SocketAddr::from(([127, 0, 0, letter], address.port));
+        (letter < b'x').then_some(resolved).into_iter().collect()
+    }
+
+    #[test]
+    fn origins_are_as_the_cases_say() {
+        for case in CASES.lines().skip(1) {
+            let parts: Vec<&str> = case.split('|').map(str::trim).collect();
+            let recorded = (parts[1] != "-").then(|| config(parts[1]));
+            let found =
+                origin(&config(parts[0]), recorded.as_ref(), &[&config(parts[2])], &resolve);
+            let found = match found {
+                Origin::Unknown(hosts) => format!("unknown {}", hosts.join(" ")),
+                known => format!("{known:?}").to_lowercase(),
+            };
+            assert_eq!(found.trim(), parts[3], "{case}");
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! The file `startedWith` beside the snapshots, which Java ignores. It ties the members in the data to
+//! the list that the configuration files had.
+//!
+//! | line | content |
+//! | --- | --- |
+//! | first | decimal: configurations in the data up to this version do not count |
+//! | `forced=` | hexadecimal: the version of the last `zabkeeper membership force` |
+//! | `server.N=` … | the members that the configuration files listed at the last start |
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::common::properties;
+use crate::proto::Zxid;
+use crate::quorum::number_file;
+use crate::quorum::verifier::{QuorumVerifier, VerifierOptions};
+
+const FILE: &str = "startedWith";
+
+/// The content of the file.
+#[derive(Debug, Clone)]
+pub struct StartRecord {
+    /// The members of the configuration files.
+    pub listed: Arc<QuorumVerifier>,
+    /// Configurations in the data up to this version are those of another ensemble.
+    pub ignored_up_to: Zxid,
+    /// The version of the last forced members; 0 if there were none.
+    pub forced: Zxid,
+}
+
+impl StartRecord {
+    /// `None` if there is no file.
+    pub fn read(snap_dir: &Path) -> io::Result<Option<StartRecord>> {
+        let Some((ignored_up_to, text)) = number_file::read(snap_dir, FILE)? else {
+            return Ok(None);
+        };
+        let damaged = |why: String| {
+            number_file::at(&snap_dir.join(FILE), &io::Error::new(ErrorKind::InvalidData, why))
+        };
+        let entries = properties::load_text(&text).map_err(|error| damaged(error.to_string()))?;
+        let forced = entries.get("forced").and_then(|version| Zxid::from_hex(version));
+        let forced = forced.ok_or_else(|| damaged("the line `forced` is missing".to_owned()))?;
+        // The settings may have changed since.
+        let options = VerifierOptions { multi_address_enabled: true, ..VerifierOptions::default() };
+        let listed = QuorumVerifier::parse(&entries, &options)
+            .map_err(|error| damaged(error.to_string()))?;
+        Ok(Some(StartRecord {
+            listed: Arc::new(listed),
+            ignored_up_to: Zxid(ignored_up_to),
+            forced,
+        }))
+    }
+
+    /// Replaces the file durably, unless it has this content.
+    pub fn write(&self, snap_dir: &Path) -> io::Result<()> {
+        let text = format!("forced={:x}\n{}", self.forced, self.listed);
+        let found = number_file::read(snap_dir, FILE).ok().flatten();
+        if found.is_some_and(|(number, rest)| number == self.ignored_up_to.0 && rest == text) {
+            return Ok(());
+        }
+        number_file::write(snap_dir, FILE, self.ignored_up_to.0, &text)
+    }
+}
