@@ -21,6 +21,8 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use super::activated_config::ActivatedConfig;
 use super::number_file::{self, TMP_EXTENSION, at, check_temporary_name};
 use crate::common::atomic_file::{sync_dir, write_atomically};
+use crate::persistence::real_disk::RealDisk;
+use crate::persistence::restored_at;
 use crate::proto::{Epoch, Zxid};
 
 const CURRENT_EPOCH_FILE: &str = "currentEpoch";
@@ -36,6 +38,8 @@ pub struct EpochFiles {
     /// Whether the file `copiedTree` exists.
     is_tree_copied: AtomicBool,
     activated_config: ActivatedConfig,
+    /// The epoch of the restore that made the directory.
+    restored: Option<Epoch>,
 }
 
 impl EpochFiles {
@@ -43,7 +47,7 @@ impl EpochFiles {
     ///
     /// Errors: a file holds no number, or cannot be read or written.
     pub fn load(snap_dir: &Path, last_logged: Zxid) -> io::Result<EpochFiles> {
-        let StartEpochs { current, accepted } = StartEpochs::read(snap_dir, last_logged)?;
+        let StartEpochs { current, accepted, restored } = StartEpochs::read(snap_dir, last_logged)?;
         match current.in_file {
             Some(epoch) if epoch == current.at_start => {}
             Some(epoch) => log::warn!(
@@ -77,12 +81,18 @@ impl EpochFiles {
             accepted: AtomicI64::new(accepted.at_start.0),
             is_tree_copied: AtomicBool::new(snap_dir.join(COPIED_TREE_FILE).exists()),
             activated_config: ActivatedConfig::load(snap_dir)?,
+            restored,
         })
     }
 
     /// The epoch of the leader that this server last synchronised with.
     pub fn current_epoch(&self) -> Epoch {
         Epoch(self.current.load(Ordering::Acquire))
+    }
+
+    /// Whether the data were restored from a backup, and no leader has taken them over since.
+    pub fn is_just_restored(&self) -> bool {
+        self.restored == Some(self.current_epoch())
     }
 
     /// The highest epoch that this server has promised to follow.
@@ -147,6 +157,7 @@ pub struct StartEpochs {
     pub current: StartEpoch,
     /// `acceptedEpoch`.
     pub accepted: StartEpoch,
+    restored: Option<Epoch>,
 }
 
 /// One of them.
@@ -181,7 +192,9 @@ impl StartEpochs {
         let at_start = in_file.unwrap_or(epoch_of_zxid).max(current.at_start);
         let accepted = StartEpoch { in_file, at_start };
         ActivatedConfig::read(snap_dir)?;
-        Ok(StartEpochs { current, accepted })
+        let restored =
+            restored_at(&RealDisk, snap_dir).map_err(io::Error::other)?.map(|last| last.epoch());
+        Ok(StartEpochs { current, accepted, restored })
     }
 }
 

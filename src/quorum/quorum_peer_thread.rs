@@ -18,8 +18,9 @@ use super::peer_state::ZabState;
 use super::quorum_database::QuorumDatabase;
 use super::quorum_peer::QuorumPeer;
 use super::zab::{ServerState, Vote};
+use crate::common::exit_code::ExitCode;
 use crate::common::thread::{self, CriticalError, OwnedThread};
-use crate::persistence::FileSnap;
+use crate::persistence::{FileSnap, VERSION_DIR};
 use crate::server::running_server::Service;
 use crate::server::state::zk_database::ZkDatabase;
 
@@ -56,6 +57,22 @@ pub trait Roles: Send + Sync {
 
 /// The returned database, or an error that ends the process, for example of the disk.
 pub type RoleResult = Result<QuorumDatabase, CriticalError>;
+
+/// Ends a member that was restored from a backup while the others were not. If it stayed, it would win
+/// the next election by its epoch.
+pub(super) fn restored_alone(peer: &QuorumPeer) -> CriticalError {
+    let mut dirs = vec![&peer.config().data_dir, &peer.config().data_log_dir];
+    dirs.dedup();
+    let dirs: Vec<String> =
+        dirs.iter().map(|dir| dir.join(VERSION_DIR).display().to_string()).collect();
+    let text = format!(
+        "This server was restored from a backup, and its ensemble was not. No data were changed. To \
+         rejoin, empty {} and start this server: it gets everything from its leader. To go back to the \
+         backup, stop all members and restore all of them",
+        dirs.join(" and ")
+    );
+    CriticalError::new(ExitCode::UnableToAccessDatadir, text)
+}
 
 /// Starts the thread. It ends when `peer`'s shutdown is requested, with the log closed.
 pub fn start(
@@ -250,7 +267,6 @@ mod tests {
     use super::*;
     use crate::auth::{AclPolicy, AuthenticationHelper, ProviderRegistry};
     use crate::common::config::{LearnerSettings, LearnerType, QuorumSettings, ServerConfig};
-    use crate::common::exit_code::ExitCode;
     use crate::common::thread::ServerListener;
     use crate::persistence::real_disk::RealDisk;
     use crate::persistence::{FileTxnSnapLog, SnapLogOptions};

@@ -16,7 +16,8 @@ use crate::proto::{Epoch, ServerId, Zxid};
 use crate::quorum::quorum_peer::QuorumPeer;
 use crate::quorum::zab::election_replies::LookingVoter;
 use crate::quorum::zab::epoch::{
-    EpochNegotiation, EpochProgress, QUORUM_PATIENCE_MS, StateSummary, followers_patience_ms,
+    EpochError, EpochNegotiation, EpochProgress, QUORUM_PATIENCE_MS, StateSummary,
+    followers_patience_ms,
 };
 
 /// The state that the threads wait for.
@@ -53,7 +54,8 @@ impl EpochGate {
                 // Waiting threads check under this lock whether the peer should stop.
                 Rank::Inbox,
                 Beginning {
-                    core: EpochNegotiation::new(peer.my_id(), summary, quorum),
+                    core: EpochNegotiation::new(peer.my_id(), summary, quorum)
+                        .with_restored(peer.epochs().is_just_restored()),
                     to_write: None,
                     quorum_deadline: None,
                     followers_deadline: None,
@@ -297,7 +299,19 @@ impl EpochMaster for EpochGate {
         }
         self.has_changed.notify_all();
         acked?;
+        if beginning.core.is_not_restored(sid) {
+            drop(beginning);
+            crate::client_line!(
+                Warn,
+                "This server was restored from a backup, and server {sid} was not. It leads only if a \
+                 quorum was restored"
+            );
+            beginning = self.beginning.lock();
+        }
         while !beginning.core.is_election_finished() {
+            if beginning.core.is_restored_alone() {
+                return Err(EpochError::RestoredAlone.into());
+            }
             let deadline = beginning.quorum_deadline.map_or(deadline, |soon| soon.min(deadline));
             self.wait(&mut beginning, deadline, "epoch to be acked by quorum")?;
         }

@@ -26,9 +26,9 @@ use crate::quorum::config_writer::ConfigWriter;
 use crate::quorum::peer_state::ZabState;
 use crate::quorum::quorum_database::QuorumDatabase;
 use crate::quorum::quorum_peer::QuorumPeer;
-use crate::quorum::quorum_peer_thread::RoleResult;
+use crate::quorum::quorum_peer_thread::{RoleResult, restored_alone};
 use crate::quorum::verifier::OracleSays;
-use crate::quorum::zab::epoch::StateSummary;
+use crate::quorum::zab::epoch::{EpochError, StateSummary};
 use crate::quorum::zab::proposals::ProposeError;
 use crate::quorum::zab::tree_standing::MISMATCHES_IN_A_ROW;
 use crate::server::running_server::NotStarted;
@@ -85,6 +85,10 @@ fn lead_with(
         Err(LearnerError::Io(error)) => {
             shut_down(leader, &mut acceptor, "the epoch could not be written");
             return Err(epoch_error(&database, error).into());
+        }
+        Err(LearnerError::Epoch(error @ EpochError::RestoredAlone)) => {
+            shut_down(leader, &mut acceptor, &error.to_string());
+            return Err(restored_alone(leader.peer()));
         }
         Err(error) => {
             if matches!(error, LearnerError::Timeout(_)) {

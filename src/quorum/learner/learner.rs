@@ -35,7 +35,7 @@ use crate::quorum::packet_stream::{PacketReader, PacketType, link_limits};
 use crate::quorum::peer_state::{SyncMode, ZabState};
 use crate::quorum::quorum_database::{DatabaseError, QuorumDatabase};
 use crate::quorum::quorum_peer::QuorumPeer;
-use crate::quorum::quorum_peer_thread::RoleResult;
+use crate::quorum::quorum_peer_thread::{RoleResult, restored_alone};
 use crate::quorum::shutdown::ShutdownHook;
 use crate::quorum::verifier::QuorumVerifier;
 use crate::quorum::zab::epoch::StateSummary;
@@ -116,7 +116,7 @@ impl From<PersistenceError> for LearnerError {
 /// Learns from `master`, or else from the leader of the current vote, until the role ends. Returns
 /// the database with the log closed.
 ///
-/// Errors end the process: the disk has failed.
+/// Errors end the process: the disk has failed, or this server alone was restored from a backup.
 pub(super) fn learn(
     peer: &Arc<QuorumPeer>,
     kind: LearnerKind,
@@ -144,6 +144,12 @@ pub(super) fn learn(
     let ended = learner.end();
     match outcome {
         Err(LearnerError::Disk(error)) => Err(error.into()),
+        // A quorum has connected to this leader, and none of its members was restored.
+        Err(LearnerError::Protocol(LearnerSyncError::EpochTooLow { epoch, .. }))
+            if peer.epochs().is_just_restored() && epoch < peer.epochs().current_epoch() =>
+        {
+            Err(restored_alone(peer))
+        }
         _ => Ok(ended?),
     }
 }

@@ -17,6 +17,9 @@
 //! one in force. So if it has more proposals than everybody else, and these cannot be committed, they
 //! must not keep it from following.
 //!
+//! A leader whose data were just restored from a backup wins every election, by its epoch. So it counts
+//! only voters that were restored with it, or have no data. Otherwise one member would take all back.
+//!
 //! Other deliberate differences: an accepted epoch without a successor is refused, where Java would count
 //! on into negative zxids. The accepted epoch of a server outside the configuration does not raise
 //! the new epoch. An acknowledgement of another epoch's NEWLEADER ends the connection; Java keeps a
@@ -88,6 +91,9 @@ pub enum EpochError {
         /// The end of the leader's history.
         leader: StateSummary,
     },
+    /// The leader was restored from a backup, and so many voters were not that it can get no quorum.
+    #[error("too few voters were restored together with this server")]
+    RestoredAlone,
     /// There is no epoch after this one.
     #[error("Accepted epoch 0x{0:x} leaves no room for another epoch")]
     EpochTooLarge(Epoch),
@@ -132,6 +138,10 @@ pub struct EpochNegotiation {
     connections: BTreeMap<ServerId, usize>,
     /// The voters that have looked for a leader or lost their connection, and have not connected since.
     astray: BTreeSet<ServerId>,
+    /// Whether the leader's history ends with a restore from a backup.
+    is_restored: bool,
+    /// The voters of such a leader that have older data of their own.
+    not_restored: BTreeSet<ServerId>,
     /// Whether a voter has named a better leader.
     has_rival: bool,
     is_election_finished: bool,
@@ -164,11 +174,29 @@ impl EpochNegotiation {
             left: BTreeSet::new(),
             connections: BTreeMap::new(),
             astray: BTreeSet::new(),
+            is_restored: false,
+            not_restored: BTreeSet::new(),
             has_rival: false,
             is_election_finished: false,
             new_leader: BTreeSet::new(),
             has_quorum_formed: false,
         }
+    }
+
+    /// Says whether the leader's data were restored from a backup, and no quorum has had them since.
+    #[must_use]
+    pub fn with_restored(self, is_restored: bool) -> EpochNegotiation {
+        EpochNegotiation { is_restored, ..self }
+    }
+
+    /// Whether `sid` has kept its data, while the leader was restored from a backup.
+    pub fn is_not_restored(&self, sid: ServerId) -> bool {
+        self.not_restored.contains(&sid)
+    }
+
+    /// Whether the epoch can never begin because of such voters.
+    pub fn is_restored_alone(&self) -> bool {
+        !self.not_restored.is_empty() && !self.quorum.has_quorum_without(&self.not_restored)
     }
 
     /// Notes how `sid` introduces itself, and the version of the configuration that it has in force.
@@ -256,6 +284,13 @@ impl EpochNegotiation {
         if self.is_election_finished {
             return Ok(true);
         }
+        let has_data = summary.current_epoch > Epoch(0) || summary.last_zxid > Zxid(0);
+        let epoch = summary.current_epoch.max(summary.last_zxid.epoch());
+        if self.is_restored && has_data && epoch < self.summary.current_epoch && self.counts(sid) {
+            self.not_restored.insert(sid);
+            return Ok(false);
+        }
+        self.not_restored.remove(&sid);
         if summary.current_epoch != Epoch(-1) {
             if summary.is_more_recent_than(&self.summary) && !self.may_cut(sid, summary) {
                 return Err(EpochError::AheadOfLeader { leader: self.summary });
