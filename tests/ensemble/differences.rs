@@ -239,7 +239,9 @@ fn two_right_trees_outlive_a_wrong_leader_that_they_meet_one_by_one() {
 /// The wrong leader gives its tree to a member that was away for long. That copy is no vote for it.
 #[test]
 fn the_last_right_tree_is_not_outvoted_by_a_copy_of_the_wrong_one() {
-    let mut cluster = Cluster::start(&ClusterSetup::new(&[Z, Z, Z]));
+    // The leader sends no history from its log.
+    let setup = ClusterSetup::new(&[Z, Z, Z]).property("zookeeper.snapshotSizeFactor=-1");
+    let mut cluster = Cluster::start(&setup);
     write(&cluster, 1, "/value", 1);
     cluster.await_same_zxid(&[1, 2, 3]);
     cluster.stop_all();
