@@ -83,7 +83,7 @@ fn is_reconfig(entry: &Arc<TxnLogEntry>) -> bool {
 fn sampled(zxids: &[Zxid], every: i64) -> impl Iterator<Item = &Zxid> {
     // One division for a batch, which mostly has none.
     let last = zxids.iter().max().filter(|_| every > 0);
-    let multiple = last.map(|last| last.0 - last.0.rem_euclid(every));
+    let multiple = last.map(|last| last.0.saturating_sub(last.0.rem_euclid(every)));
     let has_one = multiple.is_some_and(|multiple| zxids.iter().any(|zxid| zxid.0 <= multiple));
     let zxids = if has_one { zxids } else { &[] };
     zxids.iter().filter(move |zxid| zxid.0 % every == 0)
