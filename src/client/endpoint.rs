@@ -199,9 +199,10 @@ impl Security {
         let login_config = Some(file.display().to_string());
         let settings = SaslSettings { login_config, ..SaslSettings::default() };
         let configuration = login::read_configuration(&settings, &SystemProperties::default())?;
-        let modules = configuration.as_ref().and_then(|all| all.section(&options.section));
-        let modules = modules.ok_or_else(|| {
-            SaslError::Login(format!("{}: no section {}", file.display(), options.section))
+        let configuration = configuration.unwrap_or_default();
+        let modules = configuration.section(&options.section).ok_or_else(|| {
+            let missing = configuration.describe_missing(&options.section);
+            SaslError::Login(format!("{}: {missing}", file.display()))
         })?;
         let login = login::client_login(modules, CLIENT_DOMAIN)?;
         let uses_kerberos = login::uses_kerberos(modules);

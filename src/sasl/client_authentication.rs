@@ -3,13 +3,12 @@
 
 use std::sync::Arc;
 
-use log::info;
+use log::{Level, info, log, warn};
 
 use super::digest_md5::CLIENT_DOMAIN;
-use super::jaas::LoginModule;
+use super::jaas::{LoginConfiguration, LoginModule};
 use super::kerberos_name::IdRules;
-use super::login;
-use super::{Authorized, SaslError, SaslServer, ServerLogin};
+use super::{Authorized, SaslError, SaslServer, ServerLogin, gssapi, login};
 use crate::common::config::{SaslSettings, SystemProperties};
 
 /// Made once, at the start. All connections share it.
@@ -39,7 +38,9 @@ impl ClientAuthentication {
         })?;
         let Some(configuration) = configuration else { return Ok(None) };
         let Some(modules) = configuration.section(section) else {
-            info!("No SASL for clients: the login configuration has no section {section}");
+            let level =
+                if is_for_members(&configuration, section) { Level::Info } else { Level::Warn };
+            log!(level, "{}", describe_missing(&configuration, settings));
             return Ok(None);
         };
         let in_section = |error| SaslError::login(format!("{section}: {error}"));
@@ -47,6 +48,14 @@ impl ClientAuthentication {
         let login = login::server_login(modules, CLIENT_DOMAIN, super_password);
         let mut authentication =
             ClientAuthentication::new(login.map_err(in_section)?, settings, properties)?;
+        let has_realms = login::uses_kerberos(modules)
+            || modules.iter().flat_map(LoginModule::options).any(|(key, _)| key.contains('@'));
+        if has_realms
+            && settings.auth_to_local.contains("DEFAULT")
+            && let Err(why) = default_realm(properties)
+        {
+            warn!("The rule DEFAULT of security.auth_to_local fits no name with a realm: {why}");
+        }
         authentication.principal = modules
             .iter()
             .flat_map(LoginModule::options)
@@ -58,16 +67,29 @@ impl ClientAuthentication {
         Ok(Some(authentication))
     }
 
+    /// The warning that [`load`](Self::load) logs if the login configuration lacks the section for
+    /// clients.
+    #[must_use]
+    pub fn missing_section(
+        settings: &SaslSettings,
+        properties: &SystemProperties,
+    ) -> Option<String> {
+        let configuration = login::read_configuration(settings, properties).ok()??;
+        let section = &settings.login_section;
+        (configuration.section(section).is_none() && !is_for_members(&configuration, section))
+            .then(|| describe_missing(&configuration, settings))
+    }
+
     /// Errors: the rules for names are wrong.
     pub(crate) fn new(
         login: Arc<dyn ServerLogin>,
         settings: &SaslSettings,
         properties: &SystemProperties,
     ) -> Result<ClientAuthentication, SaslError> {
-        let realm = login::default_realm(properties);
-        if settings.requires_kerberos_config && realm.is_none() {
+        let realm = default_realm(properties);
+        if let (true, Err(why)) = (settings.requires_kerberos_config, &realm) {
             let text = "requireKerberosConfig=true: Can't get Kerberos configuration";
-            return Err(SaslError::login(format!("{text}, no krb5.conf has a default_realm")));
+            return Err(SaslError::login(format!("{text}, {why}")));
         }
         let (removes_host, removes_realm) = (settings.removes_host, settings.removes_realm);
         let realm = realm.unwrap_or_default();
@@ -112,6 +134,25 @@ impl ClientAuthentication {
     pub fn keeps_failed(&self) -> bool {
         self.keeps_failed
     }
+}
+
+/// `KerberosUtil.getDefaultRealm`. Errors: why there is none.
+fn default_realm(properties: &SystemProperties) -> Result<String, String> {
+    properties.text("java.security.krb5.realm").map_or_else(gssapi::default_realm, Ok)
+}
+
+/// Whether the file is evidently meant for SASL between servers alone.
+fn is_for_members(configuration: &LoginConfiguration, section: &str) -> bool {
+    let mut names = configuration.section_names().peekable();
+    names.peek().is_some() && names.all(|name| name.starts_with("Quorum") && name != section)
+}
+
+fn describe_missing(configuration: &LoginConfiguration, settings: &SaslSettings) -> String {
+    format!(
+        "No SASL for clients, so each of their logins fails: {}: {}",
+        settings.login_config.as_deref().unwrap_or_default(),
+        configuration.describe_missing(&settings.login_section)
+    )
 }
 
 #[cfg(test)]
@@ -174,6 +215,21 @@ mod tests {
         let error =
             ClientAuthentication::load(&settings, &SystemProperties::default()).unwrap_err();
         assert!(error.to_string().contains("/no/such/file: No such file"), "{error}");
+    }
+
+    #[test]
+    fn modules_that_only_carry_options_count_as_the_digest_module() {
+        for module in [
+            "org.apache.kafka.common.security.plain.PlainLoginModule required serviceName=zk",
+            "org.apache.kafka.common.security.scram.ScramLoginModule required",
+            "org.example.Module required username=a password=b",
+        ] {
+            let login =
+                load(&format!("Server {{ {module} user_al=a; }};"), SaslSettings::default());
+            assert!(log_in(&login.unwrap().unwrap(), "al", "a").is_some(), "{module}");
+        }
+        let ldap = "Server { org.example.Module required user_al=a url=b; };";
+        assert!(load(ldap, SaslSettings::default()).is_err());
     }
 
     #[test]

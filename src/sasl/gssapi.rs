@@ -18,6 +18,7 @@ mod server;
 use std::sync::Arc;
 
 use self::client::Tickets;
+pub(super) use self::library::default_realm;
 use self::server::Keys;
 use super::jaas::LoginModule;
 use super::{ClientLogin, SaslError, ServerLogin};

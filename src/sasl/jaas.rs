@@ -9,8 +9,8 @@
 //! ```
 //!
 //! It reads the files that Java reads, and refuses the files that Java refuses. Java's texts for
-//! errors quote the file, and so passwords. Here they name the line, and the token that was
-//! expected there.
+//! errors quote the file, and so passwords. Here they name the line, what was expected there, and
+//! as much of what was found as cannot be a password. A no-break space outside quotes is a blank.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -56,7 +56,8 @@ impl LoginConfiguration {
         text: &str,
         property: &dyn Fn(&str) -> Option<String>,
     ) -> Result<LoginConfiguration, JaasError> {
-        let mut parser = Parser { chars: text.chars().peekable(), line: 1, property };
+        let mut parser =
+            Parser { chars: text.chars().peekable(), line: 1, is_at_start: true, property };
         let mut sections = BTreeMap::new();
         loop {
             let name = match parser.token() {
@@ -64,8 +65,8 @@ impl LoginConfiguration {
                 Token::Text(name) => name,
                 found => return Err(parser.expected("the name of a section", &found)),
             };
-            let modules = parser.modules()?;
-            parser.expect(';')?;
+            let modules = parser.modules(&name)?;
+            parser.expect(';', &format!("the '}}' of the section {name}"))?;
             if sections.contains_key(&name) {
                 return Err(parser.error(format!("the section {name} is there twice")));
             }
@@ -77,6 +78,24 @@ impl LoginConfiguration {
     #[must_use]
     pub fn section(&self, name: &str) -> Option<&[LoginModule]> {
         self.sections.get(name).map(Vec::as_slice).filter(|modules| !modules.is_empty())
+    }
+
+    /// The names of all sections, sorted.
+    pub fn section_names(&self) -> impl Iterator<Item = &str> {
+        self.sections.keys().map(String::as_str)
+    }
+
+    /// Says that [`section`](Self::section) finds nothing, and what is there instead.
+    #[must_use]
+    pub fn describe_missing(&self, name: &str) -> String {
+        if self.sections.contains_key(name) {
+            return format!("the section {name} has no login module");
+        }
+        let found: Vec<&str> = self.section_names().collect();
+        let list = if found.is_empty() { "none".to_owned() } else { found.join(", ") };
+        let differs_in_case = found.iter().any(|other| other.eq_ignore_ascii_case(name));
+        let hint = if differs_in_case { "; the names are case-sensitive" } else { "" };
+        format!("no section {name} (sections found: {list}{hint})")
     }
 }
 
@@ -99,6 +118,8 @@ enum Token {
     Text(String),
     /// Any other character. Java reads numbers as such; a valid file has none.
     Symbol(char),
+    /// A `#` after a blank. That is no part of a password without quotes.
+    Hash,
     End,
 }
 
@@ -112,6 +133,7 @@ impl fmt::Display for Token {
                 f.write_str("a number, which needs quotes")
             }
             Token::Symbol(_) => f.write_str("a character that needs quotes"),
+            Token::Hash => f.write_str("'#', but comments begin with //"),
             Token::End => f.write_str("the end of the file"),
         }
     }
@@ -120,6 +142,7 @@ impl fmt::Display for Token {
 struct Parser<'a> {
     chars: Peekable<Chars<'a>>,
     line: usize,
+    is_at_start: bool,
     property: &'a dyn Fn(&str) -> Option<String>,
 }
 
@@ -132,10 +155,10 @@ impl Parser<'_> {
         self.error(format!("expected {what}, found {found}"))
     }
 
-    fn expect(&mut self, symbol: char) -> Result<(), JaasError> {
+    fn expect(&mut self, symbol: char, after: &str) -> Result<(), JaasError> {
         match self.token() {
             Token::Symbol(found) if found == symbol => Ok(()),
-            found => Err(self.expected(&format!("'{symbol}'"), &found)),
+            found => Err(self.expected(&format!("'{symbol}' after {after}"), &found)),
         }
     }
 
@@ -147,8 +170,8 @@ impl Parser<'_> {
     }
 
     /// `{ module … }`
-    fn modules(&mut self) -> Result<Vec<LoginModule>, JaasError> {
-        self.expect('{')?;
+    fn modules(&mut self, section: &str) -> Result<Vec<LoginModule>, JaasError> {
+        self.expect('{', section)?;
         let mut modules = Vec::new();
         loop {
             match self.token() {
@@ -162,30 +185,46 @@ impl Parser<'_> {
     /// `flag key=value … ;`
     fn module(&mut self, class: String) -> Result<LoginModule, JaasError> {
         const FLAGS: [&str; 4] = ["required", "requisite", "sufficient", "optional"];
-        let flag = self.text("required, requisite, sufficient or optional")?;
-        if !FLAGS.contains(&flag.to_ascii_lowercase().as_str()) {
-            return Err(self.error("not required, requisite, sufficient or optional"));
+        const ANY_FLAG: &str = "required, requisite, sufficient or optional";
+        match self.token() {
+            Token::Text(flag) if FLAGS.contains(&flag.to_ascii_lowercase().as_str()) => {}
+            // Any other word may be the rest of a password with a `;` in it.
+            Token::Text(flag) if class.ends_with("LoginModule") => {
+                return Err(self.error(format!("expected {ANY_FLAG} after {class}, found {flag}")));
+            }
+            Token::Symbol('=') => {
+                return Err(self.error(format!(
+                    "expected {ANY_FLAG}, found '='. Only the last option of a module ends with ';'"
+                )));
+            }
+            found => return Err(self.expected(ANY_FLAG, &found)),
         }
+        let mut last = "the module's flag".to_owned();
         let mut options = BTreeMap::new();
         loop {
             match self.token() {
                 Token::Symbol(';') => return Ok(LoginModule { class, options }),
                 Token::Text(key) => {
-                    self.expect('=')?;
-                    let value = self.text("a value")?;
+                    self.expect('=', &format!("the word that follows {last}"))?;
+                    let value = self.text(&format!("a value for {key}"))?;
+                    last = format!("the value of {key}");
                     let value = expand(&value, self.property).map_err(|why| self.error(why))?;
                     options.insert(key, Password::new(&value));
                 }
-                found => return Err(self.expected("an option or ';'", &found)),
+                found => {
+                    return Err(self.expected(&format!("an option or ';' after {last}"), &found));
+                }
             }
         }
     }
 
     /// `StreamTokenizer.nextToken`, as `ConfigFile` sets it up.
     fn token(&mut self) -> Token {
+        let mut is_after_blank = std::mem::take(&mut self.is_at_start);
         while let Some(c) = self.next() {
             match c {
-                '\0'..=' ' => {}
+                '\0'..=' ' | '\u{a0}' => is_after_blank = true,
+                '#' if is_after_blank => return Token::Hash,
                 '/' => self.skip_comment(),
                 '"' => return Token::Text(self.quoted()),
                 c if is_word_start(c) => {
@@ -304,7 +343,7 @@ pub(super) fn expand(
 
 /// Digits, `.` and `-` begin a number.
 fn is_word_start(c: char) -> bool {
-    c.is_ascii_alphabetic() || matches!(c, '$' | '_' | '*') || c >= '\u{a0}'
+    c.is_ascii_alphabetic() || matches!(c, '$' | '_' | '*') || c > '\u{a0}'
 }
 
 fn is_word(c: char) -> bool {
@@ -388,25 +427,51 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_line_and_no_word_of_the_file() {
-        check_error("S {\n M required a=b c;\n};", "line 2: expected '=', found ';'");
+    fn missing_sections_are_named_with_those_that_are_there() {
+        let file = parse("server\u{a0}{ M required; }; Client { };").unwrap();
+        let found = "(sections found: Client, server; the names are case-sensitive)";
+        assert_eq!(file.describe_missing("Server"), format!("no section Server {found}"));
+        assert_eq!(file.describe_missing("Client"), "the section Client has no login module");
+        assert_eq!(parse("").unwrap().describe_missing("S"), "no section S (sections found: none)");
+    }
+
+    #[test]
+    fn errors_name_the_line_and_no_part_of_a_value() {
+        check_error(
+            "S {\n M required a=b c;\n};",
+            "line 2: expected '=' after the word that follows the value of a, found ';'",
+        );
         check_error(
             "S { M required user_a=12ab; };",
-            "line 1: expected a value, found a number, which needs quotes",
+            "line 1: expected a value for user_a, found a number, which needs quotes",
         );
         check_error(
-            "S { M required a=b!c; };",
-            "line 1: expected an option or ';', found a character that needs quotes",
+            "S { M required a=b#c; };",
+            "line 1: expected an option or ';' after the value of a, found a character that needs \
+             quotes",
+        );
+        let flags = "line 1: expected required, requisite, sufficient or optional";
+        check_error("S { M required a=b;c secret; };", &format!("{flags}, found a word"));
+        check_error(
+            "S { LoginModule requird",
+            &format!("{flags} after LoginModule, found requird"),
         );
         check_error(
-            "S { M secret a=b; };",
-            "line 1: not required, requisite, sufficient or optional",
+            "S { M required a=b; c=d; };",
+            &format!("{flags}, found '='. Only the last option of a module ends with ';'"),
         );
-        check_error("S { M required a=b; }", "line 1: expected ';', found the end of the file");
+        check_error(
+            "# users",
+            "line 1: expected the name of a section, found '#', but comments begin with //",
+        );
+        check_error(
+            "S { M required a=b; }",
+            "line 1: expected ';' after the '}' of the section S, found the end of the file",
+        );
         check_error("S { };\r\nS { };", "line 2: the section S is there twice");
         check_error("= {};", "line 1: expected the name of a section, found '='");
-        check_error("S /* open", "line 1: expected '{', found the end of the file");
-        check_error("S secret", "line 1: expected '{', found a word");
+        check_error("S /* open", "line 1: expected '{' after S, found the end of the file");
+        check_error("S secret", "line 1: expected '{' after S, found a word");
         check_error(
             "S { \"\" required; };",
             "line 1: expected the class of a module or '}', found a word",

@@ -2,12 +2,9 @@
 //! `sasl` (`KerberosName`, `SaslServerCallbackHandler`). A client is refused if no rule fits its
 //! name.
 
-use regex::{Captures, Regex, RegexBuilder};
+use regex::Regex;
 
-use super::SaslError;
-
-/// A compiled expression may use this much memory.
-const REGEX_BYTES_MAX: usize = 1 << 20;
+use super::{SaslError, java_regex};
 
 /// `service/host@REALM`. A name without `@` is all service, as of a DIGEST-MD5 user.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -133,12 +130,38 @@ impl Rule {
         if matches.as_ref().is_some_and(|regex| !regex.is_match(&base)) {
             return None;
         }
-        let Some(edit) = edit else { return Some(base) };
-        let replace = |found: &Captures<'_>| {
-            join(&edit.to, |group| found.get(group).map(|group| group.as_str()))
-        };
-        let limit = if edit.is_repeated { 0 } else { 1 };
-        Some(edit.from.replacen(&base, limit, replace).into_owned())
+        Some(match edit {
+            Some(edit) => edit.apply(&base),
+            None => base,
+        })
+    }
+}
+
+impl Edit {
+    /// Errors: the expression is wrong, or lacks a group that the replacement names.
+    fn new(from: &str, to: &str, is_repeated: bool) -> Result<Edit, String> {
+        let from = java_regex::compile(from)?;
+        let to = pieces(to, Some(&from)).ok_or("a $ in the replacement names no group")?;
+        Ok(Edit { from, to, is_repeated })
+    }
+
+    /// `Matcher.replaceFirst` or `replaceAll`. Unlike the crate's, that also replaces an empty match
+    /// right after another match: `s/.*/x/g` gives `xx`.
+    fn apply(&self, text: &str) -> String {
+        let (mut edited, mut copied, mut start) = (String::new(), 0, 0);
+        while let Some(found) = self.from.captures_at(text, start) {
+            let whole = found.get_match();
+            edited.push_str(&text[copied..whole.start()]);
+            edited.push_str(&join(&self.to, |group| found.get(group).map(|group| group.as_str())));
+            (copied, start) = (whole.end(), whole.end());
+            if whole.is_empty() {
+                start += text[start..].chars().next().map_or(1, char::len_utf8);
+            }
+            if !self.is_repeated || start > text.len() {
+                break;
+            }
+        }
+        edited + &text[copied..]
     }
 }
 
@@ -177,14 +200,14 @@ fn parse_rule(text: &str) -> Option<Result<(Rule, &str), String>> {
     let (parts, rest) = text.strip_prefix("RULE:[")?.split_once(':')?;
     let (format, mut rest) = rest.split_once(']')?;
     let parts = parts.parse().ok()?;
-    let format = pieces(format, false)?;
+    let format = pieces(format, None)?;
     // Java notices a part that does not exist when the first client comes whose name fits the rule.
     if format.iter().any(|piece| matches!(piece, Piece::Part(number) if *number > parts)) {
         return None;
     }
     let mut matches = None;
     if let Some((expression, behind)) = rest.strip_prefix('(').and_then(|r| r.split_once(')')) {
-        matches = Some(format!("^(?:{expression})$"));
+        matches = Some(expression);
         rest = behind;
     }
     let mut edit = None;
@@ -192,71 +215,53 @@ fn parse_rule(text: &str) -> Option<Result<(Rule, &str), String>> {
         && let Some((to, behind)) = behind.split_once('/')
     {
         rest = behind.strip_prefix('g').unwrap_or(behind);
-        edit = Some((from, pieces(to, true)?, rest.len() < behind.len()));
+        edit = Some((from, to, rest.len() < behind.len()));
     }
     let rule = || {
-        let matches = matches.as_deref().map(compile).transpose()?;
-        let edit = match edit {
-            None => None,
-            Some((from, to, is_repeated)) => {
-                let from = compile(from)?;
-                let count = from.captures_len();
-                if to.iter().any(|piece| matches!(piece, Piece::Part(group) if *group >= count)) {
-                    return Err("no such group".to_owned());
-                }
-                Some(Edit { from, to, is_repeated })
-            }
-        };
+        let matches = matches.map(java_regex::compile_anchored).transpose()?;
+        let edit =
+            edit.map(|(from, to, is_repeated)| Edit::new(from, to, is_repeated)).transpose()?;
         Ok((Rule::Rule { parts, format, matches, edit }, rest))
     };
     Some(rule())
 }
 
-/// Expressions are those of the `regex` crate: Java's without back references and look-around.
-fn compile(expression: &str) -> Result<Regex, String> {
-    let compiled = RegexBuilder::new(expression).size_limit(REGEX_BYTES_MAX).build();
-    compiled.map_err(|error| error.to_string())
-}
-
-/// Cuts a text at `$n`. In a replacement a number has one digit here, and a backslash takes the
-/// next character as it is. `None` for a `$` without a number.
-fn pieces(text: &str, is_replacement: bool) -> Option<Vec<Piece>> {
+/// Cuts a text at `$n`. A replacement for matches of `groups` also has `${name}`, its numbers go on
+/// only while there is such a group, and a backslash takes the next character as it is. `None` for a
+/// `$` that names nothing.
+fn pieces(text: &str, groups: Option<&Regex>) -> Option<Vec<Piece>> {
+    let exists = |number: &usize| groups.is_none_or(|regex| *number < regex.captures_len());
+    let digit = |c: &char| c.to_digit(10).map(|digit| digit as usize);
     let mut pieces = Vec::new();
     let mut plain = String::new();
     let mut chars = text.chars().peekable();
     while let Some(c) = chars.next() {
         match c {
             '$' => {
-                let mut number = chars.next_if(char::is_ascii_digit)?.to_string();
-                while !is_replacement && let Some(digit) = chars.next_if(char::is_ascii_digit) {
-                    number.push(digit);
-                }
+                let number = if chars.next_if_eq(&'{').is_some() {
+                    let name: String = chars.by_ref().take_while(|c| *c != '}').collect();
+                    groups?.capture_names().position(|group| group == Some(name.as_str()))?
+                } else {
+                    let mut number = digit(&chars.next()?).filter(exists)?;
+                    while let Some(next) = chars.peek().and_then(digit) {
+                        let longer = number.checked_mul(10)?.checked_add(next)?;
+                        if !exists(&longer) {
+                            break;
+                        }
+                        number = longer;
+                        chars.next();
+                    }
+                    number
+                };
                 pieces.push(Piece::Text(std::mem::take(&mut plain)));
-                pieces.push(Piece::Part(number.parse().ok()?));
+                pieces.push(Piece::Part(number));
             }
-            '\\' if is_replacement => plain.push(chars.next()?),
+            '\\' if groups.is_some() => plain.push(chars.next()?),
             c => plain.push(c),
         }
     }
     pieces.push(Piece::Text(plain));
     Some(pieces)
-}
-
-/// The `default_realm` of a `krb5.conf`. Gap: does not follow `include`.
-#[must_use]
-pub fn default_realm(krb5_conf: &str) -> Option<&str> {
-    let mut is_in_section = false;
-    for line in krb5_conf.lines().map(str::trim) {
-        if line.starts_with('[') {
-            is_in_section = line.starts_with("[libdefaults]");
-        } else if is_in_section
-            && let Some((key, value)) = line.split_once('=')
-            && key.trim_end() == "default_realm"
-        {
-            return Some(value.trim().trim_matches('"'));
-        }
-    }
-    None
 }
 
 #[cfg(test)]
@@ -304,6 +309,9 @@ mod tests {
         check("RULE:[1:$1]s/a/b/", "aaa@X", Ok("baa@X"));
         check("RULE:[1:$1]s/a/b/g", "aaa@X", Ok("bbb@X"));
         check(r"RULE:[1:$1]s/(.)(.)/$2$1\$1/", "ab@X", Ok("ba$1@X"));
+        check("RULE:[1:$1]s/(?<first>.)(.)/$20${first}/", "ab@X", Ok("b0a@X"));
+        check("RULE:[1:$1]s/.*/x/g", "ab@X", Ok("xx@X"));
+        check("RULE:[1:$1]s/x*/-/g", "aé@X", Ok("-a-é-@X"));
     }
 
     #[test]
@@ -319,13 +327,5 @@ mod tests {
         for rules in ["RULE:[1:$1](a", "RULE:[1:$1]([)", "RULE:[1:$1]s/a/$1/", "RULE:[1:$1]s/a/b"] {
             check(rules);
         }
-    }
-
-    #[test]
-    fn default_realm_is_in_its_section() {
-        let file = "# default_realm = A\n[realms]\ndefault_realm = B\n[libdefaults]\n \
-                    default_realm = ZAB.TEST\n";
-        assert_eq!(default_realm(file), Some("ZAB.TEST"));
-        assert_eq!(default_realm("[libdefaults]\n"), None);
     }
 }

@@ -1,22 +1,31 @@
 //! The logins that the login configuration describes, and the choice of the mechanism (`Login`,
 //! `SecurityUtils`): GSSAPI with `Krb5LoginModule`, else DIGEST-MD5 with `DigestLoginModule`.
 //!
+//! With DIGEST-MD5 ZooKeeper does the work itself, and a module only carries the names and passwords.
+//! So other such modules count as `DigestLoginModule`.
+//!
 //! Difference: Java starts with a module that it cannot use, and then fails each connection.
 
-use std::fs::File;
-use std::io::{self, Read};
+use std::path::Path;
 use std::sync::Arc;
 
 use super::digest_md5::{DigestMd5ClientLogin, DigestMd5ServerLogin, Domain, Users};
 use super::jaas::{LoginConfiguration, LoginModule, expand};
-use super::{ClientLogin, SaslError, ServerLogin, gssapi, kerberos_name};
+use super::{ClientLogin, SaslError, ServerLogin, gssapi};
 use crate::common::config::{Password, SaslSettings, SystemProperties};
+use crate::common::text_file::{self, Cause, Encoding};
 
 /// The longest file that is read.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 const DIGEST_MODULE: &str = "org.apache.zookeeper.server.auth.DigestLoginModule";
 const KERBEROS_MODULE: &str = "com.sun.security.auth.module.Krb5LoginModule";
+/// The modules that are known to do nothing but carry their options.
+const PASSWORD_MODULES: [&str; 3] = [
+    DIGEST_MODULE,
+    "org.apache.kafka.common.security.plain.PlainLoginModule",
+    "org.apache.kafka.common.security.scram.ScramLoginModule",
+];
 
 /// Reads the login configuration. `None` if the settings name no file.
 ///
@@ -35,19 +44,20 @@ pub fn read_configuration(
         Some(path) => path.strip_prefix("//").unwrap_or(path),
         None => &path,
     };
-    let text = read_file(path, FILE_BYTES_MAX).map_err(|error| refused(&error.to_string()))?;
+    let text = read_file(Path::new(path)).map_err(|error| refused(&error.to_string()))?;
     let parsed = LoginConfiguration::parse(&text, &property);
     parsed.map(Some).map_err(|error| refused(&error.to_string()))
 }
 
-/// Wrong UTF-8 may stand in a comment.
-fn read_file(path: &str, bytes_max: u64) -> io::Result<String> {
-    let mut bytes = Vec::new();
-    File::open(path)?.take(bytes_max + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > bytes_max {
-        return Err(io::Error::other(format!("longer than {bytes_max} bytes")));
-    }
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+fn read_file(path: &Path) -> Result<String, Cause> {
+    let bytes = text_file::read_bytes(path, FILE_BYTES_MAX).map_err(|error| error.cause)?;
+    Ok(match Encoding::of(&bytes) {
+        Encoding::Utf16 { .. } => text_file::decode(&bytes)?,
+        // Compat: wrong UTF-8 becomes U+FFFD, also in a password that Java's side has as well.
+        Encoding::Unmarked | Encoding::Utf8 => {
+            text_file::decode_lenient(String::from_utf8_lossy(&bytes).as_bytes())?
+        }
+    })
 }
 
 /// A system property, as given, or as the Java machine would set it.
@@ -59,18 +69,6 @@ fn property(given: &SystemProperties, name: &str) -> Option<String> {
         "java.io.tmpdir" => Some("/tmp".to_owned()),
         _ => None,
     })
-}
-
-/// The realm of this machine (`KerberosUtil.getDefaultRealm`). `None` if no `krb5.conf` has one.
-#[must_use]
-pub fn default_realm(properties: &SystemProperties) -> Option<String> {
-    if let Some(realm) = properties.text("java.security.krb5.realm") {
-        return Some(realm);
-    }
-    let path = properties.text("java.security.krb5.conf");
-    let path = path.or_else(|| std::env::var("KRB5_CONFIG").ok());
-    let text = read_file(path.as_deref().unwrap_or("/etc/krb5.conf"), FILE_BYTES_MAX).ok()?;
-    kerberos_name::default_realm(&text).map(str::to_owned)
 }
 
 /// The login of an accepting side. With `super_password` that replaces the one of the user `super`,
@@ -121,16 +119,29 @@ pub fn uses_kerberos(modules: &[LoginModule]) -> bool {
     modules.iter().any(|module| module.class == KERBEROS_MODULE)
 }
 
-/// The module that chooses GSSAPI. Errors: there is a module that only Java could load.
+/// The module that chooses GSSAPI. Errors: there is a module whose code would matter.
 fn kerberos_module(modules: &[LoginModule]) -> Result<Option<&LoginModule>, SaslError> {
-    let is_known =
-        |module: &&LoginModule| [DIGEST_MODULE, KERBEROS_MODULE].contains(&&*module.class);
-    if let Some(module) = modules.iter().find(|module| !is_known(module)) {
-        return Err(SaslError::login(format!(
-            "unable to find LoginModule class: {}. This server has {DIGEST_MODULE} and \
-             {KERBEROS_MODULE}",
-            module.class
-        )));
+    for module in modules {
+        let class = module.class.as_str();
+        // A shaded jar puts its own packages in front.
+        if class == KERBEROS_MODULE || PASSWORD_MODULES.iter().any(|known| class.ends_with(known)) {
+            continue;
+        }
+        if !has_only_passwords(module) {
+            return Err(SaslError::login(format!(
+                "unable to find LoginModule class: {class}. This server runs no Java code. It has \
+                 {KERBEROS_MODULE}, and takes a module with only the options user_NAME, username \
+                 and password for {DIGEST_MODULE}"
+            )));
+        }
+        log::warn!(
+            "The code of {class} does not run: its options count as those of {DIGEST_MODULE}"
+        );
     }
     Ok(modules.iter().find(|module| module.class == KERBEROS_MODULE))
+}
+
+fn has_only_passwords(module: &LoginModule) -> bool {
+    let is_plain = |key: &str| key.starts_with("user_") || ["username", "password"].contains(&key);
+    module.options().next().is_some() && module.options().all(|(key, _)| is_plain(key))
 }

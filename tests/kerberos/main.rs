@@ -5,6 +5,7 @@
 mod support;
 
 mod java_peer;
+mod login_files;
 mod logins;
 mod refusals;
 mod servers;

@@ -15,7 +15,8 @@ use crate::support::kerberos::Realm;
 use crate::support::server::{Setup, Target, TestServer, java_command, java_home, targets};
 use crate::support::{PATIENCE, wait_until};
 
-const PROVIDER: &str = "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
+pub const PROVIDER: &str =
+    "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
 const MODULE: &str = "com.sun.security.auth.module.Krb5LoginModule";
 
 /// A login configuration with one section and new keys for `principal`.
@@ -145,6 +146,69 @@ fn a_client_of_another_realm_needs_a_rule() {
         properties.push(format!("zookeeper.security.auth_to_local={rule}"));
         let ids = log_in(&start_with(Target::Zabkeeper, properties)).unwrap();
         assert!(ids.iter().any(|id| id.user == "ned@OTHER.TEST"), "{ids:?}");
+    });
+}
+
+/// What our shell answers to `whoami` with these properties, and without the realm's environment.
+fn who_am_i(server: &TestServer, properties: &[String]) -> String {
+    let flags: Vec<String> = properties.iter().map(|property| format!("-D{property}")).collect();
+    let mut shell = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
+    shell.args(["cli", "-server", &server.connect_string(), "whoami"]);
+    let flags = format!("{} -Dzookeeper.server.principal=zookeeper/localhost", flags.join(" "));
+    let output = shell.env("CLIENT_JVMFLAGS", flags).env("KRB5_CONFIG", "/dev/null").output();
+    format!("{:?}\n{}", output.unwrap(), server.log_tail())
+}
+
+#[test]
+fn the_default_realm_may_be_in_an_included_file() {
+    in_realm("servers::the_default_realm_may_be_in_an_included_file", "", |realm| {
+        let (parts, conf) = (realm.dir().join("parts"), realm.dir().join("including.conf"));
+        fs::create_dir(&parts).unwrap();
+        fs::copy(realm.krb5_conf(), parts.join("realm.conf")).unwrap();
+        fs::write(&conf, format!("includedir {}/\n", parts.display())).unwrap();
+        let [login, _] = properties(realm, &login_file(realm, "Server", "zookeeper/localhost"));
+        let client = properties(realm, &login_file(realm, "Client", "ida"));
+        for &target in targets() {
+            let conf = format!("java.security.krb5.conf={}", conf.display());
+            let answer = who_am_i(&start_with(target, vec![login.clone(), conf]), &client);
+            assert!(answer.contains("sasl: ida@ZAB.TEST"), "{target}: {answer}");
+        }
+    });
+}
+
+#[test]
+fn two_properties_take_the_place_of_krb5_conf() {
+    in_realm("servers::two_properties_take_the_place_of_krb5_conf", "", |realm| {
+        let conf = fs::read_to_string(realm.krb5_conf()).unwrap();
+        let kdc = conf.lines().find_map(|line| line.strip_prefix(" kdc = ")).unwrap();
+        let properties = |section, principal| {
+            let login = login_file(realm, section, principal);
+            vec![
+                format!("java.security.auth.login.config={}", login.display()),
+                "java.security.krb5.conf=/no/such/file".to_owned(),
+                "java.security.krb5.realm=ZAB.TEST".to_owned(),
+                format!("java.security.krb5.kdc={kdc}"),
+            ]
+        };
+        let server = start_with(Target::Zabkeeper, properties("Server", "zookeeper/localhost"));
+        let answer = who_am_i(&server, &properties("Client", "kim"));
+        assert!(answer.contains("sasl: kim@ZAB.TEST"), "{answer}");
+    });
+}
+
+#[test]
+fn rules_for_names_have_javas_dialect() {
+    in_realm("servers::rules_for_names_have_javas_dialect", "", |realm| {
+        let login = login_file(realm, "Server", "zookeeper/localhost");
+        let client = properties(realm, &login_file(realm, "Client", "joe"));
+        let rule = r"RULE:[1:$1.$0](\p{Lower}+\Q.\E.*)s/(?<first>\w)\w*\.ZAB.test|$/${first}_/g";
+        let rule = rule.replace("ZAB.test", "ZAB.TEST");
+        for &target in targets() {
+            let mut properties = properties(realm, &login).to_vec();
+            properties.push(format!("zookeeper.security.auth_to_local={rule}"));
+            let answer = who_am_i(&start_with(target, properties), &client);
+            assert!(answer.contains("sasl: j__@ZAB.TEST"), "{target}: {answer}");
+        }
     });
 }
 

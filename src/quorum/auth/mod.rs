@@ -156,7 +156,8 @@ fn section<'a>(
     configuration.section(name).ok_or_else(|| {
         SaslError::Login(format!(
             "SASL-authentication failed because the specified JAAS configuration section '{name}' \
-             could not be found."
+             could not be found. java.security.auth.login.config: {}",
+            configuration.describe_missing(name)
         ))
     })
 }

@@ -1,6 +1,6 @@
 //! The system's MIT Kerberos library, with safe types around the few functions that we need.
 //!
-//! The library is loaded when a login configuration asks for Kerberos. So zabkeeper needs neither
+//! The library is loaded only with a login configuration. So zabkeeper needs neither
 //! its headers to be built nor the library to run without Kerberos.
 //!
 //! The signatures and structures are those of MIT's `gssapi/gssapi.h` and `gssapi_ext.h`, whose
@@ -14,6 +14,7 @@
 
 use std::ffi::{CStr, c_char, c_int, c_void};
 use std::fmt;
+use std::mem::ManuallyDrop;
 use std::ptr::{null, null_mut};
 use std::slice;
 use std::sync::OnceLock;
@@ -23,6 +24,8 @@ use libloading::Library;
 use crate::sasl::SaslError;
 
 const LIBRARY: &str = "libgssapi_krb5.so.2";
+/// The library below that one.
+const KRB5_LIBRARY: &str = "libkrb5.so.3";
 
 /// `gss_name_t`, `gss_cred_id_t` or `gss_ctx_id_t`: a pointer that only the library looks behind.
 /// Null stands for none.
@@ -586,6 +589,50 @@ impl Drop for Output {
     fn drop(&mut self) {
         // SAFETY: this is the only owner. Null is allowed.
         unsafe { (self.functions.gss_release_buffer)(&mut 0, &mut self.buffer) };
+    }
+}
+
+/// `krb5_context`
+type Krb5Context = *mut c_void;
+type InitContext = unsafe extern "C" fn(*mut Krb5Context) -> i32;
+type FreeContext = unsafe extern "C" fn(Krb5Context);
+type GetRealm = unsafe extern "C" fn(Krb5Context, *mut *mut c_char) -> i32;
+type FreeRealm = unsafe extern "C" fn(Krb5Context, *mut c_char);
+
+/// The realm of this machine. Only the library knows all of `krb5.conf`: `include`, `includedir`, DNS.
+/// The signatures are those of `krb5/krb5.h`.
+///
+/// Errors: why there is none.
+pub(in crate::sasl) fn default_realm() -> Result<String, String> {
+    let missing = |error: libloading::Error| {
+        format!(
+            "the Kerberos library cannot be loaded: {error}. On Debian and Ubuntu: apt-get install \
+             libgssapi-krb5-2"
+        )
+    };
+    // SAFETY: the library's constructors only set up its own locks. It is never unloaded, because
+    // it keeps data for each thread.
+    let library = ManuallyDrop::new(unsafe { Library::new(KRB5_LIBRARY) }.map_err(missing)?);
+    // SAFETY: each type is the declaration in MIT's header. The context and the text, which ends with
+    // a NUL, are used only after a call has reported success, and are released once.
+    unsafe {
+        let init = *library.get::<InitContext>("krb5_init_context\0").map_err(missing)?;
+        let free = *library.get::<FreeContext>("krb5_free_context\0").map_err(missing)?;
+        let get_realm = *library.get::<GetRealm>("krb5_get_default_realm\0").map_err(missing)?;
+        let free_realm = *library.get::<FreeRealm>("krb5_free_default_realm\0").map_err(missing)?;
+        let (mut context, mut text) = (null_mut(), null_mut());
+        if init(&mut context) != 0 {
+            return Err(
+                "the Kerberos library cannot read krb5.conf or a file that it includes".into()
+            );
+        }
+        let realm = (get_realm(context, &mut text) == 0).then(|| {
+            let realm = CStr::from_ptr(text).to_string_lossy().into_owned();
+            free_realm(context, text);
+            realm
+        });
+        free(context);
+        realm.ok_or_else(|| "no krb5.conf has a default_realm".to_owned())
     }
 }
 
