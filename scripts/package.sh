@@ -203,6 +203,7 @@ make_debian_packages() {
 
   tree="$stage/zookeeperd"
   install -D -m 644 "$files/zookeeper.service" "$tree/usr/lib/systemd/system/zookeeper.service"
+  install -D -m 755 "$files/start-service.sh" "$tree/usr/libexec/zookeeper/start-service.sh"
   install -D -m 644 "$files/zookeeper.default" "$tree/etc/default/zookeeper"
   install -D -m 644 "$files/zookeeper.logrotate" "$tree/etc/logrotate.d/zookeeper"
   make_package zookeeperd "$tree" "zookeeper (= $deb_version)" \

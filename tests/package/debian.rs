@@ -58,25 +58,24 @@ fn packages(tree: &Tree) -> [String; 2] {
     ["zookeeper_", "zookeeperd_"].map(|name| tree.copy(&package(name, ".deb")))
 }
 
-/// Starts the server by the command line of the unit, as its user and with its environment.
 fn start_service(tree: &Tree) -> Server {
+    tree.serve(&service_command(tree), "/var/log/zookeeper/zookeeper.log")
+}
+
+/// The command line of the unit, as its user and with its environment.
+fn service_command(tree: &Tree) -> String {
     let unit = tree.run("cat /usr/lib/systemd/system/zookeeper.service");
     let values = |key: &str| -> Vec<String> {
         let lines = unit.lines().filter_map(|line| line.split_once('='));
         lines.filter(|(name, _)| *name == key).map(|(_, value)| value.to_owned()).collect()
     };
     let mut script = format!("set -a; {};", values("Environment").join(" "));
-    for file in values("EnvironmentFile") {
-        let file = file.trim_start_matches('-');
-        script.push_str(&format!(" if [ -e {file} ]; then . {file}; fi;"));
-    }
     let (user, command) = (&values("User")[0], &values("ExecStart")[0]);
     script.push_str(&format!(
         " set +a; umask {}; exec setpriv --reuid={user} --regid={user} --init-groups {command}",
         values("UMask")[0]
     ));
-    // systemd's way to write a dollar sign.
-    tree.serve(&script.replace("$$", "$"), "/var/log/zookeeper/zookeeper.log")
+    script
 }
 
 /// Gives the server a free port, as an administrator would. Returns the port.
@@ -152,7 +151,8 @@ fn user_of_debians_packages_loses_nothing() {
          update-alternatives --install /etc/zookeeper/conf zookeeper-conf /etc/zookeeper/conf_mine 50
          sed -i 's,^dataDir=.*,dataDir=/var/lib/zookeeper,' /etc/zookeeper/conf/zoo.cfg
          echo 7 >/etc/zookeeper/conf/myid
-         echo 'JAVA_OPTS=\"-Dzookeeper.admin.enableServer=false -Xmx1g\"' >>/etc/default/zookeeper",
+         echo 'HEAP=1g; export JAVA_OPTS=\"$JAVA_OPTS -Xmx$HEAP\"' >>/etc/default/zookeeper
+         printf 'JAVA_OPTS=\"$JAVA_OPTS -Dzookeeper.admin.enableServer=false\"\\r\\n' >>/etc/default/zookeeper",
     );
     let port = change_port(&tree, "/etc/zookeeper/conf/zoo.cfg");
 
@@ -165,4 +165,16 @@ fn user_of_debians_packages_loses_nothing() {
     server.stop();
     let log = fs::read_to_string(tree.path("var/log/zookeeper/zookeeper.log")).unwrap();
     assert!(log.contains("[myid:7]") && log.contains("-Xmx1g"), "{log}");
+
+    // Settings that would be lost end the service, with the code that systemd does not retry.
+    for (mistake, message) in [
+        ("echo 'JAVA_OPTS=-Da=b -Dc=d' >/etc/default/zookeeper", "line 1: a value with blanks"),
+        ("echo 'JAVA_OPTS=\"-Da=b' >/etc/default/zookeeper", "is no valid shell script"),
+        ("chmod 600 /etc/default/zookeeper", "chgrp zookeeper /etc/default/zookeeper"),
+    ] {
+        tree.run(mistake);
+        let ended = tree.command(&service_command(&tree)).output().unwrap();
+        let is_named = String::from_utf8_lossy(&ended.stderr).contains(message);
+        assert!(ended.status.code() == Some(2) && is_named, "{mistake}: {ended:?}");
+    }
 }

@@ -1,0 +1,38 @@
+#!/bin/sh
+# The command of zookeeper.service. Its two files of settings are shell scripts, as for Debian's package of
+# Java's server: they may use "export" and other variables, which systemd's EnvironmentFile= would misread.
+
+# Exit code 2 keeps systemd from trying again. To go on might mean a server without its logins.
+refuse() {
+  echo "zookeeper.service: $*" >&2
+  exit 2
+}
+
+check() { # FILE
+  [ -r "$1" ] || refuse "the user $(id -un) cannot read $1. Run: chgrp $(id -gn) $1; chmod g+r $1"
+  sh -n "$1" || refuse "$1 is no valid shell script"
+  # systemd takes this for one value. A shell runs the second word as a command, and sets nothing.
+  line="$(grep -n -m 1 -E "^[[:space:]]*(export[[:space:]]+)?[A-Za-z0-9_]+=[^\"'\`([:space:]]*[[:space:]]+-" "$1")"
+  [ -z "$line" ] || refuse "$1, line ${line%%:*}: a value with blanks needs quotes"
+}
+
+# What "systemctl edit" has set. Debian's first file would empty it.
+unit_options="$JAVA_OPTS"
+JAVA_OPTS=
+
+for file in /etc/zookeeper/conf/environment /etc/default/zookeeper; do
+  [ -e "$file" ] || continue
+  check "$file"
+  # Without the byte order mark and the line ends of Windows.
+  settings="$(sed '1s/^\xef\xbb\xbf//; s/\r$//' "$file")"
+  set -a
+  eval "$settings"
+  set +a
+done
+
+set -f # "4lw.commands.whitelist=*" is no pattern for files.
+# The log is opened as the server's user. systemd would do it as root, and follow a link that the server has
+# put there.
+# shellcheck disable=SC2086 # Words on purpose.
+exec /usr/bin/zabkeeper server "$ZOOCFG" "-Dzookeeper.log.dir=$ZOO_LOG_DIR" \
+  "-Dzookeeper.root.logger=$ZOO_LOG4J_PROP" $unit_options $JAVA_OPTS >>"$ZOO_LOG_DIR/zookeeper.log"
