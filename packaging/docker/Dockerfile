@@ -10,9 +10,9 @@ RUN /source/scripts/package.sh --output /packages \
     && tar -xzf /packages/zabkeeper-*.tar.gz -C /zabkeeper --strip-components=1
 
 FROM debian:bookworm-slim AS zabkeeper
-# nc is for health checks; the library is for Kerberos.
+# nc, wget, curl and ps are for the health checks that were written for other images; the library is for Kerberos.
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends libgssapi-krb5-2 netcat-openbsd \
+    && apt-get install -y --no-install-recommends curl libgssapi-krb5-2 netcat-openbsd procps wget \
     && rm -rf /var/lib/apt/lists/*
 ENV ZOO_CONF_DIR=/conf \
     ZOO_DATA_DIR=/data \
@@ -40,20 +40,12 @@ FROM zabkeeper AS bitnami
 RUN apt-get update \
     && apt-get install -y --no-install-recommends openssl \
     && rm -rf /var/lib/apt/lists/*
-# The second half has the defaults that differ from those of the official image.
 ENV ZOO_CONF_DIR=/opt/bitnami/zookeeper/conf \
     ZOO_DATA_DIR=/bitnami/zookeeper/data \
     ZOO_DATA_LOG_DIR= \
     ZOO_LOG_DIR=/opt/bitnami/zookeeper/logs \
     ZOOCFGDIR=/opt/bitnami/zookeeper/conf \
-    ZOO_ENABLE_ADMIN_SERVER=no \
-    ZOO_ADMIN_SERVER_ADDRESS=127.0.0.1 \
-    ZOO_INIT_LIMIT=10 \
-    ZOO_SYNC_LIMIT=5 \
-    ZOO_4LW_COMMANDS_WHITELIST="srvr, mntr" \
-    ZOO_MAX_SESSION_TIMEOUT=40000 \
-    ZOO_SERVERS=localhost:2888:3888 \
-    ZOO_CFG_electionPortBindRetry=0
+    ZABKEEPER_IMAGE=bitnami
 RUN mkdir -p /bitnami/zookeeper /opt/bitnami/zookeeper/conf /opt/bitnami/zookeeper/logs \
     && chown zookeeper:0 /bitnami/zookeeper /opt/bitnami/zookeeper/* \
     && chmod 775 /bitnami/zookeeper /opt/bitnami/zookeeper/* \
@@ -69,7 +61,7 @@ FROM pravega/zookeeper:0.2.15 AS operator
 
 FROM zabkeeper AS pravega
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends curl dnsutils procps socat \
+    && apt-get install -y --no-install-recommends dnsutils socat \
     && rm -rf /var/lib/apt/lists/*
 COPY --from=operator /usr/local/bin/zookeeper*.sh /usr/local/bin/
 COPY packaging/docker/pravega-java.sh /usr/local/bin/java

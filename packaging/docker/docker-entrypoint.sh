@@ -7,24 +7,57 @@ set -f # "4lw.commands.whitelist=*" is no pattern for files.
 
 note() { echo "docker-entrypoint.sh: $*" >&2; }
 
-# NAME_FILE=FILE means NAME=(content of the file), so that passwords are in no environment.
+is_bitnami() { [ "${ZABKEEPER_IMAGE:-}" = bitnami ]; }
+
+# NAME_FILE=FILE means NAME=(content of the file), so that passwords are in no environment. That holds only
+# for the variables of this script: ZOO_LOG_FILE and others name a file of their own.
 read_files() {
   local variable
-  for variable in "${!ZOO_@}"; do
-    case "$variable" in
-      *_KEYSTORE_FILE | *_TRUSTSTORE_FILE) ;; # These name the file itself.
-      *_FILE)
-        export "${variable%_FILE}=$(<"${!variable}")"
-        unset "$variable"
-        ;;
+  for variable in "${!ZOO_@}" "${!JVMFLAGS_@}"; do
+    if [[ "$variable" != *_FILE || -z "${!variable}" ]]; then continue; fi
+    case "${variable%_FILE}" in
+      ZOO_TLS_*STORE) continue ;;
+      JVMFLAGS | ZOO_*_DIR | ZOO_MY_ID | ZOO_SERVERS | ZOO_SERVER_* | ZOO_CLIENT_* | ZOO_QUORUM_*) ;;
+      ZOO_ENABLE_* | ZOO_*_ENABLED | ZOO_*_NUMBER | ZOO_*_LIMIT | ZOO_MAX_* | ZOO_AUTOPURGE_*) ;;
+      ZOO_TLS_* | ZOO_CFG_* | ZOO_ADMIN_SERVER_ADDRESS | ZOO_4LW_COMMANDS_WHITELIST | ZOO_FIPS_MODE) ;;
+      ZOO_TICK_TIME | ZOO_LOG_LEVEL | ZOO_PEER_TYPE | ZOO_PRE_ALLOC_SIZE | ZOO_SNAPCOUNT | ZOO_HC_TIMEOUT) ;;
+      *) continue ;;
     esac
+    if [ -r "${!variable}" ]; then
+      export "${variable%_FILE}=$(<"${!variable}")"
+      unset "$variable"
+    else
+      note "$variable is ignored: cannot read ${!variable}"
+    fi
   done
+}
+
+# Gives each setting one variable. Where the two images have different names, that of this image counts.
+choose_variables() {
+  admin="$(truth "${ZOO_ENABLE_ADMIN_SERVER:-}")"
+  if is_bitnami; then
+    id="${ZOO_SERVER_ID:-${ZOO_MY_ID:-}}"
+    admin="${admin:-${ZOO_ADMINSERVER_ENABLED:-false}}"
+    retain_count="${ZOO_AUTOPURGE_RETAIN_COUNT:-${ZOO_AUTOPURGE_SNAPRETAINCOUNT:-3}}"
+    purge_interval="${ZOO_AUTOPURGE_INTERVAL:-${ZOO_AUTOPURGE_PURGEINTERVAL:-0}}"
+    : "${ZOO_INIT_LIMIT:=10}" "${ZOO_SYNC_LIMIT:=5}" "${ZOO_MAX_SESSION_TIMEOUT:=40000}"
+    : "${ZOO_ADMIN_SERVER_ADDRESS:=127.0.0.1}" "${ZOO_4LW_COMMANDS_WHITELIST:=srvr, mntr}"
+    : "${ZOO_CFG_electionPortBindRetry=0}"
+  else
+    id="${ZOO_MY_ID:-${ZOO_SERVER_ID:-}}"
+    admin="${ZOO_ADMINSERVER_ENABLED:-${admin:-true}}"
+    retain_count="${ZOO_AUTOPURGE_SNAPRETAINCOUNT:-${ZOO_AUTOPURGE_RETAIN_COUNT:-3}}"
+    purge_interval="${ZOO_AUTOPURGE_PURGEINTERVAL:-${ZOO_AUTOPURGE_INTERVAL:-0}}"
+    : "${ZOO_SERVERS:=server.1=localhost:2888:3888;${ZOO_PORT_NUMBER:-2181}}"
+  fi
 }
 
 # An empty ZOO_DATA_LOG_DIR means that the log is beside the snapshots.
 choose_directories() {
   : "${ZOO_CONF_DIR:=/conf}" "${ZOO_DATA_DIR:=/data}" "${ZOO_DATA_LOG_DIR=/datalog}" "${ZOO_LOG_DIR:=/logs}"
-  export ZOOCFGDIR="$ZOO_CONF_DIR" ZOO_LOG_DIR
+  # The official image lets ZOOCFGDIR name a mounted configuration.
+  if is_bitnami || [ ! -f "${ZOOCFGDIR:-$ZOO_CONF_DIR}/${ZOOCFG:-zoo.cfg}" ]; then ZOOCFGDIR="$ZOO_CONF_DIR"; fi
+  export ZOOCFGDIR="${ZOOCFGDIR:-$ZOO_CONF_DIR}" ZOO_LOG_DIR
   # An empty server beside somebody's data would look like a loss.
   if [ "$ZOO_DATA_DIR" = /data ] && [ -d /bitnami/zookeeper/data/version-2 ]; then
     note "the volume of Bitnami's image has data, which this server would not use."
@@ -34,8 +67,15 @@ choose_directories() {
   mkdir -p "$ZOO_CONF_DIR" "$ZOO_DATA_DIR" "${ZOO_DATA_LOG_DIR:-$ZOO_DATA_DIR}" "$ZOO_LOG_DIR"
 }
 
+# The lines of zoo.cfg.
+lines=()
+
+# Adds a line, or replaces the one with this key.
 put() { # KEY VALUE
-  if [ -n "$2" ]; then echo "$1=$2"; fi
+  local n=0
+  if [ -z "$2" ]; then return 0; fi
+  while [[ "$n" -lt "${#lines[@]}" && "${lines[n]}" != "$1="* ]]; do n=$((n + 1)); done
+  lines[n]="$1=$2"
 }
 
 # Bitnami's variables say yes and no.
@@ -47,31 +87,26 @@ truth() { # VALUE
   esac
 }
 
-# Complete lines server.N as in the official image, or Bitnami's host:port:port[:role][::N] without a port for
-# clients, of which a single one means a standalone server.
+# A word with "=" is a line, as in the official image. The others are Bitnami's lists of
+# host:port:port[:role][::N] without a port for clients, of which a single one means a standalone server.
 put_servers() {
-  local port="${ZOO_PORT_NUMBER:-2181}" server id=0
-  case "${ZOO_SERVERS:-}" in
-    '')
-      echo "server.1=localhost:2888:3888;$port"
-      return 0
-      ;;
-    server.*)
-      # shellcheck disable=SC2086 # Words on purpose.
-      printf '%s\n' $ZOO_SERVERS
-      return 0
-      ;;
-  esac
-  # shellcheck disable=SC2086 # Words on purpose.
-  set -- ${ZOO_SERVERS//[;,]/ }
-  put clientPort "$port"
-  if [ "$#" -eq 1 ]; then return 0; fi
-  for server; do
-    id=$((id + 1))
-    case "$server" in
-      *::*) echo "server.${server##*::}=${server%::*};$port" ;;
-      *) echo "server.$id=$server;$port" ;;
+  local port="${ZOO_PORT_NUMBER:-2181}" word server members=() n=0
+  for word in ${ZOO_SERVERS:-}; do
+    # shellcheck disable=SC2206 # Words on purpose.
+    case "$word" in
+      *=* | '#'*) lines+=("$word") n=$((n + 1)) ;;
+      *) members+=(${word//[;,]/ }) ;;
     esac
+  done
+  if [ "${#members[@]}" -gt 0 ] || { is_bitnami && [ "$n" -eq 0 ]; }; then put clientPort "$port"; fi
+  if [ "${#members[@]}" -lt 2 ]; then return 0; fi
+  for n in "${!members[@]}"; do
+    server="${members[n]}"
+    if [[ "$server" =~ ::[0-9]+$ ]]; then
+      put "server.${server##*::}" "${server%::*};$port"
+    else
+      put "server.$((n + 1))" "$server;$port"
+    fi
   done
 }
 
@@ -92,16 +127,17 @@ put_settings() {
   put tickTime "${ZOO_TICK_TIME:-2000}"
   put initLimit "${ZOO_INIT_LIMIT:-5}"
   put syncLimit "${ZOO_SYNC_LIMIT:-2}"
-  put autopurge.snapRetainCount "${ZOO_AUTOPURGE_RETAIN_COUNT:-${ZOO_AUTOPURGE_SNAPRETAINCOUNT:-3}}"
-  put autopurge.purgeInterval "${ZOO_AUTOPURGE_INTERVAL:-${ZOO_AUTOPURGE_PURGEINTERVAL:-0}}"
+  put autopurge.snapRetainCount "$retain_count"
+  put autopurge.purgeInterval "$purge_interval"
   put maxClientCnxns "${ZOO_MAX_CLIENT_CNXNS:-60}"
   put standaloneEnabled "${ZOO_STANDALONE_ENABLED:-true}"
-  put admin.enableServer "$(truth "${ZOO_ENABLE_ADMIN_SERVER:-${ZOO_ADMINSERVER_ENABLED:-true}}")"
+  put admin.enableServer "$admin"
   put_servers
   put 4lw.commands.whitelist "${ZOO_4LW_COMMANDS_WHITELIST:-}"
 
   put admin.serverAddress "${ZOO_ADMIN_SERVER_ADDRESS:-}"
   put admin.serverPort "${ZOO_ADMIN_SERVER_PORT_NUMBER:-}"
+  put fips-mode "$(truth "${ZOO_FIPS_MODE:-}")"
   put log.level "${ZOO_LOG_LEVEL:-}"
   put maxCnxns "${ZOO_MAX_CNXNS:-}"
   put maxSessionTimeout "${ZOO_MAX_SESSION_TIMEOUT:-}"
@@ -139,7 +175,7 @@ put_settings() {
     if [ "$key" != EXTRA ]; then put "${key//_/.}" "${!variable}"; fi
   done
   # shellcheck disable=SC2086 # Words on purpose.
-  if [ -n "${ZOO_CFG_EXTRA:-}" ]; then printf '%s\n' $ZOO_CFG_EXTRA; fi
+  printf '%s\n' "${lines[@]}" ${ZOO_CFG_EXTRA:-}
 }
 
 # A section of the login configuration. Users and passwords are lists.
@@ -186,7 +222,7 @@ make_file() { # FILE FUNCTION
 }
 
 configure() {
-  local config="$ZOO_CONF_DIR/zoo.cfg" logins="$ZOO_CONF_DIR/zoo_jaas.conf" id
+  local config="$ZOO_CONF_DIR/zoo.cfg" logins="$ZOO_CONF_DIR/zoo_jaas.conf"
   if [ ! -f "$config" ]; then
     case "$(truth "${ZOO_ENABLE_AUTH:-}") $(truth "${ZOO_ENABLE_QUORUM_AUTH:-}")" in
       *true*) make_file "$logins" put_logins ;;
@@ -195,16 +231,30 @@ configure() {
       make_file "$ZOO_CONF_DIR/java.env" put_client_flags
     fi
     make_file "$config" put_settings
+  elif is_bitnami && [ -n "${ZOO_PEER_TYPE:-}" ] && ! grep -qxF "peerType=$ZOO_PEER_TYPE" "$config"; then
+    # The one variable that Bitnami's image also puts into a mounted file.
+    mapfile -t lines <"$config"
+    put peerType "$ZOO_PEER_TYPE"
+    printf '%s\n' "${lines[@]}" >"$config"
   fi
   if [ -f "$logins" ]; then
     export SERVER_JVMFLAGS="-Djava.security.auth.login.config=$logins ${SERVER_JVMFLAGS:-}"
   fi
-  id="${ZOO_MY_ID:-${ZOO_SERVER_ID:-}}"
   if [ ! -f "$ZOO_DATA_DIR/myid" ]; then
     echo "${id:-1}" >"$ZOO_DATA_DIR/myid"
   elif [ -n "$id" ] && [ "$id" != "$(<"$ZOO_DATA_DIR/myid")" ]; then
     note "this is server $(<"$ZOO_DATA_DIR/myid") by $ZOO_DATA_DIR/myid, and not $id as the environment says"
   fi
+}
+
+# Bitnami's image starts server 1 once more to set these ACLs, if its data directory is empty.
+warn_of_open_root() {
+  local users acl
+  read -r -a users <<<"${ZOO_SERVER_USERS//[;,]/ }"
+  printf -v acl 'sasl:%s:cdrwa,' "${users[@]}"
+  note "WARNING: ZOO_ENABLE_AUTH sets no ACLs here. Until / has one, clients without a login can create nodes."
+  note "Unless that is done: for node in / /zookeeper /zookeeper/quota;" \
+    "do zkCli.sh -server localhost:${ZOO_PORT_NUMBER:-2181} setAcl \$node ${acl%,}; done"
 }
 
 # Bitnami's name for the command.
@@ -221,5 +271,7 @@ if [ "${1:-}" = zkServer.sh ] && [ "$(id -u)" -eq 0 ]; then
     note "some files keep their owner"
   exec setpriv --reuid=zookeeper --regid=zookeeper --init-groups "$0" "$@"
 fi
+choose_variables
 configure
+if [[ "$(truth "${ZOO_ENABLE_AUTH:-}")" = true && -n "${ZOO_SERVER_USERS:-}" ]]; then warn_of_open_root; fi
 exec "$@"

@@ -65,6 +65,9 @@ fn bitnamis_chart_gets_what_it_expects() {
     let status = fs::read_to_string(format!("/proc/{}/status", server.process.id())).unwrap();
     assert!(status.contains("Uid:\t1001\t1001\t"), "{status}");
 
+    let log = image.run("cat /server.out");
+    assert!(log.contains("setAcl $node sasl:carol:cdrwa,sasl:dave:cdrwa;"), "{log}");
+
     const PROBE: &str = "/opt/bitnami/scripts/zookeeper/healthcheck.sh";
     image.tree.run(&in_pod(PROBE));
     let shell = image.tree.run(&in_pod(&format!("zkCli.sh -server localhost:{clients} whoami")));

@@ -61,6 +61,62 @@ fn official_variables_give_the_official_configuration() {
     assert_eq!((settings.as_str(), id.as_str()), (expected, "2\n"));
 }
 
+/// The lines after those that every configuration of the stage `zabkeeper` begins with.
+fn servers(variables: &[(&str, &str)]) -> String {
+    let (settings, ..) = configure("zabkeeper", variables);
+    settings.split_once("admin.enableServer=true\n").unwrap().1.to_owned()
+}
+
+#[test]
+fn each_word_of_the_servers_shows_which_image_it_is_for() {
+    let two = "server.1=a:2888:3888;2181\nserver.2=b:2888:3888;2181\n";
+    for (words, expected) in [
+        (" server.1=a:2888:3888;2181  server.2=b:2888:3888;2181 ", two),
+        ("\nserver.1=a:2888:3888;2181\n\tserver.2=b:2888:3888;2181\n", two),
+        ("clientPort=1 server.1=a:2:3", "clientPort=1\nserver.1=a:2:3\n"),
+        ("group.1=1:2 server.1=[::1]:2:3|a:2:3", "group.1=1:2\nserver.1=[::1]:2:3|a:2:3\n"),
+        (" ", ""),
+        (
+            "server.test:2:3, [::1]:2:3",
+            "clientPort=2181\nserver.1=server.test:2:3;2181\nserver.2=[::1]:2:3;2181\n",
+        ),
+    ] {
+        assert_eq!(servers(&[("ZOO_SERVERS", words)]), expected, "{words:?}");
+    }
+}
+
+#[test]
+fn only_known_variables_come_from_files() {
+    let names = ["ZOO_LOG_FILE", "ZOO_CONF_FILE", "ZOO_PID_FILE", "ZOO_CLIENT_PASSWORD_FILE"];
+    for stage in ["zabkeeper", "bitnami"] {
+        for value in ["no-such-file", ""] {
+            assert_eq!(configure(stage, &names.map(|name| (name, value))), configure(stage, &[]));
+        }
+    }
+}
+
+#[test]
+fn the_variables_of_the_own_image_win_and_no_key_comes_twice() {
+    let variables = [
+        ("ZOO_MY_ID", "2"),
+        ("ZOO_SERVER_ID", "3"),
+        ("ZOO_AUTOPURGE_PURGEINTERVAL", "2"),
+        ("ZOO_AUTOPURGE_INTERVAL", "3"),
+        ("ZOO_CFG_maxClientCnxns", "9"),
+        ("ZOO_FIPS_MODE", "no"),
+    ];
+    for (stage, number) in [("zabkeeper", 2), ("bitnami", 3)] {
+        let (settings, id, _) = configure(stage, &variables);
+        assert_eq!(id, format!("{number}\n"));
+        let expected = format!("purgeInterval={number}\nmaxClientCnxns=9\n");
+        assert!(settings.contains(&expected) && settings.contains("fips-mode=false"), "{settings}");
+        assert_eq!(settings.matches("maxClientCnxns").count(), 1, "{settings}");
+    }
+    // An empty variable is no variable there.
+    let empty = [("ZOO_SERVERS", ""), ("ZOO_INIT_LIMIT", ""), ("ZOO_ENABLE_ADMIN_SERVER", "")];
+    assert_eq!(configure("bitnami", &empty), configure("bitnami", &[]));
+}
+
 #[test]
 fn bitnamis_image_has_its_own_defaults() {
     let (settings, id, logins) = configure("bitnami", &[]);
