@@ -213,10 +213,13 @@ fn add(
 ) {
     let direction = task.direction.to_possible_value();
     let direction = direction.as_ref().map_or("", |value| value.get_name());
-    let replay = format!(
+    let mut replay = format!(
         "zabkeeper compare data-dirs --case {} --direction {direction} --seed {} {sides}",
         task.case.name, task.seed
     );
+    if let Ok(Findings { kept_dir: Some(dir), .. }) = &found {
+        replay = format!("{replay} # the files of this run are kept in {}", dir.display());
+    }
     let difference = |place: String, mismatch: Mismatch, deliberate: &str| Difference {
         kind: KIND.into(),
         name: row.name.clone(),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
@@ -37,6 +38,9 @@ pub struct Findings {
     pub mismatches: Vec<(String, Mismatch)>,
     /// The deliberate differences: the entry's id, the place and the difference.
     pub deliberate: Vec<(&'static str, String, Mismatch)>,
+    /// The data and the servers' logs, if there are unexplained differences. These may depend on
+    /// timing, and not show again.
+    pub kept_dir: Option<PathBuf>,
 }
 
 impl Findings {
@@ -75,26 +79,52 @@ struct Stop<'a> {
     mismatches: String,
 }
 
-/// Hands a directory along the route: each server runs some history and ends, and the next one is
-/// compared.
-pub(super) fn hand_over(
+/// [`hand_over`] or [`stream`]. Gets the first server running, and those that follow it.
+type Journey = fn(&Case, &mut Server, &[&Implementation], u64, &mut Findings) -> anyhow::Result<()>;
+
+/// Runs a journey in a new directory, which stays if anything goes wrong.
+pub(super) fn travel(
+    journey: Journey,
     case: &Case,
     route: &[&Implementation],
     seed: u64,
     findings: &mut Findings,
 ) -> anyhow::Result<()> {
-    let mut route = route.iter().enumerate();
-    let Some((_, first)) = route.next() else { return Ok(()) };
+    let Some((first, later)) = route.split_first() else { return Ok(()) };
     // Owns the directory, and outlives the servers that run in it.
     let mut home = Server::start(first, &case.setup())?;
+    let result = journey(case, &mut home, later, seed, findings);
+    if result.is_ok() && findings.mismatches.is_empty() {
+        return result;
+    }
+    // Under its own name it would be removed with the server.
+    let kept = home.dir().with_extension("kept");
+    if let Err(error) = std::fs::rename(home.dir(), &kept) {
+        log::warn!("Cannot keep {}: {error}", home.dir().display());
+        return result;
+    }
+    let kept = findings.kept_dir.insert(kept);
+    result.with_context(|| format!("the files are kept in {}", kept.display()))
+}
+
+/// Hands a directory along the route: each server runs some history and ends, and the next one is
+/// compared.
+pub(super) fn hand_over(
+    case: &Case,
+    home: &mut Server,
+    later: &[&Implementation],
+    seed: u64,
+    findings: &mut Findings,
+) -> anyhow::Result<()> {
+    let first = home.implementation().clone();
     let mut dice = Dice::new(seed);
-    let mut stop = Stop::new(case, &mut home, 0, first);
+    let mut stop = Stop::new(case, home, 0, &first);
     let mut lasting = Session::open(stop.server.addr(), 120_000)?;
     lasting.create("/lasting", Some(b"e"), Acl::open_unsafe(), 1)?;
     lasting.create(LOST, None, Acl::open_unsafe(), 0)?;
     let mut carried = stop.act_and_end(lasting, &mut dice, findings)?;
     let dir = home.dir().to_owned();
-    for (n, implementation) in route {
+    for (n, implementation) in (1..).zip(later) {
         let mut guest = Server::on_dir(&dir, implementation, &case.setup());
         let mut stop = Stop::new(case, &mut guest, n, implementation);
         if !stop.start(findings)? {
@@ -198,11 +228,12 @@ impl<'a> Stop<'a> {
 
     /// Wrong digests are a bug of one of the two servers, with one exception: Java reads the digest
     /// of a snapshot while the next transaction may already be partly applied. Then its snapshot is
-    /// ahead of its digest until that transaction is replayed.
+    /// ahead of its digest until that transaction is replayed. A server counts that once for
+    /// the snapshot's digest, and again if it replays the transaction that the digest belongs to.
     fn compare_digests(&mut self, from_java: bool, findings: &mut Findings) -> anyhow::Result<()> {
         self.mismatches = mismatching_digests(self.addr())?;
         let what = "mismatching digests";
-        if from_java && self.mismatches == "1" {
+        if from_java && matches!(self.mismatches.as_str(), "1" | "2") {
             findings.compared += 1;
             let (before, after) = ("0".to_owned(), self.mismatches.clone());
             let mismatch = Mismatch { what: what.to_owned(), before, after };
@@ -316,17 +347,15 @@ fn zxid(addr: SocketAddr) -> anyhow::Result<String> {
 /// ones, without a hole, and each node as it was acknowledged.
 pub(super) fn stream(
     case: &Case,
-    route: &[&Implementation],
+    home: &mut Server,
+    later: &[&Implementation],
     seed: u64,
     findings: &mut Findings,
 ) -> anyhow::Result<()> {
-    let mut route = route.iter().enumerate();
-    let Some((_, first)) = route.next() else { return Ok(()) };
-    let mut home = Server::start(first, &case.setup())?;
-    let mut acknowledged = write_until_killed(&mut home, seed)?;
-    let mut wrote_java = matches!(first, Implementation::Java { .. });
+    let mut acknowledged = write_until_killed(home, seed)?;
+    let mut wrote_java = matches!(home.implementation(), Implementation::Java { .. });
     let dir = home.dir().to_owned();
-    for (n, implementation) in route {
+    for (n, implementation) in (1..).zip(later) {
         let mut guest = Server::on_dir(&dir, implementation, &case.setup());
         let mut stop = Stop::new(case, &mut guest, n, implementation);
         if !stop.start(findings)? {

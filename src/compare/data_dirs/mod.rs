@@ -64,8 +64,8 @@ pub fn run_case(
     let mut findings = Findings::default();
     let route = direction.route(left, right);
     match case.kind {
-        Kind::HandOver => journey::hand_over(case, &route, seed, &mut findings)?,
-        Kind::Stream => journey::stream(case, &route, seed, &mut findings)?,
+        Kind::HandOver => journey::travel(journey::hand_over, case, &route, seed, &mut findings)?,
+        Kind::Stream => journey::travel(journey::stream, case, &route, seed, &mut findings)?,
         Kind::Records => records::compare_records(case, left, right, seed, &mut findings)?,
     }
     Ok(findings)
