@@ -30,6 +30,7 @@ mod kerberos;
 mod leader_sync;
 mod learner_sync;
 mod load;
+mod long_logs;
 mod member_crashes;
 mod member_files;
 mod member_origins;
