@@ -47,9 +47,12 @@ apt_install() { # PACKAGE...
     apt-get install -y -qq --no-install-recommends "$@" </dev/null >&2
 }
 
-# A C compiler and make: rustc links with cc, and jemalloc is built from its source.
+# A C compiler and make: rustc links with cc, and jemalloc is built from its source. OpenSSL 3 with
+# its headers, which pkg-config finds unless OPENSSL_DIR names them.
 ensure_compiler() {
-  { type -P cc && type -P make; } >/dev/null || apt_install build-essential
+  { type -P cc && type -P make; } >/dev/null || apt_install build-essential || return 1
+  [ -n "${OPENSSL_DIR:-}" ] || pkg-config --atleast-version=3 openssl 2>/dev/null ||
+    apt_install libssl-dev pkg-config
 }
 
 rust_wanted() {

@@ -37,12 +37,14 @@ const LINES_MAX: usize = 900;
 const TABLES: &[&str] = &[];
 
 /// The only files with unsafe code.
-const UNSAFE_ALLOWED: [&str; 5] = [
+const UNSAFE_ALLOWED: [&str; 7] = [
     "src/common/allocator.rs",
     "src/common/priority.rs",
     "src/common/program_pages.rs",
     "src/persistence/mapped_file.rs",
     "src/sasl/gssapi/library.rs",
+    "src/tls/library.rs",
+    "src/tls/pkcs12.rs",
 ];
 
 /// The files that may name a socket's type: the connection itself, a listener that reads first

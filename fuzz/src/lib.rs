@@ -266,7 +266,7 @@ pub fn stores(data: &[u8]) {
     let parse = |file: &[u8]| {
         for store_type in [StoreType::Pem, StoreType::Binary] {
             if let Ok(store) = parse_key_store(file, store_type, PASSWORD) {
-                assert!(!store.chain.is_empty());
+                assert!(!store.entries[0].chain().is_empty());
             }
             if let Ok(certificates) = parse_trust_store(file, store_type, PASSWORD) {
                 assert!(!certificates.is_empty());

@@ -5,6 +5,7 @@
 //! the lock of the outgoing records until they have left. Only one thread sends at a time anyway
 //! (see [`send_queue`](super::send_queue)).
 
+use std::cell::Cell;
 use std::io::{self, BufRead as _, ErrorKind, IoSlice, Read, Write};
 use std::num::NonZero;
 use std::sync::LazyLock;
@@ -12,11 +13,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
-use rustls::Connection;
 use rustls::pki_types::CertificateDer;
+use rustls::server::{Acceptor, ClientHello};
+use rustls::{Connection, ServerConfig};
 
 use super::sync::{Mutex, Rank};
-use super::turns::Turns;
+use super::turns::{Turn, Turns};
 
 /// The number of bytes that are read from the socket at once. The buffer is on the reader's stack.
 const READ_BYTES: usize = 4096;
@@ -33,6 +35,50 @@ const SPARE_BYTES: usize = 1024;
 /// there are cores, or the threads that serve other clients would wait for theirs.
 static TURNS: LazyLock<Turns> =
     LazyLock::new(|| Turns::new(available_parallelism().map_or(1, NonZero::get)));
+
+thread_local! {
+    /// The turn of this thread's handshake. `rustls` has no other way to hand it to a verifier.
+    static TURN: Cell<Option<Turn<'static>>> = const { Cell::new(None) };
+}
+
+/// Lets other handshakes compute. A verifier calls this before it waits for another server.
+pub fn leave_handshake_turn() {
+    TURN.set(None);
+}
+
+fn in_turn<T>(compute: impl FnOnce() -> T) -> T {
+    TURN.set(Some(TURNS.take()));
+    let result = compute();
+    leave_handshake_turn();
+    result
+}
+
+/// Reads a client's hello, and begins a session with the configuration for it. Reads of the socket
+/// must end at a deadline.
+pub(super) fn accept(
+    socket: &mut (impl Read + Write),
+    config: impl FnOnce(ClientHello<'_>) -> ServerConfig,
+) -> io::Result<Connection> {
+    let mut acceptor = Acceptor::default();
+    let accepted = loop {
+        match acceptor.read_tls(socket) {
+            Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
+            Err(error) if error.kind() != ErrorKind::Interrupted => return Err(error),
+            _ => {}
+        }
+        if let Some(accepted) = acceptor.accept().transpose() {
+            break accepted;
+        }
+    };
+    let session = accepted.and_then(|accepted| {
+        let config = config(accepted.client_hello());
+        in_turn(|| accepted.into_connection(config.into()))
+    });
+    session.map(Connection::from).map_err(|(error, mut alert)| {
+        let _ = alert.write_all(socket); // The handshake has failed in any case.
+        io::Error::new(ErrorKind::InvalidData, error)
+    })
+}
 
 /// Does the handshake over a socket whose reads and writes wait as long as `set_timeout` says. The
 /// other side gets the alert that explains a failure.
@@ -62,10 +108,7 @@ pub(super) fn handshake(
             Err(error) if error.kind() == ErrorKind::Interrupted => continue,
             Err(error) => return Err(error),
         };
-        let turn = TURNS.take();
-        let result = records.receive(bytes.get(..received).unwrap_or_default());
-        drop(turn);
-        if let Err(error) = result {
+        if let Err(error) = in_turn(|| records.receive(&bytes[..received])) {
             let mut alert = Vec::new();
             if records.take_records(&mut alert).is_ok() {
                 let _ = socket.write_all(&alert); // The handshake has failed in any case.

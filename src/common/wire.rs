@@ -16,11 +16,13 @@ use std::time::{Duration, Instant};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use rustix::net::{RecvFlags, SendAncillaryBuffer, SendFlags, send, sendmsg};
-use rustls::Connection;
 use rustls::pki_types::CertificateDer;
+use rustls::server::ClientHello;
+use rustls::{Connection, ServerConfig};
 use socket2::{SockRef, Socket};
 
-use super::tls_session::{Framing, TlsSession, handshake};
+pub use super::tls_session::leave_handshake_turn;
+use super::tls_session::{Framing, TlsSession, accept, handshake};
 
 /// A handle of the connection; dropping the last one closes it. Clones share the connection. One
 /// thread may read while another writes.
@@ -112,6 +114,16 @@ impl Wire {
         self.set_read_timeout(None)?;
         self.set_write_timeout(None)?;
         self.inner.tls.set(session).map_err(|_| io::Error::other("a second TLS session"))
+    }
+
+    /// As [`Wire::start_tls`], for a server whose configuration depends on the client's hello.
+    pub fn accept_tls(
+        &self,
+        config: impl FnOnce(ClientHello<'_>) -> ServerConfig,
+        deadline: Instant,
+    ) -> io::Result<()> {
+        // At most an alert is written before `start_tls` sets the timeouts, which never waits.
+        self.start_tls(accept(&mut Patient(self, deadline), config)?, deadline)
     }
 
     /// Tells whether this side has ended the connection.

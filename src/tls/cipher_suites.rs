@@ -72,6 +72,7 @@ impl Offer {
             let why = "none of these cipher suites is for a version of TLS that the port takes";
             return Err(TlsError::of_value(settings, "ciphersuites", names, why));
         }
+        offer.suites.retain(|suite| offer.versions.contains(&suite.version()));
         Ok(offer)
     }
 }
@@ -83,9 +84,10 @@ fn versions(
     if let Some(names) = &settings.enabled_protocols {
         return choose(settings, "enabledProtocols", names, &VERSIONS, warnings);
     }
-    match (settings.protocol.as_deref().unwrap_or("TLSv1.3"), settings.side) {
+    match (settings.protocol.as_deref().unwrap_or("TLS"), settings.side) {
         // Compat: the port for clients takes the version of this name only. The ports between
-        // servers take all those that Java enables in a context of this name.
+        // servers take all those that Java enables in a context of this name. Without the option
+        // both take both, as after 3.9.5: clients of 3.8 and before speak only TLS 1.2 by default.
         ("TLSv1.3", TlsSide::Client) => Ok(vec![&TLS13]),
         ("TLSv1.3" | "TLS", _) => Ok(vec![&TLS13, &TLS12]),
         ("TLSv1.2", _) => Ok(vec![&TLS12]),
@@ -155,10 +157,11 @@ mod tests {
 
     #[test]
     fn versions_are_those_that_java_enables() {
-        check(TlsSide::Client, |_| (), Ok((&[V3], 9)));
+        check(TlsSide::Client, |_| (), Ok((&[V3, V2], 9)));
+        check(TlsSide::Client, |s| s.protocol = Some("TLSv1.3".into()), Ok((&[V3], 3)));
         check(TlsSide::Quorum, |_| (), Ok((&[V3, V2], 9)));
         for side in [TlsSide::Client, TlsSide::Quorum] {
-            check(side, |s| s.protocol = Some("TLSv1.2".into()), Ok((&[V2], 9)));
+            check(side, |s| s.protocol = Some("TLSv1.2".into()), Ok((&[V2], 6)));
             check(side, |s| s.protocol = Some("SSL".into()), Err("protocol=SSL: "));
             let both = Some("TLSv1.2,TLSv1.3,TLSv1.1".into());
             check(side, |s| s.enabled_protocols = both.clone(), Ok((&[V2, V3], 9)));
@@ -173,7 +176,11 @@ mod tests {
             |names: &'static str| move |s: &mut TlsSettings| s.ciphersuites = Some(names.into());
         let two = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA";
         check(TlsSide::Quorum, suites(two), Ok((&[V2], 1)));
-        check(TlsSide::Client, suites(two), Err("none of these cipher suites is for a version"));
+        let new = |s: &mut TlsSettings| {
+            suites(two)(s);
+            s.protocol = Some("TLSv1.3".into());
+        };
+        check(TlsSide::Client, new, Err("none of these cipher suites is for a version"));
         check(TlsSide::Quorum, suites("TLS_RSA_WITH_AES_128_CBC_SHA"), Err("has none of these"));
         let mut settings = TlsSettings::new(TlsSide::Quorum);
         suites(two)(&mut settings);

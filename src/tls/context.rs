@@ -15,20 +15,20 @@ use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use log::{info, warn};
+use openssl::x509::X509;
 use rustls::client::Resumption;
-use rustls::crypto::CryptoProvider;
-use rustls::crypto::ring::kx_group::{SECP256R1, X25519};
-use rustls::pki_types::{ServerName, UnixTime};
-use rustls::server::NoServerSessionStorage;
-use rustls::server::danger::ClientCertVerifier as _;
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{
-    ClientConfig, ClientConnection, ConfigBuilder, ServerConfig, ServerConnection, WantsVerifier,
-};
+use rustls::crypto::{CryptoProvider, SupportedKxGroup};
+use rustls::pki_types::ServerName;
+use rustls::server::{ClientHello, NoServerSessionStorage};
+use rustls::{ClientConfig, ClientConnection, ConfigBuilder, ServerConfig, WantsVerifier};
 
 use super::cipher_suites::Offer;
-use super::key_store::{KeyStore, load_key_store, load_trust_store};
-use super::revocation::CrlCache;
+use super::key_entry::KeyEntry;
+use super::key_exchange::{ALL_GROUPS, FAST_GROUPS};
+use super::key_manager::KeyManager;
+use super::key_store::{load_key_store, load_trust_store};
+use super::peer_certificate::Purpose;
+use super::revocation::RevocationChecker;
 use super::tls_error::TlsError;
 use super::trust_manager::TrustManager;
 use super::verifiers::{PeerHost, PeerVerifier};
@@ -47,8 +47,8 @@ pub struct TlsContext {
     accepts: bool,
     /// Replaced as a whole, so that a key never meets the certificates of another.
     current: ArcSwap<Identity>,
-    /// The lists of revoked certificates, if they are checked.
-    lists: Option<Arc<CrlCache>>,
+    /// `None`: revocation is not checked.
+    revocation: Option<Arc<RevocationChecker>>,
     /// The state of the files at the last check.
     seen: Mutex<Vec<FileState>>,
     seen_at: Mutex<Instant>,
@@ -74,12 +74,12 @@ impl TlsContext {
         let offer = Offer::new(settings)?;
         offer.warnings.iter().for_each(|warning| warn!("{warning}"));
         let identity = Identity::load(settings, &offer, accepts)?;
-        let lists = if settings.crl { Some(Arc::new(start_cache(settings)?)) } else { None };
+        let revocation = start_revocation_checker(settings, &identity)?.map(Arc::new);
         Ok(TlsContext {
             settings: settings.clone(),
             accepts,
             current: ArcSwap::from_pointee(identity),
-            lists,
+            revocation,
             seen: Mutex::new(Rank::Leaf, seen),
             seen_at: Mutex::new(Rank::Leaf, Instant::now()),
         })
@@ -89,14 +89,12 @@ impl TlsContext {
     ///
     /// Errors: see [`Wire::start_tls`]; the text says why a certificate was refused.
     pub fn accept(&self, wire: &Wire, deadline: Instant) -> io::Result<()> {
-        self.look_for_changes();
-        let address = wire.peer_addr()?.ip().to_canonical();
-        let host = self.verifies_clients().then(|| self.peer_host(address, None));
-        let identity = self.current.load_full();
-        let verifier = self.verifier(&identity, self.settings.client_auth, host, wire.end_signal());
-        let config = identity.server_config(Arc::clone(&verifier))?;
-        let session = ServerConnection::new(config.into()).map_err(io::Error::other)?;
-        wire.start_tls(session.into(), deadline).map_err(|error| verifier.explain(error))
+        let (identity, verifier) = self.verifier_of_client(wire)?;
+        if !self.accepts {
+            return Err(io::Error::other("a client cannot accept"));
+        }
+        let config = |hello: ClientHello<'_>| identity.server_config(&hello, Arc::clone(&verifier));
+        wire.accept_tls(config, deadline).map_err(|error| verifier.explain(error))
     }
 
     /// Checks the certificates that a client has shown in the handshake of another context, as
@@ -104,15 +102,20 @@ impl TlsContext {
     ///
     /// Errors: there are none, or the text says why they are refused.
     pub fn check_client(&self, wire: &Wire) -> io::Result<()> {
-        self.look_for_changes();
         let chain = wire.peer_certificates();
         let (own, issuers) = chain.split_first().ok_or(io::Error::other("no certificate"))?;
+        let (_, verifier) = self.verifier_of_client(wire)?;
+        let checked = verifier.judge(own, issuers, Purpose::Connect);
+        checked.map_err(|error| verifier.explain(io::Error::other(error)))
+    }
+
+    fn verifier_of_client(&self, wire: &Wire) -> io::Result<(Arc<Identity>, Arc<PeerVerifier>)> {
+        self.look_for_changes();
         let address = wire.peer_addr()?.ip().to_canonical();
         let host = self.verifies_clients().then(|| self.peer_host(address, None));
         let identity = self.current.load_full();
-        let verifier = self.verifier(&identity, ClientAuth::Need, host, wire.end_signal());
-        let checked = verifier.verify_client_cert(own, issuers, UnixTime::now());
-        checked.map(drop).map_err(|error| verifier.explain(io::Error::other(error)))
+        let verifier = self.verifier(&identity, self.settings.client_auth, host, wire.end_signal());
+        Ok((identity, verifier))
     }
 
     /// Does the handshake of a connection that this side has made to `host`, a name or an address as
@@ -192,7 +195,7 @@ impl TlsContext {
         end: EndSignal,
     ) -> Arc<PeerVerifier> {
         let trust = Arc::clone(&identity.trust);
-        Arc::new(PeerVerifier::new(trust, self.lists.clone(), client_auth, host, end))
+        Arc::new(PeerVerifier::new(trust, self.revocation.clone(), client_auth, host, end))
     }
 
     fn peer_host(&self, address: IpAddr, name: Option<String>) -> PeerHost {
@@ -221,32 +224,36 @@ fn refuse_unsupported(settings: &TlsSettings) -> Result<(), TlsError> {
         let why = "this server runs no Java classes; set keyStore.location and trustStore.location";
         return Err(TlsError::of_value(settings, "context.supplier.class", class, why));
     }
-    if settings.ocsp {
-        let why = "not supported; set crl=true to refuse revoked certificates by published lists";
-        return Err(TlsError::of_value(settings, "ocsp", true, why));
-    }
     Ok(())
 }
 
-fn start_cache(settings: &TlsSettings) -> Result<CrlCache, TlsError> {
-    let cache = CrlCache::start();
-    let cache = cache.map_err(|error| TlsError::of_value(settings, "crl", true, error))?;
-    cache.prepare(&load_key_store(settings)?.map(|store| store.chain).unwrap_or_default());
-    Ok(cache)
+fn start_revocation_checker(
+    settings: &TlsSettings,
+    identity: &Identity,
+) -> Result<Option<RevocationChecker>, TlsError> {
+    if !settings.crl && !settings.ocsp {
+        return Ok(None);
+    }
+    let own = identity.keys.0.iter().flat_map(KeyEntry::chain);
+    let own: Vec<X509> = own.filter_map(|der| identity.trust.parse(der).ok()).collect();
+    let key = if settings.ocsp { "ocsp" } else { "crl" };
+    let checker = RevocationChecker::start(settings.ocsp, &own);
+    checker.map(Some).map_err(|error| TlsError::of_value(settings, key, true, error))
 }
 
 /// The content of the files, ready for connections.
+#[derive(Debug)]
 struct Identity {
+    /// With [`FAST_GROUPS`].
+    fast_server: ConfigBuilder<ServerConfig, WantsVerifier>,
     server: ConfigBuilder<ServerConfig, WantsVerifier>,
     client: ConfigBuilder<ClientConfig, WantsVerifier>,
-    /// A client may lack it.
-    key: Option<Arc<SingleCertAndKey>>,
+    keys: Arc<KeyManager>,
     trust: Arc<TrustManager>,
 }
 
 impl Identity {
     fn load(settings: &TlsSettings, offer: &Offer, accepts: bool) -> Result<Identity, TlsError> {
-        let provider = Arc::new(provider(offer));
         let prefix = settings.side.prefix();
         let store = load_key_store(settings)?;
         if accepts && store.is_none() {
@@ -254,14 +261,8 @@ impl Identity {
                 "{prefix}keyStore.location is not set; TLS needs a key and its certificate"
             )));
         }
-        let usable = |store: KeyStore| match provider.key_provider.load_private_key(store.key) {
-            Ok(key) => Ok(Arc::new(CertifiedKey::new(store.chain, key).into())),
-            Err(error) => Err(TlsError(format!(
-                "{prefix}keyStore.location: its private key cannot be used ({error}); it must be RSA \
-                 with 2048 to 8192 bits, ECDSA with P-256 or P-384, or Ed25519"
-            ))),
-        };
-        let key = store.map(usable).transpose()?;
+        store.iter().flat_map(|store| &store.warnings).for_each(|warning| warn!("{warning}"));
+        let keys = KeyManager(store.map(|store| store.entries).unwrap_or_default());
         let trusted = load_trust_store(settings)?;
         // Between servers both sides need it.
         let needs_trust =
@@ -273,60 +274,48 @@ impl Identity {
             )));
         }
         let unusable = |error: rustls::Error| TlsError(format!("{prefix}ciphersuites: {error}"));
+        let server = |groups| {
+            let builder = ServerConfig::builder_with_provider(provider(offer, groups));
+            builder.with_protocol_versions(&offer.versions).map_err(unusable)
+        };
         Ok(Identity {
-            server: ServerConfig::builder_with_provider(Arc::clone(&provider))
+            fast_server: server(&FAST_GROUPS)?,
+            server: server(&ALL_GROUPS)?,
+            client: ClientConfig::builder_with_provider(provider(offer, &ALL_GROUPS))
                 .with_protocol_versions(&offer.versions)
                 .map_err(unusable)?,
-            client: ClientConfig::builder_with_provider(Arc::clone(&provider))
-                .with_protocol_versions(&offer.versions)
-                .map_err(unusable)?,
-            key,
-            trust: Arc::new(TrustManager::new(
-                trusted.unwrap_or_default(),
-                provider.signature_verification_algorithms,
-            )),
+            keys: Arc::new(keys),
+            trust: Arc::new(TrustManager::new(trusted.unwrap_or_default())),
         })
     }
 
-    fn server_config(&self, verifier: Arc<PeerVerifier>) -> io::Result<ServerConfig> {
-        let key = self.key.clone().ok_or_else(|| io::Error::other("a client cannot accept"))?;
-        let builder = self.server.clone().with_client_cert_verifier(verifier);
-        let mut config = builder.with_cert_resolver(key);
+    fn server_config(&self, hello: &ClientHello<'_>, verifier: Arc<PeerVerifier>) -> ServerConfig {
+        let groups = hello.named_groups().unwrap_or_default();
+        let is_fast = FAST_GROUPS.iter().any(|group| groups.contains(&group.name()));
+        let builder = if is_fast { &self.fast_server } else { &self.server };
+        let builder = builder.clone().with_client_cert_verifier(verifier);
+        let mut config = builder.with_cert_resolver(Arc::clone(&self.keys) as _);
         config.ignore_client_order = true; // As in Java.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
-        Ok(config)
+        config
     }
 
     fn client_config(&self, verifier: Arc<PeerVerifier>) -> ClientConfig {
         let builder = self.client.clone().dangerous().with_custom_certificate_verifier(verifier);
-        let mut config = match &self.key {
-            Some(key) => builder.with_client_cert_resolver(Arc::clone(key) as _),
-            None => builder.with_no_client_auth(),
-        };
+        let mut config = builder.with_client_cert_resolver(Arc::clone(&self.keys) as _);
         config.resumption = Resumption::disabled();
         config.enable_sni = false; // Java sends none between servers.
         config
     }
 }
 
-impl std::fmt::Debug for Identity {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Identity").finish_non_exhaustive()
-    }
-}
-
-/// The cryptography. Everything that depends on the crate behind it is here and in `cipher_suites`.
-fn provider(offer: &Offer) -> CryptoProvider {
+/// The ciphers are those of `ring`.
+fn provider(offer: &Offer, groups: &[&'static dyn SupportedKxGroup]) -> Arc<CryptoProvider> {
     #[expect(deprecated, reason = "it lacks algorithms against quantum computers, as Java 17 does")]
     let defaults = rustls::crypto::ring::default_provider();
-    CryptoProvider {
-        cipher_suites: offer.suites.clone(),
-        // Not secp384r1: a server of `rustls` prefers it to the group for which Java and OpenSSL
-        // have sent a key, which costs a round trip and much time.
-        kx_groups: vec![X25519, SECP256R1],
-        ..defaults
-    }
+    let (cipher_suites, kx_groups) = (offer.suites.clone(), groups.to_vec());
+    Arc::new(CryptoProvider { cipher_suites, kx_groups, ..defaults })
 }
 
 /// These facts about a file change when it is written or replaced, also by a swapped symbolic link

@@ -94,7 +94,7 @@ fn write_attribute(attribute: &Attribute<'_>, text: &mut String) -> Option<()> {
     let keyword = KEYWORDS.iter().find(|(kind, _)| *kind == attribute.kind);
     match keyword {
         Some((_, keyword)) => text.push_str(keyword),
-        None => write_object_id(attribute.kind, text)?,
+        None => text.push_str(&object_id(attribute.kind)?),
     }
     text.push('=');
     match value_text(attribute.value).filter(|_| keyword.is_some()) {
@@ -110,7 +110,8 @@ fn write_attribute(attribute: &Attribute<'_>, text: &mut String) -> Option<()> {
 }
 
 /// `1.2.840.113549.1.9.1`. `None` if a number has more than 128 bits.
-fn write_object_id(content: &[u8], text: &mut String) -> Option<()> {
+pub(super) fn object_id(content: &[u8]) -> Option<String> {
+    let mut text = String::new();
     let mut number: u128 = 0;
     let mut is_first = true;
     if content.last().is_none_or(|byte| byte & 0x80 != 0) {
@@ -130,7 +131,7 @@ fn write_object_id(content: &[u8], text: &mut String) -> Option<()> {
         };
         (number, is_first) = (0, false);
     }
-    Some(())
+    Some(text)
 }
 
 /// The text of a value. `None` for the types that Java prints in hexadecimal.

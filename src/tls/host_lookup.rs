@@ -9,7 +9,7 @@ use crossbeam_channel::{RecvTimeoutError, bounded};
 
 use crate::common::inet_address::host_name;
 use crate::common::thread::{self, STACK_BYTES};
-use crate::common::wire::EndSignal;
+use crate::common::wire::{EndSignal, leave_handshake_turn};
 
 /// How long a handshake waits for an answer.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
@@ -35,6 +35,7 @@ pub(super) fn look_up(address: IpAddr, end: &EndSignal) -> Option<String> {
         let _ = sender.send(name); // Perhaps nobody waits any more.
     });
     let thread = thread.ok()?;
+    leave_handshake_turn();
     let deadline = Instant::now() + ANSWER_MAX;
     while !end.is_over() && Instant::now() < deadline {
         match answer.recv_timeout(LOOK_AGAIN) {

@@ -17,8 +17,9 @@ enum SubjectName {
     Address(Option<IpAddr>),
 }
 
-const DNS: u8 = 0x82;
-const ADDRESS: u8 = 0x87;
+/// The tags of alternative names.
+pub(super) const DNS: u8 = 0x82;
+pub(super) const ADDRESS: u8 = 0x87;
 
 /// Whether the certificate is for this address.
 pub(super) fn is_for_address(certificate: &PeerCertificate<'_>, address: IpAddr) -> bool {

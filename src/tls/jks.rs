@@ -1,5 +1,5 @@
 //! Key and trust stores of Java's own format, JKS (Java: `sun.security.provider.JavaKeyStore` and
-//! `KeyProtector`).
+//! `KeyProtector`), which OpenSSL does not read.
 //!
 //! | bytes | content |
 //! | --- | --- |
@@ -12,7 +12,8 @@
 //!
 //! Numbers are big endian, and passwords UTF-16.
 
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use openssl::pkey::PKey;
+use rustls::pki_types::CertificateDer;
 use sha1::{Digest, Sha1};
 
 use super::der::{DerReader, OBJECT_IDENTIFIER, OCTET_STRING, SEQUENCE};
@@ -28,15 +29,22 @@ const KEY_PROTECTOR: &[u8] = &[0x2b, 0x06, 0x01, 0x04, 0x01, 0x2a, 0x02, 0x11, 0
 
 const HASH_BYTES: usize = 20;
 
-/// The first private key of the file with its certificates.
-pub(super) fn read_key(file: &[u8], password: &str) -> Result<KeyEntry, StoreProblem> {
-    for entry in read_entries(file, password)? {
-        if let Entry::Key { encrypted, chain } = entry {
-            let key = decrypt_key(encrypted, &utf16(password))?;
-            return Ok(KeyEntry { key: PrivateKeyDer::Pkcs8(key.into()), chain });
-        }
-    }
-    Err(StoreProblem::KeyMissing)
+/// The private keys of the file, each with its chain.
+pub(super) fn read_keys(
+    file: &[u8],
+    password: &str,
+) -> Result<Vec<Result<KeyEntry, StoreProblem>>, StoreProblem> {
+    let open = |encrypted, chain| {
+        let key = PKey::private_key_from_pkcs8(&decrypt_key(encrypted, &utf16(password))?);
+        KeyEntry::new(key.map_err(|_| StoreProblem::Damaged("no private key in PKCS#8"))?, chain)
+    };
+    let entries = read_entries(file, password)?.into_iter();
+    Ok(entries
+        .filter_map(|entry| match entry {
+            Entry::Key { encrypted, chain } => Some(open(encrypted, chain)),
+            Entry::Trusted(_) => None,
+        })
+        .collect())
 }
 
 /// The trusted certificates of the file. The certificates of private keys are not trusted.

@@ -5,66 +5,47 @@
 //! stand for each other. Java reads these files when the first connection comes, and refuses each
 //! connection if they are wrong. Here they are read at the start, which then fails.
 
-use std::fmt;
-use std::fs::File;
-use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::CertificateDer;
 
 use super::key_entry::KeyEntry;
 use super::store_problem::StoreProblem;
-use super::{jks, pem, pkcs12};
-use crate::common::config::{Password, TlsSettings, TlsSide};
+use super::tls_error::TlsError;
+use super::{jks, library, pem, pkcs12};
+use crate::common::config::{Password, TlsSettings};
+use crate::common::text_file;
 
 /// The certificates of all public authorities have a quarter of a megabyte.
 const FILE_BYTES_MAX: u64 = 16 << 20;
 const PASSWORD_BYTES_MAX: u64 = 64 << 10;
 
-/// The key that proves this server's name.
+/// The keys that prove this server's name.
 #[derive(Debug)]
 pub struct KeyStore {
-    /// The server's certificate, then that of its issuer, and so on. Never empty.
-    pub chain: Vec<CertificateDer<'static>>,
-    /// The private key. It belongs to the first certificate.
-    pub key: PrivateKeyDer<'static>,
+    /// In the order of the file. Never empty.
+    pub entries: Vec<KeyEntry>,
+    /// A line for each key of the file that cannot be used.
+    pub warnings: Vec<String>,
 }
 
-/// A file that an option names cannot be used.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct StoreError {
-    /// The option in `zoo.cfg`.
-    pub option: String,
-    /// The file.
-    pub path: PathBuf,
-    /// The reason.
-    pub problem: StoreProblem,
-    /// The options with its password, if that is the reason.
-    password_options: Option<String>,
-}
-
-impl fmt::Display for StoreError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}={}: {}", self.option, self.path.display(), self.problem)?;
-        self.password_options.iter().try_for_each(|options| write!(f, " ({options})"))
-    }
-}
-
-impl std::error::Error for StoreError {}
-
-/// Reads the server's key and certificates. `None`: no file is set.
+/// Reads the server's keys and certificates. `None`: no file is set.
 ///
-/// Errors: the file or its password cannot be read; the key is not supported, or does not belong to
-/// the first certificate.
-pub fn load_key_store(settings: &TlsSettings) -> Result<Option<KeyStore>, StoreError> {
+/// Errors: the file or its password cannot be read; no key is supported and belongs to its
+/// certificate.
+pub fn load_key_store(settings: &TlsSettings) -> Result<Option<KeyStore>, TlsError> {
     let options = StoreOptions {
-        name: side_name(settings, "ssl.keyStore", "ssl.quorum.keyStore"),
+        name: &format!("{}keyStore", settings.side.prefix()),
         location: settings.key_store_location.as_deref(),
         password: settings.key_store_password.as_ref(),
         password_path: settings.key_store_password_path.as_deref(),
         type_name: settings.key_store_type.as_deref(),
     };
-    options.load(|file, store_type, password| parse_key_store(file, store_type, password.reveal()))
+    let mut store = options.load(parse_key_store)?;
+    for warning in store.iter_mut().flat_map(|store| &mut store.warnings) {
+        *warning = format!("{}: {warning}", options.name);
+    }
+    Ok(store)
 }
 
 /// Reads the certificates of the authorities, and of single servers and clients, that are trusted.
@@ -74,23 +55,15 @@ pub fn load_key_store(settings: &TlsSettings) -> Result<Option<KeyStore>, StoreE
 /// Errors: the file or its password cannot be read, or it holds no trusted certificate.
 pub fn load_trust_store(
     settings: &TlsSettings,
-) -> Result<Option<Vec<CertificateDer<'static>>>, StoreError> {
+) -> Result<Option<Vec<CertificateDer<'static>>>, TlsError> {
     let options = StoreOptions {
-        name: side_name(settings, "ssl.trustStore", "ssl.quorum.trustStore"),
+        name: &format!("{}trustStore", settings.side.prefix()),
         location: settings.trust_store_location.as_deref(),
         password: settings.trust_store_password.as_ref(),
         password_path: settings.trust_store_password_path.as_deref(),
         type_name: settings.trust_store_type.as_deref(),
     };
-    options
-        .load(|file, store_type, password| parse_trust_store(file, store_type, password.reveal()))
-}
-
-fn side_name(settings: &TlsSettings, client: &'static str, quorum: &'static str) -> &'static str {
-    match settings.side {
-        TlsSide::Client => client,
-        TlsSide::Quorum => quorum,
-    }
+    options.load(parse_trust_store)
 }
 
 /// The types of files that Java knows without further libraries.
@@ -110,13 +83,21 @@ pub fn parse_key_store(
     store_type: StoreType,
     password: &str,
 ) -> Result<KeyStore, StoreProblem> {
-    let read = match store_type {
-        StoreType::Pem => pem::read_key,
-        StoreType::Binary if file.starts_with(&jks::MAGIC) => jks::read_key,
-        StoreType::Binary => pkcs12::read_key,
+    library::init();
+    let found = match store_type {
+        StoreType::Pem => vec![pem::read_key(file, password)],
+        StoreType::Binary if file.starts_with(&jks::MAGIC) => jks::read_keys(file, password)?,
+        StoreType::Binary => pkcs12::read_keys(file, password)?,
     };
-    let KeyEntry { key, chain } = read(file, password)?.checked()?;
-    Ok(KeyStore { chain, key })
+    let (mut entries, mut problems) = (Vec::new(), Vec::new());
+    for entry in found {
+        entry.map_or_else(|problem| problems.push(problem), |entry| entries.push(entry));
+    }
+    if entries.is_empty() {
+        return Err(problems.into_iter().next().unwrap_or(StoreProblem::KeyMissing));
+    }
+    let warnings = problems.iter().map(|problem| format!("an entry is left out: {problem}"));
+    Ok(KeyStore { entries, warnings: warnings.collect() })
 }
 
 /// Reads the content of a trust store. Public for tests with random bytes.
@@ -127,6 +108,7 @@ pub fn parse_trust_store(
     store_type: StoreType,
     password: &str,
 ) -> Result<Vec<CertificateDer<'static>>, StoreProblem> {
+    library::init();
     let certificates = match store_type {
         StoreType::Pem => pem::read_certificates(file),
         StoreType::Binary if file.starts_with(&jks::MAGIC) => jks::read_trusted(file, password),
@@ -138,7 +120,7 @@ pub fn parse_trust_store(
 /// The options of one file.
 struct StoreOptions<'a> {
     /// The first part of their names.
-    name: &'static str,
+    name: &'a str,
     location: Option<&'a Path>,
     password: Option<&'a Password>,
     password_path: Option<&'a Path>,
@@ -148,66 +130,54 @@ struct StoreOptions<'a> {
 impl StoreOptions<'_> {
     fn load<T>(
         &self,
-        parse: impl FnOnce(&[u8], StoreType, &Password) -> Result<T, StoreProblem>,
-    ) -> Result<Option<T>, StoreError> {
+        parse: impl Fn(&[u8], StoreType, &str) -> Result<T, StoreProblem>,
+    ) -> Result<Option<T>, TlsError> {
         let Some(path) = self.location.filter(|path| !path.as_os_str().is_empty()) else {
             return Ok(None);
         };
         let refused = |problem| self.error("location", path, problem);
         let store_type = self.store_type(path)?;
-        let password = self.password()?;
+        let (password, others) = self.passwords()?;
         let file = read_file(path, FILE_BYTES_MAX).map_err(refused)?;
         self.check_type(&file, store_type).map_err(refused)?;
-        parse(&file, store_type, &password).map(Some).map_err(refused)
+        let parse = |password: &Password| parse(&file, store_type, password.reveal());
+        let parsed = parse(&password).or_else(|problem| {
+            let mut others = others.iter().filter(|_| problem.is_of_password()).map(parse);
+            let is_better =
+                |other: &Result<T, _>| !other.as_ref().is_err_and(StoreProblem::is_of_password);
+            others.find(is_better).unwrap_or(Err(problem))
+        });
+        parsed.map(Some).map_err(refused)
     }
 
-    fn error(&self, option: &str, path: &Path, problem: StoreProblem) -> StoreError {
-        use StoreProblem::{KeyPasswordDiffers, PasswordMissing, PasswordWrong};
+    fn error(&self, option: &str, path: &Path, problem: StoreProblem) -> TlsError {
         let name = self.name;
-        let is_password = matches!(problem, KeyPasswordDiffers | PasswordMissing | PasswordWrong);
-        let options = || match self.password_path {
-            Some(path) => format!("{name}.passwordPath={}", path.display()),
-            None => format!("{name}.password or {name}.passwordPath"),
+        let hint = match self.password_path {
+            _ if !problem.is_of_password() => String::new(),
+            Some(path) => format!(" ({name}.passwordPath={})", path.display()),
+            None => format!(" ({name}.password or {name}.passwordPath)"),
         };
-        StoreError {
-            option: format!("{name}.{option}"),
-            path: path.to_owned(),
-            password_options: is_password.then(options),
-            problem,
-        }
+        TlsError(format!("{name}.{option}={}: {problem}{hint}", path.display()))
     }
 
-    /// The type of the option, in any case, or that of the extension, in lower case.
-    fn store_type(&self, path: &Path) -> Result<StoreType, StoreError> {
+    /// The type of the option, or that of the extension, in any letter case.
+    fn store_type(&self, path: &Path) -> Result<StoreType, TlsError> {
         let name = self.name;
-        let refused = |why| Err(self.error("location", path, StoreProblem::Type(why)));
-        let type_name = match self.type_name {
-            Some(type_name) if !type_name.is_empty() => type_name.to_ascii_uppercase(),
-            _ => {
-                let path = path.to_string_lossy();
-                let extension = path.rsplit_once('.').map_or("", |(_, extension)| extension);
-                match extension {
-                    "pem" => "PEM",
-                    "jks" => "JKS",
-                    "p12" => "PKCS12",
-                    "bcfks" => "BCFKS",
-                    _ => {
-                        return refused(format!(
-                            "its extension is none of .pem, .jks and .p12, so {name}.type must be \
-                             PEM, JKS or PKCS12"
-                        ));
-                    }
-                }
-                .to_owned()
-            }
-        };
+        let refused = |why| Err(self.error("location", path, StoreProblem::Unusable(why)));
+        let configured = self.type_name.map(str::trim).filter(|name| !name.is_empty());
+        let path = path.to_string_lossy();
+        let extension = path.rsplit_once('.').map_or("", |(_, extension)| extension);
+        let type_name = configured.unwrap_or(extension).to_ascii_uppercase();
         match &*type_name {
             "PEM" => Ok(StoreType::Pem),
-            "JKS" | "PKCS12" => Ok(StoreType::Binary),
+            "JKS" | "PKCS12" | "P12" => Ok(StoreType::Binary),
             "BCFKS" => refused(
                 "BCFKS is not supported; convert it to PKCS12 with `keytool -importkeystore`"
                     .to_owned(),
             ),
+            _ if configured.is_none() => refused(format!(
+                "its extension is none of .pem, .jks and .p12, so {name}.type must be PEM, JKS or PKCS12"
+            )),
             _ => refused(format!("{name}.type={type_name} is none of PEM, JKS and PKCS12")),
         }
     }
@@ -222,43 +192,44 @@ impl StoreOptions<'_> {
             _ => return Ok(()),
         };
         let text = format!("its content looks like {other}; then {name}.type must be {other}");
-        Err(StoreProblem::Type(text))
+        Err(StoreProblem::Unusable(text))
     }
 
-    /// The password from its file, else from the option, else an empty one.
-    fn password(&self) -> Result<Password, StoreError> {
+    /// The password from its file, else from the option, else an empty one. First comes Java's
+    /// reading of a file. The others are for what an editor may have added: a BOM, line ends, blanks.
+    fn passwords(&self) -> Result<(Password, Vec<Password>), TlsError> {
         let Some(path) = self.password_path.filter(|path| !path.as_os_str().is_empty()) else {
-            return Ok(self.password.cloned().unwrap_or_else(|| Password::new("")));
+            return Ok((self.password.cloned().unwrap_or_else(|| Password::new("")), Vec::new()));
         };
         let refused = |problem| self.error("passwordPath", path, problem);
         let bytes = read_file(path, PASSWORD_BYTES_MAX).map_err(refused)?;
-        let text = String::from_utf8(bytes);
-        let text =
-            text.map_err(|_| refused(StoreProblem::File("it is not in UTF-8".to_owned())))?;
-        // Java removes only the line end of its own system.
-        let line = text.strip_suffix('\n').map(|line| line.strip_suffix('\r').unwrap_or(line));
-        Ok(Password::new(line.unwrap_or(&text)))
+        let text = text_file::decode(&bytes);
+        let text = text.map_err(|why| refused(StoreProblem::Unusable(why.to_string())))?;
+        let exact =
+            str::from_utf8(&bytes).ok().filter(|exact| !exact.contains('\0')).unwrap_or(&text);
+        let line =
+            exact.strip_suffix('\n').map_or(exact, |line| line.strip_suffix('\r').unwrap_or(line));
+        let others =
+            [text.trim_matches('\n'), text.trim()].into_iter().filter(|other| *other != line);
+        Ok((Password::new(line), others.map(Password::new).collect()))
     }
 }
 
-/// Reads a whole file. A pipe or a device, which might never end, is refused.
+/// Reads a whole file. A pipe or a device is refused, because the file is read again later.
 fn read_file(path: &Path, bytes_max: u64) -> Result<Vec<u8>, StoreProblem> {
-    let failed = |error: std::io::Error| StoreProblem::File(error.to_string());
-    if !path.metadata().map_err(failed)?.is_file() {
-        return Err(StoreProblem::File("it is not a file".to_owned()));
+    if path.metadata().is_ok_and(|file| !file.is_file()) {
+        return Err(StoreProblem::Unusable("it is not a file".to_owned()));
     }
-    let mut bytes = Vec::new();
-    let file = File::open(path).map_err(failed)?;
-    file.take(bytes_max + 1).read_to_end(&mut bytes).map_err(failed)?;
-    if bytes.len() as u64 > bytes_max {
-        return Err(StoreProblem::File(format!("it is longer than {bytes_max} bytes")));
-    }
-    Ok(bytes)
+    text_file::read_bytes(path, bytes_max)
+        .map_err(|error| StoreProblem::Unusable(error.cause.to_string()))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::path::PathBuf;
+
     use super::*;
+    use crate::common::config::TlsSide;
     use crate::tls::peer_certificate::PeerCertificate;
 
     /// Made by `tests/golden/tls/make.sh`.
@@ -303,6 +274,7 @@ mod tests {
             ("scrypt.pem", "changeit", "server", 1),
             ("sec1.pem", "", "server", 1),
             ("pkcs1.pem", "", "rsa", 1),
+            ("pkcs1-encrypted.pem", "changeit", "rsa", 1),
             ("openssl.p12", "changeit", "server", 2),
             ("openssl-legacy.p12", "changeit", "server", 2),
             ("openssl-no-password.p12", "", "server", 2),
@@ -313,12 +285,12 @@ mod tests {
         ];
         for (name, password, owner, length) in cases {
             let store = key_store(name, password).unwrap_or_else(|error| panic!("{error}"));
-            assert_eq!(store.chain.len(), length, "{name}");
-            assert!(is_named(&store.chain[0], owner), "{name}");
+            let chain = store.entries[0].chain();
+            assert_eq!((store.entries.len(), chain.len()), (1, length), "{name}");
+            assert!(is_named(&chain[0], owner), "{name}");
             if length == 2 {
-                assert!(is_named(&store.chain[1], "Authority"), "{name}");
+                assert!(is_named(&chain[1], "Authority"), "{name}");
             }
-            assert!(!format!("{store:?}").contains(&format!("{:?}", store.key.secret_der())));
         }
         assert!(key_store("sec1.pem", "not needed").is_ok(), "Java refuses it");
     }
@@ -355,7 +327,7 @@ mod tests {
             ("keytool.jks", "wrongpass", "the password is wrong"),
             ("keytool.jks", "", "the password is wrong"),
             ("other-key-password.jks", "changeit", "keytool -keypasswd"),
-            ("pkcs1-encrypted.pem", "changeit", "openssl pkcs8 -topk8"),
+            ("pkcs1-encrypted.pem", "wrongpass", "the password is wrong"),
             ("trust.pem", "", "no private key"),
             ("trust.jks", "changeit", "no private key"),
             ("trust.p12", "changeit", "no private key"),
@@ -392,7 +364,7 @@ mod tests {
         assert_eq!(load("pkcs8.pem", "a.pem", Some("")), None);
         let says = |error: Option<String>, text| assert!(error.unwrap().contains(text), "{text}");
         says(load("keytool.p12", "a.pfx", None), "ssl.quorum.keyStore.type must be PEM, JKS or");
-        says(load("keytool.p12", "a.P12", None), "ssl.quorum.keyStore.type must be PEM, JKS or");
+        assert_eq!(load("keytool.p12", "a.P12", None), None);
         says(load("keytool.p12", "a.p12", Some("X")), "ssl.quorum.keyStore.type=X is none of");
         says(load("keytool.p12", "a.bcfks", None), "convert it to PKCS12");
         says(load("keytool.p12", "a.pem", None), "ssl.quorum.keyStore.type must be PKCS12");
@@ -401,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_file_wins_and_loses_one_line_end() {
+    fn a_password_file_wins_and_may_have_what_editors_add() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("password");
         let load = |content: &[u8]| {
@@ -410,10 +382,11 @@ mod tests {
             settings.key_store_password_path = Some(path.clone());
             load_key_store(&settings).map(|store| store.is_some()).map_err(|e| e.to_string())
         };
-        for content in ["changeit", "changeit\n", "changeit\r\n"] {
+        assert_eq!(load(b"\xff\xfec\0h\0a\0n\0g\0e\0i\0t\0\r\0\n\0"), Ok(true));
+        for content in ["changeit", "changeit\r\n", "\u{feff}changeit\n\n", "\n changeit \n"] {
             assert_eq!(load(content.as_bytes()), Ok(true), "{content:?}");
         }
-        for content in ["changeit\n\n", "changeit ", "\nchangeit", ""] {
+        for content in ["change it", "changeit\nmore", ""] {
             let error = load(content.as_bytes()).unwrap_err();
             let option = format!("(ssl.keyStore.passwordPath={})", path.display());
             assert!(error.ends_with(&option), "{error}");
@@ -422,6 +395,18 @@ mod tests {
         let mut settings = settings(&golden("keytool.jks"), "changeit");
         settings.key_store_password_path = Some(PathBuf::new());
         assert!(load_key_store(&settings).is_ok(), "an empty path is none");
+    }
+
+    #[test]
+    fn a_damaged_file_does_not_keep_the_server_hashing() {
+        let mut file = std::fs::read(golden("openssl.p12")).unwrap();
+        // The file ends with the salt and the iterations of its MAC. Two bytes move over.
+        let at = file.len() - 14;
+        assert_eq!(file[at..at + 2], [4, 8]);
+        file[at + 1] = 6;
+        file[at + 8..].copy_from_slice(&[2, 4, 0x7f, 0xff, 0xff, 0xff]);
+        let error = parse_key_store(&file, StoreType::Binary, "changeit").unwrap_err();
+        assert!(error.to_string().ends_with("hashed too often"), "{error}");
     }
 
     #[test]

@@ -1,11 +1,14 @@
 //! TLS as Java's servers speak it: the files with keys and certificates, the rules of trust, and
 //! the contexts of new connections. The record layer is in [`common::wire`](crate::common::wire).
+//!
+//! `rustls` speaks the protocol. The system's OpenSSL reads keys and judges certificates.
 
 pub mod context;
 pub mod detection;
+pub mod diagnosis;
 pub mod distinguished_name;
+pub mod key_entry;
 pub mod key_store;
-pub mod revocation;
 pub mod store_problem;
 pub mod tls_error;
 pub mod validity;
@@ -14,14 +17,19 @@ mod cipher_suites;
 mod der;
 mod host_lookup;
 mod host_names;
-mod http_get;
+mod http_client;
 mod jks;
-mod key_entry;
-mod password_encryption;
+mod key_exchange;
+mod key_manager;
+mod library;
+mod path_rules;
 mod peer_certificate;
 mod pem;
 mod pkcs12;
 mod refusal;
+mod revocation;
+mod revocation_cache;
+mod signatures;
 #[cfg(test)]
 pub(crate) mod test_certificates;
 mod trust_manager;

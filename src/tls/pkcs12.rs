@@ -1,41 +1,80 @@
-//! Key and trust stores in PKCS#12 (RFC 7292), as OpenSSL and Java's `keytool` write them (Java:
-//! `sun.security.pkcs12.PKCS12KeyStore`).
+//! Key and trust stores in PKCS#12 (Java: `sun.security.pkcs12.PKCS12KeyStore`).
 //!
-//! A file is a list of *safes*, some of them encrypted. Each is a list of *bags*: a key or a
-//! certificate, with attributes.
+//! OpenSSL parses and decrypts. Its `PKCS12_parse` returns only the first key and no attributes, so
+//! this walks the file: a list of *safes*, each a list of *bags* with a key or a certificate.
+#![expect(unsafe_code, reason = "functions of OpenSSL without a safe wrapper")]
 
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use std::ffi::{c_char, c_int, c_void};
+use std::ptr::{self, NonNull};
 
-use super::der::{DerReader, INTEGER, OBJECT_IDENTIFIER, OCTET_STRING, SEQUENCE, SET, context};
+use foreign_types::ForeignType;
+use openssl::asn1::Asn1Object;
+use openssl::error::ErrorStack;
+use openssl::nid::Nid;
+use openssl::pkcs12::Pkcs12;
+use openssl::pkey::{PKey, Private};
+use openssl::x509::X509;
+use openssl_sys::{self as ffi, OPENSSL_STACK};
+use rustls::pki_types::CertificateDer;
+
 use super::key_entry::KeyEntry;
-use super::password_encryption::{PasswordCode, PasswordDecryption};
-use super::peer_certificate::PeerCertificate;
-use super::store_problem::StoreProblem;
+use super::store_problem::{StoreProblem, check_iterations};
 
-/// A safe that is not encrypted, 1.2.840.113549.1.7.1.
-const DATA: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x07, 0x01];
-/// An encrypted safe, 1.2.840.113549.1.7.6.
-const ENCRYPTED_DATA: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x07, 0x06];
-/// The kinds of bags, 1.2.840.113549.1.12.10.1, without their last number.
-const BAGS: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x0c, 0x0a, 0x01];
-/// The attribute that joins a key and its certificate, 1.2.840.113549.1.9.21.
-const LOCAL_KEY_ID: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x09, 0x15];
-/// Java's attribute of a trusted certificate, 2.16.840.1.113894.746875.1.1.
-const TRUSTED_KEY_USAGE: &[u8] =
-    &[0x60, 0x86, 0x48, 0x01, 0x86, 0xf9, 0x66, 0xad, 0xca, 0x7b, 0x01, 0x01];
-
+/// The attribute with which `keytool` marks a trusted certificate.
+const TRUSTED_KEY_USAGE: &str = "2.16.840.1.113894.746875.1.1";
 const DAMAGED: StoreProblem = StoreProblem::Damaged("no PKCS#12");
 
-/// The first private key of the file with its certificates.
-pub(super) fn read_key(file: &[u8], password: &str) -> Result<KeyEntry, StoreProblem> {
-    let Bags { mut keys, certificates } = read(file, password, true)?;
-    if keys.is_empty() {
-        return Err(StoreProblem::KeyMissing);
+type Free = unsafe extern "C" fn(*mut c_void);
+
+unsafe extern "C" {
+    fn PKCS12_mac_present(file: *const ffi::PKCS12) -> c_int;
+    fn PKCS12_verify_mac(file: *mut ffi::PKCS12, password: *const c_char, length: c_int) -> c_int;
+    fn PKCS12_unpack_authsafes(file: *const ffi::PKCS12) -> *mut OPENSSL_STACK;
+    fn PKCS12_unpack_p7data(safe: *mut c_void) -> *mut OPENSSL_STACK;
+    fn PKCS12_unpack_p7encdata(
+        safe: *mut c_void,
+        password: *const c_char,
+        length: c_int,
+    ) -> *mut OPENSSL_STACK;
+    fn PKCS7_free(safe: *mut c_void);
+    fn PKCS12_SAFEBAG_free(bag: *mut c_void);
+    fn PKCS12_SAFEBAG_get_nid(bag: *const c_void) -> c_int;
+    fn PKCS12_SAFEBAG_get0_attrs(bag: *const c_void) -> *const OPENSSL_STACK;
+    fn PKCS12_SAFEBAG_get0_p8inf(bag: *const c_void) -> *const ffi::PKCS8_PRIV_KEY_INFO;
+    fn PKCS12_SAFEBAG_get1_cert(bag: *const c_void) -> *mut ffi::X509;
+    fn PKCS12_decrypt_skey(
+        bag: *const c_void,
+        password: *const c_char,
+        length: c_int,
+    ) -> *mut ffi::PKCS8_PRIV_KEY_INFO;
+    fn X509at_get_attr_by_OBJ(
+        attributes: *const OPENSSL_STACK,
+        id: *const ffi::ASN1_OBJECT,
+        after: c_int,
+    ) -> c_int;
+}
+
+/// The private keys of the file, each with its chain. A key with two certificates comes twice.
+pub(super) fn read_keys(
+    file: &[u8],
+    password: &str,
+) -> Result<Vec<Result<KeyEntry, StoreProblem>>, StoreProblem> {
+    let Bags { keys, trusted, others } = read(file, password)?;
+    let all: Vec<&X509> = others.iter().chain(&trusted).collect();
+    let mut entries = Vec::new();
+    for key in keys {
+        let Ok(key) = key.map_err(|problem| entries.push(Err(problem))) else { continue };
+        let is_own = |one: &&X509| one.public_key().is_ok_and(|public| public.public_eq(&key));
+        let mut own: Vec<&X509> = others.iter().filter(is_own).collect();
+        if own.is_empty() {
+            // The entry then tells what is wrong.
+            let any = all.iter().copied().find(is_own).or(all.first().copied());
+            own.push(any.ok_or(StoreProblem::CertificateMissing)?);
+        }
+        let entry = |own| KeyEntry::new(key.clone(), encoded(chain(own, &all))?);
+        entries.extend(own.into_iter().map(entry));
     }
-    let key = keys.swap_remove(0);
-    let own = certificates.iter().find(|bag| bag.id.is_some() && bag.id == key.id);
-    let own = own.or(certificates.first()).ok_or(StoreProblem::CertificateMissing)?;
-    Ok(KeyEntry { key: PrivateKeyDer::Pkcs8(key.der.into()), chain: chain(own, &certificates) })
+    Ok(entries)
 }
 
 /// The trusted certificates of the file. Java trusts only those that `keytool` has marked. OpenSSL
@@ -44,176 +83,124 @@ pub(super) fn read_trusted(
     file: &[u8],
     password: &str,
 ) -> Result<Vec<CertificateDer<'static>>, StoreProblem> {
-    let Bags { keys, certificates } = read(file, password, false)?;
-    let takes_all = keys.is_empty() && !certificates.iter().any(|bag| bag.is_trusted);
-    let trusted = certificates.into_iter().filter(|bag| takes_all || bag.is_trusted);
-    Ok(trusted.map(|bag| bag.der.into()).collect())
+    let Bags { keys, trusted, others } = read(file, password)?;
+    encoded(if keys.is_empty() && trusted.is_empty() { &others } else { &trusted })
+}
+
+fn encoded<'a>(
+    certificates: impl IntoIterator<Item = &'a X509>,
+) -> Result<Vec<CertificateDer<'static>>, StoreProblem> {
+    certificates.into_iter().map(|one| Ok(one.to_der().map_err(|_| DAMAGED)?.into())).collect()
 }
 
 /// A certificate, that of its issuer, and so on, as far as the file has them.
-fn chain(own: &Bag, certificates: &[Bag]) -> Vec<CertificateDer<'static>> {
+fn chain<'a>(own: &'a X509, all: &[&'a X509]) -> Vec<&'a X509> {
     let mut chain = vec![own];
-    while let Some(last) = chain.last().and_then(|bag| PeerCertificate::read(&bag.der)) {
-        let is_issuer = |bag: &&Bag| {
-            PeerCertificate::read(&bag.der)
-                .is_some_and(|fields| fields.subject.whole == last.issuer.whole)
+    loop {
+        let last = chain[chain.len() - 1];
+        let is_issuer = |issuer: &&X509| {
+            issuer.subject_name().try_cmp(last.issuer_name()).is_ok_and(|order| order.is_eq())
+                && issuer.public_key().and_then(|key| last.verify(&key)).unwrap_or(false)
         };
-        let issuer = certificates.iter().find(is_issuer);
-        let Some(issuer) = issuer.filter(|bag| chain.iter().all(|known| known.der != bag.der))
-        else {
-            break;
-        };
-        chain.push(issuer);
+        match all.iter().copied().find(is_issuer).filter(|issuer| !chain.contains(issuer)) {
+            Some(issuer) => chain.push(issuer),
+            None => return chain,
+        }
     }
-    chain.into_iter().map(|bag| CertificateDer::from(bag.der.clone())).collect()
 }
 
-/// A key in PKCS#8, or a certificate.
-struct Bag {
-    der: Vec<u8>,
-    id: Option<Vec<u8>>,
-    is_trusted: bool,
-}
-
-/// All that a file holds. Without `decrypts_keys` the encrypted keys are empty.
 #[derive(Default)]
 struct Bags {
-    keys: Vec<Bag>,
-    certificates: Vec<Bag>,
+    keys: Vec<Result<PKey<Private>, StoreProblem>>,
+    trusted: Vec<X509>,
+    others: Vec<X509>,
 }
 
-fn read(file: &[u8], password: &str, decrypts_keys: bool) -> Result<Bags, StoreProblem> {
-    // BER's elements without a length, as some libraries write them.
-    if file.starts_with(&[SEQUENCE, 0x80]) {
-        let text = "it is written in BER; convert it with `keytool -importkeystore`";
-        return Err(StoreProblem::Unsupported(text.to_owned()));
-    }
-    let read = |password| Parser { password, decrypts_keys, bags: Bags::default() }.read(file);
-    match read(PasswordDecryption::new(password)) {
-        Err(StoreProblem::PasswordMissing) => read(PasswordDecryption::without_password()),
+fn read(file: &[u8], password: &str) -> Result<Bags, StoreProblem> {
+    check_iterations(file)?;
+    let file = Pkcs12::from_der(file).map_err(|_| DAMAGED)?;
+    match unpack(&file, password, password.as_ptr().cast()) {
+        // Some programs write "no password" as no bytes at all, without the closing zeros.
+        Err(StoreProblem::PasswordMissing) => unpack(&file, password, ptr::null()),
         result => result,
     }
 }
 
-struct Parser<'a> {
-    password: PasswordDecryption<'a>,
-    decrypts_keys: bool,
-    bags: Bags,
-}
-
-impl Parser<'_> {
-    fn read(mut self, file: &[u8]) -> Result<Bags, StoreProblem> {
-        let mut fields = DerReader::new(file).inside(SEQUENCE).ok_or(DAMAGED)?;
-        if fields.content(INTEGER) != Some(&[3]) {
-            return Err(DAMAGED);
+/// `text` points to `password`, or is null if that is empty.
+fn unpack(file: &Pkcs12, password: &str, text: *const c_char) -> Result<Bags, StoreProblem> {
+    let length = c_int::try_from(password.len()).map_err(|_| StoreProblem::PasswordWrong)?;
+    let failure = || StoreProblem::of_decryption(&ErrorStack::get(), password);
+    let mark = Asn1Object::from_str(TRUSTED_KEY_USAGE).map_err(|_| DAMAGED)?;
+    let mut found = Bags::default();
+    // SAFETY: `text` has `length` bytes. Safes and bags live as long as their `Stack`, and what
+    // `get0` returns as long as its bag. Each function that is given a safe or bag of another kind
+    // returns null. Results of `get1`, `decrypt` and `EVP_PKCS82PKEY` are ours, and freed once.
+    unsafe {
+        let file = file.as_ptr();
+        if PKCS12_mac_present(file) != 0 && PKCS12_verify_mac(file, text, length) != 1 {
+            return Err(failure());
         }
-        let mut safes = fields.inside(SEQUENCE).ok_or(DAMAGED)?;
-        let safes = (safes.content(OBJECT_IDENTIFIER) == Some(DATA)).then_some(safes);
-        let safes = safes.and_then(|mut safes| safes.inside(context(0))?.content(OCTET_STRING));
-        let safes = safes.ok_or(DAMAGED)?;
-        if !fields.is_empty() {
-            let code = code(fields).ok_or(DAMAGED)?;
-            self.password.check_code(&code, safes)?;
-        }
-        let mut safes = DerReader::new(safes).inside(SEQUENCE).ok_or(DAMAGED)?;
-        while !safes.is_empty() {
-            let mut safe = safes.inside(SEQUENCE).ok_or(DAMAGED)?;
-            let kind = safe.content(OBJECT_IDENTIFIER).ok_or(DAMAGED)?;
-            let mut content = safe.inside(context(0)).ok_or(DAMAGED)?;
-            match kind {
-                DATA => self.read_bags(content.content(OCTET_STRING).ok_or(DAMAGED)?)?,
-                ENCRYPTED_DATA => {
-                    let bags = self.decrypt_safe(content)?;
-                    self.read_bags(&bags)?;
-                }
-                _ => {
-                    let text = "it is encrypted with a public key; export it with a password";
-                    return Err(StoreProblem::Unsupported(text.to_owned()));
-                }
+        let safes = Stack::own(PKCS12_unpack_authsafes(file), PKCS7_free).ok_or_else(failure)?;
+        for safe in safes.items() {
+            let mut bags = PKCS12_unpack_p7data(safe);
+            if bags.is_null() {
+                drop(ErrorStack::get()); // It says that the safe is encrypted.
+                bags = PKCS12_unpack_p7encdata(safe, text, length);
             }
-        }
-        Ok(self.bags)
-    }
-
-    fn decrypt_safe(&mut self, mut content: DerReader<'_>) -> Result<Vec<u8>, StoreProblem> {
-        let mut fields = || {
-            let mut fields = content.inside(SEQUENCE)?;
-            let _version = fields.next_if(INTEGER)?;
-            let mut fields = fields.inside(SEQUENCE)?;
-            let _kind = fields.next_if(OBJECT_IDENTIFIER)?;
-            let algorithm = fields.next_if(SEQUENCE)?;
-            // An implicit string of bytes has the tag [0] without the mark of an outer element.
-            Some((algorithm, fields.content(0x80)?))
-        };
-        let (algorithm, data) = fields().ok_or(DAMAGED)?;
-        self.password.decrypt(algorithm, data)
-    }
-
-    fn read_bags(&mut self, bags: &[u8]) -> Result<(), StoreProblem> {
-        let mut bags = DerReader::new(bags).inside(SEQUENCE).ok_or(DAMAGED)?;
-        while !bags.is_empty() {
-            let mut bag = bags.inside(SEQUENCE).ok_or(DAMAGED)?;
-            let kind = bag.content(OBJECT_IDENTIFIER).ok_or(DAMAGED)?;
-            let mut content = bag.inside(context(0)).ok_or(DAMAGED)?;
-            let mut entry = Bag { der: Vec::new(), id: None, is_trusted: false };
-            read_attributes(bag, &mut entry).ok_or(DAMAGED)?;
-            match kind.strip_prefix(BAGS) {
-                Some([1]) => {
-                    entry.der = content.next_if(SEQUENCE).ok_or(DAMAGED)?.whole.to_vec();
-                    self.bags.keys.push(entry);
-                }
-                Some([2]) => {
-                    let key = content.next_if(SEQUENCE).ok_or(DAMAGED)?;
-                    // Java wants the same password for all keys. The first is used.
-                    if self.decrypts_keys && self.bags.keys.is_empty() {
-                        entry.der = self.password.decrypt_key(key.whole)?;
+            let bags = Stack::own(bags, PKCS12_SAFEBAG_free).ok_or_else(failure)?;
+            let key = |info: *const ffi::PKCS8_PRIV_KEY_INFO| {
+                let key = if info.is_null() { ptr::null_mut() } else { ffi::EVP_PKCS82PKEY(info) };
+                NonNull::new(key).map(|key| PKey::from_ptr(key.as_ptr())).ok_or_else(failure)
+            };
+            for bag in bags.items() {
+                match Nid::from_raw(PKCS12_SAFEBAG_get_nid(bag)) {
+                    Nid::KEYBAG => found.keys.push(key(PKCS12_SAFEBAG_get0_p8inf(bag))),
+                    Nid::PKCS8SHROUDEDKEYBAG => {
+                        let info = PKCS12_decrypt_skey(bag, text, length);
+                        found.keys.push(key(info));
+                        ffi::PKCS8_PRIV_KEY_INFO_free(info);
                     }
-                    self.bags.keys.push(entry);
+                    Nid::CERTBAG => {
+                        let Some(certificate) = NonNull::new(PKCS12_SAFEBAG_get1_cert(bag)) else {
+                            drop(ErrorStack::get());
+                            return Err(StoreProblem::Damaged("no X.509 certificate"));
+                        };
+                        let attributes = PKCS12_SAFEBAG_get0_attrs(bag);
+                        let is_marked = X509at_get_attr_by_OBJ(attributes, mark.as_ptr(), -1) >= 0;
+                        let list = if is_marked { &mut found.trusted } else { &mut found.others };
+                        list.push(X509::from_ptr(certificate.as_ptr()));
+                    }
+                    _ => {} // CRLs, and secrets of programs.
                 }
-                Some([3]) => {
-                    let certificate = certificate(content);
-                    entry.der = certificate.ok_or(StoreProblem::Damaged("no X.509 certificate"))?;
-                    self.bags.certificates.push(entry);
-                }
-                // Lists of revoked certificates, secrets of programs.
-                _ => {}
             }
         }
-        Ok(())
     }
+    Ok(found)
 }
 
-fn code(mut fields: DerReader<'_>) -> Option<PasswordCode<'_>> {
-    let mut fields = fields.inside(SEQUENCE)?;
-    let mut code = fields.inside(SEQUENCE)?;
-    let hash = code.inside(SEQUENCE)?.content(OBJECT_IDENTIFIER)?;
-    let code = code.content(OCTET_STRING)?;
-    let salt = fields.content(OCTET_STRING)?;
-    let rounds = if fields.is_empty() { 1 } else { fields.number()? };
-    Some(PasswordCode { hash, code, salt, rounds })
-}
+/// A stack of OpenSSL, which is freed with its items.
+struct Stack(NonNull<OPENSSL_STACK>, Free);
 
-fn certificate(mut content: DerReader<'_>) -> Option<Vec<u8>> {
-    let mut fields = content.inside(SEQUENCE)?;
-    let _kind = fields.next_if(OBJECT_IDENTIFIER)?;
-    let certificate = fields.inside(context(0))?.content(OCTET_STRING)?;
-    PeerCertificate::read(certificate)?;
-    Some(certificate.to_vec())
-}
-
-fn read_attributes(mut bag: DerReader<'_>, entry: &mut Bag) -> Option<()> {
-    if bag.is_empty() {
-        return Some(());
+impl Stack {
+    /// # Safety
+    ///
+    /// `stack` is null or has no other owner, and `free` frees one of its items.
+    unsafe fn own(stack: *mut OPENSSL_STACK, free: Free) -> Option<Stack> {
+        NonNull::new(stack).map(|stack| Stack(stack, free))
     }
-    let mut attributes = bag.inside(SET)?;
-    while !attributes.is_empty() {
-        let mut attribute = attributes.inside(SEQUENCE)?;
-        let kind = attribute.content(OBJECT_IDENTIFIER)?;
-        if kind == TRUSTED_KEY_USAGE {
-            entry.is_trusted = true;
-        } else if kind == LOCAL_KEY_ID {
-            entry.id = Some(attribute.inside(SET)?.content(OCTET_STRING)?.to_vec());
+
+    fn items(&self) -> Vec<*mut c_void> {
+        let stack = self.0.as_ptr();
+        // SAFETY: the stack is alive, and each index is below its length.
+        unsafe {
+            (0..ffi::OPENSSL_sk_num(stack)).map(|n| ffi::OPENSSL_sk_value(stack, n)).collect()
         }
     }
-    Some(())
+}
+
+impl Drop for Stack {
+    fn drop(&mut self) {
+        // SAFETY: see `own`.
+        unsafe { ffi::OPENSSL_sk_pop_free(self.0.as_ptr(), Some(self.1)) }
+    }
 }

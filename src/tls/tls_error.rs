@@ -1,6 +1,5 @@
 //! The reason why the options of TLS are refused.
 
-use super::key_store::StoreError;
 use crate::common::config::TlsSettings;
 
 /// The reason, for the operator. The text names the key of the option, its value unless that is
@@ -18,11 +17,5 @@ impl TlsError {
         why: impl std::fmt::Display,
     ) -> TlsError {
         TlsError(format!("{}{key}={value}: {why}", settings.side.prefix()))
-    }
-}
-
-impl From<StoreError> for TlsError {
-    fn from(error: StoreError) -> TlsError {
-        TlsError(error.to_string())
     }
 }

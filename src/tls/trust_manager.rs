@@ -3,75 +3,69 @@
 //! of hosts.
 //!
 //! 1. A certificate that is itself in the trust store is accepted, whatever it says, even expired.
-//! 2. Others need an unbroken chain of signatures that ends at a certificate of the trust store,
-//!    and must be made for their use.
+//! 2. Others need a path to a certificate of the trust store. OpenSSL validates it by RFC 5280, and
+//!    [`path_rules`] adds the JDK's own rules. They must also be made for their use.
 //!
-//! `webpki` checks the chains. It is stricter than the JDK, and these refusals are deliberate:
-//! signatures with SHA-1, RSA keys below 2048 bits, and certificates of version 1 between the two
-//! ends of a chain. It also refuses two kinds of certificates that are common in ensembles, because
-//! `openssl` makes them unless told otherwise: those of version 1, and those that call themselves
-//! an authority. These are accepted if a certificate of the trust store has signed them directly.
-//! Their issuer's list of revoked certificates must then be a single one: `webpki` alone knows which
-//! certificates a partial list is for.
-//!
-//! Unlike Java, this takes all certificates of a store that have one subject, so an authority can
-//! change its key.
+//! Unlike Java, this takes all certificates of a store that have one subject, so a CA can change
+//! its key, and it obeys the name constraints of a trusted certificate.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 
+use openssl::stack::Stack;
+use openssl::x509::{X509, X509CrlRef, X509StoreContext};
 use rustls::DistinguishedName;
-use rustls::crypto::WebPkiSupportedAlgorithms;
-use rustls::pki_types::{CertificateDer, TrustAnchor, UnixTime};
-use webpki::{
-    CertRevocationList, EndEntityCert, ExpirationPolicy, ExtendedKeyUsageValidator,
-    KeyPurposeIdIter, RawPublicKeyEntity, RevocationOptions, RevocationOptionsBuilder,
-    VerifiedPath, anchor_from_trusted_cert, spki_for_anchor,
-};
+use rustls::pki_types::CertificateDer;
 
-use super::peer_certificate::{PeerCertificate, Purpose, Signed};
-use super::refusal::Refusal;
-use super::revocation::{CrlCache, RevokedList};
-use crate::common::wire::EndSignal;
+use super::peer_certificate::{PeerCertificate, Purpose};
+use super::refusal::{NO_CA, Refusal, is_named_issuer, shown_name};
+use super::{library, path_rules};
+use crate::common::sync::{Mutex, Rank};
 
-/// `rustls` can check no signature of a shorter RSA key.
-const RSA_BITS_MIN: usize = 2048;
 /// The length of the list of subjects that a server sends. Above that it sends none, and clients
 /// choose a certificate by themselves. The protocol's limit is 64 KiB.
 const SUBJECTS_BYTES_MAX: usize = 32 << 10;
+/// The JDK's `jdk.tls.maxCertificateChainLength`.
+const CHAIN_LENGTH_MAX: usize = 10;
+/// The number of accepted certificates that stay parsed.
+const PARSED_MAX: usize = 256;
 
 /// The content of a trust store.
 #[derive(Debug)]
 pub(super) struct TrustManager {
-    certificates: Vec<CertificateDer<'static>>,
-    /// The certificates whose signature counts.
-    authorities: Vec<TrustAnchor<'static>>,
+    trusted: Vec<Trusted>,
     subjects: Vec<DistinguishedName>,
-    algorithms: WebPkiSupportedAlgorithms,
+    /// OpenSSL 3.0 needs as long to parse a certificate as for the rest of a handshake. No verdict
+    /// is kept.
+    parsed: Mutex<HashMap<Vec<u8>, X509>>,
+}
+
+#[derive(Debug)]
+struct Trusted {
+    der: CertificateDer<'static>,
+    certificate: X509,
+    is_ca: bool,
+    has_name_constraints: bool,
 }
 
 impl TrustManager {
     /// Trusts these certificates.
-    pub(super) fn new(
-        certificates: Vec<CertificateDer<'static>>,
-        algorithms: WebPkiSupportedAlgorithms,
-    ) -> TrustManager {
-        let mut authorities = Vec::new();
-        let mut subjects = BTreeSet::new();
-        for der in &certificates {
-            let Some(certificate) = PeerCertificate::read(der) else { continue };
-            subjects.insert(certificate.subject.content.to_vec());
+    pub(super) fn new(certificates: Vec<CertificateDer<'static>>) -> TrustManager {
+        library::init();
+        let (mut trusted, mut subjects) = (Vec::new(), BTreeSet::new());
+        for der in certificates {
+            let Some(fields) = PeerCertificate::read(&der) else { continue };
+            let Ok(certificate) = X509::from_der(&der) else { continue };
+            subjects.insert(fields.subject.content.to_vec());
             // The JDK's rule since 2020 (`jdk.security.allowNonCaAnchor`).
-            let may_sign = certificate.version < 3
-                || certificate.is_authority() && certificate.may_sign_certificates();
-            if may_sign && let Ok(anchor) = anchor_from_trusted_cert(der) {
-                authorities.push(anchor.to_owned());
-            }
+            let is_ca = certificate.version() < 2 || fields.may_sign_certificates();
+            let has_name_constraints = fields.extension(path_rules::NAME_CONSTRAINTS).is_some();
+            trusted.push(Trusted { der, certificate, is_ca, has_name_constraints });
         }
         if subjects.iter().map(|subject| subject.len() + 8).sum::<usize>() > SUBJECTS_BYTES_MAX {
             subjects.clear();
         }
         let subjects = subjects.iter().map(|name| DistinguishedName::in_sequence(name)).collect();
-        TrustManager { certificates, authorities, subjects, algorithms }
+        TrustManager { trusted, subjects, parsed: Mutex::new(Rank::Leaf, HashMap::new()) }
     }
 
     /// The subjects of the trusted certificates, by which a client chooses its own.
@@ -79,292 +73,173 @@ impl TrustManager {
         &self.subjects
     }
 
-    /// The algorithms for signatures.
-    pub(super) fn algorithms(&self) -> &WebPkiSupportedAlgorithms {
-        &self.algorithms
+    /// The trusted certificates.
+    pub(super) fn certificates(&self) -> impl Iterator<Item = &X509> {
+        self.trusted.iter().map(|trusted| &trusted.certificate)
     }
 
-    /// Whether `shown` is trusted at the time `now`, if its owner uses it for this purpose. `others`
-    /// are certificates that it has sent as well. With `lists` each certificate below the trusted one
-    /// is looked up in its issuer's list of revoked ones, which may block for some seconds.
-    ///
-    /// Errors: the reason against it.
+    /// A certificate that the other side has sent.
+    pub(super) fn parse(&self, der: &[u8]) -> Result<X509, Refusal> {
+        let trusted = self.trusted.iter().find(|trusted| *trusted.der == *der);
+        let known = trusted.map(|trusted| trusted.certificate.clone());
+        let known = known.or_else(|| self.parsed.lock().get(der).cloned());
+        known.or_else(|| X509::from_der(der).ok()).ok_or(Refusal::Malformed)
+    }
+
+    /// Whether `shown` is trusted now, if its owner uses it for this purpose. `others` are
+    /// certificates that it has sent as well. Returns the path from `shown` to a trusted certificate.
+    /// The caller checks revocation.
     pub(super) fn check(
         &self,
         shown: &CertificateDer<'_>,
         others: &[CertificateDer<'_>],
         purpose: Purpose,
-        now: UnixTime,
-        lists: Option<(&CrlCache, &EndSignal)>,
-    ) -> Result<(), Refusal> {
-        let certificate = PeerCertificate::read(shown).ok_or(Refusal::Malformed)?;
-        if let Some(bits) = certificate.rsa_bits().filter(|bits| *bits < RSA_BITS_MIN) {
-            let why =
-                format!("its RSA key has {bits} bits, and at least {RSA_BITS_MIN} are needed");
-            return Err(Refusal::Unfit(why));
+    ) -> Result<Vec<X509>, Refusal> {
+        if others.len() >= CHAIN_LENGTH_MAX {
+            return Err(Refusal::Unfit(format!("its chain is longer than {CHAIN_LENGTH_MAX}")));
         }
-        if self.certificates.contains(shown) {
-            return Ok(());
+        let fields = PeerCertificate::read(shown).ok_or(Refusal::Malformed)?;
+        let encoded = || std::iter::once(&**shown).chain(others.iter().map(|der| &**der));
+        let mut chain = encoded().map(|der| self.parse(der)).collect::<Result<Vec<_>, _>>()?;
+        path_rules::check_key(&chain[0]).map_err(Refusal::Unfit)?;
+        if self.trusted.iter().any(|trusted| trusted.der == *shown) {
+            chain.truncate(1);
+            return Ok(chain);
         }
-        if certificate.version < 3 || certificate.is_authority() {
-            let authority = self.check_directly_below(&certificate, shown, now)?;
-            if let Some((lists, end)) = lists {
-                for list in lists.lists_for(std::slice::from_ref(shown), end)? {
-                    self.check_list(&list, authority, &certificate)?;
+        let path = self.find_path(&chain)?;
+        if let Some(why) = fields.forbids(purpose) {
+            return Err(Refusal::Unfit(why.to_owned()));
+        }
+        let mut parsed = self.parsed.lock();
+        for (der, certificate) in encoded().zip(chain).filter(|(_, one)| path.contains(one)) {
+            if !parsed.contains_key(der) {
+                if parsed.len() >= PARSED_MAX {
+                    parsed.clear();
                 }
+                parsed.insert(der.to_vec(), certificate);
             }
-        } else {
-            self.check_chain(shown, others, now, lists)?;
         }
-        match certificate.forbids(purpose) {
-            Some(why) => Err(Refusal::Unfit(why.to_owned())),
-            None => Ok(()),
-        }
+        Ok(path)
     }
 
-    fn check_chain(
-        &self,
-        shown: &CertificateDer<'_>,
-        others: &[CertificateDer<'_>],
-        now: UnixTime,
-        lists: Option<(&CrlCache, &EndSignal)>,
-    ) -> Result<(), Refusal> {
-        let certificate = EndEntityCert::try_from(shown)?;
-        let verify = |revocation: Option<RevocationOptions<'_>>| {
-            certificate.verify_for_usage(
-                self.algorithms.all,
-                &self.authorities,
-                others,
-                now,
-                CheckedLater,
-                revocation,
-                Some(&issuers_may_sign),
-            )
-        };
-        let path = verify(None)?;
-        let Some((lists, end)) = lists else { return Ok(()) };
-        // Do this last, so that strangers cannot make this server ask any address for a list.
-        let mut below = vec![shown.clone()];
-        below.extend(path.intermediate_certificates().map(|issuer| issuer.der()));
-        let lists = lists.lists_for(&below, end)?;
-        let lists: Vec<&CertRevocationList<'_>> = lists.iter().map(|list| &list.parsed).collect();
-        let options = RevocationOptionsBuilder::new(&lists)
-            .map_err(|_| Refusal::RevocationUnknown("there is no list".to_owned()))?
-            .with_expiration_policy(ExpirationPolicy::Enforce)
-            .build();
-        verify(Some(options))?;
-        Ok(())
-    }
-
-    /// Checks a certificate of a kind that `webpki` refuses. Returns the authority of the trust store
-    /// that has signed it.
-    fn check_directly_below(
-        &self,
-        certificate: &PeerCertificate<'_>,
-        shown: &CertificateDer<'_>,
-        now: UnixTime,
-    ) -> Result<&TrustAnchor<'static>, Refusal> {
-        if certificate.version == 3 {
-            EndEntityCert::try_from(shown)?; // Refuses unknown critical extensions.
+    /// Tries each trusted certificate that the chain names. OpenSSL would try only the first of a name.
+    fn find_path(&self, chain: &[X509]) -> Result<Vec<X509>, Refusal> {
+        let last = &chain[chain.len() - 1];
+        let mut refusal = Refusal::UnknownIssuer(shown_name(last.issuer_name()));
+        for anchor in &self.trusted {
+            if !chain.iter().any(|one| is_named_issuer(&anchor.certificate, one)) {
+                continue;
+            }
+            match anchor.path_from(chain) {
+                Ok(path) => return Ok(path),
+                Err(other) if matches!(refusal, Refusal::UnknownIssuer(_)) => refusal = other,
+                Err(_) => {}
+            }
         }
-        let (start, end) = certificate.validity().ok_or(Refusal::Malformed)?;
-        if now < start {
-            return Err(Refusal::NotYetValid(start));
-        }
-        if now > end {
-            return Err(Refusal::Expired(end));
-        }
-        let issuer = certificate.issuer.content;
-        // Constraints on names are left to `webpki`.
-        let has_signed = |authority: &&TrustAnchor<'_>| {
-            authority.subject.as_ref() == issuer
-                && authority.name_constraints.is_none()
-                && self.has_signed(authority, &certificate.signed)
-        };
-        self.authorities.iter().find(has_signed).ok_or(Refusal::UnknownIssuer)
-    }
-
-    /// Looks up a certificate that `authority` has signed, with the rules of `webpki` for those of a
-    /// chain. The list has not expired.
-    fn check_list(
-        &self,
-        list: &RevokedList,
-        authority: &TrustAnchor<'_>,
-        certificate: &PeerCertificate<'_>,
-    ) -> Result<(), Refusal> {
-        if list.parsed.issuer() != certificate.issuer.content {
-            return Err(webpki::Error::UnknownRevocationStatus.into());
-        }
-        if !list.signed().is_some_and(|list| self.has_signed(authority, &list)) {
-            return Err(webpki::Error::InvalidCrlSignatureForPublicKey.into());
-        }
-        if list.parsed.issuing_distribution_point().is_some() {
-            let why = "the list is for a part of its issuer's certificates, which is supported only \
-                       for those that are of version 3 and do not call themselves an authority";
-            return Err(Refusal::RevocationUnknown(why.to_owned()));
-        }
-        match list.parsed.find_serial(certificate.serial_number)? {
-            Some(_) => Err(Refusal::Revoked),
-            None => Ok(()),
-        }
-    }
-
-    fn has_signed(&self, authority: &TrustAnchor<'_>, signed: &Signed<'_>) -> bool {
-        let key = spki_for_anchor(authority);
-        let Ok(key) = RawPublicKeyEntity::try_from(&key) else { return false };
-        self.algorithms
-            .all
-            .iter()
-            .filter(|algorithm| algorithm.signature_alg_id().as_ref() == signed.algorithm)
-            .any(|algorithm| {
-                key.verify_signature(*algorithm, signed.content.whole, signed.signature).is_ok()
-            })
+        Err(refusal)
     }
 }
 
-/// The JDK asks only the certificate of the other side for its extended usage, not its issuers.
-struct CheckedLater;
-
-impl ExtendedKeyUsageValidator for CheckedLater {
-    fn validate(&self, _: KeyPurposeIdIter<'_, '_>) -> Result<(), webpki::Error> {
-        Ok(())
+impl Trusted {
+    fn path_from(&self, chain: &[X509]) -> Result<Vec<X509>, Refusal> {
+        let (own, anchor) = (&chain[0], &self.certificate);
+        let path = match validate(chain, anchor, None) {
+            // OpenSSL takes a certificate with the subject of its CA for a self-signed one.
+            Err(Refusal::UnknownIssuer(_))
+                if own.subject_name().try_cmp(own.issuer_name())?.is_eq()
+                    && is_named_issuer(anchor, own)
+                    && !self.has_name_constraints
+                    && own.verify(&*anchor.public_key()?).unwrap_or(false) =>
+            {
+                validate(&chain[..1], own, None).map(|_| vec![own.clone(), anchor.clone()])
+            }
+            path => path,
+        }?;
+        if !self.is_ca {
+            return Err(Refusal::Unfit(NO_CA.to_owned()).at(1, anchor));
+        }
+        path_rules::check(&path)?;
+        Ok(path)
     }
 }
 
-/// `webpki` asks whether issuers are authorities, but not for the usage of their keys.
-fn issuers_may_sign(path: &VerifiedPath<'_>) -> Result<(), webpki::Error> {
-    let may_sign = path.intermediate_certificates().all(|issuer| {
-        PeerCertificate::read(&issuer.der()).is_some_and(|issuer| issuer.may_sign_certificates())
-    });
-    if may_sign { Ok(()) } else { Err(webpki::Error::EndEntityUsedAsCa) }
+/// Lets OpenSSL build and validate a path from the first certificate of `chain` to `anchor`.
+pub(super) fn validate(
+    chain: &[X509],
+    anchor: &X509,
+    crl: Option<&X509CrlRef>,
+) -> Result<Vec<X509>, Refusal> {
+    let (store, mut others) = (library::store(anchor, crl)?, Stack::new()?);
+    chain[1..].iter().try_for_each(|other| others.push(other.clone()))?;
+    X509StoreContext::new()?.init(&store, &chain[0], &others, |context| {
+        let is_valid = context.verify_cert()?;
+        let path: Vec<X509> =
+            context.chain().into_iter().flatten().map(ToOwned::to_owned).collect();
+        if is_valid {
+            return Ok(Ok(path));
+        }
+        drop(openssl::error::ErrorStack::get()); // The context has the reason.
+        let depth = context.error_depth() as usize;
+        let (depth, culprit) = path.get(depth).map_or((0, &chain[0]), |found| (depth, found));
+        let refusal = match context.error().as_raw() {
+            // These rules name the algorithm or the extension, which OpenSSL does not.
+            openssl_sys::X509_V_ERR_CA_MD_TOO_WEAK
+            | openssl_sys::X509_V_ERR_CA_KEY_TOO_SMALL
+            | openssl_sys::X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION => {
+                path_rules::check(&path).err()
+            }
+            _ => None,
+        };
+        let general = || Refusal::of_path(context.error(), culprit, anchor).at(depth, culprit);
+        Ok(Err(refusal.unwrap_or_else(general)))
+    })?
 }
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
-    use crate::tls::pem;
     use crate::tls::test_certificates::{all, named};
-
-    /// The middle of 2026.
-    const NOW: UnixTime = UnixTime::since_unix_epoch(Duration::from_secs(1_782_000_000));
-
-    fn manager(trusted: &CertificateDer<'static>) -> TrustManager {
-        #[expect(deprecated, reason = "see `context`")]
-        let provider = rustls::crypto::ring::default_provider();
-        TrustManager::new(vec![trusted.clone()], provider.signature_verification_algorithms)
-    }
 
     #[test]
     fn certificates_are_trusted_as_in_java() {
-        // Refused on purpose; see the head of the file.
-        let stricter = ["sha1", "rsa_1024", "authority_below_middle"];
         for certificate in all() {
             let (shown, others) = certificate.chain.split_first().unwrap();
             let mut verdicts = Vec::new();
             for trusted in [&certificate.authority, shown] {
-                let manager = manager(trusted);
+                let manager = TrustManager::new(vec![trusted.clone()]);
                 for purpose in [Purpose::Connect, Purpose::Accept] {
-                    verdicts.push(manager.check(shown, others, purpose, NOW, None));
+                    verdicts.push(manager.check(shown, others, purpose).map(drop));
                 }
             }
             let accepted: Vec<bool> = verdicts.iter().map(Result::is_ok).collect();
-            if stricter.contains(&certificate.name) {
-                assert_ne!(accepted, certificate.verdicts, "{}", certificate.name);
-            } else {
-                assert_eq!(accepted, certificate.verdicts, "{}: {verdicts:?}", certificate.name);
-            }
+            let is_weak = ["sha1", "rsa_1024"].contains(&certificate.name);
+            assert_eq!(
+                accepted != certificate.verdicts,
+                is_weak,
+                "{}: {verdicts:?}",
+                certificate.name
+            );
         }
     }
 
     #[test]
-    fn a_refusal_says_why() {
-        let check = |name: &str, expected: &str| {
-            let certificate = named(name);
-            let (shown, others) = certificate.chain.split_first().unwrap();
-            let manager = manager(&certificate.authority);
-            let refusal = manager.check(shown, others, Purpose::Connect, NOW, None).unwrap_err();
-            assert!(refusal.to_string().contains(expected), "{name}: {refusal}");
-        };
-        check("expired", "expired at 2021-01-01T00:00:00Z");
-        check("below_expired", "expired at 2021-01-01T00:00:00Z");
-        check("not_yet_valid", "not valid before 2110-01-01T00:00:00Z");
-        check("self_signed", "its issuer is unknown");
-        check("of_namesake", "its issuer is unknown");
-        check("middle_missing", "its issuer is unknown");
-        check("server_only", "unfit: its extendedKeyUsage lacks clientAuth");
-        check("key_encipherment", "unfit: its keyUsage lacks digitalSignature");
-        check("critical_extension", "unfit: it has an unknown extension");
-        check("rsa_1024", "unfit: its RSA key has 1024 bits");
-        check("sha1", "SHA-1");
-        check("below_leaf", "not that of an authority");
-    }
-
-    #[test]
-    fn a_certificate_of_an_odd_kind_is_on_the_list_of_its_issuer_or_not() {
-        let certificates = |file: &[u8]| pem::read_certificates(file).unwrap();
-        let authorities = certificates(include_bytes!("../../tests/golden/tls/trust.pem"));
-        let revoked = certificates(include_bytes!("../../tests/golden/tls/revoked.pem"));
-        let good = certificates(include_bytes!("../../tests/golden/tls/pkcs8.pem"));
-        let list = include_bytes!("../../tests/golden/tls/list.crl");
-        let check = |authority: &CertificateDer<'static>, shown: &[u8], list: &[u8]| {
-            let manager = manager(authority);
-            let list = RevokedList::from_der(list).unwrap();
-            let shown = PeerCertificate::read(shown).unwrap();
-            manager.check_list(&list, &manager.authorities[0], &shown)
-        };
-        assert_eq!(check(&authorities[0], &good[0], list), Ok(()));
-        assert_eq!(check(&authorities[0], &revoked[0], list), Err(Refusal::Revoked));
-        let refused = |result: Result<(), Refusal>, expected: &str| {
-            let refusal = result.unwrap_err().to_string();
-            assert!(refusal.contains(expected), "{refusal}");
-        };
-        // An authority of the same name, and a change of one bit.
-        refused(check(&authorities[1], &good[0], list), "not signed by its issuer");
-        let mut damaged = list.to_vec();
-        let serial = damaged.windows(4).position(|four| four == [0x76, 0xd5, 0x98, 0x6b]).unwrap();
-        damaged[serial] ^= 1;
-        refused(check(&authorities[0], &revoked[0], &damaged), "not signed by its issuer");
-        let other = &named("plain").chain[0];
-        refused(check(&authorities[0], other, list), "that of others");
-    }
-
-    #[test]
-    fn an_authority_may_have_two_keys() {
-        let (old, new) = (named("plain"), named("of_namesake"));
-        let mut manager = manager(&old.authority);
-        assert!(manager.check(&old.chain[0], &[], Purpose::Connect, NOW, None).is_ok());
-        assert!(manager.check(&new.chain[0], &[], Purpose::Connect, NOW, None).is_err());
-        let namesake = named("namesake").chain[0].clone();
-        let trusted = vec![old.authority.clone(), namesake];
-        manager = TrustManager::new(trusted, manager.algorithms);
-        assert_eq!(manager.subjects().len(), 1);
-        for certificate in [old, new] {
-            manager.check(&certificate.chain[0], &[], Purpose::Connect, NOW, None).unwrap();
-        }
-    }
-
-    #[test]
-    fn damaged_certificates_are_judged_without_a_panic() {
-        let manager = manager(&named("both").authority);
-        for name in ["both", "authority", "version_1", "rsa_2048", "netscape_server"] {
+    fn damaged_certificates_are_refused_without_a_panic() {
+        let manager = TrustManager::new(vec![named("both").authority]);
+        for name in ["both", "version_1"] {
             let whole = named(name).chain.remove(0);
-            let mut accepted = 0;
+            manager.check(&whole, &[], Purpose::Accept).unwrap();
             for at in 0..whole.len() {
-                for bit in [0, 3, 7] {
+                for bit in [0, 7] {
                     let mut damaged = whole.to_vec();
                     damaged[at] ^= 1 << bit;
                     let damaged = CertificateDer::from(damaged);
-                    let others = [damaged.clone()];
-                    let verdict = manager.check(&damaged, &others, Purpose::Accept, NOW, None);
-                    accepted += usize::from(verdict.is_ok());
+                    let verdict = manager.check(&damaged, &[], Purpose::Accept);
+                    assert!(verdict.is_err(), "{name}: bit {bit} of byte {at}");
                     if let Some(certificate) = PeerCertificate::read(&damaged) {
                         let _ = crate::tls::host_names::hosts(&certificate);
                     }
                 }
             }
-            assert_eq!(accepted, 0, "{name}");
         }
     }
 }

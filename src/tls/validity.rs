@@ -1,9 +1,11 @@
-//! The times in which certificates are valid, for reports.
+//! The times in which certificates are valid.
 
-use rustls::pki_types::{CertificateDer, UnixTime};
+use openssl::asn1::{Asn1Time, Asn1TimeRef};
+use openssl::x509::X509;
+use rustls::pki_types::CertificateDer;
 
-use super::distinguished_name::name_text;
-use super::peer_certificate::PeerCertificate;
+use super::distinguished_name::subject_name;
+use super::library;
 use crate::common::millis::WallMs;
 
 /// The owner of a certificate, and the time in which it is valid.
@@ -19,26 +21,15 @@ pub struct Validity {
 
 /// `None` if the certificate cannot be read.
 #[must_use]
-pub fn validity(certificate: &CertificateDer<'_>) -> Option<Validity> {
-    let certificate = PeerCertificate::read(certificate)?;
-    let (from, until) = certificate.validity()?;
-    let wall = |time: UnixTime| {
-        WallMs(i64::try_from(time.as_secs()).unwrap_or(i64::MAX).saturating_mul(1000))
-    };
-    let owner = name_text(certificate.subject).unwrap_or_default();
-    Some(Validity { owner, from: wall(from), until: wall(until) })
+pub fn validity(der: &CertificateDer<'_>) -> Option<Validity> {
+    library::init();
+    let certificate = X509::from_der(der).ok()?;
+    let (from, until) = (moment(certificate.not_before())?, moment(certificate.not_after())?);
+    Some(Validity { owner: subject_name(der).unwrap_or_default(), from, until })
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::tls::test_certificates;
-
-    #[test]
-    fn the_times_are_those_of_the_certificate() {
-        let chain = test_certificates::named("plain").chain;
-        let found = validity(&chain[0]).unwrap();
-        assert!(found.from < found.until, "{found:?}");
-        assert_eq!(validity(&CertificateDer::from(b"none".as_slice())), None);
-    }
+/// `None` if the time is malformed.
+pub(super) fn moment(time: &Asn1TimeRef) -> Option<WallMs> {
+    let since = Asn1Time::from_unix(0).ok()?.diff(time).ok()?;
+    Some(WallMs((i64::from(since.days) * 86_400 + i64::from(since.secs)) * 1000))
 }

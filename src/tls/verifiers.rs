@@ -6,21 +6,20 @@ use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::verify_tls13_signature_with_raw_key;
-use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{
     CertificateError, DigitallySignedStruct, DistinguishedName, Error, PeerMisbehaved,
     SignatureScheme,
 };
-use webpki::RawPublicKeyEntity;
 
 use super::distinguished_name::subject_name;
 use super::host_lookup::look_up;
 use super::host_names::{hosts, is_for_address, is_for_name};
 use super::peer_certificate::{PeerCertificate, Purpose};
 use super::refusal::Refusal;
-use super::revocation::CrlCache;
+use super::revocation::RevocationChecker;
+use super::signatures;
 use super::trust_manager::TrustManager;
 use crate::common::client_lines::Shown;
 use crate::common::config::ClientAuth;
@@ -65,12 +64,12 @@ impl PeerHost {
 pub(super) struct PeerVerifier {
     trust: Arc<TrustManager>,
     /// `None`: revocation is not checked.
-    lists: Option<Arc<CrlCache>>,
+    revocation: Option<Arc<RevocationChecker>>,
     /// Whether the accepting side asks for a certificate.
     client_auth: ClientAuth,
     /// `None`: any host will do.
     host: Option<PeerHost>,
-    /// Ends the waits for lists and names.
+    /// Ends the waits for CRLs, OCSP and DNS.
     end: EndSignal,
     /// The reason for refusing the certificate, with its owner. `rustls` passes on only the kind of
     /// error.
@@ -80,33 +79,36 @@ pub(super) struct PeerVerifier {
 impl PeerVerifier {
     pub(super) fn new(
         trust: Arc<TrustManager>,
-        lists: Option<Arc<CrlCache>>,
+        revocation: Option<Arc<RevocationChecker>>,
         client_auth: ClientAuth,
         host: Option<PeerHost>,
         end: EndSignal,
     ) -> PeerVerifier {
-        PeerVerifier { trust, lists, client_auth, host, end, refusal: OnceLock::new() }
+        PeerVerifier { trust, revocation, client_auth, host, end, refusal: OnceLock::new() }
     }
 
     /// The error of a failed handshake, with the reason if this has refused the certificate.
     pub(super) fn explain(&self, error: io::Error) -> io::Error {
-        match self.refusal.get() {
-            Some(text) => {
-                io::Error::new(error.kind(), RefusedCertificate { text: text.clone(), error })
+        let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
+        let text = match (self.refusal.get(), cause) {
+            (Some(text), _) => text.as_str(),
+            (_, Some(Error::PeerMisbehaved(PeerMisbehaved::ServerNameMustContainOneHostName))) => {
+                "the server name (SNI) that the client sent is no valid DNS name; its last label must not be a number"
             }
-            None => error,
-        }
+            _ => return error,
+        };
+        io::Error::new(error.kind(), ExplainedError { text: text.to_owned(), error })
     }
 
-    fn judge(
+    pub(super) fn judge(
         &self,
         shown: &CertificateDer<'_>,
         others: &[CertificateDer<'_>],
         purpose: Purpose,
-        now: UnixTime,
     ) -> Result<(), Error> {
-        let lists = self.lists.as_deref().map(|lists| (lists, &self.end));
-        let checked = self.trust.check(shown, others, purpose, now, lists);
+        let checked = self.trust.check(shown, others, purpose).and_then(|path| {
+            self.revocation.iter().try_for_each(|checker| checker.check(&path, &self.end))
+        });
         let checked = checked.and_then(|()| match &self.host {
             None => Ok(()),
             Some(host) => {
@@ -122,7 +124,6 @@ impl PeerVerifier {
         })
     }
 
-    /// Checks with the bare key, because `rustls` reads no certificates of version 1.
     fn verify_signature(
         &self,
         message: &[u8],
@@ -130,21 +131,9 @@ impl PeerVerifier {
         signed: &DigitallySignedStruct,
         is_tls13: bool,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let certificate =
-            PeerCertificate::read(certificate).ok_or(CertificateError::BadEncoding)?;
-        let key = SubjectPublicKeyInfoDer::from(certificate.public_key.whole);
-        let algorithms = self.trust.algorithms();
-        if is_tls13 {
-            return verify_tls13_signature_with_raw_key(message, &key, signed, algorithms);
-        }
-        let schemes = algorithms.mapping.iter().find(|(scheme, _)| *scheme == signed.scheme);
-        let (_, candidates) =
-            schemes.ok_or(PeerMisbehaved::SignedHandshakeWithUnadvertisedSigScheme)?;
-        let key = RawPublicKeyEntity::try_from(&key).map_err(|_| CertificateError::BadEncoding)?;
-        let is_valid = candidates
-            .iter()
-            .any(|algorithm| key.verify_signature(*algorithm, message, signed.signature()).is_ok());
-        if is_valid {
+        let key = self.trust.parse(certificate).and_then(|parsed| Ok(parsed.public_key()?));
+        let key = key.map_err(|refusal| CertificateError::from(&refusal))?;
+        if signatures::verify(&key, signed.scheme, is_tls13, message, signed.signature()) {
             Ok(HandshakeSignatureValid::assertion())
         } else {
             Err(CertificateError::BadSignature.into())
@@ -152,13 +141,40 @@ impl PeerVerifier {
     }
 }
 
-/// The error of a handshake in which this side refused the certificate of the other.
+/// The error of a handshake in which this side refused the other.
 #[derive(Debug, thiserror::Error)]
 #[error("{text}")]
-struct RefusedCertificate {
+struct ExplainedError {
     text: String,
     #[source]
     error: io::Error,
+}
+
+/// The methods that the verifiers of clients and of servers have in common.
+macro_rules! signature_methods {
+    () => {
+        fn verify_tls12_signature(
+            &self,
+            message: &[u8],
+            certificate: &CertificateDer<'_>,
+            signed: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, Error> {
+            self.verify_signature(message, certificate, signed, false)
+        }
+
+        fn verify_tls13_signature(
+            &self,
+            message: &[u8],
+            certificate: &CertificateDer<'_>,
+            signed: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, Error> {
+            self.verify_signature(message, certificate, signed, true)
+        }
+
+        fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+            signatures::schemes()
+        }
+    };
 }
 
 impl ClientCertVerifier for PeerVerifier {
@@ -178,32 +194,12 @@ impl ClientCertVerifier for PeerVerifier {
         &self,
         shown: &CertificateDer<'_>,
         others: &[CertificateDer<'_>],
-        now: UnixTime,
+        _: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.judge(shown, others, Purpose::Connect, now).map(|()| ClientCertVerified::assertion())
+        self.judge(shown, others, Purpose::Connect).map(|()| ClientCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.verify_signature(message, certificate, signed, false)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.verify_signature(message, certificate, signed, true)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.trust.algorithms().supported_schemes()
-    }
+    signature_methods!();
 }
 
 impl ServerCertVerifier for PeerVerifier {
@@ -214,30 +210,10 @@ impl ServerCertVerifier for PeerVerifier {
         others: &[CertificateDer<'_>],
         _: &ServerName<'_>,
         _: &[u8],
-        now: UnixTime,
+        _: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.judge(shown, others, Purpose::Accept, now).map(|()| ServerCertVerified::assertion())
+        self.judge(shown, others, Purpose::Accept).map(|()| ServerCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.verify_signature(message, certificate, signed, false)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.verify_signature(message, certificate, signed, true)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.trust.algorithms().supported_schemes()
-    }
+    signature_methods!();
 }

@@ -145,6 +145,21 @@ fn a_server_whose_certificate_was_revoked_is_kept_out() {
     assert_eq!(cluster.node(1).mode(), None);
 }
 
+/// In TLS 1.2 the groups of the side that connects must include the curve of the other's certificate.
+#[test]
+fn members_with_keys_on_p_384_and_tls_1_2_serve_beside_java() {
+    let other = if java_home().is_some() { J } else { Z };
+    let certificates = Certificates::generated("P-384", "/CN=member");
+    // Ours connects to the election port in the first, and to the leader in the second.
+    for members in [[other, Z], [Z, other]] {
+        let setup = with_tls(ClusterSetup::new(&members), &certificates);
+        let mut cluster = Cluster::prepare(&setup.conf("ssl.quorum.protocol=TLSv1.2"));
+        cluster.spawn(1);
+        cluster.spawn(2);
+        cluster.await_serving(&[1, 2]);
+    }
+}
+
 #[test]
 fn leader_and_learners_bring_each_other_up_to_date_over_tls() {
     let certificates = Certificates::new("both");

@@ -59,9 +59,9 @@ fn a_running_server_says_why_it_refuses_somebody() {
         ("CN=revoked,O=Test", store("revoked"), "revoked by its issuer"),
         ("CN=lost,O=Test", store("lost"), "revoked by its issuer"),
         ("CN=below_revoked,O=Test", store("below_revoked"), "revoked by its issuer"),
-        ("CN=away,O=Test", store("away"), "the list of revoked certificates cannot be had"),
-        ("CN=silent,O=Test", store("silent"), "names no list"),
-        ("CN=foreign,O=Test", store("foreign"), "the list at its address is that of others"),
+        ("CN=away,O=Test", store("away"), "its CRL cannot be had"),
+        ("CN=silent,O=Test", store("silent"), "names no CRL"),
+        ("CN=foreign,O=Test", store("foreign"), "is for other certificates"),
         ("CN=elsewhere,O=Test", store("elsewhere"), "wrong host: it is for elsewhere.test"),
         ("CN=expired,O=Example", expired.key_store(), "expired at 2021-01-01"),
         ("CN=self_signed,O=Example", unknown.key_store(), "its issuer is unknown"),
@@ -79,4 +79,29 @@ fn a_running_server_says_why_it_refuses_somebody() {
     let output = ask(server.addr(), &store("good"));
     assert!(!output.contains("imok"), "{output}");
     await_line("it is not a connect request: this looks like TLS");
+}
+
+/// `openssl.cnf` could take algorithms away, and a member would then judge unlike the others.
+#[test]
+fn the_configuration_of_the_systems_openssl_has_no_effect() {
+    let certificates = Certificates::generated("P-521", "/CN=a");
+    let file = certificates.key_store().with_file_name("openssl.cnf");
+    let text = "openssl_conf=a\n[a]\nalg_section=b\n[b]\ndefault_properties=fips=yes\n";
+    fs::write(&file, text).unwrap();
+    let check = |certificates: &Certificates, more: &str| {
+        let conf = file.with_file_name("zoo.cfg");
+        let data = file.with_file_name("data");
+        let stores = certificates.conf("ssl.").join("\n");
+        let text = format!("dataDir={}\nsecureClientPort=2281\n{stores}\n{more}", data.display());
+        fs::write(&conf, text).unwrap();
+        let mut command = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
+        run(command.arg("check-config").arg(conf).env("OPENSSL_CONF", &file), PATIENCE).1
+    };
+    let output = check(&certificates, "");
+    assert!(!output.contains("ssl.keyStore: ") && !output.contains("key.pem: "), "{output}");
+    // It does judge them.
+    let output = check(&certificates, "ssl.ocsp=true");
+    assert!(output.contains("the certificate of CN=a would be refused"), "{output}");
+    let output = check(&Certificates::new("sha1"), "");
+    assert!(output.contains("it is signed with ecdsa-with-SHA1"), "{output}");
 }

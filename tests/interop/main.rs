@@ -15,6 +15,7 @@ mod kazoo;
 mod recorded;
 mod secure;
 mod tls;
+mod tls_setups;
 
 use std::process::{Command, Stdio};
 use std::time::Duration;

@@ -1,10 +1,10 @@
-//! TLS with the implementations of others: OpenSSL's tools, and Java's servers among themselves.
+//! TLS with OpenSSL's tools. `tls_setups` has Java's.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Instant;
@@ -16,7 +16,6 @@ use zabkeeper::common::wire::Wire;
 use zabkeeper::tls::context::TlsContext;
 
 use crate::support::PATIENCE;
-use crate::support::server::{java_command, java_home};
 use crate::{run, skip};
 
 /// A row of the certificates that Java has judged, as files.
@@ -25,8 +24,6 @@ struct Certificate {
     key_store: PathBuf,
     /// The certificate of its authority.
     trust_store: PathBuf,
-    /// Whether Java accepts it from a client, and from a server.
-    verdicts: [bool; 2],
 }
 
 impl Certificate {
@@ -34,9 +31,7 @@ impl Certificate {
     fn all(folder: &Path) -> Vec<Certificate> {
         let row = |line: &str| {
             let columns: Vec<&str> = line.split('\t').collect();
-            let [name, key, chain, authority, verdicts] = columns.as_slice() else {
-                panic!("{line}")
-            };
+            let [name, key, chain, authority, _] = columns.as_slice() else { panic!("{line}") };
             let file = |ending: &str, text: String| {
                 let path = folder.join(format!("{name}.{ending}.pem"));
                 fs::write(&path, text).unwrap();
@@ -47,26 +42,15 @@ impl Certificate {
                 name: (*name).to_owned(),
                 key_store: file("key", pem("PRIVATE KEY", key) + &chain),
                 trust_store: file("trust", pem("CERTIFICATE", authority)),
-                verdicts: [verdicts.starts_with('y'), verdicts.get(1..2) == Some("y")],
             }
         };
         include_str!("../golden/tls/trust.tsv").lines().map(row).collect()
     }
 
     fn context(&self, side: TlsSide, trust_store: &Path) -> TlsContext {
-        self.context_with(side, trust_store, |_| ())
-    }
-
-    fn context_with(
-        &self,
-        side: TlsSide,
-        trust_store: &Path,
-        change: impl Fn(&mut TlsSettings),
-    ) -> TlsContext {
         let mut settings = TlsSettings::new(side);
         settings.key_store_location = Some(self.key_store.clone());
         settings.trust_store_location = Some(trust_store.to_owned());
-        change(&mut settings);
         TlsContext::load(&settings).unwrap()
     }
 }
@@ -82,113 +66,13 @@ fn bytes(hex: &str) -> Vec<u8> {
     (0..hex.len()).step_by(2).map(byte).collect()
 }
 
-/// Sends a byte and expects one.
-fn exchange(wire: &Wire) -> std::io::Result<()> {
-    wire.set_read_timeout(Some(PATIENCE))?;
-    (&*wire).write_all(b"z")?;
-    (&*wire).read_exact(&mut [0])
-}
-
 /// A process that ends with the test.
-struct Helper(Child);
+pub struct Helper(pub Child);
 
 impl Drop for Helper {
     fn drop(&mut self) {
         let _ = self.0.kill(); // It may have ended.
         let _ = self.0.wait();
-    }
-}
-
-/// A Java process that does the other half of handshakes.
-struct JavaPeer {
-    _process: Helper,
-    commands: ChildStdin,
-    answers: BufReader<ChildStdout>,
-}
-
-impl JavaPeer {
-    fn start() -> Option<JavaPeer> {
-        let home = java_home()?;
-        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/interop/java/TlsPeer.java");
-        let mut java = java_command(home);
-        java.arg("-Dzk.log.level=off").arg(source);
-        let mut child = java
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-        let commands = child.stdin.take().unwrap();
-        let answers = BufReader::new(child.stdout.take().unwrap());
-        Some(JavaPeer { _process: Helper(child), commands, answers })
-    }
-
-    /// `connect` or `accept`, with this key, against a side that `trust_store` knows.
-    fn send(&mut self, command: &str, key_store: &Path, trust_store: &Path, port: &str) {
-        let (key, trust) = (key_store.display(), trust_store.display());
-        writeln!(self.commands, "{command} {key} {trust} {port}").unwrap();
-    }
-
-    fn answer(&mut self) -> String {
-        loop {
-            let mut line = String::new();
-            assert!(self.answers.read_line(&mut line).unwrap() > 0, "Java has ended");
-            if ["ok", "error", "port"].iter().any(|start| line.starts_with(start)) {
-                return line.trim_end().to_owned();
-            }
-        }
-    }
-}
-
-/// Java shows `certificate` to `context` as a client, and as a server. Each time both sides must find
-/// it good if Java did, when the verdicts were recorded.
-fn shake_hands(
-    java: &mut JavaPeer,
-    certificate: &Certificate,
-    context: &TlsContext,
-    trust_store: &Path,
-) {
-    let name = &certificate.name;
-    let deadline = Instant::now() + PATIENCE;
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let port = listener.local_addr().unwrap().port().to_string();
-    java.send("connect", &certificate.key_store, trust_store, &port);
-    let wire = Wire::from(listener.accept().unwrap().0);
-    let accepted = context.accept(&wire, deadline).and_then(|()| exchange(&wire));
-    assert_eq!(accepted.is_ok(), certificate.verdicts[0], "{name}: {accepted:?}");
-    drop(wire);
-    let answer = java.answer();
-    assert_eq!(answer == "ok", certificate.verdicts[0], "{name}: {answer}");
-
-    java.send("accept", &certificate.key_store, trust_store, "");
-    let port = java.answer();
-    let port: u16 = port.strip_prefix("port ").expect(&port).parse().unwrap();
-    let wire = Wire::from(TcpStream::connect(("127.0.0.1", port)).unwrap());
-    let connected = context.connect(&wire, "localhost", deadline).and_then(|()| exchange(&wire));
-    assert_eq!(connected.is_ok(), certificate.verdicts[1], "{name}: {connected:?}");
-    drop(wire);
-    let answer = java.answer();
-    assert_eq!(answer == "ok", certificate.verdicts[1], "{name}: {answer}");
-}
-
-#[test]
-fn java_and_this_server_shake_hands() {
-    let Some(mut java) = JavaPeer::start() else { return };
-    // Java accepts them, and this server does not; see `src/tls/trust_manager.rs`.
-    let stricter = ["sha1", "rsa_1024", "authority_below_middle"];
-    let folder = tempfile::tempdir().unwrap();
-    let certificates = Certificate::all(folder.path());
-    let ours = certificates.iter().find(|certificate| certificate.name == "both").unwrap();
-    for certificate in certificates.iter().filter(|found| !stricter.contains(&&*found.name)) {
-        let context = ours.context(TlsSide::Quorum, &certificate.trust_store);
-        shake_hands(&mut java, certificate, &context, &ours.trust_store);
-        if ["plain", "rsa_2048", "version_1"].contains(&&*certificate.name) {
-            let old = |settings: &mut TlsSettings| {
-                settings.enabled_protocols = Some("TLSv1.2".to_owned());
-            };
-            let context = ours.context_with(TlsSide::Quorum, &certificate.trust_store, old);
-            shake_hands(&mut java, certificate, &context, &ours.trust_store);
-        }
     }
 }
 
@@ -236,7 +120,13 @@ fn openssl_gets_the_versions_and_suites_of_java_and_resumes_nothing() {
         assert!(output.contains(expected), "{options:?}: {output}");
     };
     check(&clients, &[], "New, TLSv1.3, Cipher is TLS_AES_256_GCM_SHA384");
-    check(&clients, &["-tls1_2"], "alert protocol version");
+    check(&clients, &["-tls1_2"], "New, TLSv1.2");
+    // A larger group only for a client that has no other.
+    check(&clients, &["-groups", "X25519:P-384"], "Temp Key: X25519");
+    for version in ["-tls1_2", "-tls1_3"] {
+        check(&clients, &[version, "-groups", "P-384"], "Temp Key: ECDH, secp384r1");
+        check(&clients, &[version, "-groups", "P-521"], "Temp Key: ECDH, secp521r1");
+    }
     check(&quorum, &[], "New, TLSv1.3, Cipher is TLS_AES_256_GCM_SHA384");
     let output = openssl_client(&quorum, rsa, &["-tls1_2", "-reconnect"]);
     let fresh = output.matches("New, TLSv1.2, Cipher is ECDHE-RSA-AES128-GCM-SHA256").count();

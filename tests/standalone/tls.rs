@@ -143,7 +143,7 @@ fn clients_are_known_by_their_certificates() {
 fn words_and_strangers_on_a_port_for_tls() {
     let certificates = Certificates::new("both");
     check_lines("words_and_strangers_on_a_port_for_tls", &|target| {
-        let secure = Secure::start(target, &certificates, &[]);
+        let secure = Secure::start(target, &certificates, &["ssl.protocol=TLSv1.3"]);
         let known = client(Some(&certificates), |_| {});
         let mut lines = Vec::new();
         let mut wire = secure.connect(&known).unwrap();
@@ -168,6 +168,23 @@ fn words_and_strangers_on_a_port_for_tls() {
         secure.await_handshakes([2, 0, 0, 2]);
         lines
     });
+}
+
+/// Clients of 3.8 and before have no other version by default.
+#[test]
+fn tls_1_2_is_accepted_by_default() {
+    let certificates = Certificates::new("both");
+    let secure = Secure::start(Target::Zabkeeper, &certificates, &[]);
+    let old = client(Some(&certificates), |s| s.enabled_protocols = Some("TLSv1.2".to_owned()));
+    assert!(ids_of(secure.connect(&old)).contains("CN=both,O=Example"));
+}
+
+#[test]
+fn a_certificate_without_a_subject_lets_in_and_gives_no_id() {
+    let certificates = Certificates::generated("P-256", "/");
+    let secure = Secure::start(Target::Zabkeeper, &certificates, &[]);
+    let ids = ids_of(secure.connect(&client(Some(&certificates), |_| {})));
+    assert!(ids.contains("127.0.0.1") && !ids.contains("x509"), "{ids}");
 }
 
 #[test]

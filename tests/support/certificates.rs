@@ -2,7 +2,7 @@
 //! of authorities that revoke certificates.
 
 use std::fs;
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -27,6 +27,23 @@ impl Certificates {
         let key_store = pem("PRIVATE KEY", row[1]) + &chain;
         fs::write(folder.path().join("key.pem"), key_store).unwrap();
         fs::write(folder.path().join("trust.pem"), pem("CERTIFICATE", row[3])).unwrap();
+        Certificates(folder)
+    }
+
+    /// A certificate of `openssl` for 127.0.0.1 with this subject, and its CA. Both keys are on this
+    /// curve.
+    pub fn generated(curve: &str, subject: &str) -> Certificates {
+        let folder = TempDir::with_prefix("zabkeeper-certificates-").unwrap();
+        let script = r#"set -e
+            key="-newkey ec -pkeyopt ec_paramgen_curve:$0 -nodes"
+            openssl req -x509 $key -keyout ca.key -subj /CN=CA -days 99 -out trust.pem
+            echo subjectAltName=critical,IP:127.0.0.1 >extensions
+            openssl req -new $key -keyout key.pem -subj "$1" -out request
+            openssl x509 -req -in request -CA trust.pem -CAkey ca.key -days 99 -extfile extensions >>key.pem"#;
+        let mut shell = Command::new("sh");
+        let made =
+            shell.args(["-c", script, curve, subject]).current_dir(&folder).output().unwrap();
+        assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
         Certificates(folder)
     }
 
@@ -76,18 +93,24 @@ impl RevocableCertificates {
     }
 }
 
-/// Gives the files of `folder` to everybody who asks.
-fn serve(listener: TcpListener, folder: &Path) {
+/// Gives the files of `folder` to everybody who asks. Of a request for OCSP it ignores the body, or
+/// the rest of the path.
+pub fn serve(listener: TcpListener, folder: &Path) {
     let folder = folder.to_owned();
     thread::spawn(move || {
         while let Ok((mut socket, _)) = listener.accept() {
-            let mut lines =
-                BufReader::new(socket.try_clone().unwrap()).lines().map_while(Result::ok);
-            let request = lines.next().unwrap_or_default();
-            lines.find(|line| line.is_empty());
-            let name = request.split(' ').nth(1).unwrap_or_default().trim_start_matches('/');
-            let list = fs::read(folder.join(name)).unwrap_or_default();
-            let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", list.len());
+            let mut reader = BufReader::new(socket.try_clone().unwrap());
+            let lines = reader.by_ref().lines().map_while(Result::ok);
+            let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+            let length =
+                |line: &String| line.to_lowercase().strip_prefix("content-length: ")?.parse().ok();
+            let _ = reader.read_exact(&mut vec![0; head.iter().find_map(length).unwrap_or(0)]);
+            let name = head.first().and_then(|request| request.split([' ', '/']).nth(2));
+            let (status, list) = match fs::read(folder.join(name.unwrap_or_default())) {
+                Ok(file) => ("200 OK", file),
+                Err(_) => ("404 Not Found", Vec::new()),
+            };
+            let head = format!("HTTP/1.0 {status}\r\nContent-Length: {}\r\n\r\n", list.len());
             let _ = socket.write_all(&[head.as_bytes(), &list].concat()); // The client may be gone.
         }
     });

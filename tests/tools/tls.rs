@@ -117,12 +117,11 @@ fn the_generator_speaks_tls() {
         "idle --sessions 3 --ping-interval 50 --duration 0.2",
     ] {
         for version in ["TLSv1.3", "TLSv1.2"] {
-            // The port takes one version only, as in Java.
             let output = run(
                 line,
                 &["--servers", &server, "--tls-key-store", &key_store, "--tls-protocol", version],
             );
-            assert_eq!(output.status.success(), version == "TLSv1.3", "{line}: {}", text(&output));
+            assert!(output.status.success(), "{line}, {version}: {}", text(&output));
         }
     }
     let output = run("get --count 1", &["--servers", &server]);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::finding::{Finding, error, note, warning};
 use crate::auth::{AuthenticationHelper, ProviderRegistry};
-use crate::common::config::{Configuration, QuorumSettings, ServerConfig, TlsSettings};
+use crate::common::config::{Configuration, QuorumSettings, ServerConfig, TlsSettings, TlsSide};
 use crate::common::millis::WallMs;
 use crate::common::time::java_date;
 use crate::metrics::ServerMetrics;
@@ -16,7 +16,8 @@ use crate::quorum::membership::CurrentMembership;
 use crate::sasl::ClientAuthentication;
 use crate::server::cnxn::client_tls::ClientTls;
 use crate::tls::context::TlsContext;
-use crate::tls::key_store::{load_key_store, load_trust_store};
+use crate::tls::diagnosis::diagnose;
+use crate::tls::key_store::load_trust_store;
 use crate::tls::validity::{Validity, validity};
 
 const DAY_MS: i64 = 86_400_000;
@@ -30,7 +31,12 @@ pub(super) fn check(configuration: &Configuration, now: WallMs) -> Vec<Finding> 
     let refusals = configuration.quorum.as_ref().map(|quorum| refusals_of_member(server, quorum));
     findings.extend(refusals.into_iter().flatten().map(error));
     for settings in tls_in_use(configuration) {
-        findings.extend(certificates(settings, now));
+        let is_member = settings.side == TlsSide::Quorum
+            && configuration
+                .quorum
+                .as_ref()
+                .is_some_and(|quorum| quorum.ssl_quorum || quorum.port_unification);
+        findings.extend(certificates(settings, is_member, now));
     }
     findings
 }
@@ -76,13 +82,18 @@ fn tls_in_use(configuration: &Configuration) -> Vec<&TlsSettings> {
     clients.into_iter().chain(quorum.or(server.admin_tls.as_ref())).collect()
 }
 
-fn certificates(settings: &TlsSettings, now: WallMs) -> Vec<Finding> {
+fn certificates(settings: &TlsSettings, is_member: bool, now: WallMs) -> Vec<Finding> {
     let prefix = settings.side.prefix();
     // Another check reports files that cannot be read.
-    let own = load_key_store(settings).ok().flatten().map(|store| store.chain).unwrap_or_default();
+    let diagnosis = diagnose(settings, is_member);
     let trusted = load_trust_store(settings).ok().flatten().unwrap_or_default();
-    let mut findings: Vec<Finding> =
-        own.iter().filter_map(validity).filter_map(|one| judge_own(prefix, &one, now)).collect();
+    let mut findings: Vec<Finding> = diagnosis
+        .shown
+        .iter()
+        .filter_map(validity)
+        .filter_map(|one| judge_own(prefix, &one, now))
+        .collect();
+    findings.extend(diagnosis.warnings.into_iter().map(warning));
     let over: Vec<Validity> =
         trusted.iter().filter_map(validity).filter(|one| one.until < now).collect();
     if let Some(first) = over.first() {

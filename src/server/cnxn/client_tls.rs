@@ -124,8 +124,8 @@ pub(super) fn secure(
         accepted.flatten().map_err(failed)?;
     }
     let certificates = cnxn.wire().peer_certificates();
-    let Some(own) = certificates.first() else { return Ok(()) };
-    // Without a name the provider refuses the client.
-    cnxn.set_certificate_subject(subject_name(own).unwrap_or_default());
+    // Java makes the empty subject an id, which all such certificates share. Here they have none.
+    let Some(subject) = certificates.first().and_then(subject_name) else { return Ok(()) };
+    cnxn.set_certificate_subject(subject);
     server.authenticate_certificate(cnxn)
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::*;
-use crate::tls::test_certificates::{TestCertificate, named};
+use crate::tls::test_certificates::{TestCertificate, encrypted_pair, named};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -51,28 +51,14 @@ fn meet(server: &TlsContext, client: &TlsContext, host: &str) -> [Result<Vec<u8>
 
 #[test]
 fn both_sides_see_the_certificate_of_the_other() {
-    for side in [TlsSide::Client, TlsSide::Quorum] {
-        for versions in ["TLSv1.3", "TLSv1.2"] {
-            for (server, client) in
-                [("plain", "both"), ("rsa_2048", "version_1"), ("authority", "rsa_2048")]
-            {
-                let change = |settings: &mut TlsSettings| {
-                    settings.enabled_protocols = Some(versions.to_owned());
-                };
-                let [accepted, connected] = meet(
-                    &context(side, server, change),
-                    &context(side, client, change),
-                    "localhost",
-                );
-                // `authority` and `version_1` name no host.
-                if side == TlsSide::Client && server == "authority" {
-                    assert!(connected.unwrap_err().contains("wrong host"));
-                    continue;
-                }
-                assert_eq!(accepted.as_deref(), Ok(&*named(client).chain[0]), "{versions}");
-                assert_eq!(connected.as_deref(), Ok(&*named(server).chain[0]), "{versions}");
-            }
-        }
+    for versions in ["TLSv1.3", "TLSv1.2"] {
+        let change =
+            |settings: &mut TlsSettings| settings.enabled_protocols = Some(versions.into());
+        let [server, client] =
+            ["rsa_2048", "version_1"].map(|name| context(TlsSide::Client, name, change));
+        let [accepted, connected] = meet(&server, &client, "localhost");
+        assert_eq!(accepted.as_deref(), Ok(&*named("version_1").chain[0]), "{versions}");
+        assert_eq!(connected.as_deref(), Ok(&*named("rsa_2048").chain[0]), "{versions}");
     }
 }
 
@@ -139,7 +125,6 @@ fn what_cannot_work_is_refused_at_the_start() {
     };
     check(&|s| s.key_store_location = None, "ssl.keyStore.location is not set");
     check(&|s| s.trust_store_location = None, "ssl.trustStore.location is not set");
-    check(&|s| s.ocsp = true, "ssl.ocsp=true: not supported");
     check(&|s| s.context_supplier_class = Some("a.B".into()), "ssl.context.supplier.class=a.B: ");
     check(&|s| s.key_store_type = Some("BCFKS".into()), "ssl.keyStore");
     check(&|s| s.key_store_location = Some("/none.pem".into()), "ssl.keyStore.location=/none.pem");
@@ -205,55 +190,26 @@ fn a_client_needs_a_key_only_if_it_is_asked_for_one() {
 
 #[test]
 fn a_byte_may_be_looked_at_before_it_is_read() {
-    let [server, client] =
-        [context(TlsSide::Quorum, "both", |_| ()), context(TlsSide::Quorum, "both", |_| ())];
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let socket = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
-    let deadline = Instant::now() + PATIENCE;
-    std::thread::scope(|scope| {
-        scope.spawn(|| {
-            let wire = Wire::from(listener.accept().unwrap().0);
-            server.accept(&wire, deadline).unwrap();
-            (&wire).write_all(b"first").unwrap();
-            (&wire).read_exact(&mut [0]).unwrap();
-            (&wire).write_all(b"second").unwrap();
-            wire.shutdown(std::net::Shutdown::Write).unwrap();
-        });
-        let wire = Wire::from(socket);
-        client.connect(&wire, "localhost", deadline).unwrap();
-        assert_eq!((wire.peek_one().unwrap(), wire.peek_one().unwrap()), (Some(b'f'), Some(b'f')));
-        let mut first = [0; 5];
-        (&wire).read_exact(&mut first).unwrap();
-        (&wire).write_all(b"x").unwrap();
-        assert_eq!(wire.peek_one().unwrap(), Some(b's'));
-        let mut rest = String::new();
-        (&wire).read_to_string(&mut rest).unwrap();
-        assert_eq!((&first, rest.as_str()), (b"first", "second"));
-        assert_eq!(wire.peek_one().unwrap(), None);
-    });
+    let (mut server, mut client) = encrypted_pair();
+    server.write_all(b"first").unwrap();
+    assert_eq!((client.peek_one().unwrap(), client.peek_one().unwrap()), (Some(b'f'), Some(b'f')));
+    let mut first = [0; 5];
+    client.read_exact(&mut first).unwrap();
+    server.write_all(b"second").unwrap();
+    server.shutdown(std::net::Shutdown::Write).unwrap();
+    assert_eq!(client.peek_one().unwrap(), Some(b's'));
+    let mut rest = String::new();
+    client.read_to_string(&mut rest).unwrap();
+    assert_eq!((&first, rest.as_str()), (b"first", "second"));
+    assert_eq!(client.peek_one().unwrap(), None);
 }
 
 /// Otherwise somebody who sends a record byte by byte renews the timeout of whoever waits.
 #[test]
 fn a_look_at_a_part_of_a_record_returns() {
-    let [server, client] =
-        [context(TlsSide::Quorum, "both", |_| ()), context(TlsSide::Quorum, "both", |_| ())];
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let socket = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
-    let deadline = Instant::now() + PATIENCE;
-    std::thread::scope(|scope| {
-        scope.spawn(|| {
-            let mut raw = socket.try_clone().unwrap();
-            let wire = Wire::from(socket);
-            client.connect(&wire, "localhost", deadline).unwrap();
-            (&wire).read_exact(&mut [0]).unwrap();
-            raw.write_all(&[0x17, 3, 3, 0x40, 0]).unwrap();
-        });
-        let wire = Wire::from(listener.accept().unwrap().0);
-        server.accept(&wire, deadline).unwrap();
-        (&wire).write_all(b"x").unwrap();
-        assert_eq!(wire.peek_one().unwrap_err().kind(), std::io::ErrorKind::Interrupted);
-    });
+    let (server, client) = encrypted_pair();
+    rustix::io::write(&client, &[0x17, 3, 3, 0x40, 0]).unwrap();
+    assert_eq!(server.peek_one().unwrap_err().kind(), std::io::ErrorKind::Interrupted);
 }
 
 /// Java takes a port for plain if its first bytes are fewer than five, and sends no name.

@@ -5,6 +5,8 @@ set -euo pipefail
 cd "$(dirname "$0")"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+# It takes a minute, so tests/interop/tls_setups.sh does not make its own.
+[ -e rsa-8192.key ] || openssl genpkey -algorithm RSA -pkeyopt rsa_keygen_bits:8192 -out rsa-8192.key
 rm -f ./*.pem ./*.jks ./*.p12 ./*.crl
 password=pass:changeit
 days=36500
@@ -52,7 +54,7 @@ openssl rsa -in "$work/rsa.key" -traditional -aes128 -passout $password 2>/dev/n
 cat "$work/ca.pem" "$work/ca2.pem" >trust.pem
 openssl x509 -in "$work/ca.pem" -trustout -addtrust serverAuth -out trusted-certificate.pem
 
-# A list of revoked certificates, and one that is on it. A test puts its port over the zeros.
+# A CRL with one certificate.
 printf '[ca]\ndefault_ca=a\n[a]\ndatabase=%s/index\ndefault_md=sha256\n' "$work" >"$work/ca.conf"
 printf '[e]\nauthorityKeyIdentifier=keyid\n' >>"$work/ca.conf"
 touch "$work/index"
@@ -67,9 +69,6 @@ list() { # file, options
     "${ca[@]}" -gencrl "$@" 2>/dev/null | openssl crl -outform DER -out "$file"
 }
 list list.crl -crldays $days -crlexts e
-list expired.crl -crlsec 1 -crlexts e
-list version-1.crl -crldays $days
-cp "$work/revoked.pem" revoked.pem
 
 # PKCS#12 of OpenSSL. The plain ones are for tests with random bytes, which no checksum stops.
 p12() { # file, options

@@ -2,6 +2,13 @@ import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.security.Security;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
 import javax.net.ssl.SSLServerSocket;
 import javax.net.ssl.SSLSocket;
 import org.apache.zookeeper.common.QuorumX509Util;
@@ -9,54 +16,80 @@ import org.apache.zookeeper.common.SSLContextAndOptions;
 import org.apache.zookeeper.common.ZKConfig;
 
 /**
- * The TLS of Java's servers among themselves, without the servers. Reads commands from standard input:
+ * The TLS of Java's servers among themselves, without the servers. Reads commands from standard input,
+ * with tabs between their words:
  *
- * connect KEY_STORE TRUST_STORE PORT
- * accept KEY_STORE TRUST_STORE (prints `port N` first)
+ * load NAME OPTION=VALUE... (makes a context with these options of `ssl.quorum.`)
+ * connect NAME VERSION PORT
+ * accept NAME VERSION (prints `port N` first)
  *
- * Sends a byte and expects one. Prints `ok`, or `error` and the reason.
+ * The last two run in the background, send a byte and expect one. Each command ends with the line `ok`,
+ * or `error` and the reason.
  */
 public class TlsPeer {
-    static void exchange(SSLSocket socket) throws IOException {
-        socket.setSoTimeout(20_000);
-        socket.startHandshake();
-        socket.getOutputStream().write('j');
-        if (socket.getInputStream().read() < 0) {
-            throw new IOException("closed");
+    static final InetAddress LOOPBACK = InetAddress.getLoopbackAddress();
+    static final int TIMEOUT_MS = 60_000;
+
+    static SSLContextAndOptions load(String[] words) throws Exception {
+        ZKConfig config = new ZKConfig();
+        for (int i = 2; i < words.length; i++) {
+            String[] option = words[i].split("=", 2);
+            config.setProperty("zookeeper.ssl.quorum." + option[0], option[1]);
+        }
+        try (QuorumX509Util util = new QuorumX509Util()) {
+            return util.createSSLContextAndOptions(config);
         }
     }
 
-    static void run(String[] words) throws Exception {
-        ZKConfig config = new ZKConfig();
-        config.setProperty("zookeeper.ssl.quorum.keyStore.location", words[1]);
-        config.setProperty("zookeeper.ssl.quorum.trustStore.location", words[2]);
-        try (QuorumX509Util util = new QuorumX509Util()) {
-            SSLContextAndOptions context = util.createSSLContextAndOptions(config);
-            if (words[0].equals("connect")) {
-                try (SSLSocket socket = context.createSSLSocket()) {
-                    socket.connect(new java.net.InetSocketAddress(InetAddress.getLoopbackAddress(), Integer.parseInt(words[3])));
-                    exchange(socket);
-                }
-            } else {
-                try (SSLServerSocket listener = context.createSSLServerSocket(0)) {
-                    System.out.println("port " + listener.getLocalPort());
-                    try (SSLSocket socket = (SSLSocket) listener.accept()) {
-                        exchange(socket);
-                    }
-                }
+    static Object exchange(SSLSocket socket, String version) throws IOException {
+        try (socket) {
+            socket.setEnabledProtocols(new String[] {version});
+            socket.setTcpNoDelay(true);
+            socket.setSoTimeout(TIMEOUT_MS);
+            socket.startHandshake();
+            socket.getOutputStream().write('j');
+            if (socket.getInputStream().read() < 0) {
+                throw new IOException("closed");
             }
+            return null;
+        }
+    }
+
+    static void report(Callable<Object> command) {
+        try {
+            command.call();
+            System.out.println("ok");
+        } catch (Exception e) {
+            System.out.println("error " + e.toString().replace('\n', ' '));
         }
     }
 
     public static void main(String[] args) throws Exception {
+        Map<String, SSLContextAndOptions> contexts = new HashMap<>();
+        ExecutorService threads = Executors.newCachedThreadPool();
         BufferedReader in = new BufferedReader(new InputStreamReader(System.in));
         for (String line = in.readLine(); line != null; line = in.readLine()) {
-            try {
-                run(line.split(" "));
-                System.out.println("ok");
-            } catch (Exception e) {
-                System.out.println("error " + e.toString().replace('\n', ' '));
+            String[] words = line.split("\t");
+            SSLContextAndOptions context = contexts.get(words[1]);
+            if (words[0].equals("load")) {
+                // ZooKeeper sets this for the whole JVM, and never unsets it.
+                Security.setProperty("ocsp.enable", "false");
+                report(() -> contexts.put(words[1], load(words)));
+            } else if (words[0].equals("connect")) {
+                SSLSocket socket = context.createSSLSocket();
+                socket.connect(new InetSocketAddress(LOOPBACK, Integer.parseInt(words[3])));
+                threads.execute(() -> report(() -> exchange(socket, words[2])));
+            } else {
+                SSLServerSocket listener = context.createSSLServerSocket();
+                listener.bind(new InetSocketAddress(LOOPBACK, 0));
+                System.out.println("port " + listener.getLocalPort());
+                threads.execute(() -> report(() -> {
+                    try (listener) {
+                        return exchange((SSLSocket) listener.accept(), words[2]);
+                    }
+                }));
             }
         }
+        System.exit(0);
     }
 }

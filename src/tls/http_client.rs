@@ -1,4 +1,4 @@
-//! Fetches a small file over HTTP, for the lists of revoked certificates.
+//! Fetches a CRL or an answer of OCSP over HTTP.
 //!
 //! A library would bring its own sockets. This one uses a [`Wire`], which the owner of the thread
 //! can shut down, so the end of the server need not wait for a slow answer.
@@ -13,6 +13,7 @@ use crate::common::wire::Wire;
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest lists of public authorities have some megabytes.
 const ANSWER_BYTES_MAX: usize = 16 << 20;
+const HEAD_BYTES_MAX: usize = 16 << 10;
 const REDIRECTS_MAX: usize = 3;
 
 /// The server's answer.
@@ -24,35 +25,38 @@ pub(super) enum Answer {
     Unchanged,
 }
 
-/// Fetches `url`. With `modified`, the server may say that there is nothing newer. Passes each
-/// connection to `register` before it is used.
+/// Fetches `url`, or posts an OCSP request to it. With `modified`, the server may say that there is
+/// nothing newer. Passes each connection to `register` before it is used.
 ///
 /// Errors: `InvalidInput` if this is not a URL of HTTP. Otherwise the server cannot be reached, is
 /// too slow, or answers with an error or with too much. Waits for at most ten seconds for each
 /// server, and for the name service.
-pub(super) fn get(
+pub(super) fn fetch(
     url: &str,
+    ocsp_request: Option<&[u8]>,
     modified: Option<&str>,
     register: &dyn Fn(&Wire) -> Result<()>,
 ) -> Result<Answer> {
     let mut url = Url::parse(url)?;
     for _ in 0..=REDIRECTS_MAX {
-        let answer = url.request(modified, register)?;
-        let (head, content) = split_head(&answer).ok_or_else(|| failed("no answer of HTTP"))?;
-        let header = |name| header(head, name).map(str::to_owned);
-        // "HTTP/1.1 200 OK".
-        let status = head.split(' ').nth(1).unwrap_or_default();
-        match status {
-            "200" => {
-                let modified = header("last-modified");
-                return Ok(Answer::File { content: content.to_vec(), modified });
+        let mut answer = url.request(ocsp_request, modified, register)?;
+        let head = Head::read(&answer).ok_or_else(|| failed("no answer of HTTP"))?;
+        match head.status {
+            200 if head.end.is_some_and(|end| answer.len() < end) => {
+                return Err(failed("the answer ends too early"));
             }
-            "304" if modified.is_some() => return Ok(Answer::Unchanged),
-            "301" | "302" | "303" | "307" | "308" => {
-                let to = header("location").ok_or_else(|| failed("a redirection to nowhere"))?;
+            200 => {
+                return Ok(Answer::File {
+                    content: answer.split_off(head.length),
+                    modified: head.modified,
+                });
+            }
+            304 if modified.is_some() => return Ok(Answer::Unchanged),
+            301 | 302 | 303 | 307 | 308 => {
+                let to = head.location.ok_or_else(|| failed("a redirection to nowhere"))?;
                 url = if to.starts_with('/') { url.with_path(&to) } else { Url::parse(&to) }?;
             }
-            _ => return Err(failed(format!("the server answers with status {status:.9}"))),
+            status => return Err(failed(format!("the server answers with status {status}"))),
         }
     }
     Err(failed("too many redirections"))
@@ -103,25 +107,31 @@ impl Url {
     /// Sends the request and returns all bytes of the answer.
     fn request(
         &self,
+        body: Option<&[u8]>,
         modified: Option<&str>,
         register: &dyn Fn(&Wire) -> Result<()>,
     ) -> Result<Vec<u8>> {
         let wire = Wire::connect(&self.server.resolve()?, TIMEOUT)?;
         register(&wire)?;
         let deadline = Instant::now() + TIMEOUT;
-        let modified = modified.map(|time| format!("If-Modified-Since: {time}\r\n"));
+        let (method, headers) = match (body.map(<[u8]>::len), modified) {
+            (Some(length), _) => {
+                let kind = "Content-Type: application/ocsp-request";
+                ("POST", format!("{kind}\r\nContent-Length: {length}\r\n"))
+            }
+            (None, Some(time)) => ("GET", format!("If-Modified-Since: {time}\r\n")),
+            (None, None) => ("GET", String::new()),
+        };
         // With version 1.0 the server neither sends pieces nor waits for another request.
-        let request = format!(
-            "GET {} HTTP/1.0\r\nHost: {}\r\nUser-Agent: zabkeeper\r\n{}\r\n",
-            self.path,
-            self.server,
-            modified.unwrap_or_default(),
+        let Url { path, server } = self;
+        let head = format!(
+            "{method} {path} HTTP/1.0\r\nHost: {server}\r\nUser-Agent: zabkeeper\r\n{headers}\r\n"
         );
         wire.set_write_timeout(Some(TIMEOUT))?;
-        (&wire).write_all(request.as_bytes())?;
+        (&wire).write_all(&[head.as_bytes(), body.unwrap_or_default()].concat())?;
         let mut answer = Vec::new();
         let mut buffer = [0; 8192];
-        while !is_complete(&answer) {
+        while Head::read(&answer).and_then(|head| head.end).is_none_or(|end| answer.len() < end) {
             let count = wire.until(deadline).read(&mut buffer)?;
             if count == 0 {
                 break;
@@ -131,38 +141,34 @@ impl Url {
                 return Err(failed(format!("the answer has more than {ANSWER_BYTES_MAX} bytes")));
             }
         }
-        if has_length(&answer) && !is_complete(&answer) {
-            return Err(failed("the answer ends too early"));
-        }
         Ok(answer)
     }
 }
 
-/// The status line with the headers, and the content.
-fn split_head(answer: &[u8]) -> Option<(&str, &[u8])> {
-    const END: &[u8] = b"\r\n\r\n";
-    // The headers of an answer are never longer.
-    let start = answer.get(..answer.len().min(16 << 10))?;
-    let end = start.windows(END.len()).position(|window| window == END)?;
-    let head = std::str::from_utf8(answer.get(..end)?).ok()?;
-    head.starts_with("HTTP/1.").then_some((head, answer.get(end + END.len()..)?))
+struct Head {
+    status: u16,
+    length: usize,
+    /// The length of the whole answer, if the server has promised one.
+    end: Option<usize>,
+    modified: Option<String>,
+    location: Option<String>,
 }
 
-fn header<'a>(head: &'a str, name: &str) -> Option<&'a str> {
-    let headers = head.lines().filter_map(|line| line.split_once(':'));
-    let mut values = headers.filter(|(key, _)| key.eq_ignore_ascii_case(name));
-    values.next().map(|(_, value)| value.trim())
-}
-
-fn has_length(answer: &[u8]) -> bool {
-    split_head(answer).is_some_and(|(head, _)| header(head, "content-length").is_some())
-}
-
-/// Whether as many bytes have come as the server has promised.
-fn is_complete(answer: &[u8]) -> bool {
-    let Some((head, content)) = split_head(answer) else { return false };
-    let length = header(head, "content-length").and_then(|length| length.parse().ok());
-    length.is_some_and(|length: usize| content.len() >= length)
+impl Head {
+    fn read(answer: &[u8]) -> Option<Head> {
+        let mut headers = [httparse::EMPTY_HEADER; 100];
+        let mut head = httparse::Response::new(&mut headers);
+        let start = &answer[..answer.len().min(HEAD_BYTES_MAX)];
+        let httparse::Status::Complete(length) = head.parse(start).ok()? else { return None };
+        let header = |name: &str| {
+            let found =
+                head.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name))?;
+            Some(String::from_utf8_lossy(found.value).into_owned())
+        };
+        let end = header("content-length").and_then(|text| length.checked_add(text.parse().ok()?));
+        let (modified, location) = (header("last-modified"), header("location"));
+        Some(Head { status: head.code?, length, end, modified, location })
+    }
 }
 
 #[cfg(test)]
@@ -193,7 +199,7 @@ mod tests {
             answers.iter().map(answer).collect()
         });
         let url = format!("http://127.0.0.1:{port}/a.crl?b#c");
-        let result = match get(&url, modified, &|_| Ok(())) {
+        let result = match super::fetch(&url, None, modified, &|_| Ok(())) {
             Ok(Answer::Unchanged) => "unchanged".to_owned(),
             Ok(Answer::File { content, modified }) => {
                 format!("{} {modified:?}", String::from_utf8(content).unwrap())
@@ -247,7 +253,7 @@ mod tests {
             "http://a/\r\nX: y",
             "http://a/ b",
         ] {
-            let error = get(url, None, &|_| panic!("{url}")).unwrap_err();
+            let error = super::fetch(url, None, None, &|_| panic!("{url}")).unwrap_err();
             assert_eq!(error.kind(), ErrorKind::InvalidInput, "{url}");
         }
         let server = |url: &str| Url::parse(url).unwrap().server.to_string();

@@ -1,0 +1,81 @@
+//! Finds out before the first connection what would fail in it, for `check-config`. The own
+//! certificates stand in for those of others, which are mostly made alike. Nothing is fetched.
+
+use rustls::pki_types::CertificateDer;
+use rustls::version::TLS13;
+
+use super::cipher_suites::Offer;
+use super::key_manager::KeyManager;
+use super::key_store::{load_key_store, load_trust_store};
+use super::path_rules;
+use super::peer_certificate::Purpose;
+use super::refusal::{Refusal, shown_name};
+use super::revocation::check_sources;
+use super::signatures::{KeyKind, schemes};
+use super::trust_manager::TrustManager;
+use crate::common::config::TlsSettings;
+
+/// The result for one side.
+#[derive(Debug, Default)]
+pub struct Diagnosis {
+    /// The certificates that this server would show, with those of their issuers.
+    pub shown: Vec<CertificateDer<'static>>,
+    /// Lines for the operator.
+    pub warnings: Vec<String>,
+}
+
+/// `is_member`: other servers with a trust store like this one check the own certificates, in both
+/// directions. Leaves out what [`TlsContext::load`](super::context::TlsContext::load) refuses, and
+/// the dates of the own certificates.
+#[must_use]
+pub fn diagnose(settings: &TlsSettings, is_member: bool) -> Diagnosis {
+    let (Ok(offer), Ok(Some(store))) = (Offer::new(settings), load_key_store(settings)) else {
+        return Diagnosis::default();
+    };
+    let prefix = settings.side.prefix();
+    let (mut shown, mut warnings) = (Vec::new(), [offer.warnings, store.warnings].concat());
+    let trust = TrustManager::new(load_trust_store(settings).ok().flatten().unwrap_or_default());
+    let keys = KeyManager(store.entries);
+    let issuers: Vec<&[u8]> = trust.subjects().iter().map(AsRef::as_ref).collect();
+    for &purpose in &[Purpose::Accept, Purpose::Connect][..1 + usize::from(is_member)] {
+        let issuers = if purpose == Purpose::Connect { issuers.as_slice() } else { &[] };
+        let Some(entry) = keys.choose(purpose, &schemes(), issuers, None) else {
+            break;
+        };
+        let name = format!("{prefix}keyStore: the certificate of {}", entry.validity.owner);
+        let mut found = Vec::new();
+        if matches!(entry.kind, KeyKind::RsaPss | KeyKind::Ed448) && offer.versions != [&TLS13] {
+            found
+                .push(format!("{name} has an RSASSA-PSS or Ed448 key, which only TLS 1.3 can use"));
+        }
+        let checked =
+            trust.check(&entry.chain()[0], &entry.chain()[1..], purpose).and_then(|path| {
+                let mut below = path.iter().take(path.len() - 1).enumerate();
+                below.try_for_each(|(depth, one)| match settings.crl || settings.ocsp {
+                    true => check_sources(one, settings.ocsp).map_err(|why| why.at(depth, one)),
+                    false => Ok(()),
+                })
+            });
+        match checked {
+            Ok(()) | Err(Refusal::Expired(_) | Refusal::NotYetValid(_)) => {}
+            // Clients often have another CA than the server.
+            Err(Refusal::UnknownIssuer(_)) if !is_member => {}
+            Err(why) => {
+                found.push(format!("{name} would be refused with {prefix}trustStore: {why}"))
+            }
+        }
+        found.retain(|warning| !warnings.contains(warning));
+        warnings.extend(found);
+        let new: Vec<_> =
+            entry.chain().iter().filter(|der| !shown.contains(*der)).cloned().collect();
+        shown.extend(new);
+    }
+    for certificate in trust.certificates() {
+        if let Err(why) = path_rules::check_key(certificate) {
+            let owner = shown_name(certificate.subject_name());
+            warnings
+                .push(format!("{prefix}trustStore: the certificate of {owner} is useless: {why}"));
+        }
+    }
+    Diagnosis { shown, warnings }
+}

@@ -1,0 +1,152 @@
+//! The rules of the JDK for a path that OpenSSL lacks. They only refuse, so that this server accepts
+//! no chain that a Java member would not.
+
+use std::net::IpAddr;
+
+use openssl::nid::Nid;
+use openssl::x509::{X509, X509Ref};
+
+use super::der::{DerReader, Element, OBJECT_IDENTIFIER, SEQUENCE, context};
+use super::distinguished_name::{common_name, object_id};
+use super::host_names::{ADDRESS, DNS};
+use super::peer_certificate::{PeerCertificate, elements};
+use super::refusal::Refusal;
+use super::signatures::KeyKind;
+
+pub(super) const NAME_CONSTRAINTS: &[u8] = &[0x55, 0x1d, 30];
+const POLICIES: &[u8] = &[0x55, 0x1d, 32];
+/// The extensions 2.5.29.n that may be critical: key usage, alternative names, basic and name
+/// constraints, policies, their mappings and constraints, extended usage, inhibitAnyPolicy.
+const UNDERSTOOD: [u8; 9] = [15, 17, 19, 30, 32, 33, 36, 37, 54];
+
+const SIGNATURES: [Nid; 9] = [
+    Nid::SHA256WITHRSAENCRYPTION,
+    Nid::SHA384WITHRSAENCRYPTION,
+    Nid::SHA512WITHRSAENCRYPTION,
+    Nid::RSASSAPSS,
+    Nid::ECDSA_WITH_SHA256,
+    Nid::ECDSA_WITH_SHA384,
+    Nid::ECDSA_WITH_SHA512,
+    Nid::from_raw(openssl_sys::NID_ED25519),
+    Nid::from_raw(openssl_sys::NID_ED448),
+];
+
+/// Checks a path from the other side's certificate to the trust anchor.
+pub(super) fn check(path: &[X509]) -> Result<(), Refusal> {
+    let encoded = path.iter().map(|one| one.to_der()).collect::<Result<Vec<_>, _>>()?;
+    let fields: Option<Vec<_>> = encoded.iter().map(|der| PeerCertificate::read(der)).collect();
+    let fields = fields.ok_or(Refusal::Malformed)?;
+    let anchor = path.len() - 1;
+    for (depth, certificate) in path.iter().enumerate() {
+        let checked = check_key(certificate).and_then(|()| match depth < anchor {
+            true => check_signature(certificate.signature_algorithm().object().nid())
+                .and_then(|()| check_extensions(&fields[depth]))
+                .and_then(|()| check_common_name(&fields[depth], &fields[depth + 1..anchor])),
+            false => Ok(()),
+        });
+        checked.map_err(|why| Refusal::Unfit(why).at(depth, certificate))?;
+    }
+    Ok(())
+}
+
+/// Errors: why the certificate's key is not accepted.
+pub(super) fn check_key(certificate: &X509Ref) -> Result<(), String> {
+    let key = certificate.public_key().map_err(|_| "its key is of an unknown kind")?;
+    KeyKind::of(&key).map(drop)
+}
+
+/// Errors: why a certificate or CRL with this signature is not accepted.
+pub(super) fn check_signature(algorithm: Nid) -> Result<(), String> {
+    if SIGNATURES.contains(&algorithm) {
+        return Ok(());
+    }
+    Err(format!(
+        "it is signed with {}; accepted are RSA and ECDSA with SHA-256, SHA-384 or SHA-512, and EdDSA",
+        algorithm.long_name().unwrap_or("an unknown algorithm")
+    ))
+}
+
+fn check_extensions(certificate: &PeerCertificate<'_>) -> Result<(), String> {
+    let mut has_critical_names = false;
+    let mut seen = std::collections::BTreeSet::new();
+    for extension in &certificate.extensions {
+        let name = || object_id(extension.id).unwrap_or_default();
+        if !seen.insert(extension.id) {
+            return Err(format!("it has the extension {} twice", name()));
+        }
+        match extension.id {
+            _ if !extension.is_critical => {}
+            POLICIES if has_qualifiers(extension.value) => {
+                return Err("its certificatePolicies are critical and have qualifiers".to_owned());
+            }
+            [0x55, 0x1d, number] if UNDERSTOOD.contains(number) => {
+                has_critical_names |= *number == 17
+            }
+            _ => return Err(format!("it has an unknown extension that is critical: {}", name())),
+        }
+    }
+    if certificate.subject.content.is_empty() && !has_critical_names {
+        return Err("it has neither a subject nor a critical subjectAltName".to_owned());
+    }
+    Ok(())
+}
+
+fn has_qualifiers(policies: &[u8]) -> bool {
+    let policies = DerReader::new(policies).content(SEQUENCE).and_then(elements);
+    policies.into_iter().flatten().any(|policy| {
+        let mut fields = DerReader::new(policy.content);
+        fields.content(OBJECT_IDENTIFIER).is_some() && !fields.is_empty()
+    })
+}
+
+/// A common name stands in for a missing host name or address, so name constraints hold for it.
+/// OpenSSL applies them only to the first certificate, and only to a host name with a dot.
+fn check_common_name(
+    certificate: &PeerCertificate<'_>,
+    issuers: &[PeerCertificate<'_>],
+) -> Result<(), String> {
+    let Some(name) = common_name(certificate.subject) else { return Ok(()) };
+    let is_label = |label: &str| {
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '*';
+        !label.is_empty() && !label.starts_with('-') && label.chars().all(is_allowed)
+    };
+    let (tag, bytes) = match name.parse() {
+        Ok(IpAddr::V4(address)) => (ADDRESS, address.octets().to_vec()),
+        Ok(IpAddr::V6(address)) => (ADDRESS, address.octets().to_vec()),
+        Err(_) if name.split('.').all(is_label) => (DNS, name.to_ascii_lowercase().into_bytes()),
+        Err(_) => return Ok(()),
+    };
+    if certificate.alternative_names().into_iter().flatten().any(|other| other.tag == tag) {
+        return Ok(());
+    }
+    for constraints in issuers.iter().filter_map(|issuer| issuer.extension(NAME_CONSTRAINTS)) {
+        let mut lists = DerReader::new(constraints).inside(SEQUENCE);
+        let [permitted, excluded] = [0, 1].map(|number| {
+            let subtrees =
+                lists.as_mut().and_then(|lists| elements(lists.content(context(number))?));
+            let bases = subtrees.into_iter().flatten();
+            let bases = bases.filter_map(|subtree| DerReader::new(subtree.content).next());
+            bases
+                .filter(|base| base.tag == tag)
+                .map(|base| covers(base, &bytes))
+                .collect::<Vec<_>>()
+        });
+        if excluded.contains(&true) || !permitted.is_empty() && !permitted.contains(&true) {
+            return Err("the nameConstraints of a CA forbid its common name as a host".to_owned());
+        }
+    }
+    Ok(())
+}
+
+/// Whether a domain, or an address with its mask, contains the host.
+fn covers(base: Element<'_>, host: &[u8]) -> bool {
+    if base.tag == DNS {
+        let domain = base.content.to_ascii_lowercase();
+        return host.strip_suffix(domain.as_slice()).is_some_and(|rest| {
+            rest.is_empty() || rest.ends_with(b".") || matches!(domain.first(), None | Some(b'.'))
+        });
+    }
+    let (network, mask) = base.content.split_at(base.content.len() / 2);
+    let mut bytes = host.iter().zip(network).zip(mask);
+    network.len() == host.len() && bytes.all(|((host, network), mask)| (host ^ network) & mask == 0)
+}
