@@ -192,7 +192,7 @@ make_debian_packages() {
   install_docs "$tree/usr/share/doc/zookeeper"
   gzip -9 -n <"$top/CHANGELOG.md" >"$tree/usr/share/doc/zookeeper/changelog.gz"
   gzip -9 -n <"$stage/LICENSE-THIRD-PARTY" >"$tree/usr/share/doc/zookeeper/LICENSE-THIRD-PARTY.gz"
-  make_package zookeeper "$tree" "adduser, libc6 (>= $(needed_glibc)), libgcc-s1" \
+  make_package zookeeper "$tree" "adduser, libc6 (>= $(needed_glibc)), libgcc-s1, libssl3 | libssl3t64" \
     "coordination service for distributed applications (zabkeeper)" \
     " ZooKeeper keeps configuration, names and locks of distributed applications. This
  is zabkeeper, a server with the protocol, the files and the configuration of
@@ -221,4 +221,4 @@ if type -P dpkg-deb >/dev/null; then
 else
   echo "No Debian packages: this machine has no dpkg-deb." >&2
 fi
-echo "The binary has $(($(stat -c %s "$stage/zabkeeper") / 1000000)) MB and needs glibc $(needed_glibc) or later." >&2
+echo "The binary has $(($(stat -c %s "$stage/zabkeeper") / 1000000)) MB and needs glibc $(needed_glibc) or later, and OpenSSL 3." >&2

@@ -3,16 +3,16 @@
 #   docker build --file packaging/docker/Dockerfile --target zabkeeper --tag zabkeeper .
 
 FROM rust:1.95-slim-bookworm AS build
-RUN apt-get update && apt-get install -y --no-install-recommends build-essential
+RUN apt-get update && apt-get install -y --no-install-recommends build-essential libssl-dev pkg-config
 COPY . /source
 RUN /source/scripts/package.sh --output /packages \
     && mkdir /zabkeeper \
     && tar -xzf /packages/zabkeeper-*.tar.gz -C /zabkeeper --strip-components=1
 
 FROM debian:bookworm-slim AS zabkeeper
-# nc, wget, curl and ps are for the health checks that were written for other images; the library is for Kerberos.
+# nc, wget, curl and ps are for the health checks that were written for other images; the libraries are for Kerberos and TLS.
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends curl libgssapi-krb5-2 netcat-openbsd procps wget \
+    && apt-get install -y --no-install-recommends curl libgssapi-krb5-2 libssl3 netcat-openbsd procps wget \
     && rm -rf /var/lib/apt/lists/*
 ENV ZOO_CONF_DIR=/conf \
     ZOO_DATA_DIR=/data \
