@@ -200,7 +200,7 @@ fn start(
             .client_ports()
             .move_to(peer.membership().home().and_then(|me| me.client_addr.clone()));
     }
-    admin.process.set_member(Arc::clone(&peer) as _);
+    admin.process.set_member(Arc::clone(&peer) as _, factory.listeners());
     admin.process.data_is_loaded();
     let roles = Arc::new(QuorumRoles::start(&peer).map_err(unexpected)?);
     let election = Arc::downgrade(&roles);

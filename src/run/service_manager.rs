@@ -104,7 +104,8 @@ impl Reports {
         let mut news = Vec::new();
         if health.is_started && !self.is_ready {
             let loaded_ms = *self.loaded_ms.get_or_insert(now_ms);
-            self.is_ready = health.is_ready || now_ms - loaded_ms >= QUORUM_WAIT_MS;
+            self.is_ready =
+                health.is_ready || (health.is_member && now_ms - loaded_ms >= QUORUM_WAIT_MS);
             if self.is_ready {
                 news.push(NotifyState::Ready);
             }
@@ -125,7 +126,7 @@ mod tests {
     use super::*;
 
     fn health(is_started: bool, is_ready: bool, summary: &str) -> Health {
-        Health { is_started, is_ready, is_live: true, summary: summary.to_owned() }
+        Health { is_started, is_ready, is_live: true, is_member: true, summary: summary.to_owned() }
     }
 
     fn next(reports: &mut Reports, now_ms: i64, health: Health) -> String {
@@ -155,6 +156,14 @@ mod tests {
             "READY=1"
         );
         assert_eq!(next(&mut reports, 20_000, health(true, true, "leads")), "STATUS=leads");
+    }
+
+    #[test]
+    fn standalone_server_that_serves_nobody_is_never_ready() {
+        let mut reports = Reports::default();
+        let no_port = || Health { is_member: false, ..health(true, false, "no port") };
+        assert_eq!(next(&mut reports, 0, no_port()), "STATUS=no port");
+        assert_eq!(next(&mut reports, 10 * QUORUM_WAIT_MS, no_port()), "");
     }
 
     #[test]

@@ -56,6 +56,11 @@ impl ServerCnxnFactory {
         Ok(address)
     }
 
+    /// The listeners for clients.
+    pub fn listeners(&self) -> &ClientListeners {
+        &self.listeners
+    }
+
     /// Moves the port for clients when the ensemble's configuration says so.
     pub fn client_ports(&self) -> Arc<dyn ClientPorts> {
         Arc::new(self.listeners.clone())

@@ -88,6 +88,8 @@ pub struct Health {
     pub is_ready: bool,
     /// Restarting the process would not help.
     pub is_live: bool,
+    /// It is a member of an ensemble, whose other members may wait for it.
+    pub is_member: bool,
     /// For people: the role, or why the server does not serve.
     pub summary: String,
 }
@@ -112,6 +114,7 @@ struct Facts {
     /// How long the data has been loading.
     loading_ms: Option<i64>,
     is_stopping: bool,
+    lacks_client_port: bool,
     /// The role and phase of a member: `following - synchronization`.
     peer_state: Option<String>,
     /// The server of the current role, if it runs.
@@ -144,6 +147,7 @@ impl Facts {
             busy_ms: busy_ms.unwrap_or_default(),
             loading_ms: process.loading_ms(),
             is_stopping: process.is_stopping(),
+            lacks_client_port: !process.has_client_port(),
             peer_state: process.member().map(|member| member.peer_state()),
             server: server.map(|server| ServerFacts {
                 role: server.server_state(),
@@ -159,6 +163,7 @@ impl Facts {
             Probe::Ready => {
                 let mut checks = vec![self.data(), self.shutdown(), self.role(accepts_read_only)];
                 checks.extend(self.quorum());
+                checks.extend(self.port());
                 checks.append(&mut self.stages());
                 checks
             }
@@ -180,6 +185,7 @@ impl Facts {
             is_started: is_passed(Probe::Started),
             is_ready: is_passed(Probe::Ready),
             is_live: is_passed(Probe::Live),
+            is_member: self.peer_state.is_some(),
             summary,
         }
     }
@@ -215,6 +221,12 @@ impl Facts {
         let why = || Err("no quorum of followers has answered lately".to_owned());
         let result = if server.hears_quorum { Ok(String::new()) } else { why() };
         Some(Check { name: "quorum", result })
+    }
+
+    /// Listed only if it fails.
+    fn port(&self) -> Option<Check> {
+        let why = "no client can connect: there is no clientPort or secureClientPort";
+        self.lacks_client_port.then(|| Check { name: "port", result: Err(why.to_owned()) })
     }
 
     fn stages(&self) -> Vec<Check> {
@@ -258,6 +270,7 @@ mod tests {
                 "leader that a quorum has not answered lately",
                 member("leading - broadcast", Some(deaf)),
             ),
+            ("has no port for clients", Facts { lacks_client_port: true, ..standalone.clone() }),
             ("stops", Facts { is_stopping: true, ..leader }),
             ("stuck for 30 seconds", Facts { busy_ms: [0, STUCK_MS, 0], ..standalone }),
         ]

@@ -9,6 +9,7 @@ use crate::common::config::ServerConfig;
 use crate::common::millis::ElapsedMs;
 use crate::common::time;
 use crate::proto::Acl;
+use crate::server::cnxn::client_ports::ClientListeners;
 use crate::server::live_settings::LiveSettings;
 use crate::server::report::EnsembleMember;
 use crate::server::state::zookeeper_server::CurrentServer;
@@ -23,6 +24,8 @@ pub struct ProcessView {
     auth_helper: AuthenticationHelper,
     started_ms: ElapsedMs,
     member: OnceLock<Arc<dyn EnsembleMember>>,
+    /// Only of a member, whose port may come and move with the configuration of the ensemble.
+    listeners: OnceLock<ClientListeners>,
     is_loaded: AtomicBool,
     is_stopping: AtomicBool,
 }
@@ -43,6 +46,7 @@ impl ProcessView {
             auth_helper,
             started_ms: time::elapsed_ms(),
             member: OnceLock::new(),
+            listeners: OnceLock::new(),
             is_loaded: AtomicBool::new(false),
             is_stopping: AtomicBool::new(false),
         }
@@ -91,8 +95,16 @@ impl ProcessView {
         self.is_stopping.store(true, Ordering::Release);
     }
 
-    /// Introduces the member of an ensemble.
-    pub fn set_member(&self, member: Arc<dyn EnsembleMember>) {
+    /// Whether clients have a port to connect to.
+    pub fn has_client_port(&self) -> bool {
+        let ports = &self.config.listeners;
+        let is_configured = ports.client_port.is_some() || ports.secure_client_port.is_some();
+        self.listeners.get().map_or(is_configured, ClientListeners::is_listening)
+    }
+
+    /// Introduces the member of an ensemble, and its ports for clients.
+    pub fn set_member(&self, member: Arc<dyn EnsembleMember>, listeners: &ClientListeners) {
+        let _ = self.listeners.set(listeners.clone()); // As below.
         let _ = self.member.set(member); // A process has one.
     }
 

@@ -98,6 +98,12 @@ impl ClientListeners {
         self.0.listen(listener)
     }
 
+    /// Whether any port is open.
+    pub fn is_listening(&self) -> bool {
+        let state = self.0.state.lock();
+        state.plain.is_some() || state.secure.is_some()
+    }
+
     /// Stops accepting, closes all connections and joins their threads.
     pub fn stop(&self) {
         let (listeners, movers) = {
