@@ -100,7 +100,11 @@ impl Failure {
 
 /// Runs the tool.
 pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
-    let CommandLine { system, words: mut args, .. } = CommandLine::read(args);
+    let CommandLine { system, words: mut args, refusal, .. } = CommandLine::read(args);
+    if let Some(error) = refusal {
+        eprintln!("{error}");
+        return ExitCode::InvalidInvocation;
+    }
     let words = args.len();
     args.retain(|arg| arg != "--yes");
     let is_confirmed = args.len() < words;

@@ -8,6 +8,7 @@
 use std::sync::Arc;
 
 use super::command_line::CommandLine;
+use super::config_check;
 use super::quorum_roles::QuorumRoles;
 use super::server_process::{Foundation, Serving};
 use super::service::{raise_open_files_limit, serve, start_audit};
@@ -42,11 +43,13 @@ pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
 }
 
 fn initialize_and_run(args: impl IntoIterator<Item = String>) -> ExitCode {
-    let CommandLine { system, words, mut ignored, .. } = CommandLine::read(args);
-    let (flags, args): (Vec<_>, Vec<_>) = words.into_iter().partition(|word| word.starts_with('-'));
-    ignored.extend(flags);
-    let krb5_conf = krb5_conf::set_environment(&system);
-    logging::init(&LoggingSettings::of_properties(&system));
+    let line = CommandLine::read(args);
+    let system = &line.system;
+    let words = line.words.iter().cloned();
+    let (flags, args): (Vec<_>, Vec<_>) = words.partition(|word| word.starts_with('-'));
+    let ignored: Vec<_> = line.ignored.iter().chain(&flags).collect();
+    let krb5_conf = krb5_conf::set_environment(system);
+    logging::init(&LoggingSettings::of_properties(system));
     if let Err(error) = krb5_conf {
         log::warn!("Cannot pass java.security.krb5.conf on to the Kerberos library: {error}");
     }
@@ -54,9 +57,13 @@ fn initialize_and_run(args: impl IntoIterator<Item = String>) -> ExitCode {
         let names: Vec<_> = ignored.iter().map(|flag| flag_name(flag)).collect();
         log::info!("Ignoring flags that are for a Java machine: {}", names.join(" "));
     }
-    let configuration = match Configuration::from_args(&args, &system) {
+    line.log_places();
+    if let Some(error) = &line.refusal {
+        return refuse(error, system);
+    }
+    let configuration = match Configuration::from_args(&args, system) {
         Ok(configuration) => configuration,
-        Err(error) => return refuse(&error, &system),
+        Err(error) => return refuse(&error, system),
     };
     logging::configure(&configuration.server.logging);
     if let Some(id) = configuration.server_id {
@@ -65,6 +72,7 @@ fn initialize_and_run(args: impl IntoIterator<Item = String>) -> ExitCode {
     for (level, note) in &configuration.notes {
         log::log!(*level, "{note}");
     }
+    config_check::log_warnings(&configuration, &args, &line);
     for (key, value) in environment() {
         log::info!("Server environment:{key}={value}");
     }

@@ -6,18 +6,17 @@
 use std::time::Duration;
 
 use super::ToolError;
+use super::java_flags::{NO_FILE, client_properties};
 use super::output::Output;
 use crate::client::{Endpoint, Security, four_letter_word};
-use crate::common::config::{SystemProperties, TlsSettings, split_words};
+use crate::common::config::TlsSettings;
 use crate::common::exit_code::ExitCode;
 use crate::common::java_number;
 
 const USAGE: &str = "Usage: FourLetterWordMain <host> <port> <cmd> <secure(optional)>";
 /// The timeout of the connection, and of each part of the answer.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// The variables with settings for clients. In Java's scripts the last one wins.
-const CLIENT_FLAGS: [&str; 2] = ["CLIENT_JVMFLAGS", "JVMFLAGS"];
-/// Java's `zkServer.sh status` also takes those of the server.
+/// The variables of Java's `zkServer.sh status`. The last one wins.
 const STATUS_FLAGS: [&str; 3] = ["CLIENT_JVMFLAGS", "SERVER_JVMFLAGS", "JVMFLAGS"];
 
 /// Runs the tool.
@@ -36,7 +35,7 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
         |error: &dyn std::fmt::Display| ToolError::unexpected(format!("{host}:{port}: {error}"));
     let mut server = Endpoint::resolve(host, port).map_err(|error| at_host(&error))?;
     if is_secure {
-        let settings = TlsSettings::of_client(&properties(&STATUS_FLAGS));
+        let settings = TlsSettings::of_client(&client_properties(&STATUS_FLAGS, NO_FILE)?);
         let mut settings = settings.map_err(ToolError::unexpected)?;
         // Compat: by default this client does not check the server's host name.
         settings.hostname_verification &= !settings.fips_mode;
@@ -49,23 +48,4 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
     }
     out.println(format_args!(""));
     Ok(ExitCode::ExecutionFinished)
-}
-
-/// The settings of Java's clients for TLS.
-pub(super) fn tls_settings() -> Result<TlsSettings, ToolError> {
-    TlsSettings::of_client(&client_properties()).map_err(ToolError::unexpected)
-}
-
-/// The `-D` settings for clients. Those of a server may name its own login.
-pub(super) fn client_properties() -> SystemProperties {
-    properties(&CLIENT_FLAGS)
-}
-
-fn properties(variables: &[&str]) -> SystemProperties {
-    let mut properties = SystemProperties::default();
-    for name in variables {
-        let flags = std::env::var(name).unwrap_or_default();
-        properties.take_flags(split_words(&flags)); // The remaining flags only concern a JVM.
-    }
-    properties
 }

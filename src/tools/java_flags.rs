@@ -1,11 +1,33 @@
-//! `JVMFLAGS`, the variable for options that Java's scripts read.
+//! The `-D` settings that Java's scripts and the JVM itself would give a tool.
 
-use crate::common::config::{SystemProperties, split_words};
+use super::error::ToolError;
+use crate::common::config::jvm_flags::{JvmFlags, TOOL_VARIABLES};
+use crate::common::config::{SystemProperties, client_settings};
+use crate::common::properties::Entry;
 
-/// The `-D` settings in `JVMFLAGS`, which Java's scripts pass to the tools.
-pub(super) fn system_properties() -> SystemProperties {
-    let mut properties = SystemProperties::default();
-    let flags = std::env::var("JVMFLAGS").unwrap_or_default();
-    properties.take_flags(split_words(&flags)); // The remaining flags only concern a JVM.
-    properties
+/// The settings of an offline tool. Errors: a JVM would not start with this environment.
+pub(super) fn system_properties() -> Result<SystemProperties, ToolError> {
+    let flags = JvmFlags::read(TOOL_VARIABLES, SystemProperties::default());
+    flags.map(|flags| flags.system).map_err(ToolError::unexpected)
 }
+
+/// The settings of a client whose script passes these `variables`, and those of its file at `path`,
+/// which win. Prints warnings to standard error.
+///
+/// Errors: a JVM would not start with this environment, or a misread setting turns a check off.
+pub(super) fn client_properties(
+    variables: &[&str],
+    (path, entries): (&str, &[Entry]),
+) -> Result<SystemProperties, ToolError> {
+    let flags = JvmFlags::read(variables, SystemProperties::default());
+    let flags = flags.map_err(ToolError::unexpected)?;
+    let (system, warnings) = client_settings(&flags.system, path, entries)
+        .map_err(|error| ToolError::new(error.exit_code(), error))?;
+    for warning in flags.warnings.iter().chain(&warnings) {
+        eprintln!("Warning: {warning}");
+    }
+    Ok(system)
+}
+
+/// For a client without a file of settings.
+pub(super) const NO_FILE: (&str, &[Entry]) = ("", &[]);

@@ -10,9 +10,11 @@ use std::time::Duration;
 use super::ToolError;
 use super::client_login::with_login;
 use super::default_parser::{self, CliOption, CommandLine};
-use super::four_letter_word_main::{client_properties, tls_settings};
+use super::java_flags::{NO_FILE, client_properties};
 use super::output::Output;
 use crate::client::{ClientError, Endpoint, Security, ZooKeeper};
+use crate::common::config::TlsSettings;
+use crate::common::config::jvm_flags::CLIENT_VARIABLES;
 use crate::common::exit_code::ExitCode;
 use crate::common::{krb5_conf, text_file};
 use crate::proto::messages::ReconfigRequest;
@@ -85,12 +87,15 @@ pub(super) fn open_session(
     auth_file: Option<&str>,
     out: &mut Output,
 ) -> Result<ZooKeeper, ToolError> {
-    let settings = client_properties();
+    let settings = client_properties(CLIENT_VARIABLES, NO_FILE)?;
     if let Err(error) = krb5_conf::set_environment(&settings) {
         out.complain(&format!("java.security.krb5.conf has no effect: {error}"));
     }
     let mut security = match is_secure {
-        true => Security::tls(&tls_settings()?).map_err(ToolError::unexpected)?,
+        true => {
+            let tls = TlsSettings::of_client(&settings).map_err(ToolError::unexpected)?;
+            Security::tls(&tls).map_err(ToolError::unexpected)?
+        }
         false => Security::default(),
     };
     match with_login(&security, &settings) {

@@ -148,7 +148,7 @@ impl TxnRecords {
             path: path.to_owned(),
             input: BufReader::with_capacity(BUFFER_BYTES, file),
             offset: FILE_HEADER_BYTES,
-            record_bytes_max: record_bytes_max(),
+            record_bytes_max: record_bytes_max().map_err(at_path)?,
             payload: Vec::new(),
             progress: Progress::new(size, is_chatty),
         };
@@ -271,7 +271,8 @@ impl TxnRecords {
 }
 
 /// Java's limit, if it is higher: `jute.maxbuffer`, and as much again for everything except data.
-fn record_bytes_max() -> u64 {
-    let buffer_bytes_max = system_properties().int("jute.maxbuffer", 0);
-    RECORD_BYTES_MAX.max(u64::try_from(buffer_bytes_max).unwrap_or(0).saturating_mul(2))
+fn record_bytes_max() -> io::Result<u64> {
+    let system = system_properties().map_err(io::Error::other)?;
+    let buffer_bytes_max = system.int("jute.maxbuffer", 0);
+    Ok(RECORD_BYTES_MAX.max(u64::try_from(buffer_bytes_max).unwrap_or(0).saturating_mul(2)))
 }

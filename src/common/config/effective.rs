@@ -7,13 +7,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::config_option::{ConfigOption, Status};
+use super::misreading::misread;
 use super::options::{OPTIONS, chooses_the_mode, find};
 use super::quorum_peer_config::Configuration;
 use super::quorum_settings::QuorumSettings;
 use super::secret::{HIDDEN, is_secret_key};
 use super::spelling::suggest_key;
 use super::system_properties::SystemProperties;
-use crate::common::java_number::{decode_int, decode_long, trim};
+use crate::common::java_number::trim;
 use crate::common::properties::Entry;
 
 /// The settings as somebody wrote them down, each with its place.
@@ -23,7 +24,7 @@ pub struct Written {
     pub files: Vec<(String, Vec<Entry>)>,
     /// System properties, by the place that sets them: a variable or the command line. A later place
     /// wins.
-    pub flags: Vec<(&'static str, SystemProperties)>,
+    pub flags: Vec<(String, SystemProperties)>,
     /// The set environment variables that are options themselves.
     pub variables: Vec<&'static str>,
 }
@@ -40,8 +41,8 @@ pub enum Source {
     },
     /// A system property (`-Dname=value`).
     Flag {
-        /// `SERVER_JVMFLAGS`, `JVMFLAGS` or `command line`.
-        place: &'static str,
+        /// A variable, a file that it names, or `command line`.
+        place: String,
         /// Its name.
         property: String,
     },
@@ -115,9 +116,13 @@ pub fn effective_options(configuration: &Configuration, written: &Written) -> Ve
         let each = entries.iter().map(|entry| report.of_entry(path, entry, entries));
         options.extend(each);
     }
-    for (place, flags) in &written.flags {
-        let flags = flags.iter().filter(|(name, _)| written.last_flag(name) == Some(place));
-        options.extend(flags.filter_map(|(name, text)| report.of_flag(place, name, text)));
+    for (at, (place, flags)) in written.flags.iter().enumerate() {
+        let later = &written.flags[at + 1..];
+        let flags = flags.iter().map(|(name, text)| {
+            let by = later.iter().rfind(|(_, flags)| flags.get(name).is_some());
+            report.of_flag(place, name, text, by.map(|(place, _)| place.as_str()))
+        });
+        options.extend(flags);
     }
     let seen: BTreeSet<&str> = options
         .iter()
@@ -131,9 +136,9 @@ pub fn effective_options(configuration: &Configuration, written: &Written) -> Ve
 
 impl Written {
     /// The place of the flag that counts for a property.
-    fn last_flag(&self, name: &str) -> Option<&'static str> {
+    fn last_flag(&self, name: &str) -> Option<&str> {
         let mut places = self.flags.iter().rev();
-        places.find(|(_, flags)| flags.get(name).is_some()).map(|(place, _)| *place)
+        places.find(|(_, flags)| flags.get(name).is_some()).map(|(place, _)| place.as_str())
     }
 
     /// The line that counts for a key of the configuration file.
@@ -169,28 +174,45 @@ impl Report<'_> {
         let last = last_of(all, key).filter(|last| last.line != entry.line);
         let effect = match option {
             _ if let Some(last) = last => Effect::Overridden(format!("{path}:{}", last.line)),
+            None if is_read_as_property(key) => Effect::InForce,
             None => unknown(key),
+            Some(option) if option.key.ends_with('*') && suggest_key(key).is_some() => unknown(key),
             Some(option) if !option.is_settable_in_file() => {
                 let property = option.property.unwrap_or(key);
                 Effect::Mistake(format!("without effect in a file: set -D{property}=…"))
             }
             Some(_) if let Some(flag) = self.flag_before_file(key) => Effect::Overridden(flag),
-            Some(option) => self.effect(option, text),
+            Some(option) => match self.effect(option, text) {
+                Effect::InForce if entry.has_lost_backslash => Effect::Mistake(
+                    "a single backslash is not part of the value: write it twice".to_owned(),
+                ),
+                effect => effect,
+            },
         };
         let source = Source::File { path: path.to_owned(), line: entry.line };
         self.option(key, text, option, source, effect)
     }
 
-    /// `None` for properties that are not the server's.
-    fn of_flag(&self, place: &'static str, name: &str, text: &str) -> Option<EffectiveOption> {
+    /// `later` is a place that sets the same property, and wins. That is what places are for, so it
+    /// is no mistake.
+    fn of_flag(&self, place: &str, name: &str, text: &str, later: Option<&str>) -> EffectiveOption {
         let option = option_of(name);
         let effect = match option {
+            _ if let Some(later) = later => Effect::NotNeeded(format!("overridden by {later}")),
             _ if OTHER_NAMES.iter().any(|(_, other)| *other == name) => Effect::InForce,
             None if NOT_IN_TABLE.contains(&name) => Effect::InForce,
             None if name.starts_with("zookeeper.") => unknown(name),
-            None => return None,
+            None if is_security_property(name) => {
+                Effect::Mistake("a security setting of the JVM, without effect here".to_owned())
+            }
+            None => Effect::NotNeeded("no effect: it is for a JVM".to_owned()),
             Some(option) if option.property.is_none() => {
                 Effect::Mistake(format!("only a file can set it: {}=…", option.key))
+            }
+            Some(ConfigOption { property: Some(property), .. })
+                if !name.starts_with(property.trim_end_matches(['<', 'n', '>', '*'])) =>
+            {
+                Effect::Mistake(format!("without effect under this name: set -D{property}=…"))
             }
             Some(option) => {
                 // The file's parser makes its keys to properties, and so replaces flags.
@@ -200,8 +222,8 @@ impl Report<'_> {
                 line.map_or_else(|| self.effect(option, text), Effect::Overridden)
             }
         };
-        let source = Source::Flag { place, property: name.to_owned() };
-        Some(self.option(name, text, option, source, effect))
+        let source = Source::Flag { place: place.to_owned(), property: name.to_owned() };
+        self.option(name, text, option, source, effect)
     }
 
     /// An option that nobody has written down. `None` if it has no value.
@@ -217,7 +239,9 @@ impl Report<'_> {
             .find_map(|(_, name)| Some((*name, self.written.last_flag(name)?)));
         let source = match (variable, flag) {
             (Some((_, name)), _) => Source::Variable(name),
-            (_, Some((name, place))) => Source::Flag { place, property: name.to_owned() },
+            (_, Some((name, place))) => {
+                Source::Flag { place: place.to_owned(), property: name.to_owned() }
+            }
             _ if self.defaults.get(option.key) == Some(value) => Source::Default,
             _ => Source::Derived,
         };
@@ -275,9 +299,23 @@ impl Report<'_> {
             Status::Client => not_needed("for clients"),
             Status::Scripts => not_needed("for the scripts"),
             Status::InEffect if self.is_idle(option) => not_needed("only in an ensemble"),
-            Status::InEffect => misread(option, text).map_or(Effect::InForce, Effect::Mistake),
+            Status::InEffect => {
+                let value = self.values.get(option.key).cloned().flatten();
+                let counts = in_words(option, value);
+                misread(option, text, counts.as_deref()).map_or(Effect::InForce, Effect::Mistake)
+            }
         }
     }
+}
+
+/// Whether a key that no option has still counts, as the property that the file's parser makes of it.
+fn is_read_as_property(key: &str) -> bool {
+    let property = format!("zookeeper.{key}");
+    NOT_IN_TABLE.contains(&property.as_str())
+        || OTHER_NAMES.iter().any(|(_, other)| *other == property)
+        || OPTIONS
+            .iter()
+            .any(|one| one.property == Some(&property) && one.status == Status::InEffect)
 }
 
 fn unknown(key: &str) -> Effect {
@@ -287,19 +325,20 @@ fn unknown(key: &str) -> Effect {
     })
 }
 
-/// Says how a wrong value of a property counts, because Java reads most of them leniently. The
-/// file's parser refuses wrong values of its own keys.
-fn misread(option: &ConfigOption, text: &str) -> Option<String> {
-    option.property?;
-    let is_word = |words: [&str; 2]| words.iter().any(|word| text.eq_ignore_ascii_case(word));
-    let is_wrong = match option.kind {
-        "int" => decode_int(text).is_none(),
-        "long" => decode_long(text).is_none(),
-        "lenient boolean" => !is_word(["true", "false"]),
-        "yes or no" => text != "yes" && text != "no",
-        _ => false,
-    };
-    is_wrong.then(|| format!("{text:?} is not of the type \"{}\"", option.kind))
+/// Whether a JVM would restrict its connections or logins by this property.
+fn is_security_property(name: &str) -> bool {
+    let prefixes = [
+        "javax.net.ssl.",
+        "javax.security.",
+        "java.security.",
+        "jdk.tls.",
+        "jdk.certpath.",
+        "jdk.security.",
+        "com.sun.net.ssl.",
+        "com.sun.security.",
+    ];
+    // That one only chooses a source of random numbers, and is in many old scripts.
+    name != "java.security.egd" && prefixes.iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// The value in the words of its option, if these are not true and false.
@@ -367,7 +406,7 @@ mod tests {
             Configuration::from_file(text.as_bytes(), "zoo.cfg", &system, &Nowhere).unwrap();
         let written = Written {
             files: vec![("zoo.cfg".to_owned(), entries(text.as_bytes()).unwrap())],
-            flags: vec![("JVMFLAGS", system)],
+            flags: vec![("JVMFLAGS".to_owned(), system)],
             variables: Vec::new(),
         };
         let options = effective_options(&configuration, &written);
@@ -376,7 +415,7 @@ mod tests {
             let written = option.written.as_ref().map(|text| format!(" ({text})"));
             let place = match &option.source {
                 Source::File { line, .. } => line.to_string(),
-                Source::Flag { place, .. } => (*place).to_owned(),
+                Source::Flag { place, .. } => place.clone(),
                 other => format!("{other:?}"),
             };
             let (written, effect) = (written.unwrap_or_default(), &option.effect);
@@ -412,10 +451,17 @@ mod tests {
         check(
             "snapCout=5\nsnapCount=x\ntickTime=1\ntickTime=2\njute.maxbuffer=5\n\
              nio.numWorkerThreads=2\nforceSync=true\nmy.pasword=geheim\nmaxCnxns=7",
-            &["-Dzookeeper.maxCnxns=8", "-Dzookeeper.tickTime=9", "-Dother=1"],
+            &[
+                "-Dzookeeper.maxCnxns=8",
+                "-Dzookeeper.tickTime=9",
+                "-Dother=1",
+                "-DmaxBatchSize=5",
+                "-Dzookeeper.jute.maxbuffer=9",
+                "-Djdk.tls.disabledAlgorithms=x",
+            ],
             &[
                 "snapCout=(hidden) 2 Mistake(\"unknown; did you mean snapCount?\")",
-                "snapCount=100000 (x) 3 Mistake(\"\\\"x\\\" is not of the type \\\"int",
+                "snapCount=100000 (x) 3 Mistake(\"`x` counts as 100000: expected a number",
                 "tickTime=1 4 Overridden(\"zoo.cfg:5\")",
                 "tickTime=2 5 InForce",
                 "jute.maxbuffer=1048575 (5) 6 Mistake(\"without effect in a file: set -Djute",
@@ -423,6 +469,10 @@ mod tests {
                 "forceSync=yes (true) 8 Mistake",
                 "my.pasword=(hidden) 9 Mistake",
                 "maxCnxns=7 10 InForce",
+                "other=(hidden) JVMFLAGS NotNeeded",
+                "maxBatchSize=1000 (5) JVMFLAGS Mistake(\"without effect under this name",
+                "zookeeper.jute.maxbuffer=1048575 (9) JVMFLAGS Mistake(\"without effect under",
+                "jdk.tls.disabledAlgorithms=(hidden) JVMFLAGS Mistake(\"a security setting",
                 "zookeeper.maxCnxns=8 JVMFLAGS Overridden(\"zoo.cfg:10\")",
                 "zookeeper.tickTime=2 (9) JVMFLAGS Mistake(\"only a file can set it",
             ],

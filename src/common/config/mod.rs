@@ -6,13 +6,20 @@
 mod admin_settings;
 mod audit_settings;
 mod auth_settings;
+mod client_settings;
 mod config_option;
 mod connection_settings;
+mod data_directories;
 mod data_settings;
 pub mod effective;
 mod error;
+mod error_context;
+mod flag_syntax;
+mod guards;
+pub mod jvm_flags;
 mod listener_settings;
 mod logging_settings;
+mod misreading;
 mod my_id;
 pub mod options;
 mod path_stats_settings;
@@ -36,6 +43,7 @@ mod tls_settings;
 pub use admin_settings::AdminSettings;
 pub use audit_settings::AuditSettings;
 pub use auth_settings::{AuthSettings, EnforceAuthSettings};
+pub use client_settings::client_settings;
 pub use config_option::ConfigOption;
 pub use connection_settings::ConnectionSettings;
 pub use data_settings::{ContainerSettings, DataSettings};
@@ -63,7 +71,7 @@ pub use server_config::{PauseSettings, PurgeSettings, ServerConfig};
 pub use session_settings::SessionSettings;
 pub use storage_settings::{SnapshotCompression, StorageSettings};
 pub(crate) use surroundings::{Machine, Surroundings};
-pub use system_properties::{SystemProperties, split_words};
+pub use system_properties::SystemProperties;
 pub use tls_settings::{ClientAuth, ClientTlsSettings, TlsSettings, TlsSide};
 
 #[cfg(test)]

@@ -67,7 +67,6 @@ pub(crate) fn notes(
 ) -> Vec<(Level, String)> {
     let mut ensemble = Vec::new();
     let mut without_effect = Vec::new();
-    let mut flag_only = Vec::new();
     let mut unknown = Vec::new();
     let from_flags = OPTIONS.iter().filter_map(|option| {
         let property = option.property?;
@@ -80,8 +79,7 @@ pub(crate) fn notes(
             continue;
         };
         if !is_flag && !option.is_settable_in_file() {
-            flag_only.push(format!("{name} (set -D{})", option.property.unwrap_or(name)));
-            continue;
+            continue; // A warning names its line.
         }
         match option.status {
             Status::InEffect if option.scope == "ensemble" && !is_ensemble => {
@@ -97,11 +95,9 @@ pub(crate) fn notes(
     let line = |level, text, names: &[&str]| {
         (!names.is_empty()).then(|| (level, format!("{text}: {}", names.join(", "))))
     };
-    let flag_only: Vec<_> = flag_only.iter().map(String::as_str).collect();
     [
         line(Level::Info, "Settings of ensembles, without effect in standalone mode", &ensemble),
         line(Level::Info, "Settings accepted but not needed by this server", &without_effect),
-        line(Level::Warn, "Settings without effect in a configuration file", &flag_only),
         line(Level::Info, "Unknown settings, ignored", &unknown),
     ]
     .into_iter()

@@ -9,7 +9,10 @@ use std::path::{Path, PathBuf};
 
 use log::Level;
 
+use super::data_directories::DataDirectories;
 use super::error::ConfigError;
+use super::error_context::with_context;
+use super::guards::{Given, Verdict};
 use super::listener_settings::ListenerSettings;
 use super::my_id::read_my_id;
 use super::options;
@@ -20,14 +23,13 @@ use super::secret::Secret;
 use super::server_config::{DEFAULT_METRICS_PROVIDER, ServerConfig, relative_path_warning};
 use super::session_settings::SessionSettings;
 use super::settings::{FileSetting, Reader};
-use super::spelling;
 #[cfg(any(test, feature = "testing"))]
 use super::surroundings::Nowhere;
 use super::surroundings::{Machine, Surroundings};
 use super::system_properties::SystemProperties;
 use crate::common::java_number::{parse_boolean, parse_long, trim};
-use crate::common::properties;
-use crate::common::text_file::{self, Encoding};
+use crate::common::properties::{self, Entry};
+use crate::common::text_file::{self, DecodeError, Encoding};
 use crate::proto::{ServerId, Zxid};
 
 /// A checked configuration.
@@ -103,8 +105,11 @@ impl Configuration {
     ) -> Result<Self, ConfigError> {
         let mut parser = Parser::new(system.clone(), surroundings);
         parser.quorum.config_file = PathBuf::from(path);
-        let configuration = parser.run(bytes).map_err(|error| error.in_file(path))?;
-        Ok(configuration)
+        let (file, refusals) = parser.read_file(bytes).map_err(|error| error.in_file(path))?;
+        if let Some(refusal) = refusals.into_iter().next() {
+            return Err(refusal.in_file(path));
+        }
+        parser.run(bytes, &file).map_err(|error| with_context(error, &parser.files).in_file(path))
     }
 }
 
@@ -118,8 +123,13 @@ pub(crate) fn read_refused_file(
 ) -> (Configuration, Vec<ConfigError>) {
     let mut parser = Parser::new(system.clone(), surroundings);
     parser.quorum.config_file = PathBuf::from(path);
-    let (configuration, errors) = parser.run_to_the_end(bytes);
-    (configuration, errors.into_iter().map(|error| error.in_file(path)).collect())
+    let (file, refusals) = match parser.read_file(bytes) {
+        Ok(read) => read,
+        Err(error) => return (Configuration::default(), vec![error.in_file(path)]),
+    };
+    let (configuration, errors) = parser.run_to_the_end(&file);
+    let errors = errors.into_iter().map(|error| with_context(error, &parser.files));
+    (configuration, refusals.into_iter().chain(errors).map(|error| error.in_file(path)).collect())
 }
 
 fn read(file: &str, surroundings: &dyn Surroundings) -> Result<Vec<u8>, ConfigError> {
@@ -178,8 +188,14 @@ fn short_form(
     if let Some(connections) = rest.get(1) {
         server.listeners.max_client_cnxns = i32::parse("maxcnxns", connections).map_err(wrong)?;
     }
-    let mut notes = Vec::new();
-    server.read_system_properties(system, surroundings, &mut notes)?;
+    let verdict = Verdict::of(&Given::all(system, &[], false), false);
+    let mut corrected = system.clone();
+    verdict.apply(&mut corrected);
+    if let Some(refusal) = verdict.refusals.into_iter().next() {
+        return Err(refusal);
+    }
+    let mut notes = verdict.warnings.into_iter().map(|text| (Level::Warn, text)).collect();
+    server.read_system_properties(&corrected, surroundings, &mut notes)?;
     notes.extend(options::notes(&BTreeMap::new(), system, false));
     Ok(Configuration { server, notes, ..Configuration::default() })
 }
@@ -192,7 +208,13 @@ struct Parser<'a> {
     notes: Vec<(Level, String)>,
     /// The ensemble's settings in the file, used only if there is an ensemble.
     quorum: QuorumSettings,
+    /// The files read so far, for the lines in messages.
+    files: Vec<(String, Vec<Entry>)>,
+    verdict: Verdict,
 }
+
+/// Keys and their values.
+type Keys = BTreeMap<String, String>;
 
 const MIN_SNAP_RETAIN_COUNT: i32 = 3;
 const NEXT_DYNAMIC_CONFIG_SUFFIX: &str = ".dynamic.next";
@@ -216,17 +238,40 @@ impl<'a> Parser<'a> {
             },
             notes: Vec::new(),
             quorum: QuorumSettings::default(),
+            files: Vec::new(),
+            verdict: Verdict::default(),
         }
     }
 
-    fn run(&mut self, bytes: &[u8]) -> Result<Configuration, ConfigError> {
-        let file = load(bytes)?;
+    /// The keys of the file, and the reasons not to start with what Java would make of them.
+    fn read_file(&mut self, bytes: &[u8]) -> Result<(Keys, Vec<ConfigError>), ConfigError> {
+        let entries = entries(bytes)?;
+        let mut file = by_key(&entries);
+        let path = self.quorum.config_file.display().to_string();
+        self.verdict = Verdict::of(&Given::all(&self.system, &entries, false), false);
+        let mut refusals = std::mem::take(&mut self.verdict.refusals);
+        self.notes.extend(self.verdict.warnings.drain(..).map(|text| (Level::Warn, text)));
+        let surroundings = self.surroundings;
+        let directories = DataDirectories { path: &path, bytes, entries: &entries, surroundings };
+        match directories.choose(&mut self.notes) {
+            Ok(names) => {
+                let names = ["dataDir", "dataLogDir"].into_iter().zip(names);
+                file.extend(names.filter_map(|(key, name)| Some((key.to_owned(), name?))));
+            }
+            Err(refusal) => refusals.push(refusal),
+        }
+        self.files.push((path, entries));
+        Ok((file, refusals))
+    }
+
+    fn run(&mut self, bytes: &[u8], file: &Keys) -> Result<Configuration, ConfigError> {
         let given = self.system.clone();
-        for (key, value) in &file {
+        for (key, value) in file {
             self.read_key(key, value, file.contains_key("dynamicConfigFile"))?;
         }
+        self.verdict.apply(&mut self.system);
         self.check_keys()?;
-        self.read_metrics_provider(&file)?;
+        self.read_metrics_provider(file)?;
         let members = match self.quorum.dynamic_config_file.clone() {
             None => file.clone(),
             Some(path) => self.read_dynamic_file(&path)?,
@@ -240,8 +285,7 @@ impl<'a> Parser<'a> {
             }
             _ => None,
         };
-        self.notes.extend(options::notes(&file, &given, is_distributed));
-        self.notes.extend(spelling::note(&file));
+        self.notes.extend(options::notes(file, &given, is_distributed));
         Ok(Configuration {
             server: std::mem::take(&mut self.server),
             server_id,
@@ -251,19 +295,16 @@ impl<'a> Parser<'a> {
     }
 
     /// The steps of `run`, also behind an error.
-    fn run_to_the_end(&mut self, bytes: &[u8]) -> (Configuration, Vec<ConfigError>) {
-        let file = match load(bytes) {
-            Ok(file) => file,
-            Err(error) => return (Configuration::default(), vec![error]),
-        };
+    fn run_to_the_end(&mut self, file: &Keys) -> (Configuration, Vec<ConfigError>) {
         let is_dynamic = file.contains_key("dynamicConfigFile");
         let read = |(key, value): (&String, &String)| self.read_key(key, value, is_dynamic).err();
         let mut errors: Vec<ConfigError> = file.iter().filter_map(read).collect();
+        self.verdict.apply(&mut self.system);
         let add = |errors: &mut Vec<ConfigError>, error: Option<ConfigError>| {
             errors.extend(error.filter(|_| errors.is_empty()));
         };
         add(&mut errors, self.check_keys().err());
-        add(&mut errors, self.read_metrics_provider(&file).err());
+        add(&mut errors, self.read_metrics_provider(file).err());
         let members = match self.quorum.dynamic_config_file.clone() {
             None => Ok(file.clone()),
             Some(path) => self.read_dynamic_file(&path),
@@ -411,12 +452,17 @@ impl<'a> Parser<'a> {
             .read_file(Path::new(path))
             .map_err(|error| context(error.to_string()))?
             .ok_or_else(|| context("No such file or directory".to_owned()))?;
-        let members = load(&bytes).map_err(|error| context(error.message))?;
+        let entries = entries(&bytes).map_err(|error| context(error.message))?;
+        let members = by_key(&entries);
+        let other = entries.iter().find(|entry| !is_member_key(trim(&entry.key))).cloned();
+        self.files.push((path.to_owned(), entries));
         if members.contains_key("version") {
             return Err(ConfigError::config("dynamic file shouldn't have version inside"));
         }
-        match members.keys().find(|key| !is_member_key(key)) {
-            Some(key) => Err(context(format!("Unrecognised parameter: {key}"))),
+        match other {
+            Some(Entry { key, line, .. }) => Err(context(format!(
+                "Unrecognised parameter: {key} in line {line}, expected server.N, group.N or weight.N"
+            ))),
             None => Ok(members),
         }
     }
@@ -576,7 +622,7 @@ impl<'a> Parser<'a> {
                 "{path}: {why}. If the ensemble has no reconfiguration under way, remove the file"
             ))
         };
-        let members = load(&bytes).map_err(|error| refuse(&error.message))?;
+        let members = by_key(&entries(&bytes).map_err(|error| refuse(&error.message))?);
         let version = members.get("version").map_or(Some(Zxid(0)), |text| Zxid::from_hex(text));
         let version = version.ok_or_else(|| refuse("its version is not a hexadecimal number"))?;
         Ok(Some(members).filter(|_| version > committed))
@@ -600,11 +646,21 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// The keys and values of a file, without blanks around them. Java keeps those of members, and then
-/// refuses them.
-fn load(bytes: &[u8]) -> Result<BTreeMap<String, String>, ConfigError> {
-    let file = properties::load(bytes).map_err(|error| ConfigError::config(error.to_string()))?;
-    Ok(file.iter().map(|(key, value)| (trim(key).to_owned(), trim(value).to_owned())).collect())
+/// Parses a file. Errors: its syntax, or lines in UTF-16 after others, as PowerShell's `>>` appends
+/// them. Java would ignore those.
+fn entries(bytes: &[u8]) -> Result<Vec<Entry>, ConfigError> {
+    let entries =
+        properties::entries(bytes).map_err(|error| ConfigError::config(error.to_string()))?;
+    match entries.iter().find(|entry| trim(&entry.key).contains('\0')) {
+        Some(entry) => Err(ConfigError::config(DecodeError::Nul(entry.line).to_string())),
+        None => Ok(entries),
+    }
+}
+
+/// Without blanks around keys and values. Java keeps those of members, and then refuses them.
+fn by_key(entries: &[Entry]) -> Keys {
+    let pair = |entry: &Entry| (trim(&entry.key).to_owned(), trim(&entry.value).to_owned());
+    entries.iter().map(pair).collect()
 }
 
 /// The file for those who show it, and must find its secrets: never UTF-16.

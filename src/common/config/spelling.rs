@@ -1,11 +1,7 @@
 //! Suggests the right key for a misspelt one.
 
-use std::collections::BTreeMap;
-
-use log::Level;
-
 use super::config_option::Status;
-use super::options::{OPTIONS, find};
+use super::options::OPTIONS;
 
 /// Longer words are no keys, and would take long to compare.
 const KEY_CHARS_MAX: usize = 100;
@@ -29,16 +25,6 @@ pub(super) fn suggest_key(wrong: &str) -> Option<&'static str> {
         .filter(|(distance, _)| *distance <= distance_max)
         .min()
         .map(|(_, key)| key)
-}
-
-/// A line for the log about the unknown keys of a file that resemble known ones.
-pub(super) fn note(file: &BTreeMap<String, String>) -> Option<(Level, String)> {
-    let unknown = file.keys().filter(|key| find(key).is_none());
-    let meant =
-        |key: &String| suggest_key(key).map(|meant| format!("{key} (did you mean {meant}?)"));
-    let misspelt: Vec<String> = unknown.filter_map(meant).collect();
-    let text = format!("Settings that are probably misspelt: {}", misspelt.join(", "));
-    (!misspelt.is_empty()).then_some((Level::Warn, text))
 }
 
 /// The number of characters to insert, remove, replace or swap with their neighbour.

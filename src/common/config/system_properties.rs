@@ -1,4 +1,4 @@
-//! System properties: `-Dname=value` from the command line and from `SERVER_JVMFLAGS`.
+//! System properties: `-Dname=value` from the command line and from the environment.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -74,49 +74,9 @@ impl fmt::Debug for SystemProperties {
     }
 }
 
-/// Splits a line of flags into words as a shell does: at blanks, with `'…'`, `"…"` and backslashes.
-///
-/// Java's scripts split at every blank, so a value could not contain one. All values that worked
-/// there are read the same, unless they contain quotes or backslashes.
-#[must_use]
-pub fn split_words(line: &str) -> Vec<String> {
-    let mut words = Vec::new();
-    let mut word: Option<String> = None;
-    let mut quote = None;
-    let mut chars = line.chars();
-    while let Some(c) = chars.next() {
-        match (quote, c) {
-            (Some(open), c) if c == open => quote = None,
-            (None, '\'' | '"') => {
-                quote = Some(c);
-                word.get_or_insert_default();
-            }
-            (None | Some('"'), '\\') => word.get_or_insert_default().extend(chars.next()),
-            (None, c) if c.is_ascii_whitespace() => words.extend(word.take()),
-            (_, c) => word.get_or_insert_default().push(c),
-        }
-    }
-    words.extend(word);
-    words
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn words_are_cut_as_by_a_shell() {
-        for (line, words) in [
-            ("", vec![]),
-            ("  -Da=1\t-Xmx1g ", vec!["-Da=1", "-Xmx1g"]),
-            ("-Da='x y' -Db=\"z w\"", vec!["-Da=x y", "-Db=z w"]),
-            ("'-Da=x y'", vec!["-Da=x y"]),
-            (r#"a\ b "c\"d" 'e\f'"#, vec!["a b", "c\"d", r"e\f"]),
-            ("'' open='x", vec!["", "open=x"]),
-        ] {
-            assert_eq!(split_words(line), words, "{line}");
-        }
-    }
 
     #[test]
     fn flags_are_taken_and_the_last_counts() {

@@ -242,7 +242,7 @@ fn weights_of_sessions_are_at_least_that_of_local_ones() {
 
 fn with_flags(flags: &str, text: &str) -> Configuration {
     let mut system = SystemProperties::default();
-    system.take_flags(split_words(flags));
+    system.take_flags(flags.split_whitespace().map(str::to_owned));
     let text = format!("{BASE}{text}");
     Configuration::from_file(text.as_bytes(), "zoo.cfg", &system, &Fake(&[])).unwrap()
 }
@@ -516,9 +516,7 @@ fn notes_name_what_has_no_effect() {
         "Settings of ensembles, without effect in standalone mode: initLimit",
         "Settings accepted but not needed by this server: nio.numWorkerThreads, \
          ssl.handshakeDetectionTimeoutMillis",
-        "Settings without effect in a configuration file: jute.maxbuffer (set -Djute.maxbuffer)",
         "Unknown settings, ignored: foo, snapCout",
-        "Settings that are probably misspelt: snapCout (did you mean snapCount?)",
     ];
     assert_eq!(notes, expected);
 }

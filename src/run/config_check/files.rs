@@ -24,7 +24,7 @@ const ROOM_BYTES_MIN: u64 = 1 << 20;
 const FILES_MAX: usize = 10_000;
 
 /// Checks the data directories, and the files with secrets.
-pub(super) fn check(configuration: &Configuration, config_file: &Path) -> Vec<Finding> {
+pub(super) fn check(configuration: &Configuration, config_file: Option<&Path>) -> Vec<Finding> {
     let server = &configuration.server;
     let mut findings = Vec::new();
     findings.extend(data_directory("dataDir", &server.data_dir, server));
@@ -46,8 +46,8 @@ pub(super) fn check(configuration: &Configuration, config_file: &Path) -> Vec<Fi
              user too"
         )));
     }
-    let has_secrets = is_file_with_secrets(config_file);
-    findings.extend(has_secrets.then(|| exposed("", config_file, "passwords")).flatten());
+    let with_secrets = config_file.filter(|file| is_file_with_secrets(file));
+    findings.extend(with_secrets.and_then(|file| exposed("", file, "passwords")));
     for (key, path, content) in secret_files(configuration) {
         findings.extend(exposed(key, &path, content));
     }
@@ -309,7 +309,7 @@ mod tests {
         let mut configuration = parse_config(text.as_bytes()).unwrap();
         configuration.quorum = Some(crate::common::config::QuorumSettings::default());
         let errors = || {
-            let mut found = texts(check(&configuration, Path::new("zoo.cfg")));
+            let mut found = texts(check(&configuration, None));
             found.retain(|(severity, text)| *severity == Severity::Error && !text.contains("MiB"));
             found.into_iter().map(|(_, text)| text).collect::<Vec<_>>()
         };

@@ -43,7 +43,7 @@ const USAGE: &str = "\
 Usage: zabkeeper check-config [--all] [--json] CONF [-Dname=value...]
 
 Shows the settings of the server of this zoo.cfg, where they come from, and what is wrong with them or
-with this machine. Changes nothing. Run it as the user of the server, with its SERVER_JVMFLAGS.
+with this machine. Changes nothing. Run it as the user of the server, with its environment.
 
   --all    also the options that have their defaults
   --json   everything as one JSON object
@@ -51,6 +51,9 @@ with this machine. Changes nothing. Run it as the user of the server, with its S
 The exit code is 0 if all is well, 1 with warnings, and 2 with errors: the server would not start, or a
 part of it would not work.
 ";
+
+/// A wrong file in place of `zoo.cfg` has a warning for each line.
+const LOGGED_FINDINGS_MAX: usize = 100;
 
 /// Runs the check.
 pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
@@ -98,28 +101,21 @@ fn examine(file: &str, line: &CommandLine) -> Report {
         return Report { file: file.to_owned(), subject, options: Vec::new(), findings };
     }
     let (configuration, refusals) = read(file, &line.system);
-    let written = written(file, line);
+    let written = written(Some(file), line);
     let options = effective_options(&configuration, &written);
     let members = members(&configuration);
     let my_id = configuration.server_id;
     let me = members.iter().find(|member| Some(member.id) == my_id);
-    let mut findings: Vec<Finding> = refusals.into_iter().map(error).collect();
-    findings.extend(options.iter().filter_map(of_option));
-    // The other lines about settings say the same as the options.
-    let notes = configuration
-        .notes
-        .iter()
-        .filter(|(level, text)| *level <= Level::Warn && !text.starts_with("Settings "));
+    let mut findings: Vec<Finding> = line.refusal.iter().chain(&refusals).map(error).collect();
+    findings.extend(local_findings(&configuration, Some(file), line, &options));
+    let notes = configuration.notes.iter().filter(|(level, _)| *level <= Level::Warn);
     findings.extend(notes.map(|(_, text)| warning(text)));
-    findings.extend(contradictions::check(&configuration, &members));
     let addresses = names::look_up(hosts(&configuration, &members));
     findings.extend(unknown_names(&members, me, &addresses));
     let listeners = ports::listeners(&configuration, me, &addresses);
     findings.extend(ports::collisions(&listeners));
     findings.extend(ports::taken(&listeners, &own_server(&configuration, Path::new(file))));
-    findings.extend(files::check(&configuration, Path::new(file)));
     findings.extend(parts::check(&configuration, time::wall_ms()));
-    findings.extend(limits::check(configuration.server.connections.max_cnxns));
     findings.sort_by_key(|finding| finding.severity);
     findings.dedup();
     let subject = match &configuration.quorum {
@@ -130,6 +126,37 @@ fn examine(file: &str, line: &CommandLine) -> Report {
         }
     };
     Report { file: file.to_owned(), subject, options, findings }
+}
+
+/// The findings that need neither DNS, nor a port, nor a key store. `file` is `None` for the short
+/// form of the command line.
+fn local_findings(
+    configuration: &Configuration,
+    file: Option<&str>,
+    line: &CommandLine,
+    options: &[EffectiveOption],
+) -> Vec<Finding> {
+    let mut findings: Vec<Finding> = line.warnings.iter().map(warning).collect();
+    findings.extend(options.iter().filter_map(of_option));
+    findings.extend(contradictions::check(configuration, &members(configuration)));
+    findings.extend(files::check(configuration, file.map(Path::new)));
+    findings.extend(limits::check(configuration.server.connections.max_cnxns));
+    findings
+}
+
+/// Logs the warnings and errors of the check at a start. Leaves out host names and ports, which may
+/// take long, and which the start reports itself when it uses them.
+pub(super) fn log_warnings(configuration: &Configuration, args: &[String], line: &CommandLine) {
+    let file = if let [file] = args { Some(file.as_str()) } else { None };
+    let options = effective_options(configuration, &written(file, line));
+    let mut findings = local_findings(configuration, file, line, &options);
+    findings.retain(|finding| finding.severity != Severity::Note);
+    for finding in findings.iter().take(LOGGED_FINDINGS_MAX) {
+        log::warn!("{}", finding.text);
+    }
+    if let Some(more @ 1..) = findings.len().checked_sub(LOGGED_FINDINGS_MAX) {
+        log::warn!("zabkeeper check-config shows {more} more warnings");
+    }
 }
 
 fn own_server<'a>(configuration: &Configuration, file: &'a Path) -> OwnServer<'a> {
@@ -179,12 +206,12 @@ fn read(file: &str, system: &SystemProperties) -> (Configuration, Vec<ConfigErro
 }
 
 /// The settings as they are written in files, flags and variables.
-fn written(file: &str, line: &CommandLine) -> Written {
+fn written(file: Option<&str>, line: &CommandLine) -> Written {
     let entries = |path: &str| -> Vec<Entry> {
         let bytes = Impatient.read_file(Path::new(path)).ok().flatten().unwrap_or_default();
         properties::entries(&bytes).unwrap_or_default()
     };
-    let mut files = vec![(file.to_owned(), entries(file))];
+    let mut files = Vec::from_iter(file.map(|file| (file.to_owned(), entries(file))));
     let is_dynamic = |entry: &&Entry| trim(&entry.key) == "dynamicConfigFile";
     let dynamic = files.iter().flat_map(|(_, entries)| entries).rfind(is_dynamic);
     if let Some(path) = dynamic.map(|entry| trim(&entry.value).to_owned()) {

@@ -85,7 +85,7 @@ fn row(option: &EffectiveOption) -> [String; 4] {
 fn place(source: &Source) -> String {
     match source {
         Source::File { path, line } => format!("{path}:{line}"),
-        Source::Flag { place, .. } => (*place).to_owned(),
+        Source::Flag { place, .. } => place.clone(),
         Source::Variable(name) => format!("${name}"),
         Source::Derived => "from other settings".to_owned(),
         Source::Default => "default".to_owned(),
@@ -111,7 +111,7 @@ fn option_json(option: &EffectiveOption) -> Value {
     };
     let place = match &option.source {
         Source::File { path, .. } => Some(path.as_str()),
-        Source::Flag { place, .. } => Some(*place),
+        Source::Flag { place, .. } => Some(place.as_str()),
         Source::Variable(name) => Some(*name),
         Source::Derived | Source::Default => None,
     };

@@ -78,7 +78,11 @@ struct Options {
 
 /// Runs the tool.
 pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
-    let CommandLine { system, words: args, .. } = CommandLine::read(args);
+    let CommandLine { system, words: args, refusal, .. } = CommandLine::read(args);
+    if let Some(error) = refusal {
+        eprintln!("{error}");
+        return ExitCode::InvalidInvocation;
+    }
     if args.iter().any(|arg| ["--help", "-h"].contains(&arg.as_str())) {
         return print(USAGE, ExitCode::ExecutionFinished);
     }

@@ -119,7 +119,7 @@ fn ship(args: &ShipArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
     let (data_dir, log_dir) = match (&args.conf, &args.data_dir) {
         (Some(conf), _) => {
             let conf = [conf.clone()];
-            let server = Configuration::from_args(&conf, &system_properties())
+            let server = Configuration::from_args(&conf, &system_properties()?)
                 .map_err(|error| ToolError::new(error.exit_code(), error))?
                 .server;
             (server.data_dir, server.data_log_dir)

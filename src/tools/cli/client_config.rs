@@ -6,11 +6,14 @@ use std::time::Duration;
 
 use super::failure::Failure;
 use crate::client::Security;
+use crate::common::config::jvm_flags::CLIENT_VARIABLES;
 use crate::common::config::{SystemProperties, TlsSettings};
 use crate::common::exit_code::ExitCode;
 use crate::common::java_number::parse_long;
-use crate::common::{properties, text_file};
+use crate::common::properties::{self, Entry};
+use crate::common::text_file;
 use crate::tools::client_login::with_login;
+use crate::tools::java_flags::client_properties;
 
 /// TLS, SASL, and the behaviour of the session.
 pub(super) struct ClientConfig {
@@ -27,15 +30,12 @@ pub(super) struct ClientConfig {
     pub warning: Option<String>,
 }
 
-/// Adds the settings of `file` to those of the environment. Errors: it is unreadable (exit code 2).
-pub(super) fn settings(
-    mut settings: SystemProperties,
-    file: Option<&str>,
-) -> Result<SystemProperties, Failure> {
-    if let Some(file) = file {
-        read_file(file, &mut settings)?;
-    }
-    Ok(settings)
+/// The settings of the environment and of `file`. Errors: one of them is unreadable.
+pub(super) fn settings(file: Option<&str>) -> Result<SystemProperties, Failure> {
+    let entries = file.map(read_file).transpose()?.unwrap_or_default();
+    client_properties(CLIENT_VARIABLES, (file.unwrap_or_default(), &entries)).map_err(|error| {
+        Failure { exit_code: error.exit_code().value(), message: error.to_string() }
+    })
 }
 
 impl ClientConfig {
@@ -72,7 +72,7 @@ fn request_timeout(settings: &SystemProperties) -> Result<Option<Duration>, Fail
     Ok(u64::try_from(ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis))
 }
 
-fn read_file(file: &str, settings: &mut SystemProperties) -> Result<(), Failure> {
+fn read_file(file: &str) -> Result<Vec<Entry>, Failure> {
     let wrong = |why: String| Failure {
         exit_code: ExitCode::InvalidInvocation.value(),
         message: format!("Error while processing {file}\n{why}"),
@@ -84,10 +84,7 @@ fn read_file(file: &str, settings: &mut SystemProperties) -> Result<(), Failure>
         }
         Err(error) => return Err(wrong(error.cause.to_string())),
     };
-    for (name, value) in properties::load(&bytes).map_err(|error| wrong(error.to_string()))? {
-        settings.set(name.trim(), value.trim());
-    }
-    Ok(())
+    properties::entries(&bytes).map_err(|error| wrong(error.to_string()))
 }
 
 #[cfg(test)]

@@ -25,7 +25,6 @@ use super::zoo_keeper::{Session, ZooKeeper};
 use crate::common::java_number::{decode_int, parse_int};
 use crate::common::krb5_conf;
 use crate::common::thread;
-use crate::tools::four_letter_word_main::client_properties;
 use crate::tools::output::Output;
 
 /// How many events may wait for a slow terminal. Then the session waits too.
@@ -49,7 +48,7 @@ impl From<Code> for std::process::ExitCode {
 /// Runs the shell until its end.
 pub(super) fn run(args: &[String], version: &str) -> Code {
     let options = MyCommandOptions::parse(args);
-    let settings = settings(client_properties(), options.client_configuration.as_deref());
+    let settings = settings(options.client_configuration.as_deref());
     if let Ok(settings) = &settings
         && let Err(error) = krb5_conf::set_environment(settings)
     {

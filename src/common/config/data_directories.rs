@@ -1,0 +1,139 @@
+//! Which directories `dataDir` and `dataLogDir` name, where Java's reading is not the evident one.
+//! Java creates whatever it reads, and serves an empty tree from there.
+//!
+//! A directory that a server has used is always opened under the name that it has. A new one with a
+//! comment or quotes in its name is refused rather than corrected: Java must find the same data
+//! with the same file.
+
+use std::path::Path;
+
+use log::Level;
+
+use super::error::ConfigError;
+use super::misreading::{Evident, as_utf_8, shown};
+use super::settings::Notes;
+use super::spelling::suggest_key;
+use super::surroundings::Surroundings;
+use crate::common::java_number::trim;
+use crate::common::properties::{Entry, escape_value};
+use crate::common::text_file::Encoding;
+
+const VERSION_DIR: &str = "version-2";
+
+/// A configuration file on a machine.
+pub(super) struct DataDirectories<'a> {
+    pub(super) path: &'a str,
+    pub(super) bytes: &'a [u8],
+    pub(super) entries: &'a [Entry],
+    pub(super) surroundings: &'a dyn Surroundings,
+}
+
+impl DataDirectories<'_> {
+    /// The values that count for `dataDir` and `dataLogDir`; `None` if one is not set.
+    pub(super) fn choose(&self, notes: &mut Notes) -> Result<[Option<String>; 2], ConfigError> {
+        let Some(data_dir) = self.name("dataDir", notes)? else { return Ok([None, None]) };
+        self.check_other_lines("dataDir", &data_dir, "")?;
+        let mut log_dir = self.name("dataLogDir", notes)?;
+        if let Some(name) = &log_dir
+            && self.bytes.starts_with("\u{feff}dataLogDir".as_bytes())
+            && !self.has_files(name, "log.")
+            && self.has_files(&data_dir, "log.")
+        {
+            let text = format!(
+                "{}:1: dataLogDir does not count: the logs are in dataDir, because Java takes the \
+                 BOM before this key as part of it. Remove the line, or move the logs to {}",
+                self.path,
+                shown(name)
+            );
+            notes.push((Level::Warn, text));
+            log_dir = Some(data_dir.clone());
+        }
+        self.check_other_lines("dataLogDir", log_dir.as_ref().unwrap_or(&data_dir), "log.")?;
+        Ok([Some(data_dir), log_dir])
+    }
+
+    fn name(&self, key: &str, notes: &mut Notes) -> Result<Option<String>, ConfigError> {
+        let Some(entry) = self.entries.iter().rfind(|entry| trim(&entry.key) == key) else {
+            return Ok(None);
+        };
+        let mut warn = |text: String| {
+            notes.push((Level::Warn, format!("{}:{}: {key}: {text}", self.path, entry.line)));
+        };
+        let written = trim(&entry.value);
+        let (in_java, meant) = match Encoding::of(self.bytes) {
+            Encoding::Unmarked => (written.to_owned(), as_utf_8(written)),
+            _ => (written.bytes().map(char::from).collect(), None),
+        };
+        let mut name = meant.unwrap_or_else(|| written.to_owned());
+        if name != in_java && self.is_used(&in_java) {
+            warn(format!(
+                "{} counts as {}, where the data is: Java reads the file as ISO-8859-1, not UTF-8",
+                shown(&name),
+                shown(&in_java)
+            ));
+            name = in_java;
+        } else if name != written {
+            warn(format!(
+                "{} counts as UTF-8. Java reads the file as ISO-8859-1, and would use {}. Both \
+                 read {} alike",
+                shown(&name),
+                shown(&in_java),
+                escape_value(&name)
+            ));
+        }
+        let evident = Evident::of(&name);
+        if evident.hints.is_empty() {
+            return Ok(Some(name));
+        }
+        let other = match self.has_files(&evident.text, "") {
+            true => format!("{}, which holds data", shown(&evident.text)),
+            false => shown(&evident.text),
+        };
+        if self.is_used(&name) {
+            warn(format!(
+                "{} counts as it is{}, because a server has used that directory. It is not {other}",
+                shown(&name),
+                evident.advice()
+            ));
+            return Ok(Some(name));
+        }
+        Err(ConfigError::config(format!(
+            "line {}: {key}: {} would be a new, empty directory{}. Write {other}. If the name is \
+             right, create {VERSION_DIR} in that directory",
+            entry.line,
+            shown(&name),
+            evident.advice()
+        )))
+    }
+
+    /// Refuses a directory without data if a line that does not count names one with data: an
+    /// earlier line with the same key, or a misspelt one.
+    fn check_other_lines(&self, key: &str, counts: &str, prefix: &str) -> Result<(), ConfigError> {
+        let is_other = |entry: &&Entry| {
+            suggest_key(trim(&entry.key)) == Some(key)
+                && self.has_files(&Evident::of(trim(&entry.value)).text, prefix)
+        };
+        if self.has_files(counts, prefix) {
+            return Ok(());
+        }
+        let Some(other) = self.entries.iter().find(is_other) else { return Ok(()) };
+        Err(ConfigError::config(format!(
+            "line {}: {}={} holds data, but what counts as {key} is {}, which holds none. Keep one \
+             line {key}=DIRECTORY",
+            other.line,
+            trim(&other.key),
+            shown(trim(&other.value)),
+            shown(counts)
+        )))
+    }
+
+    fn is_used(&self, directory: &str) -> bool {
+        let names = self.surroundings.list(Path::new(directory));
+        names.iter().any(|name| name == VERSION_DIR || name == "myid")
+    }
+
+    fn has_files(&self, directory: &str, prefix: &str) -> bool {
+        let names = self.surroundings.list(&Path::new(directory).join(VERSION_DIR));
+        names.iter().any(|name| name.starts_with(prefix))
+    }
+}

@@ -1,0 +1,396 @@
+//! The settings that protect something, and what happens if Java would misread one of them so that
+//! the protection is off: a wrong value, a misspelt key, a flag in place of a line, a key given
+//! twice. Pure.
+//!
+//! Java starts unprotected and says nothing. We take the evident meaning where that locks nobody
+//! out. Otherwise we refuse to start: clients and members may rely on the protection being off.
+
+use super::error::ConfigError;
+use super::misreading::{Evident, java_switch, shown};
+use super::options::find;
+use super::spelling::suggest_key;
+use super::system_properties::SystemProperties;
+use crate::common::java_number::{decode_int, trim};
+use crate::common::properties::Entry;
+
+/// A setting as somebody wrote it.
+#[derive(Debug)]
+pub(super) struct Given<'a> {
+    /// The start of a message: `line 3: key`, or `-Dname`.
+    label: String,
+    name: &'a str,
+    text: &'a str,
+    /// Whether the name is that of a system property, not a key of `zoo.cfg`.
+    is_property: bool,
+    is_in_file: bool,
+    /// The key of the option that the name resembles.
+    resembles: &'a str,
+}
+
+impl<'a> Given<'a> {
+    /// The flags, then the lines of a file: a later one wins. In the file of a client the keys are
+    /// names of properties.
+    pub(super) fn all(
+        flags: &'a SystemProperties,
+        entries: &'a [Entry],
+        is_client: bool,
+    ) -> Vec<Given<'a>> {
+        let new = |label, name: &'a str, text, is_in_file: bool| {
+            let key = name.strip_prefix("zookeeper.").unwrap_or(name);
+            let is_known = find(key).is_some();
+            let resembles = if is_known { key } else { suggest_key(key).unwrap_or(key) };
+            Given {
+                label,
+                name,
+                text,
+                is_property: is_client || !is_in_file,
+                is_in_file,
+                resembles,
+            }
+        };
+        let flags = flags.iter().map(|(name, text)| new(format!("-D{name}"), name, text, false));
+        let lines = entries.iter().map(|entry| {
+            let key = trim(&entry.key);
+            new(format!("line {}: {key}", entry.line), key, trim(&entry.value), true)
+        });
+        flags.chain(lines).collect()
+    }
+
+    fn sets(&self, key: &str) -> bool {
+        match self.is_property {
+            true => self.name.strip_prefix("zookeeper.") == Some(key) && !is_file_only(key),
+            false => self.name == key,
+        }
+    }
+
+    /// Whether it was meant to set the option, and does not.
+    fn misses(&self, key: &str) -> bool {
+        self.resembles.eq_ignore_ascii_case(key) && !self.sets(key)
+    }
+
+    /// How to write it so that it counts.
+    fn right_spelling(&self, key: &str, value: &str) -> String {
+        match (is_file_only(key), self.is_in_file, self.is_property) {
+            (true, false, _) => format!("{key}={value} in the configuration file"),
+            (false, false, _) => format!("-Dzookeeper.{key}={value}"),
+            (_, true, true) => format!("zookeeper.{key}={value}"),
+            (_, true, false) => format!("{key}={value}"),
+        }
+    }
+}
+
+/// What to do about the misread settings.
+#[derive(Debug, Default)]
+pub(super) struct Verdict {
+    /// The system properties to set to their evident meaning.
+    corrections: Vec<(String, String)>,
+    /// One for each correction that no other warning explains.
+    pub(super) warnings: Vec<String>,
+    /// The reasons not to start.
+    pub(super) refusals: Vec<ConfigError>,
+}
+
+/// The part that a setting protects. Settings of a part that is not in use leave nothing open.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Part {
+    Server,
+    Ensemble,
+    Admin,
+    ClientTls,
+    QuorumTls,
+    Prometheus,
+    Client,
+}
+
+/// Whether the evident meaning may take effect unasked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Action {
+    Correct,
+    Refuse,
+}
+
+/// A key, the value that protects, the default, and what to do.
+type Switch = (&'static str, bool, bool, Part, Action);
+
+#[rustfmt::skip]
+const SWITCHES: [Switch; 26] = [
+    // First: the other settings of the admin server matter only if it runs.
+    ("admin.enableServer",                    false, true,  Part::Server,    Action::Correct),
+    ("admin.snapshot.enabled",                false, true,  Part::Admin,     Action::Correct),
+    ("admin.restore.enabled",                 false, true,  Part::Admin,     Action::Correct),
+    ("admin.forceHttps",                      true,  false, Part::Admin,     Action::Refuse),
+    ("admin.needClientAuth",                  true,  false, Part::Admin,     Action::Refuse),
+    ("audit.enable",                          true,  false, Part::Server,    Action::Correct),
+    ("datadir.autocreate",                    false, true,  Part::Server,    Action::Correct),
+    ("db.autocreate",                         false, true,  Part::Ensemble,  Action::Refuse),
+    ("sessionRequireClientSASLAuth",          true,  false, Part::Server,    Action::Refuse),
+    ("enforce.auth.enabled",                  true,  false, Part::Server,    Action::Refuse),
+    ("allowSaslFailedClients",                false, false, Part::Server,    Action::Refuse),
+    ("skipACL",                               false, false, Part::Server,    Action::Refuse),
+    ("DigestAuthenticationProvider.enabled",  false, true,  Part::Server,    Action::Refuse),
+    ("sslQuorum",                             true,  false, Part::Ensemble,  Action::Refuse),
+    ("quorum.auth.enableSasl",                true,  false, Part::Ensemble,  Action::Refuse),
+    ("quorum.auth.learnerRequireSasl",        true,  false, Part::Ensemble,  Action::Refuse),
+    ("quorum.auth.serverRequireSasl",         true,  false, Part::Ensemble,  Action::Refuse),
+    ("ssl.hostnameVerification",              true,  true,  Part::ClientTls, Action::Refuse),
+    ("ssl.clientHostnameVerification",        true,  false, Part::ClientTls, Action::Refuse),
+    ("ssl.crl",                               true,  false, Part::ClientTls, Action::Refuse),
+    ("ssl.ocsp",                              true,  false, Part::ClientTls, Action::Refuse),
+    ("ssl.quorum.hostnameVerification",       true,  true,  Part::QuorumTls, Action::Refuse),
+    ("ssl.quorum.clientHostnameVerification", true,  true,  Part::QuorumTls, Action::Refuse),
+    ("ssl.quorum.crl",                        true,  false, Part::QuorumTls, Action::Refuse),
+    ("ssl.quorum.ocsp",                       true,  false, Part::QuorumTls, Action::Refuse),
+    ("client.secure",                         true,  false, Part::Client,    Action::Correct),
+];
+
+/// Without these a port is open on all addresses.
+const ADDRESSES: [(&str, Part); 4] = [
+    ("clientPortAddress", Part::Server),
+    ("secureClientPortAddress", Part::ClientTls),
+    ("admin.serverAddress", Part::Admin),
+    ("metricsProvider.httpHost", Part::Prometheus),
+];
+
+/// Whether a system property protects something.
+pub(super) fn is_guarded(property: &str) -> bool {
+    let mut keys = SWITCHES.iter().map(|switch| switch.0).chain(ADDRESSES.map(|(key, _)| key));
+    keys.any(|key| property.strip_prefix("zookeeper.") == Some(key))
+}
+
+fn is_file_only(key: &str) -> bool {
+    find(key).is_some_and(|option| option.property.is_none())
+}
+
+fn last<'a>(given: &'a [Given<'a>], key: &str) -> Option<&'a Given<'a>> {
+    given.iter().rfind(|one| one.sets(key))
+}
+
+impl Verdict {
+    /// Judges the settings of a server, or of a client.
+    pub(super) fn of(given: &[Given<'_>], is_client: bool) -> Verdict {
+        let mut verdict = Verdict::default();
+        for switch @ (.., part, _) in SWITCHES {
+            if verdict.is_in_use(part, given, is_client) {
+                verdict.judge_switch(given, switch);
+            }
+        }
+        for (key, part) in ADDRESSES {
+            if !is_client && verdict.is_in_use(part, given, is_client) {
+                verdict.judge_address(given, key);
+            }
+        }
+        if !is_client {
+            verdict.judge_admin_port(given);
+            verdict.judge_whitelist(given);
+        }
+        verdict
+    }
+
+    /// Sets the properties that count by their evident meaning.
+    pub(super) fn apply(&self, system: &mut SystemProperties) {
+        for (key, value) in &self.corrections {
+            system.set(format!("zookeeper.{key}"), value);
+        }
+    }
+
+    fn is_in_use(&self, part: Part, given: &[Given<'_>], is_client: bool) -> bool {
+        let has_store = |prefix: &str| {
+            let is_set = |store| last(given, &format!("{prefix}{store}.location")).is_some();
+            is_set("keyStore") || is_set("trustStore")
+        };
+        match part {
+            Part::Client => is_client,
+            Part::ClientTls => has_store("ssl."),
+            _ if is_client => false,
+            Part::Server => true,
+            Part::QuorumTls => has_store("ssl.quorum."),
+            Part::Ensemble => {
+                let members = given.iter().filter(|one| one.name.starts_with("server."));
+                members.count() > 1
+                    || last(given, "dynamicConfigFile").is_some()
+                    || last(given, "standaloneEnabled").is_some_and(|one| one.text == "false")
+            }
+            Part::Admin => {
+                const KEY: &str = "admin.enableServer";
+                last(given, KEY).is_none_or(|one| java_switch(KEY, one.text))
+                    && !self.corrections.iter().any(|(key, _)| key == KEY)
+            }
+            Part::Prometheus => last(given, "metricsProvider.className")
+                .is_some_and(|one| one.text.contains("Prometheus")),
+        }
+    }
+
+    fn judge_switch(&mut self, given: &[Given<'_>], (key, safe, default, _, action): Switch) {
+        let word = |value: bool| match (key, value) {
+            ("skipACL", true) => "yes".to_owned(),
+            ("skipACL", false) => "no".to_owned(),
+            _ => value.to_string(),
+        };
+        let (safe_word, open_word) = (word(safe), word(!safe));
+        let means_safe = |one: &&Given<'_>| Evident::of(one.text).switch() == Some(safe);
+        let Some(counted) = last(given, key) else {
+            let missed = given.iter().filter(|one| one.misses(key)).find(means_safe);
+            let Some(missed) = missed.filter(|_| default != safe) else { return };
+            let (label, right) = (&missed.label, missed.right_spelling(key, &safe_word));
+            if action == Action::Refuse {
+                return self.refuse(format!(
+                    "{label} has no effect, so {key} would be {open_word}. Write {right}, or \
+                     remove it"
+                ));
+            }
+            self.warnings.push(format!("{label} counts as {right}. Java would ignore it"));
+            return self.corrections.push((key.to_owned(), safe_word));
+        };
+        if java_switch(key, counted.text) == safe {
+            return;
+        }
+        let evident = Evident::of(counted.text);
+        // A template with an unset variable leaves an empty value.
+        let is_unset = counted.text.is_empty() && counted.is_in_file;
+        let meant = if is_unset { Some(default) } else { evident.switch() };
+        if meant == Some(!safe) {
+            // Appending a line is the usual way to turn on the admin server and the like.
+            let mut lines = given.iter().filter(|one| one.is_in_file && one.sets(key));
+            if let Some(earlier) = lines.find(means_safe).filter(|_| action == Action::Refuse) {
+                self.refuse(format!(
+                    "{}={open_word} would override {}={safe_word}. Remove one of them",
+                    counted.label, earlier.label
+                ));
+            }
+        } else if meant.is_some() && action == Action::Correct {
+            self.corrections.push((key.to_owned(), safe_word));
+        } else if !is_file_only(key) {
+            // The file's parser refuses wrong values of its own keys.
+            self.refuse(format!(
+                "{}: {} would count as {open_word}. Write {safe_word} or {open_word}{}",
+                counted.label,
+                shown(counted.text),
+                evident.advice()
+            ));
+        }
+    }
+
+    fn judge_address(&mut self, given: &[Given<'_>], key: &str) {
+        let is_wildcard = |one: &Given<'_>| ["0.0.0.0", "::", "[::]"].contains(&one.text);
+        let missed = given.iter().find(|one| one.misses(key) && !is_wildcard(one));
+        if let Some(missed) = missed.filter(|_| last(given, key).is_none()) {
+            self.refuse(format!(
+                "{} has no effect, so the port would be open on all addresses. Write {}, or remove \
+                 it",
+                missed.label,
+                missed.right_spelling(key, "ADDRESS")
+            ));
+        }
+    }
+
+    /// Java would open 8080, which the firewall may not expect.
+    fn judge_admin_port(&mut self, given: &[Given<'_>]) {
+        const KEY: &str = "admin.serverPort";
+        let misread = last(given, KEY).filter(|one| decode_int(one.text).is_none());
+        if let Some(port) = misread.and_then(|one| Evident::of(one.text).number()) {
+            self.corrections.push((KEY.to_owned(), port.to_string()));
+        }
+    }
+
+    /// Java would allow the four letter words that a comment lists.
+    fn judge_whitelist(&mut self, given: &[Given<'_>]) {
+        const KEY: &str = "4lw.commands.whitelist";
+        let Some(list) = last(given, KEY) else { return };
+        let meant = Evident::of(list.text).text;
+        if list.text.matches(',').count() > meant.matches(',').count() {
+            self.corrections.push((KEY.to_owned(), meant));
+        }
+    }
+
+    fn refuse(&mut self, why: String) {
+        self.refusals.push(ConfigError::config(why));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::common::properties::entries;
+
+    /// Every part of a server is in use.
+    const ALL_PARTS: &str = "dynamicConfigFile=d\nssl.keyStore.location=k\n\
+                             ssl.quorum.keyStore.location=k\n";
+
+    fn verdict(text: &str, flags: &[&str]) -> Verdict {
+        let mut system = SystemProperties::default();
+        system.take_flags(flags.iter().map(|flag| (*flag).to_owned()));
+        Verdict::of(&Given::all(&system, &entries(text.as_bytes()).unwrap(), false), false)
+    }
+
+    fn is_silent(verdict: &Verdict) -> bool {
+        verdict.refusals.is_empty() && verdict.corrections.is_empty()
+    }
+
+    #[test]
+    fn no_switch_is_off_although_it_was_meant_to_be_on() {
+        for (key, safe, default, part, _) in SWITCHES {
+            if part == Part::Client {
+                continue;
+            }
+            assert!(find(key).is_some(), "{key}");
+            let of = |line: String| verdict(&format!("{ALL_PARTS}{line}"), &[]);
+            assert!(is_silent(&of(format!("{key}={safe}"))), "{key}");
+            assert!(is_silent(&of(format!("{key}={}", !safe))), "{key}");
+            let word = if safe { "Yes" } else { "No" };
+            for text in [format!("{safe} # x"), format!("\"{safe}\""), word.into(), "maybe".into()]
+            {
+                let is_open = java_switch(key, &text) != safe && !is_file_only(key);
+                assert_eq!(is_silent(&of(format!("{key}={text}"))), !is_open, "{key}={text}");
+            }
+            for name in [key.to_uppercase(), format!("zookeeper.{key}")] {
+                assert_eq!(is_silent(&of(format!("{name}={safe}"))), default == safe, "{name}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_refusal_says_where_and_what_to_write() {
+        let check = |text: &str, flags: &[&str], expected: &str| {
+            let refusals = verdict(text, flags).refusals;
+            assert_eq!(refusals, [ConfigError::config(expected)]);
+        };
+        check(
+            "\nenforce.auth.enabled=true # prod",
+            &[],
+            "line 2: enforce.auth.enabled: `true # prod` would count as false. Write true or false \
+             (a comment needs a line of its own)",
+        );
+        check(
+            "dynamicConfigFile=d",
+            &["-Dzookeeper.sslQuorum=true"],
+            "-Dzookeeper.sslQuorum has no effect, so sslQuorum would be false. Write \
+             sslQuorum=true in the configuration file, or remove it",
+        );
+        check(
+            "skipACL=no\nskipACL=yes",
+            &[],
+            "line 2: skipACL=yes would override line 1: skipACL=no. Remove one of them",
+        );
+        check(
+            "clientportaddress=127.0.0.1",
+            &[],
+            "line 1: clientportaddress has no effect, so the port would be open on all addresses. \
+             Write clientPortAddress=ADDRESS, or remove it",
+        );
+    }
+
+    #[test]
+    fn what_leaves_nothing_open_is_left_alone() {
+        for text in [
+            "sslquorum=true",
+            "ssl.crl=yes",
+            "admin.enableServer=false\nadmin.forceHttps=yes",
+            "admin.enableServer=false\nadmin.enableServer=true",
+            "enforce.auth.enabled=",
+            "enforce.auth.enabled=no # later",
+            "4lw.commands.whitelist=ruok, stat # probes",
+        ] {
+            assert!(is_silent(&verdict(text, &[])), "{text}");
+        }
+    }
+}
