@@ -10,13 +10,12 @@ if [ ! -f "$ZOOCFG" ] || [ ! -r "$ZOOCFG" ]; then
   echo "$ZOOCFG: no such file, or it cannot be read" >&2
   exit 1
 fi
-ZOO_DATADIR="$(cfg_value dataDir "$ZOOCFG")"
-ZOO_DATALOGDIR="$(cfg_value dataLogDir "$ZOOCFG")"
+ZOO_DATADIR="$(cfg_directory dataDir "$ZOOCFG")"
+ZOO_DATALOGDIR="$(cfg_directory dataLogDir "$ZOOCFG")"
 if [ -z "$ZOO_DATADIR" ]; then
   echo "Unable to determine dataDir from $ZOOCFG" >&2
   exit 1
 fi
 
 require_binary || exit 1
-export JVMFLAGS="${JVMFLAGS:-}"
 exec "$ZABKEEPER_BIN" purge-txn-log "${ZOO_DATALOGDIR:-$ZOO_DATADIR}" "$ZOO_DATADIR" "$@"

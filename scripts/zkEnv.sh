@@ -4,9 +4,9 @@
 # The caller sets ZOOBINDIR (the real directory of the scripts) and passes its own arguments on by
 # sourcing without any; a leading "--config DIR" is taken off them here, as Java's zkEnv.sh does.
 #
-# Read from the environment: ZOOCFGDIR, ZOOCFG, ZOO_LOG_DIR, SERVER_JVMFLAGS, JVMFLAGS,
-# ZABKEEPER_BIN, ZABKEEPER_NO_INSTALL. Sourced when there: $ZOOCFGDIR/zookeeper-env.sh and
-# $ZOOCFGDIR/java.env. The heap sizes (ZK_SERVER_HEAP, ZK_CLIENT_HEAP), CLASSPATH and JAVA_HOME
+# Read from the environment: ZOOCFGDIR, ZOOCFG, ZOO_LOG_DIR, SERVER_JVMFLAGS, CLIENT_JVMFLAGS,
+# JVMFLAGS, ZABKEEPER_BIN, ZABKEEPER_NO_INSTALL. Sourced when there: $ZOOCFGDIR/zookeeper-env.sh
+# and $ZOOCFGDIR/java.env. The heap sizes (ZK_SERVER_HEAP, ZK_CLIENT_HEAP), CLASSPATH and JAVA_HOME
 # have no meaning here.
 
 ZOOBINDIR="${ZOOBINDIR:-/usr/bin}"
@@ -25,12 +25,34 @@ if [ -z "${ZOOCFGDIR:-}" ]; then
   fi
 fi
 
+# A text file as the binary reads it (src/common/text_file.rs): UTF-16 as UTF-8, no BOM, and LF for
+# every line end.
+read_text() { # FILE
+  local head
+  head="$(od -An -tx1 -N2 "$1" 2>/dev/null | tr -d ' ')"
+  case "$head" in
+    fffe | [0-7]?00) iconv -f UTF-16LE -t UTF-8 ;;
+    feff | 00[0-7]?) iconv -f UTF-16BE -t UTF-8 ;;
+    *) cat ;;
+  esac <"$1" | LC_ALL=C sed $'s/\r$//' | tr '\r' '\n' | LC_ALL=C sed $'s/^\xef\xbb\xbf//'
+}
+
+# Whether bash can source a file as it is, so that the file knows its own name. With a BOM it would
+# lose its first setting.
+is_plain_text() { # FILE
+  [ "$(read_text "$1")" = "$(tr '\0' '?' <"$1")" ]
+}
+
 # The operator's files may use variables that are not set, also where the caller runs under "set -u".
 zk_nounset="${-//[!u]/}"
 set +u
 if [ -f "$ZOOCFGDIR/zookeeper-env.sh" ]; then
-  # shellcheck disable=SC1091 # The operator's file.
-  . "$ZOOCFGDIR/zookeeper-env.sh"
+  # shellcheck disable=SC1090,SC1091 # The operator's file.
+  if is_plain_text "$ZOOCFGDIR/zookeeper-env.sh"; then
+    . "$ZOOCFGDIR/zookeeper-env.sh"
+  else
+    . <(read_text "$ZOOCFGDIR/zookeeper-env.sh")
+  fi
 fi
 
 ZOOCFG="${ZOOCFG:-zoo.cfg}"
@@ -41,20 +63,69 @@ case "$ZOOCFG" in
 esac
 
 if [ -f "$ZOOCFGDIR/java.env" ]; then
-  # shellcheck disable=SC1091 # The operator's file.
-  . "$ZOOCFGDIR/java.env"
+  # shellcheck disable=SC1090,SC1091 # The operator's file.
+  if is_plain_text "$ZOOCFGDIR/java.env"; then
+    . "$ZOOCFGDIR/java.env"
+  else
+    . <(read_text "$ZOOCFGDIR/java.env")
+  fi
 fi
 [ -z "$zk_nounset" ] || set -u
+
+# The binary takes the -D settings from these. The operator's files need not export them.
+export SERVER_JVMFLAGS CLIENT_JVMFLAGS JVMFLAGS
 
 ZOO_LOG_DIR="${ZOO_LOG_DIR:-$ZOOKEEPER_PREFIX/logs}"
 
 # The last value of a key in a configuration file, as Java's Properties would read it: "key=value",
-# "key: value" or "key value", blanks around them dropped.
+# "key: value" or "key value", with continued lines and escapes, blanks around them dropped. The key
+# is a regular expression in which a dot stands for itself.
 cfg_value() { # KEY FILE
-  local key="${1//./\\.}"
-  sed -n -E -e 's/\r$//' \
-    -e "s/^[[:space:]]*${key}([[:space:]]*[=:]|[[:space:]])[[:space:]]*(.*)\$/\\2/p" "$2" |
-    tail -n 1 | sed -E 's/[[:space:]]+$//'
+  local key="${1//./\\.}" value
+  value="$(
+    export LC_ALL=C
+    read_text "$2" |
+      sed -n -E -e '/^[[:space:]]*[#!]/d' \
+        -e ':join' -e '/(^|[^\\])(\\\\)*\\$/{$!{N;s/\\\n[[:space:]]*//;b join' -e '}}' \
+        -e "s/^[[:space:]]*${key}([[:space:]]*[=:]|[[:space:]])[[:space:]]*(.*)\$/\\2/p" |
+      tail -n 1 | sed -E -e 's/[[:space:]]+$//' -e 's/\\([^tnrfu\\])|(\\\\)/\1\2/g'
+  )"
+  case "$value" in
+    *\\*) LC_ALL=C.UTF-8 printf '%b\n' "$value" ;;
+    *) printf '%s\n' "$value" ;;
+  esac
+}
+
+is_used_directory() { # DIRECTORY
+  [ -e "$1/version-2" ] || [ -e "$1/myid" ]
+}
+
+# The directory that the server opens for dataDir or dataLogDir (src/common/config/
+# data_directories.rs): the name as ISO-8859-1 if a server has used that one, or if it is no UTF-8.
+cfg_directory() { # KEY FILE
+  local name in_java
+  name="$(cfg_value "$1" "$2")"
+  if LC_ALL=C grep -q '[^ -~]' <<<"$name"; then
+    in_java="$(iconv -f ISO-8859-1 -t UTF-8 <<<"$name")"
+    if is_used_directory "$in_java" || ! iconv -f UTF-8 -t UTF-8 <<<"$name" >/dev/null 2>&1; then
+      name="$in_java"
+    fi
+  fi
+  printf '%s\n' "$name"
+}
+
+# Fails for a new directory with a comment or quotes in its name, as the server does. Nothing must be
+# created there.
+check_directory_name() { # KEY DIRECTORY
+  # shellcheck disable=SC1111 # Word processors write these quotes.
+  case "$2" in
+    *[[:space:]][\#!]* | *[[:space:]]//* | *[[:space:]]\;\ * | \"*\" | \'*\' | "“"*"”" | "‘"*"’") ;;
+    *) return 0 ;;
+  esac
+  is_used_directory "$2" && return 0
+  echo "$ZOOCFG: $1: \`$2\` would be a new, empty directory (a comment needs a line of its own," \
+    "and quotes count as part of the value). If the name is right, create version-2 in it." >&2
+  return 1
 }
 
 # Sets ZABKEEPER_BIN to an executable, or leaves it empty: the variable itself, then the release

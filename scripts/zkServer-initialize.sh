@@ -33,12 +33,14 @@ initialize() {
     echo "Unable to find config file at $ZOOCFG"
     exit 1
   fi
-  ZOO_DATADIR="$(cfg_value dataDir "$ZOOCFG")"
-  ZOO_DATALOGDIR="$(cfg_value dataLogDir "$ZOOCFG")"
+  ZOO_DATADIR="$(cfg_directory dataDir "$ZOOCFG")"
+  ZOO_DATALOGDIR="$(cfg_directory dataLogDir "$ZOOCFG")"
   if [ -z "$ZOO_DATADIR" ]; then
     echo "Unable to determine dataDir from $ZOOCFG"
     exit 1
   fi
+  check_directory_name dataDir "$ZOO_DATADIR" || exit 1
+  check_directory_name dataLogDir "$ZOO_DATALOGDIR" || exit 1
 
   if [ -n "$force" ]; then
     echo "Force enabled, data/txnlog directories will be re-initialized"

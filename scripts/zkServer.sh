@@ -30,8 +30,8 @@ choose_config() { # [CFG]
   echo "Using config: $ZOOCFG" >&2
   if [ -r "$ZOOCFG" ] && [ -f "$ZOOCFG" ]; then
     config_is_readable=1
-    ZOO_DATADIR="$(cfg_value dataDir "$ZOOCFG")"
-    ZOO_DATALOGDIR="$(cfg_value dataLogDir "$ZOOCFG")"
+    ZOO_DATADIR="$(cfg_directory dataDir "$ZOOCFG")"
+    ZOO_DATALOGDIR="$(cfg_directory dataLogDir "$ZOOCFG")"
   else
     config_is_readable=
     ZOO_DATADIR=
@@ -59,6 +59,7 @@ check_data_directories() {
 choose_pid_file() {
   if [ -z "${ZOOPIDFILE:-}" ]; then
     if [ -n "$ZOO_DATADIR" ] && [ ! -d "$ZOO_DATADIR" ]; then
+      check_directory_name dataDir "$ZOO_DATADIR" || exit 1
       mkdir -p "$ZOO_DATADIR"
     fi
     ZOOPIDFILE="$ZOO_DATADIR/zookeeper_server.pid"
@@ -67,9 +68,7 @@ choose_pid_file() {
   fi
 }
 
-# The server itself takes the -D settings from SERVER_JVMFLAGS and then from JVMFLAGS, so that the
-# latter win as in Java, and ignores what only a JVM understands. java.env need not export them.
-export SERVER_JVMFLAGS="${SERVER_JVMFLAGS:-}" JVMFLAGS="${JVMFLAGS:-}"
+SERVER_JVMFLAGS="${SERVER_JVMFLAGS:-}" JVMFLAGS="${JVMFLAGS:-}"
 
 describe_jmx() {
   case "${JMXDISABLE:-false}" in
@@ -159,8 +158,8 @@ do_start() {
     echo "This user cannot write the log there. ZOO_LOG_DIR names another directory." >&2
     exit 1
   fi
-  case " $SERVER_JVMFLAGS $JVMFLAGS" in
-    *" -Dzookeeper.log.maxfilesize="*) ;;
+  case "${JAVA_TOOL_OPTIONS:-} ${JDK_JAVA_OPTIONS:-} $SERVER_JVMFLAGS $JVMFLAGS" in
+    *-Dzookeeper.log.maxfilesize=*) ;;
     *) server_flags+=("-Dzookeeper.log.maxfilesize=256MB") ;; # As in Java's logback.xml.
   esac
   # Appending, so that programs that copy the file and then cut it leave no hole.
@@ -227,26 +226,25 @@ do_print_cmd() {
 
 # The client address and port of this server's own server.N line, as "[host:]port".
 client_address_of_server_line() { # MYID FILE
-  sed -n -E -e 's/\r$//' -e "s/^[[:space:]]*server\.[+]?0*$1[[:space:]]*=.*;[[:space:]]*([^;[:space:]]+)[[:space:]]*\$/\1/p" \
-    "$2" 2>/dev/null | tail -n 1
+  cfg_value "server.[+]?0*$1" "$2" 2>/dev/null | sed -n -E 's/.*;[[:space:]]*([^;[:space:]]+)$/\1/p'
 }
 
 # The server's own key and trust stores, and what it speaks, as settings of a client. What
 # CLIENT_JVMFLAGS says wins.
 client_tls_flags() {
-  local key value
+  local key value apostrophe="'\"'\"'"
   for key in {keyStore,trustStore}.{location,password,passwordPath,type} \
     protocol enabledProtocols ciphersuites; do
     value="$(cfg_value "ssl.$key" "$ZOOCFG")"
-    [ -z "$value" ] || printf -- '-Dzookeeper.ssl.%s=%q ' "$key" "$value"
+    [ -z "$value" ] || printf -- "-Dzookeeper.ssl.%s='%s' " "$key" "${value//\'/$apostrophe}"
   done
 }
 
 # The same over TLS, by the binary. The settings pass through the environment, which others cannot
-# read.
+# read, in a variable that has quotes for any value.
 secure_four_letter_word() { # HOST PORT WORD
   find_binary
-  CLIENT_JVMFLAGS="$(client_tls_flags)${CLIENT_JVMFLAGS:-}" \
+  JDK_JAVA_OPTIONS="$(client_tls_flags)${JDK_JAVA_OPTIONS:-}" \
     timeout 15 "${ZABKEEPER_BIN:-zabkeeper}" four-letter-word "$1" "$2" "$3" true 2>/dev/null
 }
 
@@ -272,9 +270,9 @@ do_status() {
   port="$(cfg_value clientPort "$ZOOCFG")"
   if ! [[ "$port" =~ ^[0-9]+$ ]]; then
     port=
-    myid="$(cat "$ZOO_DATADIR/myid" 2>/dev/null)"
+    myid="$(read_text "$ZOO_DATADIR/myid" 2>/dev/null | grep -a -m 1 '[^[:space:]]')"
     # A number, however it is written: the server compares numbers too.
-    if [[ "$myid" =~ ^[+]?0*([0-9]+)$ ]]; then
+    if [[ "$myid" =~ ^[[:space:]]*[+]?0*([0-9]+)[[:space:]]*$ ]]; then
       myid="${BASH_REMATCH[1]}"
     else
       myid=
@@ -336,8 +334,8 @@ do_status() {
 
 # The server writes its audit log there.
 name_log_directory() {
-  case " $SERVER_JVMFLAGS $JVMFLAGS" in
-    *" -Dzookeeper.log.dir="*) ;;
+  case "$SERVER_JVMFLAGS $JVMFLAGS" in
+    *-Dzookeeper.log.dir=*) ;;
     *) server_flags+=("-Dzookeeper.log.dir=$ZOO_LOG_DIR") ;;
   esac
 }

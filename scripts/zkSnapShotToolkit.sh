@@ -6,5 +6,4 @@ ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 . "$ZOOBINDIR/zkEnv.sh"
 
 require_binary || exit 1
-export JVMFLAGS="${JVMFLAGS:-}"
 exec "$ZABKEEPER_BIN" snapshot-formatter "$@"

@@ -28,6 +28,7 @@ mod starts;
 mod storage_settings;
 mod tls;
 mod words;
+mod written;
 
 use support::both::Flavor;
 
