@@ -91,7 +91,12 @@ const OTHER_NAMES: [(&str, &str); 4] = [
 ];
 
 /// System properties that the server reads without a row in the table.
-const NOT_IN_TABLE: [&str; 2] = ["zookeeper.log.dir", "zookeeper.log.file"];
+const NOT_IN_TABLE: [&str; 4] = [
+    "zookeeper.log.dir",
+    "zookeeper.log.file",
+    "java.security.krb5.realm",
+    "java.security.krb5.kdc",
+];
 
 /// Environment variables that are options: they come before all other places.
 const VARIABLES: [(&str, &str); 2] = [("log.level", "RUST_LOG"), ("log.level", "ZK_LOG_LEVEL")];

@@ -150,6 +150,7 @@ pub(super) fn log_warnings(configuration: &Configuration, args: &[String], line:
     let file = if let [file] = args { Some(file.as_str()) } else { None };
     let options = effective_options(configuration, &written(file, line));
     let mut findings = local_findings(configuration, file, line, &options);
+    findings.extend(parts::check_certificates(configuration, time::wall_ms()));
     findings.retain(|finding| finding.severity != Severity::Note);
     for finding in findings.iter().take(LOGGED_FINDINGS_MAX) {
         log::warn!("{}", finding.text);
