@@ -93,6 +93,8 @@ pub trait RestoreTarget: SnapshotSink {
         let _ = create;
         false
     }
+    /// Called after the last transaction of the logs.
+    fn end_replay(&mut self) {}
     /// Whether the tree has this digest of the transaction just applied; `None` if it cannot be
     /// compared.
     fn fits_digest(&self, digest: &TxnDigest) -> Option<bool>;
@@ -369,6 +371,7 @@ impl FileTxnSnapLog {
             report.log_bytes_loaded += record_bytes(payload);
             listener(ReplayedTxn { zxid, payload });
         })?;
+        target.end_replay();
         if let Some(doubt) = doubt {
             doubt.resolve()?;
         }

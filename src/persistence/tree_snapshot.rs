@@ -78,6 +78,7 @@ impl RestoreTarget for DataTree {
         self.set_last_processed_zxid(zxid);
         if let Some(digest) = digest {
             self.set_digest_from_loaded_snapshot(digest, zxid);
+            self.let_snapshot_digest_lag();
             self.compare_snapshot_digests(zxid);
         }
     }
@@ -92,6 +93,10 @@ impl RestoreTarget for DataTree {
 
     fn replay_create(&mut self, create: &LoggedCreate<'_>) -> bool {
         DataTree::replay_create(self, create, &mut NoWatches)
+    }
+
+    fn end_replay(&mut self) {
+        DataTree::end_replay(self);
     }
 
     fn fits_digest(&self, digest: &TxnDigest) -> Option<bool> {
@@ -156,6 +161,40 @@ mod tests {
                 let data_bytes = if zxid == 1001 { 20_000 } else { zxid as usize % 600 };
                 create_of(zxid, &path(zxid), data_bytes).txn
             }
+        }
+    }
+
+    /// The wrong digests that a start counts. The snapshot has three nodes, this name, and the digest
+    /// of two nodes. The log creates so many.
+    fn mismatches_after_lagging_digest(name: i64, logged: i64) -> u64 {
+        let disk: Arc<dyn Disk> = Arc::new(SimDisk::default());
+        let (mut files, mut tree, mut sessions) = start(&disk);
+        for zxid in 1..=3 {
+            let entry = create_of(zxid, &format!("/{zxid}"), 5);
+            RestoreTarget::process_txn(&mut tree, &entry, &mut sessions);
+            let digest =
+                TxnDigest { version: DIGEST_VERSION, tree_digest: tree.tree_digest() as i64 };
+            if zxid <= logged {
+                files.append(&TxnLogEntry::new(entry.header, entry.txn, Some(digest))).unwrap();
+            }
+        }
+        files.close().unwrap();
+        let of_second =
+            files.read_txn_log(Zxid(2)).unwrap().next().unwrap().unwrap().digest.unwrap();
+        let digest = of_second.tree_digest as u64;
+        let digest = ZxidDigest { zxid: Zxid(2), digest_version: DIGEST_VERSION, digest };
+        let mut loaded =
+            DataTree::load(TreeOptions::default(), &mut &tree.serialize()[..]).unwrap();
+        loaded.snapshot_loaded(Zxid(name), Some(digest));
+        files.fast_forward_from_edits(&mut loaded, &mut sessions, &mut |_| {}).unwrap();
+        loaded.digest_mismatches()
+    }
+
+    #[test]
+    fn a_snapshot_may_be_one_logged_transaction_ahead_of_its_digest() {
+        for name in [1, 2] {
+            assert_eq!(mismatches_after_lagging_digest(name, 3), 0);
+            assert_eq!(mismatches_after_lagging_digest(name, 2), 1, "no transaction explains it");
         }
     }
 

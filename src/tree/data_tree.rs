@@ -66,6 +66,10 @@ pub struct DataTree {
     mismatches_in_a_row: u32,
     /// See [`DataTree::set_fuzzy`].
     is_fuzzy: bool,
+    /// See [`DataTree::let_snapshot_digest_lag`].
+    may_snapshot_digest_lag: bool,
+    /// Such a digest that did not fit, until the next transaction.
+    unconfirmed_mismatch: Option<ZxidDigest>,
     pub(super) notes: Notes,
 }
 
@@ -102,6 +106,8 @@ impl DataTree {
             digest_mismatches: 0,
             mismatches_in_a_row: 0,
             is_fuzzy: false,
+            may_snapshot_digest_lag: false,
+            unconfirmed_mismatch: None,
             notes: Notes::default(),
         };
         tree.update_digest(NodeId::ROOT, "");
@@ -281,6 +287,26 @@ impl DataTree {
     pub fn set_digest_from_loaded_snapshot(&mut self, digest: ZxidDigest, snapshot: Zxid) {
         let usable = digest.zxid.0 > 0 && digest.zxid >= snapshot && self.options.digest_enabled;
         self.digest_from_loaded_snapshot = usable.then_some(digest);
+        self.may_snapshot_digest_lag = false;
+    }
+
+    /// Says that the snapshot may hold parts of the transaction after its digest: Java reads the digest
+    /// while that one is applied. If the digest does not fit, that transaction's digest decides.
+    pub fn let_snapshot_digest_lag(&mut self) {
+        self.may_snapshot_digest_lag = true;
+    }
+
+    /// Call this at the end of the log. Reports a snapshot's digest that did not fit, and that no
+    /// transaction has followed.
+    pub fn end_replay(&mut self) {
+        if let Some(expected) = self.unconfirmed_mismatch.take() {
+            self.report_digest_mismatch(expected.zxid, expected.digest);
+        }
+    }
+
+    /// Called when a transaction was applied, before its digest is compared.
+    pub(super) fn pass_unconfirmed_mismatch(&mut self) {
+        self.unconfirmed_mismatch = None;
     }
 
     /// The digest that the replay has yet to reach.
@@ -303,10 +329,12 @@ impl DataTree {
                     expected.digest_version
                 )
             });
-        } else if expected.digest != self.tree_digest() {
-            self.report_digest_mismatch(zxid, expected.digest);
-        } else {
+        } else if expected.digest == self.tree_digest() {
             self.mismatches_in_a_row = 0;
+        } else if self.may_snapshot_digest_lag {
+            self.unconfirmed_mismatch = Some(expected);
+        } else {
+            self.report_digest_mismatch(zxid, expected.digest);
         }
     }
 
@@ -355,6 +383,7 @@ impl DataTree {
         let is_comparable = self.options.digest_enabled
             && self.digest_from_loaded_snapshot.is_none()
             && !self.is_fuzzy
+            && self.unconfirmed_mismatch.is_none()
             && digest.version == DIGEST_VERSION;
         is_comparable.then(|| digest.tree_digest as u64 == self.tree_digest())
     }

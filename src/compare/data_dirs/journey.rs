@@ -228,12 +228,13 @@ impl<'a> Stop<'a> {
 
     /// Wrong digests are a bug of one of the two servers, with one exception: Java reads the digest
     /// of a snapshot while the next transaction may already be partly applied. Then its snapshot is
-    /// ahead of its digest until that transaction is replayed. A server counts that once for
+    /// ahead of its digest until that transaction is replayed. Java's server counts that once for
     /// the snapshot's digest, and again if it replays the transaction that the digest belongs to.
     fn compare_digests(&mut self, from_java: bool, findings: &mut Findings) -> anyhow::Result<()> {
         self.mismatches = mismatching_digests(self.addr())?;
         let what = "mismatching digests";
-        if from_java && matches!(self.mismatches.as_str(), "1" | "2") {
+        let is_java = matches!(self.server.implementation(), Implementation::Java { .. });
+        if from_java && is_java && matches!(self.mismatches.as_str(), "1" | "2") {
             findings.compared += 1;
             let (before, after) = ("0".to_owned(), self.mismatches.clone());
             let mismatch = Mismatch { what: what.to_owned(), before, after };

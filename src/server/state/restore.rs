@@ -93,6 +93,11 @@ impl RestoreTarget for CountedTree<'_> {
         is_done
     }
 
+    fn end_replay(&mut self) {
+        self.tree.end_replay();
+        self.tree.notes().write();
+    }
+
     fn fits_digest(&self, digest: &TxnDigest) -> Option<bool> {
         self.tree.fits_digest(digest)
     }
