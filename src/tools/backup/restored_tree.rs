@@ -52,5 +52,7 @@ pub(super) fn load(
             tree.notes().write();
         }
     }
+    tree.end_replay();
+    tree.notes().write();
     Ok((tree, sessions))
 }
