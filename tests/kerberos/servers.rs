@@ -201,8 +201,8 @@ fn rules_for_names_have_javas_dialect() {
     in_realm("servers::rules_for_names_have_javas_dialect", "", |realm| {
         let login = login_file(realm, "Server", "zookeeper/localhost");
         let client = properties(realm, &login_file(realm, "Client", "joe"));
-        let rule = r"RULE:[1:$1.$0](\p{Lower}+\Q.\E.*)s/(?<first>\w)\w*\.ZAB.test|$/${first}_/g";
-        let rule = rule.replace("ZAB.test", "ZAB.TEST");
+        let rule =
+            r"RULE:[1:$1.$0](\p{Lower}+\Q.\E.*)s/(?i)(?<first>\p{L})\w*\.ZAB.test|$/${first}_/g";
         for &target in targets() {
             let mut properties = properties(realm, &login).to_vec();
             properties.push(format!("zookeeper.security.auth_to_local={rule}"));
