@@ -70,12 +70,16 @@ fn kafkas_modules_count_as_the_digest_module() {
 #[test]
 fn a_missing_section_is_named_with_those_that_are_there() {
     let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("jaas.conf");
+    let (file, conf) = (dir.path().join("jaas.conf"), dir.path().join("zoo.cfg"));
     fs::write(&file, login_file("server", DIGEST)).unwrap();
+    fs::write(&conf, format!("dataDir={}\nclientPort=0\n", dir.path().display())).unwrap();
     let expected = format!(
         "{}: no section Server (sections found: Client, server; the names are case-sensitive)",
         file.display()
     );
     let log = start(&file).log();
     assert!(log.lines().any(|line| line.contains("WARN") && line.contains(&expected)), "{log}");
+    let report = run(&file, &["check-config", conf.to_str().unwrap()]);
+    let report = report.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(report.contains(&expected), "{report}");
 }

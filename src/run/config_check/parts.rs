@@ -30,6 +30,8 @@ pub(super) fn check(configuration: &Configuration, now: WallMs) -> Vec<Finding> 
     let mut findings: Vec<Finding> = refusals_of_server(server).into_iter().map(error).collect();
     let refusals = configuration.quorum.as_ref().map(|quorum| refusals_of_member(server, quorum));
     findings.extend(refusals.into_iter().flatten().map(error));
+    let section = ClientAuthentication::missing_section(&server.sasl, &server.system_properties);
+    findings.extend(section.map(warning));
     findings.extend(check_certificates(configuration, now));
     findings
 }
