@@ -42,7 +42,8 @@ options! {
             note "(lower values raised to 500)", by commit_log_count;
         /// roll the log after a flush once it exceeds this
         txn_log_size_limit_kb: i64 = -1 => "txnLogSizeLimitInKb", note "(off)";
-        /// on-disk log may serve DIFF sync while its size <= factor * newest snapshot size
+        /// a learner that lacks more than 10,000 txns or 500 MiB gets a DIFF from the log only if that
+        /// is at most this part of the tree's size
         snapshot_size_factor: f64 = 0.33 => "snapshotSizeFactor", for "ensemble",
             shown "0.33; >1 becomes 0.33; negative = off", by snapshot_size_factor;
         /// value no skips fsync of the txn log

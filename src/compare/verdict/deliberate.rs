@@ -285,10 +285,10 @@ pub const TABLE: &[Deliberate] = &[
     Deliberate {
         id: "fuzzy-snapshot",
         reason: "Java's fuzzy snapshots hold nodes that were created after the snapshot began, \
-                 may be one transaction ahead of their digest (a server that loads them counts \
-                 one mismatch), and may refer to ACLs that they lack (ZOOKEEPER-4846). zabkeeper \
-                 leaves such nodes to the log, and writes the ACLs as they were when the snapshot \
-                 began.",
+                 may be one transaction ahead of their digest (Java's server then counts one or two \
+                 mismatches at its start), and may refer to ACLs that they lack (ZOOKEEPER-4846). \
+                 zabkeeper leaves such nodes to the log, and writes the ACLs as they were when the \
+                 snapshot began.",
         ..UNSHOWN
     },
     Deliberate {
