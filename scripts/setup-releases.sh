@@ -122,11 +122,13 @@ ensure_zabkeeper_release() { # TARGET_DIR COMMIT
 }
 
 # In the target directory of the tests, whose compiled dependencies it shares. The binary gets another
-# name, or it would replace the one under test.
+# name, or it would replace the one under test. Without a workspace of its own the package would count
+# as a stray member of the one around it.
 build_zabkeeper_release() { # TARGET_DIR COMMIT
   local name="zabkeeper-$2"
   git -C "$setup_top" archive "$2" | tar -x &&
     sed -i "/^\[\[bin\]\]/{n;s/.*/name = \"$name\"/}" Cargo.toml &&
+    { grep -Fqx '[workspace]' Cargo.toml || echo '[workspace]' >>Cargo.toml; } &&
     CARGO_INCREMENTAL=0 cargo build --quiet --locked --target-dir "$1" --bin "$name" &&
     mv "$1/debug/$name" new/zabkeeper
 }
