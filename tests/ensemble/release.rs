@@ -63,7 +63,8 @@ impl Release {
         let is_named =
             |jar: &fs::DirEntry, start| jar.file_name().to_string_lossy().starts_with(start);
         let libraries = jars(home).filter(|jar| !is_named(jar, "zookeeper"));
-        let class_path = jars(&self.dir).chain(libraries).map(|jar| jar.path());
+        // They come first, because the manifest of Debian's jar names the system's SLF4J.
+        let class_path = libraries.chain(jars(&self.dir)).map(|jar| jar.path());
         let class_path = std::env::join_paths(class_path.chain([home.join("conf")])).unwrap();
         // Flink has moved the classes to another package.
         let is_shaded = jars(&self.dir).any(|jar| is_named(&jar, "flink-shaded"));
