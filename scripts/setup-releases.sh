@@ -121,15 +121,15 @@ ensure_zabkeeper_release() { # TARGET_DIR COMMIT
   ensure_directory "$1/releases/zabkeeper-$2" "zabkeeper $2" build_zabkeeper_release "$1" "$2"
 }
 
-# In the target directory of the tests, whose compiled dependencies it shares. The binary gets another
-# name, or it would replace the one under test. Without a workspace of its own the package would count
-# as a stray member of the one around it.
+# In the target directory of the tests, to share their compiled dependencies: a small test is built too,
+# because only then do these get the same features. The binary gets another name, or it would replace
+# the one under test. Without a workspace of its own, cargo would look for the package in this one.
 build_zabkeeper_release() { # TARGET_DIR COMMIT
   local name="zabkeeper-$2"
   git -C "$setup_top" archive "$2" | tar -x &&
     sed -i "/^\[\[bin\]\]/{n;s/.*/name = \"$name\"/}" Cargo.toml &&
     { grep -Fqx '[workspace]' Cargo.toml || echo '[workspace]' >>Cargo.toml; } &&
-    CARGO_INCREMENTAL=0 cargo build --quiet --locked --target-dir "$1" --bin "$name" &&
+    CARGO_INCREMENTAL=0 cargo build --quiet --locked --target-dir "$1" --bin "$name" --test tidy &&
     mv "$1/debug/$name" new/zabkeeper
 }
 

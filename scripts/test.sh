@@ -16,6 +16,8 @@
 # packages. Java's metrics for Prometheus are compared if it has their jars, or if Apache's release can
 # be fetched: ZOOKEEPER_RELEASES names a mirror of https://archive.apache.org/dist/zookeeper.
 # CARGO_TARGET_DIR as for cargo.
+# ZABKEEPER_COMMITS names the earlier releases to build and test beside this one: 547e723 by default,
+# "709183c 547e723" for all. Each takes minutes, once.
 # ZABKEEPER_FUZZ_ITERATIONS makes the fuzz run longer.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
@@ -83,7 +85,7 @@ if [ -z "$quick" ]; then
   for version in 3.4.14 3.9.5; do
     ensure_java_release "$target" "$version" || leave_out "tests beside ZooKeeper $version"
   done
-  for commit in 709183c 547e723; do
+  for commit in ${ZABKEEPER_COMMITS-547e723}; do
     ensure_zabkeeper_release "$target" "$commit" || leave_out "tests beside zabkeeper $commit"
   done
   export ZABKEEPER_REQUIRE_JAVA=1 ZABKEEPER_REQUIRE_INTEROP=1 ZABKEEPER_REQUIRE_BROWSER=1

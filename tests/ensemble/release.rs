@@ -30,7 +30,9 @@ impl Release {
 
     /// A release of zabkeeper. If it is missing, the calling test counts as skipped.
     pub fn zabkeeper(commit: &'static str) -> Option<Release> {
-        let why = format!("no zabkeeper {commit}: scripts/test.sh builds it from the git history");
+        let how = "builds it from the git history";
+        let why =
+            format!("no zabkeeper {commit}: ZABKEEPER_COMMITS={commit} scripts/test.sh {how}");
         Release::find(Target::Zabkeeper, "zabkeeper", commit, &why)
     }
 
