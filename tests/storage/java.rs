@@ -13,7 +13,7 @@ use zabkeeper::persistence::real_disk::RealDisk;
 use zabkeeper::persistence::snap_stream::verify_last_seal;
 
 use crate::model::{Store, lines, options};
-use crate::skip::skip_unless_required;
+use crate::support::skip::skip_unless_required;
 
 /// `java` with ZooKeeper's classes, or `None` with a message.
 fn java() -> Option<Command> {

@@ -10,7 +10,6 @@ mod golden;
 mod java;
 mod model;
 mod real_disk;
-#[path = "../support/skip.rs"]
-mod skip;
-#[path = "../support/small_disk.rs"]
-mod small_disk;
+#[path = "../support/mod.rs"]
+mod support;
+mod system_calls;

@@ -14,7 +14,7 @@ use zabkeeper::proto::txn::ErrorTxn;
 use zabkeeper::proto::{SessionId, Txn, TxnHeader, TxnLogEntry, Zxid};
 
 use crate::model::{Store, options};
-use crate::small_disk::SmallDisk;
+use crate::support::small_disk::SmallDisk;
 
 /// Tells the child process where to write, and that it is one.
 const DIR_VARIABLE: &str = "ZABKEEPER_TEST_STORAGE_DIR";

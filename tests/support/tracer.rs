@@ -43,6 +43,12 @@ impl Tracer {
         Tracer::attach(pid, &["-e", &inject]).unwrap_or_else(|why| panic!("{why}"))
     }
 
+    /// From now on the process meets this fault, in the words of strace's `-e inject=`.
+    pub fn inject(pid: u32, fault: &str) -> Tracer {
+        Tracer::attach(pid, &["-e", &format!("inject={fault}")])
+            .unwrap_or_else(|why| panic!("{why}"))
+    }
+
     /// From now on each of these system calls begins later.
     pub fn delay(pid: u32, calls: &str, delay: Duration) -> Tracer {
         let inject = format!("inject={calls}:delay_enter={}", delay.as_micros());
