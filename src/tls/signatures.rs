@@ -33,7 +33,8 @@ impl KeyKind {
     pub(super) fn of<T: HasPublic>(key: &PKeyRef<T>) -> Result<KeyKind, String> {
         let name = |nid: Nid| nid.short_name().unwrap_or("unknown");
         let found = match key.id() {
-            Id::RSA | Id::RSA_PSS if !(2048..=16384).contains(&key.bits()) => {
+            // Some generators miss 2048 bits by a few.
+            Id::RSA | Id::RSA_PSS if !(2041..=16384).contains(&key.bits()) => {
                 let bits = key.bits();
                 return Err(format!("its RSA key has {bits} bits, and 2048 to 16384 are accepted"));
             }

@@ -121,6 +121,7 @@ fn openssl_gets_the_versions_and_suites_of_java_and_resumes_nothing() {
     };
     check(&clients, &[], "New, TLSv1.3, Cipher is TLS_AES_256_GCM_SHA384");
     check(&clients, &["-tls1_2"], "New, TLSv1.2");
+    check(&clients, &["-servername", "zk.1"], "alert illegal parameter");
     // A larger group only for a client that has no other.
     check(&clients, &["-groups", "X25519:P-384"], "Temp Key: X25519");
     for version in ["-tls1_2", "-tls1_3"] {

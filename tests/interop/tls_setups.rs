@@ -17,19 +17,20 @@
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{ChildStdin, ChildStdout, Command, Stdio};
 use std::thread;
 use std::time::Instant;
 
 use zabkeeper::common::config::{Password, TlsSettings, TlsSide};
 use zabkeeper::common::wire::Wire;
+use zabkeeper::compare::launch::port::Port;
 use zabkeeper::tls::context::TlsContext;
 use zabkeeper::tls::diagnosis::diagnose;
 
 use crate::support::PATIENCE;
 use crate::support::certificates::serve;
-use crate::support::server::{java_command, java_home};
+use crate::support::server::{self, Target, TestServer, java_command, java_home};
 use crate::tls::Helper;
 
 const VERSIONS: [&str; 2] = ["TLSv1.3", "TLSv1.2"];
@@ -49,9 +50,47 @@ fn java_and_zabkeeper_judge_set_ups_alike() {
     assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
     let lines = String::from_utf8(made.stdout).unwrap();
     assert!(lines.lines().count() >= 100);
-    let check = |line: &str| Setup::parse(line, folder.path()).check(&mut java).err();
-    let differences: Vec<String> = lines.lines().filter_map(check).collect();
+    let setups: Vec<Setup<'_>> =
+        lines.lines().map(|line| Setup::parse(line, folder.path())).collect();
+    let differences: Vec<String> =
+        setups.iter().filter_map(|one| one.check(&mut java).err()).collect();
     assert!(differences.is_empty(), "{}", differences.join("\n"));
+    for example in ["key-p256", "crl-good", "ocsp-good"] {
+        let judges = &setups.iter().find(|setup| setup.name == example).unwrap().judges;
+        check_server(judges, setups.iter().filter(|setup| setup.judges == *judges));
+    }
+}
+
+/// A running server with the options of `judges` lets in the clients that Java would.
+fn check_server<'a>(judges: &TlsSettings, setups: impl Iterator<Item = &'a Setup<'a>>) {
+    let port = Port::claim().unwrap();
+    let conf = [
+        &*format!("secureClientPort={}", port.number()),
+        &format!("ssl.keyStore.location={}", shown(&judges.key_store_location)),
+        &format!("ssl.trustStore.location={}", shown(&judges.trust_store_location)),
+        "ssl.trustStore.type=PEM",
+        &format!("ssl.crl={}", judges.crl),
+        &format!("ssl.ocsp={}", judges.ocsp),
+        "4lw.commands.whitelist=*",
+    ];
+    let server = TestServer::start(Target::Zabkeeper, &server::Setup::new(&conf, &[]));
+    for setup in setups.filter(|setup| !setup.verdict.contains(':')) {
+        let ask = || {
+            let context = TlsContext::load(&setup.shows).map_err(io::Error::other)?;
+            let (mut wire, deadline) =
+                (Wire::connect(&port.addr(), PATIENCE)?, Instant::now() + PATIENCE);
+            wire.set_nodelay(true)?;
+            context.connect(&wire, "localhost", deadline)?;
+            wire.write_all(b"ruok")?;
+            wire.until(deadline).read_exact(&mut [0; 4])
+        };
+        let (answer, is_valid) = (ask(), ["valid", "client"].contains(&setup.verdict));
+        assert_eq!(answer.is_ok(), is_valid, "{}: {answer:?}\n{}", setup.name, server.log_tail());
+    }
+}
+
+fn shown(path: &Option<PathBuf>) -> String {
+    path.as_ref().unwrap().display().to_string()
 }
 
 struct Setup<'a> {
@@ -262,14 +301,13 @@ impl Java {
         from: &TlsSettings,
         messages: &mut Vec<String>,
     ) -> Option<End<'a>> {
-        let path = |path: &Option<std::path::PathBuf>| path.as_ref().unwrap().display().to_string();
         let password = |password: &Option<Password>| password.as_ref().unwrap().reveal().to_owned();
         self.send(&[
             "load",
             name,
-            &format!("keyStore.location={}", path(&from.key_store_location)),
+            &format!("keyStore.location={}", shown(&from.key_store_location)),
             &format!("keyStore.password={}", password(&from.key_store_password)),
-            &format!("trustStore.location={}", path(&from.trust_store_location)),
+            &format!("trustStore.location={}", shown(&from.trust_store_location)),
             &format!("trustStore.password={}", password(&from.trust_store_password)),
             &format!("trustStore.type={}", from.trust_store_type.as_deref().unwrap_or_default()),
             &format!("crl={}", from.crl),
