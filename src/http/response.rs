@@ -61,6 +61,12 @@ impl Response {
         Response::new(status, "text/html;charset=utf-8", page)
     }
 
+    /// Tells a browser to use TLS for all pages of this host for a day, as Java does.
+    pub fn demand_https(&mut self) {
+        let value = "max-age=86400; includeSubDomains".to_owned();
+        self.headers.push(("Strict-Transport-Security", value));
+    }
+
     /// The answer to a client that breaks the rules.
     pub(super) fn bad_request(bad: BadRequest) -> Response {
         let BadRequest { status, reason } = bad;

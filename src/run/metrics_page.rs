@@ -1,12 +1,17 @@
 //! The page `/metrics` for Prometheus (`PrometheusMetricsProvider.start`, `MetricsServlet`).
 
+use std::io;
 use std::sync::Arc;
+use std::time::Instant;
 
-use crate::common::config::PrometheusSettings;
+use crate::common::config::{ClientAuth, PrometheusSettings};
 use crate::common::net_utils::{HostPort, listen};
+use crate::common::wire::Wire;
 use crate::http::{HttpServer, HttpSettings, Request, Response, Service, refuse_method};
 use crate::metrics::ServerMetrics;
 use crate::metrics::prometheus::{CONTENT_TYPE, Exports, page};
+use crate::tls::context::TlsContext;
+use crate::tls::detection::detect;
 
 /// The name of its threads.
 const THREAD_NAME: &str = "MetricsPage";
@@ -14,33 +19,88 @@ const THREAD_NAME: &str = "MetricsPage";
 const CONNECTIONS_MAX: usize = 16;
 const BACKLOG: i32 = 50;
 
-/// Serves the metrics until it is dropped.
+/// Serves the metrics until the servers are dropped: one for each port.
 ///
-/// Errors: the address is wrong or taken.
+/// Errors: there is no port, an address is wrong or taken, or the files of TLS cannot be used.
 pub(super) fn start(
     settings: &PrometheusSettings,
     tick_time_ms: i32,
     metrics: &Arc<ServerMetrics>,
-) -> std::io::Result<HttpServer> {
+) -> Result<Vec<HttpServer>, String> {
     let (jvm_info, jmx_names) = (settings.export_jvm_info, settings.has_jmx_names);
     metrics.use_prometheus(Exports { jvm_info, jmx_names, tick_time_ms });
-    let (host, port) = (&settings.http_host, settings.http_port.unwrap_or_default());
-    let address = HostPort::new(host, port).resolve()?;
-    let listener = listen(address, BACKLOG, |_| Ok(()))?;
+    let (plain_port, secure_port) = (settings.plain_port(), settings.secure_port());
+    let is_unified = plain_port == secure_port;
+    let tls = load_tls(settings)?;
+    let page = |tls| MetricsPage { metrics: Arc::clone(metrics), tls, is_unified };
+    let mut servers = Vec::new();
+    if let Some(port) = plain_port.filter(|_| !is_unified) {
+        servers.push(serve(settings, port, page(None))?);
+    }
+    if let Some(port) = secure_port {
+        servers.push(serve(settings, port, page(tls))?);
+    }
+    Ok(servers)
+}
+
+/// The TLS of the HTTPS port, if there is one. Errors: the text for the operator.
+pub(super) fn load_tls(settings: &PrometheusSettings) -> Result<Option<TlsContext>, String> {
+    let Some(tls) = settings.tls() else {
+        let why = "metricsProvider.httpPort=-1, and metricsProvider.httpsPort is not set";
+        return settings.plain_port().map(|_| None).ok_or_else(|| why.to_owned());
+    };
+    if tls.client_auth == ClientAuth::Need && tls.trust_store_location.is_none() {
+        let why = "metricsProvider.ssl.trustStore.location is not set, but scrapers need \
+                   certificates unless metricsProvider.ssl.need.client.auth=false";
+        return Err(why.to_owned());
+    }
+    // Its errors begin with the key that the port for clients has.
+    TlsContext::load(&tls).map(Some).map_err(|error| match error.to_string() {
+        text if text.starts_with("ssl.") => format!("metricsProvider.{text}"),
+        text => format!("metricsProvider.ssl.*: {text}"),
+    })
+}
+
+fn serve(
+    settings: &PrometheusSettings,
+    port: u16,
+    page: MetricsPage,
+) -> Result<HttpServer, String> {
+    let host = &settings.http_host;
+    let protocols = match (&page.tls, page.is_unified) {
+        (None, _) => "HTTP",
+        (Some(_), false) => "HTTPS",
+        (Some(_), true) => "HTTP and HTTPS",
+    };
     let limits = HttpSettings { connections_max: CONNECTIONS_MAX, ..HttpSettings::default() };
-    let service = Arc::new(MetricsPage(Arc::clone(metrics)));
-    let server = HttpServer::start(THREAD_NAME, listener, limits, service)?;
+    let server = HostPort::new(host, port)
+        .resolve()
+        .and_then(|address| listen(address, BACKLOG, |_| Ok(())))
+        .and_then(|listener| HttpServer::start(THREAD_NAME, listener, limits, Arc::new(page)))
+        .map_err(|error| format!("{host}:{port}: {error}"))?;
     log::info!(
-        "Started /metrics HTTP endpoint at host: {host}, port: {}, exportJvmInfo: {}",
+        "Started /metrics {protocols} endpoint at host: {host}, port: {}, exportJvmInfo: {}",
         server.address().port(),
         settings.export_jvm_info
     );
     Ok(server)
 }
 
-struct MetricsPage(Arc<ServerMetrics>);
+struct MetricsPage {
+    metrics: Arc<ServerMetrics>,
+    tls: Option<TlsContext>,
+    /// Whether a port with TLS takes plain HTTP too.
+    is_unified: bool,
+}
 
 impl Service for MetricsPage {
+    fn secure(&self, wire: &Wire, deadline: Instant) -> io::Result<()> {
+        match &self.tls {
+            Some(tls) if !self.is_unified || detect(wire, deadline)? => tls.accept(wire, deadline),
+            _ => Ok(()),
+        }
+    }
+
     fn answer(&self, request: &mut Request<'_>) -> Response {
         if request.method() != "TRACE" && request.path() != "/metrics" {
             return Response::status_page(404);
@@ -49,6 +109,10 @@ impl Service for MetricsPage {
             return refusal;
         }
         let names: Vec<&str> = request.parameters("name[]").collect();
-        Response::new(200, CONTENT_TYPE, page(&self.0.families(), &names))
+        let mut response = Response::new(200, CONTENT_TYPE, page(&self.metrics.families(), &names));
+        if self.is_unified && request.is_tls() {
+            response.demand_https();
+        }
+        response
     }
 }

@@ -91,12 +91,8 @@ impl<S: Serving> ServerProcess<S> {
         if let Some(settings) = &config.prometheus {
             let page = metrics_page::start(settings, config.sessions.tick_time_ms, &metrics)
                 .map_err(|error| {
-                    let (host, port) =
-                        (&settings.http_host, settings.http_port.unwrap_or_default());
                     let class = &config.metrics_provider_class_name;
-                    unexpected(format!(
-                        "Cannot boot MetricsProvider {class}: {host}:{port}: {error}"
-                    ))
+                    unexpected(format!("Cannot boot MetricsProvider {class}: {error}"))
                 })?;
             services.push(Box::new(page));
         }

@@ -2,11 +2,14 @@
 
 use zabkeeper::compare::launch::port::Port;
 
+use crate::support::certificates::Certificates;
+use crate::support::http::{request_over_tls, tls_client, try_request};
 use crate::support::metrics_page::{
     PROMETHEUS, check_own_families, check_shape, java_has_provider, request, shape, value,
 };
 use crate::support::peer::{Story, op_check, op_create};
 use crate::support::server::{Setup, Target, TestServer, targets};
+use crate::support::{PATIENCE, wait_until};
 
 /// Starts a server with the page, and gives it something to count.
 fn start(target: Target, more: &[&str]) -> (TestServer, Port) {
@@ -140,14 +143,16 @@ fn operations_and_ttl_nodes_are_counted() {
         ("op_count_check", 0),
         ("op_count_set_data", 1),
         ("op_count_sync", 1),
-        ("op_count_ping", 1),
-        ("op_count_total", 17),
         ("ttl_node_created_count", 2),
         ("ttl_node_deleted_count", 1),
     ] {
         assert_eq!(value(&page, name), f64::from(expected), "{name}");
     }
-    assert!(server.word("mntr").contains("zk_op_count_total\t17.0\n"));
+    // The test's client sends pings of its own.
+    let pings = value(&page, "op_count_ping");
+    assert!(pings >= 1.0);
+    assert_eq!(value(&page, "op_count_total"), 16.0 + pings);
+    assert!(server.word("mntr").contains("zk_op_count_create\t4.0\n"));
 }
 
 #[test]
@@ -164,4 +169,68 @@ fn dashboards_for_jmx_exporter_find_their_names() {
         assert_eq!(value(&page, alias), value(&page, name), "{alias}");
     }
     assert_eq!(value(&page, "zookeeper_ticktime"), 500.0);
+}
+
+#[test]
+fn metrics_are_served_over_https() {
+    const GET: &str = "GET /metrics HTTP/1.0\r\n\r\n";
+    let (known, foreign) = (Certificates::new("both"), Certificates::new("of_old_root"));
+    let [key_store, trust_store] = known.conf("metricsProvider.ssl.");
+    let class = format!("metricsProvider.className={PROMETHEUS}");
+    let (secure, other) = (Port::claim().unwrap(), Port::claim().unwrap());
+    let https = format!("metricsProvider.httpsPort={}", secure.number());
+    let http = |port: &Port| format!("metricsProvider.httpPort={}", port.number());
+    let no_need = "metricsProvider.ssl.need.client.auth=false";
+    // Served: HTTPS with a known certificate and without one; HTTP at that port and at the other.
+    for (more, expected, listeners) in [
+        (vec![&*trust_store], [true, false, false, false], 1),
+        (vec![no_need], [true, true, false, false], 1),
+        (vec![&trust_store, &http(&secure)], [true, false, true, false], 1),
+        (vec![&trust_store, no_need, &http(&other)], [true, true, false, true], 2),
+    ] {
+        let conf =
+            [&[&*class, "metricsProvider.httpHost=127.0.0.1", &https, &key_store], &more[..]];
+        let server = TestServer::start(Target::Zabkeeper, &Setup::new(&conf.concat(), &[]));
+        let over_tls = |own| request_over_tls(secure.addr(), &tls_client(&known, own), GET, b"");
+        let answers = [
+            over_tls(Some(&known)),
+            over_tls(None),
+            try_request(secure.addr(), GET, b""),
+            try_request(other.addr(), GET, b""),
+        ];
+        let is_strict = answers[0].as_ref().unwrap().header("strict-transport-security").is_some();
+        assert_eq!(is_strict, expected[2], "{more:?}");
+        let served =
+            answers.map(|answer| answer.is_ok_and(|one| one.text().contains("znode_count")));
+        assert_eq!(served, expected, "{more:?}");
+        if !more.contains(&no_need) {
+            assert!(over_tls(Some(&foreign)).is_err(), "{more:?}");
+        }
+        let log =
+            wait_until(PATIENCE, || Some(server.log()).filter(|log| log.contains("audit is")));
+        assert_eq!(log.unwrap().matches("Started /metrics").count(), listeners, "{more:?}");
+    }
+}
+
+#[test]
+fn https_without_its_stores_stops_the_start() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("zoo.cfg");
+    for (line, missing) in [
+        ("", "metricsProvider.ssl.trustStore.location is not set"),
+        (
+            "metricsProvider.ssl.need.client.auth=false",
+            "metricsProvider.ssl.keyStore.location is not",
+        ),
+    ] {
+        let text = format!(
+            "dataDir=./data\nclientPort=0\nmetricsProvider.className={PROMETHEUS}\n\
+             metricsProvider.httpsPort=0\n{line}\n"
+        );
+        std::fs::write(&file, text).unwrap();
+        let mut command = Target::Zabkeeper.command(&file, &[]);
+        let output = command.current_dir(directory.path()).output().unwrap();
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.code() == Some(1) && said.contains(missing), "{said}");
+    }
 }

@@ -75,8 +75,13 @@ pub(super) fn listeners(
     if let Some(settings) = &server.prometheus
         && let Some(ip) = resolved(&settings.http_host)
     {
-        let port = settings.http_port.unwrap_or_default();
-        add(format!("metricsProvider.httpPort={port}"), ip, port);
+        let plain_port = settings.plain_port();
+        if let Some(port) = plain_port {
+            add(format!("metricsProvider.httpPort={port}"), ip, port);
+        }
+        if let Some(port) = settings.secure_port().filter(|port| Some(*port) != plain_port) {
+            add(format!("metricsProvider.httpsPort={port}"), ip, port);
+        }
     }
     let (Some(me), Some(quorum)) = (me, &configuration.quorum) else { return all };
     let mut add_all = |addresses: &[HostPort], what: &str, port: Option<u16>| {

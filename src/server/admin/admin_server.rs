@@ -32,8 +32,6 @@ use crate::tls::context::TlsContext;
 const BACKLOG: i32 = 50;
 /// The first byte of a TLS connection.
 const TLS_HANDSHAKE: u8 = 0x16;
-/// How long a browser shall use TLS for all pages of this host, as in Java.
-const STRICT_TRANSPORT: &str = "max-age=86400; includeSubDomains";
 
 /// The running server. Dropping it ends it.
 pub struct AdminServer {
@@ -168,7 +166,7 @@ impl Service for Commands {
                 .unwrap_or_else(|| self.answer_path(request)),
         };
         if request.is_tls() {
-            response.headers.push(("Strict-Transport-Security", STRICT_TRANSPORT.to_owned()));
+            response.demand_https();
         }
         response
     }
