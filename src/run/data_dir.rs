@@ -70,5 +70,5 @@ pub(super) fn cleanup_manager(
             .map(drop)
             .map_err(Into::into)
     };
-    DatadirCleanupManager::new(Arc::new(purge), count, settings.interval_hours)
+    DatadirCleanupManager::new(Arc::new(purge), count, settings.interval)
 }

@@ -107,6 +107,14 @@ fn lines_that_tools_wait_for_are_those_of_java() {
 }
 
 #[test]
+fn the_purge_interval_may_have_a_unit() {
+    let server = start(&["autopurge.purgeInterval=100ms"]);
+    await_log(&server, "autopurge.purgeInterval set to 100ms");
+    let has_repeated = || (server.log().matches("Purge task completed").count() >= 3).then_some(());
+    assert!(wait_until(PATIENCE, has_repeated).is_some(), "{}", server.log_tail());
+}
+
+#[test]
 fn a_service_manager_is_notified_at_a_path_or_an_abstract_name() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("notify").display().to_string();

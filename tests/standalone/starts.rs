@@ -92,7 +92,7 @@ const REFUSED: &[(&str, &[&str])] = &[
     ("tickTime=0", &["tickTime"]),
     ("minSessionTimeout=5000\nmaxSessionTimeout=100", &["maxSessionTimeout", "5000", "100"]),
     ("maxClientCnxns=many", &["maxClientCnxns", "many"]),
-    ("autopurge.purgeInterval=1h", &["autopurge.purgeInterval", "1h"]),
+    ("autopurge.purgeInterval=1w", &["autopurge.purgeInterval", "1w"]),
     ("jvm.pause.monitor=maybe", &["jvm.pause.monitor", "maybe"]),
     ("reconfigEnabled=on", &["reconfigEnabled", "on"]),
     ("electionAlg=1", &["electionAlg", "1"]),

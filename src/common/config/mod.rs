@@ -24,6 +24,7 @@ mod my_id;
 pub mod options;
 mod path_stats_settings;
 mod prometheus_settings;
+mod purge_interval;
 mod quorum_peer_config;
 mod quorum_server;
 mod quorum_settings;
@@ -55,6 +56,7 @@ pub(crate) use my_id::read_my_id;
 pub use options::options_markdown;
 pub use path_stats_settings::PathStatsSettings;
 pub use prometheus_settings::PrometheusSettings;
+pub use purge_interval::PurgeInterval;
 pub use quorum_peer_config::Configuration;
 #[cfg(any(test, feature = "testing"))]
 pub use quorum_peer_config::parse_config;

@@ -18,6 +18,7 @@ use super::listener_settings::ListenerSettings;
 use super::logging_settings::LoggingSettings;
 use super::path_stats_settings::PathStatsSettings;
 use super::prometheus_settings::PrometheusSettings;
+use super::purge_interval::PurgeInterval;
 use super::request_settings::{AdmissionSettings, BlueThrottleSettings, PacketSettings};
 use super::sasl_settings::{self, SaslSettings};
 use super::secret::Secret;
@@ -111,9 +112,9 @@ file_options! {
     pub struct PurgeSettings for "both" {
         /// snapshots kept by purge; values under 3 become 3
         snap_retain_count: i32 = 3 => "autopurge.snapRetainCount", after "electionAlg";
-        /// hours between purges, first run at once at start; master only: value may carry a unit
-        /// suffix (ms/s/m/h/d style)
-        interval_hours: i32 = 0 => "autopurge.purgeInterval", note "(off)";
+        /// the time between purges; the first runs at the start. A bare number is hours. The units ms,
+        /// s, m, h and d (30m) are those of Java 3.10; earlier releases do not start with one
+        interval: PurgeInterval = PurgeInterval::default() => "autopurge.purgeInterval", note "(off)";
     }
 }
 

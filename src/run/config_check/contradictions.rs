@@ -40,7 +40,7 @@ fn of_server(server: &ServerConfig) -> Vec<Finding> {
             )));
         }
     }
-    if server.purge.interval_hours <= 0 {
+    if server.purge.interval.duration().is_none() {
         findings.push(note(
             "autopurge.purgeInterval is not set: somebody must remove old logs and snapshots \
              (zkCleanup.sh)",

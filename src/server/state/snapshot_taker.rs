@@ -265,7 +265,7 @@ impl Job {
     /// whether there were any.
     fn purge_old_files(&self) -> bool {
         let SnapshotParts { snap, log_dir, config, .. } = &self.parts;
-        if config.purge.interval_hours <= 0 {
+        if config.purge.interval.duration().is_none() {
             return false;
         }
         let count = usize::try_from(config.purge.snap_retain_count).unwrap_or(0);

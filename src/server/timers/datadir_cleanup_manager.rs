@@ -1,12 +1,12 @@
-//! Deletes old snapshots and logs every few hours (`DatadirCleanupManager`).
+//! Deletes old snapshots and logs at an interval (`DatadirCleanupManager`).
 
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 
 use crossbeam_channel::{Sender, bounded};
 use log::{error, info, warn};
 
+use crate::common::config::PurgeInterval;
 use crate::common::thread::{self, OwnedThread};
 
 /// The task of a [`DatadirCleanupManager`]. Errors are logged, and the next run comes as scheduled.
@@ -15,7 +15,7 @@ pub type Purge = dyn Fn() -> Result<(), Box<dyn std::error::Error>> + Send + Syn
 /// The timer of the purge task. Dropping it ends the thread, after the current run.
 pub struct DatadirCleanupManager {
     purge: Arc<Purge>,
-    interval_hours: i32,
+    interval: PurgeInterval,
     /// The task while its thread runs. The order matters: the thread waits for the sender to be
     /// dropped.
     running: Option<(Sender<()>, OwnedThread)>,
@@ -23,13 +23,13 @@ pub struct DatadirCleanupManager {
 
 impl DatadirCleanupManager {
     /// `purge` keeps the newest `snap_retain_count` snapshots (`autopurge.snapRetainCount`, only
-    /// logged here). It runs at the start and then every `interval_hours`
+    /// logged here). It runs at the start and then every `interval`
     /// (`autopurge.purgeInterval`).
     #[must_use]
-    pub fn new(purge: Arc<Purge>, snap_retain_count: i32, interval_hours: i32) -> Self {
+    pub fn new(purge: Arc<Purge>, snap_retain_count: i32, interval: PurgeInterval) -> Self {
         info!("autopurge.snapRetainCount set to {snap_retain_count}");
-        info!("autopurge.purgeInterval set to {interval_hours}");
-        DatadirCleanupManager { purge, interval_hours, running: None }
+        info!("autopurge.purgeInterval set to {interval}");
+        DatadirCleanupManager { purge, interval, running: None }
     }
 
     /// Starts the thread, unless the interval is 0 or less.
@@ -40,7 +40,7 @@ impl DatadirCleanupManager {
             warn!("Purge task is already running.");
             return Ok(());
         }
-        let Some(interval) = interval(self.interval_hours) else {
+        let Some(interval) = self.interval.duration() else {
             info!("Purge task is not scheduled.");
             return Ok(());
         };
@@ -50,8 +50,9 @@ impl DatadirCleanupManager {
             let mut next = std::time::Instant::now();
             loop {
                 run(&*purge);
-                // Use a fixed rate: the length of a run does not delay the next one.
-                next += interval;
+                // Use a fixed rate: the length of a run does not delay the next one. Runs that
+                // were missed are not made up for.
+                next = (next + interval).max(std::time::Instant::now());
                 if stopped.recv_deadline(next).is_err_and(|error| error.is_disconnected()) {
                     return;
                 }
@@ -60,13 +61,6 @@ impl DatadirCleanupManager {
         self.running = Some((stop, thread));
         Ok(())
     }
-}
-
-fn interval(hours: i32) -> Option<Duration> {
-    u64::try_from(hours)
-        .ok()
-        .filter(|hours| *hours > 0)
-        .map(|hours| Duration::from_secs(hours * 3600))
 }
 
 fn run(purge: &Purge) {
@@ -90,7 +84,8 @@ mod tests {
             ran.send(())?;
             Err("disk".into())
         };
-        let mut manager = DatadirCleanupManager::new(Arc::new(purge), 3, 1);
+        let hourly = PurgeInterval::from_text("1").unwrap();
+        let mut manager = DatadirCleanupManager::new(Arc::new(purge), 3, hourly);
         manager.start().unwrap();
         manager.start().unwrap();
         assert_eq!(runs.recv(), Ok(()));
@@ -101,11 +96,11 @@ mod tests {
 
     #[test]
     fn task_is_off_without_an_interval() {
-        for hours in [0, -1] {
+        for hours in ["0", "-1"] {
+            let hours = PurgeInterval::from_text(hours).unwrap();
             let mut manager = DatadirCleanupManager::new(Arc::new(|| Ok(())), 3, hours);
             manager.start().unwrap();
             assert!(manager.running.is_none());
         }
-        assert_eq!(interval(24), Some(Duration::from_secs(86_400)));
     }
 }
