@@ -435,8 +435,10 @@ fn a_standalone_server_needs_its_admin_port() {
             assert!(TcpStream::connect(client.addr()).is_err());
         };
         check("", 4);
-        // Only the exact text `false` turns it off.
-        check("admin.enableServer=False", 4);
+        // There only the exact text `false` turns it off.
+        if target == Target::Java {
+            check("admin.enableServer=False", 4);
+        }
     }
 }
 

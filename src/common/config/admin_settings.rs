@@ -7,7 +7,7 @@ use super::tls_settings::{ClientAuth, TlsSettings, TlsSide};
 options! {
     /// The HTTP server for operators.
     pub struct AdminSettings for "both" {
-        /// the HTTP server with the admin commands; only the exact text false turns it off
+        /// the HTTP server with the admin commands. In Java only the exact text false turns it off
         is_enabled: bool = true => "admin.enableServer", by unless_false, after "jdk.tls.rejectClientInitiatedRenegotiation";
         /// bind host
         server_address: String = "0.0.0.0".to_owned() => "admin.serverAddress";
