@@ -579,11 +579,9 @@ impl LearnerSync {
             | LeaderPacket::Diff(_)
             | LeaderPacket::Trunc(_)
             | LeaderPacket::Snap(_) => return Err(self.unexpected(&packet)),
-            // Java's loop has no answer to these, not even to a PING.
-            LeaderPacket::Ping(_)
-            | LeaderPacket::Revalidate { .. }
-            | LeaderPacket::Sync
-            | LeaderPacket::Unknown(_) => {
+            // Every leader pings from NEWLEADER on. Java's loop has no answer to that.
+            LeaderPacket::Ping(_) => {}
+            LeaderPacket::Revalidate { .. } | LeaderPacket::Sync | LeaderPacket::Unknown(_) => {
                 actions.push(LearnerAction::Note("ignored a packet while synchronizing"));
             }
         }

@@ -419,7 +419,7 @@ fn packets_out_of_their_order_end_the_connection() {
 #[test]
 fn strange_packets_are_ignored_as_in_java() {
     check_sync(FOLLOWER, (4, 7), "diff junk ping sync new5 junk upto junk upto i5.1", {
-        format!(" | Note | Note | Note | {NEW_DIFF} | Note | {SERVE} | Note | Note | Note")
+        format!(" | Note |  | Note | {NEW_DIFF} | Note | {SERVE} | Note | Note | Note")
     });
     check_sync(OBSERVER, (4, 7), "diff new5 upto p5.1 c5.1", {
         format!(" | {NEW_DIFF} | {SERVE} | Note | Note")
