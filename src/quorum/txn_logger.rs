@@ -9,7 +9,6 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use super::quorum_peer::QuorumPeer;
 use crate::common::linked_blocking_queue::Sender;
 use crate::common::millis::ElapsedMs;
 use crate::common::sync::{Mutex, Rank};
@@ -31,9 +30,12 @@ pub struct SyncedTxn {
     pub time_ms: i64,
 }
 
+/// Makes durable what must be so before later proposals are logged. An error ends the process.
+pub type BeforeAppend = dyn Fn() -> Result<(), PersistenceError> + Send + Sync;
+
 /// Proposals that are logged together.
 struct TxnBatch {
-    peer: Arc<QuorumPeer>,
+    before_append: Arc<BeforeAppend>,
     /// `None` once they are appended.
     records: Option<LogRecords>,
     txns: Vec<SyncedTxn>,
@@ -45,7 +47,7 @@ struct TxnBatch {
 
 impl ToLog for TxnBatch {
     fn append_to(&mut self, log: &mut FileTxnSnapLog) -> Result<(), PersistenceError> {
-        self.peer.sync_activated_config()?;
+        (self.before_append)()?;
         self.records.take().map_or(Ok(()), |records| log.append_records(records))
     }
 
@@ -72,7 +74,7 @@ impl ToLog for TxnBatch {
 
 /// The running SyncThread. Dropping it ends the thread as well.
 pub struct TxnLogger {
-    peer: Arc<QuorumPeer>,
+    before_append: Arc<BeforeAppend>,
     server: Arc<ZooKeeperServer>,
     /// The number of transactions in the queue, for a metric.
     queued: Arc<AtomicUsize>,
@@ -84,9 +86,9 @@ impl TxnLogger {
     /// Starts the thread with the log of `holder`. It calls `acknowledge` with transactions that have
     /// become durable, in their order.
     pub fn start(
-        peer: &Arc<QuorumPeer>,
         server: &Arc<ZooKeeperServer>,
         holder: &LogHolder,
+        before_append: Arc<BeforeAppend>,
         mut acknowledge: impl FnMut(&[SyncedTxn]) + Send + 'static,
     ) -> io::Result<TxnLogger> {
         let next = move |batches: &mut Vec<TxnBatch>| {
@@ -98,7 +100,7 @@ impl TxnLogger {
         };
         let (queue, thread) = sync_request_processor::start_thread(server, holder, next)?;
         Ok(TxnLogger {
-            peer: Arc::clone(peer),
+            before_append,
             server: Arc::clone(server),
             queued: Arc::default(),
             queue: Mutex::new(Rank::Inbox, Some(queue)),
@@ -121,7 +123,7 @@ impl TxnLogger {
         let logged =
             |entry: &Arc<TxnLogEntry>| SyncedTxn { zxid: entry.zxid(), time_ms: entry.header.time };
         let batch = TxnBatch {
-            peer: Arc::clone(&self.peer),
+            before_append: Arc::clone(&self.before_append),
             records: Some(LogRecords::of(entries.iter().map(|entry| &**entry))),
             txns: entries.iter().map(logged).collect(),
             queued: Arc::clone(&self.queued),

@@ -189,7 +189,7 @@ fn start_chain(server: &Arc<ZooKeeperServer>, log: &LogHolder) -> io::Result<Sta
     let (proposed, proposals) = unbounded();
     // A quorum of one.
     let committing = Arc::clone(&commit);
-    let logger = TxnLogger::start(server, log, move |txns| {
+    let logger = TxnLogger::start(server, log, Arc::new(|| Ok(())), move |txns| {
         let committed = txns.iter().map(|txn| {
             let entry: Arc<TxnLogEntry> = proposals.recv().unwrap();
             assert_eq!(entry.zxid(), txn.zxid);
@@ -676,7 +676,7 @@ fn a_log_that_goes_backwards_ends_the_process() {
     let server = ZooKeeperServer::new(Parts { listener, ..process.parts(Alone) });
     let holder = LogHolder::new(process.snap_log.take());
     let (sync, synced) = unbounded();
-    let logger = TxnLogger::start(&server, &holder, move |txns| {
+    let logger = TxnLogger::start(&server, &holder, Arc::new(|| Ok(())), move |txns| {
         txns.iter().for_each(|txn| sync.send(txn.zxid).unwrap());
     });
     let logger = logger.unwrap();
@@ -705,7 +705,7 @@ fn a_sync_covers_no_more_transactions_than_allowed() {
     let server = process.server(Alone);
     let holder = LogHolder::new(process.snap_log.take());
     let (sync, synced) = unbounded();
-    let logger = TxnLogger::start(&server, &holder, move |txns| {
+    let logger = TxnLogger::start(&server, &holder, Arc::new(|| Ok(())), move |txns| {
         sync.send(txns.iter().map(|txn| txn.zxid.0).collect::<Vec<_>>()).unwrap();
     });
     let logger = logger.unwrap();

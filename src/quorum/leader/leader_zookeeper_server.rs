@@ -263,7 +263,9 @@ impl LeaderChain {
         let commit = CommitProcessor::start(server, Arc::new(to_be_applied))?;
         let commit_processor = Arc::new(commit);
         let acknowledging = Arc::clone(leader);
-        let logger = TxnLogger::start(leader.peer(), server, log, move |txns| {
+        let peer = Arc::clone(leader.peer());
+        let before_append = Arc::new(move || peer.sync_activated_config());
+        let logger = TxnLogger::start(server, log, before_append, move |txns| {
             ack_request_processor::process(&acknowledging, txns);
         })?;
         let proposal = Arc::new(ProposalRequestProcessor::new(

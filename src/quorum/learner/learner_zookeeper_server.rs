@@ -231,7 +231,9 @@ impl LearnerChain {
             None
         } else {
             let (link, metrics) = (Arc::clone(questions.link()), server.metrics_arc());
-            Some(TxnLogger::start(peer, server, log, move |txns| {
+            let peer = Arc::clone(peer);
+            let before_append = Arc::new(move || peer.sync_activated_config());
+            Some(TxnLogger::start(server, log, before_append, move |txns| {
                 send_ack_request_processor::process(kind, &link, &metrics, txns);
             })?)
         };
