@@ -77,7 +77,7 @@ fn parse(bytes: &[u8], decode: fn(&[u8]) -> String) -> Result<Vec<Entry>, Syntax
     while let Some(entry) = read_line(&mut rest, &mut line) {
         let start = bytes.len().saturating_sub(rest.len() + entry.len());
         let ends_line =
-            |at: &usize| matches!(bytes[*at..], [b'\n', ..] | [b'\r', 0..=9 | 11.., ..]);
+            |at: &usize| matches!(bytes.split_at(*at).1, [b'\n', ..] | [b'\r', 0..=9 | 11.., ..]);
         number += (counted..start).filter(ends_line).count();
         counted = start;
         let (key, value) = split(&line);
@@ -112,7 +112,8 @@ fn has_lost_backslash(raw: &str) -> bool {
 
 /// The end of the first line.
 fn line_end(bytes: &[u8]) -> &'static str {
-    match bytes.iter().position(|byte| matches!(byte, b'\r' | b'\n')).map(|at| &bytes[at..]) {
+    match bytes.iter().position(|byte| matches!(byte, b'\r' | b'\n')).and_then(|at| bytes.get(at..))
+    {
         Some([b'\r', b'\n', ..]) => "\r\n",
         Some([b'\r', ..]) => "\r",
         _ => "\n",

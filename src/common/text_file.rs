@@ -104,7 +104,7 @@ pub fn decode(bytes: &[u8]) -> Result<String, DecodeError> {
         Encoding::Unmarked | Encoding::Utf8 => match std::str::from_utf8(bytes) {
             Ok(text) => text.to_owned(),
             Err(error) => {
-                let valid = String::from_utf8_lossy(&bytes[..error.valid_up_to()]);
+                let valid = String::from_utf8_lossy(bytes.split_at(error.valid_up_to()).0);
                 return Err(DecodeError::NotUtf8(line_after(&valid)));
             }
         },

@@ -51,7 +51,7 @@ impl LogIndex {
         let files = self.files.lock();
         let positions = files.get(&file)?;
         let count = positions.partition_point(|position| position.zxid <= zxid);
-        count.checked_sub(1).map(|last| positions[last])
+        positions.split_at(count).0.last().copied()
     }
 
     /// Forgets the files for which `is_gone` holds. It may look at the disk.

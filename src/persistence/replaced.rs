@@ -263,10 +263,9 @@ fn keep_same_name(disk: &dyn Disk, dir: &Path, path: &Path) -> Result<(), Persis
     let folder = dir.join(REPLACED_DIR);
     disk.create_dir_all(&folder).at("create", &folder)?;
     let to = folder.join(path.file_name().unwrap_or_default());
-    match disk.hard_link(path, &to) {
+    if let Err(error) = disk.hard_link(path, &to) {
         // The file system has no hard links.
-        Err(error) => log::warn!("{} is overwritten, not set aside: {error}", path.display()),
-        Ok(()) => {}
+        log::warn!("{} is overwritten, not set aside: {error}", path.display());
     }
     disk.sync_dir(&folder).at("sync", &folder)
 }

@@ -251,6 +251,7 @@ impl LogReader {
     }
 
     /// Goes to the last record that `index` knows and that is not after `zxid`, if it is still there.
+    #[expect(clippy::indexing_slicing, reason = "record_at has put the payload into the window")]
     fn skip_towards(&mut self, zxid: Zxid, index: &LogIndex) -> Result<(), PersistenceError> {
         if self.offset == FILE_HEADER_BYTES
             && let Some(known) = index.find(self.first_zxid, zxid)

@@ -38,7 +38,7 @@ impl CommandLine {
     pub(super) fn log_places(&self) {
         for (at, (place, properties)) in self.places.iter().enumerate() {
             let counts = |name: &&str| {
-                self.places[at + 1..].iter().all(|(_, later)| later.get(name).is_none())
+                self.places.iter().skip(at + 1).all(|(_, later)| later.get(name).is_none())
             };
             let names: Vec<&str> = properties.iter().map(|(name, _)| name).filter(counts).collect();
             if !names.is_empty() {

@@ -122,7 +122,7 @@ pub fn effective_options(configuration: &Configuration, written: &Written) -> Ve
         options.extend(each);
     }
     for (at, (place, flags)) in written.flags.iter().enumerate() {
-        let later = &written.flags[at + 1..];
+        let later = written.flags.split_at(at + 1).1;
         let flags = flags.iter().map(|(name, text)| {
             let by = later.iter().rfind(|(_, flags)| flags.get(name).is_some());
             report.of_flag(place, name, text, by.map(|(place, _)| place.as_str()))

@@ -80,6 +80,7 @@ impl ProposedPaths {
         }
     }
 
+    #[expect(clippy::indexing_slicing, reason = "the remainder is in bounds")]
     fn slot(&self, path: &str) -> &AtomicI64 {
         &self.slots[self.hasher.hash_one(path) as usize % SLOTS]
     }
