@@ -16,7 +16,7 @@ use crate::support::server::{Target, targets};
 use crate::support::{PATIENCE, wait_until};
 
 const NO_RATE_LIMIT: &str = "admin.rateLimiterIntervalInMS=0";
-const DATA: [u8; 200_000] = [7; 200_000];
+static DATA: [u8; 200_000] = [7; 200_000];
 
 fn connect(server: &Administered) -> ZooKeeper {
     ZooKeeper::connect(server.server.addr(), 20_000, PATIENCE).unwrap()
