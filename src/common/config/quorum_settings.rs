@@ -129,8 +129,8 @@ options! {
     /// The options of followers and observers.
     pub struct LearnerSettings for "ensemble" {
         /// if a member's tree differs from a quorum's, it takes the leader's snapshot and moves its
-        /// own files to version-2/replaced. Behind a Java leader it ends with exit code 13, and the
-        /// log says how to choose. false: it only logs the difference, as Java does
+        /// own files to version-2/replaced. A Java leader's digests have no such effect. false: it only
+        /// logs the difference, as Java does
         digest_repair_enabled: bool = true => "digest.repair.enabled", after "digest.enabled";
         /// learner queues packets to the leader in a sender thread; also read without prefix
         async_sending: bool = false => "learner.asyncSending", by async_sending,
