@@ -164,10 +164,10 @@ macro_rules! tls_options {
 }
 
 tls_options! {
-    /// the version of TLS, unless `enabledProtocols` names some: TLSv1.3 or TLSv1.2
-    protocol: Option<String> = None => "protocol", shown "TLSv1.3";
-    /// comma list of the accepted versions, TLSv1.3 and TLSv1.2. Without it the port for clients
-    /// has the version of `protocol` only, and the ports between servers have both
+    /// the version of TLS, unless `enabledProtocols` names some: TLSv1.3 or TLSv1.2. Between servers
+    /// TLSv1.3 stands for both, as in Java
+    protocol: Option<String> = None => "protocol", shown "both";
+    /// comma list of the accepted versions, TLSv1.3 and TLSv1.2
     enabled_protocols: Option<String> = None => "enabledProtocols", shown "= protocol";
     /// comma list of cipher suites by their names in Java. Those with CBC or without a forward
     /// secret do not exist here; if no other is left, the server refuses to start
@@ -200,10 +200,10 @@ tls_options! {
     /// for that address may count. Anybody who answers for the address can choose that name
     allow_reverse_dns_lookup: Option<bool> = None => "allowReverseDnsLookup",
         shown "client: false, quorum: true";
-    /// refuse revoked certificates, by the lists that they name. They are fetched over HTTP; if a
-    /// list cannot be had, the certificate is refused
+    /// refuse revoked certificates, by the CRLs that they name. These are fetched over HTTP; if a
+    /// CRL cannot be had, the certificate is refused
     crl: bool = false => "crl", shown "false";
-    /// as crl, by asking the issuer. Not supported: the server refuses to start with it
+    /// as crl, but ask the certificate's OCSP responder first
     ocsp: bool = false => "ocsp", shown "false";
     /// none, want or need: whether the accepting side asks for a certificate
     client_auth: ClientAuth = ClientAuth::Need => "clientAuth", shown "need";
