@@ -108,7 +108,7 @@ pub(super) fn handshake(
             Err(error) if error.kind() == ErrorKind::Interrupted => continue,
             Err(error) => return Err(error),
         };
-        if let Err(error) = in_turn(|| records.receive(&bytes[..received])) {
+        if let Err(error) = in_turn(|| records.receive(bytes.split_at(received).0)) {
             let mut alert = Vec::new();
             if records.take_records(&mut alert).is_ok() {
                 let _ = socket.write_all(&alert); // The handshake has failed in any case.
@@ -390,6 +390,7 @@ impl Records {
     }
 
     /// As [`Records::encrypt`], but each frame begins a record.
+    #[expect(clippy::expect_used, reason = "our own frames have their length in one slice")]
     fn encrypt_frames(&mut self, slices: &[IoSlice<'_>], to: &mut Outgoing) -> io::Result<usize> {
         let (mut count, mut queued) = (0, 0);
         // The start of a frame that goes on in the next slice. Most frames lie in one.

@@ -28,6 +28,7 @@ pub struct Diagnosis {
 /// directions. Leaves out what [`TlsContext::load`](super::context::TlsContext::load) refuses, and
 /// the dates of the own certificates.
 #[must_use]
+#[expect(clippy::indexing_slicing, reason = "a key has its certificate")]
 pub fn diagnose(settings: &TlsSettings, is_member: bool) -> Diagnosis {
     let (Ok(offer), Ok(Some(store))) = (Offer::new(settings), load_key_store(settings)) else {
         return Diagnosis::default();

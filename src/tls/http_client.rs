@@ -158,7 +158,7 @@ impl Head {
     fn read(answer: &[u8]) -> Option<Head> {
         let mut headers = [httparse::EMPTY_HEADER; 100];
         let mut head = httparse::Response::new(&mut headers);
-        let start = &answer[..answer.len().min(HEAD_BYTES_MAX)];
+        let start = answer.get(..HEAD_BYTES_MAX).unwrap_or(answer);
         let httparse::Status::Complete(length) = head.parse(start).ok()? else { return None };
         let header = |name: &str| {
             let found =

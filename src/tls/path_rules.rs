@@ -32,6 +32,7 @@ const SIGNATURES: [Nid; 9] = [
 ];
 
 /// Checks a path from the other side's certificate to the trust anchor.
+#[expect(clippy::indexing_slicing, reason = "there are fields for each certificate of the path")]
 pub(super) fn check(path: &[X509]) -> Result<(), Refusal> {
     let encoded = path.iter().map(|one| one.to_der()).collect::<Result<Vec<_>, _>>()?;
     let fields: Option<Vec<_>> = encoded.iter().map(|der| PeerCertificate::read(der)).collect();

@@ -61,6 +61,7 @@ fn blocks(file: &[u8], kind: &str) -> Result<Vec<Block>, StoreProblem> {
 }
 
 impl Block {
+    #[expect(clippy::indexing_slicing, reason = "the length is that of the shorter one")]
     fn private_key(&self, password: &str) -> Result<PKey<Private>, StoreProblem> {
         let give_password = |buffer: &mut [u8]| {
             let length = password.len().min(buffer.len());

@@ -94,6 +94,7 @@ fn encoded<'a>(
 }
 
 /// A certificate, that of its issuer, and so on, as far as the file has them.
+#[expect(clippy::indexing_slicing, reason = "the chain begins with the own certificate")]
 fn chain<'a>(own: &'a X509, all: &[&'a X509]) -> Vec<&'a X509> {
     let mut chain = vec![own];
     loop {

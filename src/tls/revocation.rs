@@ -46,6 +46,7 @@ impl RevocationChecker {
 
     /// Checks a path that is otherwise valid, so that only a trusted CA decides which servers are
     /// asked. Blocks for at most five seconds, while the connection lasts.
+    #[expect(clippy::indexing_slicing, reason = "windows of two")]
     pub(super) fn check(&self, path: &[X509], end: &EndSignal) -> Result<(), Refusal> {
         let start = Instant::now();
         for (depth, pair) in path.windows(2).enumerate().rev() {

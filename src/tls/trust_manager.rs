@@ -89,6 +89,10 @@ impl TrustManager {
     /// Whether `shown` is trusted now, if its owner uses it for this purpose. `others` are
     /// certificates that it has sent as well. Returns the path from `shown` to a trusted certificate.
     /// The caller checks revocation.
+    #[expect(
+        clippy::indexing_slicing,
+        reason = "a chain begins with the certificate that was shown"
+    )]
     pub(super) fn check(
         &self,
         shown: &CertificateDer<'_>,
@@ -123,6 +127,10 @@ impl TrustManager {
     }
 
     /// Tries each trusted certificate that the chain names. OpenSSL would try only the first of a name.
+    #[expect(
+        clippy::indexing_slicing,
+        reason = "a chain begins with the certificate that was shown"
+    )]
     fn find_path(&self, chain: &[X509]) -> Result<Vec<X509>, Refusal> {
         let last = &chain[chain.len() - 1];
         let mut refusal = Refusal::UnknownIssuer(shown_name(last.issuer_name()));
@@ -141,6 +149,10 @@ impl TrustManager {
 }
 
 impl Trusted {
+    #[expect(
+        clippy::indexing_slicing,
+        reason = "a chain begins with the certificate that was shown"
+    )]
     fn path_from(&self, chain: &[X509]) -> Result<Vec<X509>, Refusal> {
         let (own, anchor) = (&chain[0], &self.certificate);
         let path = match validate(chain, anchor, None) {
@@ -164,6 +176,7 @@ impl Trusted {
 }
 
 /// Lets OpenSSL build and validate a path from the first certificate of `chain` to `anchor`.
+#[expect(clippy::indexing_slicing, reason = "a chain begins with the certificate that was shown")]
 pub(super) fn validate(
     chain: &[X509],
     anchor: &X509,

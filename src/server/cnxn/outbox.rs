@@ -402,7 +402,7 @@ fn send_now(wire: &Wire, batch: &mut Batch) -> Sent {
 fn send_batch(wire: &Wire, batch: &mut Batch) -> io::Result<()> {
     while !batch.is_sent() {
         batch.sent += if batch.segments.is_empty() {
-            wire.send_frames_now(&[IoSlice::new(&batch.bytes[batch.sent..])])?
+            wire.send_frames_now(&[IoSlice::new(batch.bytes.split_at(batch.sent).1)])?
         } else {
             wire.send_frames_now(&batch.slices())?
         };
