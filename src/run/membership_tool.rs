@@ -285,17 +285,14 @@ fn choose(file: &str, system: &SystemProperties, choice: Choice) -> Result<(), F
     let known = Known::read(file, system)?;
     check_changeable(file, &known.server, &known.settings, &known.listed)?;
     let snap_dir = known.snap_dir();
-    let ignored_up_to = match choice {
-        Choice::Data => Zxid(0),
-        Choice::Config => {
-            let logged = known.logged.as_ref().map_or(Zxid(0), QuorumVerifier::version);
-            logged.max(ActivatedConfig::read(&snap_dir)?.0)
-        }
+    let logged = known.logged.as_ref().map_or(Zxid(0), QuorumVerifier::version);
+    let newest = logged.max(ActivatedConfig::read(&snap_dir)?.0);
+    let (ignored_up_to, confirmed) = match choice {
+        Choice::Data => (Zxid(0), newest),
+        Choice::Config => (newest, Zxid(0)),
     };
-    // This command also replaces a damaged record.
-    let before = StartRecord::read(&snap_dir).ok().flatten();
-    let forced = before.map_or(Zxid(0), |before| before.forced);
-    StartRecord { listed: Arc::clone(&known.listed), ignored_up_to, forced }.write(&snap_dir)?;
+    // This also replaces a damaged record.
+    StartRecord { listed: Arc::clone(&known.listed), ignored_up_to, confirmed }.write(&snap_dir)?;
     show(file, system)
 }
 
@@ -389,7 +386,7 @@ impl Change<'_> {
         // First the data directory, because zoo.cfg may be read-only, or generated at each start.
         let before = StartRecord::read(&snap_dir).ok().flatten();
         let ignored_up_to = before.map_or(Zxid(0), |before| before.ignored_up_to);
-        StartRecord { listed: Arc::clone(self.listed), ignored_up_to, forced: version }
+        StartRecord { listed: Arc::clone(self.listed), ignored_up_to, confirmed: version }
             .write(&snap_dir)?;
         activated.note(&members);
         activated.sync()?;

@@ -243,7 +243,9 @@ fn find_members(
     if let Some(version) = foreign {
         log::warn!(
             "Ignoring the members of version {version:x} in the log: the configuration lists none of \
-             them, so the data were copied from another ensemble"
+             them, so the data were copied from another ensemble. If they were not, stop this server \
+             and run `zabkeeper membership choose {} data`",
+            files.config_file.display()
         );
     }
     membership.update(|membership| Some(membership.ignoring_up_to(record.ignored_up_to)));

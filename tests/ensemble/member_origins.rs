@@ -225,6 +225,48 @@ fn copied_data_of_java_are_an_ensemble_of_their_own_as_in_java() {
     copy.node(1).await_log("the data were copied from another ensemble");
 }
 
+/// The record is that of the logs and snapshots that were there before.
+#[test]
+fn data_that_were_copied_over_others_wait_for_the_choice_too() {
+    let production = production(Z);
+    let mut copy = Cluster::prepare(&setup(&[Z; 3]));
+    copy.ids().for_each(|id| generate(&copy, id, &[1, 2, 3]));
+    copy.start_all();
+    copy.stop_all();
+    generate(&copy, 1, &[1, 2, 3]);
+    let history = |node: &Node| {
+        let names = fs::read_dir(node.version_dir()).unwrap().map(|it| it.unwrap().file_name());
+        let names = names.map(|name| name.into_string().unwrap());
+        names.filter(|it| it.starts_with("log.") || it.starts_with("snapshot.")).collect::<Vec<_>>()
+    };
+    let (from, to) = (production.node(3), copy.node(1));
+    history(to).iter().for_each(|name| fs::remove_file(to.version_dir().join(name)).unwrap());
+    from.pause();
+    for name in history(from) {
+        fs::copy(from.version_dir().join(&name), to.version_dir().join(&name)).unwrap();
+    }
+    assert!(refusal(&mut copy, 1, 2).contains("zabkeeper membership choose"));
+}
+
+/// Servers that were forced after different epochs give the same members different versions.
+#[test]
+fn forced_members_of_another_version_let_no_minority_serve() {
+    let mut cluster = three_of_five();
+    let all = [1, 2, 3, 4, 5];
+    cluster.stop_all();
+    for id in [1, 2, 3, 3, 4, 4, 5, 5] {
+        let conf = cluster.node(id).conf_path();
+        zabkeeper(&["membership", "force", text(&conf), &voters(&cluster, &all), "--yes"]);
+        generate(&cluster, id, &[1, 2, 3]);
+    }
+    start_in_vain(&mut cluster, &[1, 2]);
+    cluster.start_all();
+    write(&cluster, 1, "/all");
+    cluster.stop_all();
+    all.into_iter().for_each(|id| generate(&cluster, id, &[1, 2, 3]));
+    start_in_vain(&mut cluster, &[1, 2]);
+}
+
 #[test]
 fn own_data_beside_a_wrong_list_rejoin_on_command() {
     let mut cluster = production(Z);

@@ -4,7 +4,7 @@
 //! Deliberate difference: Java takes the files at their word. But a `zoo.cfg` that is read-only, or
 //! generated at each start, never learns of a reconfiguration, and a minority could serve with it. So
 //! newer members in the data count, if the data are from the ensemble that the files describe
-//! ([`origin`]). If that is unknown, the server does not start, and its operator chooses.
+//! (`origin`). If that is unknown, the server does not start, and its operator chooses.
 
 mod origin;
 mod record;
@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use self::origin::{Origin, origin};
+use self::origin::{Origin, origin, shares_a_server};
 pub use self::record::StartRecord;
 use super::activated_config::ActivatedConfig;
 use super::verifier::{QuorumVerifier, VerifierOptions};
@@ -75,37 +75,59 @@ impl StartMembers {
         let before = StartRecord::read(&files.snap_dir).map_err(|it| undecided(it.to_string()))?;
         let (activated, text) = ActivatedConfig::read(&files.snap_dir)?;
         let restored = restored_at(&RealDisk, &files.snap_dir).map_err(io::Error::other)?;
-        let (ignored, forced) =
-            before.as_ref().map_or((Zxid(0), Zxid(0)), |it| (it.ignored_up_to, it.forced));
-        let mut ignored_up_to = ignored.max(restored.unwrap_or(Zxid(0)));
-        if activated.counter() == 0 && activated != forced {
-            // A leader has given that version to the members of its files.
-            ignored_up_to = ignored_up_to.max(activated);
-        }
-        let counts = |version: Zxid| version > ignored_up_to.max(listed.version());
-        let in_force = (counts(activated) && !text.is_empty())
+        let activated_config = (!text.is_empty())
             .then(|| QuorumVerifier::from_config_text(&text, &files.options).map(Arc::new))
             .transpose()
             .map_err(|error| {
                 let dir = files.snap_dir.display();
                 io::Error::other(format!("the members in {dir}/activatedConfig: {error}"))
             })?;
-        let logged = logged.filter(|logged| counts(logged.version()));
-        let record = StartRecord { listed: Arc::clone(listed), ignored_up_to, forced };
-        let stored: Vec<&QuorumVerifier> = in_force.as_deref().into_iter().chain(logged).collect();
-        let Some(newest) = stored.iter().max_by_key(|one| one.version()) else {
+        let recorded = before.as_ref().map(|before| &*before.listed);
+        let (ignored, confirmed) =
+            before.as_ref().map_or((Zxid(0), Zxid(0)), |it| (it.ignored_up_to, it.confirmed));
+        let mut ignored_up_to = ignored.max(restored.unwrap_or(Zxid(0)));
+        // A leader gives a version with the counter 0 to the members of its files. Those are no news,
+        // and replace all before them. Forced members have such a version too.
+        let has_listed_voters = activated_config.as_ref().is_none_or(|config| {
+            config.voting_members().keys().eq(recorded.unwrap_or(listed).voting_members().keys())
+        });
+        if activated.counter() == 0 && activated != confirmed && has_listed_voters {
+            ignored_up_to = ignored_up_to.max(activated);
+        }
+        let counts =
+            |config: &QuorumVerifier| config.version() > ignored_up_to.max(listed.version());
+        let in_force = activated_config.clone().filter(|config| counts(config));
+        let logged = logged.filter(|logged| counts(logged));
+        let record = StartRecord { listed: Arc::clone(listed), ignored_up_to, confirmed };
+        let stored: Vec<&QuorumVerifier> = logged.into_iter().chain(in_force.as_deref()).collect();
+        let Some(&newest) = stored.iter().max_by_key(|one| one.version()) else {
             return Ok(StartMembers { in_force: None, record, foreign: None });
         };
-        // Only a server of the ensemble can have put these versions into the files.
-        let is_same = configured.last_seen().version() == newest.version()
-            || (before.is_none() && listed.version().counter() != 0);
-        let recorded = before.as_ref().map(|before| &*before.listed);
-        match if is_same { Origin::Same } else { origin(listed, recorded, &stored, &resolve) } {
-            Origin::Same => Ok(StartMembers { in_force, record, foreign: None }),
+        let version = newest.version();
+        // Somebody may have copied logs and snapshots over those that the record was made for.
+        let is_record_for_these_data = || {
+            let activated_config = activated_config.as_deref();
+            let own: Vec<&QuorumVerifier> =
+                [Some(&**listed), recorded, activated_config].into_iter().flatten().collect();
+            version == confirmed || shares_a_server(newest, &own, &resolve)
+        };
+        let origin = if configured.last_seen().version() == version {
+            Origin::Same // `.dynamic.next` has it.
+        } else if recorded.is_some() && !is_record_for_these_data() {
+            Origin::Unknown(Vec::new())
+        } else {
+            origin(listed, recorded, &stored, &resolve)
+        };
+        match origin {
+            Origin::Same => Ok(StartMembers {
+                in_force,
+                record: StartRecord { confirmed: version, ..record },
+                foreign: None,
+            }),
             Origin::Other => Ok(StartMembers {
                 in_force: None,
-                record: StartRecord { ignored_up_to: newest.version(), ..record },
-                foreign: Some(newest.version()),
+                record: StartRecord { ignored_up_to: version, ..record },
+                foreign: Some(version),
             }),
             Origin::Unknown(unresolved) => Err(undecided(conflict(listed, newest, &unresolved))),
         }

@@ -24,7 +24,7 @@ use crate::quorum::verifier::QuorumVerifier;
 pub(super) enum Origin {
     Same,
     Other,
-    /// With the hosts in the files that DNS has no address for.
+    /// With the hosts that DNS has no address for.
     Unknown(Vec<String>),
 }
 
@@ -53,18 +53,16 @@ pub(super) fn origin(
     if known.iter().any(|one| has_same_servers(listed, one)) {
         return Origin::Same;
     }
-    let compared: Vec<(ServerId, Likeness)> = (listed.voting_members().iter())
+    let compared: Vec<(ServerId, Likeness)> = (listed.all_members().iter())
         .map(|(sid, server)| (*sid, compare(server, &known, resolve)))
         .collect();
     let is_quorum = |counts: fn(&Likeness) -> bool| {
-        listed.contains_quorum(compared.iter().filter(|(_, it)| counts(it)).map(|(sid, _)| sid))
+        let voters = compared.iter().filter(|(sid, it)| listed.is_voter(*sid) && counts(it));
+        listed.contains_quorum(voters.map(|(sid, _)| sid))
     };
     let is_same = match recorded {
         Some(_) => !is_quorum(|it| *it != Likeness::Same),
-        None => {
-            compared.iter().any(|(_, it)| *it == Likeness::Same)
-                || compared.iter().all(|(_, it)| *it == Likeness::Wildcard)
-        }
+        None => compared.iter().any(|(_, it)| *it == Likeness::Same),
     };
     if is_same {
         return Origin::Same;
@@ -77,6 +75,16 @@ pub(super) fn origin(
         Likeness::Same | Likeness::Other | Likeness::Wildcard => None,
     });
     Origin::Unknown(unresolved.collect())
+}
+
+/// Whether a server of `config` is also one of `others`.
+pub(super) fn shares_a_server(
+    config: &QuorumVerifier,
+    others: &[&QuorumVerifier],
+    resolve: Resolve<'_>,
+) -> bool {
+    others.iter().any(|other| has_same_servers(config, other))
+        || config.all_members().values().any(|it| compare(it, others, resolve) == Likeness::Same)
 }
 
 fn has_same_servers(a: &QuorumVerifier, b: &QuorumVerifier) -> bool {
@@ -107,12 +115,16 @@ fn compare(server: &QuorumServer, known: &[&QuorumVerifier], resolve: Resolve<'_
         let addresses = resolve(own);
         if addresses.is_empty() {
             likeness = Likeness::Unresolved(own.host.clone());
-        } else if candidates
-            .iter()
-            .flat_map(|other| resolve(other))
-            .any(|it| addresses.contains(&it))
-        {
-            return Likeness::Same;
+            continue;
+        }
+        for other in candidates {
+            let others = resolve(other);
+            if others.iter().any(|address| addresses.contains(address)) {
+                return Likeness::Same;
+            }
+            if others.is_empty() {
+                likeness = Likeness::Unresolved(other.host.clone());
+            }
         }
     }
     likeness
@@ -124,7 +136,7 @@ mod tests {
     use crate::quorum::verifier::VerifierOptions;
 
     /// Each line: the files, the record (`-`: none), the data, and the origin. `2b` is server 2 on host
-    /// `b`. `A` is another name of `a`, `x` to `z` have no address, and `*` is the wildcard.
+    /// `b`. `A` is another name of `a`, `x` to `z` have no address, `*` is the wildcard, and `+` an observer.
     const CASES: &str = "
 1a 2b 3c       | 1a 2b 3c | 1A 2B 3C 4d 5e | same
 1a 2b 3c       | 1a 2b 3c | 4d 5e 6f       | same
@@ -138,11 +150,12 @@ mod tests {
 1a 7h 8i       | 1a 2b 3c | 1a 2b 3c 4d    | unknown
 1a 2b 3c       | -        | 1A 2B 3C 4d 5e | same
 1a 2b 3c       | -        | 3c 4d 5e       | same
-1*             | -        | 1a 2b 3c       | same
+1*             | -        | 1a 2b 3c       | unknown
 1g 2h 3i       | -        | 2b 3c 4d       | other
 1* 2h 3i       | -        | 1a 2b 3c 4d    | other
 1a 2b 3c       | -        | 4a 5b 6c       | other
-1a 2b 3c       | -        | 1x 2y 3z 4d    | other
+1a 2b 3c       | -        | 1x 2y 3z 4d    | unknown x y z
+1a 2b 3c 4d+   | -        | 4d 5e 6f       | same
 1* 2h          | -        | 1a 2b 3c       | unknown
 1* 2y 3z       | -        | 1a 2b 3c 4d 5e | unknown y z
 ";
@@ -150,7 +163,8 @@ mod tests {
     fn config(text: &str) -> QuorumVerifier {
         let line = |word: &str| {
             let (id, host) = word.split_at(1);
-            format!("server.{id}={}:2888:3888\n", host.replace('*', "0.0.0.0"))
+            let (host, role) = host.strip_suffix('+').map_or((host, ""), |it| (it, ":observer"));
+            format!("server.{id}={}:2888:3888{role}\n", host.replace('*', "0.0.0.0"))
         };
         let text: String = text.split_whitespace().map(line).collect();
         QuorumVerifier::from_config_text(&text, &VerifierOptions::default()).unwrap()

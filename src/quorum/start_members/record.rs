@@ -4,7 +4,7 @@
 //! | line | content |
 //! | --- | --- |
 //! | first | decimal: configurations in the data up to this version do not count |
-//! | `forced=` | hexadecimal: the version of the last `zabkeeper membership force` |
+//! | `confirmed=` | hexadecimal: the last version that a start or an operator has found to be this ensemble's |
 //! | `server.N=` … | the members that the configuration files listed at the last start |
 
 use std::io::{self, ErrorKind};
@@ -25,8 +25,8 @@ pub struct StartRecord {
     pub listed: Arc<QuorumVerifier>,
     /// Configurations in the data up to this version are those of another ensemble.
     pub ignored_up_to: Zxid,
-    /// The version of the last forced members; 0 if there were none.
-    pub forced: Zxid,
+    /// The last version in the data that is known to be this ensemble's; 0 if there was none.
+    pub confirmed: Zxid,
 }
 
 impl StartRecord {
@@ -39,8 +39,9 @@ impl StartRecord {
             number_file::at(&snap_dir.join(FILE), &io::Error::new(ErrorKind::InvalidData, why))
         };
         let entries = properties::load_text(&text).map_err(|error| damaged(error.to_string()))?;
-        let forced = entries.get("forced").and_then(|version| Zxid::from_hex(version));
-        let forced = forced.ok_or_else(|| damaged("the line `forced` is missing".to_owned()))?;
+        let confirmed = entries.get("confirmed").and_then(|version| Zxid::from_hex(version));
+        let confirmed =
+            confirmed.ok_or_else(|| damaged("the line `confirmed` is missing".to_owned()))?;
         // The settings may have changed since.
         let options = VerifierOptions { multi_address_enabled: true, ..VerifierOptions::default() };
         let listed = QuorumVerifier::parse(&entries, &options)
@@ -48,13 +49,13 @@ impl StartRecord {
         Ok(Some(StartRecord {
             listed: Arc::new(listed),
             ignored_up_to: Zxid(ignored_up_to),
-            forced,
+            confirmed,
         }))
     }
 
     /// Replaces the file durably, unless it has this content.
     pub fn write(&self, snap_dir: &Path) -> io::Result<()> {
-        let text = format!("forced={:x}\n{}", self.forced, self.listed);
+        let text = format!("confirmed={:x}\n{}", self.confirmed, self.listed);
         let found = number_file::read(snap_dir, FILE).ok().flatten();
         if found.is_some_and(|(number, rest)| number == self.ignored_up_to.0 && rest == text) {
             return Ok(());
