@@ -355,6 +355,28 @@ fn a_member_that_was_restored_alone_takes_nobody_back_when_it_is_elected() {
 }
 
 #[test]
+fn empty_members_follow_a_restored_one_only_if_nobody_has_other_data() {
+    let (mut cluster, backup) = with_one_restored(&[Z, Z, Z]);
+    cluster.stop_all();
+    fs::remove_dir_all(cluster.node(2).version_dir()).unwrap();
+    [1, 2].into_iter().for_each(|id| cluster.spawn(id));
+    cluster.node(1).await_log("and server 2 was not");
+    cluster.spawn(3);
+    refusal(&mut cluster, 1, 3);
+    assert!(has(&cluster, 2, "/later"));
+
+    cluster.stop_all();
+    restore(&backup, cluster.node(1));
+    [2, 3].into_iter().for_each(|id| fs::remove_dir_all(cluster.node(id).version_dir()).unwrap());
+    let said = |cluster: &Cluster| cluster.node(1).log().matches("and server 2 was not").count();
+    let before = said(&cluster);
+    [1, 2].into_iter().for_each(|id| cluster.spawn(id));
+    cluster.await_that("the restored leader", || (said(&cluster) > before).then_some(()));
+    cluster.start_all();
+    assert!(has(&cluster, 3, "/earlier") && !has(&cluster, 3, "/later"));
+}
+
+#[test]
 fn a_restored_quorum_takes_a_forgotten_member_back() {
     let (mut cluster, backup) = with_one_restored(&[Z, Z, Z]);
     cluster.stop_all();

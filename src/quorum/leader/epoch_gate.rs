@@ -304,7 +304,7 @@ impl EpochMaster for EpochGate {
             crate::client_line!(
                 Warn,
                 "This server was restored from a backup, and server {sid} was not. It leads only if a \
-                 quorum was restored"
+                 quorum was restored, or if all others are there and have no data"
             );
             beginning = self.beginning.lock();
         }

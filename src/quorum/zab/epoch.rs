@@ -18,7 +18,8 @@
 //! must not keep it from following.
 //!
 //! A leader whose data were just restored from a backup wins every election, by its epoch. So it counts
-//! only voters that were restored with it, or have no data. Otherwise one member would take all back.
+//! only voters that were restored with it; empty ones only if no voter at all has other data. Otherwise
+//! one member would take all back.
 //!
 //! Other deliberate differences: an accepted epoch without a successor is refused, where Java would count
 //! on into negative zxids. The accepted epoch of a server outside the configuration does not raise
@@ -140,8 +141,8 @@ pub struct EpochNegotiation {
     astray: BTreeSet<ServerId>,
     /// Whether the leader's history ends with a restore from a backup.
     is_restored: bool,
-    /// The voters of such a leader that have older data of their own.
-    not_restored: BTreeSet<ServerId>,
+    /// The voters of such a leader that were not restored with it, and whether they have data.
+    not_restored: BTreeMap<ServerId, bool>,
     /// Whether a voter has named a better leader.
     has_rival: bool,
     is_election_finished: bool,
@@ -175,7 +176,7 @@ impl EpochNegotiation {
             connections: BTreeMap::new(),
             astray: BTreeSet::new(),
             is_restored: false,
-            not_restored: BTreeSet::new(),
+            not_restored: BTreeMap::new(),
             has_rival: false,
             is_election_finished: false,
             new_leader: BTreeSet::new(),
@@ -189,14 +190,15 @@ impl EpochNegotiation {
         EpochNegotiation { is_restored, ..self }
     }
 
-    /// Whether `sid` has kept its data, while the leader was restored from a backup.
+    /// Whether the leader was restored from a backup, and `sid` was not restored with it.
     pub fn is_not_restored(&self, sid: ServerId) -> bool {
-        self.not_restored.contains(&sid)
+        self.not_restored.contains_key(&sid)
     }
 
     /// Whether the epoch can never begin because of such voters.
     pub fn is_restored_alone(&self) -> bool {
-        !self.not_restored.is_empty() && !self.quorum.has_quorum_without(&self.not_restored)
+        self.not_restored.values().any(|has_data| *has_data)
+            && !self.quorum.has_quorum_without(&self.not_restored.keys().copied().collect())
     }
 
     /// Notes how `sid` introduces itself, and the version of the configuration that it has in force.
@@ -286,11 +288,10 @@ impl EpochNegotiation {
         }
         let has_data = summary.current_epoch > Epoch(0) || summary.last_zxid > Zxid(0);
         let epoch = summary.current_epoch.max(summary.last_zxid.epoch());
-        if self.is_restored && has_data && epoch < self.summary.current_epoch && self.counts(sid) {
-            self.not_restored.insert(sid);
-            return Ok(false);
-        }
         self.not_restored.remove(&sid);
+        if self.is_restored && epoch < self.summary.current_epoch && self.counts(sid) {
+            self.not_restored.insert(sid, has_data);
+        }
         if summary.current_epoch != Epoch(-1) {
             if summary.is_more_recent_than(&self.summary) && !self.may_cut(sid, summary) {
                 return Err(EpochError::AheadOfLeader { leader: self.summary });
@@ -299,7 +300,14 @@ impl EpochNegotiation {
                 self.electing.insert(sid);
             }
         }
-        self.is_election_finished = self.has_leader_and_quorum(&self.electing, oracle);
+        let mut counting = self.electing.clone();
+        let is_restored_or_empty = |sid: &ServerId| {
+            self.electing.contains(sid) && self.not_restored.get(sid) != Some(&true)
+        };
+        if !self.quorum.has_all_voters(is_restored_or_empty) {
+            counting.retain(|sid| !self.not_restored.contains_key(sid));
+        }
+        self.is_election_finished = self.has_leader_and_quorum(&counting, oracle);
         Ok(self.is_election_finished)
     }
 
