@@ -11,7 +11,8 @@ fn start() -> Cluster {
     cluster
 }
 
-/// The wait for a commit is short, so a busy machine can make any round miss more. One round is proof.
+/// The wait for a commit is short, so a busy machine can make any round miss more. Some rounds in a
+/// row are proof: without the wait a tenth to a quarter of the reads are stale.
 #[test]
 fn a_follower_misses_as_few_finished_writes_as_javas() {
     const WRITES: usize = 40;
@@ -19,8 +20,8 @@ fn a_follower_misses_as_few_finished_writes_as_javas() {
     // So the leader answers only when this follower has the proposal.
     cluster.node_mut(2).stop();
     let [mut writer, mut reader] = [3, 1].map(|id| cluster.node(id).client(10_000));
-    let mut round = 0;
-    cluster.await_that("a round with at most one stale read", || {
+    let (mut round, mut in_a_row) = (0, 0);
+    cluster.await_that("four rounds in a row with at most one stale read", || {
         round += 1;
         let is_stale = |n: &usize| {
             let path = format!("/n{round}-{n}");
@@ -29,7 +30,8 @@ fn a_follower_misses_as_few_finished_writes_as_javas() {
         };
         let stale = (0..WRITES).filter(is_stale).count();
         eprintln!("{stale} of {WRITES} reads were stale");
-        (stale <= 1).then_some(())
+        in_a_row = if stale <= 1 { in_a_row + 1 } else { 0 };
+        (in_a_row == 4).then_some(())
     });
 }
 
