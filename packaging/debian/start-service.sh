@@ -8,11 +8,15 @@ refuse() {
   exit 2
 }
 
-check() { # FILE
+# Sets $settings to the text of a file, without the byte order mark and the line ends of Windows.
+read_settings() { # FILE
   [ -r "$1" ] || refuse "the user $(id -un) cannot read $1. Run: chgrp $(id -gn) $1; chmod g+r $1"
-  sh -n "$1" || refuse "$1 is no valid shell script"
+  [ "$(tr -cd '\000' <"$1" | wc -c)" -eq 0 ] || refuse "$1 has NUL bytes, as UTF-16 has. Save it as UTF-8"
+  settings="$(LC_ALL=C sed 's/^\xef\xbb\xbf//; s/\r$//; s/\r/\n/g' "$1")"
+  printf '%s\n' "$settings" | sh -n || refuse "$1 is no valid shell script"
   # systemd takes this for one value. A shell runs the second word as a command, and sets nothing.
-  line="$(grep -n -m 1 -E "^[[:space:]]*(export[[:space:]]+)?[A-Za-z0-9_]+=[^\"'\`([:space:]]*[[:space:]]+-" "$1")"
+  line="$(printf '%s\n' "$settings" |
+    LC_ALL=C grep -n -E "^[[:space:]]*(export[[:space:]]+)?[A-Za-z0-9_]+=[^\"'\`([:space:]]*[[:space:]]+[-@]")"
   [ -z "$line" ] || refuse "$1, line ${line%%:*}: a value with blanks needs quotes"
 }
 
@@ -22,9 +26,7 @@ JAVA_OPTS=
 
 for file in /etc/zookeeper/conf/environment /etc/default/zookeeper; do
   [ -e "$file" ] || continue
-  check "$file"
-  # Without the byte order mark and the line ends of Windows.
-  settings="$(sed '1s/^\xef\xbb\xbf//; s/\r$//' "$file")"
+  read_settings "$file"
   set -a
   eval "$settings"
   set +a

@@ -24,7 +24,8 @@ read_files() {
       *) continue ;;
     esac
     if [ -r "${!variable}" ]; then
-      export "${variable%_FILE}=$(<"${!variable}")"
+      # Without the byte order mark and the line ends of Windows.
+      export "${variable%_FILE}=$(LC_ALL=C sed 's/^\xef\xbb\xbf//; s/\r$//' <"${!variable}")"
       unset "$variable"
     else
       note "$variable is ignored: cannot read ${!variable}"
@@ -34,7 +35,7 @@ read_files() {
 
 # Gives each setting one variable. Where the two images have different names, that of this image counts.
 choose_variables() {
-  admin="$(truth "${ZOO_ENABLE_ADMIN_SERVER:-}")"
+  admin="${ZOO_ENABLE_ADMIN_SERVER:-}"
   if is_bitnami; then
     id="${ZOO_SERVER_ID:-${ZOO_MY_ID:-}}"
     admin="${admin:-${ZOO_ADMINSERVER_ENABLED:-false}}"
@@ -78,13 +79,26 @@ put() { # KEY VALUE
   lines[n]="$1=$2"
 }
 
-# Bitnami's variables say yes and no.
-truth() { # VALUE
-  case "${1,,}" in
-    '') ;;
-    yes | true | 1) echo true ;;
-    *) echo false ;;
-  esac
+# Bitnami's variables say yes and no. This makes each true, false or empty. To take another word for no would
+# leave a server without its TLS or logins.
+read_switches() {
+  local variable value pattern=$'^[[:space:]"\']*([[:alnum:]]*)[[:space:]"\']*$'
+  for variable in ZOO_ENABLE_{ADMIN_SERVER,AUTH,QUORUM_AUTH,PROMETHEUS_METRICS} ZOO_TLS_{CLIENT,QUORUM}_ENABLE \
+    ZOO_{LISTEN_ALLIPS,RECONFIG}_ENABLED ZOO_FIPS_MODE; do
+    value="${!variable:-}"
+    if [[ "$value" =~ $pattern ]]; then value="${BASH_REMATCH[1]}"; fi
+    case "${value,,}" in
+      '') ;;
+      yes | y | true | on | 1 | enabled) value=true ;;
+      no | n | false | off | 0 | disabled) value=false ;;
+      *)
+        note "$variable must be yes or no"
+        # With a zoo.cfg the variable has no effect.
+        if [ ! -f "$ZOO_CONF_DIR/zoo.cfg" ]; then exit 2; fi
+        ;;
+    esac
+    printf -v "$variable" %s "$value"
+  done
 }
 
 # A word with "=" is a line, as in the official image. The others are Bitnami's lists of
@@ -137,32 +151,32 @@ put_settings() {
 
   put admin.serverAddress "${ZOO_ADMIN_SERVER_ADDRESS:-}"
   put admin.serverPort "${ZOO_ADMIN_SERVER_PORT_NUMBER:-}"
-  put fips-mode "$(truth "${ZOO_FIPS_MODE:-}")"
+  put fips-mode "${ZOO_FIPS_MODE:-}"
   put log.level "${ZOO_LOG_LEVEL:-}"
   put maxCnxns "${ZOO_MAX_CNXNS:-}"
   put maxSessionTimeout "${ZOO_MAX_SESSION_TIMEOUT:-}"
   put peerType "${ZOO_PEER_TYPE:-}"
   put preAllocSize "${ZOO_PRE_ALLOC_SIZE:-}"
-  put quorumListenOnAllIPs "$(truth "${ZOO_LISTEN_ALLIPS_ENABLED:-}")"
-  put reconfigEnabled "$(truth "${ZOO_RECONFIG_ENABLED:-}")"
+  put quorumListenOnAllIPs "${ZOO_LISTEN_ALLIPS_ENABLED:-}"
+  put reconfigEnabled "${ZOO_RECONFIG_ENABLED:-}"
   put snapCount "${ZOO_SNAPCOUNT:-}"
-  if [ "$(truth "${ZOO_ENABLE_PROMETHEUS_METRICS:-}")" = true ]; then
+  if [ "${ZOO_ENABLE_PROMETHEUS_METRICS:-}" = true ]; then
     put metricsProvider.className org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider
     put metricsProvider.httpPort "${ZOO_PROMETHEUS_METRICS_PORT_NUMBER:-7000}"
   fi
-  if [ "$(truth "${ZOO_TLS_CLIENT_ENABLE:-}")" = true ]; then
+  if [ "${ZOO_TLS_CLIENT_ENABLE:-}" = true ]; then
     put secureClientPort "${ZOO_TLS_PORT_NUMBER:-3181}"
     put_tls ssl ZOO_TLS_CLIENT "${ZOO_TLS_CLIENT_AUTH:-}"
   fi
-  if [ "$(truth "${ZOO_TLS_QUORUM_ENABLE:-}")" = true ]; then
+  if [ "${ZOO_TLS_QUORUM_ENABLE:-}" = true ]; then
     put sslQuorum true
     put_tls ssl.quorum ZOO_TLS_QUORUM "${ZOO_TLS_QUORUM_CLIENT_AUTH:-}"
   fi
-  if [ "$(truth "${ZOO_ENABLE_AUTH:-}")" = true ]; then
+  if [ "${ZOO_ENABLE_AUTH:-}" = true ]; then
     put authProvider.1 org.apache.zookeeper.server.auth.SASLAuthenticationProvider
     put requireClientAuthScheme sasl
   fi
-  if [ "$(truth "${ZOO_ENABLE_QUORUM_AUTH:-}")" = true ]; then
+  if [ "${ZOO_ENABLE_QUORUM_AUTH:-}" = true ]; then
     put quorum.auth.enableSasl true
     put quorum.auth.learnerRequireSasl true
     put quorum.auth.serverRequireSasl true
@@ -200,11 +214,11 @@ login_section() { # NAME LOGIN_USER LOGIN_PASSWORD USERS PASSWORDS
 }
 
 put_logins() {
-  if [ "$(truth "${ZOO_ENABLE_AUTH:-}")" = true ]; then
+  if [ "${ZOO_ENABLE_AUTH:-}" = true ]; then
     login_section Client "${ZOO_CLIENT_USER:-}" "${ZOO_CLIENT_PASSWORD:-}" '' ''
     login_section Server '' '' "${ZOO_SERVER_USERS:-}" "${ZOO_SERVER_PASSWORDS:-}"
   fi
-  if [ "$(truth "${ZOO_ENABLE_QUORUM_AUTH:-}")" = true ]; then
+  if [ "${ZOO_ENABLE_QUORUM_AUTH:-}" = true ]; then
     login_section QuorumLearner "${ZOO_QUORUM_LEARNER_USER:-}" "${ZOO_QUORUM_LEARNER_PASSWORD:-}" '' ''
     login_section QuorumServer '' '' "${ZOO_QUORUM_SERVER_USERS:-}" "${ZOO_QUORUM_SERVER_PASSWORDS:-}"
   fi
@@ -224,10 +238,10 @@ make_file() { # FILE FUNCTION
 configure() {
   local config="$ZOO_CONF_DIR/zoo.cfg" logins="$ZOO_CONF_DIR/zoo_jaas.conf"
   if [ ! -f "$config" ]; then
-    case "$(truth "${ZOO_ENABLE_AUTH:-}") $(truth "${ZOO_ENABLE_QUORUM_AUTH:-}")" in
+    case "${ZOO_ENABLE_AUTH:-} ${ZOO_ENABLE_QUORUM_AUTH:-}" in
       *true*) make_file "$logins" put_logins ;;
     esac
-    if [ "$(truth "${ZOO_ENABLE_AUTH:-}")" = true ] && [ ! -e "$ZOO_CONF_DIR/java.env" ]; then
+    if [ "${ZOO_ENABLE_AUTH:-}" = true ] && [ ! -e "$ZOO_CONF_DIR/java.env" ]; then
       make_file "$ZOO_CONF_DIR/java.env" put_client_flags
     fi
     make_file "$config" put_settings
@@ -271,7 +285,8 @@ if [ "${1:-}" = zkServer.sh ] && [ "$(id -u)" -eq 0 ]; then
     note "some files keep their owner"
   exec setpriv --reuid=zookeeper --regid=zookeeper --init-groups "$0" "$@"
 fi
+read_switches
 choose_variables
 configure
-if [[ "$(truth "${ZOO_ENABLE_AUTH:-}")" = true && -n "${ZOO_SERVER_USERS:-}" ]]; then warn_of_open_root; fi
+if [[ "${ZOO_ENABLE_AUTH:-}" = true && -n "${ZOO_SERVER_USERS:-}" ]]; then warn_of_open_root; fi
 exec "$@"

@@ -9,10 +9,8 @@ use zabkeeper::compare::launch::port::Port;
 use crate::image::{Image, environment};
 use crate::{output, source};
 
-/// The files that the entry point of a stage makes with these variables: `zoo.cfg` without the
-/// directories, `myid`, and the logins, if there are any.
-fn configure(stage: &str, variables: &[(&str, &str)]) -> (String, String, String) {
-    let home = TempDir::with_prefix("zabkeeper container ").unwrap();
+/// The entry point of a stage, with these variables and its directories in `home`.
+fn entry_point(home: &TempDir, stage: &str, variables: &[(&str, &str)]) -> Command {
     let mut command = Command::new("sh");
     command.env_clear().env("PATH", std::env::var_os("PATH").unwrap());
     // The arguments are variables that replace those of the stage, and then the command.
@@ -23,7 +21,15 @@ fn configure(stage: &str, variables: &[(&str, &str)]) -> (String, String, String
         command.arg(format!("ZOO_{variable}_DIR={}", home.path().join(directory).display()));
     }
     command.args(variables.iter().map(|(name, value)| format!("{name}={value}")));
-    output(command.arg(source("packaging/docker/docker-entrypoint.sh")).arg("true"));
+    command.arg(source("packaging/docker/docker-entrypoint.sh")).arg("true");
+    command
+}
+
+/// The files that the entry point of a stage makes with these variables: `zoo.cfg` without the
+/// directories, `myid`, and the logins, if there are any.
+fn configure(stage: &str, variables: &[(&str, &str)]) -> (String, String, String) {
+    let home = TempDir::with_prefix("zabkeeper container ").unwrap();
+    output(&mut entry_point(&home, stage, variables));
     let read = |name: &str| fs::read_to_string(home.path().join(name)).unwrap_or_default();
     let settings = read("conf/zoo.cfg");
     let (directories, settings) = settings.split_once("tickTime").unwrap();
@@ -86,6 +92,24 @@ fn each_word_of_the_servers_shows_which_image_it_is_for() {
 }
 
 #[test]
+fn no_unknown_word_counts_as_no() {
+    for (variable, line) in [
+        ("ZOO_TLS_QUORUM_ENABLE", "sslQuorum=true"),
+        ("ZOO_ENABLE_QUORUM_AUTH", "quorum.auth.enableSasl=true"),
+    ] {
+        for value in ["yes ", "yes\r", "\"yes\"", " 'True'", "on"] {
+            assert!(servers(&[(variable, value)]).contains(line), "{variable}={value:?}");
+        }
+        assert!(!servers(&[(variable, "off\r")]).contains(line), "{variable}");
+        let home = TempDir::with_prefix("zabkeeper container ").unwrap();
+        let ended = entry_point(&home, "bitnami", &[(variable, "yes # prod")]).output().unwrap();
+        let is_named = String::from_utf8_lossy(&ended.stderr).contains(variable);
+        assert!(ended.status.code() == Some(2) && is_named, "{ended:?}");
+        assert!(!home.path().join("conf/zoo.cfg").exists());
+    }
+}
+
+#[test]
 fn only_known_variables_come_from_files() {
     let names = ["ZOO_LOG_FILE", "ZOO_CONF_FILE", "ZOO_PID_FILE", "ZOO_CLIENT_PASSWORD_FILE"];
     for stage in ["zabkeeper", "bitnami"] {
@@ -132,7 +156,7 @@ fn bitnamis_image_has_its_own_defaults() {
 fn bitnamis_variables_are_understood() {
     let secrets = TempDir::with_prefix("zabkeeper secrets ").unwrap();
     let password = secrets.path().join("password");
-    fs::write(&password, "a \"word\"\n").unwrap();
+    fs::write(&password, "\u{feff}a \"word\"\r\n").unwrap();
     let variables = [
         ("ALLOW_ANONYMOUS_LOGIN", "yes"),
         ("ZOO_SERVER_ID", "7"),

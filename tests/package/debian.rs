@@ -170,6 +170,9 @@ fn user_of_debians_packages_loses_nothing() {
     for (mistake, message) in [
         ("echo 'JAVA_OPTS=-Da=b -Dc=d' >/etc/default/zookeeper", "line 1: a value with blanks"),
         ("echo 'JAVA_OPTS=\"-Da=b' >/etc/default/zookeeper", "is no valid shell script"),
+        (r"printf '\357\273\277A=-Da -Db' >/etc/default/zookeeper", "line 1: a value with blanks"),
+        (r"printf '# a\rA=-Da -Db\r' >/etc/default/zookeeper", "line 2: a value with blanks"),
+        ("echo A=b | iconv -t UTF-16 >/etc/default/zookeeper", "Save it as UTF-8"),
         ("chmod 600 /etc/default/zookeeper", "chgrp zookeeper /etc/default/zookeeper"),
     ] {
         tree.run(mistake);
