@@ -34,6 +34,8 @@ pub struct Entry {
     /// Whether a single backslash precedes a letter or digit of the value, as in a Windows path.
     /// It is not part of the value.
     pub has_lost_backslash: bool,
+    /// The lines that a backslash has joined to the first one, each split as if it stood alone.
+    pub continued: Vec<(String, String)>,
 }
 
 /// Returns the entries in the order of the file, also those that a later one replaces.
@@ -88,6 +90,11 @@ fn parse(bytes: &[u8], decode: fn(&[u8]) -> String) -> Result<Vec<Entry>, Syntax
             value: unescape(&value).ok_or(malformed)?,
             line: number,
             has_lost_backslash: has_lost_backslash(&value),
+            continued: (entry.split(|byte| matches!(byte, b'\r' | b'\n')).skip(1))
+                .map(|line| split(line.trim_ascii()))
+                .filter(|(_, value)| !value.is_empty())
+                .map(|(key, value)| (decode(key), decode(value)))
+                .collect(),
         });
     }
     Ok(found)

@@ -12,11 +12,11 @@ pub(super) struct CommandLine {
     pub(super) places: Vec<(String, SystemProperties)>,
     /// All other words, in order.
     pub(super) words: Vec<String>,
-    /// The other words in the variables: flags for a JVM.
+    /// The flags for a JVM, from all places.
     pub(super) ignored: Vec<String>,
     /// Warnings about the variables.
     pub(super) warnings: Vec<String>,
-    /// Why the variables cannot be read. Then the properties are those of `args` alone, and a
+    /// Why the flags cannot be read. Then the properties are those of `args` alone, and a
     /// server must not start.
     pub(super) refusal: Option<ConfigError>,
 }
@@ -24,13 +24,17 @@ pub(super) struct CommandLine {
 impl CommandLine {
     /// Takes the properties out of the environment and of `args`.
     pub(super) fn read(args: impl IntoIterator<Item = String>) -> CommandLine {
-        let mut own = SystemProperties::default();
-        let words = own.take_flags(args);
-        let (flags, refusal) = match JvmFlags::read(SERVER_VARIABLES, own.clone()) {
+        let args = Vec::from_iter(args);
+        let (flags, refusal) = match JvmFlags::read(SERVER_VARIABLES, args.clone()) {
             Ok(flags) => (flags, None),
-            Err(error) => (JvmFlags { system: own, ..JvmFlags::default() }, Some(error)),
+            Err(error) => {
+                let mut flags = JvmFlags::default();
+                flags.arguments = flags.system.take_flags(args);
+                flags.arguments.retain(|word| !word.starts_with('@') && !word.starts_with("-XX:"));
+                (flags, Some(error))
+            }
         };
-        let JvmFlags { system, places, ignored, warnings } = flags;
+        let JvmFlags { system, places, arguments: words, ignored, warnings } = flags;
         CommandLine { system, places, words, ignored, warnings, refusal }
     }
 

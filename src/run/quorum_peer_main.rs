@@ -45,16 +45,14 @@ pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
 fn initialize_and_run(args: impl IntoIterator<Item = String>) -> ExitCode {
     let line = CommandLine::read(args);
     let system = &line.system;
-    let words = line.words.iter().cloned();
-    let (flags, args): (Vec<_>, Vec<_>) = words.partition(|word| word.starts_with('-'));
-    let ignored: Vec<_> = line.ignored.iter().chain(&flags).collect();
+    let args: Vec<_> = line.words.iter().filter(|word| !word.starts_with('-')).cloned().collect();
     let krb5_conf = krb5_conf::set_environment(system);
     logging::init(&LoggingSettings::of_properties(system));
     if let Err(error) = krb5_conf {
         log::warn!("Cannot pass java.security.krb5.conf on to the Kerberos library: {error}");
     }
-    if !ignored.is_empty() {
-        let names: Vec<_> = ignored.iter().map(|flag| flag_name(flag)).collect();
+    if !line.ignored.is_empty() {
+        let names: Vec<_> = line.ignored.iter().map(|flag| flag_name(flag)).collect();
         log::info!("Ignoring flags that are for a Java machine: {}", names.join(" "));
     }
     line.log_places();

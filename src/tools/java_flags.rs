@@ -7,7 +7,7 @@ use crate::common::properties::Entry;
 
 /// The settings of an offline tool. Errors: a JVM would not start with this environment.
 pub(super) fn system_properties() -> Result<SystemProperties, ToolError> {
-    let flags = JvmFlags::read(TOOL_VARIABLES, SystemProperties::default());
+    let flags = JvmFlags::read(TOOL_VARIABLES, Vec::new());
     flags.map(|flags| flags.system).map_err(ToolError::unexpected)
 }
 
@@ -19,7 +19,7 @@ pub(super) fn client_properties(
     variables: &[&str],
     (path, entries): (&str, &[Entry]),
 ) -> Result<SystemProperties, ToolError> {
-    let flags = JvmFlags::read(variables, SystemProperties::default());
+    let flags = JvmFlags::read(variables, Vec::new());
     let flags = flags.map_err(ToolError::unexpected)?;
     let (system, warnings) = client_settings(&flags.system, path, entries)
         .map_err(|error| ToolError::new(error.exit_code(), error))?;

@@ -10,6 +10,7 @@ use std::path::Path;
 use log::Level;
 
 use super::error::ConfigError;
+use super::guards::swallowed_keys;
 use super::misreading::{Evident, as_utf_8, shown};
 use super::settings::Notes;
 use super::spelling::suggest_key;
@@ -81,7 +82,16 @@ impl DataDirectories<'_> {
                 escape_value(&name)
             ));
         }
-        let evident = Evident::of(&name);
+        if let Some(swallowed) = swallowed_keys(&entry.continued).next()
+            && !self.is_used(&name)
+        {
+            return Err(ConfigError::config(format!(
+                "line {}: {key} ends with a backslash, so the line with {swallowed} would be part \
+                 of the name of a new, empty directory. Remove the backslash",
+                entry.line
+            )));
+        }
+        let evident = self.meant_directory(&name);
         if evident.hints.is_empty() {
             return Ok(Some(name));
         }
@@ -106,23 +116,39 @@ impl DataDirectories<'_> {
         )))
     }
 
+    /// A name may have a `#` or `;`, so these end it only if the part before them holds data.
+    fn meant_directory(&self, name: &str) -> Evident {
+        let before = |(at, _)| Evident::of(name.split_at(at).0.trim_end()).text;
+        let mut shorter = name.match_indices(['#', ';']).map(before);
+        let evident = Evident::of(name);
+        if !evident.hints.is_empty() || self.is_used(name) {
+            return evident;
+        }
+        match shorter.find(|text| !text.is_empty() && self.has_files(text, "")) {
+            Some(text) => Evident { text, hints: vec!["# and ; count as part of the name"] },
+            None => evident,
+        }
+    }
+
     /// Refuses a directory without data if a line that does not count names one with data: an
-    /// earlier line with the same key, or a misspelt one.
+    /// earlier line with the same key, a misspelt one, or one after a backslash.
     fn check_other_lines(&self, key: &str, counts: &str, prefix: &str) -> Result<(), ConfigError> {
-        let is_other = |entry: &&Entry| {
-            suggest_key(trim(&entry.key)) == Some(key)
-                && self.has_files(&Evident::of(trim(&entry.value)).text, prefix)
-        };
         if self.has_files(counts, prefix) {
             return Ok(());
         }
-        let Some(other) = self.entries.iter().find(is_other) else { return Ok(()) };
+        let mut lines = self.entries.iter().flat_map(|entry| {
+            let continued = entry.continued.iter().map(|(name, value)| (name, value));
+            let all = std::iter::once((&entry.key, &entry.value)).chain(continued);
+            all.zip(entry.line..).map(|((name, value), line)| (line, trim(name), trim(value)))
+        });
+        let other = lines.find(|(_, name, value)| {
+            suggest_key(name) == Some(key) && self.has_files(&Evident::of(value).text, prefix)
+        });
+        let Some((line, name, value)) = other else { return Ok(()) };
         Err(ConfigError::config(format!(
-            "line {}: {}={} holds data, but what counts as {key} is {}, which holds none. Keep one \
-             line {key}=DIRECTORY",
-            other.line,
-            trim(&other.key),
-            shown(trim(&other.value)),
+            "line {line}: {name}={} holds data, but what counts as {key} is {}, which holds none. \
+             Keep one line {key}=DIRECTORY, with no backslash before it",
+            shown(value),
             shown(counts)
         )))
     }

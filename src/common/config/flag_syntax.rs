@@ -6,16 +6,19 @@
 ///
 /// Difference: where that leaves a word that is no flag, Java takes it for its main class and does
 /// not start. There quotes and backslashes hold a value together as in a shell (`-Da='x y'`), but
-/// never across another `-D`.
+/// never across another `-Dname=`. Closed quotes also do so if the rest only looks like a flag.
 #[must_use]
 pub(super) fn split_script_variable(line: &str) -> Vec<String> {
     let mut words = Vec::new();
     let mut rest = line.trim_ascii_start();
     while let Some(plain) = rest.split_ascii_whitespace().next() {
         let quoted = shell_word(rest).filter(|(_, length)| {
-            let mut parts = rest[..*length].split_ascii_whitespace();
+            let text = &rest[..*length];
+            let mut later = text.split_ascii_whitespace().skip(1);
             let is_flag = |part: &str| part.starts_with(['-', '@']);
-            !parts.clone().skip(1).any(|part| part.starts_with("-D")) && !parts.all(is_flag)
+            let has_quoted_blank = *length > plain.len() && text.contains(['\'', '"']);
+            (has_quoted_blank || !text.split_ascii_whitespace().all(is_flag))
+                && !later.any(|part| part.starts_with("-D") && part.contains('='))
         });
         let (word, length) = quoted.unwrap_or_else(|| (plain.to_owned(), plain.len()));
         words.push(word);
@@ -115,6 +118,7 @@ mod tests {
             ("-Da=it's -Db=1 -cp x -Dc=o'k", vec!["-Da=it's", "-Db=1", "-cp", "x", "-Dc=o'k"]),
             (r#"-Da=ab\cd -Db="x" -Dc=\ -Dd"#, vec![r"-Da=ab\cd", "-Db=\"x\"", r"-Dc=\", "-Dd"]),
             ("-Da='x y' -Db=\"z w\"", vec!["-Da=x y", "-Db=z w"]),
+            ("-Da='x -y' -Db=\"z @w\"", vec!["-Da=x -y", "-Db=z @w"]),
             (r"'-Da=x' -Db=x\ y", vec!["-Da=x", "-Db=x y"]),
         ] {
             assert_eq!(split_script_variable(line), words, "{line}");

@@ -1,6 +1,6 @@
 //! The settings that protect something, and what happens if Java would misread one of them so that
 //! the protection is off: a wrong value, a misspelt key, a flag in place of a line, a key given
-//! twice. Pure.
+//! twice, a line after a backslash. Pure.
 //!
 //! Java starts unprotected and says nothing. We take the evident meaning where that locks nobody
 //! out. Otherwise we refuse to start: clients and members may rely on the protection being off.
@@ -25,6 +25,29 @@ pub(super) struct Given<'a> {
     is_in_file: bool,
     /// The key of the option that the name resembles.
     resembles: &'a str,
+    /// The lines that a backslash has made part of the value.
+    continued: &'a [(String, String)],
+}
+
+/// A name and a value without the `export` or `-D` of a line that was copied from a script.
+fn without_script_syntax<'a>(name: &'a str, text: &'a str) -> (&'a str, &'a str) {
+    let exported = text.split_once('=').filter(|_| name == "export");
+    let (name, text) = exported.unwrap_or((name, text));
+    (trim(name.strip_prefix("-D").unwrap_or(name)), trim(text))
+}
+
+/// The key of the option that a name stands for or resembles.
+fn resembled_key(name: &str) -> &str {
+    let key = name.strip_prefix("zookeeper.").unwrap_or(name);
+    // A misspelt key may still fit a pattern such as `metricsProvider.*`.
+    let is_exact = find(key).is_some_and(|option| option.key == key);
+    if is_exact { key } else { suggest_key(key).unwrap_or(key) }
+}
+
+/// The keys of the options among the lines that a backslash has made part of a value.
+pub(super) fn swallowed_keys(continued: &[(String, String)]) -> impl Iterator<Item = &str> {
+    let keys = continued.iter().map(|(name, text)| without_script_syntax(name, text).0);
+    keys.map(resembled_key).filter(|key| find(key).is_some())
 }
 
 impl<'a> Given<'a> {
@@ -35,23 +58,27 @@ impl<'a> Given<'a> {
         entries: &'a [Entry],
         is_client: bool,
     ) -> Vec<Given<'a>> {
-        let new = |label, name: &'a str, text, is_in_file: bool| {
-            let key = name.strip_prefix("zookeeper.").unwrap_or(name);
-            let is_known = find(key).is_some();
-            let resembles = if is_known { key } else { suggest_key(key).unwrap_or(key) };
+        let flags = flags.iter().map(|(name, text)| Given {
+            label: format!("-D{name}"),
+            name,
+            text,
+            is_property: true,
+            is_in_file: false,
+            resembles: resembled_key(name),
+            continued: &[],
+        });
+        let lines = entries.iter().map(|entry| {
+            let name = trim(&entry.key);
+            let (meant, text) = without_script_syntax(name, &entry.value);
             Given {
-                label,
+                label: format!("line {}: {name}", entry.line),
                 name,
                 text,
-                is_property: is_client || !is_in_file,
-                is_in_file,
-                resembles,
+                is_property: is_client,
+                is_in_file: true,
+                resembles: resembled_key(meant),
+                continued: &entry.continued,
             }
-        };
-        let flags = flags.iter().map(|(name, text)| new(format!("-D{name}"), name, text, false));
-        let lines = entries.iter().map(|entry| {
-            let key = trim(&entry.key);
-            new(format!("line {}: {key}", entry.line), key, trim(&entry.value), true)
         });
         flags.chain(lines).collect()
     }
@@ -84,7 +111,7 @@ impl<'a> Given<'a> {
 pub(super) struct Verdict {
     /// The system properties to set to their evident meaning.
     corrections: Vec<(String, String)>,
-    /// One for each correction that no other warning explains.
+    /// One for each correction or lost line that no other warning explains.
     pub(super) warnings: Vec<String>,
     /// The reasons not to start.
     pub(super) refusals: Vec<ConfigError>,
@@ -151,10 +178,22 @@ const ADDRESSES: [(&str, Part); 4] = [
     ("metricsProvider.httpHost", Part::Prometheus),
 ];
 
+/// Whether the accepting side asks for a certificate.
+const CLIENT_AUTH: [(&str, Part); 2] =
+    [("ssl.clientAuth", Part::ClientTls), ("ssl.quorum.clientAuth", Part::QuorumTls)];
+
+/// Without this the metrics have a port without TLS.
+const HTTPS_PORT: &str = "metricsProvider.httpsPort";
+
+/// The keys of the settings that protect something.
+pub(super) fn guarded_keys() -> impl Iterator<Item = &'static str> {
+    let others = ADDRESSES.into_iter().chain(CLIENT_AUTH).map(|(key, _)| key);
+    SWITCHES.into_iter().map(|switch| switch.0).chain(others).chain([HTTPS_PORT])
+}
+
 /// Whether a system property protects something.
 pub(super) fn is_guarded(property: &str) -> bool {
-    let mut keys = SWITCHES.iter().map(|switch| switch.0).chain(ADDRESSES.map(|(key, _)| key));
-    keys.any(|key| property.strip_prefix("zookeeper.") == Some(key))
+    guarded_keys().any(|key| property.strip_prefix("zookeeper.") == Some(key))
 }
 
 fn is_file_only(key: &str) -> bool {
@@ -169,6 +208,9 @@ impl Verdict {
     /// Judges the settings of a server, or of a client.
     pub(super) fn of(given: &[Given<'_>], is_client: bool) -> Verdict {
         let mut verdict = Verdict::default();
+        for one in given {
+            verdict.judge_continued_lines(one);
+        }
         for switch @ (.., part, _) in SWITCHES {
             if verdict.is_in_use(part, given, is_client) {
                 verdict.judge_switch(given, switch);
@@ -178,6 +220,14 @@ impl Verdict {
             if !is_client && verdict.is_in_use(part, given, is_client) {
                 verdict.judge_address(given, key);
             }
+        }
+        for (key, part) in CLIENT_AUTH {
+            if !is_client && verdict.is_in_use(part, given, is_client) {
+                verdict.judge_client_auth(given, key);
+            }
+        }
+        if verdict.is_in_use(Part::Prometheus, given, is_client) {
+            verdict.judge_https_port(given);
         }
         if !is_client {
             verdict.judge_admin_port(given);
@@ -279,6 +329,49 @@ impl Verdict {
                  it",
                 missed.label,
                 missed.right_spelling(key, "ADDRESS")
+            ));
+        }
+    }
+
+    fn judge_continued_lines(&mut self, one: &Given<'_>) {
+        for key in swallowed_keys(one.continued) {
+            let text = format!(
+                "{} ends with a backslash, so the line with {key} is part of its value and has no \
+                 effect. Remove the backslash, or write it as \\\\",
+                one.label
+            );
+            if guarded_keys().any(|guarded| guarded == key) {
+                self.refuse(text);
+            } else {
+                self.warnings.push(text);
+            }
+        }
+    }
+
+    fn judge_client_auth(&mut self, given: &[Given<'_>], key: &str) {
+        let strength = |one: &Given<'_>| {
+            ["none", "want", "need"].iter().position(|word| one.text.eq_ignore_ascii_case(word))
+        };
+        let Some(counted) = last(given, key).filter(|one| strength(one).is_some()) else { return };
+        let mut lines = given.iter().filter(|one| one.is_in_file && one.sets(key));
+        if let Some(earlier) = lines.find(|one| strength(one) > strength(counted)) {
+            self.refuse(format!(
+                "{}={} would override {}={}. Remove one of them",
+                counted.label, counted.text, earlier.label, earlier.text
+            ));
+        }
+    }
+
+    fn judge_https_port(&mut self, given: &[Given<'_>]) {
+        let has_port =
+            last(given, HTTPS_PORT).or(last(given, "metricsProvider.httpPort")).is_some();
+        let missed = given.iter().find(|one| one.misses(HTTPS_PORT) && one.text != "-1");
+        if let Some(missed) = missed.filter(|_| !has_port) {
+            self.refuse(format!(
+                "{} has no effect, so the metrics would be at port 7000 without TLS. Write {}, or \
+                 remove it",
+                missed.label,
+                missed.right_spelling(HTTPS_PORT, "PORT")
             ));
         }
     }

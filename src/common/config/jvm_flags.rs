@@ -7,13 +7,14 @@
 //! 4. our own command line
 //! 5. `_JAVA_OPTIONS`
 //!
-//! `@file` in 2 and 3, and `-XX:VMOptionsFile=file` in all variables, stand for the flags in the file.
+//! `@file` in 2 to 4, and `-XX:VMOptionsFile=file` in all places, stand for the flags in the file.
 
 use std::path::Path;
 
 use super::error::ConfigError;
 use super::flag_syntax::{split_argument_file, split_jvm_variable, split_script_variable};
-use super::guards::is_guarded;
+use super::guards::{guarded_keys, is_guarded};
+use super::secret::is_secret_key;
 use super::system_properties::SystemProperties;
 use crate::common::text_file;
 
@@ -24,6 +25,23 @@ pub const CLIENT_VARIABLES: &[&str] = &["CLIENT_JVMFLAGS", "JVMFLAGS"];
 /// The variables of the scripts for offline tools.
 pub const TOOL_VARIABLES: &[&str] = &["JVMFLAGS"];
 
+const OPTIONS_FILE: &str = "-XX:VMOptionsFile=";
+/// The launcher's options whose value is the next word.
+#[rustfmt::skip]
+const OPTIONS_WITH_VALUE: [&str; 11] = [
+    "-cp", "-classpath", "--class-path", "-p", "--module-path", "--add-modules", "--add-opens",
+    "--add-exports", "--add-reads", "--patch-module", "--enable-native-access",
+];
+
+/// Who reads a list of words. Each expands fewer kinds of files than the one before.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    CommandLine,
+    Launcher,
+    Jvm,
+    OptionsFile,
+}
+
 /// The flags of all places.
 #[derive(Debug, Default)]
 pub struct JvmFlags {
@@ -31,84 +49,97 @@ pub struct JvmFlags {
     pub system: SystemProperties,
     /// The properties by the names of their places. A later place wins.
     pub places: Vec<(String, SystemProperties)>,
-    /// The other words: flags that only a JVM understands. They may hold passwords.
+    /// The words of the command line that are neither properties nor files of flags, in order.
+    pub arguments: Vec<String>,
+    /// The flags that only a JVM understands. Their values may hold passwords; a word that may be
+    /// the rest of one is empty.
     pub ignored: Vec<String>,
     /// What is probably not meant as it counts.
     pub warnings: Vec<String>,
 }
 
 impl JvmFlags {
-    /// Reads the environment, with these variables of a script. `own` are the properties of the
-    /// command line. Errors: a JVM would not start, because of an open quote or a missing file.
-    pub fn read(variables: &[&str], own: SystemProperties) -> Result<JvmFlags, ConfigError> {
+    /// Reads the environment, with these variables of a script, and the command line `args`.
+    ///
+    /// Errors: a JVM would not start, because of an open quote or a missing file; or a setting that
+    /// protects something would be lost.
+    pub fn read(variables: &[&str], args: Vec<String>) -> Result<JvmFlags, ConfigError> {
         let value =
             |name| std::env::var_os(name).unwrap_or_default().to_string_lossy().into_owned();
         let quoted = |name| split_quoted(name, &value(name));
         let mut flags = JvmFlags::default();
-        flags.add_for_jvm("JAVA_TOOL_OPTIONS", quoted("JAVA_TOOL_OPTIONS")?)?;
-        flags.add_for_launcher("JDK_JAVA_OPTIONS", quoted("JDK_JAVA_OPTIONS")?)?;
+        flags.add("JAVA_TOOL_OPTIONS", Stage::Jvm, quoted("JAVA_TOOL_OPTIONS")?)?;
+        flags.add("JDK_JAVA_OPTIONS", Stage::Launcher, quoted("JDK_JAVA_OPTIONS")?)?;
         for name in variables.iter().copied() {
-            flags.add_for_launcher(name, split_script_variable(&value(name)))?;
+            flags.add(name, Stage::Launcher, split_script_variable(&value(name)))?;
         }
-        flags.add_place("command line", own);
-        flags.add_for_jvm("_JAVA_OPTIONS", quoted("_JAVA_OPTIONS")?)?;
+        flags.add("command line", Stage::CommandLine, args)?;
+        flags.add("_JAVA_OPTIONS", Stage::Jvm, quoted("_JAVA_OPTIONS")?)?;
         Ok(flags)
     }
 
-    /// Words that the launcher sees first. It expands `@file`, but not within such a file.
-    fn add_for_launcher(&mut self, place: &str, words: Vec<String>) -> Result<(), ConfigError> {
-        let mut before = Vec::new();
-        for word in words {
-            let Some(path) = word.strip_prefix('@').filter(|path| !path.starts_with('@')) else {
-                before.push(word);
-                continue;
+    /// Messages name a word by its number: after a blank it may be the rest of a password.
+    fn add(&mut self, place: &str, stage: Stage, words: Vec<String>) -> Result<(), ConfigError> {
+        let mut properties = SystemProperties::default();
+        let (mut previous, mut follows_secret) = (String::new(), false);
+        for (word, number) in words.into_iter().zip(1_usize..) {
+            let read = |path: &str| {
+                let hidden = format!("the file of word {number}, which follows a password");
+                read_file(place, path, if follows_secret { &hidden } else { path })
             };
-            self.add_for_jvm(place, std::mem::take(&mut before))?;
-            let file = split_argument_file(&read_file(place, path)?);
-            let place = format!("{place} @{path}");
-            for name in file.dropped.iter().filter_map(|word| property_name(word)) {
-                let text = format!(
-                    "{place}: -D{name} runs into a #, so Java drops it with the comment. Put a \
-                     blank before the #, or the value in quotes"
-                );
-                if is_guarded(name) {
-                    return Err(ConfigError::config(text));
+            let options_file = word.strip_prefix(OPTIONS_FILE);
+            if let Some(path) = argument_file(&word, stage) {
+                self.add_place(place, std::mem::take(&mut properties));
+                self.add_argument_file(&format!("{place} {word}"), &read(path)?)?;
+            } else if let Some(path) = options_file.filter(|_| stage != Stage::OptionsFile) {
+                self.add_place(place, std::mem::take(&mut properties));
+                let place = format!("{place} {word}");
+                self.add(&place, Stage::OptionsFile, split_quoted(&place, &read(path)?)?)?;
+            } else if stage == Stage::CommandLine && !word.starts_with('-') {
+                self.arguments.push(word.clone());
+            } else if let Some(name) = hidden_setting(&word) {
+                return Err(ConfigError::config(format!(
+                    "{place}: {name} in word {number} would have no effect. Each flag needs a \
+                     plain blank and a plain hyphen before it (-Dname=value), and no quotes around \
+                     several flags"
+                )));
+            } else if let Some(name) = property_name(&word) {
+                follows_secret = is_secret_key(name);
+                properties.take_flags([word.clone()]);
+            } else {
+                if stage == Stage::CommandLine {
+                    self.arguments.push(word.clone());
                 }
-                self.warnings.push(text);
+                if !word.starts_with('-') && !OPTIONS_WITH_VALUE.contains(&previous.as_str()) {
+                    let after = property_name(&previous).map(|name| format!(", after -D{name},"));
+                    self.warnings.push(format!(
+                        "{place}: word {number}{} is no flag, and is ignored. A flag begins with \
+                         a plain hyphen, and a value with a blank needs quotes",
+                        after.unwrap_or_default()
+                    ));
+                }
+                self.ignored.push(if follows_secret { String::new() } else { word.clone() });
+                follows_secret |= is_secret_key(&word);
             }
-            self.add_for_jvm(&place, file.words)?;
+            previous = word;
         }
-        self.add_for_jvm(place, before)
-    }
-
-    fn add_for_jvm(&mut self, place: &str, words: Vec<String>) -> Result<(), ConfigError> {
-        let mut before = Vec::new();
-        for word in words {
-            let Some(path) = word.strip_prefix("-XX:VMOptionsFile=") else {
-                before.push(word);
-                continue;
-            };
-            self.add_words(place, std::mem::take(&mut before));
-            let text = read_file(place, path)?;
-            let place = format!("{place} {word}");
-            self.add_words(&place, split_quoted(&place, &text)?);
-        }
-        self.add_words(place, before);
+        self.add_place(place, properties);
         Ok(())
     }
 
-    fn add_words(&mut self, place: &str, words: Vec<String>) {
-        for (word, next) in words.iter().zip(words.iter().skip(1)) {
-            if let Some(name) = property_name(word).filter(|_| !next.starts_with('-')) {
-                self.warnings.push(format!(
-                    "{place}: the word after -D{name} is no flag, and is ignored. A value with a \
-                     blank needs quotes"
-                ));
+    fn add_argument_file(&mut self, place: &str, text: &str) -> Result<(), ConfigError> {
+        let file = split_argument_file(text);
+        for name in file.dropped.iter().filter_map(|word| property_name(word)) {
+            let text = format!(
+                "{place}: -D{name} runs into a #, so Java drops it with the comment. Put a blank \
+                 before the #, or the value in quotes"
+            );
+            if is_guarded(name) {
+                return Err(ConfigError::config(text));
             }
+            self.warnings.push(text);
         }
-        let mut properties = SystemProperties::default();
-        self.ignored.extend(properties.take_flags(words));
-        self.add_place(place, properties);
+        self.add(place, Stage::Jvm, file.words)
     }
 
     fn add_place(&mut self, place: &str, properties: SystemProperties) {
@@ -122,7 +153,29 @@ impl JvmFlags {
 }
 
 fn property_name(word: &str) -> Option<&str> {
-    word.strip_prefix("-D")?.split('=').next()
+    word.strip_prefix("-D").filter(|flag| !flag.is_empty())?.split('=').next()
+}
+
+/// The path of an `@file`. On our command line a file or directory may have such a name itself.
+fn argument_file(word: &str, stage: Stage) -> Option<&str> {
+    word.strip_prefix('@').filter(|path| match stage {
+        _ if path.starts_with('@') => false,
+        Stage::CommandLine => !Path::new(word).exists(),
+        Stage::Launcher => true,
+        Stage::Jvm | Stage::OptionsFile => false,
+    })
+}
+
+/// A setting that protects something, or a file that may have one, inside a word that does not set
+/// it: an ignored word, or another property.
+fn hidden_setting(word: &str) -> Option<&'static str> {
+    let (rest, before) = match property_name(word) {
+        Some(_) => (word.strip_prefix("-D")?, "dzookeeper."),
+        None => (word, "zookeeper."),
+    };
+    let lower = rest.to_ascii_lowercase();
+    let is_inside = |key: &&str| lower.contains(&format!("{before}{}", key.to_ascii_lowercase()));
+    guarded_keys().find(is_inside).or_else(|| rest.contains(OPTIONS_FILE).then_some(OPTIONS_FILE))
 }
 
 fn split_quoted(place: &str, text: &str) -> Result<Vec<String>, ConfigError> {
@@ -133,8 +186,8 @@ fn split_quoted(place: &str, text: &str) -> Result<Vec<String>, ConfigError> {
     })
 }
 
-fn read_file(place: &str, path: &str) -> Result<String, ConfigError> {
-    let refuse = |why: String| ConfigError::unexpected(format!("{place}: {path}: {why}"));
+fn read_file(place: &str, path: &str, shown: &str) -> Result<String, ConfigError> {
+    let refuse = |why: String| ConfigError::unexpected(format!("{place}: {shown}: {why}"));
     let bytes = text_file::read_bytes(Path::new(path), text_file::BYTES_MAX);
     let bytes = bytes.map_err(|error| refuse(error.cause.to_string()))?;
     text_file::decode_lenient(&bytes).map_err(|error| refuse(error.to_string()))

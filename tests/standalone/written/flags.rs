@@ -94,6 +94,54 @@ fn a_server_obeys_each_variable_and_logs_its_name() {
 }
 
 #[test]
+fn files_of_flags_count_on_the_command_line() {
+    let home = Home::new();
+    home.configure("dataDir=./data");
+    home.write("flags", "-Xmx1g -Dzookeeper.enforce.auth.enabled=yes\n");
+    for word in ["@flags", "-XX:VMOptionsFile=flags"] {
+        let out = home.run(&["check-config", "./zoo.cfg", word]).out;
+        assert!(out.contains("enforce.auth.enabled: `yes` would count as false"), "{word}: {out}");
+    }
+}
+
+#[test]
+fn no_ignored_word_hides_a_protection() {
+    for flags in [
+        "\"-DNAME=true -Dx=y\"",
+        "\u{2013}DNAME=true",
+        "DNAME=true",
+        "--DNAME=true",
+        "\u{a0}-DNAME=true",
+        "-Xmx1g\u{a0}-DNAME=true",
+        "-Dx=y\u{a0}-DNAME=true",
+    ] {
+        let mut home = Home::new();
+        let flags = flags.replace("NAME", "zookeeper.sessionRequireClientSASLAuth");
+        home.environment.push(("SERVER_JVMFLAGS", flags));
+        home.configure("dataDir=./data");
+        home.check_refused(2, &["SERVER_JVMFLAGS: sessionRequireClientSASLAuth in word 1"]);
+    }
+}
+
+#[test]
+fn stray_words_are_reported_but_not_shown() {
+    for (flags, part) in [
+        ("xyzzy -cp a xyzzy", "word 1 is no flag"),
+        ("xyzzy -cp a xyzzy", "word 4 is no flag"),
+        ("-Dpassword=\"a -xyzzy\" -Dsecret='a -Dxyzzy'", "SERVER_JVMFLAGS: password, secret"),
+        ("-Dpassword=a -xyzzy -xyzzy -Db=c -Xmx1g", "Java machine: … … -Xmx1g"),
+        ("-Dpassword=a @xyzzy", "word 2, which follows a password: No such file"),
+    ] {
+        let mut home = Home::new();
+        home.environment.push(("SERVER_JVMFLAGS", flags.to_owned()));
+        home.configure("dataDir=./data");
+        let _server = home.spawn();
+        home.check_logged(&[part]);
+        assert!(!home.log().contains("xyzzy"), "{}", home.log());
+    }
+}
+
+#[test]
 fn what_stops_a_jvm_stops_the_server_the_shell_and_the_tools() {
     for (variable, flags, part) in [
         ("JAVA_TOOL_OPTIONS", "-Da=it's", "Unmatched quote in JAVA_TOOL_OPTIONS"),

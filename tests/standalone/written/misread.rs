@@ -33,6 +33,16 @@ fn a_protection_that_would_be_off_stops_the_start() {
         ("admin.enableServer=maybe", "`maybe` would count as true"),
         ("sessionRequireClientSaslAuth=true", "Write sessionRequireClientSASLAuth=true"),
         ("enforce.auth.enabled=true\nenforce.auth.enabled=false", "would override line 6"),
+        ("ssl.keyStore.password=abc\\\r\nsessionRequireClientSASLAuth=true", "with a backslash"),
+        ("-Dzookeeper.sessionRequireClientSASLAuth=true", "Write sessionRequireClientSASLAuth="),
+        ("export sessionRequireClientSASLAuth=true", "Write sessionRequireClientSASLAuth="),
+        ("ssl.clientAuth=need\nssl.clientAuth=none\nssl.keyStore.location=k", "would override"),
+        (
+            "ssl.quorum.clientAuth=need\nssl.quorum.clientAuth=want\nssl.quorum.keyStore.location=k",
+            "would override",
+        ),
+        ("metricsProvider.httpsport=1\nmetricsProvider.className=Prometheus", "without TLS"),
+        ("metricsProvider.httpsPrt=1\nmetricsProvider.className=Prometheus", "without TLS"),
     ] {
         home.configure(&format!("dataDir=./data\n{lines}"));
         home.check_refused(2, &["./zoo.cfg", "line 6", part]);
@@ -58,7 +68,10 @@ fn a_start_logs_the_warnings_of_the_check() {
     let mut home = Home::new();
     home.environment
         .push(("JVMFLAGS", "-Djute.maxbuffer=4M -Djdk.tls.ephemeralDHKeySize=1".into()));
-    home.configure("dataDir=./data\nsnapCount=100,000\ntickTime=1000\ntickTime=900\nforceSync=no");
+    home.configure(
+        "dataDir=./data\nsnapCount=100,000\ntickTime=1000\ntickTime=900\nforceSync=no\n\
+         own=a\\\nmaxCnxns=9",
+    );
     let report = home.report();
     let findings = report["findings"].as_array().unwrap().iter();
     let warnings = findings.filter(|finding| finding["severity"] == "warning");
@@ -72,6 +85,7 @@ fn a_start_logs_the_warnings_of_the_check() {
         "JVMFLAGS: jdk.tls.ephemeralDHKeySize: a security setting of the JVM",
         "./zoo.cfg:7: tickTime: overridden by ./zoo.cfg:8",
         "forceSync=no: a power failure",
+        "line 10: own ends with a backslash, so the line with maxCnxns is part of its value",
     ]);
 }
 
@@ -97,6 +111,11 @@ fn no_misread_directory_gives_an_empty_tree() {
     store(&home, "dataDir=./data");
     for (lines, part) in [
         ("dataDir=./data # ssd", "a comment needs a line of its own). Write `./data`, which holds"),
+        ("dataDir=./data#ssd", "Write `./data`, which holds data"),
+        ("dataDir=./data;", "Write `./data`, which holds data"),
+        ("dataDir=./data ;ssd", "Write `./data`, which holds data"),
+        ("dataDir=./new\\\ntickTime=2000", "line 5: dataDir ends with a backslash"),
+        ("dataDir=./new\nown=a\\\ndataLogDir=./data", "line 7: dataLogDir=`./data` holds data"),
         ("dataDir=\"./data\"", "the quotes count as part of the value"),
         ("dataDir=./data\ndataLogDir='./log'", "line 6: dataLogDir"),
         ("dataDir=./data\ndataDir=./other", "line 5: dataDir=`./data` holds data"),
