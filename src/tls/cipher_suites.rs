@@ -3,15 +3,9 @@
 //! Missing here: versions before 1.2, and suites with CBC or without a forward secret. A server
 //! says which ones it leaves out, and refuses to start if none is left.
 
-use rustls::SupportedCipherSuite;
-use rustls::SupportedProtocolVersion;
-use rustls::crypto::ring::cipher_suite::{
-    TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
-    TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
-    TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384, TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
-    TLS13_AES_128_GCM_SHA256, TLS13_AES_256_GCM_SHA384, TLS13_CHACHA20_POLY1305_SHA256,
-};
+use rustls::crypto::ring::cipher_suite as ring;
 use rustls::version::{TLS12, TLS13};
+use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 
 use super::tls_error::TlsError;
 use crate::common::config::{TlsSettings, TlsSide};
@@ -29,23 +23,17 @@ pub(super) struct Offer {
 
 /// All suites, in the order of `X509Util.getDefaultCipherSuites`. Java's defaults have no ChaCha20
 /// for TLS 1.2.
-static SUITES: [(&str, &SupportedCipherSuite); 9] = [
-    ("TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", &TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256),
-    ("TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", &TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256),
-    ("TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", &TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384),
-    ("TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384", &TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384),
-    ("TLS_AES_256_GCM_SHA384", &TLS13_AES_256_GCM_SHA384),
-    ("TLS_AES_128_GCM_SHA256", &TLS13_AES_128_GCM_SHA256),
-    ("TLS_CHACHA20_POLY1305_SHA256", &TLS13_CHACHA20_POLY1305_SHA256),
-    (
-        "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256",
-        &TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
-    ),
-    ("TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256", &TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256),
+static SUITES: [&SupportedCipherSuite; 9] = [
+    &ring::TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
+    &ring::TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
+    &ring::TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
+    &ring::TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
+    &ring::TLS13_AES_256_GCM_SHA384,
+    &ring::TLS13_AES_128_GCM_SHA256,
+    &ring::TLS13_CHACHA20_POLY1305_SHA256,
+    &ring::TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
+    &ring::TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 ];
-
-static VERSIONS: [(&str, &SupportedProtocolVersion); 2] =
-    [("TLSv1.3", &TLS13), ("TLSv1.2", &TLS12)];
 
 impl Offer {
     /// The versions and suites that the options name.
@@ -53,27 +41,22 @@ impl Offer {
     /// Errors: none of them exists here, or no suite is for one of the versions.
     pub(super) fn new(settings: &TlsSettings) -> Result<Offer, TlsError> {
         let mut warnings = Vec::new();
-        let mut offer = Offer {
-            versions: versions(settings, &mut warnings)?,
-            suites: match &settings.ciphersuites {
-                None => SUITES.iter().map(|(_, suite)| **suite).collect(),
-                Some(names) => {
-                    let found = choose(settings, "ciphersuites", names, &SUITES, &mut warnings)?;
-                    found.into_iter().copied().collect()
-                }
-            },
-            warnings,
+        let mut versions = versions(settings, &mut warnings)?;
+        let name =
+            |suite: &SupportedCipherSuite| format!("{:?}", suite.suite()).replace("TLS13", "TLS");
+        let known = SUITES.map(|suite| (name(suite), *suite));
+        let mut suites = match &settings.ciphersuites {
+            None => SUITES.map(|suite| *suite).to_vec(),
+            Some(names) => choose(settings, "ciphersuites", names, &known, &mut warnings)?,
         };
-        offer
-            .versions
-            .retain(|version| offer.suites.iter().any(|suite| suite.version() == *version));
-        if offer.versions.is_empty() {
+        versions.retain(|version| suites.iter().any(|suite| suite.version() == *version));
+        if versions.is_empty() {
             let names = settings.ciphersuites.as_deref().unwrap_or_default();
             let why = "none of these cipher suites is for a version of TLS that the port takes";
             return Err(TlsError::of_value(settings, "ciphersuites", names, why));
         }
-        offer.suites.retain(|suite| offer.versions.contains(&suite.version()));
-        Ok(offer)
+        suites.retain(|suite| versions.contains(&suite.version()));
+        Ok(Offer { versions, suites, warnings })
     }
 }
 
@@ -82,7 +65,8 @@ fn versions(
     warnings: &mut Vec<String>,
 ) -> Result<Vec<&'static SupportedProtocolVersion>, TlsError> {
     if let Some(names) = &settings.enabled_protocols {
-        return choose(settings, "enabledProtocols", names, &VERSIONS, warnings);
+        let known = [("TLSv1.3".to_owned(), &TLS13), ("TLSv1.2".to_owned(), &TLS12)];
+        return choose(settings, "enabledProtocols", names, &known, warnings);
     }
     match (settings.protocol.as_deref().unwrap_or("TLS"), settings.side) {
         // Compat: the port for clients takes the version of this name only. The ports between
@@ -100,13 +84,13 @@ fn versions(
 
 /// The entries that a comma list names, in its order. Unknown names become a warning, unless there
 /// are no others.
-fn choose<T: ?Sized>(
+fn choose<T: Copy>(
     settings: &TlsSettings,
     key: &str,
     names: &str,
-    known: &'static [(&str, &'static T)],
+    known: &[(String, T)],
     warnings: &mut Vec<String>,
-) -> Result<Vec<&'static T>, TlsError> {
+) -> Result<Vec<T>, TlsError> {
     let mut found = Vec::new();
     let mut missing = Vec::new();
     for name in names.split(',').map(str::trim).filter(|name| !name.is_empty()) {
@@ -116,7 +100,7 @@ fn choose<T: ?Sized>(
         }
     }
     if found.is_empty() {
-        let known: Vec<&str> = known.iter().map(|(name, _)| *name).collect();
+        let known: Vec<&str> = known.iter().map(|(name, _)| name.as_str()).collect();
         let why = format!("this server has none of these; it has {}", known.join(", "));
         return Err(TlsError::of_value(settings, key, names, why));
     }
@@ -195,7 +179,10 @@ mod tests {
         let mut settings = TlsSettings::new(TlsSide::Client);
         settings.ciphersuites = Some("TLS_CHACHA20_POLY1305_SHA256,TLS_AES_128_GCM_SHA256".into());
         let offer = Offer::new(&settings).unwrap();
-        assert_eq!(offer.suites, [TLS13_CHACHA20_POLY1305_SHA256, TLS13_AES_128_GCM_SHA256]);
+        assert_eq!(
+            offer.suites,
+            [ring::TLS13_CHACHA20_POLY1305_SHA256, ring::TLS13_AES_128_GCM_SHA256]
+        );
         assert!(offer.warnings.is_empty());
     }
 }

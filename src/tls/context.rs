@@ -69,7 +69,11 @@ impl TlsContext {
     }
 
     fn load_for(settings: &TlsSettings, accepts: bool) -> Result<TlsContext, TlsError> {
-        refuse_unsupported(settings)?;
+        if let Some(class) = &settings.context_supplier_class {
+            let why =
+                "this server runs no Java classes; set keyStore.location and trustStore.location";
+            return Err(TlsError::of_value(settings, "context.supplier.class", class, why));
+        }
         let seen = file_states(settings);
         let offer = Offer::new(settings)?;
         offer.warnings.iter().for_each(|warning| warn!("{warning}"));
@@ -216,15 +220,6 @@ impl TlsContext {
     fn checks_hosts(&self) -> bool {
         self.settings.side == TlsSide::Client || !self.settings.fips_mode
     }
-}
-
-/// Refuses options whose effect would be missing.
-fn refuse_unsupported(settings: &TlsSettings) -> Result<(), TlsError> {
-    if let Some(class) = &settings.context_supplier_class {
-        let why = "this server runs no Java classes; set keyStore.location and trustStore.location";
-        return Err(TlsError::of_value(settings, "context.supplier.class", class, why));
-    }
-    Ok(())
 }
 
 fn start_revocation_checker(

@@ -23,25 +23,20 @@ pub(super) const ADDRESS: u8 = 0x87;
 
 /// Whether the certificate is for this address.
 pub(super) fn is_for_address(certificate: &PeerCertificate<'_>, address: IpAddr) -> bool {
-    match subject_names(certificate) {
-        None => false,
-        Some(names) if names.is_empty() => {
-            is_for_common_name(certificate, &InetAddress::from(address).to_string())
-        }
-        Some(names) => names.contains(&SubjectName::Address(Some(address.to_canonical()))),
-    }
+    let wanted = SubjectName::Address(Some(address.to_canonical()));
+    is_for(certificate, &InetAddress::from(address).to_string(), |name| *name == wanted)
 }
 
 /// Whether the certificate is for the host of this name.
 pub(super) fn is_for_name(certificate: &PeerCertificate<'_>, host: &str) -> bool {
-    match subject_names(certificate) {
-        None => false,
-        Some(names) if names.is_empty() => is_for_common_name(certificate, host),
-        Some(names) => names.iter().any(|name| match name {
-            SubjectName::Dns(name) => matches(host, name),
-            SubjectName::Address(_) => false,
-        }),
-    }
+    is_for(certificate, host, |name| matches!(name, SubjectName::Dns(name) if matches(host, name)))
+}
+
+fn is_for(owner: &PeerCertificate<'_>, host: &str, fits: impl Fn(&SubjectName) -> bool) -> bool {
+    subject_names(owner).is_some_and(|names| match names.is_empty() {
+        true => common_name(owner.subject).is_some_and(|name| matches(host, &name)),
+        false => names.iter().any(fits),
+    })
 }
 
 /// The hosts that the certificate is for, for a log line.
@@ -74,10 +69,6 @@ fn address(bytes: &[u8]) -> Option<IpAddr> {
         Ok(bytes) => Some(bytes.into()),
         Err(_) => Some(Ipv6Addr::from(<[u8; 16]>::try_from(bytes).ok()?).to_canonical()),
     }
-}
-
-fn is_for_common_name(certificate: &PeerCertificate<'_>, host: &str) -> bool {
-    common_name(certificate.subject).is_some_and(|name| matches(host, &name))
 }
 
 /// `matchIdentityStrict`: one `*` anywhere in `identity` stands for any text without a dot, also for

@@ -34,17 +34,11 @@ pub(super) fn read_keys(
     file: &[u8],
     password: &str,
 ) -> Result<Vec<Result<KeyEntry, StoreProblem>>, StoreProblem> {
-    let open = |encrypted, chain| {
+    let open = |(encrypted, chain)| {
         let key = PKey::private_key_from_pkcs8(&decrypt_key(encrypted, &utf16(password))?);
         KeyEntry::new(key.map_err(|_| StoreProblem::Damaged("no private key in PKCS#8"))?, chain)
     };
-    let entries = read_entries(file, password)?.into_iter();
-    Ok(entries
-        .filter_map(|entry| match entry {
-            Entry::Key { encrypted, chain } => Some(open(encrypted, chain)),
-            Entry::Trusted(_) => None,
-        })
-        .collect())
+    Ok(read_entries(file, password)?.keys.into_iter().map(open).collect())
 }
 
 /// The trusted certificates of the file. The certificates of private keys are not trusted.
@@ -52,23 +46,18 @@ pub(super) fn read_trusted(
     file: &[u8],
     password: &str,
 ) -> Result<Vec<CertificateDer<'static>>, StoreProblem> {
-    let entries = read_entries(file, password)?.into_iter();
-    Ok(entries
-        .filter_map(|entry| match entry {
-            Entry::Trusted(certificate) => Some(certificate),
-            Entry::Key { .. } => None,
-        })
-        .collect())
+    Ok(read_entries(file, password)?.trusted)
 }
 
-enum Entry<'a> {
-    Key { encrypted: &'a [u8], chain: Vec<CertificateDer<'static>> },
-    Trusted(CertificateDer<'static>),
+#[derive(Default)]
+struct Entries<'a> {
+    /// Each is encrypted, and has its chain.
+    keys: Vec<(&'a [u8], Vec<CertificateDer<'static>>)>,
+    trusted: Vec<CertificateDer<'static>>,
 }
 
-fn read_entries<'a>(file: &'a [u8], password: &str) -> Result<Vec<Entry<'a>>, StoreProblem> {
-    let body_bytes = file.len().checked_sub(HASH_BYTES).ok_or(TRUNCATED)?;
-    let (body, hash) = file.split_at_checked(body_bytes).ok_or(TRUNCATED)?;
+fn read_entries<'a>(file: &'a [u8], password: &str) -> Result<Entries<'a>, StoreProblem> {
+    let (body, hash) = file.split_last_chunk::<HASH_BYTES>().ok_or(TRUNCATED)?;
     let password = utf16(password);
     let expected = Sha1::new()
         .chain_update(password)
@@ -80,29 +69,24 @@ fn read_entries<'a>(file: &'a [u8], password: &str) -> Result<Vec<Entry<'a>>, St
     }
     let mut reader = Reader(body);
     let is_jks = reader.take(MAGIC.len())? == MAGIC;
-    let version = reader.number()?;
+    let version = reader.number(4)?;
     if !is_jks || !(1..=2).contains(&version) {
         return Err(StoreProblem::Damaged("neither version 1 nor 2 of JKS"));
     }
-    let count = reader.number()?;
-    let mut entries = Vec::new();
-    for _ in 0..count {
-        let tag = reader.number()?;
-        let _alias = reader.short_text()?;
+    let mut entries = Entries::default();
+    for _ in 0..reader.number(4)? {
+        let tag = reader.number(4)?;
+        let _alias = reader.text(2)?;
         let _created = reader.take(8)?;
-        entries.push(match tag {
+        match tag {
             1 => {
-                let encrypted = reader.long_text()?;
-                let count = reader.number()?;
-                let mut chain = Vec::new();
-                for _ in 0..count {
-                    chain.push(reader.certificate(version)?);
-                }
-                Entry::Key { encrypted, chain }
+                let encrypted = reader.text(4)?;
+                let chain = (0..reader.number(4)?).map(|_| reader.certificate(version));
+                entries.keys.push((encrypted, chain.collect::<Result<_, _>>()?));
             }
-            2 => Entry::Trusted(reader.certificate(version)?),
+            2 => entries.trusted.push(reader.certificate(version)?),
             _ => return Err(StoreProblem::Damaged("an entry of an unknown kind")),
-        });
+        }
     }
     Ok(entries)
 }
@@ -144,33 +128,23 @@ struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
     fn take(&mut self, count: usize) -> Result<&'a [u8], StoreProblem> {
-        let (taken, rest) = self.0.split_at_checked(count).ok_or(TRUNCATED)?;
-        self.0 = rest;
-        Ok(taken)
+        self.0.split_off(..count).ok_or(TRUNCATED)
     }
 
-    fn number(&mut self) -> Result<u32, StoreProblem> {
-        let (bytes, rest) = self.0.split_first_chunk().ok_or(TRUNCATED)?;
-        self.0 = rest;
-        Ok(u32::from_be_bytes(*bytes))
+    fn number(&mut self, bytes: usize) -> Result<usize, StoreProblem> {
+        Ok(self.take(bytes)?.iter().fold(0, |number, byte| number << 8 | usize::from(*byte)))
     }
 
-    fn short_text(&mut self) -> Result<&'a [u8], StoreProblem> {
-        let (bytes, rest) = self.0.split_first_chunk().ok_or(TRUNCATED)?;
-        self.0 = rest;
-        self.take(usize::from(u16::from_be_bytes(*bytes)))
+    /// Bytes after their number, which has `length_bytes`.
+    fn text(&mut self, length_bytes: usize) -> Result<&'a [u8], StoreProblem> {
+        self.number(length_bytes).and_then(|count| self.take(count))
     }
 
-    fn long_text(&mut self) -> Result<&'a [u8], StoreProblem> {
-        let count = self.number()?;
-        self.take(usize::try_from(count).unwrap_or(usize::MAX))
-    }
-
-    fn certificate(&mut self, version: u32) -> Result<CertificateDer<'static>, StoreProblem> {
+    fn certificate(&mut self, version: usize) -> Result<CertificateDer<'static>, StoreProblem> {
         if version == 2 {
-            let _type = self.short_text()?;
+            let _type = self.text(2)?;
         }
-        let certificate = self.long_text()?;
+        let certificate = self.text(4)?;
         PeerCertificate::read(certificate).ok_or(StoreProblem::Damaged("no X.509 certificate"))?;
         Ok(CertificateDer::from(certificate.to_vec()))
     }

@@ -3,8 +3,7 @@
 //! Unlike Java's it takes all kinds of private keys that OpenSSL writes.
 
 use base64::Engine;
-use base64::alphabet::STANDARD;
-use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use base64::prelude::BASE64_STANDARD_NO_PAD;
 use openssl::pkey::{PKey, Private};
 use rustls::pki_types::CertificateDer;
 
@@ -87,10 +86,8 @@ impl Block {
     }
 
     fn decode(&self) -> Result<Vec<u8>, StoreProblem> {
-        let padding = DecodePaddingMode::Indifferent;
-        let config = GeneralPurposeConfig::new().with_decode_padding_mode(padding);
         let text: String = self.body.split_whitespace().collect();
-        let bytes = GeneralPurpose::new(&STANDARD, config).decode(text);
+        let bytes = BASE64_STANDARD_NO_PAD.decode(text.trim_end_matches('='));
         bytes.map_err(|_| StoreProblem::Damaged("a block of PEM is not in base 64"))
     }
 }

@@ -18,6 +18,7 @@ use openssl_sys::{self as ffi, OPENSSL_STACK};
 use rustls::pki_types::CertificateDer;
 
 use super::key_entry::KeyEntry;
+use super::refusal::is_named_issuer;
 use super::store_problem::{StoreProblem, check_iterations};
 
 /// The attribute with which `keytool` marks a trusted certificate.
@@ -100,7 +101,7 @@ fn chain<'a>(own: &'a X509, all: &[&'a X509]) -> Vec<&'a X509> {
     loop {
         let last = chain[chain.len() - 1];
         let is_issuer = |issuer: &&X509| {
-            issuer.subject_name().try_cmp(last.issuer_name()).is_ok_and(|order| order.is_eq())
+            is_named_issuer(issuer, last)
                 && issuer.public_key().and_then(|key| last.verify(&key)).unwrap_or(false)
         };
         match all.iter().copied().find(is_issuer).filter(|issuer| !chain.contains(issuer)) {

@@ -86,7 +86,7 @@ impl RevocationChecker {
         let status = self.cache.get(&sources, deadline, end);
         let status = status.map_err(|why| unknown(format!("its CRL cannot be had: {why}")))?;
         let Status::Crl(crl) = &*status else { unreachable!("the sources are those of a CRL") };
-        validate(std::slice::from_ref(certificate), issuer, Some(crl)).map(drop)
+        validate(certificate, &[], issuer, Some(crl)).map(drop)
     }
 
     fn check_ocsp(

@@ -89,10 +89,6 @@ impl TrustManager {
     /// Whether `shown` is trusted now, if its owner uses it for this purpose. `others` are
     /// certificates that it has sent as well. Returns the path from `shown` to a trusted certificate.
     /// The caller checks revocation.
-    #[expect(
-        clippy::indexing_slicing,
-        reason = "a chain begins with the certificate that was shown"
-    )]
     pub(super) fn check(
         &self,
         shown: &CertificateDer<'_>,
@@ -103,19 +99,19 @@ impl TrustManager {
             return Err(Refusal::Unfit(format!("its chain is longer than {CHAIN_LENGTH_MAX}")));
         }
         let fields = PeerCertificate::read(shown).ok_or(Refusal::Malformed)?;
-        let encoded = || std::iter::once(&**shown).chain(others.iter().map(|der| &**der));
-        let mut chain = encoded().map(|der| self.parse(der)).collect::<Result<Vec<_>, _>>()?;
-        path_rules::check_key(&chain[0]).map_err(Refusal::Unfit)?;
+        let own = self.parse(shown)?;
+        let sent = others.iter().map(|der| self.parse(der)).collect::<Result<Vec<_>, _>>()?;
+        path_rules::check_key(&own).map_err(Refusal::Unfit)?;
         if self.trusted.iter().any(|trusted| trusted.der == *shown) {
-            chain.truncate(1);
-            return Ok(chain);
+            return Ok(vec![own]);
         }
-        let path = self.find_path(&chain)?;
+        let path = self.find_path(&own, &sent)?;
         if let Some(why) = fields.forbids(purpose) {
             return Err(Refusal::Unfit(why.to_owned()));
         }
         let mut parsed = self.parsed.lock();
-        for (der, certificate) in encoded().zip(chain).filter(|(_, one)| path.contains(one)) {
+        let chain = others.iter().map(|der| &**der).zip(sent).chain([(&**shown, own)]);
+        for (der, certificate) in chain.filter(|(_, one)| path.contains(one)) {
             if !parsed.contains_key(der) {
                 if parsed.len() >= PARSED_MAX {
                     parsed.clear();
@@ -127,18 +123,14 @@ impl TrustManager {
     }
 
     /// Tries each trusted certificate that the chain names. OpenSSL would try only the first of a name.
-    #[expect(
-        clippy::indexing_slicing,
-        reason = "a chain begins with the certificate that was shown"
-    )]
-    fn find_path(&self, chain: &[X509]) -> Result<Vec<X509>, Refusal> {
-        let last = &chain[chain.len() - 1];
+    fn find_path(&self, own: &X509, others: &[X509]) -> Result<Vec<X509>, Refusal> {
+        let last = others.last().unwrap_or(own);
         let mut refusal = Refusal::UnknownIssuer(shown_name(last.issuer_name()));
         for anchor in &self.trusted {
-            if !chain.iter().any(|one| is_named_issuer(&anchor.certificate, one)) {
+            if !others.iter().chain([own]).any(|one| is_named_issuer(&anchor.certificate, one)) {
                 continue;
             }
-            match anchor.path_from(chain) {
+            match anchor.path_from(own, others) {
                 Ok(path) => return Ok(path),
                 Err(other) if matches!(refusal, Refusal::UnknownIssuer(_)) => refusal = other,
                 Err(_) => {}
@@ -149,13 +141,9 @@ impl TrustManager {
 }
 
 impl Trusted {
-    #[expect(
-        clippy::indexing_slicing,
-        reason = "a chain begins with the certificate that was shown"
-    )]
-    fn path_from(&self, chain: &[X509]) -> Result<Vec<X509>, Refusal> {
-        let (own, anchor) = (&chain[0], &self.certificate);
-        let path = match validate(chain, anchor, None) {
+    fn path_from(&self, own: &X509, others: &[X509]) -> Result<Vec<X509>, Refusal> {
+        let anchor = &self.certificate;
+        let path = match validate(own, others, anchor, None) {
             // OpenSSL takes a certificate with the subject of its CA for a self-signed one.
             Err(Refusal::UnknownIssuer(_))
                 if own.subject_name().try_cmp(own.issuer_name())?.is_eq()
@@ -163,7 +151,7 @@ impl Trusted {
                     && !self.has_name_constraints
                     && own.verify(&*anchor.public_key()?).unwrap_or(false) =>
             {
-                validate(&chain[..1], own, None).map(|_| vec![own.clone(), anchor.clone()])
+                validate(own, &[], own, None).map(|_| vec![own.clone(), anchor.clone()])
             }
             path => path,
         }?;
@@ -175,16 +163,16 @@ impl Trusted {
     }
 }
 
-/// Lets OpenSSL build and validate a path from the first certificate of `chain` to `anchor`.
-#[expect(clippy::indexing_slicing, reason = "a chain begins with the certificate that was shown")]
+/// Lets OpenSSL build and validate a path from `own` to `anchor`, with any of `sent`.
 pub(super) fn validate(
-    chain: &[X509],
+    own: &X509,
+    sent: &[X509],
     anchor: &X509,
     crl: Option<&X509CrlRef>,
 ) -> Result<Vec<X509>, Refusal> {
     let (store, mut others) = (library::store(anchor, crl)?, Stack::new()?);
-    chain[1..].iter().try_for_each(|other| others.push(other.clone()))?;
-    X509StoreContext::new()?.init(&store, &chain[0], &others, |context| {
+    sent.iter().try_for_each(|other| others.push(other.clone()))?;
+    X509StoreContext::new()?.init(&store, own, &others, |context| {
         let is_valid = context.verify_cert()?;
         let path: Vec<X509> =
             context.chain().into_iter().flatten().map(ToOwned::to_owned).collect();
@@ -193,7 +181,7 @@ pub(super) fn validate(
         }
         drop(openssl::error::ErrorStack::get()); // The context has the reason.
         let depth = context.error_depth() as usize;
-        let (depth, culprit) = path.get(depth).map_or((0, &chain[0]), |found| (depth, found));
+        let (depth, culprit) = path.get(depth).map_or((0, own), |found| (depth, found));
         let refusal = match context.error().as_raw() {
             // These rules name the algorithm or the extension, which OpenSSL does not.
             openssl_sys::X509_V_ERR_CA_MD_TOO_WEAK
