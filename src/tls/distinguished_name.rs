@@ -9,6 +9,7 @@ use std::fmt::Write as _;
 use rustls::pki_types::CertificateDer;
 
 use super::der::{DerReader, Element, OBJECT_IDENTIFIER, SEQUENCE, SET};
+use super::library::object_id;
 use super::peer_certificate::{PeerCertificate, elements};
 
 /// The name of the certificate's owner: `CN=alice,O=Example`. `None` if the certificate cannot be
@@ -21,8 +22,7 @@ pub fn subject_name(certificate: &CertificateDer<'_>) -> Option<String> {
 
 /// One part of a name, such as `CN=alice`.
 struct Attribute<'a> {
-    /// The content of the object id.
-    kind: &'a [u8],
+    kind: Element<'a>,
     value: Element<'a>,
 }
 
@@ -67,7 +67,7 @@ pub(super) fn name_text(name: Element<'_>) -> Option<String> {
 pub(super) fn common_name(name: Element<'_>) -> Option<String> {
     let parts = parts(name)?;
     let mut attributes = parts.iter().rev().flatten();
-    let found = attributes.find(|attribute| attribute.kind == COMMON_NAME)?;
+    let found = attributes.find(|attribute| attribute.kind.content == COMMON_NAME)?;
     value_text(found.value)
 }
 
@@ -85,16 +85,16 @@ impl<'a> Attribute<'a> {
     fn read(element: Element<'a>) -> Option<Attribute<'a>> {
         let mut fields = DerReader::new(element.whole).inside(SEQUENCE)?;
         let attribute =
-            Attribute { kind: fields.content(OBJECT_IDENTIFIER)?, value: fields.next()? };
+            Attribute { kind: fields.next_if(OBJECT_IDENTIFIER)?, value: fields.next()? };
         fields.is_empty().then_some(attribute)
     }
 }
 
 fn write_attribute(attribute: &Attribute<'_>, text: &mut String) -> Option<()> {
-    let keyword = KEYWORDS.iter().find(|(kind, _)| *kind == attribute.kind);
+    let keyword = KEYWORDS.iter().find(|(kind, _)| *kind == attribute.kind.content);
     match keyword {
         Some((_, keyword)) => text.push_str(keyword),
-        None => text.push_str(&object_id(attribute.kind)?),
+        None => text.push_str(&object_id(attribute.kind.whole)?),
     }
     text.push('=');
     match value_text(attribute.value).filter(|_| keyword.is_some()) {
@@ -107,31 +107,6 @@ fn write_attribute(attribute: &Attribute<'_>, text: &mut String) -> Option<()> {
         }
     }
     Some(())
-}
-
-/// `1.2.840.113549.1.9.1`. `None` if a number has more than 128 bits.
-pub(super) fn object_id(content: &[u8]) -> Option<String> {
-    let mut text = String::new();
-    let mut number: u128 = 0;
-    let mut is_first = true;
-    if content.last().is_none_or(|byte| byte & 0x80 != 0) {
-        return None;
-    }
-    for byte in content {
-        number = number.checked_mul(128)? | u128::from(byte & 0x7f);
-        if byte & 0x80 != 0 {
-            continue;
-        }
-        let _ = if is_first {
-            // The first two numbers are encoded as one.
-            let first = (number / 40).min(2);
-            write!(text, "{first}.{}", number - first * 40)
-        } else {
-            write!(text, ".{number}")
-        };
-        (number, is_first) = (0, false);
-    }
-    Some(text)
 }
 
 /// The text of a value. `None` for the types that Java prints in hexadecimal.

@@ -2,13 +2,12 @@
 //! validation. Every use of the library begins with [`init`].
 #![expect(unsafe_code, reason = "functions of OpenSSL without a safe wrapper")]
 
-use std::ffi::{c_int, c_void};
+use std::ffi::{CStr, c_int, c_long, c_void};
 use std::ptr;
 use std::sync::LazyLock;
 
 use foreign_types::{ForeignType, ForeignTypeRef};
 use openssl::error::ErrorStack;
-use openssl::nid::Nid;
 use openssl::provider::Provider;
 use openssl::x509::store::{X509Store, X509StoreBuilder};
 use openssl::x509::verify::{X509VerifyFlags, X509VerifyParam};
@@ -25,11 +24,12 @@ unsafe extern "C" {
     fn OPENSSL_init_crypto(options: u64, settings: *const c_void) -> c_int;
     fn X509_STORE_set_verify_cb(store: *mut ffi::X509_STORE, callback: VerifyCallback);
     fn X509_STORE_add_crl(store: *mut ffi::X509_STORE, crl: *mut ffi::X509_CRL) -> c_int;
-    fn X509_CRL_get_signature_nid(crl: *const ffi::X509_CRL) -> c_int;
     fn X509_VERIFY_PARAM_add0_policy(
         parameters: *mut ffi::X509_VERIFY_PARAM,
         policy: *mut ffi::ASN1_OBJECT,
     ) -> c_int;
+    fn d2i_ASN1_OBJECT(old: *mut c_void, der: &mut *const u8, len: c_long)
+    -> *mut ffi::ASN1_OBJECT;
     fn OBJ_nid2obj(nid: c_int) -> *mut ffi::ASN1_OBJECT;
 }
 
@@ -80,10 +80,26 @@ pub(super) fn store(anchor: &X509, crl: Option<&X509CrlRef>) -> Result<X509Store
     Ok(store.build())
 }
 
-/// The algorithm with which a CRL is signed.
-pub(super) fn crl_signature(crl: &X509CrlRef) -> Nid {
+/// Whether a CRL holds only the changes since another one. OpenSSL would take it for a whole one.
+pub(super) fn is_delta(crl: &X509CrlRef) -> bool {
     // SAFETY: the CRL is alive, and is only read.
-    Nid::from_raw(unsafe { X509_CRL_get_signature_nid(crl.as_ptr()) })
+    unsafe { ffi::X509_CRL_get_ext_by_NID(crl.as_ptr(), ffi::NID_delta_crl, -1) >= 0 }
+}
+
+/// `1.2.840.113549.1.9.1`, from an object identifier with tag and length. `None` if it is malformed.
+pub(super) fn object_id(der: &[u8]) -> Option<String> {
+    init();
+    let (length, mut text) = (der.len().try_into().ok()?, [0_u8; 1024]);
+    // SAFETY: both lengths are those of their buffers. The object is ours, and may be null.
+    let needed = unsafe {
+        let object = d2i_ASN1_OBJECT(ptr::null_mut(), &mut der.as_ptr(), length);
+        let needed = ffi::OBJ_obj2txt(text.as_mut_ptr().cast(), 1024, object, 1);
+        ffi::ASN1_OBJECT_free(object);
+        needed
+    };
+    drop(ErrorStack::get());
+    let text = CStr::from_bytes_until_nul(&text).ok()?.to_str().ok()?;
+    (1..1024).contains(&needed).then(|| text.to_owned())
 }
 
 /// Returns 1 if path validation may go on after a step.
@@ -106,7 +122,9 @@ fn is_forgiven(context: &X509StoreContextRef) -> bool {
             depth > 0 && context.chain().is_some_and(|path| path.len() == depth + 1)
         }
         // `revocation` checks these, with the JDK's clock skew and its exception for anchors.
-        ffi::X509_V_ERR_CRL_NOT_YET_VALID | ffi::X509_V_ERR_KEYUSAGE_NO_CRL_SIGN => true,
+        ffi::X509_V_ERR_CRL_NOT_YET_VALID
+        | ffi::X509_V_ERR_CRL_HAS_EXPIRED
+        | ffi::X509_V_ERR_KEYUSAGE_NO_CRL_SIGN => true,
         _ => false,
     }
 }

@@ -3,12 +3,14 @@
 
 use std::net::IpAddr;
 
+use openssl::asn1::Asn1Object;
 use openssl::nid::Nid;
 use openssl::x509::{X509, X509Ref};
 
 use super::der::{DerReader, Element, OBJECT_IDENTIFIER, SEQUENCE, context};
-use super::distinguished_name::{common_name, object_id};
+use super::distinguished_name::common_name;
 use super::host_names::{ADDRESS, DNS};
+use super::library::object_id;
 use super::peer_certificate::{PeerCertificate, elements};
 use super::refusal::Refusal;
 use super::signatures::KeyKind;
@@ -19,17 +21,8 @@ const POLICIES: &[u8] = &[0x55, 0x1d, 32];
 /// constraints, policies, their mappings and constraints, extended usage, inhibitAnyPolicy.
 const UNDERSTOOD: [u8; 9] = [15, 17, 19, 30, 32, 33, 36, 37, 54];
 
-const SIGNATURES: [Nid; 9] = [
-    Nid::SHA256WITHRSAENCRYPTION,
-    Nid::SHA384WITHRSAENCRYPTION,
-    Nid::SHA512WITHRSAENCRYPTION,
-    Nid::RSASSAPSS,
-    Nid::ECDSA_WITH_SHA256,
-    Nid::ECDSA_WITH_SHA384,
-    Nid::ECDSA_WITH_SHA512,
-    Nid::from_raw(openssl_sys::NID_ED25519),
-    Nid::from_raw(openssl_sys::NID_ED448),
-];
+const URI: u8 = 0x86;
+const HASHES: [Nid; 3] = [Nid::SHA256, Nid::SHA384, Nid::SHA512];
 
 /// Checks a path from the other side's certificate to the trust anchor.
 #[expect(clippy::indexing_slicing, reason = "there are fields for each certificate of the path")]
@@ -40,7 +33,7 @@ pub(super) fn check(path: &[X509]) -> Result<(), Refusal> {
     let anchor = path.len() - 1;
     for (depth, certificate) in path.iter().enumerate() {
         let checked = check_key(certificate).and_then(|()| match depth < anchor {
-            true => check_signature(certificate.signature_algorithm().object().nid())
+            true => check_signature(&encoded[depth], &[])
                 .and_then(|()| check_extensions(&fields[depth]))
                 .and_then(|()| check_common_name(&fields[depth], &fields[depth + 1..anchor])),
             false => Ok(()),
@@ -56,26 +49,43 @@ pub(super) fn check_key(certificate: &X509Ref) -> Result<(), String> {
     KeyKind::of(&key).map(drop)
 }
 
-/// Errors: why a certificate or CRL with this signature is not accepted.
-pub(super) fn check_signature(algorithm: Nid) -> Result<(), String> {
-    if SIGNATURES.contains(&algorithm) {
-        return Ok(());
-    }
-    Err(format!(
-        "it is signed with {}; accepted are RSA and ECDSA with SHA-256, SHA-384 or SHA-512, and EdDSA",
-        algorithm.long_name().unwrap_or("an unknown algorithm")
-    ))
+/// Errors: why the signature of a certificate, a CRL or an answer of OCSP is not accepted. `weak`
+/// are further hashes that will do, except with PSS.
+pub(super) fn check_signature(signed: &[u8], weak: &[Nid]) -> Result<(), String> {
+    let nid = |algorithm: &mut DerReader<'_>| {
+        Some(Asn1Object::from_str(&object_id(algorithm.next()?.whole)?).ok()?.nid())
+    };
+    let fields = DerReader::new(signed).inside(SEQUENCE);
+    let fields = fields.and_then(|mut all| all.next().and_then(|_| all.inside(SEQUENCE)));
+    let mut fields = fields.ok_or("its signature cannot be read")?;
+    let algorithm = nid(&mut fields).unwrap_or(Nid::UNDEF);
+    let is_accepted = match algorithm.as_raw() {
+        openssl_sys::NID_ED25519 | openssl_sys::NID_ED448 => true,
+        // The hash is the first parameter, and SHA-1 if that is missing.
+        openssl_sys::NID_rsassaPss => fields
+            .inside(SEQUENCE)
+            .and_then(|mut all| nid(&mut all.inside(context(0))?.inside(SEQUENCE)?))
+            .is_some_and(|hash| HASHES.contains(&hash)),
+        _ => algorithm
+            .signature_algorithms()
+            .is_some_and(|parts| HASHES.contains(&parts.digest) || weak.contains(&parts.digest)),
+    };
+    let name = algorithm.long_name().unwrap_or("an unknown algorithm");
+    let accepted = "RSA (also PSS) and ECDSA with SHA-256, SHA-384 or SHA-512, and EdDSA";
+    is_accepted
+        .then_some(())
+        .ok_or_else(|| format!("it is signed with {name}; accepted are {accepted}"))
 }
 
 fn check_extensions(certificate: &PeerCertificate<'_>) -> Result<(), String> {
     let mut has_critical_names = false;
     let mut seen = std::collections::BTreeSet::new();
     for extension in &certificate.extensions {
-        let name = || object_id(extension.id).unwrap_or_default();
-        if !seen.insert(extension.id) {
+        let name = || object_id(extension.id.whole).unwrap_or_default();
+        if !seen.insert(extension.id.content) {
             return Err(format!("it has the extension {} twice", name()));
         }
-        match extension.id {
+        match extension.id.content {
             _ if !extension.is_critical => {}
             POLICIES if has_qualifiers(extension.value) => {
                 return Err("its certificatePolicies are critical and have qualifiers".to_owned());
@@ -86,10 +96,19 @@ fn check_extensions(certificate: &PeerCertificate<'_>) -> Result<(), String> {
             _ => return Err(format!("it has an unknown extension that is critical: {}", name())),
         }
     }
+    let mut names = certificate.alternative_names().into_iter().flatten();
+    if has_critical_names && names.any(|name| name.tag == URI && !has_scheme(name.content)) {
+        return Err("its critical subjectAltName has a URI without a scheme".to_owned());
+    }
     if certificate.subject.content.is_empty() && !has_critical_names {
         return Err("it has neither a subject nor a critical subjectAltName".to_owned());
     }
     Ok(())
+}
+
+fn has_scheme(uri: &[u8]) -> bool {
+    let end = uri.iter().find(|byte| !byte.is_ascii_alphanumeric() && !b"+-.".contains(byte));
+    uri.first().is_some_and(u8::is_ascii_alphabetic) && end == Some(&b':')
 }
 
 fn has_qualifiers(policies: &[u8]) -> bool {
@@ -102,6 +121,7 @@ fn has_qualifiers(policies: &[u8]) -> bool {
 
 /// A common name stands in for a missing host name or address, so name constraints hold for it.
 /// OpenSSL applies them only to the first certificate, and only to a host name with a dot.
+/// `issuers` lacks the trusted certificate: Java ignores its constraints, and lets in `CN=alice`.
 fn check_common_name(
     certificate: &PeerCertificate<'_>,
     issuers: &[PeerCertificate<'_>],

@@ -14,8 +14,7 @@ pub(super) struct PeerCertificate<'a> {
 }
 
 pub(super) struct Extension<'a> {
-    /// The object identifier, without tag and length.
-    pub(super) id: &'a [u8],
+    pub(super) id: Element<'a>,
     pub(super) is_critical: bool,
     pub(super) value: &'a [u8],
 }
@@ -66,7 +65,7 @@ impl<'a> PeerCertificate<'a> {
 
     /// The content of an extension, if the certificate has it.
     pub(super) fn extension(&self, id: &[u8]) -> Option<&'a [u8]> {
-        self.extensions.iter().find(|extension| extension.id == id).map(|found| found.value)
+        self.extensions.iter().find(|extension| extension.id.content == id).map(|found| found.value)
     }
 
     /// Whether it says that it is a CA's, and that its key may sign certificates.
@@ -123,7 +122,7 @@ impl<'a> PeerCertificate<'a> {
 impl<'a> Extension<'a> {
     fn read(element: Element<'a>) -> Option<Extension<'a>> {
         let mut fields = DerReader::new(element.content);
-        let id = fields.content(OBJECT_IDENTIFIER)?;
+        let id = fields.next_if(OBJECT_IDENTIFIER)?;
         let is_critical = fields.content(BOOLEAN).is_some_and(|is_critical| is_critical != [0]);
         Some(Extension { id, is_critical, value: fields.content(OCTET_STRING)? })
     }

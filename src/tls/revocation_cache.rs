@@ -11,9 +11,11 @@ use std::time::{Duration, Instant};
 use std::{fmt, io};
 
 use log::{info, warn};
+use openssl::nid::Nid;
 use openssl::ocsp::{OcspBasicResponse, OcspResponse};
 use openssl::x509::X509Crl;
 
+use super::der::{DerReader, OCTET_STRING, SEQUENCE, context};
 use super::http_client::{self, Answer};
 use super::validity::moment;
 use super::{library, path_rules};
@@ -190,9 +192,13 @@ impl Fetched {
     fn crl(content: &[u8], modified: Option<String>) -> Result<Fetched, String> {
         let crl = X509Crl::from_der(content).or_else(|_| X509Crl::from_pem(content));
         let crl = crl.map_err(|_| "not a CRL in DER or PEM")?;
-        path_rules::check_signature(library::crl_signature(&crl))?;
-        let expires = crl.next_update().and_then(moment).ok_or("it has no nextUpdate")?;
-        let latest = wall_ms().0 + i64::from(CLOCK_SKEW_SECS) * 1000;
+        path_rules::check_signature(&crl.to_der().map_err(|_| "it cannot be read")?, &[])?;
+        if library::is_delta(&crl) {
+            return Err("it is a delta CRL, which lacks earlier revocations".to_owned());
+        }
+        let skew = i64::from(CLOCK_SKEW_SECS) * 1000;
+        let next = crl.next_update().and_then(moment).ok_or("it has no nextUpdate")?;
+        let (expires, latest) = (WallMs(next.0 + skew), wall_ms().0 + skew);
         if moment(crl.last_update()).is_none_or(|made| made.0 > latest) {
             return Err("its thisUpdate is in the future".to_owned());
         }
@@ -203,6 +209,12 @@ impl Fetched {
         let answer = OcspResponse::from_der(content).map_err(|_| "not an answer of OCSP")?;
         let failed = |_| format!("the responder answers with status {}", answer.status().as_raw());
         let status = Arc::new(Status::Ocsp(answer.basic().map_err(failed)?));
+        let signed = DerReader::new(content).inside(SEQUENCE).and_then(|mut fields| {
+            let mut body =
+                fields.next().and_then(|_| fields.inside(context(0)))?.inside(SEQUENCE)?;
+            body.next().and_then(|_| body.content(OCTET_STRING))
+        });
+        path_rules::check_signature(signed.ok_or("it is not in DER")?, &[Nid::SHA1, Nid::SHA224])?;
         Ok(Fetched { status, expires: WallMs(i64::MAX), modified: None })
     }
 }

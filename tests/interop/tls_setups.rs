@@ -9,7 +9,9 @@
 //! | `valid`, `invalid` | every handshake succeeds, or none |
 //! | `client`, `server` | only those in which the side that shows connects, or accepts |
 //! | `stricter:TEXT` | Java accepts it, we refuse it, and `check-config` says so |
-//! | `tls13:TEXT` | we take it in TLS 1.3 only, and `check-config` says so |
+//! | `fetched:TEXT` | the same for a fault in what is fetched, which `check-config` cannot see |
+//! | `laxer:TEXT` | Java refuses it at least the first time, and we accept it |
+//! | `tls13:TEXT` | Java takes it in both versions, we in TLS 1.3 only, and `check-config` says so |
 //! | `key:TEXT`, `trust:TEXT` | Java cannot use the key store, or the trust store, and we can |
 //! | `choice:TEXT` | Java does not always show the key that it would accept, and we do |
 //!
@@ -152,8 +154,12 @@ impl<'a> Setup<'a> {
             "invalid" => "nnnn nnnn nnnn nnnn",
             "client" => "ynyn ynyn ynyn ynyn",
             "server" => "nyny nyny nyny nyny",
-            "stricter" => "..yy nnnn .... nnnn",
-            "tls13" => "yy.. yy.. yy.. yy..",
+            // Java refuses some weak algorithms in TLS 1.3 too.
+            "stricter" if self.versions.contains("TLSv1.2") => "..yy nnnn .... nnnn",
+            "stricter" | "fetched" => "yyyy nnnn yyyy nnnn",
+            // A client's key of Ed448 works in TLS 1.2 too.
+            "tls13" => "yyyy yy.n yy.n yy.n",
+            "laxer" => "n... yyyy .... yyyy",
             "key" => "nnnn nnnn yyyy yyyy",
             "choice" => ".... .... yyyy yyyy",
             "trust" => "nnnn yyyy nnnn yyyy",
@@ -166,6 +172,9 @@ impl<'a> Setup<'a> {
             .all(|(want, have)| want == '.' || have == '.' || want == have)
         {
             return wrong(&format!("{found} instead of {expected}"));
+        }
+        if kind == "choice" && !found.contains('n') {
+            return wrong("Java always shows the right key");
         }
         let ours = |message: &&String| !message.starts_with("Java");
         if !self.reason.is_empty() && !messages.iter().filter(ours).any(|m| m.contains(self.reason))

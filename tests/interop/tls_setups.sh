@@ -126,6 +126,7 @@ for kind in rsa2560 rsa8192 pss ed25519 ed448; do signed $kind default valid '';
 signed rsa2048 sha1 'stricter:SHA-1 and SHA-224' 'signed with sha1WithRSA' -sha1
 signed ec256 sha1 'stricter:SHA-1 and SHA-224' 'signed with ecdsa-with-SHA1' -sha1
 signed ec256 sha224 'stricter:SHA-1 and SHA-224' 'signed with ecdsa-with-SHA224' -sha224
+signed rsa2048 pss-sha224 'stricter:SHA-1 and SHA-224' 'signed with rsassaPss' -sha224 -sigopt rsa_padding_mode:pss
 signed rsa2048 md5 invalid 'signed with md5WithRSA' -md5
 signed rsa2048 sha3 invalid 'signed with RSA-SHA3-256' -sha3-256
 signed rsa1024 default 'stricter:RSA keys below 2048 bits' 'has 1024 bits'
@@ -151,6 +152,8 @@ leaf unknown-critical root '1.2.3.4=critical,ASN1:NULL' invalid 'critical: 1.2.3
 leaf critical-crl-points root "crlDistributionPoints=critical,URI:$url/root.crl" invalid 'critical: 2.5.29.31'
 leaf critical-netscape root 'nsCertType=critical,client,server' invalid 'critical: 2.16.840.1.113730.1.1'
 subject=/ leaf no-subject root 'subjectAltName=critical,URI:spiffe://example.org/a' valid
+leaf uri-without-scheme root 'subjectAltName=URI:a/b:c' valid
+leaf critical-uri-without-scheme root 'subjectAltName=critical,URI:a/b:c' invalid 'without a scheme'
 subject=/ leaf no-name root 'subjectAltName=DNS:a.example.org' invalid 'neither a subject'
 subject='/O=Prüfung/CN=名前' leaf unicode root '' valid
 subject=/O=Test/CN=root leaf subject-of-its-ca root 'authorityKeyIdentifier=none' valid
@@ -218,6 +221,8 @@ leaf any-policy root 'certificatePolicies=critical,2.5.29.32.0' valid
 below ca-any-policy 'certificatePolicies=critical,2.5.29.32.0' '' valid
 leaf qualifiers root "certificatePolicies=$QUALIFIED" valid
 leaf critical-qualifiers root "certificatePolicies=critical,$QUALIFIED" invalid qualifiers
+leaf policy-twice root "$POLICY,1.2.3.5" 'stricter:names a policy twice' 'policy extension'
+leaf policy-malformed root 2.5.29.32=DER:0500 'stricter:names a policy twice' 'policy extension'
 below policy-kept "$REQUIRED\ninhibitAnyPolicy=critical,0" $POLICY valid
 below policy-missing "$REQUIRED" '' invalid policyConstraints
 below policy-missing-not-critical "$POLICY\npolicyConstraints=requireExplicitPolicy:0" '' invalid policyConstraints
@@ -244,9 +249,17 @@ subject='/CN=Alice Smith' leaf common-name-of-person dns-inside-ca '' valid
 subject=/CN=10.1.1.1 leaf common-address-inside ip-inside-ca '' valid
 subject=/CN=11.1.1.1 leaf common-address-outside ip-inside-ca '' invalid nameConstraints
 subject=/CN=a/emailAddress=a@other.org leaf subject-mail-outside mail-inside-ca '' invalid nameConstraints
+DOTTED='stricter:every common name with a dot'
+subject=/CN=svc_app.prod leaf common-name-of-service dns-inside-ca '' "$DOTTED" nameConstraints
+subject=/CN=zk_1.other.org leaf common-name-underscore dns-inside-ca '' "$DOTTED" nameConstraints
+subject=/CN=a.other.org/CN=b.example.org leaf common-names dns-inside-ca '' "$DOTTED" nameConstraints
 new_ca narrow narrow 'nameConstraints=critical,permitted;DNS:example.org'
 issue root-inside narrow "$CA\nsubjectAltName=DNS:a.example.org" && trust=narrow.crt setup root-inside valid
 trust=narrow.crt leaf root-outside narrow subjectAltName=DNS:a.other.org 'stricter:name constraints of a trusted' nameConstraints
+trust=narrow.crt subject=/CN=john.doe leaf root-dotted narrow '' 'stricter:name constraints of a trusted' nameConstraints
+for name in alice localhost '*.other.org' ::1; do
+  trust=narrow.crt subject=/CN=$name leaf "root-common-name-${name//[*:]/}" narrow '' valid
+done
 
 # Files.
 pem() { # NAME VERDICT COMMAND...
@@ -326,6 +339,20 @@ ca root -gencrl -crldays 9 -out pem.crl && listed crl-pem root pem valid
 crl old root -crl_lastupdate 200101000000Z -crl_nextupdate 210101000000Z && listed crl-expired root old invalid expired
 crl early root -crl_lastupdate "$(date -u -d '+2 days' +%y%m%d%H%M%SZ)" && listed crl-future root early invalid future
 crl skewed root -crl_lastupdate "$(date -u -d '+10 min' +%y%m%d%H%M%SZ)" && listed crl-skewed root skewed valid
+crl late root -crl_lastupdate 200101000000Z -crl_nextupdate "$(date -u -d '-2 min' +%y%m%d%H%M%SZ)" && listed crl-late root late valid
+crl pss-sha1 ca-rsa2048 -md sha1 -sigopt rsa_padding_mode:pss
+trust=ca-rsa2048.crt listed crl-pss-sha1 ca-rsa2048 pss-sha1 'fetched:in CRLs' 'signed with rsassaPss'
+crl pss ca-rsa2048 -sigopt rsa_padding_mode:pss && trust=ca-rsa2048.crt listed crl-pss ca-rsa2048 pss valid
+crl_extensions='2.5.29.27=critical,DER:020101\n2.5.29.20=DER:020102\nauthorityKeyIdentifier=keyid' crl delta root -crlexts e
+listed crl-delta root delta invalid 'delta CRL'
+before_whole() { # NAME FIRST_CRL VERDICT [REASON]
+  option=crl leaf "$1" root "crlDistributionPoints=URI:$url/$2.crl,URI:$url/$1.crl" "${@:3}"
+  [ "$3" != invalid ] || ca root -revoke "$1.crt"
+  crl "$1" root
+}
+before_whole crl-delta-then-good delta valid
+before_whole crl-delta-then-revoked delta invalid 'revoked by its issuer'
+before_whole crl-missing-then-good never-asked 'laxer:the first address of a CRL'
 scoped() { # NAME SCOPE VERDICT [REASON]
   crl_extensions="issuingDistributionPoint=critical,@s\n[s]\n$2" crl "$1" root -crlexts e
   listed "crl-$1" root "$1" "${@:3}"
@@ -333,13 +360,18 @@ scoped() { # NAME SCOPE VERDICT [REASON]
 scoped own-part "fullname=URI:$url/own-part.crl" valid
 scoped other-part "fullname=URI:$url/else.crl" invalid 'for other certificates'
 scoped only-cas onlyCA=TRUE invalid 'for other certificates'
+scoped only-users onlyuser=TRUE valid
+new_ca no-user root "crlDistributionPoints=URI:$url/only-users.crl" && crl no-user no-user
+listed crl-ca-among-users no-user no-user invalid 'for other certificates'
+scoped some-reasons onlysomereasons=keyCompromise invalid 'a partial one'
+for part in other-part only-cas some-reasons; do before_whole "crl-$part-then-revoked" $part invalid; done
 ca root -revoke crl-revoked.crt
 ca root -revoke lost.crt -crl_reason keyCompromise
 crl_extensions=authorityKeyIdentifier=keyid crl root root -crlexts e
 crl plain root && listed crl-without-extensions root plain valid
 
 # OCSP. The answers are made beforehand.
-asked() { # NAME STATUS SIGNER VERDICT [REASON]; more
+asked() { # NAME STATUS SIGNER VERDICT [REASON]; more, about, hash
   option=ocsp leaf "$1" root "authorityInfoAccess=OCSP;URI:$url/$1.ocsp\n${more:-}" "${@:4}"
   case $2 in
     away) return ;;
@@ -347,13 +379,18 @@ asked() { # NAME STATUS SIGNER VERDICT [REASON]; more
     revoked) ca root -revoke "$1.crt" ;;
   esac
   openssl ocsp -index root.index -CA root.crt -rsigner "$3.crt" -rkey "$3.key" -issuer root.crt \
-    -cert "${about:-$1}.crt" -no_nonce -noverify -ndays 1 -respout "$1.ocsp"
+    -cert "${about:-$1}.crt" -no_nonce -noverify -ndays 1 -rmd "${hash:-sha256}" -respout "$1.ocsp"
 }
 key=ec256 issue responder root "$LEAF\nextendedKeyUsage=OCSPSigning\nnoCheck=yes"
 key=ec256 issue foreign-responder other "$LEAF\nextendedKeyUsage=OCSPSigning\nnoCheck=yes"
 key=ec256 dates=$PAST issue expired-responder root "$LEAF\nextendedKeyUsage=OCSPSigning\nnoCheck=yes"
 asked ocsp-good good root valid
 asked ocsp-delegated good responder valid
+key=rsa2048 issue rsa-responder root "$LEAF\nextendedKeyUsage=OCSPSigning\nnoCheck=yes"
+key=ec256 issue sha1-responder root "$LEAF\nextendedKeyUsage=OCSPSigning\nnoCheck=yes" -sha1
+hash=sha1 asked ocsp-sha1 good rsa-responder valid
+hash=md5 asked ocsp-md5 good rsa-responder invalid 'signed with md5WithRSA'
+asked ocsp-by-sha1-responder good sha1-responder "fetched:an OCSP responder's certificate" 'OCSP responder is invalid'
 asked ocsp-revoked revoked root invalid 'revoked by its issuer'
 asked ocsp-unknown unknown root invalid 'does not know it'
 about=ocsp-good asked ocsp-about-another good root invalid 'does not know it'
