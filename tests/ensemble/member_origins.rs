@@ -192,6 +192,11 @@ fn check_apart(production: &Cluster, copy: &mut Cluster) {
 /// Starts a server that has to refuse. Returns its log.
 fn refusal(cluster: &mut Cluster, id: usize, code: i32) -> String {
     cluster.spawn(id);
+    await_refusal(cluster, id, code)
+}
+
+/// Waits for the end of a server that was started. Returns its log.
+fn await_refusal(cluster: &mut Cluster, id: usize, code: i32) -> String {
     let status = cluster.node_mut(id).await_end();
     assert_eq!(status.and_then(|status| status.code()), Some(code), "{}", cluster.report());
     cluster.node(id).log()
@@ -344,7 +349,7 @@ fn a_member_that_was_restored_alone_takes_nobody_back_when_it_is_elected() {
         [1, 2].into_iter().for_each(|id| cluster.spawn(id));
         cluster.node(1).await_log("and server 2 was not");
         cluster.spawn(3);
-        refusal(&mut cluster, 1, 3);
+        await_refusal(&mut cluster, 1, 3);
         cluster.await_serving(&[2, 3]);
         assert!(has(&cluster, 2, "/later") && has(&cluster, 3, "/later"));
         // A supervisor starts it again. The others have a higher epoch now.
@@ -362,7 +367,7 @@ fn empty_members_follow_a_restored_one_only_if_nobody_has_other_data() {
     [1, 2].into_iter().for_each(|id| cluster.spawn(id));
     cluster.node(1).await_log("and server 2 was not");
     cluster.spawn(3);
-    refusal(&mut cluster, 1, 3);
+    await_refusal(&mut cluster, 1, 3);
     assert!(has(&cluster, 2, "/later"));
 
     cluster.stop_all();
