@@ -5,6 +5,7 @@
 use std::fs;
 use std::net::TcpStream;
 use std::thread;
+use std::time::Duration;
 
 use zabkeeper::client::ClientError;
 use zabkeeper::proto::messages::ReconfigRequest;
@@ -19,6 +20,7 @@ use crate::scenarios::{
 };
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
 use crate::support::tracer::Tracer;
+use crate::support::wait_until;
 
 const IDS: [usize; 4] = [1, 2, 3, 4];
 /// Of the kind that is to lead.
@@ -143,8 +145,24 @@ fn die_while_it_changes(cluster: &mut Cluster, step: usize) {
         cluster.spawn(id);
     }
     drop(tracers);
-    cluster.await_serving(&IDS);
+    await_serving_beside_java(cluster);
     reconfigure(cluster, &IDS, &lines(cluster, &CORE));
+}
+
+/// A Java server that hears of newer members just as its election ends closes its election port, and
+/// opens it again only when it next looks for a leader. If it leads, nobody can join. So this restarts it.
+fn await_serving_beside_java(cluster: &mut Cluster) {
+    let all_serve = || IDS.iter().all(|id| cluster.node(*id).mode().is_some()).then_some(());
+    if wait_until(Duration::from_secs(15), all_serve).is_none() {
+        for id in IDS {
+            let node = cluster.node(id);
+            let is_closed = || TcpStream::connect(("127.0.0.1", node.election_port())).is_err();
+            if node.target() == J && node.mode().is_some() && is_closed() {
+                cluster.restart(id);
+            }
+        }
+    }
+    cluster.await_serving(&IDS);
 }
 
 fn two_clients_ask(cluster: &mut Cluster) {
