@@ -21,10 +21,22 @@ pub(super) fn suggest_key(wrong: &str) -> Option<&'static str> {
             && !is_pattern
             && !matches!(option.status, Status::Client | Status::Scripts)
     });
-    keys.map(|option| (distance(&lower, &option.key.to_lowercase()), option.key))
+    // Each character that only one of two words has takes a change. That rules most keys out cheaply.
+    let own = character_set(lower.iter().copied());
+    let is_close = |key: &str| {
+        let other = character_set(key.chars());
+        (own & !other).count_ones().max((other & !own).count_ones()) as usize <= distance_max
+    };
+    keys.filter(|option| is_close(option.key))
+        .map(|option| (distance(&lower, &option.key.to_lowercase()), option.key))
         .filter(|(distance, _)| *distance <= distance_max)
         .min()
         .map(|(_, key)| key)
+}
+
+/// A bit for each character, whatever its case. Those beyond ASCII share the last bit.
+fn character_set(word: impl Iterator<Item = char>) -> u128 {
+    word.fold(0, |set, c| set | (1 << u32::from(c.to_ascii_lowercase()).min(127)))
 }
 
 /// The number of characters to insert, remove, replace or swap with their neighbour.
