@@ -25,7 +25,7 @@ if [ -z "${ZOOCFGDIR:-}" ]; then
   fi
 fi
 
-# A text file as the binary reads it (src/common/text_file.rs): UTF-16 as UTF-8, no BOM, and LF for
+# A text file as the binary reads it (src/common/text/text_file.rs): UTF-16 as UTF-8, no BOM, and LF for
 # every line end.
 read_text() { # FILE
   local head

@@ -38,9 +38,9 @@ const TABLES: &[&str] = &[];
 
 /// The only files with unsafe code.
 const UNSAFE_ALLOWED: [&str; 7] = [
-    "src/common/allocator.rs",
-    "src/common/priority.rs",
-    "src/common/program_pages.rs",
+    "src/common/os/allocator.rs",
+    "src/common/os/priority.rs",
+    "src/common/os/program_pages.rs",
     "src/persistence/mapped_file.rs",
     "src/sasl/gssapi/library.rs",
     "src/tls/library.rs",
@@ -50,7 +50,7 @@ const UNSAFE_ALLOWED: [&str; 7] = [
 /// The files that may name a socket's type: the connection itself, a listener that reads first
 /// messages without waiting, and test tools, which measure or record TCP and do not need TLS.
 const SOCKETS_ALLOWED: [&str; 4] = [
-    "src/common/wire.rs",
+    "src/common/net/wire.rs",
     "src/quorum/election/listener.rs",
     "src/compare/recording/proxy.rs",
     "src/bench/",
@@ -410,7 +410,7 @@ fn unsafe_code_has_few_homes() {
     report("unsafe code outside its homes", &findings);
 }
 
-/// Everybody else has a `common::wire::Wire`, with or without TLS.
+/// Everybody else has a `common::net::wire::Wire`, with or without TLS.
 #[test]
 fn sockets_are_behind_the_connection_type() {
     let mut findings = Vec::new();
@@ -722,14 +722,14 @@ fn licence_expressions_are_understood() {
 const PURE: &[(&str, &[&str])] = &[
     (
         "src/quorum/verifier/",
-        &["common::config", "common::java_number", "common::properties", "proto"],
+        &["common::config", "common::text::java_number", "common::text::properties", "proto"],
     ),
     (
         "src/quorum/zab/",
         &[
             "common::config",
             "common::millis",
-            "common::net_utils::MultipleAddresses",
+            "common::net::net_utils::MultipleAddresses",
             "foldhash",
             "jute::Buffer",
             "proto",
@@ -740,10 +740,10 @@ const PURE: &[(&str, &[&str])] = &[
         "src/server/prep/",
         &[
             "auth",
-            "common::client_lines",
+            "common::log::client_lines",
             "common::config",
             "common::millis",
-            "common::notes",
+            "common::log::notes",
             "common::path_utils",
             "foldhash",
             "hashbrown",

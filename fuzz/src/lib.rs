@@ -19,7 +19,7 @@ use sha1::{Digest, Sha1};
 use zabkeeper::common::config::{
     Password, QuorumAuthSettings, QuorumSettings, SaslSettings, SystemProperties, parse_config,
 };
-use zabkeeper::common::wire::Wire;
+use zabkeeper::common::net::wire::Wire;
 use zabkeeper::http::{Request, Response, Service, serve_one};
 use zabkeeper::jute::{Input, Jute, Limits};
 use zabkeeper::persistence::disk::Disk;

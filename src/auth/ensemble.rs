@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use log::{info, warn};
 
 use super::{AuthContext, AuthenticationProvider, MatchValues, host_address};
-use crate::common::client_lines::Shown;
+use crate::common::log::client_lines::Shown;
 use crate::common::millis::ElapsedMs;
 use crate::common::time;
 use crate::metrics::ServerMetrics;

@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 use rustls::ClientConnection;
 
 use crate::common::config::{SaslSettings, SystemProperties, TlsSettings};
-use crate::common::inet_address::host_name;
-use crate::common::wire::Wire;
+use crate::common::net::inet_address::host_name;
+use crate::common::net::wire::Wire;
 use crate::sasl::digest_md5::CLIENT_DOMAIN;
 use crate::sasl::{ClientLogin, SaslError, login};
 use crate::tls::context::TlsContext;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::{ClientError, ToEndpoint, sasl};
-use crate::common::wire::Wire;
+use crate::common::net::wire::Wire;
 use crate::jute::{Input, Jute, OutputExt};
 use crate::proto::messages::{
     AUTH_XID, AuthPacket, ConnectRequest, ConnectResponse, EVENT_XID, ReplyHeader, RequestHeader,

@@ -1,42 +1,17 @@
 //! The basics that all layers use: clocks, threads, ranked locks, paths, configuration, addresses,
 //! logging.
 
-pub mod allocator;
-pub mod atomic_file;
-pub mod circular_blocking_queue;
-pub mod client_lines;
 pub mod config;
-pub mod exit_code;
-pub mod inet_address;
-pub mod java_number;
-pub mod krb5_conf;
-pub mod linked_blocking_queue;
-pub mod live_setting;
-pub mod log_levels;
-pub mod log_line;
-pub mod log_writer;
-pub mod logging;
-pub mod memory;
+pub mod log;
 pub mod millis;
-pub mod net_utils;
-pub mod notes;
+pub mod net;
+pub mod os;
 pub mod path_utils;
-pub mod priority;
-pub mod program_pages;
 pub mod progress;
-pub mod properties;
-pub mod rate_logger;
-pub mod resolver;
-pub mod rolling_file;
-pub mod send_queue;
 pub mod sync;
-pub mod text_file;
-pub mod text_lines;
+pub mod text;
 pub mod thread;
 pub mod time;
-mod tls_session;
-pub mod turns;
-pub mod wire;
 #[cfg(test)]
 pub(crate) mod written;
 

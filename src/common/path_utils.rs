@@ -3,7 +3,7 @@
 //! Java walks UTF-16 units, so positions in messages count units. It refuses surrogates, and with
 //! them every character above U+FFFF.
 
-use crate::common::client_lines::Shown;
+use crate::common::log::client_lines::Shown;
 
 /// The reason why a path is refused, in Java's words.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

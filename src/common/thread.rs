@@ -16,9 +16,9 @@ use std::thread::{Builder, JoinHandle};
 use log::{error, warn};
 use parking_lot::Mutex;
 
-use crate::common::allocator;
-use crate::common::exit_code::ExitCode;
 use crate::common::millis::ElapsedMs;
+use crate::common::os::allocator;
+use crate::common::os::exit_code::ExitCode;
 use crate::common::time;
 
 /// The default stack size. Unused pages cost no memory.

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use super::body::Body;
 use super::client_socket::Interest;
 use super::head::Head;
-use crate::common::wire::Wire;
+use crate::common::net::wire::Wire;
 
 /// A request. Nothing of the body was read yet.
 pub struct Request<'a> {

@@ -12,8 +12,8 @@ use super::client_socket::{ClientSocket, now_ms};
 use super::connection;
 use super::open_sockets::OpenSockets;
 use super::service::Service;
+use crate::common::net::wire::Wire;
 use crate::common::thread::{self, OwnedThread};
-use crate::common::wire::Wire;
 
 /// The stack size of a connection's thread. It has room for a TLS handshake.
 const STACK_BYTES: usize = 512 << 10;

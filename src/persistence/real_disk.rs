@@ -14,7 +14,7 @@ use rustix::io::{pread, retry_on_intr};
 
 use super::disk::{Disk, InputFile, LogFile, OutputFile};
 use super::mapped_file::MappedFile;
-use crate::common::atomic_file::sync_dir;
+use crate::common::os::atomic_file::sync_dir;
 
 /// The operating system's files.
 #[derive(Debug, Clone, Copy, Default)]

@@ -20,8 +20,8 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::{io, mem};
 
 use super::zab::commit_matcher::{CommitMatcher, LocalRequest};
-use crate::common::linked_blocking_queue::{Receiver, Sender, unbounded};
 use crate::common::millis::ElapsedMs;
+use crate::common::sync::linked_blocking_queue::{Receiver, Sender, unbounded};
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 use crate::common::time;

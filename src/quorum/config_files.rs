@@ -26,8 +26,8 @@ use std::sync::Arc;
 
 use super::verifier::QuorumVerifier;
 use crate::common::config::is_member_key;
-use crate::common::java_number::trim;
-use crate::common::properties::{self, SyntaxError, escape_value};
+use crate::common::text::java_number::trim;
+use crate::common::text::properties::{self, SyntaxError, escape_value};
 use crate::persistence::disk::{Disk, read_file};
 use crate::proto::{ServerId, Zxid};
 
@@ -238,7 +238,7 @@ fn at(action: &str, path: &Path, error: io::Error) -> io::Error {
 mod tests {
     use super::*;
     use crate::common::config::{Configuration, Surroundings, SystemProperties};
-    use crate::common::inet_address::InetAddress;
+    use crate::common::net::inet_address::InetAddress;
     use crate::persistence::real_disk::RealDisk;
     use crate::persistence::sim_disk::{SimDisk, Unsynced};
     use crate::quorum::verifier::VerifierOptions;

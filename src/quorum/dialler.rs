@@ -17,9 +17,9 @@ use rustix::io::Errno;
 use socket2::{Domain, Protocol, Socket, Type};
 
 use super::election::sockets::wait;
-use crate::common::net_utils::{HostPort, MultipleAddresses};
-use crate::common::resolver::{Lookup, Origin, Resolver};
-use crate::common::wire::Wire;
+use crate::common::net::net_utils::{HostPort, MultipleAddresses};
+use crate::common::net::resolver::{Lookup, Origin, Resolver};
+use crate::common::net::wire::Wire;
 
 /// How long an address may take to answer before the next one is tried as well.
 const STAGGER: Duration = Duration::from_millis(50);

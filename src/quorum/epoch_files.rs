@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use super::activated_config::ActivatedConfig;
 use super::number_file::{self, TMP_EXTENSION, at, check_temporary_name};
-use crate::common::atomic_file::{sync_dir, write_atomically};
+use crate::common::os::atomic_file::{sync_dir, write_atomically};
 use crate::persistence::real_disk::RealDisk;
 use crate::persistence::restored_at;
 use crate::proto::{Epoch, Zxid};

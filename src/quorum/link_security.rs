@@ -14,7 +14,7 @@ use std::io::{self, ErrorKind};
 use std::time::{Duration, Instant};
 
 use crate::common::config::QuorumSettings;
-use crate::common::wire::Wire;
+use crate::common::net::wire::Wire;
 use crate::tls::context::TlsContext;
 use crate::tls::detection::detect;
 use crate::tls::tls_error::TlsError;

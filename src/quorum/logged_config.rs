@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::zab::Membership;
 use crate::common::config::ServerConfig;
-use crate::common::properties;
+use crate::common::text::properties;
 use crate::persistence::disk::Disk;
 use crate::persistence::{
     FileSnap, PersistenceError, RestoreTarget, Sessions, StreamMode, TxnLogIterator, VERSION_DIR,

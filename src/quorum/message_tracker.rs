@@ -10,8 +10,8 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 use super::packet_stream::{PacketType, packet_types};
-use crate::common::client_lines::LineLimit;
 use crate::common::config::MessageTrackerSettings;
+use crate::common::log::client_lines::LineLimit;
 use crate::common::millis::WallMs;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::time;

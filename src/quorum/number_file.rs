@@ -5,8 +5,8 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use crate::common::atomic_file::write_atomically;
-use crate::common::java_number::parse_long;
+use crate::common::os::atomic_file::write_atomically;
+use crate::common::text::java_number::parse_long;
 
 pub(super) const TMP_EXTENSION: &str = ".tmp";
 /// The length of a line that an error shows. After a crash a file may be full of zeros.

@@ -23,8 +23,8 @@ use std::io::{self, BufRead, ErrorKind};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::common::allocator::return_freed_memory;
 use crate::common::config::{LearnerType, ServerConfig};
+use crate::common::os::allocator::return_freed_memory;
 use crate::common::time;
 use crate::metrics::ServerMetrics;
 use crate::persistence::{FileTxnSnapLog, PersistenceError, ReplayedTxn, RestoreTarget, Sessions};

@@ -18,7 +18,7 @@ use super::peer_state::ZabState;
 use super::quorum_database::QuorumDatabase;
 use super::quorum_peer::QuorumPeer;
 use super::zab::{ServerState, Vote};
-use crate::common::exit_code::ExitCode;
+use crate::common::os::exit_code::ExitCode;
 use crate::common::thread::{self, CriticalError, OwnedThread};
 use crate::persistence::{FileSnap, VERSION_DIR};
 use crate::server::running_server::Service;

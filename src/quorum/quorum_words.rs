@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use super::quorum_peer::QuorumPeer;
 use super::zab::ServerState;
 use crate::common::config::{LearnerType, QuorumServer};
-use crate::common::net_utils::{HostPort, MultipleAddresses};
+use crate::common::net::net_utils::{HostPort, MultipleAddresses};
 use crate::metrics::MetricValue;
 use crate::proto::Zxid;
 use crate::server::live_settings::LiveQuorumSettings;

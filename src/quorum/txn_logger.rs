@@ -9,8 +9,8 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::common::linked_blocking_queue::Sender;
 use crate::common::millis::ElapsedMs;
+use crate::common::sync::linked_blocking_queue::Sender;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::OwnedThread;
 use crate::common::time;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::start_failure::{StartFailure, with_doctor};
 use crate::common::config::{PurgeSettings, ServerConfig, SnapshotCompression, StorageSettings};
-use crate::common::exit_code::ExitCode;
+use crate::common::os::exit_code::ExitCode;
 use crate::persistence::disk::Disk;
 use crate::persistence::real_disk::RealDisk;
 use crate::persistence::{

@@ -20,8 +20,8 @@ use super::confirmation::confirm;
 use crate::common::config::{
     ConfigError, Configuration, QuorumSettings, ServerConfig, SystemProperties,
 };
-use crate::common::exit_code::ExitCode;
-use crate::common::net_utils::{HostPort, listen};
+use crate::common::net::net_utils::{HostPort, listen};
+use crate::common::os::exit_code::ExitCode;
 use crate::persistence::disk::Disk;
 use crate::persistence::real_disk::RealDisk;
 use crate::persistence::{PersistenceError, VERSION_DIR};

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use crate::common::config::{ClientAuth, PrometheusSettings};
-use crate::common::net_utils::{HostPort, listen};
-use crate::common::wire::Wire;
+use crate::common::net::net_utils::{HostPort, listen};
+use crate::common::net::wire::Wire;
 use crate::http::{HttpServer, HttpSettings, Request, Response, Service, refuse_method};
 use crate::metrics::ServerMetrics;
 use crate::metrics::prometheus::{CONTENT_TYPE, Exports, page};

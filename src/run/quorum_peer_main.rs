@@ -19,9 +19,9 @@ use super::zookeeper_server_main;
 use crate::common::config::{
     AuditSettings, ConfigError, Configuration, LoggingSettings, QuorumSettings, SystemProperties,
 };
-use crate::common::exit_code::ExitCode;
-use crate::common::krb5_conf;
-use crate::common::logging;
+use crate::common::log::logging;
+use crate::common::os::exit_code::ExitCode;
+use crate::common::text::krb5_conf;
 use crate::common::thread::OwnedThread;
 use crate::quorum::auth::QuorumAuth;
 use crate::quorum::epoch_files::EpochFiles;

@@ -8,7 +8,7 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SI
 use signal_hook::iterator::Signals;
 
 use super::thread_dump::thread_dump;
-use crate::common::logging;
+use crate::common::log::logging;
 use crate::server::audit::ZkAuditProvider;
 
 /// Handles signals from now on, instead of being ended by them. If a file grows beyond the

@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use crate::auth::AuthConfigError;
 use crate::common::config::ServerConfig;
-use crate::common::exit_code::ExitCode;
+use crate::common::os::exit_code::ExitCode;
 use crate::persistence::PersistenceError;
 use crate::tls::tls_error::TlsError;
 

@@ -8,7 +8,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use crate::common::config::ServerConfig;
-use crate::common::properties;
+use crate::common::text::properties;
 use crate::persistence::VERSION_DIR;
 use crate::persistence::file_names::LOG_FILE_PREFIX;
 

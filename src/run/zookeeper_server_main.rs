@@ -6,7 +6,7 @@ use super::server_process::{Foundation, Serving};
 use super::service::serve;
 use super::start_failure::{StartFailure, admin_failure, persistence_failure, unexpected};
 use crate::common::config::ServerConfig;
-use crate::common::exit_code::ExitCode;
+use crate::common::os::exit_code::ExitCode;
 use crate::server::server_cnxn_factory::ServerCnxnFactory;
 use crate::server::standalone::{self, StandaloneServer, StartError};
 

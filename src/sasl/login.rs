@@ -13,7 +13,7 @@ use super::digest_md5::{DigestMd5ClientLogin, DigestMd5ServerLogin, Domain, User
 use super::jaas::{LoginConfiguration, LoginModule, expand};
 use super::{ClientLogin, SaslError, ServerLogin, gssapi};
 use crate::common::config::{Password, SaslSettings, SystemProperties};
-use crate::common::text_file::{self, Cause, Encoding};
+use crate::common::text::text_file::{self, Cause, Encoding};
 
 /// The longest file that is read.
 const FILE_BYTES_MAX: u64 = 1 << 20;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::common::config::{QuorumSettings, ServerConfig};
-use crate::common::live_setting::{LiveAdmission, LiveSetting};
+use crate::common::sync::live_setting::{LiveAdmission, LiveSetting};
 
 /// The settings. All threads share them.
 #[derive(Debug)]

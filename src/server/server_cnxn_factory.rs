@@ -11,7 +11,7 @@ use super::cnxn::client_ports::{ClientListeners, ClientPorts};
 use super::cnxn::selector_thread::SelectorThread;
 use super::cnxn::server_slot::ServerSlot;
 use crate::common::config::ServerConfig;
-use crate::common::resolver::Resolver;
+use crate::common::net::resolver::Resolver;
 use crate::metrics::ServerMetrics;
 use crate::sasl::ClientAuthentication;
 

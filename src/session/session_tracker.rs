@@ -376,7 +376,7 @@ mod tests {
     use crossbeam_channel::unbounded;
 
     use super::*;
-    use crate::common::exit_code::ExitCode;
+    use crate::common::os::exit_code::ExitCode;
 
     const SETTINGS: SessionTrackerSettings =
         SessionTrackerSettings { tick_time_ms: 1000, server_id: ServerId(1) };

@@ -33,8 +33,8 @@ use super::tls_error::TlsError;
 use super::trust_manager::TrustManager;
 use super::verifiers::{PeerHost, PeerVerifier};
 use crate::common::config::{ClientAuth, TlsSettings, TlsSide};
+use crate::common::net::wire::{EndSignal, Wire};
 use crate::common::sync::{Mutex, Rank};
-use crate::common::wire::{EndSignal, Wire};
 
 /// The interval of checking the files for changes.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);

@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::{RecvTimeoutError, bounded};
 
-use crate::common::inet_address::host_name;
+use crate::common::net::inet_address::host_name;
+use crate::common::net::wire::{EndSignal, leave_handshake_turn};
 use crate::common::thread::{self, STACK_BYTES};
-use crate::common::wire::{EndSignal, leave_handshake_turn};
 
 /// How long a handshake waits for an answer.
 const ANSWER_MAX: Duration = Duration::from_secs(5);

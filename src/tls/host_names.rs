@@ -7,7 +7,7 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use super::distinguished_name::common_name;
 use super::peer_certificate::PeerCertificate;
-use crate::common::inet_address::InetAddress;
+use crate::common::net::inet_address::InetAddress;
 
 /// An alternative name that Java looks at.
 #[derive(Debug, PartialEq, Eq)]

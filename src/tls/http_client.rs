@@ -6,8 +6,8 @@
 use std::io::{Error, ErrorKind, Read, Result, Write};
 use std::time::{Duration, Instant};
 
-use crate::common::net_utils::HostPort;
-use crate::common::wire::Wire;
+use crate::common::net::net_utils::HostPort;
+use crate::common::net::wire::Wire;
 
 /// For the whole answer, from connecting to its last byte.
 const TIMEOUT: Duration = Duration::from_secs(10);

@@ -14,7 +14,7 @@ use super::store_problem::StoreProblem;
 use super::tls_error::TlsError;
 use super::{jks, library, pem, pkcs12};
 use crate::common::config::{Password, TlsSettings};
-use crate::common::text_file;
+use crate::common::text::text_file;
 
 /// The certificates of all public authorities have a quarter of a megabyte.
 const FILE_BYTES_MAX: u64 = 16 << 20;

@@ -1,5 +1,5 @@
 //! TLS as Java's servers speak it: the files with keys and certificates, the rules of trust, and
-//! the contexts of new connections. The record layer is in [`common::wire`](crate::common::wire).
+//! the contexts of new connections. The record layer is in [`common::net::wire`](crate::common::net::wire).
 //!
 //! `rustls` speaks the protocol. The system's OpenSSL reads keys and judges certificates.
 

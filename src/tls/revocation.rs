@@ -17,8 +17,8 @@ use super::library;
 use super::refusal::{Refusal, reason};
 use super::revocation_cache::{CLOCK_SKEW_SECS, RevocationCache, Source, Status};
 use super::trust_manager::validate;
-use crate::common::client_lines::Shown;
-use crate::common::wire::EndSignal;
+use crate::common::log::client_lines::Shown;
+use crate::common::net::wire::EndSignal;
 
 /// A handshake waits no longer for all answers together.
 const WAIT_MAX: Duration = Duration::from_secs(5);

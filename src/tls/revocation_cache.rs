@@ -20,10 +20,10 @@ use super::http_client::{self, Answer};
 use super::validity::moment;
 use super::{library, path_rules};
 use crate::common::millis::WallMs;
+use crate::common::net::wire::{EndSignal, Wire, leave_handshake_turn};
 use crate::common::sync::{Condvar, Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 use crate::common::time::wall_ms;
-use crate::common::wire::{EndSignal, Wire, leave_handshake_turn};
 
 /// The JDK lets the clock of a CA differ by this much.
 pub(super) const CLOCK_SKEW_SECS: u32 = 15 * 60;
@@ -375,7 +375,7 @@ mod tests {
     fn nothing_waits_for_a_silent_server_after_the_end_of_the_connection() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}/", listener.local_addr().unwrap());
-        let (wire, _other) = crate::common::wire::tests::pair();
+        let (wire, _other) = crate::common::net::wire::tests::pair();
         let (cache, end) = (RevocationCache::start().unwrap(), wire.end_signal());
         let _silent = std::thread::scope(|scope| {
             let never = Instant::now() + FORGET;

@@ -12,7 +12,7 @@ use rustls::pki_types::CertificateDer;
 use super::context::TlsContext;
 use crate::common::config::{TlsSettings, TlsSide};
 use crate::common::golden::unhex;
-use crate::common::wire::{Wire, tests::pair};
+use crate::common::net::wire::{Wire, tests::pair};
 
 /// A key with its certificates.
 pub(super) struct TestCertificate {

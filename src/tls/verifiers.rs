@@ -21,9 +21,9 @@ use super::refusal::Refusal;
 use super::revocation::RevocationChecker;
 use super::signatures;
 use super::trust_manager::TrustManager;
-use crate::common::client_lines::Shown;
 use crate::common::config::ClientAuth;
-use crate::common::wire::EndSignal;
+use crate::common::log::client_lines::Shown;
+use crate::common::net::wire::EndSignal;
 
 /// The host on the other side of a connection, which its certificate must name.
 #[derive(Debug)]

@@ -10,8 +10,8 @@ use super::java_flags::{NO_FILE, client_properties};
 use super::output::Output;
 use crate::client::{Endpoint, Security, four_letter_word};
 use crate::common::config::TlsSettings;
-use crate::common::exit_code::ExitCode;
-use crate::common::java_number;
+use crate::common::os::exit_code::ExitCode;
+use crate::common::text::java_number;
 
 const USAGE: &str = "Usage: FourLetterWordMain <host> <port> <cmd> <secure(optional)>";
 /// The timeout of the connection, and of each part of the answer.

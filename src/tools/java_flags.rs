@@ -3,7 +3,7 @@
 use super::error::ToolError;
 use crate::common::config::jvm_flags::{JvmFlags, TOOL_VARIABLES};
 use crate::common::config::{SystemProperties, client_settings};
-use crate::common::properties::Entry;
+use crate::common::text::properties::Entry;
 
 /// The settings of an offline tool. Errors: a JVM would not start with this environment.
 pub(super) fn system_properties() -> Result<SystemProperties, ToolError> {

@@ -33,7 +33,7 @@ use std::ffi::OsString;
 
 pub use self::error::ToolError;
 use self::output::Output;
-use crate::common::exit_code::ExitCode;
+use crate::common::os::exit_code::ExitCode;
 
 /// The function of a tool. An error that it returns is printed to standard error.
 type Run = fn(&[String], &mut Output) -> Result<ExitCode, ToolError>;

@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use super::ToolError;
 use super::output::Output;
-use crate::common::exit_code::ExitCode;
 use crate::common::millis::WallMs;
-use crate::common::{java_number, time};
+use crate::common::os::exit_code::ExitCode;
+use crate::common::text::java_number;
+use crate::common::time;
 use crate::persistence::disk::Disk;
 use crate::persistence::real_disk::RealDisk;
 use crate::persistence::{

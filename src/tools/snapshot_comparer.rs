@@ -11,8 +11,8 @@ use super::default_parser::{self, CliOption};
 use super::output::Output;
 use super::scanner::Scanner;
 use super::snapshot_file::{SnapshotFile, Step, walk};
-use crate::common::exit_code::ExitCode;
-use crate::common::java_number;
+use crate::common::os::exit_code::ExitCode;
+use crate::common::text::java_number;
 use crate::tree::DataTree;
 
 const USAGE: &str = "\

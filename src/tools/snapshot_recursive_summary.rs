@@ -6,8 +6,8 @@ use std::path::Path;
 use super::ToolError;
 use super::output::Output;
 use super::snapshot_file::{SnapshotFile, Step, walk};
-use crate::common::exit_code::ExitCode;
-use crate::common::java_number;
+use crate::common::os::exit_code::ExitCode;
+use crate::common::text::java_number;
 use crate::tree::DataTree;
 
 const USAGE: &str = "\

@@ -18,8 +18,8 @@ use super::output::Output;
 use super::scanner::Scanner;
 use super::txn_records::{TxnRecord, header_line, open_log};
 use super::txn_text::txn_text;
-use crate::common::exit_code::ExitCode;
-use crate::common::java_number;
+use crate::common::os::exit_code::ExitCode;
+use crate::common::text::java_number;
 use crate::jute::{Input, Jute};
 use crate::proto::{TxnHeader, TxnLogEntry, Zxid};
 

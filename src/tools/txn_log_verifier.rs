@@ -8,7 +8,7 @@ use super::ToolError;
 use super::log_chopper::chop_hint;
 use super::output::Output;
 use super::txn_records::{TxnFileError, open_log};
-use crate::common::exit_code::ExitCode;
+use crate::common::os::exit_code::ExitCode;
 use crate::common::progress::Progress;
 use crate::jute::{Input, Jute, JuteError};
 use crate::persistence::TxnLogIterator;

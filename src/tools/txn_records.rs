@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use super::ToolError;
 use super::java_flags::system_properties;
-use crate::common::exit_code::ExitCode;
+use crate::common::os::exit_code::ExitCode;
 use crate::common::progress::Progress;
 use crate::jute::{Input, Jute};
 use crate::persistence::{FILE_HEADER_BYTES, RECORD_BYTES_MAX, RECORD_HEAD_BYTES, RECORD_TRAILER};

@@ -18,7 +18,7 @@ use super::quotas::{CONFIG_NODE, PROC_ZOOKEEPER, QUOTA_ZOOKEEPER, QuotaPaths};
 use super::recent_parents::RecentParents;
 use super::watch::TreeWatches;
 use super::{AdHash, Counters, DIGEST_VERSION, DigestCalculator, NodeRef, WatchSink, ZxidDigest};
-use crate::common::notes::Notes;
+use crate::common::log::notes::Notes;
 use crate::proto::{
     Acl, Code, ExtendedTypes, SessionId, Stat, StatPersisted, TxnDigest, TxnHeader, Zxid,
 };

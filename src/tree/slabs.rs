@@ -1,6 +1,6 @@
 //! `Slabs` and `Pool`: long lists whose items never move, so that growth copies nothing.
 
-use crate::common::allocator::provide_pages;
+use crate::common::os::allocator::provide_pages;
 
 const SLAB_BITS: u32 = 12;
 const SLAB_SIZE: usize = 1 << SLAB_BITS;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use zabkeeper::common::config::{TlsSettings, TlsSide};
-use zabkeeper::common::wire::Wire;
+use zabkeeper::common::net::wire::Wire;
 use zabkeeper::tls::context::TlsContext;
 
 use crate::cluster::{Cluster, ClusterSetup};

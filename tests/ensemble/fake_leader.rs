@@ -12,7 +12,7 @@ use std::thread::JoinHandle;
 use tempfile::TempDir;
 use zabkeeper::auth::{AclPolicy, AuthenticationHelper, ProviderRegistry};
 use zabkeeper::common::config::{Configuration, SystemProperties};
-use zabkeeper::common::exit_code::ExitCode;
+use zabkeeper::common::os::exit_code::ExitCode;
 use zabkeeper::common::thread::{CriticalError, ServerListener};
 use zabkeeper::jute::{Jute, Limits, OutputExt};
 use zabkeeper::metrics::ServerMetrics;

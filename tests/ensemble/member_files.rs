@@ -5,7 +5,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use zabkeeper::client::ClientError;
-use zabkeeper::common::properties;
+use zabkeeper::common::text::properties;
 use zabkeeper::proto::messages::ReconfigRequest;
 use zabkeeper::proto::{Code, Zxid};
 

@@ -12,7 +12,7 @@ use std::time::Instant;
 use socket2::{Domain, Socket, Type};
 use tempfile::TempDir;
 use zabkeeper::common::config::{TlsSettings, TlsSide};
-use zabkeeper::common::wire::Wire;
+use zabkeeper::common::net::wire::Wire;
 use zabkeeper::compare::launch::port::Port;
 use zabkeeper::proto::{Acl, CreateMode};
 use zabkeeper::tls::context::TlsContext;

@@ -25,7 +25,7 @@ use std::thread;
 use std::time::Instant;
 
 use zabkeeper::common::config::{Password, TlsSettings, TlsSide};
-use zabkeeper::common::wire::Wire;
+use zabkeeper::common::net::wire::Wire;
 use zabkeeper::compare::launch::port::Port;
 use zabkeeper::tls::context::TlsContext;
 use zabkeeper::tls::diagnosis::diagnose;

@@ -6,8 +6,8 @@ use loom::thread;
 
 use crate::Model;
 use crate::common::config::AdmissionSettings;
-use crate::common::live_setting::LiveAdmission;
 use crate::common::millis::ElapsedMs;
+use crate::common::sync::live_setting::LiveAdmission;
 use crate::metrics::ServerMetrics;
 use crate::proto::OpCode;
 use crate::request_throttler::{Admission, Arrival, ChainBytes, CnxnGate, Decision};

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use zabkeeper::common::config::LearnerType;
 use zabkeeper::common::millis::{ElapsedMs, WallMs};
-use zabkeeper::common::net_utils::MultipleAddresses;
+use zabkeeper::common::net::net_utils::MultipleAddresses;
 use zabkeeper::proto::txn::{SetDataTxn, TxnHeader};
 use zabkeeper::proto::{Code, Epoch, OpCode, ServerId, SessionId, Txn, TxnLogEntry, Zxid};
 use zabkeeper::quorum::verifier::{OracleSays, QuorumVerifier};

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use zabkeeper::common::config::LearnerType;
-use zabkeeper::common::net_utils::HostPort;
-use zabkeeper::common::properties;
+use zabkeeper::common::net::net_utils::HostPort;
+use zabkeeper::common::text::properties;
 use zabkeeper::persistence::disk::Disk;
 use zabkeeper::persistence::sim_disk::SimDisk;
 use zabkeeper::proto::{Epoch, ServerId, Zxid};

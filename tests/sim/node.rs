@@ -6,7 +6,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use zabkeeper::common::config::LearnerType;
-use zabkeeper::common::net_utils::MultipleAddresses;
+use zabkeeper::common::net::net_utils::MultipleAddresses;
 use zabkeeper::proto::{Epoch, ServerId, TxnLogEntry, Zxid};
 use zabkeeper::quorum::membership::CurrentMembership;
 use zabkeeper::quorum::reconfiguration::Reconfiguration;

@@ -7,7 +7,7 @@ use tempfile::TempDir;
 use zabkeeper::auth::{AclPolicy, AuthenticationHelper, ProviderRegistry};
 use zabkeeper::client::{RawConnection, ZooKeeper, new_session_request};
 use zabkeeper::common::config::{ListenerSettings, ServerConfig};
-use zabkeeper::common::exit_code::ExitCode;
+use zabkeeper::common::os::exit_code::ExitCode;
 use zabkeeper::common::thread::ServerListener;
 use zabkeeper::metrics::ServerMetrics;
 use zabkeeper::persistence::real_disk::RealDisk;

@@ -332,7 +332,7 @@ fn parts_of_records_buy_no_time() {
     );
     let socket = TcpStream::connect(secure.port.addr()).unwrap();
     let mut raw = socket.try_clone().unwrap();
-    let wire = zabkeeper::common::wire::Wire::from(socket);
+    let wire = zabkeeper::common::net::wire::Wire::from(socket);
     let deadline = Instant::now() + PATIENCE;
     client(Some(&certificates), |_| {}).connect(&wire, "127.0.0.1", deadline).unwrap();
     // The head of a record of 16 KiB, then its bytes one by one.

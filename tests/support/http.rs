@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Instant;
 
 use zabkeeper::common::config::{ClientAuth, TlsSettings, TlsSide};
-use zabkeeper::common::wire::Wire;
+use zabkeeper::common::net::wire::Wire;
 use zabkeeper::tls::context::TlsContext;
 
 use super::PATIENCE;

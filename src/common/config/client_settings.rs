@@ -8,8 +8,8 @@ use super::misreading::misread;
 use super::options::OPTIONS;
 use super::spelling::suggest_key;
 use super::system_properties::SystemProperties;
-use crate::common::java_number::{decode_int, trim};
-use crate::common::properties::Entry;
+use crate::common::text::java_number::{decode_int, trim};
+use crate::common::text::properties::Entry;
 
 /// The properties that count, and warnings for standard error. `entries` are those of the file at
 /// `path`, if any. Errors: a misread setting would leave a check of the server off.

@@ -15,9 +15,9 @@ use super::misreading::{Evident, as_utf_8, shown};
 use super::settings::Notes;
 use super::spelling::suggest_key;
 use super::surroundings::Surroundings;
-use crate::common::java_number::trim;
-use crate::common::properties::{Entry, escape_value};
-use crate::common::text_file::Encoding;
+use crate::common::text::java_number::trim;
+use crate::common::text::properties::{Entry, escape_value};
+use crate::common::text::text_file::Encoding;
 
 const VERSION_DIR: &str = "version-2";
 

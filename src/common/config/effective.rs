@@ -14,8 +14,8 @@ use super::quorum_settings::QuorumSettings;
 use super::secret::{HIDDEN, is_secret_key};
 use super::spelling::suggest_key;
 use super::system_properties::SystemProperties;
-use crate::common::java_number::trim;
-use crate::common::properties::Entry;
+use crate::common::text::java_number::trim;
+use crate::common::text::properties::Entry;
 
 /// The settings as somebody wrote them down, each with its place.
 #[derive(Debug, Default)]
@@ -400,7 +400,7 @@ mod tests {
     use super::*;
     use crate::common::config::surroundings::Nowhere;
     use crate::common::config::{quorum_settings, server_config};
-    use crate::common::properties::entries;
+    use crate::common::text::properties::entries;
 
     /// Compares the report on a file and on the flags of `JVMFLAGS`.
     fn check(text: &str, flags: &[&str], expected: &[&str]) {

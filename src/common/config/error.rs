@@ -1,6 +1,6 @@
 //! The reason why a configuration is refused, with Java's message and exit code for it.
 
-use crate::common::exit_code::ExitCode;
+use crate::common::os::exit_code::ExitCode;
 
 /// The source of the error. Each has its own way out of Java's `QuorumPeerMain.main`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

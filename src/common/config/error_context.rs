@@ -5,8 +5,8 @@ use super::error::ConfigError;
 use super::misreading::Evident;
 use super::options::find;
 use super::spelling::suggest_key;
-use crate::common::java_number::trim;
-use crate::common::properties::Entry;
+use crate::common::text::java_number::trim;
+use crate::common::text::properties::Entry;
 
 /// `files` are paths with their entries.
 pub(super) fn with_context(mut error: ConfigError, files: &[(String, Vec<Entry>)]) -> ConfigError {

@@ -10,8 +10,8 @@ use super::misreading::{Evident, java_switch, shown};
 use super::options::find;
 use super::spelling::suggest_key;
 use super::system_properties::SystemProperties;
-use crate::common::java_number::{decode_int, trim};
-use crate::common::properties::Entry;
+use crate::common::text::java_number::{decode_int, trim};
+use crate::common::text::properties::Entry;
 
 /// A setting as somebody wrote it.
 #[derive(Debug)]
@@ -403,7 +403,7 @@ impl Verdict {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::properties::entries;
+    use crate::common::text::properties::entries;
 
     /// Every part of a server is in use.
     const ALL_PARTS: &str = "dynamicConfigFile=d\nssl.keyStore.location=k\n\

@@ -16,7 +16,7 @@ use super::flag_syntax::{split_argument_file, split_jvm_variable, split_script_v
 use super::guards::{guarded_keys, is_guarded};
 use super::secret::is_secret_key;
 use super::system_properties::SystemProperties;
-use crate::common::text_file;
+use crate::common::text::text_file;
 
 /// The variables of `zkServer.sh`.
 pub const SERVER_VARIABLES: &[&str] = &["SERVER_JVMFLAGS", "JVMFLAGS"];

@@ -5,8 +5,8 @@ use log::Level;
 use super::error::ConfigError;
 use super::settings::{Checked, Notes, file_options};
 use super::surroundings::Surroundings;
-use crate::common::inet_address::InetAddress;
-use crate::common::net_utils::{HostPort, delimited_host};
+use crate::common::net::inet_address::InetAddress;
+use crate::common::net::net_utils::{HostPort, delimited_host};
 
 file_options! {
     /// The ports for clients, and how many connections they take from one address.

@@ -5,7 +5,7 @@ use log::LevelFilter;
 use super::audit_settings::size;
 use super::settings::{Checked, Reader, options};
 use super::system_properties::SystemProperties;
-use crate::common::log_levels::parse_level;
+use crate::common::log::log_levels::parse_level;
 
 options! {
     /// The options of the server's log.

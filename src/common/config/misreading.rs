@@ -5,9 +5,9 @@
 
 use super::config_option::ConfigOption;
 use super::secret::is_secret_key;
-use crate::common::java_number::{decode_int, decode_long, parse_boolean, parse_long};
-use crate::common::log_levels::parse_level;
-use crate::common::properties::escape_value;
+use crate::common::log::log_levels::parse_level;
+use crate::common::text::java_number::{decode_int, decode_long, parse_boolean, parse_long};
+use crate::common::text::properties::escape_value;
 
 /// The length of a value that a message shows.
 const SHOWN_CHARS_MAX: usize = 200;

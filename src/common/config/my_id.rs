@@ -5,8 +5,8 @@ use std::path::Path;
 
 use super::error::ConfigError;
 use super::surroundings::Surroundings;
-use crate::common::java_number::parse_long;
-use crate::common::text_file;
+use crate::common::text::java_number::parse_long;
+use crate::common::text::text_file;
 use crate::proto::ServerId;
 
 /// Stands for "not set" (`UNSET_SERVERID`).

@@ -2,7 +2,7 @@
 
 use super::error::ConfigError;
 use super::settings::{Checked, Reader, options};
-use crate::common::java_number::parse_double;
+use crate::common::text::java_number::parse_double;
 
 options! {
     /// The sampled counts of requests by path.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::error::ConfigError;
 use super::settings::{Checked, FileSetting};
 use super::shown_value::ShownValue;
-use crate::common::java_number::parse_int;
+use crate::common::text::java_number::parse_int;
 
 const HOUR_MS: i64 = 3_600_000;
 /// The suffixes and their lengths, the longest first. A number without one is hours.

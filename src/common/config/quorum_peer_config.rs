@@ -27,9 +27,9 @@ use super::settings::{FileSetting, Reader};
 use super::surroundings::Nowhere;
 use super::surroundings::{Machine, Surroundings};
 use super::system_properties::SystemProperties;
-use crate::common::java_number::{parse_boolean, parse_long, trim};
-use crate::common::properties::{self, Entry};
-use crate::common::text_file::{self, DecodeError, Encoding};
+use crate::common::text::java_number::{parse_boolean, parse_long, trim};
+use crate::common::text::properties::{self, Entry};
+use crate::common::text::text_file::{self, DecodeError, Encoding};
 use crate::proto::{ServerId, Zxid};
 
 /// A checked configuration.

@@ -8,8 +8,8 @@
 use std::fmt;
 
 use super::error::ConfigError;
-use crate::common::java_number::parse_int;
-use crate::common::net_utils::{HostPort, MultipleAddresses, delimited_host};
+use crate::common::net::net_utils::{HostPort, MultipleAddresses, delimited_host};
+use crate::common::text::java_number::parse_int;
 use crate::proto::ServerId;
 
 /// Whether a member votes.

@@ -15,7 +15,7 @@ use super::settings::{
 };
 use super::system_properties::SystemProperties;
 use super::tls_settings::{TlsSettings, TlsSide};
-use crate::common::java_number::parse_int;
+use crate::common::text::java_number::parse_int;
 use crate::proto::ServerId;
 
 file_options! {

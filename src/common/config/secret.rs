@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::error::ConfigError;
 use super::surroundings::Surroundings;
-use crate::common::text_file::{self, Encoding};
+use crate::common::text::text_file::{self, Encoding};
 
 /// Shown in place of a value that may be a secret.
 pub const HIDDEN: &str = "(hidden)";
@@ -99,7 +99,7 @@ mod tests {
     use std::io;
 
     use super::*;
-    use crate::common::inet_address::InetAddress;
+    use crate::common::net::inet_address::InetAddress;
 
     struct OneFile(&'static [u8]);
 

@@ -33,7 +33,7 @@ use super::quorum_server::LearnerType;
 use super::secret::{Password, Secret};
 use super::surroundings::Surroundings;
 use super::system_properties::SystemProperties;
-use crate::common::java_number::{parse_double, parse_int, parse_long};
+use crate::common::text::java_number::{parse_double, parse_int, parse_long};
 
 /// A value, or the reason why the server refuses to start with it.
 pub(super) type Checked<T> = Result<T, ConfigError>;

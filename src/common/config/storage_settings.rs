@@ -5,7 +5,7 @@ use log::Level;
 
 use super::settings::{Checked, Reader, Setting, options, unless_no};
 use super::shown_value::ShownValue;
-use crate::common::java_number::{parse_double, parse_int, parse_long};
+use crate::common::text::java_number::{parse_double, parse_int, parse_long};
 
 /// The compression of new snapshots. Readers go by the name of the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

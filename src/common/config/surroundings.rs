@@ -4,8 +4,8 @@
 use std::io;
 use std::path::Path;
 
-use crate::common::inet_address::InetAddress;
-use crate::common::text_file;
+use crate::common::net::inet_address::InetAddress;
+use crate::common::text::text_file;
 
 /// Files, names and cores.
 pub(crate) trait Surroundings {

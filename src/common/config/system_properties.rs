@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::common::java_number;
+use crate::common::text::java_number;
 
 /// Names and values, as given. Some are passwords, so debugging shows the names only.
 #[derive(Clone, PartialEq, Eq, Default)]

@@ -11,8 +11,8 @@ use super::options::{OPTIONS, find, options_markdown};
 use super::settings::Row;
 use super::surroundings::Surroundings;
 use super::*;
-use crate::common::exit_code::ExitCode;
-use crate::common::inet_address::InetAddress;
+use crate::common::net::inet_address::InetAddress;
+use crate::common::os::exit_code::ExitCode;
 use crate::proto::ServerId;
 
 /// A machine with a few files and one name.

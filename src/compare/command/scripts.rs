@@ -10,7 +10,7 @@ use super::output::{print, print_line};
 use super::report::publish;
 use super::run::Bench;
 use super::sides::SidesArgs;
-use crate::common::text_file;
+use crate::common::text::text_file;
 use crate::compare::launch::flavor::Flavor;
 use crate::compare::launch::side_spec::SideSpec;
 use crate::compare::report::Report;

@@ -44,7 +44,7 @@ impl ScriptedClient {
     }
 
     /// The connection.
-    pub fn wire(&self) -> &common::wire::Wire {
+    pub fn wire(&self) -> &common::net::wire::Wire {
         self.raw.wire()
     }
 

@@ -11,7 +11,8 @@ use rustix::process::{Resource, getrlimit};
 use rustix::time::{ClockId, clock_gettime};
 
 use super::text_format::{Family, Kind};
-use crate::common::{memory, time};
+use crate::common::os::memory;
+use crate::common::time;
 
 /// The states of at most this many threads are read. The others wait.
 const THREADS_MAX: usize = 1000;

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::common::java_number::java_double;
+use crate::common::text::java_number::java_double;
 use crate::metrics::MetricValue;
 
 /// The type of a page.

@@ -9,7 +9,7 @@
 use std::io::{self, ErrorKind, Read, Write};
 use std::time::Instant;
 
-use crate::common::wire::Wire;
+use crate::common::net::wire::Wire;
 use crate::jute::{Input, Jute, JuteError};
 use crate::proto::quorum::QuorumAuthPacket;
 

@@ -6,7 +6,7 @@ use std::thread;
 use super::packets::Status;
 use super::*;
 use crate::common::config::QuorumSettings;
-use crate::common::wire::tests::pair;
+use crate::common::net::wire::tests::pair;
 use crate::proto::ServerId;
 use crate::quorum::membership::CurrentMembership;
 use crate::sasl::{SaslServer, ServerStep};

@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use crate::common::config::QuorumSettings;
-use crate::common::resolver::Resolver;
+use crate::common::net::resolver::Resolver;
 use crate::common::thread::ServerListener;
 use crate::proto::{Epoch, ServerId, Zxid};
 use crate::quorum::auth::QuorumAuth;

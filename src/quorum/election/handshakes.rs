@@ -6,8 +6,8 @@ use std::io;
 use std::time::Duration;
 
 use super::sockets::close;
+use crate::common::net::wire::Wire;
 use crate::common::sync::{Mutex, Rank};
-use crate::common::wire::Wire;
 
 /// The number of accepted connections whose servers prove who they are. The oldest is dropped if
 /// there are more.

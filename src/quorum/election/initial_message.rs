@@ -11,8 +11,8 @@
 use std::io::{self, Read};
 
 use crate::common::config::host_and_port;
-use crate::common::java_number::parse_int;
-use crate::common::net_utils::{HostPort, MultipleAddresses};
+use crate::common::net::net_utils::{HostPort, MultipleAddresses};
+use crate::common::text::java_number::parse_int;
 use crate::jute::{Input, OutputExt};
 use crate::proto::ServerId;
 

@@ -16,9 +16,9 @@ use rustix::event::{PollFd, PollFlags};
 use super::election_peer::ElectionPeer;
 use super::initial_message::{InitialMessage, Progress};
 use super::sockets::{StopSignal, wait};
-use crate::common::net_utils::HostPort;
+use crate::common::net::net_utils::HostPort;
+use crate::common::net::wire::Wire;
 use crate::common::thread::OwnedThread;
-use crate::common::wire::Wire;
 
 /// The maximal number of connections without a first message. The oldest is dropped if there are
 /// more.

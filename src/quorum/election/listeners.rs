@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use super::listener::{Connections, ListenerHandler};
 use super::sockets::{StopSignal, listen};
-use crate::common::exit_code::ExitCode;
-use crate::common::net_utils::{HostPort, MultipleAddresses};
+use crate::common::net::net_utils::{HostPort, MultipleAddresses};
+use crate::common::os::exit_code::ExitCode;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 

@@ -5,8 +5,8 @@
 
 use std::io::{self, Read};
 
-use crate::common::circular_blocking_queue::CircularBlockingQueue;
-use crate::common::wire::Wire;
+use crate::common::net::wire::Wire;
+use crate::common::sync::circular_blocking_queue::CircularBlockingQueue;
 use crate::proto::ServerId;
 
 /// The longest message (Java: `PACKETMAXSIZE`).

@@ -4,7 +4,7 @@ use std::io::Write;
 use std::sync::Arc;
 
 use super::peer_queue::{Frame, PeerQueue};
-use crate::common::wire::Wire;
+use crate::common::net::wire::Wire;
 use crate::jute::OutputExt;
 use crate::proto::ServerId;
 

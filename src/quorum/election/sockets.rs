@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
 use rustix::io::Errno;
 
-use crate::common::net_utils;
-use crate::common::wire::Wire;
+use crate::common::net::net_utils;
+use crate::common::net::wire::Wire;
 
 /// A permanent stop signal. Threads can wait for it together with sockets.
 pub(crate) struct StopSignal(OwnedFd);

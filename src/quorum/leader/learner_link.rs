@@ -24,10 +24,10 @@ use super::rivalry::Rivalry;
 use crate::client_line;
 use crate::common::config::LearnerType;
 use crate::common::millis::{ElapsedMs, WallMs};
-use crate::common::send_queue::{Outgoing, SendQueue, Sent};
+use crate::common::net::send_queue::{Outgoing, SendQueue, Sent};
+use crate::common::net::wire::Wire;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
-use crate::common::wire::Wire;
 use crate::metrics::ServerMetrics;
 use crate::proto::{ServerId, Zxid};
 use crate::quorum::message_tracker::MessageTracker;
@@ -532,7 +532,7 @@ mod tests {
     use std::thread;
 
     use super::*;
-    use crate::common::wire;
+    use crate::common::net::wire;
     use crate::jute::Limits;
     use crate::proto::txn::{SetDataTxn, TxnHeader};
     use crate::proto::{OpCode, SessionId, Txn, TxnLogEntry};

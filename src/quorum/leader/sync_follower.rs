@@ -13,7 +13,7 @@ use super::learner_link::LearnerLink;
 use super::learner_master::{LearnerError, SyncBegin, SyncMaster};
 use super::learner_sync_throttler::SyncSlot;
 use super::tree_poll::encode_tree_digest;
-use crate::common::wire::Wire;
+use crate::common::net::wire::Wire;
 use crate::jute::OutputExt;
 use crate::proto::{TxnLogEntry, Zxid};
 use crate::quorum::packet_stream::{PacketType, PacketWriter};

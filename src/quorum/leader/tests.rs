@@ -11,7 +11,7 @@ use super::*;
 use crate::auth::{AclPolicy, AuthenticationHelper, ProviderRegistry};
 use crate::client::{RawConnection, new_session_request};
 use crate::common::config::{Configuration, SystemProperties};
-use crate::common::exit_code::ExitCode;
+use crate::common::os::exit_code::ExitCode;
 use crate::common::thread::ServerListener;
 use crate::jute::{Jute, Limits, OutputExt};
 use crate::metrics::ServerMetrics;

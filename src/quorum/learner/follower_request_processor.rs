@@ -9,7 +9,7 @@ use std::io;
 use std::sync::Arc;
 
 use super::leader_questions::{LeaderQuestions, SyncAsker};
-use crate::common::linked_blocking_queue::{Receiver, unbounded};
+use crate::common::sync::linked_blocking_queue::{Receiver, unbounded};
 use crate::common::thread;
 use crate::common::time;
 use crate::jute::{Jute, OutputExt};

@@ -6,9 +6,9 @@
 use std::io;
 use std::time::{Duration, Instant};
 
-use crate::common::net_utils::MultipleAddresses;
-use crate::common::resolver::{Origin, Resolver};
-use crate::common::wire::Wire;
+use crate::common::net::net_utils::MultipleAddresses;
+use crate::common::net::resolver::{Origin, Resolver};
+use crate::common::net::wire::Wire;
 use crate::quorum::dialler::Dialler;
 
 /// The number of attempts before giving up, without the early ones.
@@ -92,7 +92,7 @@ mod tests {
     use socket2::{Domain, Socket, Type};
 
     use super::*;
-    use crate::common::net_utils::HostPort;
+    use crate::common::net::net_utils::HostPort;
 
     const SETTINGS: ConnectSettings = ConnectSettings {
         timeout: Duration::from_secs(20),

@@ -8,10 +8,10 @@ use std::io::{self, Write};
 use std::mem;
 use std::sync::Arc;
 
-use crate::common::send_queue::{Outgoing, SendQueue, Sent};
+use crate::common::net::send_queue::{Outgoing, SendQueue, Sent};
+use crate::common::net::wire::Wire;
 use crate::common::sync::Rank;
 use crate::common::thread::{self, OwnedThread, ServerListener};
-use crate::common::wire::Wire;
 use crate::jute::{Jute, OutputExt};
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{ServerId, Zxid};
@@ -187,8 +187,8 @@ mod tests {
     use std::net::TcpStream;
 
     use super::*;
-    use crate::common::exit_code::ExitCode;
-    use crate::common::wire;
+    use crate::common::net::wire;
+    use crate::common::os::exit_code::ExitCode;
     use crate::jute::Limits;
     use crate::proto::Epoch;
     use crate::quorum::packet_stream::PacketReader;

@@ -8,7 +8,7 @@ use super::leader_questions::LeaderQuestions;
 use super::master_name::master_named;
 use super::observer_master::ObserverMaster;
 use super::proposed_paths::ProposedPaths;
-use crate::common::net_utils::HostPort;
+use crate::common::net::net_utils::HostPort;
 use crate::common::thread::ServerListener;
 use crate::jute::OutputExt;
 use crate::metrics::{Gauges, MetricValue};

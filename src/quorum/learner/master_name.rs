@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::common::config::QuorumServer;
-use crate::common::net_utils::HostPort;
+use crate::common::net::net_utils::HostPort;
 use crate::proto::ServerId;
 
 /// The voter that an operator names: by its id, host, or host and `observerMasterPort`, as the

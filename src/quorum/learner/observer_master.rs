@@ -28,7 +28,7 @@ use std::time::{Duration, Instant};
 use std::{io, mem};
 
 use super::leader_questions::{LeaderQuestions, Step};
-use crate::common::net_utils::{HostPort, MultipleAddresses};
+use crate::common::net::net_utils::{HostPort, MultipleAddresses};
 use crate::common::sync::{Condvar, Mutex, Rank};
 use crate::common::time;
 use crate::proto::{ServerId, TxnLogEntry, Zxid};

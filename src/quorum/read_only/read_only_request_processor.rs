@@ -6,7 +6,7 @@
 use std::io;
 use std::sync::Arc;
 
-use crate::common::linked_blocking_queue::{Receiver, unbounded};
+use crate::common::sync::linked_blocking_queue::{Receiver, unbounded};
 use crate::common::thread;
 use crate::common::time;
 use crate::proto::{Code, OpCode};

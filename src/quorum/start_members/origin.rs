@@ -15,7 +15,7 @@
 use std::net::SocketAddr;
 
 use crate::common::config::QuorumServer;
-use crate::common::net_utils::HostPort;
+use crate::common::net::net_utils::HostPort;
 use crate::proto::ServerId;
 use crate::quorum::verifier::QuorumVerifier;
 

@@ -11,7 +11,7 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::common::properties;
+use crate::common::text::properties;
 use crate::proto::Zxid;
 use crate::quorum::number_file;
 use crate::quorum::verifier::{QuorumVerifier, VerifierOptions};

@@ -5,7 +5,7 @@ use std::fmt;
 
 use super::java_order::{BUCKETS, buckets_of_copy, order_in};
 use crate::common::config::{ConfigError, QuorumServer};
-use crate::common::java_number::parse_long;
+use crate::common::text::java_number::parse_long;
 use crate::proto::{ServerId, Zxid};
 
 /// The members of a configuration and its version.

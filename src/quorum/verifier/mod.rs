@@ -19,7 +19,7 @@ pub use maj::QuorumMaj;
 pub use members::Members;
 
 use crate::common::config::{ConfigError, QuorumServer, check_roles};
-use crate::common::properties;
+use crate::common::text::properties;
 use crate::proto::{ServerId, Zxid};
 
 /// The settings for reading a configuration's text.

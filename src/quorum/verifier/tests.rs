@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::common::config::{Configuration, SystemProperties};
-use crate::common::exit_code::ExitCode;
+use crate::common::os::exit_code::ExitCode;
 
 fn options() -> VerifierOptions {
     VerifierOptions { standalone_enabled: true, ..VerifierOptions::default() }

@@ -26,7 +26,7 @@ use std::sync::Arc;
 
 use super::joint::JointQuorum;
 use super::speakers::{Speakers, Voice};
-use crate::common::net_utils::MultipleAddresses;
+use crate::common::net::net_utils::MultipleAddresses;
 use crate::proto::{ServerId, Txn, TxnLogEntry, Zxid};
 use crate::quorum::verifier::OracleSays;
 

@@ -2,7 +2,7 @@
 
 use super::finding::{Finding, error, note, warning};
 use crate::common::config::{Configuration, QuorumServer, QuorumSettings, ServerConfig};
-use crate::common::net_utils::HostPort;
+use crate::common::net::net_utils::HostPort;
 
 /// In less time a learner can hardly get a snapshot, or a busy machine answer.
 const LIMIT_MS_MIN: i64 = 2000;

@@ -103,7 +103,7 @@ fn secret_files(configuration: &Configuration) -> Vec<(&'static str, PathBuf, &'
 fn is_file_with_secrets(config_file: &Path) -> bool {
     let entries = fs::read(config_file)
         .ok()
-        .and_then(|bytes| crate::common::properties::entries(&bytes).ok())
+        .and_then(|bytes| crate::common::text::properties::entries(&bytes).ok())
         .unwrap_or_default();
     entries.iter().any(|entry| crate::common::config::is_secret_key(&entry.key))
 }

@@ -32,11 +32,12 @@ use crate::common::config::effective::{
 use crate::common::config::{
     ConfigError, Configuration, QuorumServer, Surroundings, SystemProperties, read_refused_file,
 };
-use crate::common::exit_code::ExitCode;
-use crate::common::java_number::{parse_long, trim};
-use crate::common::net_utils::HostPort;
-use crate::common::properties::{self, Entry};
-use crate::common::{krb5_conf, time};
+use crate::common::net::net_utils::HostPort;
+use crate::common::os::exit_code::ExitCode;
+use crate::common::text::java_number::{parse_long, trim};
+use crate::common::text::krb5_conf;
+use crate::common::text::properties::{self, Entry};
+use crate::common::time;
 use crate::proto::ServerId;
 
 const USAGE: &str = "\

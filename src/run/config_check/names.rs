@@ -7,9 +7,9 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use crate::common::config::{Machine, Surroundings};
-use crate::common::inet_address::InetAddress;
-use crate::common::net_utils::HostPort;
-use crate::common::resolver::{Origin, Resolver};
+use crate::common::net::inet_address::InetAddress;
+use crate::common::net::net_utils::HostPort;
+use crate::common::net::resolver::{Origin, Resolver};
 
 /// All names together.
 const LIMIT: Duration = Duration::from_secs(5);

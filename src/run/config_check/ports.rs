@@ -8,8 +8,8 @@ use std::path::Path;
 use super::finding::{Finding, error, note, warning};
 use super::names::Addresses;
 use crate::common::config::{Configuration, QuorumServer};
-use crate::common::inet_address::InetAddress;
-use crate::common::net_utils::{HostPort, check_free};
+use crate::common::net::inet_address::InetAddress;
+use crate::common::net::net_utils::{HostPort, check_free};
 use crate::run::port_owner::{Owner, port_owner};
 use crate::run::user_process::{Directories, User, is_started_with};
 

@@ -44,7 +44,7 @@ use super::command_line::CommandLine;
 use super::confirmation::confirm;
 use super::user_process::User;
 use crate::common::config::SystemProperties;
-use crate::common::exit_code::ExitCode;
+use crate::common::os::exit_code::ExitCode;
 
 const USAGE: &str = "\
 Usage: zabkeeper doctor [OPTION...] DATADIR[:DATALOGDIR] | CONF ...

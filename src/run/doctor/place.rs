@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::common::config::{
     ConfigError, Configuration, LearnerType, Machine, ServerConfig, SystemProperties, read_my_id,
 };
-use crate::common::properties;
+use crate::common::text::properties;
 use crate::persistence::VERSION_DIR;
 use crate::persistence::disk::Disk;
 use crate::persistence::real_disk::RealDisk;

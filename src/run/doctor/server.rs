@@ -4,7 +4,7 @@ use super::contents::Contents;
 use super::last_log::Unlogged;
 use super::place::Place;
 use super::trial::{Preparation, Restored, Trial};
-use crate::common::memory;
+use crate::common::os::memory;
 use crate::persistence::TxnLogIterator;
 use crate::proto::{Epoch, ServerId, Zxid};
 use crate::quorum::epoch_files::StartEpochs;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::json::Json;
 use super::{connections, ensemble, redaction, statistics, watches};
 use crate::common::config::SystemProperties;
-use crate::common::java_number::parse_long;
+use crate::common::text::java_number::parse_long;
 use crate::server::command::four_letter_commands::{set_trace_mask, trace_mask};
 use crate::server::report::{ConfReport, DirectorySizes, environment};
 use crate::server::state::zookeeper_server::ZooKeeperServer;

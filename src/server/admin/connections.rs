@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use super::json::Json;
-use crate::common::inet_address::socket_address_text;
+use crate::common::net::inet_address::socket_address_text;
 use crate::server::cnxn::cnxn_table::CnxnTable;
 use crate::server::report::{CnxnReport, ephemerals};
 use crate::server::state::zk_database::ZkDatabase;

@@ -3,7 +3,7 @@
 
 use std::fmt::{Display, Write as _};
 
-use crate::common::java_number::java_double;
+use crate::common::text::java_number::java_double;
 use crate::http::Interest;
 
 /// A JSON value under construction. It begins with one object; [`Json::finish`] ends that.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::auth::{AuthContext, AuthServer, AuthenticationProvider};
 use crate::client_line;
-use crate::common::client_lines::Shown;
+use crate::common::log::client_lines::Shown;
 use crate::common::time;
 use crate::jute::{Input, Jute};
 use crate::proto::messages::{AuthPacket, ConnectRequest, ConnectResponse, ReplyHeader};

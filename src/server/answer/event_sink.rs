@@ -186,7 +186,7 @@ mod tests {
     use super::*;
     use crate::auth::ProviderRegistry;
     use crate::common::config::AuthSettings;
-    use crate::common::wire::tests::pair;
+    use crate::common::net::wire::tests::pair;
     use crate::jute::{Input, Jute};
     use crate::proto::messages::{ReplyHeader, WatcherEvent};
     use crate::server::cnxn::outbox::Flush;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use super::connect::send_header;
 use crate::auth::add_auth_info;
 use crate::client_line;
-use crate::common::client_lines::Shown;
+use crate::common::log::client_lines::Shown;
 use crate::jute::{Input, Jute, JuteError};
 use crate::proto::messages::{GetSaslRequest, SetSaslResponse};
 use crate::proto::{Code, Id};

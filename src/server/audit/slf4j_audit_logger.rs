@@ -8,8 +8,8 @@ use std::time::Duration;
 use log::Level;
 
 use crate::common::config::AuditSettings;
-use crate::common::log_writer::LogWriter;
-use crate::common::rolling_file::{Reopener, RollingFile};
+use crate::common::log::log_writer::LogWriter;
+use crate::common::log::rolling_file::{Reopener, RollingFile};
 use crate::common::time;
 
 /// The limit of the lines that wait for a slow disk. Further ones are dropped, and a line says how

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::request_processor::RequestProcessor;
-use crate::common::linked_blocking_queue::Sender;
+use crate::common::sync::linked_blocking_queue::Sender;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::OwnedThread;
 use crate::server::request::Request;

@@ -11,11 +11,11 @@ use std::time::Duration;
 
 use super::flush_policy::FlushPolicy;
 use super::snapshot_policy::{Snapshot, SnapshotPolicy};
-use crate::common::exit_code::ExitCode;
-use crate::common::linked_blocking_queue::{
+use crate::common::millis::ElapsedMs;
+use crate::common::os::exit_code::ExitCode;
+use crate::common::sync::linked_blocking_queue::{
     Receiver, RecvTimeoutError, Sender, TryRecvError, unbounded,
 };
-use crate::common::millis::ElapsedMs;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, CriticalError, OwnedThread};
 use crate::common::time;

@@ -15,10 +15,10 @@ use super::open_cnxn::OpenCnxn;
 use super::server_cnxn::ServerCnxn;
 use super::server_slot::ServerSlot;
 use crate::common::config::ServerConfig;
-use crate::common::inet_address::{InetAddress, socket_address_text};
-use crate::common::net_utils::listen;
+use crate::common::net::inet_address::{InetAddress, socket_address_text};
+use crate::common::net::net_utils::listen;
+use crate::common::net::wire::Wire;
 use crate::common::thread::{self, OwnedThread};
-use crate::common::wire::Wire;
 use crate::proto::Id;
 
 /// The backlog if `clientPortListenBacklog` is not set. Java uses 50, the standard library 128.

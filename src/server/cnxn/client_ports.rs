@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 use super::accept_thread::{AcceptThread, ClientListener, client_port_security};
 use super::cnxn_threads::CnxnThreads;
 use super::server_slot::ServerSlot;
-use crate::common::net_utils::HostPort;
-use crate::common::resolver::Resolver;
+use crate::common::net::net_utils::HostPort;
+use crate::common::net::resolver::Resolver;
 use crate::common::sync::{Condvar, Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 

@@ -12,7 +12,7 @@ use super::outbox::Flush;
 use super::selector_thread::SelectorHandle;
 use super::server_cnxn::ServerCnxn;
 use super::unsent::UnsentTotal;
-use crate::common::inet_address::InetAddress;
+use crate::common::net::inet_address::InetAddress;
 use crate::common::sync::{Mutex, Rank, RwLock};
 use crate::common::time;
 use crate::proto::SessionId;

@@ -17,7 +17,7 @@ use super::idleness::{Busy, Habit, IdleLimits, Patience};
 use super::open_cnxn::OpenCnxn;
 use super::server_cnxn::ServerCnxn;
 use super::server_slot::ServerSlot;
-use crate::common::wire::Wire;
+use crate::common::net::wire::Wire;
 
 /// How long a client may take to receive the answer to a four-letter word, or its last reply before
 /// the connection closes.
@@ -352,7 +352,7 @@ mod tests {
     use std::io::Read;
 
     use super::*;
-    use crate::common::wire;
+    use crate::common::net::wire;
 
     #[test]
     fn a_client_that_takes_an_answer_byte_by_byte_does_not_put_its_end_off() {

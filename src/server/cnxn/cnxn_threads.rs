@@ -113,7 +113,7 @@ mod tests {
     use super::*;
     use crate::common::config::ServerConfig;
     use crate::common::millis::ElapsedMs;
-    use crate::common::wire;
+    use crate::common::net::wire;
     use crate::proto::SessionId;
     use crate::server::cnxn::cnxn_handler::{CnxnHandler, ShortRun};
     use crate::server::cnxn::disconnect::Disconnect;

@@ -13,10 +13,10 @@ use std::time::{Duration, Instant};
 use super::cnxn_stats::CnxnStats;
 use super::unsent::{Debt, SharedBytes, UnsentTotal};
 use crate::common::millis::ElapsedMs;
-pub use crate::common::send_queue::Flush;
-use crate::common::send_queue::{Outgoing, Queue, SendQueue, Sent};
+pub use crate::common::net::send_queue::Flush;
+use crate::common::net::send_queue::{Outgoing, Queue, SendQueue, Sent};
+use crate::common::net::wire::Wire;
 use crate::common::sync::{MutexGuard, Rank};
-use crate::common::wire::Wire;
 
 /// If a connection has more unsent bytes than this, the server stops reading from it.
 pub const UNSENT_BYTES_MAX: usize = 1 << 20;
@@ -417,7 +417,7 @@ mod tests {
     use std::os::fd::AsFd;
 
     use super::*;
-    use crate::common::wire::tests::pair;
+    use crate::common::net::wire::tests::pair;
     use crate::tls::test_certificates::encrypted_pair;
 
     fn data(bytes: &[u8]) -> Segment {

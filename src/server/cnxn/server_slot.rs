@@ -16,7 +16,7 @@ use super::cnxn_handler::CnxnHandler;
 use super::cnxn_table::CnxnTable;
 use super::selector_thread::SelectorHandle;
 use crate::common::config::{ListenerSettings, ServerConfig};
-use crate::common::rate_logger::RateLogger;
+use crate::common::log::rate_logger::RateLogger;
 use crate::common::sync::{Mutex, Rank};
 use crate::metrics::ServerMetrics;
 use crate::sasl::ClientAuthentication;

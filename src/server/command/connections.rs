@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use crate::common::inet_address::socket_address_text;
 use crate::common::millis::ElapsedMs;
+use crate::common::net::inet_address::socket_address_text;
 use crate::common::time;
 use crate::proto::SessionId;
 use crate::server::cnxn::cnxn_table::CnxnTable;

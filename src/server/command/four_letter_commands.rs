@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use super::{connections, environment, monitor, watches};
 use crate::common::config::ConnectionSettings;
-use crate::common::inet_address::socket_address_text;
+use crate::common::net::inet_address::socket_address_text;
 use crate::metrics::ServerMetrics;
 use crate::server::cnxn::disconnect::Disconnect;
 use crate::server::cnxn::server_cnxn::ServerCnxn;

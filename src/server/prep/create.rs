@@ -6,7 +6,7 @@ use log::Level;
 
 use super::Preparation;
 use super::changes::SharedPath;
-use crate::common::client_lines::Shown;
+use crate::common::log::client_lines::Shown;
 use crate::jute::Buffer;
 use crate::proto::messages::{CreateRequest, CreateTtlRequest};
 use crate::proto::txn::{CreateContainerTxn, CreateTtlTxn, CreateTxn, Txn};

@@ -41,10 +41,10 @@ use log::Level;
 use quota_log::QuotaLog;
 
 use crate::auth::AclPolicy;
-use crate::common::client_lines::{LineLimit, Shown};
 use crate::common::config::{DataSettings, PacketSettings};
+use crate::common::log::client_lines::{LineLimit, Shown};
+use crate::common::log::notes::Notes;
 use crate::common::millis::{ElapsedMs, WallMs};
-use crate::common::notes::Notes;
 use crate::common::path_utils::validate_path;
 use crate::metrics::ServerMetrics;
 use crate::proto::txn::{ENTRY_OVERHEAD_BYTES, ErrorTxn, Txn, TxnDigest, TxnHeader};

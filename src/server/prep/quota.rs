@@ -6,7 +6,7 @@
 use log::Level;
 
 use super::Preparation;
-use crate::common::client_lines::{LineLimit, Shown};
+use crate::common::log::client_lines::{LineLimit, Shown};
 use crate::common::path_utils::top_namespace;
 use crate::jute::Buffer;
 use crate::proto::Code;

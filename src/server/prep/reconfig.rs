@@ -4,7 +4,7 @@
 use log::Level;
 
 use super::Preparation;
-use crate::common::client_lines::{LineLimit, Shown};
+use crate::common::log::client_lines::{LineLimit, Shown};
 use crate::jute::Buffer;
 use crate::proto::messages::ReconfigRequest;
 use crate::proto::txn::{SetDataTxn, Txn};

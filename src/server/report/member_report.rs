@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use super::EnsembleReport;
 use crate::common::millis::WallMs;
-use crate::common::net_utils::{HostPort, MultipleAddresses};
+use crate::common::net::net_utils::{HostPort, MultipleAddresses};
 use crate::proto::{ServerId, Zxid};
 use crate::server::live_settings::LiveQuorumSettings;
 

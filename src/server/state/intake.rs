@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 
-use crate::common::linked_blocking_queue::Sender;
+use crate::common::sync::linked_blocking_queue::Sender;
 use crate::common::time;
 use crate::metrics::ServerMetrics;
 use crate::server::cnxn::server_cnxn::ServerCnxn;

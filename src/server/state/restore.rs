@@ -3,8 +3,8 @@
 use std::io;
 
 use super::count_writes::CountWrites;
-use crate::common::allocator::return_freed_memory;
 use crate::common::config::DataSettings;
+use crate::common::os::allocator::return_freed_memory;
 use crate::common::time;
 use crate::metrics::ServerMetrics;
 use crate::persistence::{

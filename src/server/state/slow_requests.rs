@@ -8,9 +8,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use log::Level;
 
-use crate::common::client_lines::{LineLimit, Shown};
+use crate::common::log::client_lines::{LineLimit, Shown};
+use crate::common::log::notes::Notes;
 use crate::common::millis::ElapsedMs;
-use crate::common::notes::Notes;
 use crate::common::sync::{Mutex, Rank};
 use crate::metrics::{WriteClock, WriteStage};
 use crate::proto::SessionId;

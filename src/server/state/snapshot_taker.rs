@@ -355,7 +355,7 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::common::exit_code::ExitCode;
+    use crate::common::os::exit_code::ExitCode;
     use crate::persistence::StreamMode;
     use crate::persistence::sim_disk::SimDisk;
     use crate::tree::TreeOptions;

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 use super::committed_log::CommittedLog;
 use crate::auth::AuthServer;
-use crate::common::notes::Notes;
+use crate::common::log::notes::Notes;
 use crate::common::sync::{Mutex, Rank, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use crate::jute::Buffer;
 use crate::persistence::{Sessions, apply_txn};

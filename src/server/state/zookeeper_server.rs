@@ -25,7 +25,7 @@ use super::stage_watch::StageWatch;
 use super::zk_database::ZkDatabase;
 use crate::auth::{AclPolicy, AuthenticationHelper};
 use crate::common::config::{ContainerSettings, ServerConfig};
-use crate::common::linked_blocking_queue::Sender;
+use crate::common::sync::linked_blocking_queue::Sender;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::ServerListener;
 use crate::common::time;

@@ -17,11 +17,11 @@ use crossbeam_utils::CachePadded;
 use log::info;
 use thiserror::Error;
 
-use crate::common::live_setting::LiveAdmission;
 use crate::common::millis::ElapsedMs;
 use crate::common::primitives::atomic::{
     AtomicBool, AtomicI64, AtomicU8, AtomicU32, AtomicUsize, Ordering,
 };
+use crate::common::sync::live_setting::LiveAdmission;
 use crate::common::sync::{Condvar, Mutex, Rank};
 use crate::common::time;
 use crate::metrics::ServerMetrics;

@@ -9,8 +9,8 @@ use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 use log::{error, info};
 
 use crate::client_line;
-use crate::common::client_lines::Shown;
 use crate::common::config::ContainerSettings;
+use crate::common::log::client_lines::Shown;
 use crate::common::millis::WallMs;
 use crate::common::thread::{self, OwnedThread};
 use crate::proto::EphemeralType;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::error::{BackupError, at, is_gone};
 use super::manifest::{Mark, Snapshot};
 use super::store::{DigestedFile, PIECE_BYTES, Store};
-use crate::common::java_number::parse_long;
+use crate::common::text::java_number::parse_long;
 use crate::persistence::disk::{Disk, read_file};
 use crate::persistence::file_names::{
     SNAPSHOT_FILE_PREFIX, ZxidFile, find_logs, log_files_from, sort_data_dir,

@@ -19,8 +19,8 @@ use crate::client::{
     AUTH_XID, ClientError, EVENT_XID, Endpoint, NO_SESSION, PING_XID, RawConnection, Reply,
     SET_WATCHES_XID, Security, new_session_request, request_frame,
 };
+use crate::common::net::wire::Wire;
 use crate::common::thread::{self, OwnedThread};
-use crate::common::wire::Wire;
 use crate::jute::Jute;
 use crate::proto::messages::{AuthPacket, ConnectRequest, WatcherEvent};
 use crate::proto::{Code, OpCode, SessionId, WatcherType, Zxid};

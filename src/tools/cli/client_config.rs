@@ -8,10 +8,10 @@ use super::failure::Failure;
 use crate::client::Security;
 use crate::common::config::jvm_flags::CLIENT_VARIABLES;
 use crate::common::config::{SystemProperties, TlsSettings};
-use crate::common::exit_code::ExitCode;
-use crate::common::java_number::parse_long;
-use crate::common::properties::{self, Entry};
-use crate::common::text_file;
+use crate::common::os::exit_code::ExitCode;
+use crate::common::text::java_number::parse_long;
+use crate::common::text::properties::{self, Entry};
+use crate::common::text::text_file;
 use crate::tools::client_login::with_login;
 use crate::tools::java_flags::client_properties;
 

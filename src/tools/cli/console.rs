@@ -3,8 +3,8 @@
 
 use std::io::{self, StdinLock};
 
-use crate::common::text_file::Cause;
-use crate::common::text_lines::TextLines;
+use crate::common::text::text_file::Cause;
+use crate::common::text::text_lines::TextLines;
 use crate::tools::output::Output;
 
 const COLUMNS: usize = 80;

@@ -6,7 +6,7 @@ use super::context::Context;
 use super::failure::{CallError, Failure, KeeperException};
 use super::zoo_keeper::{Pending, ZooKeeper};
 use super::{subtree, texts};
-use crate::common::java_number::{parse_int, parse_long};
+use crate::common::text::java_number::{parse_int, parse_long};
 use crate::proto::multi::{MultiResponse, MultiResult};
 use crate::proto::{Acl, Code, CreateMode, EphemeralType};
 use crate::tools::default_parser::CommandLine;

@@ -6,7 +6,7 @@ use super::failure::{CallError, Failure, KeeperException};
 use super::nodes::path;
 use super::subtree;
 use super::zoo_keeper::ZooKeeper;
-use crate::common::java_number::parse_long;
+use crate::common::text::java_number::parse_long;
 use crate::proto::{Acl, Code, CreateMode};
 use crate::tools::default_parser::CommandLine;
 use crate::tree::StatsTrack;

@@ -22,8 +22,8 @@ use super::ensemble;
 use super::failure::Failure;
 use super::terminal::Terminal;
 use super::zoo_keeper::{Session, ZooKeeper};
-use crate::common::java_number::{decode_int, parse_int};
-use crate::common::krb5_conf;
+use crate::common::text::java_number::{decode_int, parse_int};
+use crate::common::text::krb5_conf;
 use crate::common::thread;
 use crate::tools::output::Output;
 

@@ -15,7 +15,7 @@ use super::commands;
 use super::console::{Console, Printer};
 use super::subtree::sorted;
 use super::zoo_keeper::Session;
-use crate::common::text_file::Cause;
+use crate::common::text::text_file::Cause;
 use crate::tools::output::{Output, is_colored};
 
 /// A terminal.

@@ -18,8 +18,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use zabkeeper::common::config::QuorumSettings;
-use zabkeeper::common::exit_code::ExitCode;
-use zabkeeper::common::resolver::Resolver;
+use zabkeeper::common::net::resolver::Resolver;
+use zabkeeper::common::os::exit_code::ExitCode;
 use zabkeeper::common::thread::ServerListener;
 use zabkeeper::proto::{Epoch, ServerId, Zxid};
 use zabkeeper::quorum::auth::QuorumAuth;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use zabkeeper::common::exit_code::ExitCode;
+use zabkeeper::common::os::exit_code::ExitCode;
 use zabkeeper::common::thread;
 use zabkeeper::compare::launch::port::Port;
 

@@ -1,28 +1,11 @@
 //! `crate::common` for the sources that the models compile: their own files, over the models' locks,
 //! atomics and channels.
 
-#[path = "../../../src/common/linked_blocking_queue.rs"]
-pub mod linked_blocking_queue;
-#[path = "../../../src/common/live_setting.rs"]
-pub mod live_setting;
 #[path = "../../../src/common/millis.rs"]
 pub mod millis;
+pub mod net;
 pub mod primitives;
-#[path = "../../../src/common/send_queue.rs"]
-pub mod send_queue;
 pub mod sync;
-
-/// A connection, as far as a [`send_queue`] uses it itself.
-pub mod wire {
-    /// The models send nothing over it: they choose the result of each send.
-    pub struct Wire;
-
-    impl Wire {
-        pub fn shutdown(&self, _how: std::net::Shutdown) -> std::io::Result<()> {
-            Ok(())
-        }
-    }
-}
 
 pub mod config {
     /// The defaults, except for the values that a model changes.

@@ -4,8 +4,9 @@ use serde_json::Value;
 
 use super::protocol::Attribute;
 use super::writable;
-use crate::common::live_setting::LiveAdmission;
-use crate::common::{logging, time};
+use crate::common::log::logging;
+use crate::common::sync::live_setting::LiveAdmission;
+use crate::common::time;
 use crate::server::report::{
     CnxnReport, DirectorySizes, EnsembleMemberReport, EnsembleReport, ServerReport,
 };

@@ -109,7 +109,7 @@ impl<'a> Beans<'a> {
             "standalone" => format!("StandaloneServer_port{}", server.client_port()),
             "read-only" => "ReadOnlyServer".to_owned(),
             // `Leader`, `Follower`, `Observer`.
-            role => crate::common::log_levels::class_letters(role).collect(),
+            role => crate::common::log::log_levels::class_letters(role).collect(),
         });
         self.add(&place, &[], Bean::Server);
         self.add(&place, &["InMemoryDataTree".to_owned()], Bean::Tree);

@@ -9,7 +9,7 @@
 use serde_json::Value;
 
 use super::protocol::{Attribute, Failure};
-use crate::common::live_setting::LiveSetting;
+use crate::common::sync::live_setting::LiveSetting;
 use crate::server::live_settings::{LiveQuorumSettings, LiveSettings};
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::server::throttle::blue_throttle::LiveThrottle;

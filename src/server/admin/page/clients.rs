@@ -1,7 +1,7 @@
 //! The connections of clients. With very many, a part of them.
 
 use super::json_response::json_response;
-use crate::common::inet_address::socket_address_text;
+use crate::common::net::inet_address::socket_address_text;
 use crate::common::time;
 use crate::http::Response;
 use crate::server::admin::json::Json;

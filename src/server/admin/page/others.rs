@@ -12,11 +12,11 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::{Receiver, Sender, TryRecvError, bounded};
 
 use crate::common::millis::ElapsedMs;
-use crate::common::net_utils::HostPort;
+use crate::common::net::net_utils::HostPort;
+use crate::common::net::wire::Wire;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 use crate::common::time;
-use crate::common::wire::Wire;
 use crate::proto::ServerId;
 use crate::server::report::{MemberReport, VoterReport};
 use crate::server::state::server_role::ServerRole;
@@ -133,7 +133,7 @@ fn parse(answer: &str) -> Option<Other> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::net_utils::MultipleAddresses;
+    use crate::common::net::net_utils::MultipleAddresses;
 
     #[test]
     fn answers_of_servers_are_read_and_others_are_not() {

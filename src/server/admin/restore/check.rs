@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use crate::common::client_lines::Shown;
+use crate::common::log::client_lines::Shown;
 use crate::common::path_utils::validate_path;
 use crate::jute::{Jute, java_str_len};
 use crate::proto::{Acl, EphemeralType};

@@ -5,7 +5,8 @@ use std::io::{self, BufReader, ErrorKind, Read};
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 
-use crate::common::{memory, thread};
+use crate::common::os::memory;
+use crate::common::thread;
 use crate::http::{Interest, Request};
 use crate::persistence::{Sessions, SnapReader, SnapshotSink, StreamMode, read_snapshot};
 use crate::tree::{DataTree, TreeError, TreeOptions};

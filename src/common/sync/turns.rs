@@ -1,6 +1,6 @@
 //! `Turns`: lets only a few threads compute at the same time.
 
-use super::sync::{Condvar, Mutex, Rank};
+use crate::common::sync::{Condvar, Mutex, Rank};
 
 /// A number of turns. A thread that finds none waits until another thread gives one back.
 pub struct Turns {

@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 use log::Record;
 use serde_json::Value;
 
-use crate::common::log_levels::class_letters;
+use crate::common::log::log_levels::class_letters;
 use crate::common::millis::WallMs;
 use crate::common::time;
 use crate::proto::ServerId;

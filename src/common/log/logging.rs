@@ -22,10 +22,10 @@ use log::{Level, LevelFilter, Log, Metadata, Record};
 use parking_lot::Mutex;
 
 use crate::common::config::LoggingSettings;
-use crate::common::log_levels::{LogLevels, parse_level};
-use crate::common::log_line::{Origin, json_line, text_line};
-use crate::common::log_writer::{LogTarget, LogWriter};
-use crate::common::rolling_file::{Reopener, RollingFile};
+use crate::common::log::log_levels::{LogLevels, parse_level};
+use crate::common::log::log_line::{Origin, json_line, text_line};
+use crate::common::log::log_writer::{LogTarget, LogWriter};
+use crate::common::log::rolling_file::{Reopener, RollingFile};
 use crate::common::time;
 use crate::proto::ServerId;
 

@@ -13,9 +13,11 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::primitives::atomic::{AtomicBool, Ordering, fence};
-pub use super::primitives::channel::{RecvError, RecvTimeoutError, SendError, TryRecvError};
-use super::primitives::{Parker, Unparker, channel, yield_now};
+use crate::common::primitives::atomic::{AtomicBool, Ordering, fence};
+pub use crate::common::primitives::channel::{
+    RecvError, RecvTimeoutError, SendError, TryRecvError,
+};
+use crate::common::primitives::{Parker, Unparker, channel, yield_now};
 
 /// An unbounded queue. The caller limits its content in another way.
 #[must_use]

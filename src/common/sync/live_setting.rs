@@ -3,7 +3,7 @@
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use super::config::AdmissionSettings;
+use crate::common::config::AdmissionSettings;
 
 /// One setting.
 #[derive(Debug)]

@@ -5,7 +5,7 @@ use std::panic::Location;
 
 use log::{Level, Record};
 
-use crate::common::client_lines::LineLimit;
+use crate::common::log::client_lines::LineLimit;
 use crate::common::millis::ElapsedMs;
 
 /// The number of lines that one holder of a lock may leave. Further ones are only counted.

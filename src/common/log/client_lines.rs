@@ -60,8 +60,8 @@ impl LineLimit {
 #[macro_export]
 macro_rules! client_line {
     ($level:ident, $($message:tt)+) => {{
-        static LIMIT: $crate::common::client_lines::LineLimit =
-            $crate::common::client_lines::LineLimit::new();
+        static LIMIT: $crate::common::log::client_lines::LineLimit =
+            $crate::common::log::client_lines::LineLimit::new();
         if ::log::log_enabled!(::log::Level::$level)
             && let Some(left_out) = LIMIT.admit()
         {

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use log::{error, warn};
 
-use crate::common::log_writer::{LogTarget, count_lines, write_all};
+use crate::common::log::log_writer::{LogTarget, count_lines, write_all};
 
 /// A log file that begins again when it is full. Only one thread writes it.
 #[derive(Debug)]

@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use super::sync::{Condvar, Mutex, Rank};
+use crate::common::sync::{Condvar, Mutex, Rank};
 
 /// Share it between threads in an `Arc`.
 pub struct CircularBlockingQueue<T> {

@@ -17,8 +17,8 @@ use rustls::pki_types::CertificateDer;
 use rustls::server::{Acceptor, ClientHello};
 use rustls::{Connection, ServerConfig};
 
-use super::sync::{Mutex, Rank};
-use super::turns::{Turn, Turns};
+use crate::common::sync::turns::{Turn, Turns};
+use crate::common::sync::{Mutex, Rank};
 
 /// The number of bytes that are read from the socket at once. The buffer is on the reader's stack.
 const READ_BYTES: usize = 4096;

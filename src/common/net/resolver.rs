@@ -16,8 +16,8 @@ use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 
 use super::inet_address::Literal;
 use super::net_utils::HostPort;
-use super::sync::{Mutex, Rank};
-use super::thread::{self, OwnedThread, STACK_BYTES};
+use crate::common::sync::{Mutex, Rank};
+use crate::common::thread::{self, OwnedThread, STACK_BYTES};
 
 /// How long an answer counts.
 const ANSWER_COUNTS: Duration = Duration::from_millis(200);

@@ -19,10 +19,10 @@ use std::net::Shutdown;
 use std::ops::{Deref, DerefMut};
 use std::time::Instant;
 
-use super::primitives::atomic::{AtomicBool, Ordering};
-use super::primitives::yield_now;
-use super::sync::{Condvar, Mutex, MutexGuard, Rank};
 use super::wire::Wire;
+use crate::common::primitives::atomic::{AtomicBool, Ordering};
+use crate::common::primitives::yield_now;
+use crate::common::sync::{Condvar, Mutex, MutexGuard, Rank};
 
 /// The content of a queue. The queue's lock is held during all calls, so they must only work in
 /// memory.

@@ -10,7 +10,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, ToSocketAddr
 
 use socket2::{Domain, Socket, Type};
 
-use crate::common::inet_address::{Literal, host_or_localhost};
+use crate::common::net::inet_address::{Literal, host_or_localhost};
 
 /// A host, by name or address, and a port.
 #[derive(Debug, Clone)]

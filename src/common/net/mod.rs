@@ -1,0 +1,8 @@
+//! Addresses, DNS, and connections with or without TLS.
+
+pub mod inet_address;
+pub mod net_utils;
+pub mod resolver;
+pub mod send_queue;
+mod tls_session;
+pub mod wire;

@@ -1,0 +1,8 @@
+//! What the process asks of the operating system: memory, priorities, files, exit codes.
+
+pub mod allocator;
+pub mod atomic_file;
+pub mod exit_code;
+pub mod memory;
+pub mod priority;
+pub mod program_pages;

@@ -1,0 +1,7 @@
+//! Text files that people write, and values in Java's syntax.
+
+pub mod java_number;
+pub mod krb5_conf;
+pub mod properties;
+pub mod text_file;
+pub mod text_lines;
