@@ -2,7 +2,7 @@
 //!
 //! Each layer sees only those before it: [`jute`] · [`proto`] · [`common`] · [`tls`], [`sasl`],
 //! [`http`], [`metrics`] · [`tree`] · [`persistence`] · [`session`], [`auth`] · [`server`] ·
-//! [`quorum`] · [`run`]. Beside them stand [`client`], [`mod@bench`], [`compare`] and [`tools`].
+//! [`quorum`] · [`inspect`] · [`run`]. Beside them stand [`client`], [`mod@bench`], [`compare`] and [`tools`].
 //! `tests/tidy.rs` has the exact table.
 //!
 //! `ARCHITECTURE.md` describes the threads, the locks and the flow of a request. Start reading at
@@ -21,6 +21,7 @@ pub mod client;
 pub mod common;
 pub mod compare;
 pub mod http;
+pub mod inspect;
 pub mod jute;
 pub mod metrics;
 pub mod persistence;

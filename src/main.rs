@@ -41,15 +41,15 @@ fn main() -> ExitCode {
         }
         Some("check-config" | "--check-config") => {
             let words = args.map(|arg| arg.to_string_lossy().into_owned());
-            zabkeeper::run::config_check::run(words).into()
+            zabkeeper::inspect::config_check::run(words).into()
         }
         Some("membership") => {
             let words = args.map(|arg| arg.to_string_lossy().into_owned());
-            zabkeeper::run::membership_tool::run(words).into()
+            zabkeeper::inspect::membership_tool::run(words).into()
         }
         Some("doctor") => {
             let words = args.map(|arg| arg.to_string_lossy().into_owned());
-            zabkeeper::run::doctor::run(words).into()
+            zabkeeper::inspect::doctor::run(words).into()
         }
         Some("cli") => zabkeeper::tools::cli::run(args, &zabkeeper::server::version::full()),
         Some("bench") => zabkeeper::bench::run(args),

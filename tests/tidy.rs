@@ -23,7 +23,14 @@ const LAYERS: &[(&str, &str)] = &[
     ("auth", "jute proto common metrics tree persistence"),
     ("server", "jute proto common tls sasl http metrics tree persistence session auth"),
     ("quorum", "jute proto common tls sasl http metrics tree persistence session auth server"),
-    ("run", "jute proto common tls sasl http metrics tree persistence session auth server quorum"),
+    (
+        "inspect",
+        "jute proto common tls sasl http metrics tree persistence session auth server quorum",
+    ),
+    (
+        "run",
+        "jute proto common tls sasl http metrics tree persistence session auth server quorum inspect",
+    ),
     ("client", "jute proto common tls sasl"),
     ("bench", "jute proto common tls sasl client"),
     ("tools", "jute proto common tree persistence client"),

@@ -1,16 +1,13 @@
 //! Opens the data directory as the settings say, and creates the timer that purges it.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::start_failure::{StartFailure, with_doctor};
-use crate::common::config::{PurgeSettings, ServerConfig, SnapshotCompression, StorageSettings};
+use crate::common::config::{PurgeSettings, ServerConfig};
 use crate::common::os::exit_code::ExitCode;
 use crate::persistence::disk::Disk;
 use crate::persistence::real_disk::RealDisk;
-use crate::persistence::{
-    FileTxnSnapLog, PersistenceError, SnapLogOptions, StreamMode, TxnLogOptions, purge,
-};
+use crate::persistence::{FileTxnSnapLog, PersistenceError, purge, snap_log_options};
 use crate::server::timers::datadir_cleanup_manager::DatadirCleanupManager;
 
 /// Opens the data directory. Creates it if the settings allow that.
@@ -28,34 +25,6 @@ pub(super) fn open_data_dir(
         let text = format!("Unable to access datadir, exiting abnormally: {reason}");
         (ExitCode::UnableToAccessDatadir, text)
     })
-}
-
-/// The settings of the data directory. `is_lost_tail_fatal` is the field of this name.
-pub(super) fn snap_log_options(
-    settings: &StorageSettings,
-    is_lost_tail_fatal: bool,
-) -> SnapLogOptions {
-    let millis = u64::try_from(settings.fsync_warning_threshold_ms).unwrap_or(0);
-    SnapLogOptions {
-        is_lost_tail_fatal,
-        datadir_autocreate: settings.datadir_autocreate,
-        db_autocreate: settings.db_autocreate,
-        trust_empty_snapshot: settings.snapshot_trust_empty,
-        compression: match settings.snapshot_compression_method {
-            SnapshotCompression::Checked => StreamMode::Checked,
-            SnapshotCompression::Gz => StreamMode::Gzip,
-            SnapshotCompression::Snappy => StreamMode::Snappy,
-        },
-        log: TxnLogOptions {
-            pre_alloc_bytes: settings.pre_alloc_size_kb.saturating_mul(1024),
-            force_sync: settings.force_sync,
-            fsync_warning_threshold: Duration::from_millis(millis),
-            size_limit_bytes: u64::try_from(settings.txn_log_size_limit_kb)
-                .ok()
-                .filter(|limit| *limit > 0)
-                .map(|limit| limit.saturating_mul(1024)),
-        },
-    }
 }
 
 /// Creates the timer that purges old files. Does not start it.

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Instant;
 
-use crate::common::config::{ClientAuth, PrometheusSettings};
+use crate::common::config::PrometheusSettings;
 use crate::common::net::net_utils::{HostPort, listen};
 use crate::common::net::wire::Wire;
 use crate::http::{HttpServer, HttpSettings, Request, Response, Service, refuse_method};
@@ -12,6 +12,7 @@ use crate::metrics::ServerMetrics;
 use crate::metrics::prometheus::{CONTENT_TYPE, Exports, page};
 use crate::tls::context::TlsContext;
 use crate::tls::detection::detect;
+use crate::tls::metrics_port::load_tls;
 
 /// The name of its threads.
 const THREAD_NAME: &str = "MetricsPage";
@@ -41,24 +42,6 @@ pub(super) fn start(
         servers.push(serve(settings, port, page(tls))?);
     }
     Ok(servers)
-}
-
-/// The TLS of the HTTPS port, if there is one. Errors: the text for the operator.
-pub(super) fn load_tls(settings: &PrometheusSettings) -> Result<Option<TlsContext>, String> {
-    let Some(tls) = settings.tls() else {
-        let why = "metricsProvider.httpPort=-1, and metricsProvider.httpsPort is not set";
-        return settings.plain_port().map(|_| None).ok_or_else(|| why.to_owned());
-    };
-    if tls.client_auth == ClientAuth::Need && tls.trust_store_location.is_none() {
-        let why = "metricsProvider.ssl.trustStore.location is not set, but scrapers need \
-                   certificates unless metricsProvider.ssl.need.client.auth=false";
-        return Err(why.to_owned());
-    }
-    // Its errors begin with the key that the port for clients has.
-    TlsContext::load(&tls).map(Some).map_err(|error| match error.to_string() {
-        text if text.starts_with("ssl.") => format!("metricsProvider.{text}"),
-        text => format!("metricsProvider.ssl.*: {text}"),
-    })
 }
 
 fn serve(

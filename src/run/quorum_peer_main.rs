@@ -7,8 +7,6 @@
 
 use std::sync::Arc;
 
-use super::command_line::CommandLine;
-use super::config_check;
 use super::quorum_roles::QuorumRoles;
 use super::server_process::{Foundation, Serving};
 use super::service::{raise_open_files_limit, serve, start_audit};
@@ -23,6 +21,8 @@ use crate::common::log::logging;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::krb5_conf;
 use crate::common::thread::OwnedThread;
+use crate::inspect::command_line::CommandLine;
+use crate::inspect::config_check;
 use crate::quorum::auth::QuorumAuth;
 use crate::quorum::epoch_files::EpochFiles;
 use crate::quorum::link_security::LinkSecurity;

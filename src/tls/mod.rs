@@ -22,6 +22,7 @@ mod jks;
 mod key_exchange;
 mod key_manager;
 mod library;
+pub mod metrics_port;
 mod path_rules;
 mod peer_certificate;
 mod pem;

@@ -1,5 +1,5 @@
 //! `zabkeeper doctor` as a program: arguments, exit codes, JSON, and the moving of files. The unit
-//! tests of `run::doctor` have all kinds of damage.
+//! tests of `inspect::doctor` have all kinds of damage.
 
 use std::fs;
 use std::net::TcpListener;

@@ -136,6 +136,7 @@ const PACKAGES: [(&str, &str); 15] = [
     ("server", "org.apache.zookeeper.server"),
     ("quorum::auth", "org.apache.zookeeper.server.quorum.auth"),
     ("quorum", "org.apache.zookeeper.server.quorum"),
+    ("inspect", "org.apache.zookeeper.server.quorum"),
     ("run", "org.apache.zookeeper.server.quorum"),
     ("persistence", "org.apache.zookeeper.server.persistence"),
     ("auth", "org.apache.zookeeper.server.auth"),

@@ -13,13 +13,13 @@ use super::place::{Place, Role};
 use crate::common::config::ServerConfig;
 use crate::metrics::ServerMetrics;
 use crate::persistence::disk::Disk;
+use crate::persistence::snap_log_options;
 use crate::persistence::{
     FileTxnSnapLog, PersistenceError, ReplayedTxn, RestoreReport, Sessions, SnapLogOptions,
     TrialChange, TrialDisk,
 };
 use crate::proto::Zxid;
 use crate::quorum::epoch_files::StartEpochs;
-use crate::run::data_dir::snap_log_options;
 use crate::server::state::restore;
 use crate::tree::quotas::CONFIG_NODE;
 

@@ -10,8 +10,8 @@ use super::names::Addresses;
 use crate::common::config::{Configuration, QuorumServer};
 use crate::common::net::inet_address::InetAddress;
 use crate::common::net::net_utils::{HostPort, check_free};
-use crate::run::port_owner::{Owner, port_owner};
-use crate::run::user_process::{Directories, User, is_started_with};
+use crate::inspect::port_owner::{Owner, port_owner};
+use crate::inspect::user_process::{Directories, User, is_started_with};
 
 /// A port, and the setting that asks for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -145,11 +145,11 @@ enum Holder {
 
 /// A port that cannot be opened now.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::run) struct TakenPort {
+pub(in crate::inspect) struct TakenPort {
     /// The setting and the reason, for people.
-    pub(in crate::run) text: String,
+    pub(in crate::inspect) text: String,
     /// Whether nobody has to do anything about it.
-    pub(in crate::run) is_free_soon: bool,
+    pub(in crate::inspect) is_free_soon: bool,
 }
 
 /// The reason for a port that nobody has.

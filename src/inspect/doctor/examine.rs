@@ -15,13 +15,13 @@ use super::others::Others;
 use super::place::{Place, Role};
 use super::repair::Repair;
 use super::trial::{Preparation, Trial};
+use crate::inspect::user_process::User;
 use crate::persistence::file_names::make_log_name;
 use crate::persistence::{
     LogSurvey, PersistenceError, REPLACED_DIR, REPLACING_DIR, TrialChange, TxnLogIterator,
 };
 use crate::proto::Zxid;
 use crate::quorum::zab::epoch::EPOCH_MAX;
-use crate::run::user_process::User;
 
 /// The room that a new log should have.
 const LOG_BYTES: u64 = 64 << 20;

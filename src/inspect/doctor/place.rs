@@ -8,13 +8,13 @@ use crate::common::config::{
     ConfigError, Configuration, LearnerType, Machine, ServerConfig, SystemProperties, read_my_id,
 };
 use crate::common::text::properties;
+use crate::inspect::config_check::{TakenPort, ports_of_others};
 use crate::persistence::VERSION_DIR;
 use crate::persistence::disk::Disk;
 use crate::persistence::real_disk::RealDisk;
 use crate::proto::ServerId;
 use crate::quorum::membership::CurrentMembership;
 use crate::quorum::verifier::QuorumVerifier;
-use crate::run::config_check::{TakenPort, ports_of_others};
 
 /// The files that only members of an ensemble have.
 pub(super) const EPOCH_FILES: [&str; 2] = ["currentEpoch", "acceptedEpoch"];

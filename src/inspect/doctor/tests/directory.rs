@@ -7,9 +7,12 @@ use std::sync::Arc;
 
 use tempfile::TempDir;
 
+use crate::inspect::doctor::diagnosis::Diagnosis;
+use crate::inspect::doctor::place::{Place, Role};
 use crate::metrics::ServerMetrics;
 use crate::persistence::disk::{Disk, read_file};
 use crate::persistence::real_disk::RealDisk;
+use crate::persistence::snap_log_options;
 use crate::persistence::{
     FileTxnSnapLog, Sessions, SnapLogOptions, StreamMode, TreeSnapshot, TxnLogOptions,
 };
@@ -17,9 +20,6 @@ use crate::proto::txn::CreateTxn;
 use crate::proto::{Acl, Epoch, OpCode, SessionId, Txn, TxnDigest, TxnHeader, TxnLogEntry, Zxid};
 use crate::quorum::epoch_files::EpochFiles;
 use crate::quorum::verifier::{QuorumVerifier, VerifierOptions};
-use crate::run::data_dir::snap_log_options;
-use crate::run::doctor::diagnosis::Diagnosis;
-use crate::run::doctor::place::{Place, Role};
 use crate::server::state::restore;
 use crate::tree::{DataTree, NoWatches, TreeOptions};
 

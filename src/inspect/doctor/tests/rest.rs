@@ -1,11 +1,11 @@
 //! The transactions that are whole behind damage.
 
 use super::directory::{Directory, records};
+use crate::inspect::doctor::place::Role;
 use crate::persistence::file_names::ZxidFile;
 use crate::persistence::find_log_rest;
 use crate::persistence::real_disk::RealDisk;
 use crate::proto::Zxid;
-use crate::run::doctor::place::Role;
 
 /// What follows transaction 5 in a log with ten, after a change: the first and the last transaction,
 /// and whether the log ends there. The change gets the offsets of the records, too.

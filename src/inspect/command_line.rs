@@ -5,25 +5,25 @@ use crate::common::config::jvm_flags::{JvmFlags, SERVER_VARIABLES};
 use crate::common::config::{ConfigError, SystemProperties};
 
 /// The words and the properties.
-pub(super) struct CommandLine {
+pub(crate) struct CommandLine {
     /// The system properties (`-Dname=value`).
-    pub(super) system: SystemProperties,
+    pub(crate) system: SystemProperties,
     /// The same by their places. A later place wins.
-    pub(super) places: Vec<(String, SystemProperties)>,
+    pub(crate) places: Vec<(String, SystemProperties)>,
     /// All other words, in order.
-    pub(super) words: Vec<String>,
+    pub(crate) words: Vec<String>,
     /// The flags for a JVM, from all places.
-    pub(super) ignored: Vec<String>,
+    pub(crate) ignored: Vec<String>,
     /// Warnings about the variables.
-    pub(super) warnings: Vec<String>,
+    pub(crate) warnings: Vec<String>,
     /// Why the flags cannot be read. Then the properties are those of `args` alone, and a
     /// server must not start.
-    pub(super) refusal: Option<ConfigError>,
+    pub(crate) refusal: Option<ConfigError>,
 }
 
 impl CommandLine {
     /// Takes the properties out of the environment and of `args`.
-    pub(super) fn read(args: impl IntoIterator<Item = String>) -> CommandLine {
+    pub(crate) fn read(args: impl IntoIterator<Item = String>) -> CommandLine {
         let args = Vec::from_iter(args);
         let (flags, refusal) = match JvmFlags::read(SERVER_VARIABLES, args.clone()) {
             Ok(flags) => (flags, None),
@@ -39,7 +39,7 @@ impl CommandLine {
     }
 
     /// Logs where each property comes from. Values may be secrets, and stay out.
-    pub(super) fn log_places(&self) {
+    pub(crate) fn log_places(&self) {
         for (at, (place, properties)) in self.places.iter().enumerate() {
             let counts = |name: &&str| {
                 self.places.iter().skip(at + 1).all(|(_, later)| later.get(name).is_none())

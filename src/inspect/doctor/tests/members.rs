@@ -4,12 +4,12 @@ use std::fs;
 
 use super::alone::{Growing, carry_out, follow};
 use super::directory::{Directory, Writer, codes, diagnose, diagnose_members, records};
+use crate::inspect::doctor::Diagnosis;
+use crate::inspect::doctor::ensemble::{Assurance, consult};
+use crate::inspect::doctor::finding::Severity;
+use crate::inspect::doctor::place::Role;
+use crate::inspect::doctor::server::Server;
 use crate::persistence::StreamMode::Checked;
-use crate::run::doctor::Diagnosis;
-use crate::run::doctor::ensemble::{Assurance, consult};
-use crate::run::doctor::finding::Severity;
-use crate::run::doctor::place::Role;
-use crate::run::doctor::server::Server;
 
 /// The doctor must propose these repairs for the servers, and find at least these kinds: `SERVER
 /// KIND`.
@@ -492,7 +492,7 @@ fn a_directory_that_is_named_twice_is_one() {
     let servers = with(|servers| damage(&servers[0], 2));
     let link = servers[0].data_dir().with_file_name("link");
     std::os::unix::fs::symlink(servers[1].data_dir(), &link).unwrap();
-    let linked = crate::run::doctor::Place::of_argument(link.to_str().unwrap());
+    let linked = crate::inspect::doctor::Place::of_argument(link.to_str().unwrap());
     let places = vec![servers[0].place(), servers[1].place(), servers[1].place(), linked];
     assert_eq!(Diagnosis::make(places).servers.len(), 2);
 }

@@ -72,7 +72,7 @@ fn refusals_of_server(server: &ServerConfig) -> Vec<String> {
     let admin = server.admin_tls.as_ref().map(TlsContext::load);
     let admin = admin.and_then(Result::err);
     refusals.extend(admin.map(|error| format!("the admin server does not start: {error}")));
-    let metrics_tls = server.prometheus.as_ref().map(crate::run::metrics_page::load_tls);
+    let metrics_tls = server.prometheus.as_ref().map(crate::tls::metrics_port::load_tls);
     refusals.extend(metrics_tls.and_then(Result::err));
     refusals
 }

@@ -10,6 +10,7 @@ use rustix::fs::statvfs;
 
 use super::place::Place;
 use super::stray::Stray;
+use crate::inspect::user_process::{Directories, User};
 use crate::persistence::disk::Disk;
 use crate::persistence::file_names::{
     LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, ZxidFile, find_logs, make_log_name, sort_data_dir,
@@ -17,7 +18,6 @@ use crate::persistence::file_names::{
 use crate::persistence::snap_stream::{is_valid_snapshot, verify_last_seal};
 use crate::persistence::{LogSurvey, PersistenceError, StreamMode, survey_log};
 use crate::proto::Zxid;
-use crate::run::user_process::{Directories, User};
 
 /// The end of the names of files that Java's server writes before it renames them.
 const TMP_EXTENSION: &str = ".tmp";

@@ -5,17 +5,17 @@ use std::io::Read;
 use std::path::Path;
 
 use super::directory::{Directory, HEADER_BYTES, Writer, codes, diagnose, files_of, records};
+use crate::inspect::config_check::TakenPort;
+use crate::inspect::doctor::examine::examine;
+use crate::inspect::doctor::finding::Severity;
+use crate::inspect::doctor::others::Others;
+use crate::inspect::doctor::place::{Place, Role};
+use crate::inspect::doctor::repair::Repair;
+use crate::inspect::doctor::server::Server;
+use crate::inspect::doctor::{Diagnosis, set_aside};
+use crate::inspect::user_process::User;
 use crate::persistence::StreamMode::{Checked, Gzip, Snappy};
 use crate::persistence::{Sessions, SnapshotSource, TreeSnapshot};
-use crate::run::config_check::TakenPort;
-use crate::run::doctor::examine::examine;
-use crate::run::doctor::finding::Severity;
-use crate::run::doctor::others::Others;
-use crate::run::doctor::place::{Place, Role};
-use crate::run::doctor::repair::Repair;
-use crate::run::doctor::server::Server;
-use crate::run::doctor::{Diagnosis, set_aside};
-use crate::run::user_process::User;
 use crate::tree::DataTree;
 
 /// The last transaction of `Directory::standalone`.

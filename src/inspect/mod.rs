@@ -1,0 +1,10 @@
+//! Commands that look at a configuration or at a stopped server's files with the server's own code:
+//! `check-config`, `doctor` and `membership`.
+
+pub(crate) mod command_line;
+pub mod config_check;
+mod confirmation;
+pub mod doctor;
+pub mod membership_tool;
+mod port_owner;
+mod user_process;
