@@ -87,7 +87,7 @@ appender.out.layout.pattern = %d{ISO8601} [myid:%X{myid}] - %-5p [%t:%C{1}@%L] -
 END
 }
 
-# The jars of another release of Java's server, without libraries: tests/ensemble/release.rs adds those
+# The jars of another release of Java's server, without libraries: tests/ensemble/harness/release.rs adds those
 # of the ported one.
 ensure_java_release() { # TARGET_DIR VERSION
   ensure_directory "$1/releases/zookeeper-$2" "ZooKeeper $2" fetch_java_release "$2"

@@ -1,7 +1,7 @@
 //! First starts, one server after the other.
 
 use super::*;
-use crate::cluster::{Cluster, ClusterSetup};
+use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::support::server::Target::{Java as J, Zabkeeper as Z};
 
 /// The log line of a leader that had no quorum for `initLimit`.

@@ -1,0 +1,13 @@
+//! What the tests are made of: servers, links that can be cut, fake peers, clients with checks.
+
+pub mod cluster;
+pub mod fake_leader;
+pub mod fake_learner;
+pub mod fake_voter;
+pub mod load;
+pub mod netns;
+pub mod proxy;
+pub mod release;
+pub mod replacement;
+pub mod scenarios;
+pub mod self_test;

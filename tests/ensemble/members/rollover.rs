@@ -1,0 +1,113 @@
+//! The zxids of an epoch run out while members change and clients write.
+//!
+//! `testingonly.initialZxid` leaves out most of the zxids. Learners refuse such a hole, but not a
+//! snapshot of what is behind it. So one server leads alone at first, and the others join it.
+
+use std::fs;
+
+use zabkeeper::proto::messages::SetDataRequest;
+use zabkeeper::proto::{Epoch, OpCode};
+
+use crate::harness::cluster::{Cluster, ClusterSetup, Node};
+use crate::harness::load::Load;
+use crate::harness::scenarios::{
+    await_same_members, create, lines, new_members, reconfigure, stop_and_compare, version,
+};
+use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
+
+const IDS: [usize; 3] = [1, 2, 3];
+
+/// The counter that is never used.
+const END: i64 = u32::MAX as i64;
+/// The zxids for joining and for the first part of the load.
+const ENOUGH: i64 = 2000;
+/// So many are left when the members change. The leader takes as many requests at once.
+const LEFT: i64 = 500;
+
+#[test]
+fn members_change_at_the_end_of_the_counter_under_load() {
+    check(&[Z; 3], &[1, 2]);
+}
+
+/// Here the leader loses its vote at the same time.
+#[test]
+fn a_mixed_ensemble_survives_the_end_of_the_counter() {
+    check(&[Z, J, Z], &[2, 3]);
+}
+
+/// Changes from three voters to these when the counter ends. Server 1 leads until then.
+fn check(targets: &[Target; 3], voters: &[usize]) {
+    let setup = ClusterSetup::new(targets)
+        .conf("reconfigEnabled=true")
+        .conf("standaloneEnabled=false")
+        .conf("skipACL=yes");
+    if !setup.is_possible() {
+        return;
+    }
+    let mut cluster = Cluster::prepare(&setup);
+    IDS.iter().for_each(|id| join_the_first(cluster.node(*id)));
+    cluster.node(1).set_conf("testingonly.initialZxid", &(END - ENOUGH).to_string());
+    // Its log needs a snapshot behind the hole, too.
+    cluster.node(1).set_conf("snapCount", &(ENOUGH / 4).to_string());
+    cluster.start_node(1);
+    create(&mut cluster.node(1).client(20_000), "/first", b"x");
+    cluster.start_all();
+    // The present members do not know the others, which log and acknowledge, but do not count. What
+    // their own files say of them does not matter.
+    for id in [2, 3] {
+        cluster.await_that("a follower without a vote", || {
+            (cluster.node(id).mode().as_deref() == Some("follower")).then_some(())
+        });
+    }
+    reconfigure(&cluster, &[1], &lines(&cluster, &IDS));
+
+    let load = Load::start(&cluster, 3, true);
+    load.await_progress(&cluster, 5);
+    let mut client = cluster.node(1).client(20_000);
+    while client.set("/first", None, -1).unwrap().mzxid.counter() < END - LEFT {}
+    // Nothing is committed any more.
+    [2, 3].iter().for_each(|id| cluster.node(*id).pause());
+    client.send(OpCode::Reconfig, &new_members(&lines(&cluster, voters))).unwrap();
+    let request = SetDataRequest { path: "/first".into(), data: None, version: -1 };
+    for _ in 0..=LEFT {
+        client.send(OpCode::SetData, &request).unwrap();
+    }
+    cluster.node(1).await_log(ROLLED_OVER);
+    [2, 3].iter().for_each(|id| cluster.node(*id).resume());
+
+    cluster.await_leader(&[2, 3]);
+    load.await_progress(&cluster, 20);
+    let config = await_same_members(&cluster);
+    let proposed = version(&config).unwrap();
+    assert_eq!(proposed.epoch(), Epoch(1), "{config}");
+    assert!(proposed.counter() >= END - LEFT, "{config}");
+    for id in IDS {
+        let role = if voters.contains(&id) { "participant" } else { "observer" };
+        assert!(config.contains(&cluster.node(id).line(role)), "{id}: {config}");
+    }
+    // It was pending when the counter ended.
+    let line = format!("The configuration {:x} is in force", proposed.0);
+    cluster.node(1).await_log(&line);
+    let log = cluster.node(1).log();
+    let in_force = log.find(&line).unwrap();
+    assert!(log.find(ROLLED_OVER).unwrap() < in_force, "{}", cluster.report());
+
+    let outcome = load.finish(&cluster);
+    eprintln!("{outcome:?}");
+    assert_eq!(outcome.expired, 0, "{outcome:?}: {}", cluster.report());
+    assert_eq!(stop_and_compare(&mut cluster).epoch(), Epoch(2));
+}
+
+const ROLLED_OVER: &str = "zxid lower 32 bits have rolled over";
+
+/// Leaves two lines of members in its zoo.cfg: server 1 with a vote, and this one as an observer.
+fn join_the_first(node: &Node) {
+    let text = fs::read_to_string(node.conf_path()).unwrap();
+    let own = format!("server.{}=", node.id());
+    let line = |line: &str| match line {
+        _ if !line.starts_with("server.") || line.starts_with("server.1=") => format!("{line}\n"),
+        _ if line.starts_with(&own) => format!("{line}:observer\n"),
+        _ => String::new(),
+    };
+    fs::write(node.conf_path(), text.lines().map(line).collect::<String>()).unwrap();
+}

@@ -1,0 +1,195 @@
+//! The page of the admin server, in a real browser.
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use zabkeeper::client::ZooKeeper;
+use zabkeeper::compare::launch::port::Port;
+use zabkeeper::proto::multi::MultiOp;
+use zabkeeper::proto::{Acl, CreateMode};
+
+use crate::harness::cluster::{Cluster, ClusterSetup};
+use crate::harness::scenarios::start_with_leader_3;
+use crate::support::browser::Browser;
+use crate::support::peer::create as request;
+use crate::support::server::Target;
+
+const TAB: &str = "\u{e004}";
+const ENTER: &str = "\u{e007}";
+
+/// As many children as the largest directories have. The page shows them in parts.
+const MANY: usize = 10_000;
+
+/// Whether the reader sees the top of the node.
+const NODE_IN_VIEW: &str = "(({ top }) => top >= 0 && top < innerHeight / 2)\
+                            (document.querySelector('#node-card').getBoundingClientRect())";
+
+/// With `ZABKEEPER_SCREENSHOTS=1` it also makes the pictures of docs/OPERATIONS.md.
+#[test]
+fn page_shows_the_ensemble_and_the_tree_to_people() {
+    let Some(browser) = Browser::start() else { return };
+    let setup = ClusterSetup::new(&[Target::Zabkeeper; 3]).observers(&[Target::Zabkeeper]);
+    let setup = setup.conf("pathStats.enabled=true").conf("pathStats.sampleRate=1");
+    let mut cluster = Cluster::prepare(&setup);
+    let admin = Port::claim().unwrap();
+    for (key, value) in [
+        ("admin.enableServer", "true"),
+        ("admin.page.enabled", "true"),
+        ("admin.serverAddress", "127.0.0.1"),
+        ("admin.serverPort", &admin.number().to_string()),
+    ] {
+        cluster.node(3).set_conf(key, value);
+    }
+    start_with_leader_3(&mut cluster);
+    let mut client = cluster.node(3).client(20_000);
+    fill(&mut client);
+    if makes_pictures() {
+        work(&mut client);
+    }
+
+    let page = format!("http://{}/", admin.addr());
+    browser.look(1200, 1000, false);
+    browser.open(&page);
+    // The ensemble, figures, charts.
+    browser.await_that("document.title === 'Server 3, leader'");
+    browser.await_that("document.querySelectorAll('#members tr').length === 4");
+    browser.await_that("document.querySelector('#ensemble-summary').innerText.includes('2 of 2')");
+    browser.await_that("document.querySelector('#paths').innerText.includes('/shop')");
+    browser.await_that("document.querySelectorAll('.chart polyline').length >= 2");
+    browser.await_that("document.querySelectorAll('.chart polygon').length >= 4");
+    take(&browser, "page-overview");
+
+    // The keyboard leads to the clients: past the link to the content and the first view.
+    browser.value("document.activeElement.blur()");
+    browser.press(&format!("{TAB}{TAB}{TAB}{ENTER}"));
+    browser.await_that("location.hash === '#/clients'");
+    browser.await_that("document.querySelectorAll('#clients tr').length === 1");
+
+    // The tree: parts of many children, and data.
+    browser.open(&format!("{page}#/tree/shop/orders"));
+    browser.await_that("document.querySelectorAll('#children li').length === 100");
+    // To draw all lines again for each part takes seconds at the end.
+    browser.value("window.firstLine = document.querySelector('#children li')");
+    for count in [200, 300] {
+        browser.value("document.querySelector('#more-children').click()");
+        browser
+            .await_that(&format!("document.querySelectorAll('#children li').length === {count}"));
+    }
+    browser.await_that("document.querySelector('#children').innerText.includes('09700')");
+    assert_eq!(browser.value("window.firstLine.isConnected"), true);
+    // The node is in view beside its long list.
+    browser.value("document.querySelector('#children li:nth-child(250) a').click()");
+    browser.await_that("document.querySelector('#node-body').innerText.includes('paid')");
+    browser.await_that(NODE_IN_VIEW);
+    browser.open(&format!("{page}#/tree/shop/returns"));
+    browser.await_that("document.querySelectorAll('#children li').length === 100");
+    browser.value("document.querySelector('#more-children').click()");
+    browser.await_that("document.querySelectorAll('#children li').length === 120");
+    browser.await_that("document.querySelector('#more-children').hidden");
+    browser.open(&format!("{page}#/tree/shop/config"));
+    browser.await_that("document.querySelector('.data').innerText.includes('retries')");
+
+    // A node that only bob may read.
+    browser.open(&format!("{page}#/tree/shop/secret"));
+    browser.await_that("document.querySelector('#node-body').innerText.includes('may not read')");
+    for (user, password, expected) in
+        [("ann", "wrong", "ann may not read"), ("bob", "secret", "the word")]
+    {
+        browser.value("document.querySelector('#node-body button').click()");
+        browser.await_that("document.querySelector('dialog').open");
+        browser.value(&format!("document.querySelector('#sign-in-user').value = '{user}'"));
+        browser.value("document.querySelector('#sign-in-password').focus()");
+        browser.press(&format!("{password}{ENTER}"));
+        browser.await_that(&format!(
+            "document.querySelector('#node-body').innerText.includes('{expected}')"
+        ));
+    }
+    // The browser itself reports each refusal of a node.
+    let errors = browser.errors();
+    let others = errors.iter().filter(|error| !error.contains("403 (Forbidden)"));
+    assert!(others.clone().next().is_none(), "{:?}", others.collect::<Vec<_>>());
+
+    // A phone has no sideways scrolling.
+    browser.look(390, 844, true);
+    for view in ["", "clients", "tree/shop"] {
+        browser.open(&format!("{page}#/{view}"));
+        browser.await_that("document.querySelector('#connection').innerText === 'Live'");
+        browser.await_that("document.documentElement.scrollWidth <= innerWidth");
+    }
+    take(&browser, "page-phone");
+    browser.open(&format!("{page}#/tree/shop/orders"));
+    browser.await_that("document.querySelectorAll('#children li').length === 100");
+    browser.value("document.querySelector('#children li:nth-child(90) a').focus()");
+    browser.press(ENTER);
+    browser.await_that("document.querySelector('#node-body').innerText.includes('paid')");
+    browser.await_that(NODE_IN_VIEW);
+    browser.look(1200, 620, true);
+    browser.open(&format!("{page}#/tree/shop/config"));
+    browser.await_that("document.querySelector('.data')");
+    take(&browser, "page-tree");
+
+    // Without a leader the page says so, and finds the next role by itself.
+    browser.open(&page);
+    drop(client);
+    for id in [1, 2] {
+        cluster.node_mut(id).kill();
+    }
+    browser.await_that("document.querySelector('#notice').innerText.includes('no leader')");
+    cluster.spawn(1);
+    browser.await_that("document.querySelector('#notice').hidden");
+    assert!(browser.errors().is_empty());
+}
+
+fn fill(client: &mut ZooKeeper) {
+    let open = Acl::open_unsafe();
+    let mut create = |path: &str, data: &str, acl: &[Acl]| {
+        client.create(path, Some(data.as_bytes()), acl, CreateMode::Persistent).unwrap();
+    };
+    create("/shop", "", &open);
+    create("/shop/config", "{\n  \"currency\": \"EUR\",\n  \"retries\": 3\n}\n", &open);
+    create("/shop/orders", "", &open);
+    create("/shop/returns", "", &open);
+    create("/shop/workers", "", &open);
+    let order = |path: String| MultiOp::Create(request(&path, "paid", open.clone(), 0));
+    let orders: Vec<MultiOp> = (0..MANY).map(|n| order(format!("/shop/orders/{n:05}"))).collect();
+    for part in orders.chunks(1000) {
+        client.multi(part.to_vec()).unwrap();
+    }
+    client.multi((0..120).map(|n| order(format!("/shop/returns/{n}"))).collect()).unwrap();
+    client.auth("digest", b"bob:secret").unwrap();
+    let own = [Acl::new(31, "auth", "")];
+    client.create("/shop/secret", Some(b"the word"), &own, CreateMode::Persistent).unwrap();
+    for n in 1..4 {
+        let path = format!("/shop/workers/worker-{n}");
+        client.create(&path, Some(b"ready"), &open, CreateMode::Ephemeral).unwrap();
+        client.get(&path, true).unwrap();
+    }
+}
+
+fn makes_pictures() -> bool {
+    std::env::var("ZABKEEPER_SCREENSHOTS").is_ok_and(|value| value == "1")
+}
+
+/// Something for the charts: reads and writes in waves, for two minutes.
+fn work(client: &mut ZooKeeper) {
+    let begun = Instant::now();
+    for n in 0_u32.. {
+        let seconds = begun.elapsed().as_secs_f64();
+        if seconds > 120.0 {
+            break;
+        }
+        let path = ["/shop/config", "/shop/workers/worker-1", "/shop"][n as usize % 3];
+        match n % 4 {
+            0 => drop(client.set("/shop/workers/worker-2", Some(&[b'x'; 300]), -1).unwrap()),
+            _ => drop(client.get(path, false).unwrap()),
+        }
+        std::thread::sleep(Duration::from_secs_f64(0.004 * (2.0 + (seconds / 9.0).sin())));
+    }
+}
+
+fn take(browser: &Browser, name: &str) {
+    if makes_pictures() {
+        let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("docs/images");
+        browser.photograph(&folder.join(format!("{name}.png")));
+    }
+}

@@ -1,0 +1,82 @@
+//! Earlier releases of zabkeeper: they serve in one ensemble with this one, and their data open whole.
+
+use crate::harness::cluster::ClusterSetup;
+use crate::harness::release::Release;
+use crate::harness::replacement::{
+    Replacement, SESSION_TIMEOUT_MS, assert_everywhere, prepare, read_nodes, resume, write_nodes,
+};
+use crate::harness::scenarios::{await_same_members, create, lines, reconfigure};
+use crate::support::server::Target::Zabkeeper as Z;
+
+#[test]
+fn release_709183c_is_replaced_and_put_back_under_load() {
+    replace_and_put_back("709183c");
+}
+
+#[test]
+fn release_547e723_is_replaced_and_put_back_under_load() {
+    replace_and_put_back("547e723");
+}
+
+fn replace_and_put_back(commit: &'static str) {
+    let Some(release) = Release::zabkeeper(commit) else { return };
+    let mut replacement = Replacement::start(ClusterSetup::new(&[Z; 3]), release);
+    replacement.upgrade();
+    replacement.downgrade();
+    replacement.finish();
+}
+
+/// At the second upgrade the data directories have files of both releases, and the earlier one has
+/// changed the members without knowing those of the later one.
+#[test]
+fn release_547e723_is_replaced_and_put_back_between_reconfigurations() {
+    let Some(release) = Release::zabkeeper("547e723") else { return };
+    let setup = ClusterSetup::new(&[Z; 4]).conf("reconfigEnabled=true").conf("skipACL=yes");
+    let mut replacement = Replacement::start(setup.conf("standaloneEnabled=false"), release);
+    let steps = [
+        (&[1, 2, 3][..], Replacement::upgrade as fn(&mut Replacement)),
+        (&[2, 3, 4], Replacement::downgrade),
+        (&[1, 2, 3, 4], Replacement::upgrade),
+    ];
+    for (voters, replace) in steps {
+        let cluster = &replacement.cluster;
+        reconfigure(cluster, &[1, 2, 3, 4], &lines(cluster, voters));
+        let members = await_same_members(cluster);
+        replace(&mut replacement);
+        assert_eq!(await_same_members(&replacement.cluster), members);
+    }
+    replacement.finish();
+}
+
+#[test]
+fn data_of_release_709183c_open_whole() {
+    open_data_of("709183c");
+}
+
+#[test]
+fn data_of_release_547e723_open_whole() {
+    open_data_of("547e723");
+}
+
+/// Several snapshots and logs, of servers that were all killed: none can get its tree from another
+/// release.
+fn open_data_of(commit: &'static str) {
+    let Some(release) = Release::zabkeeper(commit) else { return };
+    for setup in [
+        ClusterSetup::new(&[Z]).property("zookeeper.snapshot.compression.method=gz"),
+        ClusterSetup::new(&[Z]).property("zookeeper.snapshot.compression.method=snappy"),
+        ClusterSetup::new(&[Z; 3]).log_elsewhere(),
+    ] {
+        let mut cluster = prepare(setup.property("zookeeper.snapCount=20"), &release);
+        cluster.start_all();
+        let mut client = cluster.node(1).client(SESSION_TIMEOUT_MS);
+        create(&mut client, "/kept", b"");
+        (0..8).for_each(|n| write_nodes(&mut client, &format!("/kept/{n}"), true));
+        let written = read_nodes(&mut client);
+        cluster.ids().for_each(|id| cluster.node_mut(id).kill());
+        cluster.ids().for_each(|id| cluster.node_mut(id).set_release(None));
+        cluster.start_all();
+        resume(&cluster, 1, &client.credentials());
+        assert_everywhere(&cluster, &written);
+    }
+}

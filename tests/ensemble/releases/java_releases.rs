@@ -1,0 +1,125 @@
+//! One release of each line of Java's server, beside zabkeeper: the table of `docs/MIGRATION.md`.
+//! `scripts/test-java-releases.sh` selects the tests by the version in their names.
+
+use zabkeeper::client::operation;
+use zabkeeper::proto::OpCode;
+
+use crate::harness::cluster::{Cluster, ClusterSetup};
+use crate::harness::release::Release;
+use crate::harness::replacement::{Replacement, prepare, request};
+use crate::harness::scenarios::{create, read, start_with_leader_3, stop_and_compare};
+use crate::support::server::Target::Java;
+
+#[test]
+fn java_3_4_14_is_replaced_and_put_back_under_load() {
+    replace_and_put_back("3.4.14", setup().conf("snapshot.trust.empty=true"));
+}
+
+#[test]
+#[ignore = "a release between the oldest and the newest: run scripts/test-java-releases.sh"]
+fn java_3_5_9_is_replaced_and_put_back_under_load() {
+    replace_and_put_back("3.5.9", setup());
+}
+
+#[test]
+#[ignore = "a release between the oldest and the newest: run scripts/test-java-releases.sh"]
+fn java_3_6_3_is_replaced_and_put_back_under_load() {
+    replace_and_put_back("3.6.3", setup());
+}
+
+#[test]
+#[ignore = "a release between the oldest and the newest: run scripts/test-java-releases.sh"]
+fn java_3_7_2_is_replaced_and_put_back_under_load() {
+    replace_and_put_back("3.7.2", setup());
+}
+
+#[test]
+#[ignore = "a release between the oldest and the newest: run scripts/test-java-releases.sh"]
+fn java_3_8_0_is_replaced_and_put_back_under_load() {
+    replace_and_put_back("3.8.0", setup());
+}
+
+#[test]
+fn java_3_9_5_is_replaced_and_put_back_under_load() {
+    replace_and_put_back("3.9.5", setup());
+}
+
+/// A long tick, so that a starting JVM on a busy machine causes no election.
+fn setup() -> ClusterSetup {
+    ClusterSetup::new(&[Java; 3]).tick(1000)
+}
+
+fn replace_and_put_back(version: &'static str, setup: ClusterSetup) {
+    let Some(release) = Release::java(version) else { return };
+    let mut replacement = Replacement::start(setup, release);
+    replacement.upgrade();
+    replacement.downgrade();
+    replacement.finish();
+}
+
+/// These servers are zabkeeper's, the others 3.4's. 3 leads.
+fn start_beside_3_4(ours: &[usize]) -> Option<Cluster> {
+    let mut cluster = prepare(setup(), &Release::java("3.4.14")?);
+    ours.iter().for_each(|id| cluster.node_mut(*id).set_release(None));
+    start_with_leader_3(&mut cluster);
+    Some(cluster)
+}
+
+/// A member of 3.4 takes its first snapshot only after `snapCount` transactions, or with a whole tree.
+#[test]
+fn java_3_4_14_leaves_logs_without_a_snapshot_which_need_an_option() {
+    let Some(mut cluster) = start_beside_3_4(&[]) else { return };
+    create(&mut cluster.node(2).client(20_000), "/a", b"1");
+    let node = cluster.node_mut(2);
+    node.stop();
+    node.set_release(None);
+    cluster.spawn(2);
+    assert!(!cluster.node_mut(2).await_end().expect("a refusal").success());
+    cluster.node(2).await_log("snapshot.trust.empty");
+    // The option is needed for one start.
+    for is_trusted in ["true", "false"] {
+        cluster.node(2).set_conf("snapshot.trust.empty", is_trusted);
+        cluster.restart(2);
+        assert_eq!(read(&mut cluster.node(2).client(20_000), "/a"), Some(b"1".to_vec()));
+    }
+}
+
+#[test]
+fn java_3_4_14_can_neither_follow_nor_start_with_a_newer_transaction() {
+    let Some(mut cluster) = start_beside_3_4(&[2, 3]) else { return };
+    let mut client = cluster.node(3).client(20_000);
+    create(&mut client, "/before", b"");
+    cluster.await_same_zxid(&[1, 2, 3]);
+    client.call(operation::Create2, &request("/with-stat")).unwrap();
+    // As a proposal, and then in each DIFF.
+    cluster.await_that("3.4 fails again and again", || {
+        (cluster.node(1).log().matches("Unsupported Txn with type").count() >= 3).then_some(())
+    });
+    assert_eq!(cluster.node(1).mode(), None);
+    client.close().unwrap();
+
+    // The way out is forward.
+    let node = cluster.node_mut(1);
+    node.stop();
+    node.set_release(None);
+    node.set_conf("snapshot.trust.empty", "true");
+    cluster.start_node(1);
+    assert!(read(&mut cluster.node(1).client(20_000), "/with-stat").is_some());
+    stop_and_compare(&mut cluster);
+
+    cluster.node_mut(2).set_release(Release::java("3.4.14"));
+    cluster.spawn(2);
+    assert!(!cluster.node_mut(2).await_end().expect("a failed start").success());
+    cluster.node(2).await_log("Unsupported Txn with type");
+}
+
+#[test]
+fn java_3_4_14_as_leader_drops_a_newer_request_and_other_sessions_go_on() {
+    let Some(cluster) = start_beside_3_4(&[1]) else { return };
+    let mut waiting = cluster.node(1).client(20_000);
+    waiting.send(OpCode::Create2, &request("/with-stat")).unwrap();
+    cluster.node(3).await_log("unknown type 15");
+    let mut other = cluster.node(1).client(20_000);
+    create(&mut other, "/plain", b"");
+    assert_eq!(read(&mut other, "/with-stat"), None);
+}

@@ -1,0 +1,5 @@
+//! Other releases, Java's and ours, in one ensemble with this one.
+
+pub mod earlier_releases;
+pub mod java_releases;
+pub mod migration;

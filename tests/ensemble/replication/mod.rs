@@ -1,0 +1,16 @@
+//! Leaders, followers and observers: synchronisation, order, and faults.
+
+pub mod chains;
+pub mod differences;
+pub mod failures;
+pub mod fresh_reads;
+pub mod full_disk;
+pub mod leader_sync;
+pub mod learner_sync;
+pub mod long_logs;
+pub mod mixed;
+pub mod names;
+pub mod observer_master;
+pub mod partitions;
+pub mod read_only;
+pub mod roles;

@@ -1,0 +1,7 @@
+//! TLS and SASL between servers, and the ports without them.
+
+pub mod kerberos;
+pub mod sasl;
+pub mod tls;
+pub mod tls_and_sasl;
+pub mod unauthenticated;
