@@ -43,7 +43,7 @@ use zabkeeper::tls::key_store::{StoreType, parse_key_store, parse_trust_store};
 use zabkeeper::tree::{DataTree, TreeOptions, WatchSink, WatcherId};
 
 /// More than anything on this machine takes.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The program of a target, fed by `cargo fuzz`. Built without that it runs the files in its
 /// arguments, for example one that made it fail.
@@ -343,7 +343,7 @@ pub fn http(data: &[u8]) {
 fn connection_from(data: &[u8]) -> (Wire, Wire) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("it is bound");
-    let sender = Wire::connect(&address, PATIENCE).expect("it listens");
+    let sender = Wire::connect(&address, TIMEOUT).expect("it listens");
     let (receiver, _) = listener.accept().expect("it has connected");
     // The kernel's buffers take this much at once.
     let data = &data[..data.len().min(32 << 10)];
@@ -377,9 +377,9 @@ pub fn quorum_auth(data: &[u8]) {
     let (auth, membership) = &*MEMBER;
     let (other, wire) = connection_from(packets);
     let result = if has_accepted & 1 == 1 {
-        auth.connect(&wire, "127.0.0.1", PATIENCE)
+        auth.connect(&wire, "127.0.0.1", TIMEOUT)
     } else {
-        auth.accept(&wire, &membership.load(), PATIENCE)
+        auth.accept(&wire, &membership.load(), TIMEOUT)
     };
     assert!(result.is_err(), "a stranger has authenticated");
     let _ = other.reset(); // Leaves no port behind.

@@ -26,7 +26,7 @@ use crate::proto::Zxid;
 /// The time to wait for a connection or an answer before trying the next server.
 const ATTEMPT: Duration = Duration::from_secs(1);
 /// The time to wait for the end of the killed process.
-const EXIT_PATIENCE: Duration = Duration::from_secs(5);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause after all servers were tried.
 const RETRY: Duration = Duration::from_millis(2);
 
@@ -108,7 +108,7 @@ pub fn outage(args: &OutageArgs) -> anyhow::Result<Report> {
 /// The time at which the process ended; `None` if that takes too long. Until it ends the system
 /// does not close its sockets, so clients cannot notice.
 fn await_exit(process: &OwnedFd) -> Option<Instant> {
-    let deadline = Instant::now() + EXIT_PATIENCE;
+    let deadline = Instant::now() + EXIT_TIMEOUT;
     loop {
         let left = deadline.saturating_duration_since(Instant::now());
         let timeout = Timespec {

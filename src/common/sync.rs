@@ -8,7 +8,7 @@
 pub mod circular_blocking_queue;
 pub mod linked_blocking_queue;
 pub mod live_setting;
-pub mod turns;
+pub mod semaphore;
 
 use std::fmt;
 use std::ops::{Deref, DerefMut};

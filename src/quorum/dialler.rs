@@ -24,7 +24,7 @@ use crate::common::net::wire::Wire;
 /// How long an address may take to answer before the next one is tried as well.
 const STAGGER: Duration = Duration::from_millis(50);
 /// The interval of checking whether the connection is still wanted.
-const LOOK_AGAIN: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The interval of checking for answers of the name service while other addresses are tried.
 const LOOK_FOR_NAMES: Duration = Duration::from_millis(5);
 
@@ -91,7 +91,7 @@ impl<'a> Dialler<'a> {
                 self.begin(index, address);
                 continue;
             }
-            let left = LOOK_AGAIN.min(self.deadline.saturating_duration_since(now));
+            let left = POLL_INTERVAL.min(self.deadline.saturating_duration_since(now));
             if !self.pending.is_empty() {
                 if let Some(connected) = self.wait_for_connection(now, left) {
                     return Some(connected);

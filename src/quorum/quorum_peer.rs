@@ -24,9 +24,9 @@ use super::quorum_database::QuorumDatabase;
 use super::reconfiguration::{Activated, Reconfiguration};
 use super::shutdown::Shutdown;
 use super::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
+use super::zab::divergence::DivergenceState;
 use super::zab::election_replies::LookingVoter;
 use super::zab::learner_masters::LearnerMasters;
-use super::zab::tree_standing::TreeStanding;
 use super::zab::{Membership, ServerState, Vote};
 use crate::auth::{AclPolicy, AuthenticationHelper};
 use crate::common::config::{ClientAuth, LearnerType, QuorumSettings, ServerConfig};
@@ -96,7 +96,7 @@ pub struct QuorumPeer {
     /// before each election.
     is_candidate: AtomicBool,
     /// Whether this server's tree matches the ensemble's, as far as is known.
-    tree_standing: Mutex<TreeStanding>,
+    divergence: Mutex<DivergenceState>,
     /// The servers that this one may observe, from one role to the next.
     learner_masters: Mutex<LearnerMasters>,
     /// The leader's callback for voters that look for another leader.
@@ -143,7 +143,7 @@ impl QuorumPeer {
             epochs: parts.epochs,
             last_logged_zxid: AtomicI64::new(parts.last_logged_zxid.0),
             is_candidate: AtomicBool::new(true),
-            tree_standing: Mutex::new(Rank::Leaf, TreeStanding::default()),
+            divergence: Mutex::new(Rank::Leaf, DivergenceState::default()),
             learner_masters: Mutex::new(Rank::Leaf, LearnerMasters::default()),
             on_looking_voter: Mutex::new(Rank::Leaf, None),
             metrics: parts.metrics,
@@ -333,8 +333,8 @@ impl QuorumPeer {
     }
 
     /// Whether this server's tree matches the ensemble's, and the consequences.
-    pub fn tree_standing(&self) -> &Mutex<TreeStanding> {
-        &self.tree_standing
+    pub fn divergence(&self) -> &Mutex<DivergenceState> {
+        &self.divergence
     }
 
     /// The servers that this one may observe.

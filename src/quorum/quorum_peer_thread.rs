@@ -197,7 +197,7 @@ fn look(
     } else {
         None
     };
-    peer.set_is_candidate(peer.tree_standing().lock().stands_for_election());
+    peer.set_is_candidate(peer.divergence().lock().stands_for_election());
     peer.state().start_election();
     let vote = roles.look_for_leader();
     drop(read_only);

@@ -85,7 +85,7 @@ impl QuorumPeer {
         // Java has no such gauge, so it appears only after the first difference.
         let peer: Weak<QuorumPeer> = Arc::downgrade(self);
         self.metrics().gauges.register("tree_differences", move || {
-            let differences = peer.upgrade()?.tree_standing().lock().differences();
+            let differences = peer.upgrade()?.divergence().lock().differences();
             (differences > 0).then_some(MetricValue::Integer(differences))
         });
     }

@@ -37,7 +37,7 @@ use crate::common::net::wire::{EndSignal, Wire};
 use crate::common::sync::{Mutex, Rank};
 
 /// The interval of checking the files for changes.
-const LOOK_AGAIN: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The TLS of the port for clients, or of the ports between servers.
 #[derive(Debug)]
@@ -156,11 +156,11 @@ impl TlsContext {
         Ok((session.map_err(io::Error::other)?, verifier))
     }
 
-    /// New connections notice changed files after [`LOOK_AGAIN`].
+    /// New connections notice changed files after [`POLL_INTERVAL`].
     fn look_for_changes(&self) {
         {
             let mut seen_at = self.seen_at.lock();
-            if seen_at.elapsed() < LOOK_AGAIN {
+            if seen_at.elapsed() < POLL_INTERVAL {
                 return;
             }
             *seen_at = Instant::now();

@@ -8,13 +8,13 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::{RecvTimeoutError, bounded};
 
 use crate::common::net::inet_address::host_name;
-use crate::common::net::wire::{EndSignal, leave_handshake_turn};
+use crate::common::net::wire::{EndSignal, release_handshake_permit};
 use crate::common::thread::{self, STACK_BYTES};
 
 /// How long a handshake waits for an answer.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 /// The interval of checking whether the connection still lasts.
-const LOOK_AGAIN: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The number of threads that may wait for an answer. If there are so many, the name service is
 /// down.
 const WAITING_MAX: usize = 32;
@@ -35,10 +35,10 @@ pub(super) fn look_up(address: IpAddr, end: &EndSignal) -> Option<String> {
         let _ = sender.send(name); // Perhaps nobody waits any more.
     });
     let thread = thread.ok()?;
-    leave_handshake_turn();
+    release_handshake_permit();
     let deadline = Instant::now() + ANSWER_MAX;
     while !end.is_over() && Instant::now() < deadline {
-        match answer.recv_timeout(LOOK_AGAIN) {
+        match answer.recv_timeout(POLL_INTERVAL) {
             Err(RecvTimeoutError::Timeout) => {}
             answer => return answer.ok().flatten(),
         }

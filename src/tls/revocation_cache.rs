@@ -20,7 +20,7 @@ use super::http_client::{self, Answer};
 use super::validity::moment;
 use super::{library, path_rules};
 use crate::common::millis::WallMs;
-use crate::common::net::wire::{EndSignal, Wire, leave_handshake_turn};
+use crate::common::net::wire::{EndSignal, Wire, release_handshake_permit};
 use crate::common::sync::{Condvar, Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 use crate::common::time::wall_ms;
@@ -104,7 +104,7 @@ impl RevocationCache {
         }
         drop(state);
         self.shared.changed.notify_all();
-        leave_handshake_turn();
+        release_handshake_permit();
         let mut state = self.shared.state.lock();
         loop {
             match state.find(sources, wall_ms()) {

@@ -19,12 +19,12 @@ mod error;
 #[cfg(test)]
 mod fuzzy_tests;
 mod load;
-mod look_ahead;
 mod node_ref;
 mod node_store;
 #[cfg(test)]
 mod oracle_tests;
 mod path_index;
+mod prefetch;
 mod prefix_table;
 mod quota_usage;
 pub mod quotas;

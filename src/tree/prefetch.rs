@@ -19,7 +19,7 @@ const PATH_BYTES_MAX: usize = 256;
 
 impl DataTree {
     /// Loads the nodes at these paths. Changes nothing, and may load too few.
-    pub fn look_ahead<'p>(&self, paths: impl Iterator<Item = &'p str>) {
+    pub fn prefetch<'p>(&self, paths: impl Iterator<Item = &'p str>) {
         let mut hashes = [PathHash::default(); AHEAD_MAX];
         let mut ids = [NodeId::NONE; AHEAD_MAX];
         let mut count = 0;
@@ -36,8 +36,8 @@ impl DataTree {
         self.load_into_caches(ids.get(..count).unwrap_or_default());
     }
 
-    /// As [`look_ahead`](Self::look_ahead), for nodes that were found before.
-    pub fn look_ahead_again(&self, found: impl Iterator<Item = FoundNode>) {
+    /// As [`prefetch`](Self::prefetch), for nodes that were found before.
+    pub fn prefetch_again(&self, found: impl Iterator<Item = FoundNode>) {
         let mut ids = [NodeId::NONE; AHEAD_MAX];
         let mut count = 0;
         for (id, found) in ids.iter_mut().zip(found) {

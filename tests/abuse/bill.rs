@@ -19,7 +19,7 @@ pub const SOON: Duration = Duration::from_millis(1500);
 /// The interval of reading the memory, and the pause of a client between its rounds.
 const INTERVAL: Duration = Duration::from_millis(5);
 /// The witness gives up on an answer after this long, and fails the test.
-const WITNESS_PATIENCE: Duration = Duration::from_secs(60);
+const WITNESS_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The cost of an attack.
 #[derive(Debug, Clone, Copy)]
@@ -103,7 +103,7 @@ struct Witness {
 
 impl Witness {
     fn new(server: &TestServer) -> Witness {
-        let mut connection = RawConnection::connect(server.addr(), WITNESS_PATIENCE).unwrap();
+        let mut connection = RawConnection::connect(server.addr(), WITNESS_TIMEOUT).unwrap();
         let session = connection.handshake(&new_session_request(40_000)).unwrap();
         let path = format!("/witness-{:x}", session.session_id.0);
         let mut witness = Witness { connection, path, xid: 0 };

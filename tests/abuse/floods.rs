@@ -8,7 +8,7 @@ use zabkeeper::compare::launch::port::Port;
 use zabkeeper::tls::context::TlsContext;
 
 use crate::bill::{MIB, SOON, bill};
-use crate::support::PATIENCE;
+use crate::support::TIMEOUT;
 use crate::support::certificates::Certificates;
 use crate::support::server::{Setup, Target, TestServer};
 
@@ -84,7 +84,7 @@ fn handshakes_that_never_end_cost_little_and_end() {
             let mut stream = TcpStream::connect(port.addr()).unwrap();
             stream.write_all(&first[n % 2]).unwrap();
             // Their threads have the lowest priority, so on a busy machine they end later.
-            stream.set_read_timeout(Some(3 * PATIENCE)).unwrap();
+            stream.set_read_timeout(Some(3 * TIMEOUT)).unwrap();
             stream
         };
         let strangers: Vec<TcpStream> = (0..STRANGERS).map(connect).collect();

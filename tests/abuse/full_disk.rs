@@ -10,7 +10,7 @@ use zabkeeper::proto::{Acl, CreateMode, Zxid};
 
 use crate::support::server::{Setup, Target};
 use crate::support::small_disk::SmallDisk;
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 const ROOM: u64 = 32 << 20;
 /// The data of each node in these tests.
@@ -26,7 +26,7 @@ fn start(directory: &Path, conf: &[String], properties: &[&str]) -> Server {
 }
 
 fn client(server: &Server) -> ZooKeeper {
-    ZooKeeper::connect(server.addr(), 20_000, PATIENCE).unwrap()
+    ZooKeeper::connect(server.addr(), 20_000, TIMEOUT).unwrap()
 }
 
 fn create(client: &mut ZooKeeper, path: &str) -> Result<(), ClientError> {
@@ -37,7 +37,7 @@ fn create(client: &mut ZooKeeper, path: &str) -> Result<(), ClientError> {
 #[track_caller]
 fn await_log(server: &Server, text: &str) {
     let is_there = || server.log().contains(text).then_some(());
-    assert!(wait_until(PATIENCE, is_there).is_some(), "no {text:?}: {}", server.log_tail());
+    assert!(wait_until(TIMEOUT, is_there).is_some(), "no {text:?}: {}", server.log_tail());
 }
 
 #[test]
@@ -55,7 +55,7 @@ fn snapshot_that_does_not_fit_is_written_when_there_is_room() {
     let mut client = client(&server);
     disk.leave(0);
     let mut written = 0;
-    let failed = wait_until(PATIENCE, || {
+    let failed = wait_until(TIMEOUT, || {
         create(&mut client, &format!("/{written}")).unwrap();
         written += 1;
         server.log().contains("Snapshot not written").then_some(())
@@ -68,7 +68,7 @@ fn snapshot_that_does_not_fit_is_written_when_there_is_room() {
     disk.resize(ROOM);
     let before = server.log().matches("Snapshot taken").count();
     let taken = || (server.log().matches("Snapshot taken").count() > before).then_some(());
-    assert!(wait_until(PATIENCE, taken).is_some(), "{}", server.log_tail());
+    assert!(wait_until(TIMEOUT, taken).is_some(), "{}", server.log_tail());
     assert!(server.is_running());
 }
 
@@ -122,12 +122,12 @@ fn restart_on_a_full_disk_serves() {
     }
     assert!(written > 100, "{}", server.log_tail());
     // Without its log it ends, and a supervisor starts it again.
-    let has_ended = wait_until(PATIENCE, || (!server.is_running()).then_some(()));
+    let has_ended = wait_until(TIMEOUT, || (!server.is_running()).then_some(()));
     assert!(has_ended.is_some(), "{}", server.log_tail());
     server.restart().unwrap();
     // A new session would have to be logged.
     let session = writer.credentials();
-    let again = ZooKeeper::reattach(server.addr(), 20_000, &session, Zxid(0), PATIENCE);
+    let again = ZooKeeper::reattach(server.addr(), 20_000, &session, Zxid(0), TIMEOUT);
     let mut client = again.unwrap();
     for n in 0..written {
         assert!(client.exists(&format!("/{n}"), false).unwrap().is_some(), "/{n}");

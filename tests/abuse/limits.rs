@@ -10,7 +10,7 @@ use zabkeeper::proto::OpCode;
 use zabkeeper::proto::messages::SetDataRequest;
 
 use crate::support::server::{Target, TestServer};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 /// Without a descriptor for the next log or snapshot a server would end.
 #[test]
@@ -24,11 +24,11 @@ fn clients_leave_descriptors_for_logs_and_snapshots() {
     let setup = Setup::new(&["maxClientCnxns=0"], &["zookeeper.snapCount=100"]);
     let mut server = Server::start(&Implementation::Zabkeeper { binary: limited }, &setup).unwrap();
 
-    let mut client = RawConnection::connect(server.addr(), PATIENCE).unwrap();
+    let mut client = RawConnection::connect(server.addr(), TIMEOUT).unwrap();
     client.handshake(&new_session_request(30_000)).unwrap();
     let mut silent = Vec::new();
-    let is_refused = wait_until(PATIENCE, || {
-        let mut connection = RawConnection::connect(server.addr(), PATIENCE).ok()?;
+    let is_refused = wait_until(TIMEOUT, || {
+        let mut connection = RawConnection::connect(server.addr(), TIMEOUT).ok()?;
         let is_taken = connection.stays_silent(Duration::from_millis(20)).ok()?;
         silent.push(connection);
         (!is_taken).then_some(())
@@ -58,7 +58,7 @@ fn no_session_expires_because_the_server_stood_still() {
     let pid = Pid::from_raw(server.pid().unwrap() as i32).unwrap();
     let mut clients: Vec<RawConnection> = (0..50)
         .map(|_| {
-            let mut client = RawConnection::connect(server.addr(), PATIENCE).unwrap();
+            let mut client = RawConnection::connect(server.addr(), TIMEOUT).unwrap();
             let session = client.handshake(&new_session_request(TIMEOUT_MS)).unwrap();
             assert_eq!(session.timeout_ms, TIMEOUT_MS);
             client

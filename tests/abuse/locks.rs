@@ -10,10 +10,10 @@ use crate::bill::{MIB, SOON, bill};
 use crate::support::peer::{op_create, op_delete, op_set};
 use crate::support::server::{Setup, Target, TestServer};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn client(server: &TestServer) -> ZooKeeper {
-    ZooKeeper::connect(server.addr(), 40_000, PATIENCE).unwrap()
+    ZooKeeper::connect(server.addr(), 40_000, TIMEOUT).unwrap()
 }
 
 fn create(client: &mut ZooKeeper, path: &str, data: &str) {

@@ -11,7 +11,7 @@ use zabkeeper::compare::launch::process::Process;
 use zabkeeper::proto::{Acl, CreateMode};
 
 use crate::support::server::{Target, four_letter_word};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 /// A server whose log goes into a pipe, once it serves.
 fn start(directory: &TempDir) -> (Process, Port, PipeReader) {
@@ -30,7 +30,7 @@ fn start(directory: &TempDir) -> (Process, Port, PipeReader) {
     command.stdin(Stdio::null()).stdout(writer.try_clone().unwrap()).stderr(writer);
     let process = Process::spawn(&mut command, None).unwrap();
     let serves = || four_letter_word(port.addr(), "srvr").ok().filter(|text| text.contains("Mode"));
-    assert!(wait_until(PATIENCE, serves).is_some());
+    assert!(wait_until(TIMEOUT, serves).is_some());
     (process, port, reader)
 }
 
@@ -38,7 +38,7 @@ fn start(directory: &TempDir) -> (Process, Port, PipeReader) {
 fn log_that_nobody_reads_holds_up_nobody() {
     let directory = TempDir::with_prefix("zabkeeper-test-").unwrap();
     let (mut process, port, mut reader) = start(&directory);
-    let connect = || ZooKeeper::connect(port.addr(), 20_000, PATIENCE).unwrap();
+    let connect = || ZooKeeper::connect(port.addr(), 20_000, TIMEOUT).unwrap();
     let mut client = connect();
     client.create("/a", None, &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
     // Each word is a line of some 120 bytes, and a pipe holds 64 KiB.
@@ -51,7 +51,7 @@ fn log_that_nobody_reads_holds_up_nobody() {
         another.close().unwrap();
     }
     process.signal(Signal::TERM).unwrap();
-    let status = wait_until(PATIENCE, || process.ended()).expect("it ends all the same");
+    let status = wait_until(TIMEOUT, || process.ended()).expect("it ends all the same");
     assert_eq!(status.code(), Some(0));
     // The lines that had room are complete, from the first one on.
     let mut log = Vec::new();
@@ -68,9 +68,9 @@ fn last_words_are_written_before_the_end() {
         reader.read_to_string(&mut log).unwrap();
         log
     });
-    ZooKeeper::connect(port.addr(), 20_000, PATIENCE).unwrap().close().unwrap();
+    ZooKeeper::connect(port.addr(), 20_000, TIMEOUT).unwrap().close().unwrap();
     process.signal(Signal::TERM).unwrap();
-    wait_until(PATIENCE, || process.ended()).expect("it ends");
+    wait_until(TIMEOUT, || process.ended()).expect("it ends");
     drop(process);
     let log = drain.join().unwrap();
     assert!(log.trim_end().ends_with("Exiting normally"), "{log}");

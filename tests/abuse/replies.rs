@@ -13,7 +13,7 @@ use zabkeeper::proto::{Code, OpCode};
 use crate::bill::{MIB, SOON, bill};
 use crate::support::peer::{op_children, op_create};
 use crate::support::server::{Setup, Target, TestServer};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 /// The children of `/fat`. Few with long names are as many bytes as many with short ones, and take
 /// less time.
@@ -22,7 +22,7 @@ const CHILDREN: usize = 800;
 const CHILD_BYTES: usize = 4 + 1021;
 
 fn connect(server: &TestServer) -> RawConnection {
-    let mut connection = RawConnection::connect(server.addr(), PATIENCE).unwrap();
+    let mut connection = RawConnection::connect(server.addr(), TIMEOUT).unwrap();
     connection.handshake(&new_session_request(30_000)).unwrap();
     connection
 }
@@ -86,7 +86,7 @@ fn replies_that_nobody_takes_are_bounded_in_total() {
     assert!(server.is_running());
     let is_said =
         || server.log().contains("clients have left too many replies unread").then_some(());
-    assert!(wait_until(PATIENCE, is_said).is_some(), "nobody was disconnected");
+    assert!(wait_until(TIMEOUT, is_said).is_some(), "nobody was disconnected");
 }
 
 /// Many clients watch a large node and list it after an event. All lists together are far longer
@@ -113,7 +113,7 @@ fn a_herd_of_slow_clients_that_all_read_gets_its_long_lists() {
 
 /// Reads one reply of 15 MB within some seconds.
 fn take_slowly(mut stream: &Wire) {
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     let mut length = [0; 4];
     stream.read_exact(&mut length).expect("the server answers");
     let mut left = u32::from_be_bytes(length) as usize;

@@ -7,7 +7,7 @@ use zabkeeper::proto::OpCode;
 use zabkeeper::proto::messages::SetDataRequest;
 
 use crate::bill::{Bill, MIB, SOON, bill};
-use crate::support::PATIENCE;
+use crate::support::TIMEOUT;
 use crate::support::peer::create;
 use crate::support::server::{Setup, Target, TestServer};
 
@@ -19,7 +19,7 @@ fn flood(connections: usize, times: usize, xid: impl Fn(usize) -> i32 + Sync) ->
     let body = SetDataRequest { path: "/big".into(), data, version: -1 }.to_bytes();
     let mut clients: Vec<RawConnection> = (0..connections)
         .map(|_| {
-            let mut client = RawConnection::connect(server.addr(), 3 * PATIENCE).unwrap();
+            let mut client = RawConnection::connect(server.addr(), 3 * TIMEOUT).unwrap();
             client.handshake(&new_session_request(30_000)).unwrap();
             client
         })

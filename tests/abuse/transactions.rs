@@ -9,7 +9,7 @@ use zabkeeper::proto::multi::{MultiOp, MultiOperationRecord};
 use zabkeeper::proto::{Acl, Code, OpCode};
 
 use crate::bill::{MIB, SOON, bill};
-use crate::support::PATIENCE;
+use crate::support::TIMEOUT;
 use crate::support::peer::create;
 use crate::support::server::{Setup, Target, TestServer};
 
@@ -20,7 +20,7 @@ struct Client(RawConnection, i32);
 
 impl Client {
     fn new(server: &TestServer) -> Client {
-        let mut connection = RawConnection::connect(server.addr(), 3 * PATIENCE).unwrap();
+        let mut connection = RawConnection::connect(server.addr(), 3 * TIMEOUT).unwrap();
         connection.handshake(&new_session_request(30_000)).unwrap();
         Client(connection, 0)
     }

@@ -7,7 +7,7 @@ use zabkeeper::proto::multi::MultiOperationRecord;
 use zabkeeper::proto::{Code, EventType, OpCode};
 
 use crate::bill::{MIB, SOON, bill};
-use crate::support::PATIENCE;
+use crate::support::TIMEOUT;
 use crate::support::peer::{op_create, string_and_int, text};
 use crate::support::server::{Setup, Target, TestServer};
 
@@ -19,7 +19,7 @@ fn start() -> TestServer {
 }
 
 fn connect(server: &TestServer) -> RawConnection {
-    let mut connection = RawConnection::connect(server.addr(), 3 * PATIENCE).unwrap();
+    let mut connection = RawConnection::connect(server.addr(), 3 * TIMEOUT).unwrap();
     connection.handshake(&new_session_request(30_000)).unwrap();
     connection
 }

@@ -11,7 +11,7 @@ use zabkeeper::compare::launch::port::Port;
 
 use crate::support::certificates::{Certificates, RevocableCertificates};
 use crate::support::server::{Setup, Target, TestServer};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 use crate::{run, skip};
 
 /// Asks `ruok` as a client with this key store, and returns the output.
@@ -20,7 +20,7 @@ fn ask(server: SocketAddr, key_store: &Path) -> String {
                   -cert \"$1\" -key \"$1\" -cert_chain \"$1\"";
     let mut shell = Command::new("sh");
     shell.args(["-c", script, &server.to_string()]).arg(key_store);
-    run(&mut shell, PATIENCE).1
+    run(&mut shell, TIMEOUT).1
 }
 
 #[test]
@@ -48,7 +48,7 @@ fn a_running_server_says_why_it_refuses_somebody() {
     let server = TestServer::start(Target::Zabkeeper, &Setup::new(&conf, &[]));
     let await_line = |text: &str| {
         let line = || server.log().lines().find(|line| line.contains(text)).map(str::to_owned);
-        wait_until(PATIENCE, line).unwrap_or_else(|| panic!("{text}: {}", server.log_tail()))
+        wait_until(TIMEOUT, line).unwrap_or_else(|| panic!("{text}: {}", server.log_tail()))
     };
     // "middle" and "lost" call themselves authorities.
     for name in ["good", "middle", "below"] {
@@ -95,7 +95,7 @@ fn the_configuration_of_the_systems_openssl_has_no_effect() {
         let text = format!("dataDir={}\nsecureClientPort=2281\n{stores}\n{more}", data.display());
         fs::write(&conf, text).unwrap();
         let mut command = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
-        run(command.arg("check-config").arg(conf).env("OPENSSL_CONF", &file), PATIENCE).1
+        run(command.arg("check-config").arg(conf).env("OPENSSL_CONF", &file), TIMEOUT).1
     };
     let output = check(&certificates, "");
     assert!(!output.contains("ssl.keyStore: ") && !output.contains("key.pem: "), "{output}");

@@ -15,7 +15,7 @@ use zabkeeper::common::config::{TlsSettings, TlsSide};
 use zabkeeper::common::net::wire::Wire;
 use zabkeeper::tls::context::TlsContext;
 
-use crate::support::PATIENCE;
+use crate::support::TIMEOUT;
 use crate::{run, skip};
 
 /// A row of the certificates that Java has judged, as files.
@@ -89,7 +89,7 @@ fn openssl_client(server: &TlsContext, client: &Certificate, options: &[&str]) -
                     return;
                 }
                 // The client's output tells how it went.
-                if server.accept(&wire, Instant::now() + PATIENCE).is_ok() {
+                if server.accept(&wire, Instant::now() + TIMEOUT).is_ok() {
                     let _ = (&wire).write_all(b"z").and_then(|()| wire.shutdown(Shutdown::Both));
                 }
             }
@@ -97,7 +97,7 @@ fn openssl_client(server: &TlsContext, client: &Certificate, options: &[&str]) -
         let mut openssl = Command::new("openssl");
         openssl.args(["s_client", "-ign_eof", "-connect", &address]).args(options);
         openssl.arg("-cert").arg(&client.key_store).arg("-key").arg(&client.key_store);
-        let output = run(&mut openssl, PATIENCE).1;
+        let output = run(&mut openssl, TIMEOUT).1;
         has_ended.store(true, Ordering::Relaxed);
         TcpStream::connect(&address).unwrap(); // Ends the thread.
         output
@@ -153,8 +153,8 @@ fn openssl_is_connected_to() {
     for side in [TlsSide::Client, TlsSide::Quorum] {
         let wire = Wire::from(TcpStream::connect(&address).unwrap());
         let context = own.context(side, &own.trust_store);
-        context.connect(&wire, "localhost", Instant::now() + PATIENCE).unwrap();
-        wire.set_read_timeout(Some(PATIENCE)).unwrap();
+        context.connect(&wire, "localhost", Instant::now() + TIMEOUT).unwrap();
+        wire.set_read_timeout(Some(TIMEOUT)).unwrap();
         (&wire).write_all(b"abc\n").unwrap();
         let mut answer = [0; 4];
         (&wire).read_exact(&mut answer).unwrap();

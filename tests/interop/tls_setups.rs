@@ -30,7 +30,7 @@ use zabkeeper::compare::launch::port::Port;
 use zabkeeper::tls::context::TlsContext;
 use zabkeeper::tls::diagnosis::diagnose;
 
-use crate::support::PATIENCE;
+use crate::support::TIMEOUT;
 use crate::support::certificates::serve;
 use crate::support::server::{self, Target, TestServer, java_command, java_home};
 use crate::tls::Helper;
@@ -80,7 +80,7 @@ fn check_server<'a>(judges: &TlsSettings, setups: impl Iterator<Item = &'a Setup
         let ask = || {
             let context = TlsContext::load(&setup.shows).map_err(io::Error::other)?;
             let (mut wire, deadline) =
-                (Wire::connect(&port.addr(), PATIENCE)?, Instant::now() + PATIENCE);
+                (Wire::connect(&port.addr(), TIMEOUT)?, Instant::now() + TIMEOUT);
             wire.set_nodelay(true)?;
             context.connect(&wire, "localhost", deadline)?;
             wire.write_all(b"ruok")?;
@@ -249,7 +249,7 @@ impl<'a> Setup<'a> {
 
 /// Returns the errors of both ends.
 fn shake_hands(java: &mut Java, client: End<'_>, server: End<'_>, version: &str) -> Vec<String> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     let exchange = |socket: TcpStream, handshake: &dyn Fn(&Wire) -> io::Result<()>| {
         let wire = Wire::from(socket);
         wire.set_nodelay(true)?;

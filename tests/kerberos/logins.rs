@@ -69,7 +69,7 @@ fn a_ticket_cache_is_enough() {
         // Expired tickets are named as such.
         fs::remove_file(cache).unwrap();
         realm.run("kinit", &["-l", "1s", "-k", "-t", keys, "-c", cache, "di"]);
-        let error = crate::support::wait_until(crate::support::PATIENCE, || try_it().err());
+        let error = crate::support::wait_until(crate::support::TIMEOUT, || try_it().err());
         let error = error.expect("the ticket expires").to_string();
         assert!(error.contains("expired"), "{error}");
     });

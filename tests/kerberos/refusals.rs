@@ -5,7 +5,7 @@ use std::net::TcpListener;
 use std::time::{Duration, Instant};
 
 use super::{client, exchange, in_realm, module, server, with_keys};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 use zabkeeper::sasl::{SaslError, gssapi};
 
 #[test]
@@ -37,7 +37,7 @@ fn tokens_pass_once_and_only_in_time() {
         accept(&first).unwrap();
         let error = accept(&first).unwrap_err().to_string();
         assert!(error.contains("replay"), "{error}");
-        let error = wait_until(PATIENCE, || {
+        let error = wait_until(TIMEOUT, || {
             std::thread::park_timeout(Duration::from_millis(100));
             accept(&later.pop().expect("one of the tokens is too old")).err()
         });

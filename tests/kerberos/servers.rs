@@ -13,7 +13,7 @@ use super::{client, in_realm, with_keys};
 use crate::support::certificates::Certificates;
 use crate::support::kerberos::Realm;
 use crate::support::server::{Setup, Target, TestServer, java_command, java_home, targets};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 pub const PROVIDER: &str =
     "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
@@ -117,7 +117,7 @@ fn our_client_logs_in() {
         let client = client(realm, "mia");
         for &target in targets() {
             let server = start(realm, target, &login);
-            let mut session = ZooKeeper::connect(server.addr(), 20_000, PATIENCE).unwrap();
+            let mut session = ZooKeeper::connect(server.addr(), 20_000, TIMEOUT).unwrap();
             session.authenticate(&mut *client.client("zookeeper/localhost").unwrap()).unwrap();
             let ids: Vec<_> = session.who_am_i().unwrap().into_iter().map(|id| id.user).collect();
             assert!(ids.contains(&"mia@ZAB.TEST".to_owned()), "{target}: {ids:?}");
@@ -132,7 +132,7 @@ fn a_client_of_another_realm_needs_a_rule() {
         let login = login_file(realm, "Server", "zookeeper/localhost");
         let client = client(realm, "ned@OTHER.TEST");
         let log_in = |server: &TestServer| {
-            let mut session = ZooKeeper::connect(server.addr(), 20_000, PATIENCE).unwrap();
+            let mut session = ZooKeeper::connect(server.addr(), 20_000, TIMEOUT).unwrap();
             let mut client = client.client("zookeeper/localhost@ZAB.TEST").unwrap();
             session.authenticate(&mut *client)?;
             session.who_am_i()
@@ -230,7 +230,7 @@ fn check_start(realm: &Realm, variable: &str, value: &Path, expected: &str) {
     command.env(variable, value).stdout(output.try_clone().unwrap()).stderr(output);
     let _server = Process::spawn(&mut command, None).unwrap();
     let text = || fs::read_to_string(&log).unwrap();
-    let found = wait_until(PATIENCE, || text().contains(expected).then_some(()));
+    let found = wait_until(TIMEOUT, || text().contains(expected).then_some(()));
     assert!(found.is_some(), "{}", text());
 }
 

@@ -10,7 +10,7 @@ use std::time::Instant;
 use zabkeeper::compare::launch::port::Port;
 
 use crate::image::Image;
-use crate::tree::{PATIENCE, Server};
+use crate::tree::{Server, TIMEOUT};
 
 const START: &str = r#"#!/bin/bash
 set -e
@@ -139,7 +139,7 @@ END"
             if answer.status.success() {
                 return;
             }
-            assert!(started.elapsed() < PATIENCE, "{answer:?}");
+            assert!(started.elapsed() < TIMEOUT, "{answer:?}");
         }
     }
 }

@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use crate::output;
 
 /// How long a server may take to say something.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Mounts the tree and a few things that each system has, then keeps them until it is killed.
 const HOLDER: &str = r#"
@@ -112,7 +112,7 @@ impl Tree {
         let _ = fs::remove_file(&socket); // Of an earlier server.
         let manager = UnixDatagram::bind(&socket).unwrap();
         self.run("chmod 666 /run/notify");
-        manager.set_read_timeout(Some(PATIENCE)).unwrap();
+        manager.set_read_timeout(Some(TIMEOUT)).unwrap();
         let output = self.path("server.out");
         let file = fs::File::create(&output).unwrap();
         let mut command = self.command(script);
@@ -157,7 +157,7 @@ impl Server {
             }
             let has_ended = self.process.try_wait().unwrap();
             assert!(has_ended.is_none(), "the server has ended before {report}:\n{}", self.said());
-            assert!(started.elapsed() < PATIENCE, "no {report}:\n{}", self.said());
+            assert!(started.elapsed() < TIMEOUT, "no {report}:\n{}", self.said());
         }
     }
 

@@ -14,7 +14,7 @@ use zabkeeper::quorum::verifier::{OracleSays, QuorumVerifier};
 use zabkeeper::quorum::zab::JointQuorum;
 use zabkeeper::quorum::zab::election_replies::LookingVoter;
 use zabkeeper::quorum::zab::epoch::{
-    EpochNegotiation, EpochProgress, QUORUM_PATIENCE_MS, StateSummary, followers_patience_ms,
+    EpochNegotiation, EpochProgress, QUORUM_TIMEOUT_MS, StateSummary, followers_timeout_ms,
 };
 use zabkeeper::quorum::zab::learner_sync::{LeaderPacket, PROTOCOL_VERSION};
 use zabkeeper::quorum::zab::proposals::{
@@ -162,7 +162,7 @@ impl Leading {
             return Ok(());
         }
         if voter.knows_better && self.negotiation.voter_knows_better() {
-            self.quorum_deadline = Some(sh.now + QUORUM_PATIENCE_MS);
+            self.quorum_deadline = Some(sh.now + QUORUM_TIMEOUT_MS);
         }
         Ok(())
     }
@@ -771,12 +771,12 @@ impl Leading {
             }
             let waits = settings.java >> core.me.node & 1 == 1
                 || sh.is_mutant(Mutant::FirstStartAsFailOver);
-            if waits || !self.negotiation.is_deserted() {
+            if waits || !self.negotiation.cannot_reach_quorum() {
                 self.deserted_since = None;
                 return Ok(());
             }
             let since = *self.deserted_since.get_or_insert(sh.now);
-            if sh.now - since >= followers_patience_ms(core.given_up_leading) {
+            if sh.now - since >= followers_timeout_ms(core.given_up_leading) {
                 core.given_up_leading += 1;
                 return role_over("voters have gone, and too few others connect");
             }

@@ -18,7 +18,7 @@ use zabkeeper::proto::{Code, Epoch, TxnLogEntry, Zxid};
 use zabkeeper::quorum::membership::CurrentMembership;
 use zabkeeper::quorum::quorum_database::{DatabaseError, QuorumDatabase};
 use zabkeeper::quorum::verifier::{QuorumVerifier, VerifierOptions};
-use zabkeeper::quorum::zab::tree_standing::TreeDigest;
+use zabkeeper::quorum::zab::divergence::TreeDigest;
 use zabkeeper::server::state::zk_database::ZkDatabase;
 use zabkeeper::tree::{NoWatches, SnapshotWalk, ZxidDigest};
 

@@ -22,7 +22,7 @@ use crate::support::certificates::Certificates;
 use crate::support::http::{Answer, get, request, request_over_tls, tls_client, try_request};
 use crate::support::peer::{Story, op_create};
 use crate::support::server::{Setup, Target, TestServer, targets};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 /// A server with its admin server. The port stays reserved as long as this lives.
 struct Administered {
@@ -220,7 +220,7 @@ fn the_beans_of_a_standalone_server_are_those_of_java() {
     assert_eq!(read("MaxSessionTimeout"), 7000);
 
     // The names of children are kept for the next client, until somebody switches that off.
-    let mut reader = ZooKeeper::connect(server.server.addr(), 5000, PATIENCE).unwrap();
+    let mut reader = ZooKeeper::connect(server.server.addr(), 5000, TIMEOUT).unwrap();
     let children = (0..32).map(|n| op_create(&format!("/{n}"), 0)).collect();
     reader.multi(children).unwrap();
     let mut hits = || {
@@ -248,7 +248,7 @@ fn a_restored_snapshot_is_there_after_a_restart() {
         (answer.status, answer.text())
     };
     let connect =
-        |server: &Administered| ZooKeeper::connect(server.server.addr(), 20_000, PATIENCE).unwrap();
+        |server: &Administered| ZooKeeper::connect(server.server.addr(), 20_000, TIMEOUT).unwrap();
     let mut client = connect(&server);
     client.create("/a", Some(b"old"), &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
     let snapshot = get_as(&server, "/commands/snapshot", "ip").content;
@@ -452,7 +452,7 @@ fn a_server_starts_although_the_default_admin_port_is_taken() {
     let advice = "Set admin.serverPort to a free port, or admin.enableServer=false";
     let is_warning = |line: &str| line.contains("WARN") && line.contains(advice);
     let is_logged = || server.log().lines().any(is_warning).then_some(());
-    assert!(wait_until(PATIENCE, is_logged).is_some(), "{}", server.log_tail());
+    assert!(wait_until(TIMEOUT, is_logged).is_some(), "{}", server.log_tail());
 }
 
 #[test]

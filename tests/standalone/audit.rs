@@ -13,7 +13,7 @@ use crate::support::peer::{
     Story, op_check, op_create, op_create2, op_delete, op_get, op_set, string_and_int,
 };
 use crate::support::server::{Setup, Target, TestServer, targets};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 /// The lines of the audit log among others, with their levels. Sessions get numbers.
 fn audit_lines(log: &str) -> Vec<String> {
@@ -127,14 +127,13 @@ fn audit_log_may_have_a_file_of_its_own() {
     let read = |name: &str| fs::read_to_string(directory.path().join(name)).unwrap_or_default();
     let start =
         " INFO audit.Slf4jAuditLogger: user=operator\toperation=serverStart\tresult=success\n";
-    let begins =
-        wait_until(PATIENCE, || Some(read("audit.log")).filter(|log| log.ends_with(start)));
+    let begins = wait_until(TIMEOUT, || Some(read("audit.log")).filter(|log| log.ends_with(start)));
     let begins = begins.expect("the start is logged");
     fs::rename(directory.path().join("audit.log"), directory.path().join("moved")).unwrap();
     let pid = Pid::from_raw(i32::try_from(server.pid().unwrap()).unwrap()).unwrap();
     kill_process(pid, Signal::HUP).unwrap();
     let is_there = || directory.path().join("audit.log").exists().then_some(());
-    assert!(wait_until(PATIENCE, is_there).is_some());
+    assert!(wait_until(TIMEOUT, is_there).is_some());
     let story = Story::new(&server);
     let mut a = story.client_for("a", 8000);
     for n in 0..20 {

@@ -14,7 +14,7 @@ use crate::support::both::Flavor;
 use crate::support::peer::{create, text};
 use crate::support::server::{TestServer, targets};
 use crate::support::wire::{Packet, Received, Wire, new_session};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 static CROWD: Flavor = Flavor::new(
     &["4lw.commands.whitelist=*", "maxClientCnxns=0", "maxSessionTimeout=60000", "snapCount=2000"],
@@ -234,7 +234,7 @@ fn sessions_come_and_go_without_leaving_anything() {
             }
         },
         |server| {
-            let settled = wait_until(PATIENCE, || {
+            let settled = wait_until(TIMEOUT, || {
                 let left = [
                     mntr(server, "zk_ephemerals_count"),
                     mntr(server, "zk_watch_count"),

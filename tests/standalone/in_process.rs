@@ -17,7 +17,7 @@ use zabkeeper::server::cnxn::accept_thread::bind_client_ports;
 use zabkeeper::server::server_cnxn_factory::ServerCnxnFactory;
 use zabkeeper::server::standalone::{self, StandaloneServer};
 
-use crate::support::PATIENCE;
+use crate::support::TIMEOUT;
 
 struct Listener;
 
@@ -85,7 +85,7 @@ fn path_statistics_count_reads_and_writes() {
         config.path_stats.sample_rate = 1.0;
     });
     let address = process.address();
-    let mut client = ZooKeeper::connect(address, 10_000, PATIENCE).unwrap();
+    let mut client = ZooKeeper::connect(address, 10_000, TIMEOUT).unwrap();
     let acl = Acl::open_unsafe();
     client.create("/a", Some(b"x"), &acl, CreateMode::Persistent).unwrap();
     // Refused: not counted.
@@ -118,7 +118,7 @@ fn an_auth_packet_behind_the_connect_request_does_not_overtake_its_answer() {
     let process = InProcess::start(|_| {});
     let address = process.address();
     for _ in 0..20 {
-        let mut client = RawConnection::connect(address, PATIENCE).unwrap();
+        let mut client = RawConnection::connect(address, TIMEOUT).unwrap();
         client.send_connect(&new_session_request(10_000)).unwrap();
         client.send_auth("digest", b"user:password").unwrap();
         assert_ne!(client.read_connect_response().unwrap().session_id, SessionId(0));

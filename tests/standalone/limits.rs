@@ -8,7 +8,7 @@ use crate::support::both::{Flavor, check_lines};
 use crate::support::peer::{Story, text};
 use crate::support::server::TestServer;
 use crate::support::wire::{Received, Wire, new_session, request_frame};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 use crate::{PLAIN, story};
 
 static FEW_PER_ADDRESS: Flavor = Flavor::bare(&["maxClientCnxns=3"], &[]);
@@ -40,7 +40,7 @@ fn try_session(server: &TestServer) -> Option<Wire> {
 fn limit_of(s: &Story<'_>, limit: usize) {
     // The connections of the harness and of the wait for the start may not have ended yet.
     let mut open = Vec::new();
-    let reached = wait_until(PATIENCE, || {
+    let reached = wait_until(TIMEOUT, || {
         open.extend(try_session(s.server));
         (open.len() == limit).then_some(())
     });
@@ -56,7 +56,7 @@ fn limit_of(s: &Story<'_>, limit: usize) {
     // A place becomes free.
     let mut leaving = open.pop().unwrap();
     leaving.send(1, OpCode::CloseSession.as_i32(), &[]);
-    assert!(wait_until(PATIENCE, || try_session(s.server)).is_some(), "the place stays taken");
+    assert!(wait_until(TIMEOUT, || try_session(s.server)).is_some(), "the place stays taken");
     for mut wire in open {
         wire.send(1, OpCode::CloseSession.as_i32(), &[]);
         while let Received::Frame(_) = wire.receive() {}
@@ -79,7 +79,7 @@ fn data_request(path: &str) -> Vec<u8> {
 }
 
 story!(a_pipeline_beyond_the_outstanding_limit_is_answered_in_order on FEW, |s| {
-    let mut wire = wait_until(PATIENCE, || try_session(s.server)).expect("a place");
+    let mut wire = wait_until(TIMEOUT, || try_session(s.server)).expect("a place");
     let body = CreateRequest {
         path: "/limit-".into(),
         data: text("x"),
@@ -103,7 +103,7 @@ story!(a_pipeline_beyond_the_outstanding_limit_is_answered_in_order on FEW, |s| 
 
 story!(large_requests_beyond_their_sum_end_the_connection on FEW, |s| {
     for bytes in [49_000, 60_000, 99_000, 101_000] {
-        let mut wire = wait_until(PATIENCE, || try_session(s.server)).expect("a place");
+        let mut wire = wait_until(TIMEOUT, || try_session(s.server)).expect("a place");
         let data = "x".repeat(bytes);
         let body = CreateRequest {
             path: "/large-".into(),

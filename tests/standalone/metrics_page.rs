@@ -9,7 +9,7 @@ use crate::support::metrics_page::{
 };
 use crate::support::peer::{Story, op_check, op_create};
 use crate::support::server::{Setup, Target, TestServer, targets};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 /// Starts a server with the page, and gives it something to count.
 fn start(target: Target, more: &[&str]) -> (TestServer, Port) {
@@ -206,8 +206,7 @@ fn metrics_are_served_over_https() {
         if !more.contains(&no_need) {
             assert!(over_tls(Some(&foreign)).is_err(), "{more:?}");
         }
-        let log =
-            wait_until(PATIENCE, || Some(server.log()).filter(|log| log.contains("audit is")));
+        let log = wait_until(TIMEOUT, || Some(server.log()).filter(|log| log.contains("audit is")));
         assert_eq!(log.unwrap().matches("Started /metrics").count(), listeners, "{more:?}");
     }
 }

@@ -10,7 +10,7 @@ use zabkeeper::proto::{Acl, CreateMode, EventType, OpCode};
 
 use crate::support::pipelines::check_pipelines;
 use crate::support::server::{Setup, Target, TestServer};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 fn start() -> TestServer {
     let conf = ["idleConnectionParkMs=20", "4lw.commands.whitelist=*"];
@@ -18,7 +18,7 @@ fn start() -> TestServer {
 }
 
 fn connect(server: &TestServer, timeout_ms: i32) -> ZooKeeper {
-    ZooKeeper::connect(server.addr(), timeout_ms, PATIENCE).unwrap()
+    ZooKeeper::connect(server.addr(), timeout_ms, TIMEOUT).unwrap()
 }
 
 /// The number of threads that serve connections, or wait for one.
@@ -31,7 +31,7 @@ pub fn threads(server: &TestServer) -> usize {
 /// Waits until all connections are parked, and their threads have ended.
 #[track_caller]
 pub fn await_parked(server: &TestServer) {
-    let parked = wait_until(PATIENCE, || (threads(server) == 0).then_some(()));
+    let parked = wait_until(TIMEOUT, || (threads(server) == 0).then_some(()));
     assert!(parked.is_some(), "{} threads", threads(server));
 }
 
@@ -46,7 +46,7 @@ fn silent_clients_cost_no_thread_and_miss_nothing() {
     b.ping().unwrap();
     assert_eq!(threads(&server), 0, "a ping needs none");
     a.set("/a", Some(b"2"), -1).unwrap();
-    let event = b.next_event(PATIENCE).unwrap().expect("an event").event;
+    let event = b.next_event(TIMEOUT).unwrap().expect("an event").event;
     assert_eq!((event.path.as_str(), event.event_type), ("/a", EventType::NodeDataChanged as i32));
     assert_eq!(b.get("/a", false).unwrap().0.as_deref(), Some(&b"2"[..]));
     let cons = server.word("cons");
@@ -72,7 +72,7 @@ fn a_parked_session_expires_unless_it_pings() {
         pings.ping().unwrap();
         other.exists("/silent", false).unwrap().is_none().then_some(())
     };
-    assert!(wait_until(PATIENCE, is_gone).is_some());
+    assert!(wait_until(TIMEOUT, is_gone).is_some());
     assert!(other.exists("/pings", false).unwrap().is_some());
     assert!(
         silent.next_event(Duration::from_secs(20)).is_err(),

@@ -51,7 +51,7 @@ use zabkeeper::session::{
     SessionTrackerThread, password,
 };
 
-use crate::support::PATIENCE;
+use crate::support::TIMEOUT;
 
 struct Listener;
 
@@ -133,11 +133,11 @@ impl Process {
     }
 
     fn word(&self, word: &str) -> String {
-        four_letter_word(self.address, word, PATIENCE).unwrap()
+        four_letter_word(self.address, word, TIMEOUT).unwrap()
     }
 
     fn client(&self) -> ZooKeeper {
-        ZooKeeper::connect(self.address, 10_000, PATIENCE).unwrap()
+        ZooKeeper::connect(self.address, 10_000, TIMEOUT).unwrap()
     }
 }
 
@@ -213,7 +213,7 @@ fn lead(process: &mut Process) -> RunningServer<Stage> {
 }
 
 fn check_closed(address: SocketAddr) {
-    let mut connection = RawConnection::connect(address, PATIENCE).unwrap();
+    let mut connection = RawConnection::connect(address, TIMEOUT).unwrap();
     connection.send_connect(&new_session_request(10_000)).unwrap();
     connection.expect_closed().unwrap();
 }
@@ -416,7 +416,7 @@ impl Follower {
     }
 
     fn next_forwarded(&self) -> (SessionId, i32, OpCode, Vec<u8>) {
-        self.forwarded.recv_timeout(PATIENCE).unwrap()
+        self.forwarded.recv_timeout(TIMEOUT).unwrap()
     }
 
     fn commit(&mut self, client_id: SessionId, cxid: i32, txn: Txn) {
@@ -430,7 +430,7 @@ impl Follower {
 
     /// A connected client, with its session committed.
     fn client(&mut self, process: &Process) -> (RawConnection, SessionId) {
-        let mut client = RawConnection::connect(process.address, PATIENCE).unwrap();
+        let mut client = RawConnection::connect(process.address, TIMEOUT).unwrap();
         client.send_connect(&new_session_request(10_000)).unwrap();
         let (session, cxid, op, bytes) = self.next_forwarded();
         assert_eq!((cxid, op, bytes), (0, OpCode::CreateSession, 10_000i32.to_be_bytes().into()));
@@ -606,7 +606,7 @@ fn a_read_only_server_refuses_other_clients_and_may_answer_late() {
         request.read_only = Some(true);
         request.session_id = SessionId(id);
         request.passwd = Some(password::generate(SessionId(id)).as_slice().into());
-        let mut client = RawConnection::connect(process.address, PATIENCE).unwrap();
+        let mut client = RawConnection::connect(process.address, TIMEOUT).unwrap();
         client.send_connect(&request).unwrap();
         client
     };
@@ -614,7 +614,7 @@ fn a_read_only_server_refuses_other_clients_and_may_answer_late() {
 
     let mut client = reattach(5);
     client.send_request(1, OpCode::GetData.as_i32(), &get("/")).unwrap();
-    let (cnxn, id) = asked.recv_timeout(PATIENCE).unwrap();
+    let (cnxn, id) = asked.recv_timeout(TIMEOUT).unwrap();
     assert_eq!(id, SessionId(5));
     assert!(client.stays_silent(Duration::from_millis(50)).unwrap());
     server.tracker().track_session(id, 10_000);
@@ -624,7 +624,7 @@ fn a_read_only_server_refuses_other_clients_and_may_answer_late() {
     check_reply(&mut client, 1, Code::Ok);
 
     let mut refused = reattach(6);
-    let (cnxn, _) = asked.recv_timeout(PATIENCE).unwrap();
+    let (cnxn, _) = asked.recv_timeout(TIMEOUT).unwrap();
     finish_session_init(&server, &cnxn, id, None);
     let response = refused.read_connect_response().unwrap();
     assert_eq!((response.session_id, response.timeout_ms), (SessionId(0), 0));
@@ -633,11 +633,11 @@ fn a_read_only_server_refuses_other_clients_and_may_answer_late() {
     // The second connection of a session takes it over, and an answer for the first one, which is
     // gone, does not take it back.
     let gone = reattach(5);
-    let (late, _) = asked.recv_timeout(PATIENCE).unwrap();
+    let (late, _) = asked.recv_timeout(TIMEOUT).unwrap();
     client.expect_closed().unwrap();
     gone.close();
     let mut newer = reattach(5);
-    let (cnxn, _) = asked.recv_timeout(PATIENCE).unwrap();
+    let (cnxn, _) = asked.recv_timeout(TIMEOUT).unwrap();
     while !late.is_stale() {
         std::thread::yield_now();
     }
@@ -649,7 +649,7 @@ fn a_read_only_server_refuses_other_clients_and_may_answer_late() {
 
     // The role ends while a client waits.
     let mut waiting = reattach(5);
-    asked.recv_timeout(PATIENCE).unwrap();
+    asked.recv_timeout(TIMEOUT).unwrap();
     server.set_state(State::Shutdown);
     server.intake().admission().stop();
     process.factory.slot().clear();
@@ -688,10 +688,10 @@ fn a_log_that_goes_backwards_ends_the_process() {
         logger.log(&[Arc::new(entry)]);
     };
     log(5);
-    assert_eq!(synced.recv_timeout(PATIENCE).unwrap(), Zxid(5));
+    assert_eq!(synced.recv_timeout(TIMEOUT).unwrap(), Zxid(5));
     assert!(holder.take().is_none(), "the thread has it");
     log(5);
-    let (thread, code) = told.recv_timeout(PATIENCE).unwrap();
+    let (thread, code) = told.recv_timeout(TIMEOUT).unwrap();
     assert_eq!((thread.as_str(), code), ("SyncThread:7", ExitCode::UnexpectedError));
     logger.shutdown();
     assert!(synced.is_empty() && holder.take().is_none());
@@ -718,7 +718,7 @@ fn a_sync_covers_no_more_transactions_than_allowed() {
         logger.log(&zxids.map(entry).collect::<Vec<_>>());
     };
     log(1..=9);
-    assert_eq!(synced.recv_timeout(PATIENCE).unwrap(), (1..=9).collect::<Vec<i64>>());
+    assert_eq!(synced.recv_timeout(TIMEOUT).unwrap(), (1..=9).collect::<Vec<i64>>());
     let metrics = server.metrics();
     assert_eq!(metrics.sync_processor_queue_size.totals().max, 9, "it counts transactions");
     server.live_settings().max_batch_size.set(3);

@@ -11,7 +11,7 @@ use crate::support::both::Flavor;
 use crate::support::peer::{Peer, Story};
 use crate::support::server::{Target, targets};
 use crate::support::wire::{Received, parse_packet};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 use crate::{PLAIN, story};
 
 const LOGIN: &str = concat!(
@@ -238,9 +238,9 @@ fn auth_packets_do_not_keep_a_session() {
         return;
     }
     let server = ENFORCED.server(Target::Zabkeeper);
-    let mut client = RawConnection::connect(server.addr(), PATIENCE).unwrap();
+    let mut client = RawConnection::connect(server.addr(), TIMEOUT).unwrap();
     client.handshake(&new_session_request(1000)).unwrap();
-    let is_over = wait_until(PATIENCE, || {
+    let is_over = wait_until(TIMEOUT, || {
         let answered = client.send_auth("digest", b"eve:guess").and_then(|()| client.read_reply());
         answered.is_err().then_some(())
     });

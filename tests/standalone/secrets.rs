@@ -13,7 +13,7 @@ use zabkeeper::compare::launch::process::Process;
 use crate::support::http;
 use crate::support::server::four_letter_word;
 use crate::support::wire::{Wire, new_session};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 /// All planted secrets begin with it.
 const SECRET: &str = "xyzzy";
@@ -76,7 +76,7 @@ fn a_running_server_shows_no_secret() {
     fs::write(directory.path().join("jaas.conf"), JAAS).unwrap();
     let args = ["-Dother=xyzzy16", "-Djava.security.auth.login.config=jaas.conf", "zoo.cfg"];
     let mut server = start(directory.path(), &args, FLAGS);
-    let mut wire = wait_until(PATIENCE, || {
+    let mut wire = wait_until(TIMEOUT, || {
         let mut wire = Wire::try_open(port.addr()).ok()?;
         wire.handshake(&new_session(30_000)).map(|_| wire)
     })
@@ -110,7 +110,7 @@ fn a_running_server_shows_no_secret() {
         check(command, &answer.text());
     }
     server.signal(Signal::TERM).unwrap();
-    wait_until(PATIENCE, || server.ended()).expect("the server ends");
+    wait_until(TIMEOUT, || server.ended()).expect("the server ends");
     let log = log(directory.path());
     assert!(log.contains("DEBUG") || log.contains("TRACE"), "the log is at its finest level");
     check("the log", &log);
@@ -152,7 +152,7 @@ fn members_that_log_in_to_each_other_show_no_secret() {
             let log = log(directory.path());
             (log.matches("Successfully completed the authentication").count() > 1).then_some(log)
         };
-        check("the log of a member", &wait_until(PATIENCE, has_logged_in).expect("two logins"));
+        check("the log of a member", &wait_until(TIMEOUT, has_logged_in).expect("two logins"));
     }
 }
 
@@ -170,7 +170,7 @@ fn a_refused_login_configuration_shows_no_secret() {
         fs::write(directory.path().join("jaas.conf"), &file).unwrap();
         let flags = "-Djava.security.auth.login.config=jaas.conf";
         let mut server = start(directory.path(), &["zoo.cfg"], flags);
-        let status = wait_until(PATIENCE, || server.ended()).expect("the start is refused");
+        let status = wait_until(TIMEOUT, || server.ended()).expect("the start is refused");
         assert_eq!(status.code(), Some(1), "{file}");
         let log = log(directory.path());
         assert!(log.contains("No JAAS configuration section named 'Server' was found"), "{log}");
@@ -199,7 +199,7 @@ fn a_refused_start_shows_no_secret() {
         // A forgotten quote.
         fs::write(directory.path().join("jaas.conf"), JAAS.replace("=\"", "=")).unwrap();
         let mut server = start(directory.path(), args, "");
-        let status = wait_until(PATIENCE, || server.ended()).expect("the start is refused");
+        let status = wait_until(TIMEOUT, || server.ended()).expect("the start is refused");
         assert!(!status.success());
         check(&format!("{lines:?} {args:?}"), &log(directory.path()));
     }
@@ -225,7 +225,7 @@ fn a_wrong_password_of_a_key_store_does_not_show() {
             fs::write(directory.path().join("zoo.cfg"), file).unwrap();
             fs::write(directory.path().join("password"), "xyzzy\n").unwrap();
             let mut server = start(directory.path(), &["zoo.cfg"], "");
-            let status = wait_until(PATIENCE, || server.ended()).expect("the start is refused");
+            let status = wait_until(TIMEOUT, || server.ended()).expect("the start is refused");
             assert!(!status.success());
             let log = log(directory.path());
             assert!(log.contains("the password is wrong"), "{name}: {log}");
@@ -245,12 +245,12 @@ fn the_password_of_a_key_store_does_not_show_when_its_file_changes() {
         format!("dataDir=data\nadmin.enableServer=false\n{lines}ssl.keyStore.password=changeit\n");
     fs::write(directory.path().join("zoo.cfg"), file).unwrap();
     let _server = start(directory.path(), &["zoo.cfg"], "");
-    wait_until(PATIENCE, || Wire::try_open(port.addr()).ok()).expect("the port is open");
+    wait_until(TIMEOUT, || Wire::try_open(port.addr()).ok()).expect("the port is open");
     fs::copy(golden("other-key-password.jks"), &key_store).unwrap();
     let seen = || {
         // A connection makes the server look at its files. This one is no valid handshake.
         Wire::open(port.addr()).send_raw(b"\x16\x03\x01\x00\x02??");
         Some(log(directory.path())).filter(|log| log.contains("keytool -keypasswd"))
     };
-    check_for("changeit", "the log", &wait_until(PATIENCE, seen).expect("a line about the file"));
+    check_for("changeit", "the log", &wait_until(TIMEOUT, seen).expect("a line about the file"));
 }

@@ -9,7 +9,7 @@ use zabkeeper::proto::{Acl, OpCode, Zxid};
 
 use crate::support::peer::create;
 use crate::support::wire::{Received, new_session, old_session, request_frame};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 use crate::{PLAIN, QUICK, story};
 
 /// `java.util.Random(id ^ 0xB3415C00).nextBytes(16)`, written out once more.
@@ -216,7 +216,7 @@ story!(b38_any_request_keeps_a_session_alive on QUICK, |s| {
     let mut reading = s.client_for("reading", 4000);
     // The youngest, so that the others would have ended before it.
     let mut silent = s.client_for("silent", 4000);
-    let has_ended = wait_until(PATIENCE, || {
+    let has_ended = wait_until(TIMEOUT, || {
         pinging.wire.send(-2, OpCode::Ping.as_i32(), &[]);
         assert_eq!(pinging.wire.packet().header.xid, -2);
         let mut body = "/t".to_owned().to_bytes();

@@ -11,7 +11,7 @@ use crate::support::both::{Flavor, check_lines};
 use crate::support::peer::{Story, create};
 use crate::support::server::{Setup, Target, TestServer, targets};
 use crate::support::wire::{Wire, new_session, old_session, request_frame};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 static ENFORCED_AUTH: Flavor =
     Flavor::bare(&["enforce.auth.enabled=true", "enforce.auth.schemes=digest"], &[]);
@@ -207,7 +207,7 @@ fn ops_that_wait_for_too_long_are_throttled() {
             throttled += i32::from(code == -127);
             (code == 0).then_some(())
         };
-        lines.push(format!("done alone: {}", wait_until(PATIENCE, is_done).is_some()));
+        lines.push(format!("done alone: {}", wait_until(TIMEOUT, is_done).is_some()));
         let mntr = server.word("mntr");
         let metric = |name: &str| {
             let line = mntr.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('\t'));
@@ -267,7 +267,7 @@ fn the_connection_throttle_raises_its_drop_chance() {
             lines.push(format!("session: {has_session}, {}", chance()));
             // The chance changes at most once in a millisecond.
             let begin = Instant::now();
-            wait_until(PATIENCE, || (begin.elapsed() > Duration::from_millis(5)).then_some(()));
+            wait_until(TIMEOUT, || (begin.elapsed() > Duration::from_millis(5)).then_some(()));
         }
         lines
     });
@@ -300,7 +300,7 @@ fn the_reaper_keeps_to_its_rate() {
             wire.packet().body[3]
         };
         // One each 750 ms; else all of them would go at the same time.
-        let took = wait_until(PATIENCE, || (count() == 1).then(|| begin.elapsed())).unwrap();
+        let took = wait_until(TIMEOUT, || (count() == 1).then(|| begin.elapsed())).unwrap();
         vec![format!("one after the other: {}", took >= Duration::from_millis(1400))]
     });
 }

@@ -11,7 +11,7 @@ use zabkeeper::compare::launch::process::Process;
 use zabkeeper::proto::{Acl, CreateMode, SessionId, Zxid};
 
 use crate::support::server::{Setup, Target, TestServer};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 fn start(conf: &[&str]) -> TestServer {
     TestServer::start(Target::Zabkeeper, &Setup::new(conf, &[]))
@@ -25,7 +25,7 @@ fn signal(server: &TestServer, signal: Signal) {
 #[track_caller]
 fn await_log(server: &TestServer, text: &str) {
     let is_there = || server.log().contains(text).then_some(());
-    assert!(wait_until(PATIENCE, is_there).is_some(), "no {text:?}: {}", server.log_tail());
+    assert!(wait_until(TIMEOUT, is_there).is_some(), "no {text:?}: {}", server.log_tail());
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn a_full_log_is_renamed_and_its_lines_can_be_json() {
     let server = start(&conf);
     let path = |name: &str| server.dir().join(name);
     // Java's lines before the configuration is read, then JSON.
-    wait_until(PATIENCE, || path("server.log.2").exists().then_some(())).expect("two old files");
+    wait_until(TIMEOUT, || path("server.log.2").exists().then_some(())).expect("two old files");
     fs::rename(path("server.log"), path("moved")).unwrap();
     signal(&server, Signal::HUP);
     await_log(&server, "again on SIGHUP");
@@ -78,14 +78,14 @@ fn a_full_log_is_renamed_and_its_lines_can_be_json() {
 #[test]
 fn slow_requests_have_a_line_with_the_time_of_each_stage() {
     let server = start(&["log.slowRequestMs=0"]);
-    let mut client = ZooKeeper::connect(server.addr(), 10_000, PATIENCE).unwrap();
+    let mut client = ZooKeeper::connect(server.addr(), 10_000, TIMEOUT).unwrap();
     client.create("/a", None, &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
     client.get("/a", false).unwrap();
     let log = || {
         let log = server.log();
         log.lines().find(|line| line.contains("Slow request: create /a, cxid 1")).map(str::to_owned)
     };
-    let line = wait_until(PATIENCE, log).expect("a line about the create");
+    let line = wait_until(TIMEOUT, log).expect("a line about the create");
     assert!(line.contains(" ms (queue ") && line.contains(", sync "), "{line}");
     await_log(&server, "Slow request: getData /a, cxid 2");
 }
@@ -94,11 +94,11 @@ fn slow_requests_have_a_line_with_the_time_of_each_stage() {
 fn lines_that_tools_wait_for_are_those_of_java() {
     let server = start(&["maxClientCnxns=2"]);
     let lost = SessionCredentials { id: SessionId(0x1234), passwd: [0; 16], last_xid: 0 };
-    let refused = ZooKeeper::reattach(server.addr(), 10_000, &lost, Zxid(0), PATIENCE);
+    let refused = ZooKeeper::reattach(server.addr(), 10_000, &lost, Zxid(0), TIMEOUT);
     assert!(matches!(refused, Err(ClientError::SessionExpired)));
     await_log(&server, "Invalid session 0x1234 for client /127.0.0.1:");
-    let connect = || ZooKeeper::connect(server.addr(), 10_000, PATIENCE);
-    let held = wait_until(PATIENCE, || Some((connect().ok()?, connect().ok()?)));
+    let connect = || ZooKeeper::connect(server.addr(), 10_000, TIMEOUT);
+    let held = wait_until(TIMEOUT, || Some((connect().ok()?, connect().ok()?)));
     assert!(held.is_some() && connect().is_err());
     await_log(&server, "Too many connections from /127.0.0.1 - max is 2");
     for line in ["binding to port /127.0.0.1:", "Created server with tickTime 500 ms"] {
@@ -111,7 +111,7 @@ fn the_purge_interval_may_have_a_unit() {
     let server = start(&["autopurge.purgeInterval=100ms"]);
     await_log(&server, "autopurge.purgeInterval set to 100ms");
     let has_repeated = || (server.log().matches("Purge task completed").count() >= 3).then_some(());
-    assert!(wait_until(PATIENCE, has_repeated).is_some(), "{}", server.log_tail());
+    assert!(wait_until(TIMEOUT, has_repeated).is_some(), "{}", server.log_tail());
 }
 
 #[test]
@@ -127,7 +127,7 @@ fn a_service_manager_is_notified_at_a_path_or_an_abstract_name() {
         (format!("@{path}"), SocketAddr::from_abstract_name(&path)),
     ] {
         let manager = UnixDatagram::bind_addr(&address.unwrap()).unwrap();
-        manager.set_read_timeout(Some(PATIENCE)).unwrap();
+        manager.set_read_timeout(Some(TIMEOUT)).unwrap();
         let mut command = Target::Zabkeeper.command(&conf, &[]);
         command.env("NOTIFY_SOCKET", &name).current_dir(directory.path()).stdout(Stdio::null());
         let _server = Process::spawn(&mut command, None).unwrap();

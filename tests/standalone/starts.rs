@@ -16,7 +16,7 @@ use zabkeeper::proto::{Acl, CreateMode};
 use crate::support::both::check_lines;
 use crate::support::server::{Target, four_letter_word, java_command, java_home};
 use crate::support::wire::{Wire, new_session};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 /// How long a start may take, also one that fails: a JVM on a busy machine is slow.
 const START_MAX: Duration = Duration::from_secs(60);
@@ -75,8 +75,8 @@ fn short_form_and_flags_of_the_environment() {
             let response = wire.handshake(&new_session(timeout_ms))?;
             Some((wire, response.timeout_ms))
         };
-        let (one, low) = wait_until(PATIENCE, || session(1)).expect("a session");
-        let (two, high) = wait_until(PATIENCE, || session(1_000_000)).expect("a session");
+        let (one, low) = wait_until(TIMEOUT, || session(1)).expect("a session");
+        let (two, high) = wait_until(TIMEOUT, || session(1_000_000)).expect("a session");
         lines.push(format!("timeouts {low} to {high}"));
         lines.push(format!("a third connection: {}", session(1).is_some()));
         drop((one, two));
@@ -219,7 +219,7 @@ fn a_server_whose_open_log_is_truncated_ends_with_a_line_that_says_so() {
     let args = [port.number().to_string(), "data".into()];
     let mut server = start(Target::Zabkeeper, directory.path(), &args, &[]);
     let connect = || ZooKeeper::connect(port.addr(), 30_000, Duration::from_secs(10)).ok();
-    let mut client = wait_until(PATIENCE, connect).expect("a session");
+    let mut client = wait_until(TIMEOUT, connect).expect("a session");
     let mut create = |path: &str| {
         client.create(path, None, &Acl::open_unsafe(), CreateMode::Persistent).map(|_| ())
     };
@@ -231,5 +231,5 @@ fn a_server_whose_open_log_is_truncated_ends_with_a_line_that_says_so() {
     assert!(log.contains("log.1: write: the open transaction log was cut from outside"), "{log}");
     // The content of the snapshots is there.
     let _server = start(Target::Zabkeeper, directory.path(), &args, &[]);
-    assert!(wait_until(PATIENCE, connect).is_some(), "starts again");
+    assert!(wait_until(TIMEOUT, connect).is_some(), "starts again");
 }

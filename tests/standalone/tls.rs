@@ -18,7 +18,7 @@ use crate::support::both::check_lines;
 use crate::support::certificates::Certificates;
 use crate::support::server::{Setup, Target, TestServer};
 use crate::support::wire::{Received, Wire, new_session, parse_packet, request_frame};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 const NETTY: &str = "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory";
 
@@ -41,8 +41,8 @@ impl Secure {
     /// A connection after its handshake; the error's text if it fails.
     fn connect(&self, client: &TlsContext) -> Result<Wire, String> {
         // Java opens this port after the plain one.
-        let wire = wait_until(PATIENCE, || Wire::try_open(self.port.addr()).ok()).expect("a port");
-        let handshake = client.connect(wire.wire(), "127.0.0.1", Instant::now() + PATIENCE);
+        let wire = wait_until(TIMEOUT, || Wire::try_open(self.port.addr()).ok()).expect("a port");
+        let handshake = client.connect(wire.wire(), "127.0.0.1", Instant::now() + TIMEOUT);
         handshake.map(|()| wire).map_err(|error| error.to_string())
     }
 
@@ -56,7 +56,7 @@ impl Secure {
             "auth_failed_count",
         ];
         let mut seen = Vec::new();
-        let counted = wait_until(PATIENCE, || {
+        let counted = wait_until(TIMEOUT, || {
             let all = self.server.word("mntr");
             let value = |name: &str| {
                 all.lines().find_map(|line| line.strip_prefix("zk_")?.strip_prefix(name)?.get(1..))
@@ -219,7 +219,7 @@ fn one_port_takes_both() {
         let server = TestServer::start(target, &Setup::new(&conf, &[]));
         let encrypted = Wire::open(server.addr());
         let known = client(Some(&certificates), |_| {});
-        known.connect(encrypted.wire(), "127.0.0.1", Instant::now() + PATIENCE).unwrap();
+        known.connect(encrypted.wire(), "127.0.0.1", Instant::now() + TIMEOUT).unwrap();
         vec![
             format!("plain: {}", ids_of(Ok(Wire::open(server.addr())))),
             format!("TLS: {}", ids_of(Ok(encrypted))),
@@ -231,7 +231,7 @@ fn one_port_takes_both() {
 /// A connection that must not be refused. The server gives a handshake 10 s, and a busy machine may need
 /// more: after a failure that took long this tries again. A refusal comes at once.
 fn let_in<T, E: Debug>(connect: impl Fn() -> Result<T, E>) -> T {
-    let deadline = Instant::now() + 3 * PATIENCE;
+    let deadline = Instant::now() + 3 * TIMEOUT;
     loop {
         let started = Instant::now();
         match connect() {
@@ -251,7 +251,7 @@ fn new_key_stores_serve_new_connections_and_old_ones_go_on() {
     let secure = Secure::start(Target::Zabkeeper, &served, &[]);
     let settings = settings(Some(&known), |_| {});
     let server = Endpoint::from(secure.port.addr()).with(&Security::tls(&settings).unwrap());
-    let connect = || let_in(|| ZooKeeper::connect(&server, 20_000, PATIENCE));
+    let connect = || let_in(|| ZooKeeper::connect(&server, 20_000, TIMEOUT));
     let client = client(Some(&known), |_| {});
     let shown = || let_in(|| secure.connect(&client)).wire().peer_certificates();
     std::thread::scope(|scope| {
@@ -281,11 +281,11 @@ fn new_key_stores_serve_new_connections_and_old_ones_go_on() {
             shown();
             secure.server.log().contains("Changed files are not used").then_some(())
         };
-        wait_until(PATIENCE, is_refused).expect("a line about the file");
+        wait_until(TIMEOUT, is_refused).expect("a line about the file");
         assert_eq!(shown(), seen[0], "the old key stays");
         for name in ["any_usage", "rsa_2048", "plain"] {
             std::fs::copy(Certificates::new(name).key_store(), served.key_store()).unwrap();
-            let new = wait_until(PATIENCE, || Some(shown()).filter(|shown| !seen.contains(shown)));
+            let new = wait_until(TIMEOUT, || Some(shown()).filter(|shown| !seen.contains(shown)));
             seen.push(new.expect("the new certificate"));
         }
         drop(running);
@@ -310,7 +310,7 @@ fn handshakes_that_never_end_lock_nobody_out() {
     for wire in &mut begun {
         wire.send_raw(&[0x16, 3, 1, 1, 0, 1]);
     }
-    let closed = wait_until(PATIENCE, || {
+    let closed = wait_until(TIMEOUT, || {
         let ended = begun.iter_mut().map(|wire| wire.receive_within(Duration::from_millis(1)));
         (ended.filter(|received| *received == Received::Closed).count() == 1).then_some(())
     });
@@ -318,7 +318,7 @@ fn handshakes_that_never_end_lock_nobody_out() {
     secure.await_handshakes([0, 1, 2, 0]);
     drop((silent, begun));
     secure.await_handshakes([7, 1, 0, 7]);
-    let again = wait_until(PATIENCE, || secure.connect(&known).ok());
+    let again = wait_until(TIMEOUT, || secure.connect(&known).ok());
     assert!(again.is_some(), "ended handshakes still count");
 }
 
@@ -333,10 +333,10 @@ fn parts_of_records_buy_no_time() {
     let socket = TcpStream::connect(secure.port.addr()).unwrap();
     let mut raw = socket.try_clone().unwrap();
     let wire = zabkeeper::common::net::wire::Wire::from(socket);
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     client(Some(&certificates), |_| {}).connect(&wire, "127.0.0.1", deadline).unwrap();
     // The head of a record of 16 KiB, then its bytes one by one.
     raw.write_all(&[0x17, 3, 3, 0x40, 0]).unwrap();
-    let ended = wait_until(PATIENCE, || raw.write_all(&[0]).is_err().then_some(()));
+    let ended = wait_until(TIMEOUT, || raw.write_all(&[0]).is_err().then_some(()));
     assert!(ended.is_some(), "the connection goes on without a session");
 }

@@ -166,7 +166,7 @@ story!(srvr_and_stat on PLAIN, |s| {
 
 /// Connections of earlier stories may still be on their way out.
 fn wait_for_quiet(s: &Story<'_>) {
-    let quiet = wait_until(super::support::PATIENCE, || {
+    let quiet = wait_until(super::support::TIMEOUT, || {
         // The asking connection itself is not counted in Java: it has ended by then, or not.
         let srvr = s.server.word("srvr");
         let line = srvr.lines().find(|line| line.starts_with("Connections: "))?;

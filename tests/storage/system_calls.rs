@@ -5,7 +5,7 @@ use zabkeeper::proto::{Acl, CreateMode};
 
 use crate::support::server::{Setup, Target, TestServer};
 use crate::support::tracer::Tracer;
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 /// Lets a server write logs and snapshots while strace injects `fault`. Returns its log.
 fn write_with(fault: &str) -> Option<String> {
@@ -14,12 +14,12 @@ fn write_with(fault: &str) -> Option<String> {
     }
     let server = TestServer::start(Target::Zabkeeper, &Setup::new(&["snapCount=10"], &[]));
     let _tracer = Tracer::inject(server.pid().unwrap(), fault);
-    let mut client = ZooKeeper::connect(server.addr(), 20_000, PATIENCE).unwrap();
+    let mut client = ZooKeeper::connect(server.addr(), 20_000, TIMEOUT).unwrap();
     let snapshots = || {
         let names = std::fs::read_dir(server.version_dir()).unwrap().map(|file| file.unwrap());
         names.filter(|file| file.file_name().to_string_lossy().starts_with("snapshot.")).count()
     };
-    let written = wait_until(PATIENCE, || {
+    let written = wait_until(TIMEOUT, || {
         let made = client.create("/n", None, &Acl::open_unsafe(), CreateMode::PersistentSequential);
         assert!(made.is_ok(), "{made:?}\n{}", server.log_tail());
         (snapshots() > 3).then_some(())

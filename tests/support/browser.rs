@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use zabkeeper::compare::launch::process::Process;
 
 use super::skip::skip_unless_required;
-use super::{PATIENCE, wait_until};
+use super::{TIMEOUT, wait_until};
 
 /// A browser with one page. Dropping it ends it.
 pub struct Browser {
@@ -81,7 +81,7 @@ impl Browser {
     /// Waits until an expression is true on the page.
     pub fn await_that(&self, expression: &str) {
         let is_so = || (self.value(&format!("Boolean({expression})")) == true).then_some(());
-        if wait_until(PATIENCE, is_so).is_none() {
+        if wait_until(TIMEOUT, is_so).is_none() {
             let page = self.value("document.body.innerText");
             panic!(
                 "{expression}: never\n{}\n{:?}",
@@ -159,7 +159,7 @@ fn start_driver() -> (Process, SocketAddr) {
         let mut command = Command::new("chromedriver");
         command.arg("--port=0").stdout(output.reopen().unwrap()).stderr(Stdio::null());
         let mut process = Process::spawn(&mut command, None).unwrap();
-        let port = wait_until(PATIENCE, || {
+        let port = wait_until(TIMEOUT, || {
             let has_ended = process.ended().is_some();
             let text = std::fs::read_to_string(output.path()).unwrap();
             let port = text.split_once("successfully on port ");
@@ -181,7 +181,7 @@ fn call(driver: SocketAddr, method: &str, path: &str, body: &Value) -> Value {
 fn try_call(driver: SocketAddr, method: &str, path: &str, body: &Value) -> std::io::Result<Value> {
     let body = if body.is_null() { String::new() } else { body.to_string() };
     let mut socket = TcpStream::connect(driver)?;
-    socket.set_read_timeout(Some(3 * PATIENCE))?;
+    socket.set_read_timeout(Some(3 * TIMEOUT))?;
     write!(
         socket,
         "{method} {path} HTTP/1.1\r\nHost: {driver}\r\nContent-Type: application/json\r\n\

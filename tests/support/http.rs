@@ -8,7 +8,7 @@ use zabkeeper::common::config::{ClientAuth, TlsSettings, TlsSide};
 use zabkeeper::common::net::wire::Wire;
 use zabkeeper::tls::context::TlsContext;
 
-use super::PATIENCE;
+use super::TIMEOUT;
 use super::certificates::Certificates;
 
 /// An answer.
@@ -45,7 +45,7 @@ pub fn request(server: SocketAddr, head: &str, body: &[u8]) -> Answer {
 /// As [`request`], for a server that may not be there.
 pub fn try_request(server: SocketAddr, head: &str, body: &[u8]) -> std::io::Result<Answer> {
     let mut socket = TcpStream::connect(server)?;
-    socket.set_read_timeout(Some(PATIENCE))?;
+    socket.set_read_timeout(Some(TIMEOUT))?;
     socket.write_all(&[head.as_bytes(), body].concat())?;
     read_answer(socket)
 }
@@ -57,10 +57,10 @@ pub fn request_over_tls(
     head: &str,
     body: &[u8],
 ) -> std::io::Result<Answer> {
-    let mut wire = Wire::connect(&server, PATIENCE)?;
-    client.connect(&wire, "127.0.0.1", Instant::now() + PATIENCE)?;
-    wire.set_read_timeout(Some(PATIENCE))?;
-    wire.set_write_timeout(Some(PATIENCE))?;
+    let mut wire = Wire::connect(&server, TIMEOUT)?;
+    client.connect(&wire, "127.0.0.1", Instant::now() + TIMEOUT)?;
+    wire.set_read_timeout(Some(TIMEOUT))?;
+    wire.set_write_timeout(Some(TIMEOUT))?;
     wire.write_all(&[head.as_bytes(), body].concat())?;
     read_answer(wire)
 }

@@ -12,7 +12,7 @@ use zabkeeper::compare::launch::port::Port;
 use zabkeeper::compare::launch::process::Process;
 
 use super::skip::skip_unless_required;
-use super::{PATIENCE, wait_until};
+use super::{TIMEOUT, wait_until};
 
 /// The name of the realm.
 pub const REALM: &str = "ZAB.TEST";
@@ -73,7 +73,7 @@ impl Kdc {
         let mut command = realm.command("krb5kdc");
         command.arg("-n").stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         let process = Process::spawn(&mut command, Some(dir.path())).unwrap();
-        wait_until(PATIENCE, || TcpStream::connect(port.addr()).ok())
+        wait_until(TIMEOUT, || TcpStream::connect(port.addr()).ok())
             .unwrap_or_else(|| panic!("the KDC does not listen\n{}", realm.kdc_log()));
         Some(Kdc { realm, _port: port, _process: process, _dir: dir })
     }

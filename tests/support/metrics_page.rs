@@ -11,7 +11,7 @@ use zabkeeper::metrics::is_unknown_to_java;
 use super::both::diff;
 use super::server::{Target, find_java};
 use super::skip::assert_optional;
-use super::{PATIENCE, wait_until};
+use super::{TIMEOUT, wait_until};
 
 /// The class of the provider.
 pub const PROMETHEUS: &str = "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
@@ -32,9 +32,9 @@ pub fn java_has_provider() -> bool {
 
 /// Sends a request and reads the answer to its end: the head and the content.
 pub fn request(port: u16, line: &str) -> (String, String) {
-    let stream = wait_until(PATIENCE, || TcpStream::connect((Ipv4Addr::LOCALHOST, port)).ok());
+    let stream = wait_until(TIMEOUT, || TcpStream::connect((Ipv4Addr::LOCALHOST, port)).ok());
     let mut stream = stream.expect("somebody listens");
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     write!(stream, "{line} HTTP/1.0\r\nHost: localhost\r\n\r\n").unwrap();
     let mut answer = Vec::new();
     stream.read_to_end(&mut answer).unwrap();

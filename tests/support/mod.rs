@@ -40,7 +40,7 @@ pub mod wire;
 use std::time::{Duration, Instant};
 
 /// Longest wait for anything a healthy server does at once.
-pub const PATIENCE: Duration = Duration::from_secs(20);
+pub const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Polls `probe` until it answers `Some`; `None` once `limit` has passed. Asks less often the longer
 /// it takes, because a starting server that has to answer needs more time to start.

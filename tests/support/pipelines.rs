@@ -11,7 +11,7 @@ use zabkeeper::proto::messages::{
 };
 use zabkeeper::proto::{Acl, CreateMode, OpCode, Zxid};
 
-use super::PATIENCE;
+use super::TIMEOUT;
 
 /// More than two for each core of most machines, so that a server has them share threads.
 const CLIENTS: usize = 40;
@@ -39,7 +39,7 @@ struct Asked {
 }
 
 fn converse(server: SocketAddr, number: usize) {
-    let mut client = ZooKeeper::connect(server, 20_000, PATIENCE).unwrap();
+    let mut client = ZooKeeper::connect(server, 20_000, TIMEOUT).unwrap();
     let path = format!("/pipeline-{number}");
     client.create(&path, Some(b"0"), &Acl::open_unsafe(), CreateMode::Ephemeral).unwrap();
     let mut random = 0x9e37_79b9_7f4a_7c15 ^ number as u64;

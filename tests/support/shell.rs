@@ -4,7 +4,7 @@ use std::io::{Read as _, Write as _};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 
-use super::{PATIENCE, wait_until};
+use super::{TIMEOUT, wait_until};
 
 const BINARY: &str = env!("CARGO_BIN_EXE_zabkeeper");
 const SESSION_TIMEOUT_MS: &str = "6000";
@@ -73,7 +73,7 @@ impl Shell {
             // The next piece may bring the rest of it.
             let searched = self.seen.len().saturating_sub(text.len()).max(from);
             from = self.seen.floor_char_boundary(searched);
-            match self.output.recv_timeout(PATIENCE) {
+            match self.output.recv_timeout(TIMEOUT) {
                 Ok(piece) => self.seen.push_str(&piece),
                 Err(_) => panic!("no {text:?} behind {:?}", self.seen.split_at(self.at)),
             }
@@ -82,7 +82,7 @@ impl Shell {
 
     /// Waits for its end. The exit code.
     pub fn wait(&mut self) -> Option<i32> {
-        let status = wait_until(PATIENCE, || self.child.try_wait().unwrap());
+        let status = wait_until(TIMEOUT, || self.child.try_wait().unwrap());
         status.unwrap_or_else(|| panic!("the shell goes on behind {:?}", self.seen)).code()
     }
 }

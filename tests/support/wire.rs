@@ -12,7 +12,7 @@ pub use zabkeeper::compare::drive::wire::old_session;
 use zabkeeper::jute::{Input, Jute};
 use zabkeeper::proto::messages::{ConnectRequest, ConnectResponse, ReplyHeader, RequestHeader};
 
-use super::PATIENCE;
+use super::TIMEOUT;
 
 /// The result of a read.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,7 +54,7 @@ impl Wire {
 
     /// As [`Self::open`], for servers that may refuse.
     pub fn try_open(addr: SocketAddr) -> Result<Wire, ClientError> {
-        Ok(Wire { raw: wire::ScriptedClient::open(addr, PATIENCE)? })
+        Ok(Wire { raw: wire::ScriptedClient::open(addr, TIMEOUT)? })
     }
 
     /// The connection.
@@ -92,7 +92,7 @@ impl Wire {
 
     /// The next frame or the end.
     pub fn receive(&mut self) -> Received {
-        self.receive_within(PATIENCE)
+        self.receive_within(TIMEOUT)
     }
 
     /// The next packet; anything else fails the test.

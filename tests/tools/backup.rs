@@ -18,7 +18,7 @@ use zabkeeper::proto::{Acl, CreateMode, Zxid};
 use zabkeeper::tree::{DataTree, TreeOptions};
 
 use crate::support::server::{Setup, Target, TestServer, java_home};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 /// Runs `zabkeeper` and expects success.
 fn zabkeeper(words: &[&str]) -> String {
@@ -70,7 +70,7 @@ fn range(backup: &str) -> Option<(i64, i64)> {
 fn write(address: &Mutex<SocketAddr>, stop: &AtomicBool) {
     while !stop.load(Ordering::Relaxed) {
         let server = *address.lock().unwrap();
-        let Ok(mut zk) = ZooKeeper::connect(server, 10_000, PATIENCE) else { continue };
+        let Ok(mut zk) = ZooKeeper::connect(server, 10_000, TIMEOUT) else { continue };
         for n in 0.. {
             if stop.load(Ordering::Relaxed) || change(&mut zk, n).is_err() {
                 break;
@@ -132,7 +132,7 @@ fn nodes(zk: &mut ZooKeeper, top: &str) -> BTreeMap<String, (Vec<u8>, i64)> {
 fn a_backup_of_a_busy_server_gives_back_any_state() {
     let setup = Setup::new(&[], &["zookeeper.snapCount=80"]);
     let mut server = TestServer::start(Target::Zabkeeper, &setup);
-    let mut zk = ZooKeeper::connect(server.addr(), 10_000, PATIENCE).unwrap();
+    let mut zk = ZooKeeper::connect(server.addr(), 10_000, TIMEOUT).unwrap();
     zk.create("/busy", None, &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
     let dir = TempDir::with_prefix("zabkeeper backup ").unwrap();
     let backup = dir.path().join("backup").to_str().unwrap().to_owned();
@@ -144,7 +144,7 @@ fn a_backup_of_a_busy_server_gives_back_any_state() {
             let before = range(&backup).map_or(0, |(_, last)| last);
             let following = Following::start(&server, &backup);
             let has_advanced = || range(&backup).filter(|(_, last)| *last > before + 60);
-            let advanced = wait_until(PATIENCE, has_advanced);
+            let advanced = wait_until(TIMEOUT, has_advanced);
             if round == 1 {
                 server.kill();
                 server.restart();
@@ -179,7 +179,7 @@ fn a_backup_of_a_busy_server_gives_back_any_state() {
 
     // A part of the tree comes back into the running server.
     server.restart();
-    let mut zk = ZooKeeper::connect(server.addr(), 10_000, PATIENCE).unwrap();
+    let mut zk = ZooKeeper::connect(server.addr(), 10_000, TIMEOUT).unwrap();
     let before = nodes(&mut zk, "/busy");
     for path in before.keys().rev().take(50).filter(|path| *path != "/busy") {
         zk.delete(path, -1).unwrap();
@@ -206,7 +206,7 @@ fn a_backup_of_a_busy_server_gives_back_any_state() {
         zabkeeper(&[&words[..], &[to.to_str().unwrap()], part].concat());
         let mut theirs = Server::on_dir(&java, &Target::Java.implementation(), &Setup::default());
         theirs.restart().unwrap();
-        let mut zk = ZooKeeper::connect(theirs.addr(), 10_000, PATIENCE).unwrap();
+        let mut zk = ZooKeeper::connect(theirs.addr(), 10_000, TIMEOUT).unwrap();
         assert_eq!(nodes(&mut zk, "/busy"), before);
         let (_, stat) =
             zk.create2("/new", None, &Acl::open_unsafe(), CreateMode::Persistent).unwrap();

@@ -14,7 +14,7 @@ use crate::logs::{damaged_log, log, records};
 use crate::session::{directory, run, stored, zabkeeper};
 use crate::support::server::{Target, four_letter_word};
 use crate::support::small_disk::SmallDisk;
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 fn told(dir: &Path, line: &str) -> (Option<i32>, String, String) {
     let Output { status, stdout, stderr } = zabkeeper(dir, &run(line));
@@ -148,7 +148,7 @@ fn a_start_needs_a_correct_configuration_and_its_port() {
     command.current_dir(dir).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     let server = Process::spawn(&mut command, None).unwrap();
     let serves = |answer: &String| answer.contains("Zxid: ");
-    let answer = wait_until(PATIENCE, || four_letter_word(address, "srvr").ok().filter(serves));
+    let answer = wait_until(TIMEOUT, || four_letter_word(address, "srvr").ok().filter(serves));
     assert!(answer.as_ref().is_some_and(|answer| answer.contains("Zxid: 0x10")), "{answer:?}");
     drop(server);
 }

@@ -4,7 +4,7 @@
 use zabkeeper::client::ZooKeeper;
 use zabkeeper::proto::{Acl, CreateMode};
 
-use crate::support::PATIENCE;
+use crate::support::TIMEOUT;
 use crate::support::peer::op_create;
 use crate::support::server::{Setup, Target, TestServer};
 use crate::support::shell::Shell;
@@ -20,7 +20,7 @@ fn prompt(shell: &mut Shell, server: &str, number: usize) {
 fn a_terminal_has_editing_completion_and_colours() {
     let server = TestServer::start(Target::Zabkeeper, &Setup::default());
     let address = server.connect_string();
-    let mut zk = ZooKeeper::connect(server.addr(), 10_000, PATIENCE).unwrap();
+    let mut zk = ZooKeeper::connect(server.addr(), 10_000, TIMEOUT).unwrap();
     let mut create = |path: &str| {
         zk.create(path, Some(b"data"), &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
     };

@@ -58,7 +58,7 @@ pub enum Source {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
     /// It is in force.
-    InForce,
+    InEffect,
     /// It has no effect, and needs none, for this reason.
     NotNeeded(String),
     /// This other setting, a line of a file or a flag, counts in its place.
@@ -179,7 +179,7 @@ impl Report<'_> {
         let last = last_of(all, key).filter(|last| last.line != entry.line);
         let effect = match option {
             _ if let Some(last) = last => Effect::Overridden(format!("{path}:{}", last.line)),
-            None if is_read_as_property(key) => Effect::InForce,
+            None if is_read_as_property(key) => Effect::InEffect,
             None => unknown(key),
             Some(option) if option.key.ends_with('*') && suggest_key(key).is_some() => unknown(key),
             Some(option) if !option.is_settable_in_file() => {
@@ -188,7 +188,7 @@ impl Report<'_> {
             }
             Some(_) if let Some(flag) = self.flag_before_file(key) => Effect::Overridden(flag),
             Some(option) => match self.effect(option, text) {
-                Effect::InForce if entry.has_lost_backslash => Effect::Mistake(
+                Effect::InEffect if entry.has_lost_backslash => Effect::Mistake(
                     "a single backslash is not part of the value: write it twice".to_owned(),
                 ),
                 effect => effect,
@@ -204,8 +204,8 @@ impl Report<'_> {
         let option = option_of(name);
         let effect = match option {
             _ if let Some(later) = later => Effect::NotNeeded(format!("overridden by {later}")),
-            _ if OTHER_NAMES.iter().any(|(_, other)| *other == name) => Effect::InForce,
-            None if NOT_IN_TABLE.contains(&name) => Effect::InForce,
+            _ if OTHER_NAMES.iter().any(|(_, other)| *other == name) => Effect::InEffect,
+            None if NOT_IN_TABLE.contains(&name) => Effect::InEffect,
             None if name.starts_with("zookeeper.") => unknown(name),
             None if is_security_property(name) => {
                 Effect::Mistake("a security setting of the JVM, without effect here".to_owned())
@@ -257,7 +257,7 @@ impl Report<'_> {
             source,
             effect: match self.is_idle(option) {
                 true => Effect::NotNeeded("only in an ensemble".to_owned()),
-                false => Effect::InForce,
+                false => Effect::InEffect,
             },
         })
     }
@@ -274,7 +274,7 @@ impl Report<'_> {
         let is_hidden = option.is_none() || is_secret_key(key);
         let text = if is_hidden { HIDDEN } else { text };
         let in_force = option
-            .filter(|_| !is_hidden && matches!(effect, Effect::InForce | Effect::Mistake(_)))
+            .filter(|_| !is_hidden && matches!(effect, Effect::InEffect | Effect::Mistake(_)))
             .filter(|option| !option.key.contains('<')) // Its values are those of several keys.
             .and_then(|option| Some(in_words(option, self.values.get(option.key)?.clone())));
         let value = in_force.unwrap_or_else(|| Some(text.to_owned()));
@@ -307,7 +307,7 @@ impl Report<'_> {
             Status::InEffect => {
                 let value = self.values.get(option.key).cloned().flatten();
                 let counts = in_words(option, value);
-                misread(option, text, counts.as_deref()).map_or(Effect::InForce, Effect::Mistake)
+                misread(option, text, counts.as_deref()).map_or(Effect::InEffect, Effect::Mistake)
             }
         }
     }
@@ -438,14 +438,14 @@ mod tests {
             "autopurge.snapRetainCount=1\ntickTime=500\nleaderServes=no\nsnapCount=0x10",
             &["-Djute.maxbuffer=5000"],
             &[
-                "dataDir=/data 1 InForce",
-                "dataLogDir=/data Derived InForce",
-                "autopurge.snapRetainCount=3 (1) 2 InForce",
+                "dataDir=/data 1 InEffect",
+                "dataLogDir=/data Derived InEffect",
+                "autopurge.snapRetainCount=3 (1) 2 InEffect",
                 "minSessionTimeout=1000 Derived",
                 "maxClientCnxns=60 Default",
-                "snapCount=16 (0x10) 5 InForce",
+                "snapCount=16 (0x10) 5 InEffect",
                 "leaderServes=no 4 NotNeeded(\"only in an ensemble\")",
-                "jute.maxbuffer=5000 JVMFLAGS InForce",
+                "jute.maxbuffer=5000 JVMFLAGS InEffect",
                 "log.format=text Default",
             ],
         );
@@ -468,12 +468,12 @@ mod tests {
                 "snapCout=(hidden) 2 Mistake(\"unknown; did you mean snapCount?\")",
                 "snapCount=100000 (x) 3 Mistake(\"`x` counts as 100000: expected a number",
                 "tickTime=1 4 Overridden(\"zoo.cfg:5\")",
-                "tickTime=2 5 InForce",
+                "tickTime=2 5 InEffect",
                 "jute.maxbuffer=1048575 (5) 6 Mistake(\"without effect in a file: set -Djute",
                 "nio.numWorkerThreads=2 7 NotNeeded",
                 "forceSync=yes (true) 8 Mistake",
                 "my.pasword=(hidden) 9 Mistake",
-                "maxCnxns=7 10 InForce",
+                "maxCnxns=7 10 InEffect",
                 "other=(hidden) JVMFLAGS NotNeeded",
                 "maxBatchSize=1000 (5) JVMFLAGS Mistake(\"without effect under this name",
                 "zookeeper.jute.maxbuffer=1048575 (9) JVMFLAGS Mistake(\"without effect under",
@@ -498,8 +498,8 @@ mod tests {
             "ssl.keyStore.password=geheim\nDigestAuthenticationProvider.superDigest=super:x",
             &["-Dzookeeper.ssl.quorum.keyStore.password=geheim"],
             &[
-                "ssl.keyStore.password=(hidden) 2 InForce",
-                "DigestAuthenticationProvider.superDigest=(hidden) 3 InForce",
+                "ssl.keyStore.password=(hidden) 2 InEffect",
+                "DigestAuthenticationProvider.superDigest=(hidden) 3 InEffect",
                 "zookeeper.ssl.quorum.keyStore.password=(hidden) JVMFLAGS",
             ],
         );

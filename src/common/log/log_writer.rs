@@ -47,11 +47,11 @@ impl LogWriter {
     ///
     /// Errors: the kernel refused the thread.
     pub fn start(out: impl LogTarget, missing: fn(u64) -> String) -> io::Result<Self> {
-        LogWriter::start_with_room(QUEUE_BYTES_MAX, out, missing)
+        LogWriter::start_with_capacity(QUEUE_BYTES_MAX, out, missing)
     }
 
     /// As [`LogWriter::start`], with another limit of the queue.
-    pub fn start_with_room(
+    pub fn start_with_capacity(
         queue_bytes_max: usize,
         mut out: impl LogTarget,
         missing: fn(u64) -> String,

@@ -30,7 +30,7 @@ use crate::common::time;
 use crate::proto::ServerId;
 
 /// How long the process waits at its end if nobody reads the log.
-const FLUSH_PATIENCE: Duration = Duration::from_secs(2);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The server's id, shown in every line once it is known.
 static MY_ID: OnceLock<ServerId> = OnceLock::new();
@@ -213,7 +213,7 @@ pub fn write_block(text: &str) {
 /// gives up after two seconds.
 pub fn flush() {
     if let Some(Some(writer)) = WRITER.get() {
-        writer.flush(FLUSH_PATIENCE);
+        writer.flush(FLUSH_TIMEOUT);
     }
 }
 

@@ -25,7 +25,7 @@ const ANSWER_COUNTS: Duration = Duration::from_millis(200);
 /// many.
 const ASKING_MAX: usize = 32;
 /// The interval of checking whether an answer is still wanted.
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The number of answers to keep.
 const ANSWERS_MAX: usize = 1024;
 
@@ -137,7 +137,7 @@ impl Resolver {
         let deadline = now.checked_add(timeout).unwrap_or(now);
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
-            if let Some(found) = lookup.wait(left.min(LOOK_AGAIN)) {
+            if let Some(found) = lookup.wait(left.min(POLL_INTERVAL)) {
                 let first = found?.into_iter().next();
                 return first.ok_or_else(|| io::Error::other("no address"));
             }

@@ -17,7 +17,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::server::{Acceptor, ClientHello};
 use rustls::{Connection, ServerConfig};
 
-use crate::common::sync::turns::{Turn, Turns};
+use crate::common::sync::semaphore::{Permit, Semaphore};
 use crate::common::sync::{Mutex, Rank};
 
 /// The number of bytes that are read from the socket at once. The buffer is on the reader's stack.
@@ -33,23 +33,23 @@ const SPARE_BYTES: usize = 1024;
 
 /// Thousands of clients may begin a handshake at once. No more of them compute at the same time than
 /// there are cores, or the threads that serve other clients would wait for theirs.
-static TURNS: LazyLock<Turns> =
-    LazyLock::new(|| Turns::new(available_parallelism().map_or(1, NonZero::get)));
+static HANDSHAKE_PERMITS: LazyLock<Semaphore> =
+    LazyLock::new(|| Semaphore::new(available_parallelism().map_or(1, NonZero::get)));
 
 thread_local! {
     /// The turn of this thread's handshake. `rustls` has no other way to hand it to a verifier.
-    static TURN: Cell<Option<Turn<'static>>> = const { Cell::new(None) };
+    static TURN: Cell<Option<Permit<'static>>> = const { Cell::new(None) };
 }
 
 /// Lets other handshakes compute. A verifier calls this before it waits for another server.
-pub fn leave_handshake_turn() {
+pub fn release_handshake_permit() {
     TURN.set(None);
 }
 
 fn in_turn<T>(compute: impl FnOnce() -> T) -> T {
-    TURN.set(Some(TURNS.take()));
+    TURN.set(Some(HANDSHAKE_PERMITS.take()));
     let result = compute();
-    leave_handshake_turn();
+    release_handshake_permit();
     result
 }
 

@@ -21,7 +21,7 @@ use rustls::server::ClientHello;
 use rustls::{Connection, ServerConfig};
 use socket2::{SockRef, Socket};
 
-pub use super::tls_session::leave_handshake_turn;
+pub use super::tls_session::release_handshake_permit;
 use super::tls_session::{Framing, TlsSession, accept, handshake};
 
 /// A handle of the connection; dropping the last one closes it. Clones share the connection. One

@@ -1,35 +1,35 @@
-//! `Turns`: lets only a few threads compute at the same time.
+//! `Semaphore`: lets only a few threads compute at the same time.
 
 use crate::common::sync::{Condvar, Mutex, Rank};
 
 /// A number of turns. A thread that finds none waits until another thread gives one back.
-pub struct Turns {
+pub struct Semaphore {
     free: Mutex<usize>,
     has_one: Condvar,
 }
 
 /// A turn, until it is dropped. Do not wait for anything while you have one.
-pub struct Turn<'a>(&'a Turns);
+pub struct Permit<'a>(&'a Semaphore);
 
-impl Turns {
+impl Semaphore {
     /// At least one turn.
-    pub const fn new(count: usize) -> Turns {
+    pub const fn new(count: usize) -> Semaphore {
         let count = if count == 0 { 1 } else { count };
-        Turns { free: Mutex::new(Rank::Leaf, count), has_one: Condvar::new() }
+        Semaphore { free: Mutex::new(Rank::Leaf, count), has_one: Condvar::new() }
     }
 
     /// Waits for a turn.
-    pub fn take(&self) -> Turn<'_> {
+    pub fn take(&self) -> Permit<'_> {
         let mut free = self.free.lock();
         while *free == 0 {
             self.has_one.wait(&mut free);
         }
         *free -= 1;
-        Turn(self)
+        Permit(self)
     }
 }
 
-impl Drop for Turn<'_> {
+impl Drop for Permit<'_> {
     fn drop(&mut self) {
         *self.0.free.lock() += 1;
         self.0.has_one.notify_one();
@@ -44,7 +44,7 @@ mod tests {
 
     #[test]
     fn no_more_threads_compute_than_there_are_turns() {
-        let turns = Turns::new(2);
+        let turns = Semaphore::new(2);
         let (now, most) = (AtomicUsize::new(0), AtomicUsize::new(0));
         std::thread::scope(|scope| {
             for _ in 0..8 {

@@ -15,7 +15,7 @@ use crate::proto::messages::{ConnectRequest, CreateRequest};
 use crate::proto::{Acl, Code, OpCode, SessionId};
 
 /// How long to wait for a reply.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The data for reconnecting to a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,7 +55,7 @@ impl Session {
     }
 
     fn connect(addr: SocketAddr, request: &ConnectRequest) -> anyhow::Result<Option<Session>> {
-        let mut raw = RawConnection::connect(addr, PATIENCE).with_context(|| addr.to_string())?;
+        let mut raw = RawConnection::connect(addr, TIMEOUT).with_context(|| addr.to_string())?;
         let response = raw.handshake(request).context("the answer to a connect request")?;
         let credentials = Credentials {
             id: response.session_id.0,

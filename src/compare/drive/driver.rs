@@ -16,7 +16,7 @@ use crate::proto::messages::{ConnectRequest, ConnectResponse, ReplyHeader};
 use crate::proto::{OpCode, SessionId, Zxid};
 
 /// How long to wait for anything that a healthy server does at once.
-pub const PATIENCE: Duration = Duration::from_secs(15);
+pub const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Runs a script on one server.
 pub struct Driver {
@@ -109,7 +109,7 @@ impl Driver {
             }
             Action::Send(call) => self.send(&who, call),
             Action::Raw(bytes) => self.raw(&who, bytes),
-            Action::Receive => self.receive(&who, PATIENCE),
+            Action::Receive => self.receive(&who, TIMEOUT),
             Action::Ends => self.ends(&who),
             Action::Event(limit) => self.receive(&who, *limit),
             Action::Cut => {
@@ -129,7 +129,7 @@ impl Driver {
             }
             Action::Word(word) => {
                 self.transcript.operations += 1;
-                let seen = match four_letter_word(&self.server, word, PATIENCE) {
+                let seen = match four_letter_word(&self.server, word, TIMEOUT) {
                     Ok(text) => Seen::Answer { word: word.clone(), text },
                     Err(error) => Seen::Broken(error.to_string()),
                 };
@@ -174,7 +174,7 @@ impl Driver {
         let (Some(mut wire), Some((id, _))) = (peer.wire.take(), peer.session) else { return };
         let xid = peer.next_xid;
         if wire.send(&request_frame(xid, OpCode::CloseSession.as_i32(), &[])).is_ok() {
-            while let Received::Frame(frame) = wire.receive(PATIENCE) {
+            while let Received::Frame(frame) = wire.receive(TIMEOUT) {
                 let is_answer = frame.first_chunk::<4>() == Some(&xid.to_be_bytes());
                 if is_answer {
                     self.opened.retain(|(open, _)| *open != id);
@@ -186,17 +186,17 @@ impl Driver {
 
     fn close_the_rest(&mut self) {
         for (id, passwd) in std::mem::take(&mut self.opened) {
-            let Ok(mut wire) = ScriptedClient::open(&self.server, PATIENCE) else { return };
+            let Ok(mut wire) = ScriptedClient::open(&self.server, TIMEOUT) else { return };
             let hello = old_session(id, &passwd, 4000);
             if wire.send(&frame(&hello.to_bytes())).is_err() {
                 continue;
             }
-            let Received::Frame(answer) = wire.receive(PATIENCE) else { continue };
+            let Received::Frame(answer) = wire.receive(TIMEOUT) else { continue };
             let is_open = ConnectResponse::decode(&mut Input::unbounded(&answer))
                 .is_ok_and(|response| response.session_id != SessionId(0));
             let close = request_frame(1, OpCode::CloseSession.as_i32(), &[]);
             if is_open && wire.send(&close).is_ok() {
-                while let Received::Frame(_) = wire.receive(PATIENCE) {}
+                while let Received::Frame(_) = wire.receive(TIMEOUT) {}
             }
         }
     }
@@ -227,7 +227,7 @@ impl Driver {
 
     fn open(&mut self, who: &Arc<str>, hello: &Hello, taken: Option<(i64, [u8; 16])>) {
         self.transcript.operations += 1;
-        let mut wire = match ScriptedClient::open(&self.server, PATIENCE) {
+        let mut wire = match ScriptedClient::open(&self.server, TIMEOUT) {
             Ok(wire) => wire,
             Err(error) => return self.note(who, Seen::Broken(error.to_string())),
         };
@@ -237,7 +237,7 @@ impl Driver {
         if let Err(error) = wire.send(&frame(&bytes)) {
             return self.note(who, Seen::Broken(error.to_string()));
         }
-        let answer = match wire.receive(PATIENCE) {
+        let answer = match wire.receive(TIMEOUT) {
             Received::Frame(answer) => answer,
             other => return self.note(who, unframed(other)),
         };
@@ -254,7 +254,7 @@ impl Driver {
         }
         self.note(who, Seen::Connected(answer));
         let Some(session) = session else {
-            let end = unframed(wire.receive(PATIENCE));
+            let end = unframed(wire.receive(TIMEOUT));
             return self.note(who, end);
         };
         self.opened.retain(|(id, _)| *id != session.0);
@@ -273,7 +273,7 @@ impl Driver {
     /// Asks with a ping that is not recorded.
     fn first_zxid(&self, wire: &mut ScriptedClient) -> Option<i64> {
         wire.send(&request_frame(-2, OpCode::Ping.as_i32(), &[])).ok()?;
-        match wire.receive(PATIENCE) {
+        match wire.receive(TIMEOUT) {
             Received::Frame(frame) => Some(parse(frame).ok()?.header.zxid.0),
             _ => None,
         }
@@ -349,7 +349,7 @@ impl Driver {
     fn await_reply(&mut self, who: &Arc<str>, awaited: Awaited) -> bool {
         loop {
             let Some(wire) = self.wire(who) else { return false };
-            let frame = match wire.receive(PATIENCE) {
+            let frame = match wire.receive(TIMEOUT) {
                 Received::Frame(frame) => frame,
                 other => {
                     if other == Received::Closed {
@@ -386,7 +386,7 @@ impl Driver {
     fn raw(&mut self, who: &Arc<str>, bytes: &[u8]) {
         self.transcript.operations += 1;
         if !self.peers.contains_key(who) {
-            match ScriptedClient::open(&self.server, PATIENCE) {
+            match ScriptedClient::open(&self.server, TIMEOUT) {
                 Ok(wire) => {
                     let peer = Peer { wire: Some(wire), session: None, next_xid: 1 };
                     self.peers.insert(Arc::clone(who), peer);
@@ -447,7 +447,7 @@ impl Driver {
     fn ends(&mut self, who: &Arc<str>) {
         loop {
             let Some(wire) = self.wire(who) else { return self.note(who, Seen::Gone) };
-            match wire.receive(PATIENCE) {
+            match wire.receive(TIMEOUT) {
                 Received::Frame(frame) => {
                     let seen = parse(frame).map_or_else(Seen::Frame, Seen::Packet);
                     self.note(who, seen);

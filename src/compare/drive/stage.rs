@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::driver::PATIENCE;
+use super::driver::TIMEOUT;
 use super::transcript::{Entry, Seen, Transcript};
 use crate::client::{ClientError, RawConnection, Reply, ToEndpoint, request_frame};
 use crate::compare::launch::{SUPER_DIGEST, SUPER_TOKEN};
@@ -56,7 +56,7 @@ pub struct Stage {
 impl Stage {
     /// Opens a session with a timeout of a minute, and becomes the super user.
     pub fn enter(server: impl ToEndpoint) -> Result<Stage, StageError> {
-        let (mut raw, _) = RawConnection::open(server, 60_000, PATIENCE)?;
+        let (mut raw, _) = RawConnection::open(server, 60_000, TIMEOUT)?;
         raw.send_auth("digest", SUPER_TOKEN.as_bytes())?;
         let reply = raw.read_reply()?;
         let mut stage = Stage { raw, xid: 0, zxid: 0 };

@@ -16,7 +16,7 @@ use crate::proto::multi::MultiOp;
 use crate::proto::{Acl, CreateMode};
 
 /// How long a server may take to answer.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The commands of 3.9.4, except for those that need authorisation: [`add_owners_commands`] has them.
 const COMMANDS: [&str; 26] = [
@@ -89,7 +89,7 @@ pub fn facts(implementation: &Implementation, with_metrics: bool) -> anyhow::Res
 
 /// The commands, while a client is there.
 fn add_commands(member: &Member, role: &'static str, facts: &mut Facts) -> anyhow::Result<()> {
-    let mut client = ZooKeeper::connect(member.server.endpoint(), 20_000, PATIENCE)?;
+    let mut client = ZooKeeper::connect(member.server.endpoint(), 20_000, TIMEOUT)?;
     act(&mut client, role)?;
     facts.insert(Subject { role, what: "admin commands" }, commands(member)?);
     client.close()?;
@@ -100,7 +100,7 @@ fn add_commands(member: &Member, role: &'static str, facts: &mut Facts) -> anyho
 fn add_read_only(member: &Member, facts: &mut Facts) -> anyhow::Result<()> {
     let role = "read-only";
     let request = ConnectRequest { read_only: Some(true), ..new_session_request(20_000) };
-    let mut client = ZooKeeper::connect_with(member.server.endpoint(), &request, PATIENCE)?;
+    let mut client = ZooKeeper::connect_with(member.server.endpoint(), &request, TIMEOUT)?;
     // The nodes that this server's clients created while it was a follower.
     client.get("/follower", true)?;
     client.children("/follower", true)?;

@@ -14,7 +14,7 @@ use crate::compare::launch::port::Port;
 use crate::compare::launch::{Implementation, Server, Setup, fresh_dir};
 
 /// How long to wait for anything that a healthy server does at once.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 /// The class of the metrics for Prometheus.
 const PROMETHEUS: &str = "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
 
@@ -82,7 +82,7 @@ impl Member {
 
     /// A line of `srvr`, behind its name.
     fn srvr(&self, name: &str) -> Option<String> {
-        let answer = four_letter_word(self.server.endpoint(), "srvr", PATIENCE).ok()?;
+        let answer = four_letter_word(self.server.endpoint(), "srvr", TIMEOUT).ok()?;
         answer.lines().find_map(|line| line.strip_prefix(name)).map(str::to_owned)
     }
 }
@@ -199,10 +199,10 @@ impl Ensemble {
 }
 
 fn await_that(what: &str, mut is_so: impl FnMut() -> bool) -> anyhow::Result<()> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !is_so() {
         if Instant::now() > deadline {
-            bail!("{what}: not within {} s", PATIENCE.as_secs());
+            bail!("{what}: not within {} s", TIMEOUT.as_secs());
         }
         thread::sleep(Duration::from_millis(20));
     }
@@ -235,7 +235,7 @@ fn setup(admin: &Port, metrics: Option<&Port>, more: &[String]) -> Setup {
 /// Sends a request with this head, without its last line break, and reads the answer to its end.
 fn ask(port: &Port, head: &str, content: &[u8]) -> anyhow::Result<Answer> {
     const END: &[u8] = b"\r\n\r\n";
-    let mut connection = RawConnection::connect(port.addr(), PATIENCE)?;
+    let mut connection = RawConnection::connect(port.addr(), TIMEOUT)?;
     connection.send_bytes(&[head.as_bytes(), END, content].concat())?;
     let answer = connection.read_to_end()?;
     let end = answer.windows(END.len()).position(|bytes| bytes == END);

@@ -230,7 +230,7 @@ fn written(file: Option<&str>, line: &CommandLine) -> Written {
 
 fn of_option(option: &EffectiveOption) -> Option<Finding> {
     let why = match &option.effect {
-        Effect::InForce | Effect::NotNeeded(_) => return None,
+        Effect::InEffect | Effect::NotNeeded(_) => return None,
         Effect::Overridden(by) => format!("overridden by {by}"),
         Effect::Mistake(why) => why.clone(),
     };

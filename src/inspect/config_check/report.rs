@@ -95,7 +95,7 @@ fn place(source: &Source) -> String {
 /// Empty if it is in force.
 fn effect(effect: &Effect) -> String {
     match effect {
-        Effect::InForce => String::new(),
+        Effect::InEffect => String::new(),
         Effect::Overridden(by) => format!("overridden by {by}"),
         Effect::NotNeeded(why) | Effect::Mistake(why) => why.clone(),
     }
@@ -120,7 +120,7 @@ fn option_json(option: &EffectiveOption) -> Value {
         "value": option.value,
         "written": option.written,
         "source": {"kind": kind, "place": place, "line": line, "property": property},
-        "inForce": option.effect == Effect::InForce,
+        "inForce": option.effect == Effect::InEffect,
         "effect": effect(&option.effect),
     })
 }
@@ -157,9 +157,9 @@ mod tests {
             file: "zoo.cfg".to_owned(),
             subject: "standalone server".to_owned(),
             options: vec![
-                option("dataDir", "/data\u{1b}", line(1), Effect::InForce),
+                option("dataDir", "/data\u{1b}", line(1), Effect::InEffect),
                 option("x", "(hidden)", line(2), unknown),
-                option("tickTime", "3000", Source::Default, Effect::InForce),
+                option("tickTime", "3000", Source::Default, Effect::InEffect),
             ],
             findings: vec![error("no port"), note("all well")],
         }

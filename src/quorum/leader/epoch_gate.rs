@@ -16,8 +16,8 @@ use crate::proto::{Epoch, ServerId, Zxid};
 use crate::quorum::quorum_peer::QuorumPeer;
 use crate::quorum::zab::election_replies::LookingVoter;
 use crate::quorum::zab::epoch::{
-    EpochError, EpochNegotiation, EpochProgress, QUORUM_PATIENCE_MS, StateSummary,
-    followers_patience_ms,
+    EpochError, EpochNegotiation, EpochProgress, QUORUM_TIMEOUT_MS, StateSummary,
+    followers_timeout_ms,
 };
 
 /// The state that the threads wait for.
@@ -64,7 +64,7 @@ impl EpochGate {
                 },
             ),
             has_changed: Condvar::new(),
-            followers_patience: Duration::from_millis(followers_patience_ms(
+            followers_patience: Duration::from_millis(followers_timeout_ms(
                 peer.state().given_up_leading(),
             )),
             waiting_since_ms: AtomicI64::new(-1),
@@ -151,16 +151,16 @@ impl EpochGate {
         }
         let mut beginning = self.beginning.lock();
         beginning.core.voter_looks(sid);
-        let is_deserted = self.count_followers(&mut beginning);
+        let cannot_reach_quorum = self.count_followers(&mut beginning);
         drop(beginning);
-        if is_deserted {
+        if cannot_reach_quorum {
             self.log_desertion(sid, "looks for a leader");
         }
         if knows_better && self.needs_quorum_soon() {
             crate::client_line!(
                 Info,
                 "Server {sid} knows a better leader: looking again unless a quorum connects within \
-                 {QUORUM_PATIENCE_MS} ms"
+                 {QUORUM_TIMEOUT_MS} ms"
             );
         }
         let limit = i64::from(self.peer.settings().leader.max_time_to_wait_for_epoch_ms);
@@ -179,16 +179,16 @@ impl EpochGate {
     pub fn learner_gone(&self, sid: ServerId) {
         let mut beginning = self.beginning.lock();
         beginning.core.learner_gone(sid);
-        let is_deserted = self.count_followers(&mut beginning);
+        let cannot_reach_quorum = self.count_followers(&mut beginning);
         drop(beginning);
-        if is_deserted {
+        if cannot_reach_quorum {
             self.log_desertion(sid, "has gone");
         }
     }
 
     /// Sets or lifts the deadline for followers. Returns true if the time begins to run.
     fn count_followers(&self, beginning: &mut Beginning) -> bool {
-        if beginning.is_over || !beginning.core.is_deserted() {
+        if beginning.is_over || !beginning.core.cannot_reach_quorum() {
             beginning.followers_deadline = None;
             return false;
         }
@@ -264,7 +264,7 @@ impl EpochGate {
 
 /// The deadline for a quorum after news of a better leader.
 fn soon() -> Option<Instant> {
-    Instant::now().checked_add(Duration::from_millis(QUORUM_PATIENCE_MS))
+    Instant::now().checked_add(Duration::from_millis(QUORUM_TIMEOUT_MS))
 }
 
 impl EpochMaster for EpochGate {

@@ -28,15 +28,15 @@ use crate::quorum::quorum_database::QuorumDatabase;
 use crate::quorum::quorum_peer::QuorumPeer;
 use crate::quorum::quorum_peer_thread::{RoleResult, restored_alone};
 use crate::quorum::verifier::OracleSays;
+use crate::quorum::zab::divergence::MISMATCHES_IN_A_ROW;
 use crate::quorum::zab::epoch::{EpochError, StateSummary};
 use crate::quorum::zab::proposals::ProposeError;
-use crate::quorum::zab::tree_standing::MISMATCHES_IN_A_ROW;
 use crate::server::running_server::NotStarted;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 
 /// The time that a leader gives its last proposals to be acknowledged, and then its last commits to
 /// leave, before it hands over.
-const HAND_OVER_PATIENCE: Duration = Duration::from_secs(1);
+const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The pause between two log lines about a pending reconfiguration.
 const PENDING_REPORT: Duration = Duration::from_secs(1);
@@ -200,13 +200,13 @@ fn tick(
             Ok(LeaderEvent::RolledOver) => {
                 last_moment.get_or_insert_with(|| {
                     log::warn!("{}", ProposeError::RolledOver);
-                    Instant::now() + HAND_OVER_PATIENCE
+                    Instant::now() + HAND_OVER_TIMEOUT
                 });
                 continue;
             }
             Ok(LeaderEvent::Reconfigured { activated, designated_leader, zxid }) => {
                 if peer.has_new_role(&activated, designated_leader, zxid) {
-                    server.await_replies(zxid, HAND_OVER_PATIENCE);
+                    server.await_replies(zxid, HAND_OVER_TIMEOUT);
                     hand_over(leader);
                     return format!("server {designated_leader} leads the new configuration");
                 }
@@ -291,14 +291,14 @@ fn contradicts_itself(leader: &Leader) -> bool {
     let mismatches = leader.db().tree().mismatches_in_a_row();
     mismatches >= MISMATCHES_IN_A_ROW
         && peer.settings().learner.digest_repair_enabled
-        && peer.tree_standing().lock().steps_down(time::elapsed_ms())
+        && peer.divergence().lock().steps_down(time::elapsed_ms())
 }
 
 /// Sends the last commits to the learners before they lose their leader.
 fn hand_over(leader: &Leader) {
     let learners = leader.learners.all();
     learners.iter().for_each(|link| link.close_after_flush());
-    let deadline = Instant::now() + HAND_OVER_PATIENCE;
+    let deadline = Instant::now() + HAND_OVER_TIMEOUT;
     while Instant::now() < deadline && learners.iter().any(|link| !link.is_closed()) {
         std::thread::park_timeout(Duration::from_millis(5));
     }

@@ -30,10 +30,10 @@ use crate::proto::{ServerId, Zxid};
 use crate::quorum::commit_processor::CommitProcessor;
 use crate::quorum::quorum_peer::QuorumPeer;
 use crate::quorum::session::leader_session_tracker::LeaderSessionTracker;
+use crate::quorum::zab::divergence::{TreeDigest, TreeVote};
 use crate::quorum::zab::epoch::StateSummary;
 use crate::quorum::zab::speakers::Voice;
 use crate::quorum::zab::sync_plan::{SyncOptions, SyncPacket};
-use crate::quorum::zab::tree_standing::{TreeDigest, TreeVote};
 use crate::server::state::zk_database::ZkDatabase;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::tree::SnapshotWalk;
@@ -147,7 +147,7 @@ impl Leader {
         tracker: &Arc<LeaderSessionTracker>,
         commit_processor: Arc<CommitProcessor>,
     ) {
-        self.peer.tree_standing().lock().serves();
+        self.peer.divergence().lock().serves();
         self.broadcast.start_committing(commit_processor);
         self.sessions.start(server, tracker);
         self.epoch.start_serving();

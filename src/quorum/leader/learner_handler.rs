@@ -41,9 +41,9 @@ use crate::quorum::packet_stream::{
     PacketReader, PacketRef, PacketType, PacketWriter, link_limits,
 };
 use crate::quorum::peer_state::ZabState;
+use crate::quorum::zab::divergence::TreeVote;
 use crate::quorum::zab::epoch::StateSummary;
 use crate::quorum::zab::proposals::LearnerAcks;
-use crate::quorum::zab::tree_standing::TreeVote;
 
 /// From this version on learners receive the epoch before they report their state.
 const PROTOCOL_VERSION: i32 = 0x10000;
@@ -259,7 +259,7 @@ impl LearnerHandler {
                 "A reconfiguration has changed the members, and this server does not know them. It lets \
                  others lead. Set reconfigEnabled=true as on server {voter}, and restart it"
             );
-            peer.tree_standing().lock().abstains();
+            peer.divergence().lock().abstains();
         }
     }
 

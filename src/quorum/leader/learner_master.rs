@@ -15,9 +15,9 @@ use crate::jute::{JuteError, Limits};
 use crate::metrics::ServerMetrics;
 use crate::proto::{Epoch, ServerId, SessionId, Zxid};
 use crate::quorum::quorum_peer::QuorumPeer;
+use crate::quorum::zab::divergence::{TreeDigest, TreeVote};
 use crate::quorum::zab::epoch::{EpochError, StateSummary};
 use crate::quorum::zab::sync_plan::{SnapReason, SyncPacket, SyncPackets};
-use crate::quorum::zab::tree_standing::{TreeDigest, TreeVote};
 use crate::server::state::zk_database::ZkDatabase;
 use crate::tree::SnapshotWalk;
 

@@ -34,7 +34,7 @@ use crate::server::cnxn::accept_thread::ClientListener;
 use crate::server::server_cnxn_factory::ServerCnxnFactory;
 use crate::session::password;
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 struct Ignore;
 
@@ -116,7 +116,7 @@ impl Leading {
     }
 
     fn connect(&self) -> Learner {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         let socket = loop {
             match std::net::TcpStream::connect(("127.0.0.1", self.port)) {
                 Ok(socket) => break socket,
@@ -124,7 +124,7 @@ impl Leading {
             }
             std::thread::yield_now();
         };
-        socket.set_read_timeout(Some(PATIENCE)).unwrap();
+        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
         let reader = PacketReader::new(socket.try_clone().unwrap(), Limits::UNBOUNDED);
         Learner { reader, writer: PacketWriter::new(socket), pings: 0, is_tree_confirmed: None }
     }
@@ -168,7 +168,7 @@ impl Leading {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         listener.set_nonblocking(true).unwrap();
         let clients = self.factory.listen(ClientListener::plain(listener)).unwrap();
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while self.peer.server_slot().is_empty() {
             assert!(Instant::now() < deadline, "does not serve");
             std::thread::yield_now();
@@ -336,7 +336,7 @@ fn a_late_commit_is_not_taken_for_that_of_a_write_with_the_same_number() {
     };
     follower.request(SESSION, 1, OpCode::SetData, &set("/a").to_bytes());
     follower.expect_zxids(PacketType::Proposal, &[0x1_0000_0004]);
-    let mut client = RawConnection::connect(leading.listen(), PATIENCE).unwrap();
+    let mut client = RawConnection::connect(leading.listen(), TIMEOUT).unwrap();
     let resumed = ConnectRequest {
         session_id: SessionId(SESSION),
         passwd: Some(password::generate(SessionId(SESSION)).as_slice().into()),
@@ -513,10 +513,10 @@ fn a_leader_whose_tree_no_quorum_has_lets_another_lead() {
         first.expect(PacketType::UpToDate);
         first
     });
-    assert!(peer.tree_standing().lock().is_candidate());
+    assert!(peer.divergence().lock().is_candidate());
     let _second = voting(&leading, 2, PacketType::TreeDiffers);
     leading.end();
-    assert!(!peer.tree_standing().lock().is_candidate());
+    assert!(!peer.divergence().lock().is_candidate());
 }
 
 #[test]
@@ -526,7 +526,7 @@ fn a_leader_that_does_not_know_the_members_lets_another_lead() {
         let mut follower = leading.connect();
         follower.introduce_with(PacketType::FollowerInfo, sid, 0, members);
         follower.expect_end();
-        assert_eq!(leading.peer.tree_standing().lock().is_candidate(), is_candidate);
+        assert_eq!(leading.peer.divergence().lock().is_candidate(), is_candidate);
     };
     check(9, 0x1_0000_0005, true);
     check(1, 0x1_0000_0005, false);
@@ -829,7 +829,7 @@ fn of_two_servers_one_leads_alone_if_the_oracle_says_so() {
     };
     let request = request.to_bytes();
     let mut client = std::net::TcpStream::connect(clients).unwrap();
-    client.set_read_timeout(Some(PATIENCE)).unwrap();
+    client.set_read_timeout(Some(TIMEOUT)).unwrap();
     client.write_all(&(request.len() as u32).to_be_bytes()).unwrap();
     client.write_all(&request).unwrap();
     client.read_exact(&mut [0; 4]).expect("an answer, once the session is committed");

@@ -1,5 +1,5 @@
 //! Collects the voters' verdicts on their leader's tree, and acts on them.
-//! [`tree_standing`](crate::quorum::zab::tree_standing) has the rule.
+//! [`divergence`](crate::quorum::zab::divergence) has the rule.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::proto::quorum::QuorumPacket;
 use crate::proto::{ServerId, Zxid};
 use crate::quorum::packet_stream::PacketType;
 use crate::quorum::quorum_peer::QuorumPeer;
-use crate::quorum::zab::tree_standing::{TreeDigest, TreeVote, TreeVotes};
+use crate::quorum::zab::divergence::{TreeDigest, TreeVote, TreeVotes};
 use crate::server::state::zk_database::ZkDatabase;
 
 /// The votes on the leader's tree in one leadership.
@@ -103,7 +103,7 @@ impl TreePoll {
             }
         }
         let steps_down =
-            is_outvoted && self.peer.tree_standing().lock().steps_down(time::elapsed_ms());
+            is_outvoted && self.peer.divergence().lock().steps_down(time::elapsed_ms());
         TreeVerdict { is_confirmed, steps_down }
     }
 }

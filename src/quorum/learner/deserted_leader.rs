@@ -23,7 +23,7 @@ pub(super) struct DesertedLeader {
 struct State {
     /// The voters that look for another leader. They return only to one with a quorum.
     left: BTreeSet<ServerId>,
-    is_deserted: bool,
+    cannot_reach_quorum: bool,
     link: Option<Arc<LeaderLink>>,
 }
 
@@ -39,10 +39,10 @@ impl DesertedLeader {
             }
             let mut state = heard.lock();
             state.left.insert(voter.sid);
-            if state.is_deserted || quorum.has_quorum_without(&state.left) {
+            if state.cannot_reach_quorum || quorum.has_quorum_without(&state.left) {
                 return;
             }
-            state.is_deserted = true;
+            state.cannot_reach_quorum = true;
             let link = state.link.clone();
             drop(state);
             log::info!("Leaving the leader: too many voters look for another one");
@@ -59,16 +59,16 @@ impl DesertedLeader {
             true => self.peer.is_running(),
             false => !self.peer.shutdown().wait_for(wait),
         };
-        is_running && !self.state.lock().is_deserted
+        is_running && !self.state.lock().cannot_reach_quorum
     }
 
     /// Closes this link when the leader is deserted, perhaps at once.
     pub(super) fn connected(&self, link: &Arc<LeaderLink>) {
         let mut state = self.state.lock();
         state.link = Some(Arc::clone(link));
-        let is_deserted = state.is_deserted;
+        let cannot_reach_quorum = state.cannot_reach_quorum;
         drop(state);
-        if is_deserted {
+        if cannot_reach_quorum {
             link.close();
         }
     }

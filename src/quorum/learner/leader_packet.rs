@@ -7,8 +7,8 @@ use crate::jute::{Buffer, Input, JuteError};
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{ServerId, SessionId, TxnLogEntry};
 use crate::quorum::packet_stream::PacketType;
+use crate::quorum::zab::divergence::TreeDigest;
 use crate::quorum::zab::learner_sync::LeaderPacket;
-use crate::quorum::zab::tree_standing::TreeDigest;
 
 /// Decodes a packet. An error must end the connection. A type that leaders do not send becomes
 /// [`LeaderPacket::Unknown`].

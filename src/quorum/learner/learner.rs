@@ -52,7 +52,7 @@ use crate::server::state::zk_database::ZkDatabase;
 const BATCH_MAX: usize = 1000;
 
 /// How long a learner with a new role waits until its clients have their last replies.
-const LAST_REPLIES_PATIENCE: Duration = Duration::from_secs(1);
+const LAST_REPLIES_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The reason why a learner leaves its leader.
 #[derive(Debug, thiserror::Error)]
@@ -212,7 +212,7 @@ impl Learner<'_> {
         let mut deserted = Some(deserted);
         let mut actions = Vec::new();
         let start = self.start();
-        self.peer.tree_standing().lock().leader_elected(start.is_ahead_of_leader());
+        self.peer.divergence().lock().leader_elected(start.is_ahead_of_leader());
         let mut core = LearnerSync::new(start, &mut actions);
         let started = Instant::now();
         self.carry_out(&core, &mut actions, &mut reader)?;
@@ -224,7 +224,7 @@ impl Learner<'_> {
             }
             if core.has_refused_history() {
                 // The leader would send the same again.
-                self.peer.tree_standing().lock().history_refused();
+                self.peer.divergence().lock().history_refused();
             }
             // Carry out the actions from before the invalid packet.
             self.carry_out(&core, &mut actions, &mut reader)?;
@@ -232,7 +232,7 @@ impl Learner<'_> {
                 log::info!("The configuration {zxid} gives this server another role or leader");
                 if let Ok(server) = self.server() {
                     // Java's servers leave at once, so the client that asked mostly gets no answer.
-                    server.await_replies(zxid, LAST_REPLIES_PATIENCE);
+                    server.await_replies(zxid, LAST_REPLIES_TIMEOUT);
                 }
                 return Ok(());
             }
@@ -291,7 +291,7 @@ impl Learner<'_> {
             current_epoch,
             last_logged_zxid,
             must_write_snapshot,
-            wants_snapshot: self.peer.tree_standing().lock().wants_snapshot(),
+            wants_snapshot: self.peer.divergence().lock().wants_snapshot(),
             leader,
         }
     }
@@ -590,7 +590,7 @@ impl Learner<'_> {
                     return Err(LearnerError::Forgotten(zxid));
                 }
             }
-            self.peer.tree_standing().lock().history_refused();
+            self.peer.divergence().lock().history_refused();
         }
         cut?;
         self.peer.reconfiguration().log_cut(zxid);
@@ -649,7 +649,7 @@ impl Learner<'_> {
         else {
             return Err(LearnerSyncError::Failed.into());
         };
-        self.peer.tree_standing().lock().serves();
+        self.peer.divergence().lock().serves();
         database.show_config();
         database.db.tree_mut().begin_comparing();
         match LearnerZooKeeperServer::start(self.peer, self.kind, leader, &link, *database) {

@@ -50,7 +50,7 @@ use crate::server::state::zk_database::ZkDatabase;
 /// How many times more an observer may have unsent while it receives its history.
 const SYNC_FACTOR: usize = 16;
 /// The time that observers get to take the last commits when this follower's role ends.
-const LAST_COMMITS_PATIENCE: Duration = Duration::from_millis(50);
+const LAST_COMMITS_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// Guarded by the lock of rank 30, as the proposals of a leader.
 pub(super) struct State {
@@ -216,7 +216,7 @@ impl ObserverMaster {
         self.has_committed.notify_all();
         let learners = self.learners.all();
         learners.iter().for_each(|link| link.close_after_flush());
-        let deadline = Instant::now() + LAST_COMMITS_PATIENCE;
+        let deadline = Instant::now() + LAST_COMMITS_TIMEOUT;
         while Instant::now() < deadline && learners.iter().any(|link| !link.is_closed()) {
             std::thread::park_timeout(Duration::from_millis(1));
         }

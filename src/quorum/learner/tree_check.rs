@@ -1,5 +1,5 @@
 //! A learner compares its tree with its leader's, and acts on a difference.
-//! [`tree_standing`](crate::quorum::zab::tree_standing) has the rule.
+//! [`divergence`](crate::quorum::zab::divergence) has the rule.
 
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use crate::common::time;
 use crate::proto::{ServerId, Zxid};
 use crate::quorum::packet_stream::PacketType;
 use crate::quorum::quorum_peer::QuorumPeer;
+use crate::quorum::zab::divergence::{DivergenceAction, MISMATCHES_IN_A_ROW, TreeDigest};
 use crate::quorum::zab::learner_sync::LearnerSync;
-use crate::quorum::zab::tree_standing::{MISMATCHES_IN_A_ROW, Remedy, TreeDigest};
 use crate::server::state::zk_database::ZkDatabase;
 use crate::tree::ZxidDigest;
 
@@ -130,7 +130,7 @@ impl TreeCheck {
         leader: ToLeader<'_>,
     ) -> Result<(), TreeDiffers> {
         self.has_differed = true;
-        let remedy = self.peer.tree_standing().lock().tree_differs(
+        let remedy = self.peer.divergence().lock().tree_differs(
             self.peer.settings().learner.digest_repair_enabled,
             is_confirmed,
             time::elapsed_ms(),
@@ -140,14 +140,14 @@ impl TreeCheck {
             leader.0
         );
         match remedy {
-            Remedy::TakeSnapshot => {
+            DivergenceAction::TakeSnapshot => {
                 log::error!(
                     "{head}. A quorum has the leader's, whose snapshot will take the place of all logs and \
                      snapshots here; these are then set aside in the folders 'replaced'"
                 );
                 return Err(TreeDiffers);
             }
-            Remedy::Tell => {
+            DivergenceAction::Tell => {
                 log::error!(
                     "{head}. It is served all the same, until a quorum has confirmed one of the two"
                 );
@@ -156,7 +156,9 @@ impl TreeCheck {
                     vote(leader, PacketType::TreeDiffers);
                 }
             }
-            Remedy::GoOn(why) => log::error!("{head}. It is served all the same: {why}"),
+            DivergenceAction::LogOnly(why) => {
+                log::error!("{head}. It is served all the same: {why}")
+            }
         }
         Ok(())
     }

@@ -57,18 +57,18 @@ pub const MISMATCHES_IN_A_ROW: u32 = 8;
 
 /// A learner's reaction to a difference.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Remedy {
+pub enum DivergenceAction {
     /// Leave the leader, come back and take its snapshot.
     TakeSnapshot,
     /// Continue to serve, and tell the leader.
     Tell,
     /// Only log this.
-    GoOn(&'static str),
+    LogOnly(&'static str),
 }
 
 /// A member's knowledge about its tree, which lasts from one role to the next.
 #[derive(Debug, Default)]
-pub struct TreeStanding {
+pub struct DivergenceState {
     wants_snapshot: bool,
     abstentions: u32,
     /// Whether the last leader lacked some of this server's history.
@@ -79,7 +79,7 @@ pub struct TreeStanding {
     differences: i64,
 }
 
-impl TreeStanding {
+impl DivergenceState {
     /// Whether this server should ask for a snapshot when it becomes a learner.
     pub fn wants_snapshot(&self) -> bool {
         self.wants_snapshot
@@ -108,20 +108,20 @@ impl TreeStanding {
         is_enabled: bool,
         is_confirmed: bool,
         now_ms: ElapsedMs,
-    ) -> Remedy {
+    ) -> DivergenceAction {
         self.differences += 1;
         if !is_enabled {
             return NOT_ENABLED;
         }
         if !is_confirmed {
-            return Remedy::Tell;
+            return DivergenceAction::Tell;
         }
         if is_recent(self.repaired_ms, now_ms) {
-            return Remedy::GoOn("its files were replaced within the last hour");
+            return DivergenceAction::LogOnly("its files were replaced within the last hour");
         }
         self.repaired_ms = Some(now_ms);
         self.wants_snapshot = true;
-        Remedy::TakeSnapshot
+        DivergenceAction::TakeSnapshot
     }
 
     /// Called when this leader's tree differs from a quorum's, or from the digests of its own
@@ -164,7 +164,7 @@ impl TreeStanding {
     }
 }
 
-const NOT_ENABLED: Remedy = Remedy::GoOn("digest.repair.enabled is false");
+const NOT_ENABLED: DivergenceAction = DivergenceAction::LogOnly("digest.repair.enabled is false");
 
 fn is_recent(then_ms: Option<ElapsedMs>, now_ms: ElapsedMs) -> bool {
     then_ms.is_some_and(|then_ms| now_ms - then_ms < REPAIR_INTERVAL_MS)
@@ -245,24 +245,24 @@ mod tests {
 
     #[test]
     fn who_differs_from_a_confirmed_tree_takes_it_once_an_hour() {
-        let mut standing = TreeStanding::default();
-        assert_eq!(standing.tree_differs(true, true, ElapsedMs(0)), Remedy::TakeSnapshot);
+        let mut standing = DivergenceState::default();
+        assert_eq!(standing.tree_differs(true, true, ElapsedMs(0)), DivergenceAction::TakeSnapshot);
         assert!(standing.wants_snapshot());
         standing.serves();
         let again = standing.tree_differs(true, true, ElapsedMs(REPAIR_INTERVAL_MS - 1));
-        assert!(matches!(again, Remedy::GoOn(_)));
+        assert!(matches!(again, DivergenceAction::LogOnly(_)));
         assert!(!standing.wants_snapshot());
         assert_eq!(
             standing.tree_differs(true, true, ElapsedMs(REPAIR_INTERVAL_MS)),
-            Remedy::TakeSnapshot
+            DivergenceAction::TakeSnapshot
         );
     }
 
     #[test]
     fn a_tree_that_no_quorum_has_confirmed_replaces_nothing() {
-        let mut standing = TreeStanding::default();
+        let mut standing = DivergenceState::default();
         for _ in 0..5 {
-            assert_eq!(standing.tree_differs(true, false, ElapsedMs(0)), Remedy::Tell);
+            assert_eq!(standing.tree_differs(true, false, ElapsedMs(0)), DivergenceAction::Tell);
         }
         assert_eq!(standing.tree_differs(false, true, ElapsedMs(0)), NOT_ENABLED);
         assert!(!standing.wants_snapshot());
@@ -294,7 +294,7 @@ mod tests {
 
     #[test]
     fn an_abstainer_stands_again_when_nobody_else_has_its_history() {
-        let mut standing = TreeStanding::default();
+        let mut standing = DivergenceState::default();
         assert!(standing.steps_down(ElapsedMs(0)) && !standing.stands_for_election());
         for (is_ahead, stands) in [(true, false), (false, false), (true, false), (true, true)] {
             standing.leader_elected(is_ahead);
@@ -304,7 +304,7 @@ mod tests {
 
     #[test]
     fn a_leader_that_stands_alone_gives_way_for_a_few_elections_once_an_hour() {
-        let mut standing = TreeStanding::default();
+        let mut standing = DivergenceState::default();
         assert!(standing.stands_for_election());
         assert!(standing.steps_down(ElapsedMs(0)));
         let stands: Vec<bool> = (0..5).map(|_| standing.stands_for_election()).collect();

@@ -40,12 +40,12 @@ pub const EPOCH_MAX: Epoch = Epoch(0x7fff_fffe);
 
 /// How long a leader that hears of a better one waits for a quorum. Java's servers may have just
 /// started their wait for a better vote. If they hear of none, they come after it.
-pub const QUORUM_PATIENCE_MS: u64 = 2 * FINALIZE_WAIT_MS;
+pub const QUORUM_TIMEOUT_MS: u64 = 2 * FINALIZE_WAIT_MS;
 
-/// How long a [deserted](EpochNegotiation::is_deserted) leader waits for followers, if it has given up
+/// How long a [deserted](EpochNegotiation::cannot_reach_quorum) leader waits for followers, if it has given up
 /// `given_up` times in a row. It may have heard a voter's last notification before the election ended
 /// there, so a follower may be on its way. The time doubles, so that slow servers find together too.
-pub fn followers_patience_ms(given_up: u32) -> u64 {
+pub fn followers_timeout_ms(given_up: u32) -> u64 {
     1000 << given_up.min(16)
 }
 
@@ -339,9 +339,9 @@ impl EpochNegotiation {
 
     /// Whether the epoch will probably not begin: a voter has gone or still looks for a leader, and
     /// those that are connected are no quorum. The others may be down, and Java would wait for them for
-    /// `initLimit`. Give them [`followers_patience_ms`] to connect, and then look for a leader again:
+    /// `initLimit`. Give them [`followers_timeout_ms`] to connect, and then look for a leader again:
     /// nothing was acknowledged yet, so that only costs an election.
-    pub fn is_deserted(&self) -> bool {
+    pub fn cannot_reach_quorum(&self) -> bool {
         // With an oracle's permission one follower is enough, or none.
         let has_oracle = self.quorum.committed().has_oracle();
         if self.has_quorum_formed || self.astray.is_empty() || has_oracle {
@@ -354,7 +354,7 @@ impl EpochNegotiation {
     }
 
     /// Called when a voter looks for a leader and names a better one than this. Returns true if a
-    /// quorum now has to connect within [`QUORUM_PATIENCE_MS`], or this leader has to look again.
+    /// quorum now has to connect within [`QUORUM_TIMEOUT_MS`], or this leader has to look again.
     /// Its expected followers may have changed over to the other one, and Java would wait for them
     /// for `initLimit`. The leader does not give up at once, because otherwise a server that only
     /// this one can hear could keep it from leading for ever.
@@ -570,35 +570,35 @@ mod tests {
         };
         let mut core = EpochNegotiation::new(ME, summary(0, 0), Arc::new(joint(&[1, 2, 3])));
         core.follower_info(ME, Epoch(0), Nothing).unwrap();
-        assert!(!core.is_deserted(), "nobody had the time to connect");
+        assert!(!core.cannot_reach_quorum(), "nobody had the time to connect");
         core.voter_looks(ME);
         core.voter_looks(ServerId(9));
-        assert!(!core.is_deserted(), "neither can follow");
+        assert!(!core.cannot_reach_quorum(), "neither can follow");
         core.voter_looks(ServerId(1));
-        assert!(core.is_deserted(), "it has restarted, and nothing is known of 2");
+        assert!(core.cannot_reach_quorum(), "it has restarted, and nothing is known of 2");
         follower(&mut core, 1);
-        assert!(!core.is_deserted());
+        assert!(!core.cannot_reach_quorum());
         core.voter_looks(ServerId(1));
         core.voter_looks(ServerId(2));
-        assert!(!core.is_deserted(), "old news, and one that is not needed");
+        assert!(!core.cannot_reach_quorum(), "old news, and one that is not needed");
         // It comes back before its old connection ends.
         follower(&mut core, 1);
         core.learner_gone(ServerId(1));
-        assert!(!core.is_deserted());
+        assert!(!core.cannot_reach_quorum());
         core.learner_gone(ServerId(1));
         core.learner_gone(ServerId(1));
-        assert!(core.is_deserted(), "the epoch is chosen, and nobody will promise it");
+        assert!(core.cannot_reach_quorum(), "the epoch is chosen, and nobody will promise it");
         follower(&mut core, 2);
-        assert!(!core.is_deserted());
+        assert!(!core.cannot_reach_quorum());
         assert!(core.voter_left(ServerId(2)), "1 may come back");
-        assert!(core.is_deserted(), "although the connection has not ended yet");
+        assert!(core.cannot_reach_quorum(), "although the connection has not ended yet");
         follower(&mut core, 1);
         core.accepted_epoch_written();
         let zxid = core.new_leader_zxid();
         core.new_leader_ack(ME, zxid, Nothing).unwrap();
         core.new_leader_ack(ServerId(1), zxid, Nothing).unwrap();
         core.learner_gone(ServerId(1));
-        assert!(!core.is_deserted(), "it serves: those that answer are counted each tick");
+        assert!(!core.cannot_reach_quorum(), "it serves: those that answer are counted each tick");
     }
 
     #[test]
@@ -626,21 +626,21 @@ mod tests {
         let mut core = EpochNegotiation::new(ME, summary(0, 0), Arc::new(joint(&[3])));
         core.learner(ServerId(4), LearnerType::Observer, Zxid(0));
         core.learner_gone(ServerId(4));
-        assert!(!core.is_deserted());
+        assert!(!core.cannot_reach_quorum());
         let mut core = EpochNegotiation::new(ME, summary(0, 0), Arc::new(joint(&[1, 2, 3, 4, 5])));
         let follower = |core: &mut EpochNegotiation, sid| {
             core.learner(ServerId(sid), LearnerType::Participant, Zxid(0));
         };
         core.voter_looks(ServerId(5));
         follower(&mut core, 1);
-        assert!(core.is_deserted());
+        assert!(core.cannot_reach_quorum());
         follower(&mut core, 5);
-        assert!(!core.is_deserted());
+        assert!(!core.cannot_reach_quorum());
     }
 
     #[test]
     fn a_leader_is_more_patient_each_time() {
-        let patience = [0, 1, 4, 16, u32::MAX].map(followers_patience_ms);
+        let patience = [0, 1, 4, 16, u32::MAX].map(followers_timeout_ms);
         assert_eq!(patience, [1000, 2000, 16_000, 65_536_000, 65_536_000]);
     }
 

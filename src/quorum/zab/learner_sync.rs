@@ -46,9 +46,9 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use super::divergence::TreeDigest;
 use super::epoch::StateSummary;
 use super::history_cut::HistoryCut;
-use super::tree_standing::TreeDigest;
 use crate::common::config::LearnerType;
 use crate::jute::Buffer;
 use crate::proto::{Epoch, ServerId, SessionId, TxnLogEntry, Zxid};

@@ -6,6 +6,7 @@
 pub mod answers_in_order;
 pub mod commit_matcher;
 pub mod config_gossip;
+pub mod divergence;
 pub mod election;
 pub mod election_replies;
 pub mod epoch;
@@ -23,7 +24,6 @@ pub mod sync_limit_check;
 pub mod sync_plan;
 #[cfg(test)]
 pub(crate) mod testing;
-pub mod tree_standing;
 mod vote;
 
 pub use joint::JointQuorum;

@@ -10,7 +10,7 @@ use super::chain_request::chain_request;
 use super::connect;
 use super::eager_acl_check;
 use super::listing_room::{wait_for_answers, wait_for_room};
-use super::long_listing::look_ahead;
+use super::long_listing::estimate_listing;
 use super::replies::{self, ReadRequest};
 use super::sasl_packets;
 use super::short_runs;
@@ -173,7 +173,7 @@ fn submit_request(
     if session.in_flight() == 0 && server.is_direct_read(&body) {
         server.role().before_direct_read(&body);
     }
-    let outlook = look_ahead(server, &body);
+    let outlook = estimate_listing(server, &body);
     let listing_bytes = outlook.bytes;
     let _room = wait_for_room(server, cnxn, session, listing_bytes);
     if outlook.is_long(&body) {

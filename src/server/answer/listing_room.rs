@@ -18,9 +18,9 @@ use crate::tree::DataTree;
 /// The time that a long listing waits. It is longer than a client that reads nothing may
 /// stay connected. It is also at most a third of the session's timeout, so that the client does not
 /// give up.
-const PATIENCE: Duration = Duration::from_secs(8);
+const TIMEOUT: Duration = Duration::from_secs(8);
 /// The interval of checking for room.
-const LOOK_FOR_ROOM: Duration = Duration::from_millis(100);
+const CAPACITY_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The interval of checking for the answers to earlier requests.
 const LOOK_FOR_ANSWERS: Duration = Duration::from_millis(1);
 /// The number of children to look at when guessing the length of a listing.
@@ -44,7 +44,7 @@ pub fn wait_for_room<'a>(
     if room.is_some() {
         return room;
     }
-    wait(server, cnxn, session, LOOK_FOR_ROOM, || {
+    wait(server, cnxn, session, CAPACITY_POLL_INTERVAL, || {
         server.cnxns().close_debtors();
         unsent.reserve(bytes)
     })
@@ -70,7 +70,7 @@ fn wait<T>(
     // Send the replies that are ready, because their clients may wait for them.
     server.cnxns().flush(cnxn);
     let third_ms = u64::try_from(session.timeout_ms() / 3).unwrap_or(0);
-    let deadline = Instant::now() + PATIENCE.min(Duration::from_millis(third_ms));
+    let deadline = Instant::now() + TIMEOUT.min(Duration::from_millis(third_ms));
     let mut found = None;
     while found.is_none()
         && server.is_running()

@@ -29,14 +29,14 @@ const ATTEMPTS: usize = 5;
 
 /// An estimate of a reply before the server makes it.
 #[derive(Debug)]
-pub struct Outlook {
+pub struct ListingEstimate {
     /// About the length of a listing; 0 for any other reply.
     pub bytes: usize,
     names: Known,
 }
 
 /// Looks at what a request asks for. Call it without holding any lock.
-pub fn look_ahead(server: &ZooKeeperServer, body: &RequestBody) -> Outlook {
+pub fn estimate_listing(server: &ZooKeeperServer, body: &RequestBody) -> ListingEstimate {
     let is_caching = server.live_settings().response_caching.is_on();
     let list = path_of(body).filter(|_| is_caching).and_then(|path| {
         let tree = server.db().tree();
@@ -48,10 +48,10 @@ pub fn look_ahead(server: &ZooKeeperServer, body: &RequestBody) -> Outlook {
         Known::Names(listing) => listing.bytes(),
         Known::Request | Known::Nothing => guess_listing_bytes(server.db(), body),
     };
-    Outlook { bytes, names }
+    ListingEstimate { bytes, names }
 }
 
-impl Outlook {
+impl ListingEstimate {
     /// Whether this is a getChildren with a long reply.
     pub fn is_long(&self, body: &RequestBody) -> bool {
         self.bytes >= LONG_BYTES_MIN && path_of(body).is_some()

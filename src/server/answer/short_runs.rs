@@ -210,10 +210,10 @@ fn pass_on(server: &ZooKeeperServer, runs: &mut [ShortRun<'_>], now_ns: i64) {
             continue; // Its client has to read first.
         }
         let mut frames = run.frames;
-        let mut is_under_way = run.cnxn.is_under_way();
+        let mut is_in_flight = run.cnxn.is_in_flight();
         let mut is_accepted = false;
         while let Some((packet, behind)) = split_frame(frames)
-            && let Some((xid, body, bytes)) = read_ordered(server, packet, is_under_way)
+            && let Some((xid, body, bytes)) = read_ordered(server, packet, is_in_flight)
         {
             if !is_accepted {
                 if accept_client(server, run.cnxn, ElapsedMs::from_ns(now_ns)).is_none() {
@@ -221,7 +221,7 @@ fn pass_on(server: &ZooKeeperServer, runs: &mut [ShortRun<'_>], now_ns: i64) {
                 }
                 is_accepted = true;
             }
-            (frames, is_under_way) = (behind, true);
+            (frames, is_in_flight) = (behind, true);
             let last = ordered.last_mut().filter(|last| last.run == number && last.has_room());
             if let Some(last) = last.filter(|_| !body.is_write()) {
                 last.add_read(ReadBehind { cxid: xid, body }, bytes.len(), behind);
@@ -287,17 +287,17 @@ impl<'a> Ordered<'a> {
 }
 
 /// Decodes a packet for the chain, if it is a write that needs nothing but its turn, or a short read
-/// while another request of the client `is_under_way`. Returns its body with its bytes.
+/// while another request of the client `is_in_flight`. Returns its body with its bytes.
 fn read_ordered<'a>(
     server: &ZooKeeperServer,
     packet: &'a [u8],
-    is_under_way: bool,
+    is_in_flight: bool,
 ) -> Option<(i32, RequestBody, &'a [u8])> {
     let mut input = Input::new(packet, server.limits());
     let (xid, op) = (input.read_i32().ok()?, input.read_i32().ok()?);
     let bytes = input.rest();
     let op_code = OpCode::from_i32(op)?;
-    let is_ordered = is_plain_write(op_code) || (is_under_way && is_short_read(op_code));
+    let is_ordered = is_plain_write(op_code) || (is_in_flight && is_short_read(op_code));
     if !is_ordered || server.intake().admission().is_large(bytes.len()) {
         return None;
     }

@@ -16,7 +16,7 @@ use crate::common::time;
 /// many. A single transaction can delete very many ephemerals.
 const QUEUE_BYTES_MAX: usize = 64 << 20;
 /// How long the process waits at its end if the disk does not answer.
-const FLUSH_PATIENCE: Duration = Duration::from_secs(2);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Writes the lines.
 pub(super) struct Slf4jAuditLogger {
@@ -36,7 +36,7 @@ impl Slf4jAuditLogger {
             let backups_max = u32::try_from(settings.backups_max).unwrap_or(0);
             let file = RollingFile::open(path, settings.file_bytes_max, backups_max)?;
             let reopener = file.reopener();
-            let writer = LogWriter::start_with_room(QUEUE_BYTES_MAX, file, missing_lines)?;
+            let writer = LogWriter::start_with_capacity(QUEUE_BYTES_MAX, file, missing_lines)?;
             Ok::<_, io::Error>(AuditFile { writer, reopener })
         };
         let file = settings.file.as_deref().map(open).transpose()?;
@@ -67,7 +67,7 @@ impl Slf4jAuditLogger {
     /// Waits until all lines are written, for at most two seconds.
     pub(super) fn flush(&self) {
         if let Some(file) = &self.file {
-            file.writer.flush(FLUSH_PATIENCE);
+            file.writer.flush(FLUSH_TIMEOUT);
         }
     }
 }

@@ -10,7 +10,7 @@
 use std::sync::Arc;
 
 use super::guard_budget::{GuardBudget, Turns, operations_of};
-use super::look_ahead;
+use super::prefetch;
 use super::request_processor::{RequestProcessor, ToApply};
 use crate::common::time;
 use crate::metrics::{WriteClock, WriteStage};
@@ -68,7 +68,7 @@ impl FinalRequestProcessor {
         while !work.as_slice().is_empty() {
             let applied_before = unsent.writes.len();
             let mut tree = server.db().tree_mut();
-            look_ahead::for_final(&tree, work.as_slice());
+            prefetch::for_final(&tree, work.as_slice());
             let (mut budget, mut answering) = (GuardBudget::default(), Answering::begin());
             let mut finished = Finished::default();
             let _guard = StopServingOnPanic(server);

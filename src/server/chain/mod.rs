@@ -3,7 +3,7 @@
 pub mod final_request_processor;
 pub mod flush_policy;
 pub mod guard_budget;
-mod look_ahead;
+mod prefetch;
 pub mod prep_request_processor;
 pub mod request_batch;
 pub mod request_processor;

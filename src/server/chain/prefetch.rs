@@ -19,7 +19,7 @@ pub(super) fn for_prep(tree: &DataTree, requests: &[Box<Request>]) {
     black_box(requests.iter().fold(0, |sum, request| sum ^ request.cxid));
     // A read only has to wait for its turn here.
     let writes = requests.iter().filter(|request| request.body.is_write());
-    tree.look_ahead(writes.filter_map(|request| request.body.path()));
+    tree.prefetch(writes.filter_map(|request| request.body.path()));
 }
 
 /// Loads what the last stage needs: the transactions, and the nodes that they change.
@@ -27,9 +27,9 @@ pub(super) fn for_final(tree: &DataTree, work: &[ToApply]) {
     let work = work.get(..AHEAD_MAX).unwrap_or(work);
     let txns = || work.iter().filter_map(txn_of);
     black_box(txns().fold(0, |sum, (entry, _)| sum ^ entry.header.txn_type));
-    tree.look_ahead(txns().filter_map(|(entry, found)| unknown_path(&entry.txn, found)));
+    tree.prefetch(txns().filter_map(|(entry, found)| unknown_path(&entry.txn, found)));
     let changes = txns().filter(|(entry, _)| entry.txn.created_path().is_none());
-    tree.look_ahead_again(changes.filter_map(|(_, found)| found));
+    tree.prefetch_again(changes.filter_map(|(_, found)| found));
 }
 
 fn txn_of(next: &ToApply) -> Option<(&TxnLogEntry, Option<FoundNode>)> {

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use super::guard_budget::{GuardBudget, operations_of};
-use super::look_ahead;
+use super::prefetch;
 use super::request_processor::RequestProcessor;
 use super::stage::Stage;
 use crate::common::millis::ElapsedMs;
@@ -85,7 +85,7 @@ fn prepare_batch(
     let applied = changes.remove_applied(server.db().last_processed_zxid());
     metrics.outstanding_changes_removed.add(applied as i64);
     let tree = server.db().tree();
-    look_ahead::for_prep(&tree, batch);
+    prefetch::for_prep(&tree, batch);
     let mut context = PrepContext {
         state,
         tree: &tree,

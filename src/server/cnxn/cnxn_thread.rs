@@ -24,7 +24,7 @@ use crate::common::net::wire::Wire;
 const LAST_WORDS: Duration = Duration::from_secs(10);
 /// A connection that sends its last replies checks at this interval whether the server is stopping,
 /// because the end of an ensemble member's role waits for it.
-const LOOK_AGAIN: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long to wait for a client to notice the end of the connection.
 const LINGER: Duration = Duration::from_millis(200);
 
@@ -171,7 +171,7 @@ fn finish_sending(slot: &ServerSlot, server: &dyn CnxnHandler, cnxn: &Arc<Server
     // The final processor may have removed it from the table already, so the thread that stops the
     // server cannot find it. Check for that here.
     while cnxn.outbox().is_closing() && server.is_running() && Instant::now() < deadline {
-        cnxn.outbox().wait_until_closed(LOOK_AGAIN);
+        cnxn.outbox().wait_until_closed(POLL_INTERVAL);
     }
 }
 

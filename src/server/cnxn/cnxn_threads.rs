@@ -167,7 +167,7 @@ mod tests {
         fn handle_at_once(&self, runs: &mut [ShortRun<'_>], _: &mut Vec<u8>) {
             let is_full = self.is_full.load(Ordering::SeqCst);
             for run in runs.iter_mut().filter(|_| !self.is_busy.load(Ordering::SeqCst)) {
-                run.waits_for_room = is_full && run.cnxn.is_under_way();
+                run.waits_for_room = is_full && run.cnxn.is_in_flight();
                 if run.waits_for_room {
                     continue;
                 }

@@ -27,7 +27,7 @@ impl Held {
 
     /// Whether it need not wait for others. A client with nothing in the chain may always enter it.
     fn is_free(&self) -> bool {
-        self.is_closed() || !self.parked.open.cnxn().is_under_way()
+        self.is_closed() || !self.parked.open.cnxn().is_in_flight()
     }
 }
 

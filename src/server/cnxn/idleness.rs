@@ -93,7 +93,7 @@ pub(super) struct Standing {
     /// Whether the server puts writes into the chain without any other work.
     pub(super) passes_writes_on: bool,
     /// Whether a request of the client is in the chain. A read has to follow it.
-    pub(super) is_under_way: bool,
+    pub(super) is_in_flight: bool,
 }
 
 impl Standing {
@@ -104,8 +104,8 @@ impl Standing {
         while let Some((packet, behind)) = split_frame(rest) {
             let is_handled = op_of(packet).is_some_and(|op| {
                 let is_write = is_plain_write(op);
-                self.is_under_way |= is_write;
-                if self.is_under_way {
+                self.is_in_flight |= is_write;
+                if self.is_in_flight {
                     self.passes_writes_on && (is_write || is_short_read(op))
                 } else {
                     is_quick_read(op)
@@ -258,8 +258,8 @@ fn op_of(packet: &[u8]) -> Option<OpCode> {
 mod tests {
     use super::*;
 
-    const FREE: Standing = Standing { passes_writes_on: true, is_under_way: false };
-    const BUSY: Standing = Standing { passes_writes_on: true, is_under_way: true };
+    const FREE: Standing = Standing { passes_writes_on: true, is_in_flight: false };
+    const BUSY: Standing = Standing { passes_writes_on: true, is_in_flight: true };
 
     fn frame(op: OpCode, body: &[u8]) -> Vec<u8> {
         let length = 8 + u8::try_from(body.len()).unwrap();

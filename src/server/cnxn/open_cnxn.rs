@@ -46,7 +46,7 @@ impl OpenCnxn {
     pub(super) fn standing(&self) -> Standing {
         Standing {
             passes_writes_on: self.server().is_some_and(|server| server.passes_writes_on()),
-            is_under_way: self.cnxn.is_under_way(),
+            is_in_flight: self.cnxn.is_in_flight(),
         }
     }
 

@@ -24,7 +24,7 @@ use crate::common::time;
 /// The pause after the system has refused a thread.
 const TRY_AGAIN: Duration = Duration::from_millis(10);
 /// The pause before it looks for room again, for clients that were held back.
-const LOOK_FOR_ROOM: Duration = Duration::from_millis(1);
+const CAPACITY_POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// The number of connections to handle together.
 const CNXNS_AT_ONCE: usize = 64;
 /// While the thread waits, it keeps its buffers up to this capacity.
@@ -62,7 +62,7 @@ impl Rest {
     /// When to wait no longer for the next requests.
     fn timeout(&self) -> Option<Duration> {
         if !self.held_back.is_empty() {
-            return Some(LOOK_FOR_ROOM);
+            return Some(CAPACITY_POLL_INTERVAL);
         }
         (!self.jobs.is_empty()).then_some(TRY_AGAIN)
     }

@@ -271,11 +271,11 @@ impl ServerCnxn {
     /// request is in the chain. Then frees memory that only busy connections need. Only the reading
     /// thread calls this.
     pub fn rest(&self) -> bool {
-        self.session().is_some() && !self.is_under_way() && self.outbox.rest()
+        self.session().is_some() && !self.is_in_flight() && self.outbox.rest()
     }
 
     /// Whether a request is in the chain. The thread that answers it also sends the reply.
-    pub fn is_under_way(&self) -> bool {
+    pub fn is_in_flight(&self) -> bool {
         self.session().is_some_and(|session| session.in_flight() > 0)
     }
 

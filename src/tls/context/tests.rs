@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::*;
 use crate::tls::test_certificates::{TestCertificate, encrypted_pair, named};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The options of a side that shows `certificate` and trusts the authority of `plain`.
 fn settings(side: TlsSide, certificate: &TestCertificate, folder: &Path) -> TlsSettings {
@@ -29,7 +29,7 @@ fn context(side: TlsSide, name: &str, change: impl Fn(&mut TlsSettings)) -> TlsC
 fn meet(server: &TlsContext, client: &TlsContext, host: &str) -> [Result<Vec<u8>, String>; 2] {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let socket = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     let exchange = |wire: Wire, handshake: io::Result<()>| {
         handshake.map_err(|error| error.to_string())?;
         (&wire).write_all(b"x").map_err(|error| error.to_string())?;
@@ -219,7 +219,7 @@ fn a_client_sends_its_hello_in_one_piece_and_names_nobody() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let wire = Wire::from(TcpStream::connect(listener.local_addr().unwrap()).unwrap());
     std::thread::scope(|scope| {
-        scope.spawn(|| client.connect(&wire, "host.example.com", Instant::now() + PATIENCE));
+        scope.spawn(|| client.connect(&wire, "host.example.com", Instant::now() + TIMEOUT));
         let mut socket = listener.accept().unwrap().0;
         let mut hello = [0; 4096];
         let count = socket.read(&mut hello).unwrap();

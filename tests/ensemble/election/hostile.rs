@@ -30,7 +30,7 @@ fn silent_connections_do_not_keep_others_out() {
     let silent: Vec<TcpStream> = (0..300).map(|n| connect(network, 1 + n % 2)).collect();
     check_they_elect(&nodes);
     // Too many are dropped, the oldest first.
-    assert!(is_closed(&silent[0], PATIENCE));
+    assert!(is_closed(&silent[0], TIMEOUT));
     let last = silent.last().unwrap();
     write(last, &hello(V1, 3, "h:1"));
     write(last, &notification(0, [3, 0, 1, 0], ""));
@@ -52,7 +52,7 @@ fn whoever_says_half_a_hello_is_dropped_in_time() {
         for part in [0, 5, 8, 19, 21] {
             let stream = connect(network, 1);
             write(&stream, &hello(V1, 2, "host:3888")[..part]);
-            assert!(is_closed(&stream, PATIENCE), "{part}");
+            assert!(is_closed(&stream, TIMEOUT), "{part}");
         }
         // Bytes that trickle buy no time: all of them would take four seconds.
         let mut stream = connect(network, 1);
@@ -96,7 +96,7 @@ fn hellos_that_are_none_are_closed_at_once() {
         let stream = connect(network, 1);
         write(&stream, &bytes);
         // Text begins like an old server's id, a large one, and is then no message.
-        let limit = if name == "text" { Duration::from_secs(1) } else { PATIENCE };
+        let limit = if name == "text" { Duration::from_secs(1) } else { TIMEOUT };
         let closed = is_closed(&stream, limit);
         assert!(closed || name == "text", "{name}");
     }
@@ -111,7 +111,7 @@ fn messages_that_are_none_end_their_connection_only() {
         let stream = connect(network, 1);
         write(&stream, &hi());
         write(&stream, &length.to_be_bytes());
-        assert!(is_closed(&stream, PATIENCE), "{length}");
+        assert!(is_closed(&stream, TIMEOUT), "{length}");
     }
     // Whole messages that say nothing are skipped; the connection stays.
     let stream = connect(network, 1);
@@ -175,11 +175,11 @@ fn unknown_servers_are_few_and_forgotten() {
     // The first are served, as servers that are about to join must be.
     write(&strangers[0], &notification(0, [3, 0, 1, 0], &config));
     assert_eq!(read_notification(&strangers[0]).1[0], 1);
-    assert!(is_closed(strangers.last().unwrap(), PATIENCE));
+    assert!(is_closed(strangers.last().unwrap(), TIMEOUT));
     assert!((1..=32).contains(&workers()), "{}", workers());
     check_they_elect(&nodes);
     drop(strangers);
-    assert!(wait_until(PATIENCE, || (workers() == 0).then_some(())).is_some());
+    assert!(wait_until(TIMEOUT, || (workers() == 0).then_some(())).is_some());
 }
 
 #[test]
@@ -208,7 +208,7 @@ fn attempts_to_reach_strangers_leave_room_for_members() {
         let stream = connect(network, 2);
         let there = format!("{}:{ELECTION_PORT}", network.host(9));
         write(&stream, &hello(V1, -100 - n, &there));
-        assert!(is_closed(&stream, PATIENCE));
+        assert!(is_closed(&stream, TIMEOUT));
     }
     let one = Node::start(TestPeer::new(1, &config));
     check_they_elect(&[one, two]);
@@ -229,7 +229,7 @@ fn a_false_hello_does_not_break_a_connection() {
     for _ in 0..10 {
         let stream = connect(network, 2);
         write(&stream, &hello(V1, 1, &format!("{}:1", network.host(9))));
-        assert!(is_closed(&stream, PATIENCE));
+        assert!(is_closed(&stream, TIMEOUT));
     }
     write(&kept, &notification(0, [3, 9, 1, 9], &config));
     assert!((0..10).any(|_| read_notification(&kept).1[0] == 3));

@@ -17,7 +17,7 @@ use crate::support::wait_until;
 
 const CLIENT_PORT: u16 = 2181;
 /// A Java server needs seconds to start on a busy machine.
-const JAVA_PATIENCE: Duration = Duration::from_secs(60);
+const JAVA_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A member that runs Java's server, with a directory of its own. Dropping it kills it.
 struct JavaMember {
@@ -77,13 +77,13 @@ impl JavaMember {
 
     #[track_caller]
     fn wait_for_mode(&self, mode: &str) {
-        let found = wait_until(JAVA_PATIENCE, || (self.mode()? == mode).then_some(()));
+        let found = wait_until(JAVA_TIMEOUT, || (self.mode()? == mode).then_some(()));
         assert!(found.is_some(), "{} is {:?}, not {mode}\n{}", self.sid, self.mode(), self.log());
     }
 
     #[track_caller]
     fn wait_for_log(&self, part: &str) {
-        let found = wait_until(JAVA_PATIENCE, || self.log().contains(part).then_some(()));
+        let found = wait_until(JAVA_TIMEOUT, || self.log().contains(part).then_some(()));
         assert!(found.is_some(), "{} does not say {part}\n{}", self.sid, self.log());
     }
 
@@ -99,14 +99,14 @@ fn java(network: Network, sids: &[i64], config: &str, extra: &str) -> Option<Vec
 }
 
 fn leader_of(outcome: &Outcome) -> i64 {
-    let vote = outcome.wait_for(JAVA_PATIENCE).expect("the election ends");
+    let vote = outcome.wait_for(JAVA_TIMEOUT).expect("the election ends");
     vote.expect("a leader").id.0
 }
 
 /// Waits until one of two servers leads and the other one follows, and returns the leader. The
 /// first two may have decided without the third, and again if the third took too long.
 fn leader_among(members: &[JavaMember]) -> i64 {
-    let found = wait_until(JAVA_PATIENCE, || {
+    let found = wait_until(JAVA_TIMEOUT, || {
         let modes: Vec<String> = members.iter().filter_map(JavaMember::mode).collect();
         let leader = modes.iter().position(|mode| mode == "leader")?;
         (modes.iter().filter(|mode| *mode == "follower").count() == 1).then_some(leader)
@@ -177,7 +177,7 @@ fn java_elects_ours_when_it_has_the_best_history() {
         let log = member.log();
         log.contains("FOLLOWING - LEADER ELECTION TOOK") && log.contains(said)
     };
-    let found = wait_until(JAVA_PATIENCE, || members.iter().any(has_followed).then_some(()));
+    let found = wait_until(JAVA_TIMEOUT, || members.iter().any(has_followed).then_some(()));
     let logs = || members.iter().map(JavaMember::log).collect::<Vec<_>>().join("\n=====\n");
     assert!(found.is_some(), "nobody has followed ours\n{}", logs());
     assert!(!members.iter().any(|member| member.log().contains("Something went wrong")));

@@ -29,7 +29,7 @@ use zabkeeper::quorum::verifier::{QuorumVerifier, VerifierOptions};
 use zabkeeper::quorum::zab::election_replies::LookingVoter;
 use zabkeeper::quorum::zab::{Membership, ServerState, Vote};
 
-use crate::support::PATIENCE;
+use crate::support::TIMEOUT;
 
 /// Ports are the same everywhere, because each test has a network of loopback addresses of its own.
 pub const QUORUM_PORT: u16 = 2888;
@@ -233,7 +233,7 @@ pub struct Outcome(Receiver<Option<Vote>>);
 impl Outcome {
     /// The vote it ends with.
     pub fn wait(&self) -> Option<Vote> {
-        self.wait_for(PATIENCE).expect("the election ends")
+        self.wait_for(TIMEOUT).expect("the election ends")
     }
 
     pub fn wait_for(&self, limit: Duration) -> Option<Option<Vote>> {

@@ -44,7 +44,7 @@ fn only_the_connections_to_a_server_that_moves_are_made_again() {
     let nodes = [71, 72, 73].map(|sid| Node::start(TestPeer::new(sid, &config)));
     // While servers start they may connect to each other at the same time, and one connection goes.
     let receivers = || [receivers(71), receivers(73)];
-    let before = wait_until(PATIENCE, || {
+    let before = wait_until(TIMEOUT, || {
         let before = receivers();
         elect(&nodes);
         let is_settled = before.iter().all(|threads| threads.len() == 2) && before == receivers();
@@ -54,8 +54,8 @@ fn only_the_connections_to_a_server_that_moves_are_made_again() {
 
     let moved = config.replace(&network.host(72), &network.host(82));
     nodes.iter().for_each(|node| adopt(node, &moved));
-    wait_until(PATIENCE, || listens(&network.host(82))).expect("the new address");
-    wait_until(PATIENCE, || listens(&network.host(72)).is_none().then_some(()))
+    wait_until(TIMEOUT, || listens(&network.host(82))).expect("the new address");
+    wait_until(TIMEOUT, || listens(&network.host(72)).is_none().then_some(()))
         .expect("the old address is closed");
     elect(&nodes);
     // Servers 71 and 73 still have the connection that they had.
@@ -73,7 +73,7 @@ fn the_wildcard_takes_over_from_an_address_with_the_same_port() {
     let listens = |sid| TcpStream::connect((network.host(sid), port.number())).ok();
     assert!(listens(1).is_some() && listens(2).is_none());
     adopt(&node, &config("0.0.0.0"));
-    wait_until(PATIENCE, || listens(2)).expect("all addresses");
+    wait_until(TIMEOUT, || listens(2)).expect("all addresses");
     // Nobody can listen there, so the server keeps the address that it has.
     adopt(&node, &config("203.0.113.1"));
     assert!(listens(2).is_some());
@@ -89,7 +89,7 @@ fn id_at(network: Network, host: &str, me: i64, own: &std::net::TcpListener) -> 
     own.set_nonblocking(true).unwrap();
     let (back, _) = wait_until(Duration::from_secs(2), || own.accept().ok())?;
     back.set_nonblocking(false).unwrap();
-    back.set_read_timeout(Some(PATIENCE)).unwrap();
+    back.set_read_timeout(Some(TIMEOUT)).unwrap();
     let mut version_and_id = [0; 16];
     (&back).read_exact(&mut version_and_id).ok()?;
     Some(i64::from_be_bytes(version_and_id[8..].try_into().unwrap()))
@@ -103,12 +103,12 @@ fn two_servers_exchange_their_addresses() {
     let own = raw::listen(network, 1);
     let nodes = [2, 3].map(|sid| Node::start(TestPeer::new(sid, &config)));
     let [two, three] = [2, 3].map(|sid| network.host(sid));
-    wait_until(PATIENCE, || id_at(network, &two, 1, &own).filter(|id| *id == 2)).expect("server 2");
+    wait_until(TIMEOUT, || id_at(network, &two, 1, &own).filter(|id| *id == 2)).expect("server 2");
     let swapped = config.replace(&two, "x").replace(&three, &two).replace('x', &three);
     nodes.iter().for_each(|node| adopt(node, &swapped));
     for (host, sid) in [(&two, 3), (&three, 2)] {
         let is_there = || id_at(network, host, 1, &own).filter(|id| *id == sid);
-        wait_until(PATIENCE, is_there).expect("the new server");
+        wait_until(TIMEOUT, is_there).expect("the new server");
     }
     assert!(nodes.iter().all(|node| node.peer.deaths.0.lock().is_empty()));
 }
@@ -172,7 +172,7 @@ fn a_joiner_that_no_configuration_names_gets_its_authenticated_connection() {
     let joiner = start(51, &network.config(&[51, 52], &[]));
     let _outcome = joiner.look();
     let connected = || (receivers(51).len() == 1 && receivers(52).len() == 1).then_some(());
-    wait_until(PATIENCE, connected).expect("a connection");
+    wait_until(TIMEOUT, connected).expect("a connection");
 }
 
 #[test]

@@ -166,7 +166,7 @@ fn a_server_that_cannot_bind_its_port_says_so_with_javas_code() {
     peer.settings.election_port_bind_retry = 1;
     let node = Node::start(peer);
     let deaths = Arc::clone(&node.peer.deaths);
-    let death = wait_until(PATIENCE, || deaths.0.lock().first().cloned()).unwrap();
+    let death = wait_until(TIMEOUT, || deaths.0.lock().first().cloned()).unwrap();
     assert_eq!(death.1, ExitCode::UnableToBindQuorumPort);
     drop(taken);
 }

@@ -38,9 +38,9 @@ pub fn framed(bytes: &[u8]) -> Vec<u8> {
 /// Connects as soon as the port is open.
 pub fn connect(network: Network, sid: i64) -> TcpStream {
     let stream =
-        wait_until(PATIENCE, || TcpStream::connect((network.host(sid), ELECTION_PORT)).ok());
+        wait_until(TIMEOUT, || TcpStream::connect((network.host(sid), ELECTION_PORT)).ok());
     let stream = stream.expect("the election port opens");
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     stream
 }
 
@@ -61,9 +61,9 @@ pub fn listen_to_nobody(network: Network, sid: i64) -> (socket2::Socket, TcpStre
 
 pub fn accept(listener: &TcpListener) -> TcpStream {
     listener.set_nonblocking(true).unwrap();
-    let (stream, _) = wait_until(PATIENCE, || listener.accept().ok()).expect("somebody connects");
+    let (stream, _) = wait_until(TIMEOUT, || listener.accept().ok()).expect("somebody connects");
     stream.set_nonblocking(false).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     stream
 }
 

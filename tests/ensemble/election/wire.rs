@@ -27,7 +27,7 @@ fn the_server_with_the_larger_id_keeps_the_connection() {
     // To the larger one only hello; that one is to connect.
     let dropped = accept(&three);
     assert_eq!(read_hello(&dropped), (V1, 2, own));
-    assert!(is_closed(&dropped, PATIENCE));
+    assert!(is_closed(&dropped, TIMEOUT));
     let back = connect(network, 2);
     write(&back, &hello(V1, 3, &format!("{}:{ELECTION_PORT}", network.host(3))));
     assert_eq!(read_notification(&back).1, [2, 0x1_0000_0002, 1, 1]);
@@ -41,13 +41,13 @@ fn the_server_with_the_larger_id_keeps_the_connection() {
     ] {
         let asked = connect(network, 2);
         write(&asked, &first);
-        assert!(is_closed(&asked, PATIENCE));
+        assert!(is_closed(&asked, TIMEOUT));
         let answered = accept(&one);
         assert_eq!(read_hello(&answered).1, 2);
         // The last message comes again.
         assert_eq!(read_notification(&answered).1, [2, 0x1_0000_0002, 1, 1]);
     }
-    assert!(is_closed(&kept, PATIENCE), "the connection before is given up");
+    assert!(is_closed(&kept, TIMEOUT), "the connection before is given up");
 }
 
 /// A server asks to be connected to while we still try an address where it does not answer.
@@ -65,7 +65,7 @@ fn a_server_that_asks_is_connected_to_after_the_attempt_under_way() {
     let elsewhere = listen(network, 8);
     let asked = connect(network, 2);
     write(&asked, &hello(V1, 1, &format!("{}:{ELECTION_PORT}", network.host(8))));
-    assert!(is_closed(&asked, PATIENCE));
+    assert!(is_closed(&asked, TIMEOUT));
     assert_eq!(read_hello(&accept(&elsewhere)).1, 2);
 }
 

@@ -31,7 +31,7 @@ use crate::support::wait_until;
 const LOCAL: Ipv4Addr = Ipv4Addr::LOCALHOST;
 
 /// How long an ensemble may take to start. A JVM under load is slow.
-pub const ELECTION_PATIENCE: Duration = Duration::from_secs(60);
+pub const ELECTION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The kinds of servers in an ensemble.
 #[derive(Debug, Clone, Default)]
@@ -364,7 +364,7 @@ impl Cluster {
     pub fn await_serving(&mut self, ids: &[usize]) {
         let nodes = &mut self.nodes;
         let mut ended = None;
-        let served = wait_until(ELECTION_PATIENCE, || {
+        let served = wait_until(ELECTION_TIMEOUT, || {
             ended = ids.iter().find(|id| !nodes[**id - 1].is_running());
             (ended.is_some() || ids.iter().all(|id| nodes[id - 1].mode().is_some())).then_some(())
         });
@@ -380,7 +380,7 @@ impl Cluster {
 
     /// Waits until one of these leads.
     pub fn await_leader(&self, among: &[usize]) -> usize {
-        let found = wait_until(ELECTION_PATIENCE, || {
+        let found = wait_until(ELECTION_TIMEOUT, || {
             let leads = |id: &&usize| self.node(**id).mode().as_deref() == Some("leader");
             among.iter().find(leads).copied()
         });
@@ -389,7 +389,7 @@ impl Cluster {
 
     /// Waits for a condition, and shows the ensemble when it does not come true.
     pub fn await_that<T>(&self, what: &str, probe: impl FnMut() -> Option<T>) -> T {
-        wait_until(ELECTION_PATIENCE, probe)
+        wait_until(ELECTION_TIMEOUT, probe)
             .unwrap_or_else(|| panic!("waited in vain: {what}: {}", self.report()))
     }
 
@@ -626,7 +626,7 @@ impl Node {
 
     /// Waits for the end that a server comes to by itself.
     pub fn await_end(&mut self) -> Option<ExitStatus> {
-        wait_until(ELECTION_PATIENCE, || self.ended())
+        wait_until(ELECTION_TIMEOUT, || self.ended())
     }
 
     /// SIGKILL.
@@ -735,7 +735,7 @@ impl Node {
 
     /// Waits until the log has a line with this text.
     pub fn await_log(&self, text: &str) {
-        let found = wait_until(ELECTION_PATIENCE, || self.log().contains(text).then_some(()));
+        let found = wait_until(ELECTION_TIMEOUT, || self.log().contains(text).then_some(()));
         assert!(found.is_some(), "{}: no line with {text:?}\n{}", self.id, self.log_tail(60));
     }
 

@@ -32,8 +32,8 @@ use zabkeeper::quorum::zab::Vote;
 use zabkeeper::server::server_cnxn_factory::ServerCnxnFactory;
 use zabkeeper::tree::{DataTree, NoWatches, TreeOptions};
 
-use crate::harness::cluster::ELECTION_PATIENCE;
-use crate::support::{PATIENCE, wait_until};
+use crate::harness::cluster::ELECTION_TIMEOUT;
+use crate::support::{TIMEOUT, wait_until};
 
 /// Fails the test when a thread of a learner would end the process.
 #[derive(Default)]
@@ -225,9 +225,9 @@ impl Leader {
     /// The next learner that connects to this port.
     pub fn accept(port: &TcpListener) -> Leader {
         port.set_nonblocking(true).unwrap();
-        let stream = wait_until(ELECTION_PATIENCE, || port.accept().ok()).expect("a learner").0;
+        let stream = wait_until(ELECTION_TIMEOUT, || port.accept().ok()).expect("a learner").0;
         stream.set_nonblocking(false).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         let reader = PacketReader::new(stream.try_clone().unwrap(), Limits::default());
         Leader { reader, writer: PacketWriter::new(stream) }
     }

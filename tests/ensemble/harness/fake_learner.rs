@@ -9,7 +9,7 @@ use zabkeeper::proto::quorum::QuorumPacket;
 use zabkeeper::proto::{Epoch, OpCode, Zxid};
 use zabkeeper::quorum::packet_stream::{PacketReader, PacketType, PacketWriter};
 
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 /// A session that no server knows.
 const NOBODY: i64 = 1;
@@ -30,8 +30,8 @@ impl FakeLearner {
     /// this version in force.
     pub fn introduce(to: SocketAddr, kind: PacketType, sid: i64, config: i64) -> FakeLearner {
         let connect = || TcpStream::connect(to).ok();
-        let stream = wait_until(PATIENCE, connect).expect("the server listens for learners");
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        let stream = wait_until(TIMEOUT, connect).expect("the server listens for learners");
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         let reader = PacketReader::new(stream.try_clone().unwrap(), Limits::default());
         let writer = PacketWriter::new(stream);
         let mut learner = FakeLearner { reader, writer, epoch: Epoch(0), pings: 0 };

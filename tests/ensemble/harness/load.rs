@@ -17,7 +17,7 @@ use std::time::{Duration, Instant, SystemTime};
 use zabkeeper::client::{ClientError, SessionCredentials, ZooKeeper};
 use zabkeeper::proto::{Acl, CreateMode, Zxid};
 
-use crate::harness::cluster::{Cluster, ELECTION_PATIENCE};
+use crate::harness::cluster::{Cluster, ELECTION_TIMEOUT};
 
 /// Long enough to outlive every election.
 const SESSION_MS: i32 = 40_000;
@@ -176,7 +176,7 @@ impl<'a> Writer<'a> {
     fn run(mut self) {
         while !self.board.is_over.load(Ordering::SeqCst) {
             assert!(
-                self.last_success.elapsed() < ELECTION_PATIENCE * 2,
+                self.last_success.elapsed() < ELECTION_TIMEOUT * 2,
                 "writer {}: no server takes a write any more",
                 self.index
             );

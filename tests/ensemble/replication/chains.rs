@@ -13,7 +13,7 @@ use zabkeeper::proto::messages::{
 use zabkeeper::proto::{Acl, Code, CreateMode, EventType, OpCode, Zxid};
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
-use crate::support::PATIENCE;
+use crate::support::TIMEOUT;
 use crate::support::server::Target::{self, Java, Zabkeeper};
 
 const TIMEOUT_MS: i32 = 10_000;
@@ -88,7 +88,7 @@ fn data(reply: &Reply) -> String {
 fn a_session_reads_its_own_writes_on_every_server(cluster: &Cluster) {
     for id in cluster.ids() {
         let (mut client, _) =
-            RawConnection::open(cluster.node(id).addr(), TIMEOUT_MS, PATIENCE).unwrap();
+            RawConnection::open(cluster.node(id).addr(), TIMEOUT_MS, TIMEOUT).unwrap();
         let path = format!("/own-{id}");
         client.send_request(1, OpCode::Create.as_i32(), &create(&path)).unwrap();
         let mut xid = 1;
@@ -160,7 +160,7 @@ fn watches_fire_before_the_change_is_seen(cluster: &Cluster) {
             watching.sync(&path).unwrap();
             watching.get(&path, true).unwrap();
             let stat = writing.set(&path, Some(b"new"), -1).unwrap();
-            let event = watching.next_event(PATIENCE).unwrap();
+            let event = watching.next_event(TIMEOUT).unwrap();
             let Some(SessionEvent { event, zxid, .. }) = event else {
                 panic!("no event at {watcher} of {writer}");
             };
@@ -187,7 +187,7 @@ fn a_session_moves_and_leaves_nothing_behind(cluster: &Cluster) {
                 &credentials,
                 // Otherwise a server that is behind refuses, rightly.
                 Zxid(0),
-                PATIENCE,
+                TIMEOUT,
             )
             .unwrap();
             moved.sync(&path).unwrap();
@@ -236,7 +236,7 @@ fn silent_sessions_expire_and_pinging_ones_do_not(cluster: &Cluster) {
         client.into_raw().expect_closed().unwrap();
         for id in &ids {
             let addr = cluster.node(*id).addr();
-            let again = ZooKeeper::reattach(addr, SHORT_MS, &credentials, Zxid(0), PATIENCE).err();
+            let again = ZooKeeper::reattach(addr, SHORT_MS, &credentials, Zxid(0), TIMEOUT).err();
             assert!(matches!(again, Some(ClientError::SessionExpired)), "{path} {again:?}");
         }
     }
@@ -264,7 +264,7 @@ fn tell_of_local_sessions(voters: &[Target]) {
         let elsewhere = cluster.ids().find(|other| *other != id).unwrap();
         let credentials = client.credentials();
         let addr = cluster.node(elsewhere).addr();
-        let moved = ZooKeeper::reattach(addr, TIMEOUT_MS, &credentials, Zxid(0), PATIENCE).err();
+        let moved = ZooKeeper::reattach(addr, TIMEOUT_MS, &credentials, Zxid(0), TIMEOUT).err();
         assert!(matches!(moved, Some(ClientError::SessionExpired)), "{id}: {moved:?}");
 
         let ephemeral = format!("{path}/ephemeral");
@@ -274,7 +274,7 @@ fn tell_of_local_sessions(voters: &[Target]) {
         assert_eq!(stat.ephemeral_owner, session.0);
         // Now it may move.
         let mut moved =
-            ZooKeeper::reattach(addr, TIMEOUT_MS, &credentials, Zxid(0), PATIENCE).unwrap();
+            ZooKeeper::reattach(addr, TIMEOUT_MS, &credentials, Zxid(0), TIMEOUT).unwrap();
         moved.sync(&path).unwrap();
         assert!(moved.exists(&ephemeral, false).unwrap().is_some());
         moved.close().unwrap();

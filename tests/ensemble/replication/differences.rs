@@ -9,7 +9,7 @@ use zabkeeper::client::ZooKeeper;
 use zabkeeper::proto::messages::CreateRequest;
 use zabkeeper::proto::{Acl, CreateMode, OpCode};
 
-use crate::harness::cluster::{Cluster, ClusterSetup, ELECTION_PATIENCE};
+use crate::harness::cluster::{Cluster, ClusterSetup, ELECTION_TIMEOUT};
 use crate::harness::scenarios::{create, read, send_create, start_with_leader_3, stop_and_compare};
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
 
@@ -152,7 +152,7 @@ fn the_snapshot_of_a_busy_java_leader_causes_no_mismatch() {
     let counts = thread::scope(|scope| {
         scope.spawn(|| {
             // A failure of the test ends the leader, and so this loop.
-            let mut client = ZooKeeper::connect(address, 60_000, ELECTION_PATIENCE).unwrap();
+            let mut client = ZooKeeper::connect(address, 60_000, ELECTION_TIMEOUT).unwrap();
             for n in (0..40).cycle().take(1_000_000) {
                 client.set_acl(&format!("/large{n}"), &Acl::open_unsafe(), -1).unwrap();
                 if is_done.load(Ordering::Relaxed) {

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use zabkeeper::client::RawConnection;
 
-use crate::harness::cluster::{Cluster, ClusterSetup, ELECTION_PATIENCE};
+use crate::harness::cluster::{Cluster, ClusterSetup, ELECTION_TIMEOUT};
 use crate::harness::load::Load;
 use crate::harness::scenarios::{reconfigure, stop_and_compare};
 use crate::security::tls_and_sasl::secured;
@@ -201,7 +201,7 @@ fn a_leader_that_stood_still_for_a_moment_expires_no_session() {
     let mut clients: Vec<RawConnection> = (0..30)
         .map(|n| {
             let addr = cluster.node(1 + n % 3).addr();
-            RawConnection::open(addr, TIMEOUT_MS, ELECTION_PATIENCE).unwrap().0
+            RawConnection::open(addr, TIMEOUT_MS, ELECTION_TIMEOUT).unwrap().0
         })
         .collect();
     let mut ping_for = |time: Duration| {
@@ -403,7 +403,7 @@ fn chaos(voters: &[Target], observers: &[Target]) {
 fn start_all_or_replace(cluster: &mut Cluster) {
     let ids: Vec<usize> = cluster.ids().collect();
     ids.iter().for_each(|id| cluster.spawn(*id));
-    let is_settled = wait_until(ELECTION_PATIENCE, || {
+    let is_settled = wait_until(ELECTION_TIMEOUT, || {
         for &id in &ids {
             if cluster.node_mut(id).is_running() {
                 continue;

@@ -7,7 +7,7 @@ use std::fs;
 use zabkeeper::client::ZooKeeper;
 use zabkeeper::proto::{Acl, CreateMode};
 
-use crate::harness::cluster::{Cluster, ClusterSetup, ELECTION_PATIENCE};
+use crate::harness::cluster::{Cluster, ClusterSetup, ELECTION_TIMEOUT};
 use crate::harness::load::Load;
 use crate::harness::scenarios::stop_and_compare;
 use crate::replication::failures::{WRITES, check};
@@ -49,7 +49,7 @@ fn await_end(cluster: &mut Cluster, id: usize, code: i32, words: &[&str]) {
 fn await_end_or_refusal(cluster: &mut Cluster, id: usize) {
     let is_refused = |line: &str| line.contains("snapshot cannot be kept") && line.contains(FULL);
     let node = cluster.node_mut(id);
-    let found = wait_until(ELECTION_PATIENCE, || {
+    let found = wait_until(ELECTION_TIMEOUT, || {
         (!node.is_running() || node.log().lines().any(is_refused)).then_some(())
     });
     let is_told = cluster.node(id).log().matches(FULL).count() > 1;
@@ -82,7 +82,7 @@ fn full_disks_under_load_lose_nothing_and_are_told() {
         for id in cluster.ids() {
             cluster.disk(id).leave(32 << 10);
         }
-        let quorum_has_ended = wait_until(ELECTION_PATIENCE, || {
+        let quorum_has_ended = wait_until(ELECTION_TIMEOUT, || {
             let left = IDS.iter().filter(|id| cluster.node_mut(**id).is_running()).count();
             (left < 2).then_some(())
         });

@@ -19,7 +19,7 @@ use zabkeeper::proto::{
 use zabkeeper::tree::{DataTree, NoWatches, TreeOptions};
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
-use crate::support::PATIENCE;
+use crate::support::TIMEOUT;
 use crate::support::server::Target::{Java, Zabkeeper};
 
 /// Our servers have the ids 1 and 4, which is an observer; Java's have 2 and 3, and 3 leads.
@@ -73,7 +73,7 @@ fn check_same_disks(cluster: &Cluster, ids: &[usize]) {
 }
 
 fn reattach(addr: SocketAddr, session: &SessionCredentials) -> Result<ZooKeeper, ClientError> {
-    ZooKeeper::reattach(addr, 10_000, session, Zxid(0), PATIENCE)
+    ZooKeeper::reattach(addr, 10_000, session, Zxid(0), TIMEOUT)
 }
 
 fn code<T: std::fmt::Debug>(result: Result<T, ClientError>) -> Code {
@@ -122,7 +122,7 @@ fn clients_are_served_through_followers_and_observers_of_a_java_leader() {
     // Watches fire for writes on other servers.
     java.set("/follower", Some(b"again"), -1).unwrap();
     for client in [&mut follower, &mut observer] {
-        let event = client.next_event(PATIENCE).unwrap().expect("an event");
+        let event = client.next_event(TIMEOUT).unwrap().expect("an event");
         assert_eq!(event.event.event_type, EventType::NodeDataChanged as i32);
         assert_eq!(event.event.path.as_str(), "/follower");
         let (data, _) = client.get("/follower", false).unwrap();

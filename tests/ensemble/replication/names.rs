@@ -22,7 +22,7 @@ use crate::harness::netns::within;
 use crate::support::certificates::Certificates;
 use crate::support::server::Target::{self, Java, Zabkeeper as Z};
 use crate::support::server::{Setup, TestServer, targets};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 const IDS: [usize; 3] = [1, 2, 3];
 
@@ -245,8 +245,8 @@ fn a_planted_name_does_not_make_a_certificate_fit() {
         let client = TlsContext::load(&settings_of_client).unwrap();
         let ask = |server: SocketAddr| -> io::Result<String> {
             let wire = connect_from_elsewhere(server);
-            client.connect(&wire, "localhost", Instant::now() + PATIENCE)?;
-            wire.set_read_timeout(Some(PATIENCE))?;
+            client.connect(&wire, "localhost", Instant::now() + TIMEOUT)?;
+            wire.set_read_timeout(Some(TIMEOUT))?;
             (&wire).write_all(b"ruok")?;
             let mut answer = [0; 4];
             (&wire).read_exact(&mut answer)?;
@@ -265,7 +265,7 @@ fn a_planted_name_does_not_make_a_certificate_fit() {
             assert_eq!(answer.is_ok_and(|text| text == "imok"), is_fooled, "{line}");
             let reason = "wrong host: it is for localhost, 127.0.0.1, and not for 127.0.0.5";
             let is_refused = || (is_fooled || server.log().contains(reason)).then_some(());
-            wait_until(PATIENCE, is_refused).expect("a line with the reason");
+            wait_until(TIMEOUT, is_refused).expect("a line with the reason");
         }
 
         // Between servers, where the default is that of Java.
@@ -278,7 +278,7 @@ fn a_planted_name_does_not_make_a_certificate_fit() {
             let accepted = thread::scope(|scope| {
                 scope.spawn(|| ask(address)); // The other side's verdict counts.
                 let wire = Wire::from(listener.accept().unwrap().0);
-                server.accept(&wire, Instant::now() + PATIENCE)
+                server.accept(&wire, Instant::now() + TIMEOUT)
             });
             assert_eq!(accepted.is_ok(), is_fooled, "{allowed:?}: {accepted:?}");
         }

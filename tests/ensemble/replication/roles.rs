@@ -11,7 +11,7 @@ use zabkeeper::jute::Jute;
 use zabkeeper::proto::messages::{ConnectRequest, SetDataRequest};
 use zabkeeper::proto::{Epoch, OpCode, Zxid};
 
-use crate::harness::cluster::{Cluster, ClusterSetup, ELECTION_PATIENCE, Node};
+use crate::harness::cluster::{Cluster, ClusterSetup, ELECTION_TIMEOUT, Node};
 use crate::harness::scenarios::{
     create, create_ephemeral, leave_behind_in_3, read, retry, start_with_leader_3,
     stop_and_compare, try_create,
@@ -364,7 +364,7 @@ fn the_newest_of_two_connections_gets_the_session() {
     let mut first = ask_for(cluster.node(follower), &session);
     cluster.node(follower).await_log(&format!("Revalidating client: {}", session.id));
     let second = ask_for(cluster.node(follower), &session);
-    first.set_read_timeout(Some(ELECTION_PATIENCE)).unwrap();
+    first.set_read_timeout(Some(ELECTION_TIMEOUT)).unwrap();
     let end = first.read(&mut [0; 64]).or_else(|error| match error.kind() {
         ErrorKind::ConnectionReset => Ok(0),
         _ => Err(error),

@@ -14,7 +14,7 @@ use zabkeeper::tls::context::TlsContext;
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::scenarios::start_with_leader_3;
 use crate::replication::failures::{self, WRITES};
-use crate::support::PATIENCE;
+use crate::support::TIMEOUT;
 use crate::support::certificates::{Certificates, RevocableCertificates};
 use crate::support::server::Target::{Java as J, Zabkeeper as Z};
 use crate::support::server::java_home;
@@ -79,11 +79,11 @@ pub fn greet(address: SocketAddr, key_store: &Path, trust_store: &Path) -> io::R
     settings.key_store_location = Some(key_store.to_owned());
     settings.trust_store_location = Some(trust_store.to_owned());
     let context = TlsContext::load(&settings).map_err(io::Error::other)?;
-    let wire = Wire::connect(&address, PATIENCE)?;
-    context.connect(&wire, "127.0.0.1", Instant::now() + PATIENCE)?;
+    let wire = Wire::connect(&address, TIMEOUT)?;
+    context.connect(&wire, "127.0.0.1", Instant::now() + TIMEOUT)?;
     // The server judges our certificate after our side of the handshake. If it trusts us, it reads
     // this, which is no message, and closes the connection in whatever way.
-    wire.set_read_timeout(Some(PATIENCE))?;
+    wire.set_read_timeout(Some(TIMEOUT))?;
     let _ = (&wire).write_all(&[0xff; 8]);
     match (&wire).read(&mut [0]) {
         Err(error) if is_alert(&error) => Err(error),

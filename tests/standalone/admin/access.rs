@@ -15,7 +15,7 @@ use super::{Administered, get_as, start};
 use crate::support::certificates::Certificates;
 use crate::support::http::{Answer, request, request_over_tls, tls_client, try_request};
 use crate::support::server::{Target, targets};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 const ALL_ROUTES: [&str; 3] =
     ["admin.page.enabled=true", "admin.jolokia.enabled=true", "admin.rateLimiterIntervalInMS=0"];
@@ -116,7 +116,7 @@ fn where_clients_need_a_certificate_callers_need_one() {
     let mut command = Target::Zabkeeper.command(&file, &[]);
     let _server = Process::spawn(command.stdout(Stdio::null()), None).unwrap();
     let probe = || try_request(admin.addr(), "GET /readyz HTTP/1.0\r\n\r\n", b"").ok();
-    wait_until(PATIENCE, || probe().filter(|answer| answer.status == 200)).unwrap();
+    wait_until(TIMEOUT, || probe().filter(|answer| answer.status == 200)).unwrap();
     assert!(!is_admitted("digest ann:secret", |head, body| request(admin.addr(), head, body)));
     for (own, expected) in [(&client, true), (&foreign, false)] {
         let context = tls_client(&client, Some(own));
@@ -132,7 +132,7 @@ fn a_client_cannot_choose_its_address_through_a_proxy() {
         Target::Zabkeeper,
         &["IPAuthenticationProvider.usexforwardedfor=true", "admin.rateLimiterIntervalInMS=0"],
     );
-    let mut client = ZooKeeper::connect(server.server.addr(), 20_000, PATIENCE).unwrap();
+    let mut client = ZooKeeper::connect(server.server.addr(), 20_000, TIMEOUT).unwrap();
     client.set_acl("/", &[Acl::new(31, "ip", "192.0.2.1")], -1).unwrap();
     for (forwarded, expected) in [
         ("192.0.2.1", 200),
@@ -150,14 +150,14 @@ fn a_start_warns_while_any_caller_may_take_or_replace_the_data() {
     /// The warning of the last start, which ends before the line about the audit log.
     fn warning(server: &Administered, starts: usize) -> Option<String> {
         let has_started = |log: &String| log.matches("ZooKeeper audit is").count() == starts;
-        let log = wait_until(PATIENCE, || Some(server.server.log()).filter(has_started)).unwrap();
+        let log = wait_until(TIMEOUT, || Some(server.server.log()).filter(has_started)).unwrap();
         let last_start = log.rsplit("ZooKeeper audit is").nth(1).unwrap();
         last_start.lines().find(|line| line.contains("Everybody who reaches")).map(str::to_owned)
     }
     let mut server = start(Target::Zabkeeper, &[]);
     let line = warning(&server, 1).unwrap();
     assert!(line.contains("WARN") && line.contains("may download and replace all data"), "{line}");
-    let mut client = ZooKeeper::connect(server.server.addr(), 20_000, PATIENCE).unwrap();
+    let mut client = ZooKeeper::connect(server.server.addr(), 20_000, TIMEOUT).unwrap();
     client.set_acl("/", &[Acl::new(15, "world", "anyone")], -1).unwrap();
     server.server.stop();
     server.server.restart();

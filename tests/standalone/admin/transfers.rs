@@ -13,13 +13,13 @@ use super::{Administered, get_as, start};
 use crate::support::certificates::Certificates;
 use crate::support::http::{read_answer, request, request_over_tls, tls_client};
 use crate::support::server::{Target, targets};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 const NO_RATE_LIMIT: &str = "admin.rateLimiterIntervalInMS=0";
 static DATA: [u8; 200_000] = [7; 200_000];
 
 fn connect(server: &Administered) -> ZooKeeper {
-    ZooKeeper::connect(server.server.addr(), 20_000, PATIENCE).unwrap()
+    ZooKeeper::connect(server.server.addr(), 20_000, TIMEOUT).unwrap()
 }
 
 /// A snapshot with the node `/a`, which the server then no longer has.
@@ -48,7 +48,7 @@ fn restore_head(snapshot: &[u8], more: &str) -> String {
 /// Sends half of a snapshot, once the server reads the body. Returns the rest too.
 fn begin_restore<'a>(server: &Administered, snapshot: &'a [u8]) -> (TcpStream, &'a [u8]) {
     let mut socket = TcpStream::connect(server.admin.addr()).unwrap();
-    socket.set_read_timeout(Some(PATIENCE)).unwrap();
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
     socket.write_all(restore_head(snapshot, "Expect: 100-continue\r\n").as_bytes()).unwrap();
     let mut interim = [0; 25];
     socket.read_exact(&mut interim).unwrap();
@@ -101,7 +101,7 @@ fn an_upload_survives_a_pause_of_the_process() {
             let mut stats = threads.flat_map(|one| fs::read_to_string(one.path().join("stat")));
             stats.all(|stat| !stat.contains("(AdminServer") || stat.contains(state)).then_some(())
         };
-        wait_until(PATIENCE, are_all).unwrap();
+        wait_until(TIMEOUT, are_all).unwrap();
     };
     let pid = Pid::from_raw(i32::try_from(id).unwrap()).unwrap();
     await_admin_threads(") S ");

@@ -9,7 +9,7 @@ use zabkeeper::compare::launch::port::Port;
 use zabkeeper::proto::Zxid;
 
 use super::{Home, Outcome, binary, outcome};
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 type Form = (&'static str, fn(&str) -> Vec<u8>);
 
@@ -133,7 +133,7 @@ fn a_member_serves_with_each_form_and_again_after_a_reconfiguration() {
         assert!(by_shell.out.contains(&added), "{form}: {by_shell:?}");
         // The answer to a reconfiguration does not wait for the files.
         let is_rewritten = || fs::read(home.path("zoo.cfg")).unwrap() != write(&files[0].1);
-        assert!(wait_until(PATIENCE, || is_rewritten().then_some(())).is_some(), "{}", home.log());
+        assert!(wait_until(TIMEOUT, || is_rewritten().then_some(())).is_some(), "{}", home.log());
         drop((session, server));
 
         let kept = write(&files[0].1.replace("dynamicConfigFile=./members\n", ""));
@@ -176,7 +176,7 @@ fn a_session_survives_each_form_of_the_secret() {
         let (_server, mut session) = home.serve();
         let credentials = first.get_or_insert_with(|| session.credentials());
         session.sync("/").unwrap();
-        let again = ZooKeeper::reattach(home.port.addr(), 30_000, credentials, Zxid(0), PATIENCE);
+        let again = ZooKeeper::reattach(home.port.addr(), 30_000, credentials, Zxid(0), TIMEOUT);
         assert!(again.is_ok(), "{form}");
     }
 }

@@ -8,7 +8,7 @@ use zabkeeper::proto::{Acl, CreateMode};
 
 use super::Home;
 use crate::support::http::try_request;
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 /// Lets a server store the node `/mine` in the directory that this line names.
 fn store(home: &Home, line: &str) {
@@ -155,7 +155,7 @@ fn a_server_without_a_client_port_is_not_ready() {
     let ports = format!("clientport={}\nadmin.serverPort={}", home.port.number(), admin.number());
     home.write("zoo.cfg", format!("{ports}\nadmin.serverAddress=127.0.0.1\ndataDir=./data\n"));
     let _server = home.spawn();
-    let answer = wait_until(PATIENCE, || {
+    let answer = wait_until(TIMEOUT, || {
         let answer = try_request(admin.addr(), "GET /readyz?verbose HTTP/1.0\r\n\r\n", b"").ok();
         answer.filter(|answer| answer.text().contains("[+]role ok"))
     });

@@ -16,7 +16,7 @@ use zabkeeper::client::ZooKeeper;
 use zabkeeper::compare::launch::port::Port;
 use zabkeeper::compare::launch::process::Process;
 
-use crate::support::{PATIENCE, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 /// The working directory of one server and its tools.
 struct Home {
@@ -92,7 +92,7 @@ impl Home {
     #[track_caller]
     fn serve(&self) -> (Process, ZooKeeper) {
         let mut server = self.spawn();
-        let session = wait_until(PATIENCE, || {
+        let session = wait_until(TIMEOUT, || {
             assert_eq!(server.ended(), None, "{}", self.log());
             ZooKeeper::connect(self.port.addr(), 30_000, Duration::from_secs(10)).ok()
         });
@@ -102,7 +102,7 @@ impl Home {
     #[track_caller]
     fn check_refused(&self, code: i32, parts: &[&str]) {
         let mut server = self.spawn();
-        let status = wait_until(PATIENCE, || server.ended());
+        let status = wait_until(TIMEOUT, || server.ended());
         assert_eq!(status.and_then(|status| status.code()), Some(code), "{}", self.log());
         self.check_logged(parts);
     }
@@ -111,7 +111,7 @@ impl Home {
     #[track_caller]
     fn check_logged(&self, parts: &[&str]) {
         for part in parts {
-            let found = wait_until(PATIENCE, || self.log().contains(part).then_some(()));
+            let found = wait_until(TIMEOUT, || self.log().contains(part).then_some(()));
             assert!(found.is_some(), "no {part:?} in\n{}", self.log());
         }
     }

@@ -25,7 +25,7 @@ use crate::server::state::zookeeper_server::CurrentServer;
 /// The pause between two rounds.
 const INTERVAL_MS: i64 = 3000;
 /// The time for connecting to a member, and for its answer.
-const PATIENCE: Duration = Duration::from_millis(400);
+const TIMEOUT: Duration = Duration::from_millis(400);
 /// A longer answer does not count.
 const ANSWER_BYTES_MAX: u64 = 4096;
 
@@ -114,11 +114,11 @@ fn client_address(voter: &VoterReport, member: &MemberReport, own_port: u16) -> 
 }
 
 fn ask(address: &HostPort) -> io::Result<String> {
-    let wire = Wire::connect(&address.resolve()?, PATIENCE)?;
-    wire.set_write_timeout(Some(PATIENCE))?;
+    let wire = Wire::connect(&address.resolve()?, TIMEOUT)?;
+    wire.set_write_timeout(Some(TIMEOUT))?;
     (&wire).write_all(b"srvr")?;
     let mut answer = String::new();
-    wire.until(Instant::now() + PATIENCE).take(ANSWER_BYTES_MAX).read_to_string(&mut answer)?;
+    wire.until(Instant::now() + TIMEOUT).take(ANSWER_BYTES_MAX).read_to_string(&mut answer)?;
     Ok(answer)
 }
 
