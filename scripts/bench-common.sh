@@ -12,7 +12,7 @@ die() {
 
 say() { echo "$*" >&2; }
 
-# other_option WORD: shows the help, or refuses an option that the script does not have.
+# other_option ARG: shows the help, or refuses an option that the script does not have.
 other_option() {
     if [[ $1 == -h || $1 == --help ]]; then
         usage
@@ -23,9 +23,9 @@ other_option() {
 }
 
 # parse_options ARG...: sets rows, pairs, duration, parent, markdown, json and only. For an option that is
-# the script's alone own_option ARG... sets own_words to the words that it takes, or fails.
+# the script's alone own_option ARG... sets own_arg_count to the number it takes, or fails.
 parse_options() {
-    local row own_words
+    local row own_arg_count selected=()
     while (($#)); do
         case $1 in
         --rows) rows=${2:?--rows LIST} && rows=${rows//,/ } && shift ;;
@@ -42,7 +42,7 @@ parse_options() {
             ;;
         *)
             own_option "$@" || other_option "$1"
-            shift $((own_words - 1))
+            shift $((own_arg_count - 1))
             ;;
         esac
         shift
@@ -51,8 +51,14 @@ parse_options() {
     [[ $duration =~ ^[0-9]+(\.[0-9]+)?$ ]] || die "--duration: not a number: $duration"
     [[ $only =~ ^(|java|ours|limit)$ ]] || die "--only: java, ours or limit"
     for row in $rows; do
+        case $row in # Aliases.
+        crowd8) row=set8-1000 ;;
+        behind) row=lagging ;;
+        esac
         [[ " ${rows_all[*]} " == *" $row "* ]] || die "unknown row: $row (--list names them)"
+        selected+=("$row")
     done
+    rows=${selected[*]}
     command -v jq >/dev/null || die "jq is needed to read the reports"
 }
 

@@ -9,7 +9,7 @@ Usage: scripts/bench-ensemble-vs-java.sh [OPTION]...
 
   --rows LIST       only these rows, separated by commas (--list names them)
   --pairs N         pairs of runs, Java and zabkeeper in turn (default 3); medians are reported
-  --quick           short runs, few kills and small trees, one pair: a look, not a measurement
+  --quick           short runs, few kills and small trees, one pair: a check, not a measurement
   --duration S      seconds per run (default 10)
   --kills N         how often the leader is killed for each kind and size (default 20)
   --dir DIR         directory for data, removed afterwards (default: below TMPDIR); its disk is
@@ -24,21 +24,21 @@ ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built w
 EOF
 }
 
-rows_all=(start3 get8 mixed8 set8 create8 single kill3 kill5 behind empty)
+rows_all=(start3 get8 mixed8 set8 create8 single kill3 kill5 lagging empty)
 
 root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 rows=${rows_all[*]}
 pairs=3 duration=10 warmup=5 kills=20 markdown='' json='' only='' parent=${TMPDIR:-/tmp}
-behind=500000 million=1000000
+lag_txns=500000 million=1000000
 
 # shellcheck source=scripts/bench-common.sh
 . "$root/scripts/bench-common.sh"
 
-make_quick() { pairs=1 duration=3 warmup=2 kills=3 behind=50000 million=100000; }
+make_quick() { pairs=1 duration=3 warmup=2 kills=3 lag_txns=50000 million=100000; }
 own_option() {
     [[ $1 == --kills ]] || return 1
     kills=${2:?--kills N}
-    own_words=2
+    own_arg_count=2
 }
 parse_options "$@"
 [[ $kills =~ ^[1-9][0-9]*$ ]] || die "--kills: not a number: $kills"
@@ -214,16 +214,16 @@ caught_up() {
 
 measure_catch_up() {
     local kind=$1 follower began
-    wants behind empty || return 0
+    wants lagging empty || return 0
     # No snapshot: what is missing is read from the log.
     start_cluster "$kind" 3 --conf snapCount=100000000 --conf snapshotSizeFactor=1000000
     follower=$(with_role follower)
-    if wants behind; then
+    if wants lagging; then
         zk_cluster stop "$follower" >/dev/null
-        run_bench set --count "$behind" --servers "$(others "$follower")"
+        run_bench set --count "$lag_txns" --servers "$(others "$follower")"
         began=$EPOCHREALTIME
         zk_cluster start "$follower" --wait 0 >/dev/null
-        record behind "follower $behind txns behind" s less "$kind" "$(caught_up "$began" "$follower")"
+        record lagging "follower $lag_txns txns behind" s less "$kind" "$(caught_up "$began" "$follower")"
     fi
     if wants empty; then
         say "  filling with $million nodes"

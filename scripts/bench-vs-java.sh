@@ -9,7 +9,7 @@ Usage: scripts/bench-vs-java.sh [OPTION]...
 
   --rows LIST       only these rows, separated by commas (--list names them)
   --pairs N         pairs of runs, Java and zabkeeper in turn (default 3); medians are reported
-  --quick           short runs and small trees, one pair: a look, not a measurement
+  --quick           short runs and small trees, one pair: a check, not a measurement
   --duration S      seconds per run (default 10)
   --dir DIR         directory for data, removed afterwards (default: below TMPDIR); its disk is
                     what is measured
@@ -29,7 +29,7 @@ ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built w
 EOF
 }
 
-rows_all=(get8 get1 mixed8 set8 set32 crowd8 create8 create32 single set-half connect children watch
+rows_all=(get8 get1 mixed8 set8 set32 set8-1000 create8 create32 single set-half connect children watch
     idle-rss idle-sessions reconnect start-empty start-log start-snapshot rss-million snapshot-stall
     tls-get8 tls-set8 tls-connect tls-idle tls-unfinished browse)
 
@@ -50,7 +50,7 @@ make_quick() {
     stall_seconds=15 tls_idle_sessions=500 unfinished=200 browse_runs=1
 }
 own_option() {
-    own_words=2
+    own_arg_count=2
     case $1 in
     --nodes) million=${2:?--nodes N} ;;
     --tls-key) tls_key=${2:?--tls-key KIND} ;;
@@ -234,7 +234,7 @@ record_stall() {
 half_rate=''
 measure_load() {
     local kind=$1 dir=$work/load
-    wants get8 get1 mixed8 set8 set32 crowd8 create8 create32 single set-half connect children watch ||
+    wants get8 get1 mixed8 set8 set32 set8-1000 create8 create32 single set-half connect children watch ||
         return 0
     start_server "$kind" "$dir" 1g
     first_read "$dir"
@@ -263,7 +263,7 @@ measure_load() {
             "$(figure .server.cpu_us_per_op)"
     fi
     load_row set32 "$kind" bench set --window 32 "${timing[@]}"
-    load_row crowd8 "$kind" bench set --sessions 1000 "${timing[@]}"
+    load_row set8-1000 "$kind" bench set --sessions 1000 "${timing[@]}"
     if wants single; then
         bench get --sessions 1 --window 1 "${timing[@]}"
         record single 'getData p50' us less "$kind" "$(figure .latency_us.p50)"
@@ -333,11 +333,11 @@ measure_million() {
         rm -rf "$dir"
         return 0
     fi
-    # A server snapshots what it has read from log files, before or behind the first answer.
+    # A server snapshots what it has read from log files, before or after the first answer.
     wait_for_snapshot "$dir" || say "  no snapshot after the start: start-snapshot reads the log"
     stop_server
 
-    # A Java server with room takes it: 1 GiB is too little for this tree, this is just enough.
+    # A Java server with enough heap takes it: 1 GiB is too little for this tree, this is just enough.
     if wants rss-million; then
         start_server "$kind" "$dir" $((1500 * millions))m snapCount=100000000
         first_read "$dir"

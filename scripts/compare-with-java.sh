@@ -24,7 +24,7 @@ Usage: scripts/compare-with-java.sh [OPTION]...
   --bench-rows LIST rows of scripts/bench-vs-java.sh, "all" for all of them (default: those that
                     take seconds)
   --bench FILE      show these figures, which scripts/bench-vs-java.sh --json has written
-  --quick           a look: 100 sequences of 100 requests, no controls, a short benchmark
+  --quick           a smoke test: 100 sequences of 100 requests, no controls, a short benchmark
   --json FILE       where the result goes (default: target/compare-with-java/compare.json)
   --html FILE       where the page goes (default: target/compare-with-java/compare.html)
   --left SIDE       compare other servers: java[:HOME], zabkeeper[:BINARY] or HOST:PORT of an empty
@@ -193,7 +193,7 @@ elif is_started "$left" && is_started "$right"; then
     say "data directories"
     directions=()
     [[ -z $quick ]] || directions=(--direction left-right --direction right-left)
-    # Not as a verb behind the options: they are those of data-dirs.
+    # Not as a verb after the options: they are those of data-dirs.
     data_dirs=(data-dirs "${directions[@]}" --seed "$seed" --histories "$histories" --jobs "$jobs")
     compare "$out/data-dirs.json" "${data_dirs[@]}"
 else

@@ -9,7 +9,7 @@ usage() {
 Usage: scripts/profile.sh [OPTION]...
 
   --rows LIST      only these workloads, separated by commas (--list names them)
-  --duration S     seconds for each of the four looks at a workload (default 5)
+  --duration S     seconds for each of the four measurements of a workload (default 5)
   --functions N    length of the table of functions (default 25)
   --dir DIR        directory for data, removed afterwards (default: below TMPDIR)
   --install        on a Debian-like machine, install what is missing (perf, strace)
@@ -29,7 +29,7 @@ rows_all=(get8 get1 set8 create8 mixed8 watch set8x3 create8x3 set8x5)
 root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 rows=${rows_all[*]}
 duration=5 functions=25 parent=${TMPDIR:-/tmp} install=''
-# Seconds of load before the first look.
+# Seconds of load before the first measurement.
 warmup=3
 
 # shellcheck source=scripts/bench-common.sh
@@ -177,9 +177,9 @@ operations() {
     echo "$sum"
 }
 
-# look COMMAND...: runs it, and sets done_ops to the number of operations meanwhile. Fails if the
+# sample COMMAND...: runs it, sets done_ops to the number of operations meanwhile. Fails if the
 # command does.
-look() {
+sample() {
     local before
     before=$(operations)
     "$@" || return 1
@@ -193,7 +193,7 @@ count() {
     local attempt begin
     for attempt in 1 2 3; do
         begin=$EPOCHREALTIME
-        if look attach "$1" "$2"; then
+        if sample attach "$1" "$2"; then
             done_ops=$(awk -v ops="$done_ops" -v from="$begin" -v to="$EPOCHREALTIME" -v seconds="$2" \
                 'BEGIN { printf "%d", ops * seconds / (to - from) }')
             return 0
@@ -204,12 +204,12 @@ count() {
 }
 
 attach() {
-    # The thread that has just answered our question ends within a second.
+    # The thread that has just answered our query ends within a second.
     sleep 1.3
     perf stat -x '|' -e "$1" -p "$(comma_pids)" -o "$work/stat" -- sleep "$2" >/dev/null 2>"$work/perf.log"
 }
 
-# ---------------------------------------------------------------- the looks
+# --------------------------------------------------------- the measurements
 
 # A line per thread: its id, stage, ns on a core, ticks in user and in kernel mode, sleeps,
 # preemptions.
@@ -247,7 +247,7 @@ stage_of='function stage_of(name) {
 # Prints the CPU time by stage, and sets cpu_us to that of an operation.
 cpu_by_stage() {
     threads >"$work/before"
-    look sleep "$duration"
+    sample sleep "$duration"
     threads >"$work/after"
     awk -F '\t' -v ops="$done_ops" "$stage_of"'
         FILENAME ~ /before$/ { for (i = 3; i <= 7; i++) old[$1, i] = $i; next }
@@ -345,7 +345,7 @@ count_events_with_strace() {
     type -P strace >/dev/null || return 0
     local attach=() pid
     for pid in $pids; do attach+=(-p "$pid"); done
-    look timeout --signal INT "$duration" strace -q -f -c -o "$work/strace" "${attach[@]}" || true
+    sample timeout --signal INT "$duration" strace -q -f -c -o "$work/strace" "${attach[@]}" || true
     printf '\nsystem calls (strace slows the server down, so its batches differ):\n'
     awk -v ops="$done_ops" '$1 ~ /^[0-9.]+$/ && $4 / ops >= 0.0005 {
         printf "  %-16s %.3f\n", $NF, $4 / ops }' "$work/strace"

@@ -68,7 +68,7 @@ numbers() {
 command=${1:-}
 [ "$#" -gt 0 ] && shift
 dir="${TMPDIR:-/tmp}/zabkeeper-cluster-$(id -u)"
-ids='' new_role='' voters='' observers='' java='' ours='' tick=2000 groups='' patience=60
+ids='' new_role='' voters='' observers='' java='' ours='' tick=2000 groups='' wait_seconds=60
 is_fresh='' follows='' are_members='' extra=()
 while [ "$#" -gt 0 ]; do
   case "$1" in
@@ -80,7 +80,7 @@ while [ "$#" -gt 0 ]; do
     --tick) tick="${2:?--tick MS}" && shift ;;
     --conf) extra+=("${2:?--conf LINE}") && shift ;;
     --groups) groups="${2:?--groups IDS/IDS}" && shift ;;
-    --wait) patience="${2:?--wait S}" && shift ;;
+    --wait) wait_seconds="${2:?--wait S}" && shift ;;
     --fresh) is_fresh=1 ;;
     -f) follows=1 ;;
     -h | --help) usage && exit ;;
@@ -93,7 +93,7 @@ done
 [[ ${voters:-1} =~ ^[1-9][0-9]?$ ]] || die "-n: not a number of nodes: $voters"
 [[ ${observers:-0} =~ ^[0-9]{1,2}$ ]] || die "--observers: not a number of nodes: $observers"
 [[ $tick =~ ^[1-9][0-9]*$ ]] || die "--tick: not a number: $tick"
-[[ $patience =~ ^[0-9]+$ ]] || die "--wait: not a number of seconds: $patience"
+[[ $wait_seconds =~ ^[0-9]+$ ]] || die "--wait: not a number of seconds: $wait_seconds"
 case "$dir" in
   /*) ;;
   *) dir="$PWD/$dir" ;;
@@ -254,8 +254,8 @@ settle() {
 
 # Waits until these nodes serve, with are_members=1 in the roles of the table; says which do not.
 await() { # ID...
-  local deadline=$((SECONDS + patience)) id left=("$@") still
-  [ "$patience" -gt 0 ] || return 0
+  local deadline=$((SECONDS + wait_seconds)) id left=("$@") still
+  [ "$wait_seconds" -gt 0 ] || return 0
   while :; do
     still=()
     for id in "${left[@]}"; do
@@ -272,7 +272,7 @@ await() { # ID...
     left=(${still[@]+"${still[@]}"})
     [ "${#left[@]}" -eq 0 ] && return 0
     if [ "$SECONDS" -ge "$deadline" ]; then
-      echo "zkCluster.sh: not serving after $patience s: ${left[*]}" >&2
+      echo "zkCluster.sh: not serving after $wait_seconds s: ${left[*]}" >&2
       return 1
     fi
     sleep 0.05
@@ -404,7 +404,7 @@ clients() { # IDS
 # Changes the members. Asks again while servers catch up, or when nobody answers: doing the same
 # twice changes nothing more.
 change() { # IDS-THAT-LEAVE OPTION...
-  local deadline=$((SECONDS + patience)) answer servers
+  local deadline=$((SECONDS + wait_seconds)) answer servers
   servers="$(clients "$1")"
   shift
   until answer="$("$ZABKEEPER_BIN" reconfig "$servers" -authFile "$dir/super" "$@" 2>&1)"; do
@@ -557,7 +557,7 @@ case "$command" in
     done
     # shellcheck disable=SC2086 # One word an id.
     await $chosen || exit 1
-    [ "$patience" -eq 0 ] || [ -n "${ids// /}" ] || show_status
+    [ "$wait_seconds" -eq 0 ] || [ -n "${ids// /}" ] || show_status
     ;;
   stop) require_cluster && each end ;;
   restart)

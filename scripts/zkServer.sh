@@ -88,7 +88,7 @@ warn_if_low() { # NAME VALUE PER_CONNECTION CONNECTIONS
     '' | *[!0-9]*) return 0 ;; # "max", "unlimited", not there.
   esac
   if [ "$2" -lt $(((goal + reserve) * $3)) ]; then
-    echo "Note: $1 is $2: room for about $(($2 / $3)) $4." >&2
+    echo "Note: $1 is $2: enough for about $(($2 / $3)) $4." >&2
   fi
 }
 
@@ -229,7 +229,7 @@ client_address_of_server_line() { # MYID FILE
   cfg_value "server.[+]?0*$1" "$2" 2>/dev/null | sed -n -E 's/.*;[[:space:]]*([^;[:space:]]+)$/\1/p'
 }
 
-# The server's own key and trust stores, and what it speaks, as settings of a client. What
+# The server's own key and trust stores, and its protocols, as settings of a client. What
 # CLIENT_JVMFLAGS says wins.
 client_tls_flags() {
   local key value apostrophe="'\"'\"'"

@@ -63,7 +63,7 @@ macro_rules! program {
     };
 }
 
-/// A frame of a client behind its length: header and body.
+/// A frame of a client after its length: header and body.
 pub fn packet(data: &[u8]) {
     let mut input = Input::new(data, Limits::default());
     let Ok(header) = RequestHeader::decode(&mut input) else { return };
@@ -111,7 +111,7 @@ fn header_type(entry: &[u8]) -> i32 {
 }
 
 /// A log file. The first byte says whether the checksums are put right first, for a wrong one hides
-/// everything behind it.
+/// everything after it.
 pub fn txn_log(data: &[u8]) {
     let Some((mode, file)) = data.split_first() else { return };
     let mut file = file.to_vec();
@@ -210,7 +210,7 @@ fn check_tree(tree: &DataTree) {
     assert_eq!(again.ephemerals_count(), tree.ephemerals_count());
 }
 
-/// Transactions, each behind its length, applied to a fresh tree: applying is total, whatever a
+/// Transactions, each after its length, applied to a fresh tree: applying is total, whatever a
 /// log or a leader says.
 pub fn apply(data: &[u8]) {
     let mut tree = DataTree::new(TreeOptions::default());
@@ -302,7 +302,7 @@ pub fn jaas(data: &[u8]) {
     }
 }
 
-/// The other side's tokens of an exchange with DIGEST-MD5, each behind a byte with its length in
+/// The other side's tokens of an exchange with DIGEST-MD5, each after a byte with its length in
 /// 16s. Nobody who does not know the password gets in.
 pub fn digest_md5(data: &[u8]) {
     let users = Arc::new([("bob".to_owned(), Password::new("secret"))].into());
@@ -311,15 +311,15 @@ pub fn digest_md5(data: &[u8]) {
     let mut client = DigestMd5Client::new(user, password, CLIENT_DOMAIN.uri, "nonce".to_owned());
     let _ = (server.evaluate(b""), client.evaluate(b"")); // They begin.
     let mut rest = data;
-    while let Some((length, behind)) = rest.split_first() {
-        let (token, behind) = behind.split_at((usize::from(*length) * 16).min(behind.len()));
+    while let Some((length, after)) = rest.split_first() {
+        let (token, after) = after.split_at((usize::from(*length) * 16).min(after.len()));
         if let Ok(step) = server.evaluate(token) {
             assert!(step.authorized.is_none_or(|names| names.authentication_id == "bob"));
         }
         if let Ok(Some(response)) = client.evaluate(token) {
             assert!(response.len() < 8 * token.len() + 1024);
         }
-        rest = behind;
+        rest = after;
     }
 }
 
@@ -381,7 +381,7 @@ pub fn quorum_auth(data: &[u8]) {
     } else {
         auth.accept(&wire, &membership.load(), TIMEOUT)
     };
-    assert!(result.is_err(), "a stranger has authenticated");
+    assert!(result.is_err(), "a peer without credentials has authenticated");
     let _ = other.reset(); // Leaves no port behind.
 }
 

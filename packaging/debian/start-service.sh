@@ -35,6 +35,6 @@ done
 set -f # "4lw.commands.whitelist=*" is no pattern for files.
 # The log is opened as the server's user. systemd would do it as root, and follow a link that the server has
 # put there.
-# shellcheck disable=SC2086 # Words on purpose.
+# shellcheck disable=SC2086 # Word splitting is intended.
 exec /usr/bin/zabkeeper server "$ZOOCFG" "-Dzookeeper.log.dir=$ZOO_LOG_DIR" \
   "-Dzookeeper.root.logger=$ZOO_LOG4J_PROP" $unit_options $JAVA_OPTS >>"$ZOO_LOG_DIR/zookeeper.log"

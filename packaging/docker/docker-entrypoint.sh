@@ -79,7 +79,7 @@ put() { # KEY VALUE
   lines[n]="$1=$2"
 }
 
-# Bitnami's variables say yes and no. This makes each true, false or empty. To take another word for no would
+# Bitnami's variables say yes and no. This makes each true, false or empty. To take another value for no would
 # leave a server without its TLS or logins.
 read_switches() {
   local variable value pattern=$'^[[:space:]"\']*([[:alnum:]]*)[[:space:]"\']*$'
@@ -106,7 +106,7 @@ read_switches() {
 put_servers() {
   local port="${ZOO_PORT_NUMBER:-2181}" word server members=() n=0
   for word in ${ZOO_SERVERS:-}; do
-    # shellcheck disable=SC2206 # Words on purpose.
+    # shellcheck disable=SC2206 # Word splitting is intended.
     case "$word" in
       *=* | '#'*) lines+=("$word") n=$((n + 1)) ;;
       *) members+=(${word//[;,]/ }) ;;
@@ -188,7 +188,7 @@ put_settings() {
     key="${variable#ZOO_CFG_}"
     if [ "$key" != EXTRA ]; then put "${key//_/.}" "${!variable}"; fi
   done
-  # shellcheck disable=SC2086 # Words on purpose.
+  # shellcheck disable=SC2086 # Word splitting is intended.
   printf '%s\n' "${lines[@]}" ${ZOO_CFG_EXTRA:-}
 }
 

@@ -9,7 +9,7 @@ use super::security_args::SecurityArgs;
 
 /// Load generator for any ZooKeeper server.
 ///
-/// The default is a closed loop: every session keeps --window requests under way. --rate makes an
+/// The default is a closed loop: every session keeps --window requests in flight. --rate makes an
 /// open loop: requests start on a fixed schedule, and a latency counts from the scheduled moment,
 /// so a stalled server cannot hide the requests that it kept from being sent.
 #[derive(Debug, Parser)]
@@ -68,7 +68,7 @@ pub struct LoadArgs {
     /// Sessions, each with its own connection.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub sessions: u32,
-    /// Requests under way per session. With --rate an upper limit; 0 means none.
+    /// Requests in flight per session. With --rate an upper limit; 0 means none.
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u32).range(0..=100_000))]
     pub window: u32,
     /// Open loop: requests per second over all sessions.
@@ -162,7 +162,7 @@ pub enum WatchMode {
 #[derive(Debug, Clone, Args)]
 pub struct WatchArgs {
     /// Kind of watches. With one-shot watches the next set waits until all are set again; with
-    /// persistent ones --window sets are under way.
+    /// persistent ones --window sets are in flight.
     #[arg(long, value_enum, default_value_t = WatchMode::OneShot)]
     pub mode: WatchMode,
     /// Common options.
@@ -282,7 +282,7 @@ pub struct OutageArgs {
     /// Servers, host:port, separated by commas; a session whose server fails moves to the next one.
     #[arg(long)]
     pub servers: String,
-    /// Writing sessions, each with one request under way.
+    /// Writing sessions, each with one request in flight.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub sessions: u32,
     /// Process to kill (SIGKILL). Without it the report has the longest silence of the whole run.
@@ -313,7 +313,7 @@ pub struct OutageArgs {
 }
 
 impl BenchArgs {
-    /// Parses the arguments behind `zabkeeper bench`.
+    /// Parses the arguments after `zabkeeper bench`.
     pub fn parse_from_bench(
         args: impl Iterator<Item = OsString>,
     ) -> Result<BenchArgs, clap::Error> {

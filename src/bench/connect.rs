@@ -25,13 +25,13 @@ pub struct ConnectWorker {
     /// The servers.
     pub servers: Vec<Endpoint>,
     /// The number of concurrent sessions.
-    pub places: usize,
+    pub slots: usize,
     /// The timeout to request.
     pub session_timeout_ms: i32,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Stage {
+enum ConnectPhase {
     /// The connect request was sent, or waits for the connection.
     Opening,
     /// The exchange of SASL goes on.
@@ -42,10 +42,10 @@ enum Stage {
     Closed,
 }
 
-struct Place {
+struct ConnectAttempt {
     link: Link,
     sasl: Option<SaslExchange>,
-    stage: Stage,
+    phase: ConnectPhase,
     began: u64,
     opened: u64,
 }
@@ -65,45 +65,45 @@ impl ConnectWorker {
         let mut poller = Poller::new()?;
         let mut scratch = Scratch::default();
         let mut servers = self.servers.iter().cycle();
-        let mut places: Vec<Option<Place>> = Vec::new();
-        places.resize_with(self.places, || None);
+        let mut slots: Vec<Option<ConnectAttempt>> = Vec::new();
+        slots.resize_with(self.slots, || None);
         let mut last_answer = control.measure_from;
-        let mut next_look = 0;
+        let mut next_check = 0;
         loop {
-            cpu.look(control, outcome);
+            cpu.poll(control, outcome);
             let now = control.now();
             let is_draining = now >= control.measure_until || control.is_used_up();
             let deadline = control.measure_until.saturating_add(DRAIN_NANOS);
-            if is_draining && (places.iter().all(Option::is_none) || now >= deadline) {
-                outcome.unanswered += places.iter().flatten().count() as u64;
+            if is_draining && (slots.iter().all(Option::is_none) || now >= deadline) {
+                outcome.unanswered += slots.iter().flatten().count() as u64;
                 return Ok(());
             }
-            if now >= next_look {
-                next_look = now + SLEEP_NANOS_MAX;
-                for (index, place) in places.iter_mut().enumerate() {
-                    if place.as_ref().is_some_and(|p| now.saturating_sub(p.began) > STUCK_NANOS) {
+            if now >= next_check {
+                next_check = now + SLEEP_NANOS_MAX;
+                for (index, slot) in slots.iter_mut().enumerate() {
+                    if slot.as_ref().is_some_and(|p| now.saturating_sub(p.began) > STUCK_NANOS) {
                         outcome.unanswered += 1;
-                        *place = None;
+                        *slot = None;
                     }
-                    if place.is_none() && !is_draining && control.take(1) == 1 {
-                        *place = self.begin(control, &poller, index, &mut servers, outcome);
+                    if slot.is_none() && !is_draining && control.take(1) == 1 {
+                        *slot = self.begin(control, &poller, index, &mut servers, outcome);
                     }
                 }
             }
             for ready in poller.wait(SLEEP_NANOS_MAX)? {
-                let Some(slot) = places.get_mut(ready.index) else { continue };
-                let Some(place) = slot.as_mut() else { continue };
+                let Some(slot) = slots.get_mut(ready.index) else { continue };
+                let Some(attempt) = slot.as_mut() else { continue };
                 if ready.write {
-                    let sent = place.link.flush();
+                    let sent = attempt.link.flush();
                     // The next wake-up sends the rest.
                     if matches!(sent, Ok(true)) {
-                        poller.modify(place.link.stream(), ready.index, false)?;
+                        poller.modify(attempt.link.stream(), ready.index, false)?;
                     }
                 }
                 if !ready.read {
                     continue;
                 }
-                if place.advance(control, &mut scratch, outcome, &mut last_answer) {
+                if attempt.advance(control, &mut scratch, outcome, &mut last_answer) {
                     // Closing the socket removes it from the set.
                     *slot = None;
                     if control.now() < control.measure_until && control.take(1) == 1 {
@@ -121,7 +121,7 @@ impl ConnectWorker {
         index: usize,
         servers: &mut impl Iterator<Item = &'a Endpoint>,
         outcome: &mut Outcome,
-    ) -> Option<Place> {
+    ) -> Option<ConnectAttempt> {
         let began = control.now();
         let server = servers.next()?;
         let sasl = match SaslExchange::new(server) {
@@ -140,7 +140,7 @@ impl ConnectWorker {
             Ok(link)
         });
         match result {
-            Ok(link) => Some(Place { link, sasl, stage: Stage::Opening, began, opened: 0 }),
+            Ok(link) => Some(ConnectAttempt { link, sasl, phase: ConnectPhase::Opening, began, opened: 0 }),
             Err(error) => {
                 outcome.lost(&error);
                 None
@@ -149,7 +149,7 @@ impl ConnectWorker {
     }
 }
 
-impl Place {
+impl ConnectAttempt {
     /// Handles the server's answer. Returns true when the slot is free again.
     fn advance(
         &mut self,
@@ -162,8 +162,8 @@ impl Place {
         let mut frames: Vec<Vec<u8>> = Vec::new();
         let received = self.link.receive(scratch, |frame| frames.push(frame.to_vec()));
         for frame in frames {
-            match self.stage {
-                Stage::Opening => {
+            match self.phase {
+                ConnectPhase::Opening => {
                     match ConnectResponse::decode(&mut Input::unbounded(&frame)) {
                         Ok(response) if response.session_id != SessionId(0) => {}
                         Ok(_) => {
@@ -181,7 +181,7 @@ impl Place {
                         return true;
                     }
                 }
-                Stage::Authenticating => {
+                ConnectPhase::Authenticating => {
                     let answered = match &mut self.sasl {
                         Some(sasl) => sasl.answer(&frame),
                         None => Ok(None),
@@ -191,21 +191,21 @@ impl Place {
                         return true;
                     }
                 }
-                Stage::Closing => {
-                    self.stage = Stage::Closed;
+                ConnectPhase::Closing => {
+                    self.phase = ConnectPhase::Closed;
                     match reply_xid_and_err(&frame) {
                         Some((1, 0)) => {}
                         Some((1, err)) => outcome.error(err),
-                        other => outcome.lost(&format!("answer out of turn: {other:?}")),
+                        other => outcome.lost(&format!("answer out of order: {other:?}")),
                     }
                     self.count(now, control, outcome, last_answer);
                 }
-                Stage::Closed => {}
+                ConnectPhase::Closed => {}
             }
         }
-        match (received, self.stage) {
+        match (received, self.phase) {
             (Ok(Received::Open), _) => false,
-            (_, Stage::Closed) => true,
+            (_, ConnectPhase::Closed) => true,
             (Ok(Received::Closed), _) => {
                 outcome.lost(&"closed by the server");
                 true
@@ -225,11 +225,11 @@ impl Place {
     ) -> Result<(), ClientError> {
         let request = match request? {
             Some(request) => {
-                self.stage = Stage::Authenticating;
+                self.phase = ConnectPhase::Authenticating;
                 request
             }
             None => {
-                self.stage = Stage::Closing;
+                self.phase = ConnectPhase::Closing;
                 self.opened = now;
                 request_frame(1, OpCode::CloseSession.as_i32(), &[])
             }

@@ -26,7 +26,7 @@ pub struct Control {
 
 /// The observations of a run.
 #[derive(Debug, Clone, Default)]
-pub struct Watching {
+pub struct Monitoring {
     /// Whether to print a line every second.
     pub live: bool,
     /// The processes to sample.
@@ -92,7 +92,7 @@ impl Control {
     }
 
     /// Runs each worker on its own thread, and watches them until they end.
-    pub fn run<W>(&self, workers: Vec<W>, watching: Watching) -> anyhow::Result<Measured>
+    pub fn run<W>(&self, workers: Vec<W>, monitoring: Monitoring) -> anyhow::Result<Measured>
     where
         W: FnOnce(&Control) -> Outcome + Send,
     {
@@ -102,7 +102,7 @@ impl Control {
                 let thread = thread::Builder::new().name("bench".to_owned());
                 threads.push(thread.spawn_scoped(scope, move || worker(self))?);
             }
-            let sample = || Usage::of_all(&watching.pids);
+            let sample = || Usage::of_all(&monitoring.pids);
             let mut before = None;
             let mut after = None;
             let (mut next_line, mut answered) = (1_000_000_000, 0);
@@ -114,7 +114,7 @@ impl Control {
                 if after.is_none() && now >= self.measure_until {
                     after = sample()?;
                 }
-                if watching.live && now >= next_line {
+                if monitoring.live && now >= next_line {
                     let total = self.progress.load(Ordering::Relaxed);
                     let phase = if now < self.measure_from { " warm-up" } else { "" };
                     // The run goes on if standard error is closed.
@@ -127,7 +127,7 @@ impl Control {
                     answered = total;
                     next_line += 1_000_000_000;
                 }
-                thread::sleep(Duration::from_nanos(self.next_look(now, next_line)));
+                thread::sleep(Duration::from_nanos(self.next_check(now, next_line)));
             }
             let after = match after {
                 Some(after) => Some(after),
@@ -150,7 +150,7 @@ impl Control {
 
     /// The time that the watching thread may sleep: until the next boundary, but not so long that
     /// it notices the end of a run late.
-    fn next_look(&self, now: u64, next_line: u64) -> u64 {
+    fn next_check(&self, now: u64, next_line: u64) -> u64 {
         [self.measure_from, self.measure_until, next_line]
             .into_iter()
             .filter(|border| *border > now)
@@ -183,8 +183,8 @@ mod tests {
             }
             Outcome { completed: 4, ..Outcome::default() }
         };
-        let watching = Watching { live: false, pids: vec![std::process::id()] };
-        let measured = control.run(vec![worker, worker], watching).unwrap();
+        let monitoring = Monitoring { live: false, pids: vec![std::process::id()] };
+        let measured = control.run(vec![worker, worker], monitoring).unwrap();
         assert_eq!(measured.outcome.completed, 8);
         assert!((measured.seconds - 0.01).abs() < 1e-9);
         assert!(measured.usage.is_some());

@@ -50,7 +50,7 @@ struct Answers {
 }
 
 /// One connection.
-struct Conversation {
+struct EchoConnection {
     stream: Arc<TcpStream>,
     received: Vec<u8>,
     replies: Vec<u8>,
@@ -112,8 +112,8 @@ fn spawn(name: &str, body: impl FnOnce() + Send + 'static) -> io::Result<JoinHan
 
 fn serve(stream: TcpStream, answers: &Answers, sync: Option<&Sender<Batch>>) -> io::Result<()> {
     let mut chunk = vec![0; CHUNK_BYTES];
-    let mut conversation = Conversation::new(stream)?;
-    while conversation.go_on(&mut chunk, answers, sync)? {}
+    let mut connection = EchoConnection::new(stream)?;
+    while connection.go_on(&mut chunk, answers, sync)? {}
     Ok(())
 }
 
@@ -128,33 +128,33 @@ fn serve_all(
     poller.add(listener, 0, false)?;
     let mut chunk = vec![0; CHUNK_BYTES];
     // By the number in the set, minus one. Those of ended connections stay empty.
-    let mut conversations: Vec<Option<Conversation>> = Vec::new();
+    let mut connections: Vec<Option<EchoConnection>> = Vec::new();
     while !stopping.load(Ordering::Relaxed) {
         for ready in poller.wait(SLEEP_NANOS_MAX)? {
-            let Some(place) = ready.index.checked_sub(1) else {
+            let Some(slot) = ready.index.checked_sub(1) else {
                 let (stream, _) = listener.accept()?;
-                conversations.push(Some(Conversation::new(stream)?));
-                if let Some(Some(conversation)) = conversations.last() {
-                    poller.add(&conversation.stream, conversations.len(), false)?;
+                connections.push(Some(EchoConnection::new(stream)?));
+                if let Some(Some(connection)) = connections.last() {
+                    poller.add(&connection.stream, connections.len(), false)?;
                 }
                 continue;
             };
-            let Some(place) = conversations.get_mut(place) else { continue };
-            let Some(conversation) = place else { continue };
-            if !conversation.go_on(&mut chunk, answers, sync).unwrap_or(false) {
-                poller.remove(&conversation.stream);
-                *place = None;
+            let Some(slot) = connections.get_mut(slot) else { continue };
+            let Some(connection) = slot else { continue };
+            if !connection.go_on(&mut chunk, answers, sync).unwrap_or(false) {
+                poller.remove(&connection.stream);
+                *slot = None;
             }
         }
     }
     Ok(())
 }
 
-impl Conversation {
-    fn new(stream: TcpStream) -> io::Result<Conversation> {
+impl EchoConnection {
+    fn new(stream: TcpStream) -> io::Result<EchoConnection> {
         stream.set_nodelay(true)?;
         let (received, replies) = (Vec::new(), Vec::new());
-        Ok(Conversation { stream: Arc::new(stream), received, replies, has_session: false })
+        Ok(EchoConnection { stream: Arc::new(stream), received, replies, has_session: false })
     }
 
     /// Reads once, and answers. Returns false at the end.
@@ -164,7 +164,7 @@ impl Conversation {
         answers: &Answers,
         sync: Option<&Sender<Batch>>,
     ) -> io::Result<bool> {
-        let Conversation { stream, received, replies, has_session } = self;
+        let EchoConnection { stream, received, replies, has_session } = self;
         let count = (&**stream).read(chunk)?;
         if count == 0 {
             return Ok(false);
@@ -231,12 +231,12 @@ impl Answers {
     ) -> io::Result<(usize, bool)> {
         let mut rest = received;
         let mut closes = false;
-        while let Some((prefix, behind)) = rest.split_first_chunk::<4>() {
+        while let Some((prefix, after)) = rest.split_first_chunk::<4>() {
             let length = usize::try_from(i32::from_be_bytes(*prefix)).unwrap_or(usize::MAX);
             if length > FRAME_BYTES_MAX {
                 return Err(io::ErrorKind::InvalidData.into());
             }
-            let Some((frame, next)) = behind.split_at_checked(length) else { break };
+            let Some((frame, next)) = after.split_at_checked(length) else { break };
             rest = next;
             let mut input = Input::unbounded(frame);
             let start = replies.len();

@@ -23,9 +23,9 @@ pub struct IdleWorker {
     pub interval: u64,
 }
 
-struct Idler {
+struct IdleSession {
     link: Link,
-    /// The scheduled times of the pings under way.
+    /// The scheduled times of the pings in flight.
     pinged: VecDeque<u64>,
     is_lost: bool,
 }
@@ -34,24 +34,24 @@ impl IdleWorker {
     /// Runs until the end of the measured time, then closes the sessions.
     pub fn run(self, control: &Control) -> Outcome {
         let mut outcome = Outcome::default();
-        let idlers = self.sessions.into_iter().map(|session| Idler {
+        let idle_sessions = self.sessions.into_iter().map(|session| IdleSession {
             link: session.link,
             pinged: VecDeque::new(),
             is_lost: false,
         });
-        let mut idlers: Vec<Idler> = idlers.collect();
-        if let Err(error) = drive(&mut idlers, self.interval, control, &mut outcome) {
+        let mut idle_sessions: Vec<IdleSession> = idle_sessions.collect();
+        if let Err(error) = drive(&mut idle_sessions, self.interval, control, &mut outcome) {
             outcome.lost(&error);
         }
-        outcome.unanswered += idlers.iter().map(|idler| idler.pinged.len() as u64).sum::<u64>();
-        let open = idlers.into_iter().filter(|idler| !idler.is_lost);
-        close_sessions(open.map(|idler| idler.link));
+        outcome.unanswered += idle_sessions.iter().map(|idle_session| idle_session.pinged.len() as u64).sum::<u64>();
+        let open = idle_sessions.into_iter().filter(|idle_session| !idle_session.is_lost);
+        close_sessions(open.map(|idle_session| idle_session.link));
         outcome
     }
 }
 
 fn drive(
-    idlers: &mut [Idler],
+    idle_sessions: &mut [IdleSession],
     interval: u64,
     control: &Control,
     outcome: &mut Outcome,
@@ -59,49 +59,49 @@ fn drive(
     let mut cpu = CpuMeter::default();
     let mut poller = Poller::new()?;
     let mut scratch = Scratch::default();
-    for (index, idler) in idlers.iter().enumerate() {
-        idler.link.stream().set_nonblocking(true)?;
-        poller.add(idler.link.stream(), index, false)?;
+    for (index, idle_session) in idle_sessions.iter().enumerate() {
+        idle_session.link.stream().set_nonblocking(true)?;
+        poller.add(idle_session.link.stream(), index, false)?;
     }
     let ping = request_frame(PING_XID, OpCode::Ping.as_i32(), &[]);
     // Spread the pings of all sessions evenly over the interval.
-    let step = interval as f64 / idlers.len().max(1) as f64;
+    let step = interval as f64 / idle_sessions.len().max(1) as f64;
     let mut sent = 0u64;
     let mut last_answer = control.measure_from;
     loop {
-        cpu.look(control, outcome);
+        cpu.poll(control, outcome);
         let now = control.now();
         let is_draining = now >= control.measure_until;
         if is_draining {
             let is_over = now >= control.measure_until.saturating_add(DRAIN_NANOS);
-            if is_over || idlers.iter().all(|idler| idler.is_lost || idler.pinged.is_empty()) {
+            if is_over || idle_sessions.iter().all(|idle_session| idle_session.is_lost || idle_session.pinged.is_empty()) {
                 return Ok(());
             }
         }
         let mut due = (sent as f64 * step) as u64;
         while due <= now && !is_draining {
-            let index = (sent % idlers.len().max(1) as u64) as usize;
-            if let Some(idler) = idlers.get_mut(index).filter(|idler| !idler.is_lost) {
-                idler.link.out().extend_from_slice(&ping);
-                idler.pinged.push_back(due);
+            let index = (sent % idle_sessions.len().max(1) as u64) as usize;
+            if let Some(idle_session) = idle_sessions.get_mut(index).filter(|idle_session| !idle_session.is_lost) {
+                idle_session.link.out().extend_from_slice(&ping);
+                idle_session.pinged.push_back(due);
                 // If the twelve bytes do not fit into the socket, the next ping sends them.
-                if let Err(error) = idler.link.flush() {
-                    lose(idler, &poller, outcome, &error);
+                if let Err(error) = idle_session.link.flush() {
+                    lose(idle_session, &poller, outcome, &error);
                 }
             }
             sent += 1;
             due = (sent as f64 * step) as u64;
         }
-        if idlers.iter().all(|idler| idler.is_lost) {
+        if idle_sessions.iter().all(|idle_session| idle_session.is_lost) {
             return Ok(());
         }
         let sleep = if is_draining { SLEEP_NANOS_MAX } else { due.saturating_sub(now) };
         for ready in poller.wait(sleep)? {
-            let Some(idler) = idlers.get_mut(ready.index).filter(|idler| !idler.is_lost) else {
+            let Some(idle_session) = idle_sessions.get_mut(ready.index).filter(|idle_session| !idle_session.is_lost) else {
                 continue;
             };
             let now = control.now();
-            let Idler { link, pinged, .. } = idler;
+            let IdleSession { link, pinged, .. } = idle_session;
             let received = link.receive(&mut scratch, |frame| {
                 let Some(began) = pinged.pop_front() else { return };
                 match reply_xid_and_err(frame) {
@@ -123,15 +123,15 @@ fn drive(
             });
             match received {
                 Ok(Received::Open) => {}
-                Ok(Received::Closed) => lose(idler, &poller, outcome, &"closed by the server"),
-                Err(error) => lose(idler, &poller, outcome, &error),
+                Ok(Received::Closed) => lose(idle_session, &poller, outcome, &"closed by the server"),
+                Err(error) => lose(idle_session, &poller, outcome, &error),
             }
         }
     }
 }
 
-fn lose(idler: &mut Idler, poller: &Poller, outcome: &mut Outcome, why: &dyn std::fmt::Display) {
-    idler.is_lost = true;
-    poller.remove(idler.link.stream());
+fn lose(idle_session: &mut IdleSession, poller: &Poller, outcome: &mut Outcome, why: &dyn std::fmt::Display) {
+    idle_session.is_lost = true;
+    poller.remove(idle_session.link.stream());
     outcome.lost(why);
 }

@@ -9,7 +9,7 @@ use crate::client::Endpoint;
 
 /// The longest reply to accept. A longer length field is garbage.
 const FRAME_BYTES_MAX: usize = 1 << 30;
-/// Room for one read, shared by the sessions of a thread.
+/// Space for one read, shared by the sessions of a thread.
 const SCRATCH_BYTES: usize = 256 * 1024;
 
 /// The read buffers that the links of a thread share.
@@ -104,12 +104,12 @@ impl Link {
         if scratch.plain.len() < wanted + SCRATCH_BYTES / 2 {
             scratch.plain.resize(wanted + SCRATCH_BYTES, 0);
         }
-        let (head, room) = scratch.plain.split_at_mut(kept);
+        let (head, free_space) = scratch.plain.split_at_mut(kept);
         let read = match &mut self.tls {
-            None => self.stream.read(room),
+            None => self.stream.read(free_space),
             Some(tls) => {
                 scratch.sealed.resize(SEALED_BYTES, 0);
-                tls.receive(&self.stream, &mut scratch.sealed, room)
+                tls.receive(&self.stream, &mut scratch.sealed, free_space)
             }
         };
         let count = match read {
@@ -121,8 +121,8 @@ impl Link {
         head.copy_from_slice(&self.partial);
         self.partial.clear();
         let mut rest = scratch.plain.get(..kept + count).unwrap_or_default();
-        while let Some((prefix, behind)) = rest.split_first_chunk::<4>() {
-            match behind.split_at_checked(frame_length(*prefix)?) {
+        while let Some((prefix, after)) = rest.split_first_chunk::<4>() {
+            match after.split_at_checked(frame_length(*prefix)?) {
                 Some((frame, next)) => {
                     each(frame);
                     rest = next;

@@ -21,11 +21,11 @@ const DRAIN_NANOS: u64 = 10_000_000_000;
 /// After this much silence the generator gives up on a server.
 const SILENCE_NANOS_MAX: u64 = 120_000_000_000;
 /// The interval of checking which sessions need a ping.
-const PING_LOOK_NANOS: u64 = 1_000_000_000;
+const PING_CHECK_NANOS: u64 = 1_000_000_000;
 
 /// The requests of a session.
 #[derive(Debug, Clone)]
-pub struct Source {
+pub struct RequestSource {
     /// The request; in a mixture the reads.
     pub template: Arc<Template>,
     /// The writes of a mixture, and the percentage of reads.
@@ -51,8 +51,8 @@ pub enum Numbers {
 /// One thread's part of a load.
 pub struct LoadWorker {
     /// The sessions and their requests.
-    pub sessions: Vec<(OpenSession, Source)>,
-    /// Requests under way per session; for an open loop 0 means no limit.
+    pub sessions: Vec<(OpenSession, RequestSource)>,
+    /// Requests in flight per session; for an open loop 0 means no limit.
     pub window: usize,
     /// This thread's requests per second, for an open loop.
     pub rate: Option<f64>,
@@ -60,9 +60,9 @@ pub struct LoadWorker {
 
 struct Session {
     link: Link,
-    source: Source,
+    source: RequestSource,
     last_xid: i32,
-    /// When each request under way was sent, or should have been; oldest first.
+    /// When each request in flight was sent, or should have been; oldest first.
     started: VecDeque<u64>,
     /// The scheduled times of requests that wait for the window.
     backlog: VecDeque<u64>,
@@ -122,7 +122,7 @@ impl Numbers {
     }
 }
 
-impl Source {
+impl RequestSource {
     fn append(&mut self, out: &mut Vec<u8>, xid: i32) {
         let number = self.numbers.next();
         let template = match &self.mixture {
@@ -155,7 +155,7 @@ impl LoadWorker {
 }
 
 impl Session {
-    fn new((open, source): (OpenSession, Source)) -> Session {
+    fn new((open, source): (OpenSession, RequestSource)) -> Session {
         Session {
             link: open.link,
             source,
@@ -215,7 +215,7 @@ impl<'a> Driver<'a> {
         let mut cpu = CpuMeter::default();
         self.refill(0, self.control.now());
         loop {
-            cpu.look(self.control, &mut self.outcome);
+            cpu.poll(self.control, &mut self.outcome);
             let now = self.control.now();
             self.check_end(now);
             if self.is_over(now) {
@@ -229,7 +229,7 @@ impl<'a> Driver<'a> {
     fn drive(&mut self, interval: Option<f64>) -> io::Result<()> {
         let mut cpu = CpuMeter::default();
         let mut arrivals = interval.map(|interval| Arrivals { interval, count: 0, session: 0 });
-        let mut next_ping_look = PING_LOOK_NANOS;
+        let mut next_ping_check = PING_CHECK_NANOS;
         if arrivals.is_some() {
             // The default timer slack of 50 µs would be part of every latency.
             let _ = rustix::thread::set_current_timer_slack(std::num::NonZero::new(1));
@@ -239,7 +239,7 @@ impl<'a> Driver<'a> {
             }
         }
         loop {
-            cpu.look(self.control, &mut self.outcome);
+            cpu.poll(self.control, &mut self.outcome);
             let now = self.control.now();
             self.check_end(now);
             if self.is_over(now) {
@@ -251,8 +251,8 @@ impl<'a> Driver<'a> {
             {
                 sleep = self.arrive(arrivals, now).min(sleep);
             }
-            if now >= next_ping_look {
-                next_ping_look = now + PING_LOOK_NANOS;
+            if now >= next_ping_check {
+                next_ping_check = now + PING_CHECK_NANOS;
                 self.ping_quiet_sessions(now);
             }
             for ready in self.poller.wait(sleep)? {
@@ -275,16 +275,16 @@ impl<'a> Driver<'a> {
         let outcome = &mut self.outcome;
         let mut now = 0;
         let mut answered = 0;
-        let mut out_of_turn = None;
-        let Session { link, started: under_way, last_xid, .. } = session;
+        let mut out_of_order = None;
+        let Session { link, started: in_flight, last_xid, .. } = session;
         let result = link.receive(&mut self.scratch, |frame| {
             if now == 0 {
                 now = control.now();
             }
             match reply_xid_and_err(frame) {
                 Some((xid, _)) if xid < 0 => {}
-                Some((xid, err)) if oldest_xid(*last_xid, under_way.len()) == Some(xid) => {
-                    let started = under_way.pop_front().unwrap_or(now);
+                Some((xid, err)) if oldest_xid(*last_xid, in_flight.len()) == Some(xid) => {
+                    let started = in_flight.pop_front().unwrap_or(now);
                     if control.is_measured(started) {
                         outcome.latencies.record(now.saturating_sub(started));
                     }
@@ -293,13 +293,13 @@ impl<'a> Driver<'a> {
                         outcome.error(err);
                     }
                 }
-                other => out_of_turn = out_of_turn.or(Some(other)),
+                other => out_of_order = out_of_order.or(Some(other)),
             }
         });
-        let trouble = match (result, out_of_turn) {
+        let trouble = match (result, out_of_order) {
             (Err(error), _) => Some(error.to_string()),
             (Ok(Received::Closed), _) => Some("closed by the server".to_owned()),
-            (Ok(Received::Open), Some(reply)) => Some(format!("reply out of turn: {reply:?}")),
+            (Ok(Received::Open), Some(reply)) => Some(format!("reply out of order: {reply:?}")),
             (Ok(Received::Open), None) => None,
         };
         if answered > 0 {
@@ -322,15 +322,15 @@ impl<'a> Driver<'a> {
     /// Sends requests until the window is full.
     fn refill(&mut self, index: usize, now: u64) {
         let Some(session) = self.sessions.get_mut(index) else { return };
-        let room = self.window.saturating_sub(session.started.len());
+        let capacity = self.window.saturating_sub(session.started.len());
         if self.is_open_loop {
-            for _ in 0..room.min(session.backlog.len()) {
+            for _ in 0..capacity.min(session.backlog.len()) {
                 if let Some(intended) = session.backlog.pop_front() {
                     session.append_request(intended);
                 }
             }
         } else if !self.is_draining {
-            for _ in 0..self.control.take(room as u64) {
+            for _ in 0..self.control.take(capacity as u64) {
                 session.append_request(now);
             }
         }
@@ -433,10 +433,10 @@ impl<'a> Driver<'a> {
     }
 }
 
-/// The xid of the oldest of `under_way` requests.
-fn oldest_xid(last_xid: i32, under_way: usize) -> Option<i32> {
-    let behind = i64::try_from(under_way.checked_sub(1)?).ok()?;
-    let xid = i64::from(last_xid) - behind;
+/// The xid of the oldest of `in_flight` requests.
+fn oldest_xid(last_xid: i32, in_flight: usize) -> Option<i32> {
+    let newer = i64::try_from(in_flight.checked_sub(1)?).ok()?;
+    let xid = i64::from(last_xid) - newer;
     i32::try_from(if xid < 1 { xid + i64::from(i32::MAX) } else { xid }).ok()
 }
 
@@ -462,7 +462,7 @@ pub struct CpuMeter {
 
 impl CpuMeter {
     /// Call this often. It usually costs only a comparison.
-    pub fn look(&mut self, control: &Control, outcome: &mut Outcome) {
+    pub fn poll(&mut self, control: &Control, outcome: &mut Outcome) {
         let now = control.now();
         match self.at_start {
             None if now >= control.measure_from => self.at_start = Some(thread_cpu_ns()),

@@ -122,22 +122,22 @@ impl Outcome {
 
     /// A description of the problems; `None` if there were none.
     pub fn trouble(&self) -> Option<String> {
-        let mut words = Vec::new();
+        let mut problems = Vec::new();
         if self.errors > 0 {
             let name = match self.first_error.and_then(Code::from_i32) {
                 Some(code) => code.to_string(),
                 None => format!("{:?}", self.first_error.unwrap_or_default()),
             };
-            words.push(format!("{} errors, the first {name}", self.errors));
+            problems.push(format!("{} errors, the first {name}", self.errors));
         }
         if self.unanswered > 0 {
-            words.push(format!("{} requests without an answer", self.unanswered));
+            problems.push(format!("{} requests without an answer", self.unanswered));
         }
         if self.sessions_lost > 0 {
             let why = self.first_loss.as_deref().unwrap_or("");
-            words.push(format!("{} sessions lost, the first: {why}", self.sessions_lost));
+            problems.push(format!("{} sessions lost, the first: {why}", self.sessions_lost));
         }
-        (!words.is_empty()).then(|| words.join("; "))
+        (!problems.is_empty()).then(|| problems.join("; "))
     }
 }
 

@@ -39,7 +39,7 @@ impl Poller {
         Ok(epoll::add(&self.epoll, socket, epoll::EventData::new_u64(index as u64), flags(write))?)
     }
 
-    /// Changes whether to wait for room to write.
+    /// Changes whether to wait until the socket is writable.
     pub fn modify(&self, stream: &TcpStream, index: usize, write: bool) -> io::Result<()> {
         let data = epoll::EventData::new_u64(index as u64);
         Ok(epoll::modify(&self.epoll, stream, data, flags(write))?)

@@ -28,7 +28,7 @@ pub struct ReconnectWorker {
     pub servers: Vec<Endpoint>,
 }
 
-struct Place {
+struct SessionSlot {
     link: Option<Link>,
     is_back: bool,
 }
@@ -37,20 +37,20 @@ impl ReconnectWorker {
     /// Breaks the connections, runs until all sessions are back, and closes them.
     pub fn run(self, control: &Control) -> Outcome {
         let mut outcome = Outcome::default();
-        let mut places = Vec::new();
-        if let Err(error) = self.drive(control, &mut places, &mut outcome) {
+        let mut slots = Vec::new();
+        if let Err(error) = self.drive(control, &mut slots, &mut outcome) {
             outcome.lost(&error);
         }
-        let is_missing = |place: &&Place| !place.is_back && place.link.is_some();
-        outcome.unanswered += places.iter().filter(is_missing).count() as u64;
-        close_sessions(places.into_iter().filter(|place| place.is_back).filter_map(|p| p.link));
+        let is_missing = |slot: &&SessionSlot| !slot.is_back && slot.link.is_some();
+        outcome.unanswered += slots.iter().filter(is_missing).count() as u64;
+        close_sessions(slots.into_iter().filter(|slot| slot.is_back).filter_map(|p| p.link));
         outcome
     }
 
     fn drive(
         self,
         control: &Control,
-        places: &mut Vec<Place>,
+        slots: &mut Vec<SessionSlot>,
         outcome: &mut Outcome,
     ) -> io::Result<()> {
         let requests: Vec<Vec<u8>> = self.sessions.iter().map(request).collect();
@@ -71,16 +71,16 @@ impl ReconnectWorker {
             // An unfinished connect is not an error: the poller reports when it is done.
             let is_sent = link.flush().unwrap_or(false);
             poller.add(link.stream(), index, !is_sent)?;
-            places.push(Place { link: Some(link), is_back: false });
+            slots.push(SessionSlot { link: Some(link), is_back: false });
         }
-        let mut left = places.len();
+        let mut left = slots.len();
         while left > 0 && control.now() < began + GIVE_UP_NANOS {
-            cpu.look(control, outcome);
+            cpu.poll(control, outcome);
             for ready in poller.wait(SLEEP_NANOS_MAX)? {
-                let Some(place) = places.get_mut(ready.index).filter(|place| !place.is_back) else {
+                let Some(slot) = slots.get_mut(ready.index).filter(|slot| !slot.is_back) else {
                     continue;
                 };
-                let Some(link) = &mut place.link else { continue };
+                let Some(link) = &mut slot.link else { continue };
                 if ready.write && matches!(link.flush(), Ok(true)) {
                     poller.modify(link.stream(), ready.index, false)?;
                 }
@@ -94,7 +94,7 @@ impl ReconnectWorker {
                 let now = control.now();
                 match (answer, received) {
                     (Some(response), _) if response.session_id.0 != 0 => {
-                        place.is_back = true;
+                        slot.is_back = true;
                         outcome.latencies.record(now - began);
                         outcome.completed += 1;
                         outcome.last_answer_ns = now;
@@ -102,16 +102,16 @@ impl ReconnectWorker {
                     }
                     (Some(_), _) => {
                         outcome.lost(&"session expired");
-                        place.link = None;
+                        slot.link = None;
                     }
                     (None, Ok(Received::Open)) => continue,
                     (None, Ok(Received::Closed)) => {
                         outcome.lost(&"closed by the server");
-                        place.link = None;
+                        slot.link = None;
                     }
                     (None, Err(error)) => {
                         outcome.lost(&error);
-                        place.link = None;
+                        slot.link = None;
                     }
                 }
                 left -= 1;

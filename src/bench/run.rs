@@ -14,10 +14,10 @@ use super::args::{
     MultiArgs, WatchArgs, WatchMode,
 };
 use super::connect::ConnectWorker;
-use super::control::{Control, Watching};
+use super::control::{Control, Monitoring};
 use super::echo::EchoServer;
 use super::idle::IdleWorker;
-use super::load::{LoadWorker, Numbers, Source};
+use super::load::{LoadWorker, Numbers, RequestSource};
 use super::outage;
 use super::reconnect::ReconnectWorker;
 use super::report::Report;
@@ -93,7 +93,7 @@ fn create(load: &LoadArgs) -> anyhow::Result<Report> {
     let servers = load.security.servers(&load.servers)?;
     let setup = Setup::new(first(&servers)?, load.session_timeout, &load.root, "create")?;
     setup.create_dirs((0..load.sessions).map(parent_name))?;
-    let report = drive("create", load, &servers, watching(load), |index| Source {
+    let report = drive("create", load, &servers, monitoring(load), |index| RequestSource {
         template: Arc::new(Template::create(
             &format!("{}/{}", setup.dir(), parent_name(index)),
             load.size as usize,
@@ -115,7 +115,7 @@ fn nodes(
     let setup = Setup::new(first(&servers)?, load.session_timeout, &load.root, workload)?;
     setup.create_nodes(u64::from(load.nodes), load.size as usize)?;
     let (template, mixture) = requests(setup.dir(), load);
-    let report = drive(workload, load, &servers, watching(load), |index| Source {
+    let report = drive(workload, load, &servers, monitoring(load), |index| RequestSource {
         template: Arc::clone(&template),
         mixture: mixture.clone(),
         numbers: Numbers::random(u64::from(load.nodes), u64::from(index) + 1),
@@ -147,7 +147,7 @@ fn children(args: &ChildrenArgs) -> anyhow::Result<Report> {
     let setup = Setup::new(first(&servers)?, load.session_timeout, &load.root, "children")?;
     setup.create_nodes(u64::from(args.names), 0)?;
     let template = Arc::new(Template::children(setup.dir()));
-    let mut report = drive("children", load, &servers, watching(load), |_| Source {
+    let mut report = drive("children", load, &servers, monitoring(load), |_| RequestSource {
         template: Arc::clone(&template),
         mixture: None,
         numbers: Numbers::Rising(0),
@@ -162,8 +162,8 @@ fn drive(
     workload: &str,
     load: &LoadArgs,
     servers: &[Endpoint],
-    watching: Watching,
-    source: impl Fn(u32) -> Source,
+    monitoring: Monitoring,
+    source: impl Fn(u32) -> RequestSource,
 ) -> anyhow::Result<Report> {
     // The other servers of an ensemble may lack the nodes that were made through the first.
     setup::catch_up(servers, load.session_timeout)?;
@@ -174,28 +174,28 @@ fn drive(
         LoadWorker { sessions, window: load.window as usize, rate }
     });
     let workers = workers.map(|worker| |control: &Control| worker.run(control));
-    let measured = start(load)?.run(workers.collect(), watching)?;
+    let measured = start(load)?.run(workers.collect(), monitoring)?;
     Ok(Report::new(parameters(workload, load), measured))
 }
 
 fn connect(load: &LoadArgs) -> anyhow::Result<Report> {
-    connect_to(load, load.security.servers(&load.servers)?, watching(load))
+    connect_to(load, load.security.servers(&load.servers)?, monitoring(load))
 }
 
 fn connect_to(
     load: &LoadArgs,
     servers: Vec<Endpoint>,
-    watching: Watching,
+    monitoring: Monitoring,
 ) -> anyhow::Result<Report> {
     ensure!(load.rate.is_none(), "--rate does not go with sessions opened and closed");
-    let places = vec![(); load.sessions as usize];
-    let workers = deal(places, load.threads).into_iter().map(|places| ConnectWorker {
+    let slots = vec![(); load.sessions as usize];
+    let workers = deal(slots, load.threads).into_iter().map(|slots| ConnectWorker {
         servers: servers.clone(),
-        places: places.len(),
+        slots: slots.len(),
         session_timeout_ms: load.session_timeout,
     });
     let workers = workers.map(|worker| |control: &Control| worker.run(control));
-    let measured = start(load)?.run(workers.collect(), watching)?;
+    let measured = start(load)?.run(workers.collect(), monitoring)?;
     let mut report = Report::new(parameters("connect", load), measured);
     report.unit = "sessions";
     Ok(report)
@@ -207,7 +207,7 @@ fn watch(args: &WatchArgs) -> anyhow::Result<Report> {
     let servers = load.security.servers(&load.servers)?;
     let setup = Setup::new(first(&servers)?, load.session_timeout, &load.root, "watch")?;
     setup.create_nodes(1, load.size as usize)?;
-    let report = watch_node(args, &servers, node_path(setup.dir(), 0), watching(load))?;
+    let report = watch_node(args, &servers, node_path(setup.dir(), 0), monitoring(load))?;
     clean(load, &setup)?;
     Ok(report)
 }
@@ -216,7 +216,7 @@ fn watch_node(
     args: &WatchArgs,
     servers: &[Endpoint],
     path: String,
-    watching: Watching,
+    monitoring: Monitoring,
 ) -> anyhow::Result<Report> {
     let load = &args.load;
     let count = load.sessions as usize;
@@ -231,7 +231,7 @@ fn watch_node(
         window: load.window as usize,
     };
     let workers = vec![|control: &Control| worker.run(control)];
-    let measured = start(load)?.run(workers, watching)?;
+    let measured = start(load)?.run(workers, monitoring)?;
     let mut report = Report::new(parameters("watch", load), measured);
     report.unit = "events";
     let mode = match args.mode {
@@ -264,7 +264,7 @@ fn idle(args: &IdleArgs) -> anyhow::Result<Report> {
         .into_iter()
         .map(|sessions| IdleWorker { sessions, interval: interval_ms * 1_000_000 })
         .map(|worker| |control: &Control| worker.run(control));
-    let measured = start(load)?.run(workers.collect(), watching(load))?;
+    let measured = start(load)?.run(workers.collect(), monitoring(load))?;
     let mut report = Report::new(parameters("idle", load), measured);
     report.unit = "pings";
     report.parameters.push(("ping_interval_ms", json!(interval_ms)));
@@ -327,7 +327,7 @@ fn reconnect(load: &LoadArgs) -> anyhow::Result<Report> {
         .map(|sessions| ReconnectWorker { sessions, servers: servers.clone() })
         .map(|worker| |control: &Control| worker.run(control));
     let control = Control::start(Duration::ZERO, Duration::ZERO, Some(load.sessions.into()));
-    let measured = control.run(workers.collect(), watching(load))?;
+    let measured = control.run(workers.collect(), monitoring(load))?;
     let mut report = Report::new(parameters("reconnect", load), measured);
     report.unit = "sessions back";
     Ok(report)
@@ -338,10 +338,10 @@ fn unfinished(load: &LoadArgs) -> anyhow::Result<Report> {
     ensure!(load.count.is_none(), "--count does not go with unfinished handshakes");
     let worker = UnfinishedWorker {
         servers: load.security.servers(&load.servers)?,
-        places: load.sessions as usize,
+        slots: load.sessions as usize,
     };
     let workers = vec![|control: &Control| worker.run(control)];
-    let measured = start(load)?.run(workers, watching(load))?;
+    let measured = start(load)?.run(workers, monitoring(load))?;
     let mut report = Report::new(parameters("unfinished", load), measured);
     report.unit = "dropped";
     Ok(report)
@@ -353,7 +353,7 @@ fn echo(args: &EchoArgs) -> anyhow::Result<Report> {
     let log = log_dir.map(|dir| SyncFile::create(dir, !args.unwritten)).transpose()?;
     let server = EchoServer::start(load.size as usize, log, args.one_thread)?;
     let servers = vec![server.addr().into()];
-    let watching = Watching { live: load.live, pids: vec![std::process::id()] };
+    let monitoring = Monitoring { live: load.live, pids: vec![std::process::id()] };
     let dir = "/zabkeeper-bench/echo-123456789ab";
     let size = load.size as usize;
     let (workload, template) = match args.workload {
@@ -364,14 +364,14 @@ fn echo(args: &EchoArgs) -> anyhow::Result<Report> {
         EchoWorkload::Watch => ("watch", Template::get(dir)),
     };
     let mut report = if args.workload == EchoWorkload::Connect {
-        connect_to(load, servers, watching)?
+        connect_to(load, servers, monitoring)?
     } else if args.workload == EchoWorkload::Watch {
         ensure!(log_dir.is_none(), "--fdatasync does not go with watches");
         let args = WatchArgs { mode: WatchMode::OneShot, load: load.clone() };
-        watch_node(&args, &servers, node_path(dir, 0), watching)?
+        watch_node(&args, &servers, node_path(dir, 0), monitoring)?
     } else {
         let template = Arc::new(template);
-        drive(workload, load, &servers, watching, |index| Source {
+        drive(workload, load, &servers, monitoring, |index| RequestSource {
             template: Arc::clone(&template),
             mixture: None,
             numbers: Numbers::random(u64::from(load.nodes), u64::from(index) + 1),
@@ -402,8 +402,8 @@ fn start(load: &LoadArgs) -> anyhow::Result<Control> {
     Ok(Control::start(warmup, duration, load.count))
 }
 
-fn watching(load: &LoadArgs) -> Watching {
-    Watching { live: load.live, pids: load.server_pid.clone() }
+fn monitoring(load: &LoadArgs) -> Monitoring {
+    Monitoring { live: load.live, pids: load.server_pid.clone() }
 }
 
 fn clean(load: &LoadArgs, setup: &Setup) -> anyhow::Result<()> {
@@ -455,8 +455,8 @@ mod tests {
     }
 
     fn check_echo(line: &str) {
-        let words = format!("{line} --sessions 4 --warmup 0 --duration 0.1 --json -");
-        let args = words.split_whitespace().map(OsString::from);
+        let command_line = format!("{line} --sessions 4 --warmup 0 --duration 0.1 --json -");
+        let args = command_line.split_whitespace().map(OsString::from);
         let args = BenchArgs::parse_from_bench(args).unwrap();
         let Command::Echo(echo_args) = &args.command else { panic!() };
         let report = echo(echo_args).unwrap();
@@ -483,9 +483,9 @@ mod tests {
 
     #[test]
     fn one_session_is_driven_without_epoll() {
-        let words = "echo --sessions 1 --window 1 --warmup 0 --duration 0.1";
+        let command_line = "echo --sessions 1 --window 1 --warmup 0 --duration 0.1";
         let args =
-            BenchArgs::parse_from_bench(words.split_whitespace().map(OsString::from)).unwrap();
+            BenchArgs::parse_from_bench(command_line.split_whitespace().map(OsString::from)).unwrap();
         let Command::Echo(echo_args) = &args.command else { panic!() };
         let report = echo(echo_args).unwrap();
         assert!(report.outcome.completed > 0);

@@ -12,7 +12,7 @@ use crate::common::config::{TlsSettings, TlsSide};
 /// The options. Without any the connections are plain, and the sessions are anonymous.
 #[derive(Debug, Clone, Default, Args)]
 pub struct SecurityArgs {
-    /// Speak TLS, and trust the certificates in this file (.pem, .p12 or .jks).
+    /// Use TLS, and trust the certificates in this file (.pem, .p12 or .jks).
     #[arg(long, visible_alias = "tls", value_name = "FILE")]
     pub tls_trust_store: Option<PathBuf>,
     /// The key and certificate for servers that ask for one.

@@ -157,7 +157,7 @@ pub fn close_sessions(links: impl Iterator<Item = Link>) {
             asked.push(link);
         }
     }
-    // The answers do not matter, only the end behind them.
+    // The answers do not matter, only the end after them.
     let mut rest = [0; 4096];
     for link in asked {
         while matches!(link.stream().read(&mut rest), Ok(count) if count > 0) {}

@@ -41,7 +41,7 @@ impl SyncFile {
         Ok(SyncFile { file, end: 0, size: FILE_BYTES, is_written: written })
     }
 
-    /// Writes the bytes behind the last ones, and syncs. A full file of written blocks begins again.
+    /// Writes the bytes after the last ones, and syncs. A full file of written blocks begins again.
     /// Another one reserves more.
     pub fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
         let length = bytes.len() as u64;

@@ -37,7 +37,7 @@ impl TlsLink {
     }
 
     /// Reads the available bytes with one system call, and decrypts them into `out`, which must
-    /// have room for more than [`SEALED_BYTES`] and one record. Answers the messages of the
+    /// have space for more than [`SEALED_BYTES`] and one record. Answers the messages of the
     /// handshake. 0 is the end.
     ///
     /// Errors: `WouldBlock` if there is no whole record; `InvalidData` if the server is refused.

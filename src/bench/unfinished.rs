@@ -14,8 +14,8 @@ use crate::client::Endpoint;
 
 /// The time that the server may take to drop the last ones. Java's takes ten seconds.
 const DRAIN_NANOS: u64 = 20_000_000_000;
-/// The time between two looks at the places. So new connections come one after the other.
-const LOOK_NANOS: u64 = 5_000_000;
+/// The time between two polls of the slots. So new connections come one after the other.
+const POLL_INTERVAL_NANOS: u64 = 5_000_000;
 /// The pause of a client that was dropped at once.
 const PAUSE_NANOS: u64 = 1_000_000_000;
 
@@ -24,10 +24,10 @@ pub struct UnfinishedWorker {
     /// The servers.
     pub servers: Vec<Endpoint>,
     /// The number of clients.
-    pub places: usize,
+    pub slots: usize,
 }
 
-struct Place {
+struct ClientSlot {
     link: Option<Link>,
     began: u64,
     /// The time of its next connection.
@@ -50,9 +50,9 @@ impl UnfinishedWorker {
         let mut cpu = CpuMeter::default();
         let mut poller = Poller::new()?;
         let mut servers = self.servers.iter().cycle();
-        let step = control.measure_from as f64 / self.places.max(1) as f64;
-        let mut places: Vec<Place> = (0..self.places)
-            .map(|index| Place {
+        let step = control.measure_from as f64 / self.slots.max(1) as f64;
+        let mut slots: Vec<ClientSlot> = (0..self.slots)
+            .map(|index| ClientSlot {
                 link: None,
                 began: 0,
                 next: (index as f64 * step) as u64,
@@ -61,28 +61,28 @@ impl UnfinishedWorker {
             .collect();
         let mut bytes = vec![0; 16 << 10];
         loop {
-            cpu.look(control, outcome);
+            cpu.poll(control, outcome);
             let now = control.now();
             if now >= control.measure_until {
-                let kept = places.iter().filter(|place| place.link.is_some()).count();
+                let kept = slots.iter().filter(|slot| slot.link.is_some()).count();
                 if kept == 0 || now >= control.measure_until.saturating_add(DRAIN_NANOS) {
                     outcome.unanswered += kept as u64;
                     return Ok(());
                 }
             }
-            for (index, place) in places.iter_mut().enumerate() {
-                if place.link.is_none() && now >= place.next && now < control.measure_until {
+            for (index, slot) in slots.iter_mut().enumerate() {
+                if slot.link.is_none() && now >= slot.next && now < control.measure_until {
                     let Some(server) = servers.next() else { return Ok(()) };
-                    place.begin(server, now);
-                    match &place.link {
-                        Some(link) => poller.add(link.stream(), index, place.says_hello)?,
+                    slot.begin(server, now);
+                    match &slot.link {
+                        Some(link) => poller.add(link.stream(), index, slot.says_hello)?,
                         None => outcome.lost(&"no connection"),
                     }
                 }
             }
-            for ready in poller.wait(LOOK_NANOS)? {
-                let Some(place) = places.get_mut(ready.index) else { continue };
-                let Some(link) = &mut place.link else { continue };
+            for ready in poller.wait(POLL_INTERVAL_NANOS)? {
+                let Some(slot) = slots.get_mut(ready.index) else { continue };
+                let Some(link) = &mut slot.link else { continue };
                 if ready.write && link.flush().unwrap_or(true) {
                     poller.modify(link.stream(), ready.index, false)?;
                 }
@@ -90,9 +90,9 @@ impl UnfinishedWorker {
                     continue;
                 }
                 let now = control.now();
-                place.link = None;
-                place.next = now.max(place.began + PAUSE_NANOS);
-                outcome.latencies.record(now.saturating_sub(place.began));
+                slot.link = None;
+                slot.next = now.max(slot.began + PAUSE_NANOS);
+                outcome.latencies.record(now.saturating_sub(slot.began));
                 outcome.last_answer_ns = now;
                 if control.is_measured(now) {
                     outcome.completed += 1;
@@ -103,7 +103,7 @@ impl UnfinishedWorker {
     }
 }
 
-impl Place {
+impl ClientSlot {
     fn begin(&mut self, server: &Endpoint, now: u64) {
         self.link = connect(server).ok();
         self.began = now;

@@ -60,7 +60,7 @@ impl Usage {
     }
 
     fn parse(stat: &str, status: &str) -> Option<Usage> {
-        // The command's name may contain spaces and parentheses, so fields count from behind the
+        // The command's name may contain spaces and parentheses, so fields count from after the
         // last one.
         let (_, fields) = stat.rsplit_once(')')?;
         let mut fields = fields.split_whitespace().skip(11);
@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fields_are_found_behind_any_name() {
+    fn fields_are_found_after_any_name() {
         let stat = "42 (a) b (c) S 1 2 3 4 5 6 7 8 9 10 300 20 0 0 20 0 5 0 1";
         let status = "Name:\tx\nVmHWM:\t  90 kB\nVmRSS:\t  80 kB\nRssAnon:\t 70 kB\nThreads:\t5\n";
         let usage = Usage::parse(stat, status).unwrap();

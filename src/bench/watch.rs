@@ -31,7 +31,7 @@ pub struct WatchWorker {
     pub size: usize,
     /// The kind of watches.
     pub mode: WatchMode,
-    /// Sets under way.
+    /// Sets in flight.
     pub window: usize,
 }
 
@@ -118,11 +118,11 @@ impl Driver<'_> {
                 link.flush()?;
             }
         }
-        // Until every watcher has set its watch, a round without a set is under way.
+        // Until every watcher has set its watch, a round without a set is in progress.
         let armed = Round { sent: 0, events_left: 0, is_replied: true, rearms_left: watchers };
         self.rounds.push_back(armed);
         loop {
-            cpu.look(self.control, &mut self.outcome);
+            cpu.poll(self.control, &mut self.outcome);
             let now = self.control.now();
             let is_draining = now >= self.control.measure_until || self.control.is_used_up();
             if is_draining && self.rounds.is_empty() {

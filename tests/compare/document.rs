@@ -8,7 +8,7 @@ use zabkeeper::compare::data_dirs::CASES;
 use zabkeeper::compare::report::shown_by;
 use zabkeeper::compare::verdict::deliberate::TABLE;
 
-/// The document with `table` behind the mark of this name, up to the next heading.
+/// The document with `table` after the mark of this name, up to the next heading.
 fn with_table(text: &str, name: &str, table: &str) -> String {
     let mark = format!("<!-- {name}: written by tests/compare with ZABKEEPER_BLESS=1. -->\n");
     let (head, rest) = text.split_once(&mark).unwrap_or_else(|| panic!("no mark {name}"));

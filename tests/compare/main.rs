@@ -7,7 +7,7 @@ mod certificates;
 mod data_dirs;
 mod document;
 mod engine;
-mod middleman;
+mod fault_proxy;
 mod mutants;
 mod operators;
 mod replay;

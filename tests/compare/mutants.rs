@@ -10,14 +10,14 @@ use zabkeeper::compare::script::random::{Plan, sequence};
 use zabkeeper::compare::script::shrink::shrink;
 use zabkeeper::compare::verdict::pair::Pair;
 
-use super::middleman::{Fault, stand_between};
+use super::fault_proxy::{Fault, start_fault_proxy};
 
 /// The shortest script that tells a changed server from one that is as it should be.
 fn caught(make: fn() -> Fault) -> Script {
     let binary = env!("CARGO_BIN_EXE_zabkeeper").into();
     let implementation = Implementation::Zabkeeper { binary };
     let [good, bad] = [(); 2].map(|()| Server::start(&implementation, &RANDOM.setup()).unwrap());
-    let changed = stand_between(bad.addr(), make);
+    let changed = start_fault_proxy(bad.addr(), make);
     let mut pair = Pair::new(Side::started("good", good), Side::at("changed", changed));
     let mut differs = |script: &Script| pair.run(script).unwrap().unexplained().is_some();
     for seed in 1..40 {
@@ -56,7 +56,7 @@ fn another_error_code_is_caught() {
 }
 
 #[test]
-fn an_event_behind_the_reply_is_caught() {
+fn an_event_after_the_reply_is_caught() {
     // An event is held back until the next frame has passed.
     let script = caught(|| {
         let mut held = Vec::new();
@@ -74,7 +74,7 @@ fn an_event_behind_the_reply_is_caught() {
 
 #[test]
 fn a_stat_field_is_caught() {
-    // 68 bytes behind the header are a stat alone; cversion is at 36.
+    // 68 bytes after the header are a stat alone; cversion is at 36.
     let script = caught(|| {
         Box::new(|mut frame, frames| {
             if frame.len() == 16 + 68 && err_of(&frame) == 0 && frame[16 + 36 + 3] == 3 {

@@ -113,7 +113,7 @@ fn start_recording(server: &Server, out: &Path) -> (Child, SocketAddr) {
         .unwrap();
     let mut line = String::new();
     BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
-    let addr = line.split([' ', ',']).find_map(|word| word.parse().ok());
+    let addr = line.split([' ', ',']).find_map(|token| token.parse().ok());
     (child, addr.unwrap_or_else(|| panic!("no address in {line:?}")))
 }
 
@@ -124,7 +124,7 @@ fn a_recording_survives_the_kill_of_its_recorder() {
     let server = Server::start(&zabkeeper(), &setup()).unwrap();
     let (mut recorder, addr) = start_recording(&server, &out);
     act(addr).unwrap();
-    // The file is written behind the traffic, so the last few frames may be missing.
+    // The file is written asynchronously, so the last few frames may be missing.
     let mut client = ZooKeeper::connect(addr, 20_000, SOON).unwrap();
     let open = zabkeeper::proto::Acl::open_unsafe();
     let written = || RecordingReader::open(&out).unwrap().map(Result::unwrap).count();

@@ -52,8 +52,8 @@ fn the_page_parses_as_xml_and_refers_to_nothing_outside() {
     let output = compare(&args, dir.path());
     assert_eq!(output.status.code(), Some(1), "{output:?}");
     let page = std::fs::read_to_string(dir.path().join("out.html")).unwrap();
-    for word in ["src=", "href=", "url(", "@import", "<script", "https:"] {
-        assert!(!page.contains(word), "{word}");
+    for needle in ["src=", "href=", "url(", "@import", "<script", "https:"] {
+        assert!(!page.contains(needle), "{needle}");
     }
     for part in ["&lt;script&gt;", "OK &amp; &lt;b&gt;", "getData, 100 sessions", "<svg", "<rect"] {
         assert!(page.contains(part), "{part}");
@@ -93,10 +93,10 @@ fn several_files_are_put_together_and_the_exit_code_tells() {
 fn files_that_are_no_report_are_named() {
     let dir = TempDir::new().unwrap();
     write(&dir, "bench.json", &bench());
-    for (name, words) in [("bench.json", "not a report"), ("missing.json", "missing.json")] {
+    for (name, expected) in [("bench.json", "not a report"), ("missing.json", "missing.json")] {
         let output = compare(&["report", "--json", name], dir.path());
         assert_eq!(output.status.code(), Some(1));
         let text = String::from_utf8_lossy(&output.stderr);
-        assert!(text.contains(words), "{text}");
+        assert!(text.contains(expected), "{text}");
     }
 }

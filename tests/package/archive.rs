@@ -43,13 +43,13 @@ fn archive_is_unpacked_and_used() {
     for script in ["zkServer.sh", "zkCli.sh"] {
         symlink(home.join("bin").join(script), dir.path().join(script)).unwrap();
     }
-    let run = |script: &str, words: &[&str]| {
+    let run = |script: &str, arguments: &[&str]| {
         let mut command = Command::new(dir.path().join(script));
         let names = ["ZABKEEPER_BIN", "ZOOCFGDIR", "ZOOCFG", "ZOO_LOG_DIR", "SERVER_JVMFLAGS"];
         names.iter().for_each(|name| {
             command.env_remove(name);
         });
-        output(command.args(words))
+        output(command.args(arguments))
     };
     assert!(run("zkServer.sh", &["start"]).contains("STARTED"));
     let server = port.addr().to_string();

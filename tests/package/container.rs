@@ -74,9 +74,9 @@ fn servers(variables: &[(&str, &str)]) -> String {
 }
 
 #[test]
-fn each_word_of_the_servers_shows_which_image_it_is_for() {
+fn each_entry_of_the_servers_shows_which_image_it_is_for() {
     let two = "server.1=a:2888:3888;2181\nserver.2=b:2888:3888;2181\n";
-    for (words, expected) in [
+    for (entries, expected) in [
         (" server.1=a:2888:3888;2181  server.2=b:2888:3888;2181 ", two),
         ("\nserver.1=a:2888:3888;2181\n\tserver.2=b:2888:3888;2181\n", two),
         ("clientPort=1 server.1=a:2:3", "clientPort=1\nserver.1=a:2:3\n"),
@@ -87,12 +87,12 @@ fn each_word_of_the_servers_shows_which_image_it_is_for() {
             "clientPort=2181\nserver.1=server.test:2:3;2181\nserver.2=[::1]:2:3;2181\n",
         ),
     ] {
-        assert_eq!(servers(&[("ZOO_SERVERS", words)]), expected, "{words:?}");
+        assert_eq!(servers(&[("ZOO_SERVERS", entries)]), expected, "{entries:?}");
     }
 }
 
 #[test]
-fn no_unknown_word_counts_as_no() {
+fn no_unknown_value_counts_as_no() {
     for (variable, line) in [
         ("ZOO_TLS_QUORUM_ENABLE", "sslQuorum=true"),
         ("ZOO_ENABLE_QUORUM_AUTH", "quorum.auth.enableSasl=true"),

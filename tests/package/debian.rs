@@ -25,7 +25,7 @@ esac
 /// What systemd was asked for since the last call.
 fn asked_of_systemd(tree: &Tree) -> Vec<String> {
     let lines = tree.run("touch /asked; cat /asked; rm /asked");
-    let is_request = |word: &&str| !["--quiet", "--system"].contains(word);
+    let is_request = |argument: &&str| !["--quiet", "--system"].contains(argument);
     let request = |line: &str| line.split(' ').filter(is_request).collect::<Vec<_>>().join(" ");
     lines.lines().map(request).collect()
 }
@@ -48,7 +48,7 @@ fn rotate_log(tree: &Tree, server: &Server) {
     tree.run(&format!("timeout 20 sh -c \"until {is_open}; do sleep 0.05; done\""));
 }
 
-/// Installs files that are in the root directory. Nobody answers questions.
+/// Installs files that are in the root directory. Prompts get no answer.
 fn install(tree: &Tree, packages: &[String]) {
     tree.run(&format!("dpkg --force-confold --install {} </dev/null", packages.join(" ")));
 }

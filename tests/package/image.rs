@@ -5,7 +5,7 @@ use std::fs;
 use crate::tree::Tree;
 use crate::{package, source};
 
-/// The instructions of a stage, behind those of the stage that it begins with.
+/// The instructions of a stage, after those of the stage that it begins with.
 fn instructions(stage: &str) -> Vec<String> {
     let recipe = fs::read_to_string(source("packaging/docker/Dockerfile")).unwrap();
     let recipe = recipe.replace("\\\n", " ");

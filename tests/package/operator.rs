@@ -150,7 +150,7 @@ fn operator_adds_promotes_and_removes_a_member() {
     let [first_port, second_port] = ports.each_ref().map(Port::number);
     let Some(first) = Pod::new(0, first_port, "zk-client") else { return };
     let _first = first.start();
-    // Behind this name are both servers, because the port of the second follows.
+    // This name reaches both servers, because the port of the second follows.
     let service = format!("localhost:{first_port},localhost");
     let second = Pod::new(1, second_port, &service).unwrap();
     let _second = second.start();

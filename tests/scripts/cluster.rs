@@ -56,7 +56,7 @@ impl Drop for Cluster {
 }
 
 #[test]
-fn cluster_is_started_hurt_mended_and_removed() {
+fn cluster_is_started_broken_repaired_and_removed() {
     let cluster = Cluster::new();
     assert!(cluster.expect(&["status"], 2).contains("there is no cluster in"));
     let table = cluster.expect(&["start", "-n", "3", "--observers", "1", "--tick", "500"], 0);
@@ -94,7 +94,7 @@ fn cluster_is_started_hurt_mended_and_removed() {
 }
 
 #[test]
-fn wrong_words_are_refused() {
+fn wrong_arguments_are_refused() {
     let cluster = Cluster::new();
     for (arguments, part) in [
         (&["fly"][..], "Usage:"),

@@ -65,11 +65,11 @@ impl Clone {
 
     /// Refused before anything is started.
     #[track_caller]
-    fn refuses(&self, arguments: &[&str], environment: &[(&str, &str)], words: &[&str]) {
+    fn refuses(&self, arguments: &[&str], environment: &[(&str, &str)], fragments: &[&str]) {
         let outcome = self.run(arguments, environment);
         assert_eq!(outcome.code, 2, "{arguments:?}: {outcome:?}");
-        for word in words {
-            assert!(outcome.stderr.contains(word), "{arguments:?}: {word}: {}", outcome.stderr);
+        for fragment in fragments {
+            assert!(outcome.stderr.contains(fragment), "{arguments:?}: {fragment}: {}", outcome.stderr);
         }
     }
 }
@@ -93,16 +93,16 @@ fn options_are_checked_before_anything_is_started() {
 fn a_missing_java_is_told_with_what_to_do() {
     let clone = Clone::new();
     let empty = clone.home.path().to_str().unwrap();
-    let words = &["has no lib/zookeeper-*.jar", "apache-zookeeper-3.9.4-bin.tar.gz"];
-    clone.refuses(&["--zookeeper", empty], &[], words);
-    clone.refuses(&[], &[("ZOOKEEPER_HOME", empty)], words);
+    let fragments = &["has no lib/zookeeper-*.jar", "apache-zookeeper-3.9.4-bin.tar.gz"];
+    clone.refuses(&["--zookeeper", empty], &[], fragments);
+    clone.refuses(&[], &[("ZOOKEEPER_HOME", empty)], fragments);
     if Path::new("/usr/share/java/zookeeper.jar").exists() {
         crate::skip::skip("Debian's ZooKeeper is installed, so one is always found");
         return;
     }
-    let words =
+    let fragments =
         &["no Java ZooKeeper was found", "--zookeeper DIR", "--install", "libzookeeper-java"];
-    clone.refuses(&[], &[], words);
+    clone.refuses(&[], &[], fragments);
 }
 
 const QUICK: &[&str] =

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 use zabkeeper::compare::launch::port::Port;
 
-/// One word stands for waiting until the server answers.
+/// One token stands for waiting until the server answers.
 const AWAIT: &str = "await";
 
 /// A directory with configurations, for the scripts of one side.
@@ -46,17 +46,17 @@ impl Home {
 
     /// Runs a line: variables, then a script with its arguments.
     fn run(&self, line: &str) -> Output {
-        let mut words = line.split(' ').peekable();
+        let mut tokens = line.split(' ').peekable();
         let bin = match &self.java {
             Some(home) => home.join("bin"),
             None => Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts"),
         };
         let mut variables = Vec::new();
-        while let Some(variable) = words.next_if(|word| word.starts_with("ZOO")) {
+        while let Some(variable) = tokens.next_if(|token| token.starts_with("ZOO")) {
             variables.push(variable.split_once('=').unwrap());
         }
-        let mut command = Command::new(bin.join(words.next().unwrap()));
-        command.args(words).env_clear().envs(variables).current_dir(self.dir.path());
+        let mut command = Command::new(bin.join(tokens.next().unwrap()));
+        command.args(tokens).env_clear().envs(variables).current_dir(self.dir.path());
         command.env("PATH", std::env::var_os("PATH").unwrap());
         command.env("ZOOCFGDIR", self.dir.path().join("conf"));
         command.env("ZOO_LOG_DIR", self.dir.path().join("logs"));

@@ -1,4 +1,4 @@
-//! Runs the scripts as an operator does. This file tests `scripts/zkServer.sh`: its words,
+//! Runs the scripts as an operator does. This file tests `scripts/zkServer.sh`: its commands,
 //! environment variables, output and exit codes. `java_scripts` compares them with those of Java's scripts.
 //!
 //! Most tests replace the server with a dummy, because they are about the script. The last ones use
@@ -77,7 +77,7 @@ impl From<Output> for Outcome {
 }
 
 impl Operator {
-    /// With a stand-in behind the script. The directory's name has a blank in it, always.
+    /// The script runs a stub. The directory's name has a blank in it, always.
     fn new() -> Operator {
         let operator = Operator::without_stand_in();
         fs::write(&operator.binary, STAND_IN).unwrap();
@@ -85,7 +85,7 @@ impl Operator {
         operator
     }
 
-    /// With the product behind the script.
+    /// The script runs the product.
     fn real() -> Operator {
         let mut operator = Operator::without_stand_in();
         operator.binary = PathBuf::from(env!("CARGO_BIN_EXE_zabkeeper"));
@@ -288,7 +288,7 @@ fn stop_without_a_server_is_no_error() {
 #[test]
 fn a_server_that_ends_at_once_has_failed_to_start() {
     let operator = Operator::new();
-    // `start` looks after a second, when Python may not have run yet.
+    // `start` checks after a second, when Python may not have run yet.
     fs::write(&operator.binary, "#!/bin/sh\necho cannot start >&2\nexit 3\n").unwrap();
     operator.expect(&["start"], 1, "Starting zookeeper ... FAILED TO START\n");
     assert_eq!(operator.server_output(), "cannot start\n");

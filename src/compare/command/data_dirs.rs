@@ -178,7 +178,7 @@ fn run_all(
             let found = run_case(task.case, task.direction, left, right, task.seed)
                 .with_context(|| format!("{}, seed {}", name(task, left, right), task.seed));
             let took_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
-            let word = match &found {
+            let verdict = match &found {
                 Ok(findings) if findings.mismatches.is_empty() => "same",
                 Ok(_) => "DIFFERENT",
                 Err(_) => "FAILED",
@@ -188,7 +188,7 @@ fn run_all(
             let done = outcomes.len();
             drop(outcomes);
             eprintln!(
-                "{done}/{} {} seed {}: {word}",
+                "{done}/{} {} seed {}: {verdict}",
                 tasks.len(),
                 name(task, left, right),
                 task.seed

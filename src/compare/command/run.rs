@@ -53,19 +53,19 @@ struct Work {
     row: String,
     place: String,
     flavor: &'static Flavor,
-    make: Make,
+    source: ScriptSource,
 }
 
-enum Make {
+enum ScriptSource {
     Script(Script),
     Seed(u64, Plan),
 }
 
-impl Make {
+impl ScriptSource {
     fn script(&self) -> Script {
         match self {
-            Make::Script(script) => script.clone(),
-            Make::Seed(seed, plan) => sequence(*seed, *plan),
+            ScriptSource::Script(script) => script.clone(),
+            ScriptSource::Seed(seed, plan) => sequence(*seed, *plan),
         }
     }
 }
@@ -95,7 +95,7 @@ impl Bench<'_> {
             row: scenario.group.to_owned(),
             place: scenario.path(),
             flavor: scenario.flavor,
-            make: Make::Script(scenario.script),
+            source: ScriptSource::Script(scenario.script),
         });
         let mut report = self.run(work.collect())?;
         report.rows.extend(left_out.iter().map(|one| Row {
@@ -114,7 +114,7 @@ impl Bench<'_> {
             row: format!("{} sessions", plan.sessions),
             place: format!("seed {seed}"),
             flavor: RANDOM,
-            make: Make::Seed(seed, plan),
+            source: ScriptSource::Seed(seed, plan),
         });
         self.run(work.collect())
     }
@@ -131,7 +131,7 @@ impl Bench<'_> {
             row: name.to_owned(),
             place: name.to_owned(),
             flavor,
-            make: Make::Script(script),
+            source: ScriptSource::Script(script),
         }])
     }
 
@@ -239,7 +239,7 @@ impl Shared<'_> {
 
     fn run_one(&self, work: &Work, pair: &mut Pair) -> Result<(), PairError> {
         let begin = Instant::now();
-        let script = work.make.script();
+        let script = work.source.script();
         let compared = pair.run(&script)?;
         self.operations.fetch_add(count(compared.operations), Ordering::Relaxed);
         self.scripts.fetch_add(1, Ordering::Relaxed);
@@ -318,7 +318,7 @@ impl Shared<'_> {
                     }
                     Ok(_) => false,
                     // The server has ended, which is a finding. Start it again.
-                    Err(PairError::Stage { .. }) => match pair.renew() {
+                    Err(PairError::ControlSession { .. }) => match pair.renew() {
                         Ok(()) => true,
                         Err(error) => {
                             failure = Some(error);

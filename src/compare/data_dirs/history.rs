@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::{Context, ensure};
 
 use super::session::Session;
-use crate::compare::script::random::Dice;
+use crate::compare::script::random::SplitMix64;
 use crate::proto::messages::{
     CheckVersionRequest, CreateRequest, CreateTtlRequest, DeleteRequest, SetAclRequest,
     SetDataRequest,
@@ -75,42 +75,42 @@ pub(super) fn build(session: &mut Session, n: usize) -> anyhow::Result<()> {
 }
 
 /// Runs random operations below `/random-{n}`. Some may fail.
-pub(super) fn wander(
+pub(super) fn run_random_ops(
     session: &mut Session,
     n: usize,
     operations: usize,
-    dice: &mut Dice,
+    rng: &mut SplitMix64,
 ) -> anyhow::Result<()> {
     let root = format!("/random-{n}");
     session.create(&root, None, Acl::open_unsafe(), 0)?;
     for at in 0..operations {
-        step(session, &root, dice).with_context(|| format!("random operation {at}"))?;
+        step(session, &root, rng).with_context(|| format!("random operation {at}"))?;
     }
     Ok(())
 }
 
-fn step(session: &mut Session, root: &str, dice: &mut Dice) -> anyhow::Result<()> {
-    let path = random_path(root, dice);
-    match dice.roll(12) {
+fn step(session: &mut Session, root: &str, rng: &mut SplitMix64) -> anyhow::Result<()> {
+    let path = random_path(root, rng);
+    match rng.below(12) {
         0..4 => {
-            let flags = dice.one_of(&[0, 0, 0, 1, 2, 3]);
-            let request = CreateRequest { acl: random_acl(dice), ..create_request(&path, flags) };
-            let op = if dice.is_one_in(2) { OpCode::Create2 } else { OpCode::Create };
+            let flags = rng.one_of(&[0, 0, 0, 1, 2, 3]);
+            let request = CreateRequest { acl: random_acl(rng), ..create_request(&path, flags) };
+            let op = if rng.is_one_in(2) { OpCode::Create2 } else { OpCode::Create };
             session.call(op, &request)?;
         }
         4 => {
             session.call(OpCode::CreateContainer, &create_request(&path, 4))?;
         }
         5 => {
-            let flags = if dice.roll(2) == 0 { 5 } else { 6 };
-            let ttl = 80_000_000 + dice.roll(1000) as i64;
+            let flags = if rng.below(2) == 0 { 5 } else { 6 };
+            let ttl = 80_000_000 + rng.below(1000) as i64;
             let acl = Acl::open_unsafe();
             let request = CreateTtlRequest { path: path.into(), data: None, acl, flags, ttl };
             session.call(OpCode::CreateTtl, &request)?;
         }
         6..8 => {
-            let data = random_data(dice);
-            let version = dice.roll(4) as i32 - 1;
+            let data = random_data(rng);
+            let version = rng.below(4) as i32 - 1;
             session.call(OpCode::SetData, &SetDataRequest { path: path.into(), data, version })?;
         }
         8 => {
@@ -118,43 +118,43 @@ fn step(session: &mut Session, root: &str, dice: &mut Dice) -> anyhow::Result<()
             session.call(OpCode::Delete, &request)?;
         }
         9 => {
-            let request = SetAclRequest { path: path.into(), acl: random_acl(dice), version: -1 };
+            let request = SetAclRequest { path: path.into(), acl: random_acl(rng), version: -1 };
             session.call(OpCode::SetAcl, &request)?;
         }
         _ => {
-            let count = 1 + dice.roll(4);
-            let ops = (0..count).map(|_| random_part(root, dice)).collect();
+            let count = 1 + rng.below(4);
+            let ops = (0..count).map(|_| random_part(root, rng)).collect();
             session.call(OpCode::Multi, &MultiOperationRecord { ops })?;
         }
     }
     Ok(())
 }
 
-fn random_part(root: &str, dice: &mut Dice) -> MultiOp {
-    let path = random_path(root, dice);
-    match dice.roll(5) {
-        0..2 => MultiOp::Create(create_request(&path, dice.roll(4) as i32)),
-        2 => set(&path, "part", dice.roll(3) as i32 - 1),
+fn random_part(root: &str, rng: &mut SplitMix64) -> MultiOp {
+    let path = random_path(root, rng);
+    match rng.below(5) {
+        0..2 => MultiOp::Create(create_request(&path, rng.below(4) as i32)),
+        2 => set(&path, "part", rng.below(3) as i32 - 1),
         3 => delete(&path),
         _ => {
-            MultiOp::Check(CheckVersionRequest { path: path.into(), version: dice.roll(2) as i32 })
+            MultiOp::Check(CheckVersionRequest { path: path.into(), version: rng.below(2) as i32 })
         }
     }
 }
 
 /// Uses few names, so that paths coincide.
-fn random_path(root: &str, dice: &mut Dice) -> String {
+fn random_path(root: &str, rng: &mut SplitMix64) -> String {
     let mut path = root.to_owned();
-    for _ in 0..=dice.roll(3) {
-        let name = dice.one_of(&["a", "b", "c", "\u{4e2d}", "e-"]);
+    for _ in 0..=rng.below(3) {
+        let name = rng.one_of(&["a", "b", "c", "\u{4e2d}", "e-"]);
         path.push('/');
         path.push_str(name);
     }
     path
 }
 
-fn random_acl(dice: &mut Dice) -> Vec<Acl> {
-    match dice.roll(6) {
+fn random_acl(rng: &mut SplitMix64) -> Vec<Acl> {
+    match rng.below(6) {
         0 => vec![Acl::new(perms::ALL, "auth", "")],
         1 => vec![
             Acl::new(perms::ALL, "world", "anyone"),
@@ -165,12 +165,12 @@ fn random_acl(dice: &mut Dice) -> Vec<Acl> {
     }
 }
 
-fn random_data(dice: &mut Dice) -> Option<Arc<[u8]>> {
-    match dice.roll(5) {
+fn random_data(rng: &mut SplitMix64) -> Option<Arc<[u8]>> {
+    match rng.below(5) {
         0 => None,
         1 => Some(Arc::from([])),
-        2 => Some(Arc::from(vec![b'x'; dice.roll(5000)])),
-        _ => Some(Arc::from(dice.roll(1_000_000).to_string().into_bytes())),
+        2 => Some(Arc::from(vec![b'x'; rng.below(5000)])),
+        _ => Some(Arc::from(rng.below(1_000_000).to_string().into_bytes())),
     }
 }
 

@@ -22,7 +22,7 @@ const HEADER_BYTES: usize = 16;
 const PREFIX_BYTES: usize = 12;
 /// The unit that a disk writes.
 const SECTOR_BYTES: usize = 512;
-/// The mark that zabkeeper leaves behind the last record. Java has padding there, and reads no
+/// The mark that zabkeeper leaves after the last record. Java has padding there, and reads no
 /// further.
 const MARK_BYTES: usize = 28;
 
@@ -73,7 +73,7 @@ pub fn log_records(version_dir: &Path) -> anyhow::Result<Vec<LogRecord>> {
 /// A record in the file.
 struct Record<'a> {
     payload: &'a [u8],
-    /// The offset behind its last byte.
+    /// The offset after its last byte.
     end: usize,
     is_whole: bool,
     is_checked: bool,
@@ -83,18 +83,18 @@ impl Record<'_> {
     /// `None` for padding and at the end.
     fn at(bytes: &[u8], at: usize) -> Option<Record<'_>> {
         let rest = bytes.get(at..)?;
-        let (checksum, behind) = rest.split_first_chunk::<8>()?;
-        let (length, behind) = behind.split_first_chunk::<4>()?;
+        let (checksum, after) = rest.split_first_chunk::<8>()?;
+        let (length, after) = after.split_first_chunk::<4>()?;
         let length = usize::try_from(i32::from_be_bytes(*length)).unwrap_or(0);
         if length == 0 {
             return None;
         }
-        let payload = behind.get(..length).unwrap_or(behind);
+        let payload = after.get(..length).unwrap_or(after);
         let computed = i64::from(simd_adler32::adler32(&payload));
         Some(Record {
             payload,
             end: at + PREFIX_BYTES + length + 1,
-            is_whole: behind.get(length) == Some(&b'B'),
+            is_whole: after.get(length) == Some(&b'B'),
             is_checked: i64::from_be_bytes(*checksum) == computed,
         })
     }

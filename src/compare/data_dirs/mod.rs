@@ -4,7 +4,7 @@
 mod cases;
 mod dump;
 mod history;
-mod journey;
+mod hand_over;
 mod log_files;
 mod records;
 mod session;
@@ -13,7 +13,7 @@ use clap::ValueEnum;
 
 pub use cases::{CASES, Case, End, Kind, Refusal};
 pub use dump::{Dump, Mismatch, Node};
-pub use journey::Findings;
+pub use hand_over::Findings;
 pub use log_files::{LogRecord, Tear, log_records};
 pub use records::record_lines;
 pub use session::{Credentials, Session};
@@ -64,8 +64,8 @@ pub fn run_case(
     let mut findings = Findings::default();
     let route = direction.route(left, right);
     match case.kind {
-        Kind::HandOver => journey::travel(journey::hand_over, case, &route, seed, &mut findings)?,
-        Kind::Stream => journey::travel(journey::stream, case, &route, seed, &mut findings)?,
+        Kind::HandOver => hand_over::run_in_new_dir(hand_over::hand_over, case, &route, seed, &mut findings)?,
+        Kind::Stream => hand_over::run_in_new_dir(hand_over::stream, case, &route, seed, &mut findings)?,
         Kind::Records => records::compare_records(case, left, right, seed, &mut findings)?,
     }
     Ok(findings)

@@ -2,17 +2,17 @@
 
 use super::cases::Case;
 use super::dump::Mismatch;
-use super::history::{build, wander};
-use super::journey::Findings;
+use super::history::{build, run_random_ops};
+use super::hand_over::Findings;
 use super::log_files::{LogRecord, log_records};
 use super::session::Session;
 use crate::compare::launch::{Implementation, Server};
-use crate::compare::script::random::Dice;
+use crate::compare::script::random::SplitMix64;
 use crate::proto::txn::CloseSessionTxn;
 use crate::proto::{OpCode, Txn};
 
 /// The number of random operations.
-const WANDER: usize = 300;
+const RANDOM_OPS: usize = 300;
 
 /// Runs the history on both servers and compares their logs: type, cxid, body, digest version and
 /// length of every record, and zxids without a gap, including failures. Sessions are numbered, and
@@ -46,7 +46,7 @@ fn lines_of(case: &Case, who: &Implementation, seed: u64) -> anyhow::Result<Vec<
     session.close()?;
     let mut session = Session::open(server.addr(), 30_000)?;
     session.auth("some:body")?;
-    wander(&mut session, 0, WANDER, &mut Dice::new(seed))?;
+    run_random_ops(&mut session, 0, RANDOM_OPS, &mut SplitMix64::new(seed))?;
     session.close()?;
     server.stop();
     Ok(record_lines(log_records(&server.version_dir())?))

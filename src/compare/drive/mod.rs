@@ -2,7 +2,7 @@
 
 pub mod driver;
 pub mod render;
-pub mod stage;
+pub mod control_session;
 pub mod transcript;
 pub mod wire;
 pub mod words;

@@ -33,9 +33,9 @@ impl ScriptedClient {
     /// Connects, and sends nothing.
     pub fn open(
         server: impl ToEndpoint,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<ScriptedClient, ClientError> {
-        Ok(ScriptedClient { raw: RawConnection::connect(server, patience)? })
+        Ok(ScriptedClient { raw: RawConnection::connect(server, timeout)? })
     }
 
     /// Authenticates the session by SASL, if the server was given with credentials.

@@ -23,12 +23,12 @@ pub struct Protection {
 }
 
 impl Protection {
-    /// Takes the words for protection from the start of a server's name, and returns the rest.
+    /// Takes the protection options from the start of a server's name, and returns the rest.
     pub fn take(text: &str) -> (Protection, &str) {
         let mut protection = Protection::default();
         let mut rest = text;
-        while let Some((word, behind)) = rest.split_once(',') {
-            let (place, file) = match word.split_once('=') {
+        while let Some((option, after)) = rest.split_once(',') {
+            let (setting, file) = match option.split_once('=') {
                 Some(("tls", file)) => (&mut protection.tls, file),
                 Some(("mtls", file)) => {
                     protection.is_mutual = true;
@@ -37,8 +37,8 @@ impl Protection {
                 Some(("sasl", file)) => (&mut protection.sasl, file),
                 _ => break,
             };
-            *place = Some(PathBuf::from(file));
-            rest = behind;
+            *setting = Some(PathBuf::from(file));
+            rest = after;
         }
         (protection, rest)
     }

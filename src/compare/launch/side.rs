@@ -18,10 +18,10 @@ pub struct SideInfo {
 pub struct Side {
     /// Its name in reports: `java`, `zabkeeper` or its address.
     pub name: String,
-    server: Where,
+    server: SideServer,
 }
 
-enum Where {
+enum SideServer {
     At(Endpoint),
     Started(Box<Server>),
 }
@@ -29,27 +29,27 @@ enum Where {
 impl Side {
     /// A server that was running before.
     pub fn at(name: &str, server: impl Into<Endpoint>) -> Side {
-        Side { name: name.to_owned(), server: Where::At(server.into()) }
+        Side { name: name.to_owned(), server: SideServer::At(server.into()) }
     }
 
     /// A server that this program has started. It ends with the side.
     pub fn started(name: &str, server: Server) -> Side {
-        Side { name: name.to_owned(), server: Where::Started(Box::new(server)) }
+        Side { name: name.to_owned(), server: SideServer::Started(Box::new(server)) }
     }
 
     /// The address and the settings for clients.
     pub fn endpoint(&self) -> Endpoint {
         match &self.server {
-            Where::At(endpoint) => endpoint.clone(),
-            Where::Started(server) => server.endpoint(),
+            SideServer::At(endpoint) => endpoint.clone(),
+            SideServer::Started(server) => server.endpoint(),
         }
     }
 
     /// The server's process, if this program has started it.
     pub fn server(&mut self) -> Option<&mut Server> {
         match &mut self.server {
-            Where::At(_) => None,
-            Where::Started(server) => Some(server),
+            SideServer::At(_) => None,
+            SideServer::Started(server) => Some(server),
         }
     }
 

@@ -37,7 +37,7 @@ pub fn has_metrics(implementation: &Implementation) -> bool {
 /// The answer to a request over HTTP.
 pub(super) struct Answer {
     pub(super) status: String,
-    /// The lines behind the status.
+    /// The lines after the status.
     pub(super) headers: String,
     pub(super) content: Vec<u8>,
 }
@@ -80,7 +80,7 @@ impl Member {
         Ok(answer.map(|answer| answer.text().into_owned()))
     }
 
-    /// A line of `srvr`, behind its name.
+    /// A line of `srvr`, after its name.
     fn srvr(&self, name: &str) -> Option<String> {
         let answer = four_letter_word(self.server.endpoint(), "srvr", TIMEOUT).ok()?;
         answer.lines().find_map(|line| line.strip_prefix(name)).map(str::to_owned)

@@ -9,7 +9,7 @@ use super::FRAME_BYTES_MAX;
 pub enum Piece {
     /// A whole frame without its length.
     Frame(Vec<u8>),
-    /// Other bytes: everything behind an impossible length, or half a frame at the end.
+    /// Other bytes: everything after an impossible length, or half a frame at the end.
     Bytes(Vec<u8>),
 }
 

@@ -71,7 +71,7 @@ impl RecordingProxy {
             servers,
             connections: AtomicU64::new(0),
             frames: AtomicU64::new(0),
-            open: Mutex::new(Rank::Leaf, Open::default()),
+            open: Mutex::new(Rank::Leaf, OpenSockets::default()),
         });
         let (at, of) = (Arc::clone(&listener), Arc::clone(&shared));
         let accept = thread::spawn("RecordAccept", thread::STACK_BYTES, move || {
@@ -138,12 +138,12 @@ struct Shared {
     connections: AtomicU64,
     /// All threads count them, only to show the progress.
     frames: AtomicU64,
-    open: Mutex<Open>,
+    open: Mutex<OpenSockets>,
 }
 
 /// The sockets to shut down at the end.
 #[derive(Default)]
-struct Open {
+struct OpenSockets {
     is_stopping: bool,
     sockets: BTreeMap<u64, Vec<Arc<TcpStream>>>,
 }
@@ -181,13 +181,13 @@ impl Shared {
 
 /// Records the events of one connection.
 #[derive(Clone)]
-struct Notes {
+struct ConnectionRecorder {
     shared: Arc<Shared>,
     connection: u64,
     records: Sender<Record>,
 }
 
-impl Notes {
+impl ConnectionRecorder {
     fn note(&self, kind: Kind, payload: Vec<u8>) {
         let at_us = self.shared.started.elapsed().as_micros();
         let at_us = u64::try_from(at_us).unwrap_or(u64::MAX);
@@ -250,13 +250,13 @@ fn accept_all(listener: &TcpListener, shared: &Arc<Shared>, records: &Sender<Rec
             }
         };
         let connection = shared.connections.fetch_add(1, Ordering::Relaxed) + 1;
-        let notes = Notes { shared: Arc::clone(shared), connection, records: records.clone() };
+        let recorder = ConnectionRecorder { shared: Arc::clone(shared), connection, records: records.clone() };
         if !shared.register(connection, &client) {
             return;
         }
-        notes.note(Kind::Opened, Vec::new());
+        recorder.note(Kind::Opened, Vec::new());
         let name = format!("RecordClient-{connection}");
-        match thread::spawn(name, thread::STACK_BYTES, move || serve(client, notes)) {
+        match thread::spawn(name, thread::STACK_BYTES, move || serve(client, recorder)) {
             Ok(thread) => threads.push(thread),
             Err(error) => {
                 log::warn!("No thread for connection {connection}: {error}");
@@ -267,38 +267,38 @@ fn accept_all(listener: &TcpListener, shared: &Arc<Shared>, records: &Sender<Rec
 }
 
 /// Forwards both directions of a connection until both have ended.
-fn serve(client: Arc<TcpStream>, notes: Notes) {
-    let connection = notes.connection;
-    let shared = Arc::clone(&notes.shared);
-    if let Err(error) = pass_on(&client, notes.clone()) {
+fn serve(client: Arc<TcpStream>, recorder: ConnectionRecorder) {
+    let connection = recorder.connection;
+    let shared = Arc::clone(&recorder.shared);
+    if let Err(error) = pass_on(&client, recorder.clone()) {
         log::warn!("Connection {connection} has no server: {error}");
-        notes.note(Kind::ServerClosed, Vec::new());
+        recorder.note(Kind::ServerClosed, Vec::new());
     }
     shared.forget(connection);
 }
 
-fn pass_on(client: &Arc<TcpStream>, notes: Notes) -> io::Result<()> {
-    let server = Arc::new(notes.shared.connect()?);
+fn pass_on(client: &Arc<TcpStream>, recorder: ConnectionRecorder) -> io::Result<()> {
+    let server = Arc::new(recorder.shared.connect()?);
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;
-    if !notes.shared.register(notes.connection, &server) {
+    if !recorder.shared.register(recorder.connection, &server) {
         return Ok(());
     }
     let is_word = Arc::new(AtomicBool::new(false));
-    let name = format!("RecordServer-{}", notes.connection);
+    let name = format!("RecordServer-{}", recorder.connection);
     let (from, to) = (Arc::clone(&server), Arc::clone(client));
-    let (word, its_notes) = (Arc::clone(&is_word), notes.clone());
+    let (word, its_recorder) = (Arc::clone(&is_word), recorder.clone());
     let answers = thread::spawn(name, thread::STACK_BYTES, move || {
-        pump(End::Server, &from, &to, &word, &its_notes);
+        pump(End::Server, &from, &to, &word, &its_recorder);
     })?;
-    pump(End::Client, client, &server, &is_word, &notes);
+    pump(End::Client, client, &server, &is_word, &recorder);
     answers.join();
     Ok(())
 }
 
 /// Forwards one direction until it ends. Passes on its end in the same form: a FIN ends one
 /// direction, a reset both.
-fn pump(end: End, from: &TcpStream, to: &TcpStream, is_word: &AtomicBool, notes: &Notes) {
+fn pump(end: End, from: &TcpStream, to: &TcpStream, is_word: &AtomicBool, recorder: &ConnectionRecorder) {
     let mut splitter = FrameSplitter::new();
     let mut chunk = vec![0; 64 * 1024];
     let is_reset = loop {
@@ -316,14 +316,14 @@ fn pump(end: End, from: &TcpStream, to: &TcpStream, is_word: &AtomicBool, notes:
         if end == End::Client && splitter.is_word() {
             is_word.store(true, Ordering::Release);
         }
-        notes.note_pieces(end, pieces);
+        recorder.note_pieces(end, pieces);
         if (&*to).write_all(bytes).is_err() {
             break true;
         }
     };
-    notes.note_pieces(end, splitter.finish());
+    recorder.note_pieces(end, splitter.finish());
     let closed = if end == End::Client { Kind::ClientClosed } else { Kind::ServerClosed };
-    notes.note(closed, Vec::new());
+    recorder.note(closed, Vec::new());
     if is_reset {
         // Closing a socket and dropping its unsent bytes sends a reset to the other end, too.
         let _ = socket2::SockRef::from(to).set_linger(Some(Duration::ZERO));
@@ -345,20 +345,20 @@ mod tests {
         bytes
     }
 
-    struct Stage {
+    struct ProxyFixture {
         dir: tempfile::TempDir,
         server: TcpListener,
         proxy: RecordingProxy,
     }
 
-    impl Stage {
-        fn new() -> Stage {
+    impl ProxyFixture {
+        fn new() -> ProxyFixture {
             let dir = tempfile::tempdir().unwrap();
             let server = TcpListener::bind("127.0.0.1:0").unwrap();
             let to = server.local_addr().unwrap();
             let out = dir.path().join("recording");
             let proxy = RecordingProxy::start("127.0.0.1:0", to, &out).unwrap();
-            Stage { dir, server, proxy }
+            ProxyFixture { dir, server, proxy }
         }
 
         /// A client and the server's end of its connection.
@@ -380,8 +380,8 @@ mod tests {
 
     #[test]
     fn frames_of_both_directions_pass_unchanged_and_are_recorded_in_their_order() {
-        let stage = Stage::new();
-        let (mut client, mut server) = stage.connect();
+        let fixture = ProxyFixture::new();
+        let (mut client, mut server) = fixture.connect();
         client.write_all(b"\0\0\0\x02hi\0\0").unwrap();
         let mut seen = [0; 8];
         // Half a length is forwarded as well.
@@ -403,13 +403,13 @@ mod tests {
             (Kind::ClientClosed, 1, vec![]),
             (Kind::ServerClosed, 1, vec![]),
         ];
-        assert_eq!(stage.end(), expected);
+        assert_eq!(fixture.end(), expected);
     }
 
     #[test]
     fn words_and_their_answers_are_raw() {
-        let stage = Stage::new();
-        let (mut client, mut server) = stage.connect();
+        let fixture = ProxyFixture::new();
+        let (mut client, mut server) = fixture.connect();
         client.write_all(b"ruok").unwrap();
         let mut word = [0; 4];
         server.read_exact(&mut word).unwrap();
@@ -417,20 +417,20 @@ mod tests {
         drop(server);
         assert_eq!(bytes_until_end(&mut client), b"imok");
         drop(client);
-        let records = stage.end();
+        let records = fixture.end();
         assert!(records.contains(&(Kind::ClientBytes, 1, b"ruok".to_vec())), "{records:?}");
         assert!(records.contains(&(Kind::ServerBytes, 1, b"imok".to_vec())), "{records:?}");
     }
 
     #[test]
     fn a_reset_reaches_the_other_end() {
-        let stage = Stage::new();
-        let (mut client, server) = stage.connect();
+        let fixture = ProxyFixture::new();
+        let (mut client, server) = fixture.connect();
         socket2::SockRef::from(&server).set_linger(Some(Duration::ZERO)).unwrap();
         drop(server);
         assert_eq!(bytes_until_end(&mut client), b"");
         drop(client);
-        let kinds: Vec<Kind> = stage.end().into_iter().map(|(kind, ..)| kind).collect();
+        let kinds: Vec<Kind> = fixture.end().into_iter().map(|(kind, ..)| kind).collect();
         assert!(kinds.contains(&Kind::ServerClosed), "{kinds:?}");
     }
 
@@ -447,12 +447,12 @@ mod tests {
 
     #[test]
     fn the_end_of_the_proxy_ends_open_connections() {
-        let stage = Stage::new();
-        let (mut client, mut server) = stage.connect();
+        let fixture = ProxyFixture::new();
+        let (mut client, mut server) = fixture.connect();
         client.write_all(b"\0\0\0\x02h").unwrap();
         let mut seen = [0; 5];
         server.read_exact(&mut seen).unwrap();
-        let records = stage.end();
+        let records = fixture.end();
         assert_eq!(bytes_until_end(&mut client), b"");
         assert!(records.contains(&(Kind::ClientBytes, 1, b"\0\0\0\x02h".to_vec())), "{records:?}");
     }

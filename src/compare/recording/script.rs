@@ -1,7 +1,7 @@
 //! Converts a recording into a [`Script`]: the actions of its clients, in an order that works with
 //! every server.
 //!
-//! It keeps each connection's requests with their xids, the order of an action behind an answer on
+//! It keeps each connection's requests with their xids, the order of an action after an answer on
 //! another connection, pipelining within a connection (if a request was sent before the reply to
 //! the last one, both go out together), words, garbage, and the way in which connections ended.
 //!
@@ -19,7 +19,7 @@ use std::time::Duration;
 use super::{Kind, Record};
 use crate::client::{EVENT_XID, NO_SESSION};
 use crate::compare::drive::transcript::{Seen, Transcript};
-use crate::compare::script::{Action, Call, Hello, Moment, Passwd, Request, Script, Step};
+use crate::compare::script::{Action, Call, Hello, ScriptZxid, Passwd, Request, Script, Step};
 use crate::jute::{Input, Jute};
 use crate::proto::OpCode;
 use crate::proto::messages::{ConnectRequest, ConnectResponse, ReplyHeader, RequestHeader};
@@ -66,17 +66,17 @@ impl Replay {
 
 /// Converts records into a script. Stops at the first error of the reader.
 pub fn replay_of(records: impl IntoIterator<Item = io::Result<Record>>) -> io::Result<Replay> {
-    let mut maker = Maker::default();
+    let mut converter = ReplayConverter::default();
     for record in records {
-        maker.take(record?);
+        converter.take(record?);
     }
-    Ok(maker.finish())
+    Ok(converter.finish())
 }
 
 /// A recorded connection.
 #[derive(Default)]
 struct Connection {
-    stage: Stage,
+    phase: ConnectionPhase,
     /// Requests to send together, which are not in the script yet.
     window: Vec<Call>,
     window_bytes: usize,
@@ -91,7 +91,7 @@ struct Connection {
 }
 
 #[derive(Default, PartialEq)]
-enum Stage {
+enum ConnectionPhase {
     /// Nothing was sent yet.
     #[default]
     New,
@@ -108,7 +108,7 @@ enum Stage {
 }
 
 #[derive(Default)]
-struct Maker {
+struct ReplayConverter {
     steps: Vec<Step>,
     connections: BTreeMap<u64, Connection>,
     /// The connection whose requests are not in the script yet.
@@ -153,37 +153,37 @@ impl Zxids {
         self.known.entry(zxid).or_insert(self.transactions);
     }
 
-    fn moment(&self, zxid: i64) -> Moment {
+    fn script_zxid(&self, zxid: i64) -> ScriptZxid {
         if zxid <= 0 {
-            return Moment::Absolute(zxid);
+            return ScriptZxid::Absolute(zxid);
         }
         // A zxid that is not in the recording is from before it.
         match self.known.range(..=zxid).next_back() {
-            Some((_, transactions)) => Moment::Relative(*transactions),
-            None => Moment::Absolute(0),
+            Some((_, transactions)) => ScriptZxid::Relative(*transactions),
+            None => ScriptZxid::Absolute(0),
         }
     }
 }
 
-impl Maker {
+impl ReplayConverter {
     fn take(&mut self, record: Record) {
         let id = record.connection;
-        let stage = &self.connections.entry(id).or_default().stage;
-        match (record.kind, stage) {
-            (Kind::Opened | Kind::ServerBytes, _) | (_, Stage::Ended | Stage::Word) => {}
-            (Kind::ClientFrame, Stage::New) => self.greet(id, &record),
+        let phase = &self.connections.entry(id).or_default().phase;
+        match (record.kind, phase) {
+            (Kind::Opened | Kind::ServerBytes, _) | (_, ConnectionPhase::Ended | ConnectionPhase::Word) => {}
+            (Kind::ClientFrame, ConnectionPhase::New) => self.greet(id, &record),
             (Kind::ClientFrame, _) => self.request(id, &record),
-            (Kind::ClientBytes, Stage::New) if is_word(&record.payload) => {
+            (Kind::ClientBytes, ConnectionPhase::New) if is_word(&record.payload) => {
                 self.acted_us = record.at_us;
                 let word = String::from_utf8_lossy(&record.payload).into_owned();
                 self.step(id, Action::Word(word));
-                self.connection(id).stage = Stage::Word;
+                self.connection(id).phase = ConnectionPhase::Word;
             }
             (Kind::ClientBytes, _) => {
                 self.acted_us = record.at_us;
                 self.raw(id, record.payload);
             }
-            (Kind::ServerFrame, Stage::Greeted) => self.connected(id, &record.payload),
+            (Kind::ServerFrame, ConnectionPhase::Greeted) => self.connected(id, &record.payload),
             (Kind::ServerFrame, _) => self.answer(id, &record),
             (Kind::ServerClosed, _) => self.ended(id, false),
             (Kind::ClientClosed, _) => self.ended(id, true),
@@ -194,7 +194,7 @@ impl Maker {
         self.connections.entry(id).or_default()
     }
 
-    /// Adds a step behind the waiting requests.
+    /// Adds a step after the waiting requests.
     fn step(&mut self, id: u64, action: Action) {
         self.flush();
         self.steps.push(Step::new(&name(id), action));
@@ -222,7 +222,7 @@ impl Maker {
         };
         let mut hello = Hello::new(request.timeout_ms);
         hello.protocol = request.protocol_version;
-        hello.last_zxid = self.zxids.moment(request.last_zxid_seen.0);
+        hello.last_zxid = self.zxids.script_zxid(request.last_zxid_seen.0);
         hello.read_only = request.read_only;
         hello.more = input.rest().to_vec();
         let from = self.sessions.get(&request.session_id.0).copied();
@@ -231,7 +231,7 @@ impl Maker {
             hello.passwd = Passwd::Bytes(request.passwd);
         }
         let connection = self.connection(id);
-        connection.stage = Stage::Greeted;
+        connection.phase = ConnectionPhase::Greeted;
         connection.is_old = request.session_id != NO_SESSION;
         match from {
             _ if request.session_id == NO_SESSION => self.step(id, Action::Open(hello)),
@@ -249,7 +249,7 @@ impl Maker {
             .filter(|response| response.session_id != NO_SESSION)
             .map(|response| (response.session_id.0, response.passwd));
         // The server refused the session, so the connection has ended, in the script as well.
-        self.connection(id).stage = if session.is_some() { Stage::Open } else { Stage::Ended };
+        self.connection(id).phase = if session.is_some() { ConnectionPhase::Open } else { ConnectionPhase::Ended };
         let Some((session, passwd)) = session else { return };
         self.sessions.insert(session, id);
         if !self.connection(id).is_old {
@@ -264,7 +264,7 @@ impl Maker {
         let Ok(header) = RequestHeader::decode(&mut input) else {
             return self.raw_frame(id, &record.payload);
         };
-        if *self.stage(id) != Stage::Open {
+        if *self.phase(id) != ConnectionPhase::Open {
             return self.raw_frame(id, &record.payload);
         }
         let request = self.decode(header.op, input.rest());
@@ -288,8 +288,8 @@ impl Maker {
         }
     }
 
-    fn stage(&mut self, id: u64) -> &Stage {
-        &self.connection(id).stage
+    fn phase(&mut self, id: u64) -> &ConnectionPhase {
+        &self.connection(id).phase
     }
 
     fn answer(&mut self, id: u64, record: &Record) {
@@ -333,9 +333,9 @@ impl Maker {
     }
 
     fn ended(&mut self, id: u64, by_client: bool) {
-        let has_acted = *self.stage(id) != Stage::New;
-        let was_greeted = *self.stage(id) == Stage::Greeted;
-        self.connection(id).stage = Stage::Ended;
+        let has_acted = *self.phase(id) != ConnectionPhase::New;
+        let was_greeted = *self.phase(id) == ConnectionPhase::Greeted;
+        self.connection(id).phase = ConnectionPhase::Ended;
         if !has_acted {
             self.left_out.push(format!("connection {id}: nothing was sent"));
         } else if was_greeted {
@@ -353,8 +353,8 @@ impl Maker {
     }
 
     fn raw(&mut self, id: u64, bytes: Vec<u8>) {
-        if *self.stage(id) == Stage::New {
-            self.connection(id).stage = Stage::Raw;
+        if *self.phase(id) == ConnectionPhase::New {
+            self.connection(id).phase = ConnectionPhase::Raw;
         }
         self.step(id, Action::Raw(bytes));
     }
@@ -363,9 +363,9 @@ impl Maker {
     fn decode(&self, op: i32, body: &[u8]) -> Request {
         let mut request = Request::from_wire(op, body);
         if let Some(since) = request.since()
-            && let Moment::Absolute(zxid) = *since
+            && let ScriptZxid::Absolute(zxid) = *since
         {
-            *since = self.zxids.moment(zxid);
+            *since = self.zxids.script_zxid(zxid);
         }
         request
     }
@@ -406,27 +406,27 @@ mod tests {
     };
     use crate::proto::{SessionId, Zxid};
 
-    /// Builds a recording with few words.
+    /// Builds a recording concisely.
     #[derive(Default)]
-    struct Tale {
+    struct RecordingBuilder {
         records: Vec<Record>,
         now_us: u64,
     }
 
-    impl Tale {
-        fn add(mut self, connection: u64, kind: Kind, payload: Vec<u8>) -> Tale {
+    impl RecordingBuilder {
+        fn add(mut self, connection: u64, kind: Kind, payload: Vec<u8>) -> RecordingBuilder {
             self.now_us += 1000;
             self.records.push(Record { kind, connection, at_us: self.now_us, payload });
             self
         }
 
-        fn later(mut self, ms: u64) -> Tale {
+        fn later(mut self, ms: u64) -> RecordingBuilder {
             self.now_us += ms * 1000;
             self
         }
 
         /// Adds a connect request and its answer.
-        fn connect(self, connection: u64, asked: i64, last_zxid: i64, session: i64) -> Tale {
+        fn connect(self, connection: u64, asked: i64, last_zxid: i64, session: i64) -> RecordingBuilder {
             let passwd = [if asked == 0 { 0 } else { asked as u8 }; 16];
             let request = ConnectRequest {
                 last_zxid_seen: Zxid(last_zxid),
@@ -446,28 +446,28 @@ mod tests {
                 .add(connection, Kind::ServerFrame, response.to_bytes())
         }
 
-        fn send(self, connection: u64, xid: i32, op: OpCode, record: &impl Jute) -> Tale {
+        fn send(self, connection: u64, xid: i32, op: OpCode, record: &impl Jute) -> RecordingBuilder {
             let mut bytes = RequestHeader { xid, op: op.as_i32() }.to_bytes();
             record.encode(&mut bytes);
             self.add(connection, Kind::ClientFrame, bytes)
         }
 
-        fn set(self, connection: u64, xid: i32) -> Tale {
+        fn set(self, connection: u64, xid: i32) -> RecordingBuilder {
             let request = SetDataRequest { path: "/t".into(), data: None, version: -1 };
             self.send(connection, xid, OpCode::SetData, &request)
         }
 
-        fn exists(self, connection: u64, xid: i32) -> Tale {
+        fn exists(self, connection: u64, xid: i32) -> RecordingBuilder {
             let request = ExistsRequest { path: "/t".into(), watch: true };
             self.send(connection, xid, OpCode::Exists, &request)
         }
 
-        fn reply(self, connection: u64, xid: i32, zxid: i64) -> Tale {
+        fn reply(self, connection: u64, xid: i32, zxid: i64) -> RecordingBuilder {
             let header = ReplyHeader { xid, zxid: Zxid(zxid), err: -101 };
             self.add(connection, Kind::ServerFrame, header.to_bytes())
         }
 
-        fn event(self, connection: u64, zxid: i64) -> Tale {
+        fn event(self, connection: u64, zxid: i64) -> RecordingBuilder {
             let mut bytes = ReplyHeader { xid: -1, zxid: Zxid(zxid), err: 0 }.to_bytes();
             WatcherEvent { event_type: 3, state: 3, path: "/t".into() }.encode(&mut bytes);
             self.add(connection, Kind::ServerFrame, bytes)
@@ -486,7 +486,7 @@ mod tests {
 
     #[test]
     fn pipelines_stay_and_connections_take_turns() {
-        Tale::default()
+        RecordingBuilder::default()
             .connect(1, 0, 0, 7)
             .connect(2, 0, 0, 8)
             .set(1, 1)
@@ -508,7 +508,7 @@ mod tests {
 
     #[test]
     fn a_session_that_is_taken_again_is_that_of_the_replay() {
-        Tale::default()
+        RecordingBuilder::default()
             .connect(1, 0, 0, 7)
             .set(1, 1)
             .reply(1, 1, 90)
@@ -537,7 +537,7 @@ mod tests {
             exist_watches: vec![],
             child_watches: vec![],
         };
-        Tale::default()
+        RecordingBuilder::default()
             .connect(1, 0, 0, 7)
             .set(1, 1)
             .reply(1, 1, 90)
@@ -559,7 +559,7 @@ mod tests {
 
     #[test]
     fn only_events_that_time_brings_are_waited_for() {
-        Tale::default()
+        RecordingBuilder::default()
             .connect(1, 0, 0, 7)
             .connect(2, 0, 0, 8)
             .exists(1, 1)
@@ -583,8 +583,8 @@ mod tests {
     }
 
     #[test]
-    fn an_event_is_not_waited_for_behind_the_reply_that_it_precedes() {
-        Tale::default()
+    fn an_event_is_not_waited_for_after_the_reply_that_it_precedes() {
+        RecordingBuilder::default()
             .connect(1, 0, 0, 7)
             .exists(1, 1)
             .reply(1, 1, 2)
@@ -603,7 +603,7 @@ mod tests {
 
     #[test]
     fn words_garbage_and_ends_are_taken_over() {
-        Tale::default()
+        RecordingBuilder::default()
             .add(1, Kind::Opened, vec![])
             .add(1, Kind::ClientBytes, b"mntr\n".to_vec())
             .add(1, Kind::ServerBytes, b"zk_...".to_vec())
@@ -631,7 +631,7 @@ mod tests {
     fn auth_is_sent_by_itself_and_odd_requests_as_their_bytes() {
         let auth =
             AuthPacket { op: 0, scheme: Some("digest".into()), auth: Some(b"u:p"[..].into()) };
-        Tale::default()
+        RecordingBuilder::default()
             .connect(1, 0, 0, 7)
             .set(1, 1)
             .send(1, -4, OpCode::Auth, &auth)
@@ -650,11 +650,11 @@ mod tests {
 
     #[test]
     fn large_windows_are_cut() {
-        let mut tale = Tale::default().connect(1, 0, 0, 7);
+        let mut builder = RecordingBuilder::default().connect(1, 0, 0, 7);
         for xid in 0..(WINDOW_MAX as i32 + 10) {
-            tale = tale.set(1, xid);
+            builder = builder.set(1, xid);
         }
-        let replay = replay_of(tale.records.into_iter().map(Ok)).unwrap();
+        let replay = replay_of(builder.records.into_iter().map(Ok)).unwrap();
         let single = |step: &&Step| matches!(&step.action, Action::Send(call) if !call.is_joined);
         assert_eq!(replay.script.steps.iter().filter(single).count(), 2);
     }

@@ -57,10 +57,10 @@ pub(super) fn figures(bench: &Value) -> Vec<Figure> {
 
 /// The headings for the rows of the benchmark.
 const TITLES: &[(&str, &str)] = &[
-    ("get8", "getData, 100 sessions, 8 requests under way each"),
+    ("get8", "getData, 100 sessions, 8 requests in flight each"),
     ("get1", "getData, 100 sessions, one request at a time"),
-    ("set8", "setData, 100 sessions, 8 requests under way each"),
-    ("create8", "create, 100 sessions, 8 requests under way each"),
+    ("set8", "setData, 100 sessions, 8 requests in flight each"),
+    ("create8", "create, 100 sessions, 8 requests in flight each"),
     ("single", "One session, one request at a time"),
     ("set-half", "setData at half of Java's rate (open loop)"),
     ("connect", "Sessions opened and closed"),
@@ -81,8 +81,8 @@ pub(super) fn panels(figures: &[Figure]) -> String {
     let mut rest = figures;
     while let Some(first) = rest.first() {
         let count = rest.iter().take_while(|figure| figure.row == first.row).count();
-        let (group, behind) = rest.split_at_checked(count).unwrap_or((rest, &[]));
-        rest = behind;
+        let (group, after) = rest.split_at_checked(count).unwrap_or((rest, &[]));
+        rest = after;
         let title = TITLES.iter().find(|(row, _)| *row == first.row);
         let title = title.map_or(first.row.as_str(), |(_, title)| title);
         out.push_str(&format!(
@@ -118,7 +118,7 @@ fn bars(figure: &Figure) -> String {
     let largest = shown.iter().map(|(.., value)| *value).fold(0.0, f64::max);
     let unit = if figure.unit.is_empty() { String::new() } else { format!(" ({})", figure.unit) };
     let wish = if figure.is_more_better { "more is better" } else { "less is better" };
-    let words: Vec<String> = shown
+    let labels: Vec<String> = shown
         .iter()
         .map(|(label, _, value)| format!("{label} {} {}", number(*value), figure.unit))
         .collect();
@@ -129,15 +129,15 @@ fn bars(figure: &Figure) -> String {
         escape(&figure.metric),
         escape(&unit),
         badge(figure),
-        escape(&format!("{} {}: {}", figure.row, figure.metric, words.join(", "))),
+        escape(&format!("{} {}: {}", figure.row, figure.metric, labels.join(", "))),
     );
-    let room = WIDTH - LABEL_WIDTH - VALUE_WIDTH;
+    let bar_width_max = WIDTH - LABEL_WIDTH - VALUE_WIDTH;
     for (at, (label, class, value)) in shown.iter().enumerate() {
         let top = BAR_STEP * at as f64 + (BAR_STEP - BAR_HEIGHT) / 2.0;
         let middle = top + BAR_HEIGHT / 2.0;
         // A value other than zero stays visible.
         let length =
-            if largest > 0.0 && *value > 0.0 { (room * value / largest).max(1.5) } else { 0.0 };
+            if largest > 0.0 && *value > 0.0 { (bar_width_max * value / largest).max(1.5) } else { 0.0 };
         out.push_str(&format!(
             "<text class=\"label\" x=\"{:.1}\" y=\"{middle:.1}\">{label}</text>\
              <rect class=\"{class}\" x=\"{LABEL_WIDTH:.1}\" y=\"{top:.1}\" width=\"{length:.1}\" \
@@ -156,12 +156,12 @@ fn bars(figure: &Figure) -> String {
 fn badge(figure: &Figure) -> String {
     let Some(ratio) = figure.ratio.filter(|ratio| *ratio > 0.0) else { return String::new() };
     let is_even = (0.95..=1.05).contains(&ratio);
-    let (class, word) = match (is_even, (ratio > 1.0) == figure.is_more_better) {
+    let (class, verdict) = match (is_even, (ratio > 1.0) == figure.is_more_better) {
         (true, _) => ("even", "as Java"),
         (_, true) => ("better", "better"),
         (_, false) => ("worse", "worse"),
     };
-    format!(" <span class=\"badge {class}\">{} × Java, {word}</span>", number(ratio))
+    format!(" <span class=\"badge {class}\">{} × Java, {verdict}</span>", number(ratio))
 }
 
 /// Prints three significant digits.
@@ -224,7 +224,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn the_longest_bar_fills_the_room_and_small_ones_show() {
+    fn the_longest_bar_fills_the_width_and_small_ones_show() {
         let figure = Figure {
             row: "r".into(),
             metric: "m".into(),

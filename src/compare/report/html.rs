@@ -305,11 +305,11 @@ mod tests {
         let style_to = body.find("</style>").unwrap();
         let without_style = format!("{}{}", &body[..style_from], &body[style_to..]);
         let (mut open, mut text, mut rest) = (Vec::new(), String::new(), &*without_style);
-        while let Some((before, behind)) = rest.split_once('<') {
+        while let Some((before, after)) = rest.split_once('<') {
             assert!(!before.contains('>'), "a bare > in {before:?}");
             text.push_str(before);
-            let (tag, behind) = behind.split_once('>').expect("a tag that ends");
-            rest = behind;
+            let (tag, after) = after.split_once('>').expect("a tag that ends");
+            rest = after;
             assert_eq!(tag.matches('"').count() % 2, 0, "quotes of <{tag}>");
             if let Some(name) = tag.strip_prefix('/') {
                 assert_eq!(
@@ -352,8 +352,8 @@ mod tests {
     #[test]
     fn nothing_is_fetched_from_elsewhere() {
         let page = page(&sample(), Some(&bench()));
-        for word in ["src=", "href=", "url(", "@import", "<script", "<link", "https:"] {
-            assert!(!page.contains(word), "{word}");
+        for needle in ["src=", "href=", "url(", "@import", "<script", "<link", "https:"] {
+            assert!(!page.contains(needle), "{needle}");
         }
         // The only address is the name of a namespace.
         assert_eq!(page.matches("http:").count(), 1);

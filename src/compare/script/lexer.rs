@@ -5,7 +5,7 @@ use std::str::FromStr;
 /// The error in a line.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct Bad(pub String);
+pub struct SyntaxError(pub String);
 
 /// A token.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub(super) enum Token {
 
 const MARKS: &str = "()[];,&*";
 
-fn tokens(line: &str) -> Result<Vec<Token>, Bad> {
+fn tokens(line: &str) -> Result<Vec<Token>, SyntaxError> {
     let mut tokens = Vec::new();
     let mut chars = line.chars().peekable();
     while let Some(first) = chars.next() {
@@ -47,12 +47,12 @@ fn tokens(line: &str) -> Result<Vec<Token>, Bad> {
 }
 
 /// Reads the rest of a quoted text, with the escapes that `{:?}` writes.
-fn text(chars: &mut impl Iterator<Item = char>) -> Result<String, Bad> {
+fn text(chars: &mut impl Iterator<Item = char>) -> Result<String, SyntaxError> {
     let mut text = String::new();
     loop {
-        match chars.next().ok_or(Bad("a text without end".into()))? {
+        match chars.next().ok_or(SyntaxError("a text without end".into()))? {
             '"' => return Ok(text),
-            '\\' => text.push(match chars.next().ok_or(Bad("a text without end".into()))? {
+            '\\' => text.push(match chars.next().ok_or(SyntaxError("a text without end".into()))? {
                 'n' => '\n',
                 'r' => '\r',
                 't' => '\t',
@@ -62,7 +62,7 @@ fn text(chars: &mut impl Iterator<Item = char>) -> Result<String, Bad> {
                     u32::from_str_radix(digits.trim_start_matches('{'), 16)
                         .ok()
                         .and_then(char::from_u32)
-                        .ok_or_else(|| Bad(format!("no character: \\u{digits}}}")))?
+                        .ok_or_else(|| SyntaxError(format!("no character: \\u{digits}}}")))?
                 }
                 other => other,
             }),
@@ -79,7 +79,7 @@ pub(super) struct Tokens {
 
 impl Tokens {
     /// Splits `line`.
-    pub(super) fn of(line: &str) -> Result<Tokens, Bad> {
+    pub(super) fn of(line: &str) -> Result<Tokens, SyntaxError> {
         Ok(Tokens { tokens: tokens(line)?, at: 0 })
     }
 
@@ -115,19 +115,19 @@ impl Tokens {
         self.is(&Token::Word(word.to_owned()))
     }
 
-    pub(super) fn mark(&mut self, mark: char) -> Result<(), Bad> {
+    pub(super) fn mark(&mut self, mark: char) -> Result<(), SyntaxError> {
         if self.is_mark(mark) { Ok(()) } else { Err(self.expected(&format!("`{mark}`"))) }
     }
 
     /// The error for a next token that is not `what`.
-    pub(super) fn expected(&self, what: &str) -> Bad {
+    pub(super) fn expected(&self, what: &str) -> SyntaxError {
         match self.peek() {
-            None => Bad(format!("{what} is missing")),
-            Some(token) => Bad(format!("{what} in place of {token:?}")),
+            None => SyntaxError(format!("{what} is missing")),
+            Some(token) => SyntaxError(format!("{what} in place of {token:?}")),
         }
     }
 
-    pub(super) fn word(&mut self) -> Result<String, Bad> {
+    pub(super) fn word(&mut self) -> Result<String, SyntaxError> {
         let Some(Token::Word(word)) = self.peek().cloned() else {
             return Err(self.expected("a word"));
         };
@@ -135,7 +135,7 @@ impl Tokens {
         Ok(word)
     }
 
-    pub(super) fn text(&mut self) -> Result<String, Bad> {
+    pub(super) fn text(&mut self) -> Result<String, SyntaxError> {
         let Some(Token::Text(text)) = self.peek().cloned() else {
             return Err(self.expected("a quoted text"));
         };
@@ -152,11 +152,11 @@ impl Tokens {
         Some(pair)
     }
 
-    pub(super) fn number<T: FromStr>(&mut self) -> Result<T, Bad> {
+    pub(super) fn number<T: FromStr>(&mut self) -> Result<T, SyntaxError> {
         number(&self.word()?)
     }
 }
 
-pub(super) fn number<T: FromStr>(word: &str) -> Result<T, Bad> {
-    word.parse().map_err(|_| Bad(format!("no number: {word}")))
+pub(super) fn number<T: FromStr>(word: &str) -> Result<T, SyntaxError> {
+    word.parse().map_err(|_| SyntaxError(format!("no number: {word}")))
 }

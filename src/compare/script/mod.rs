@@ -14,7 +14,7 @@
 //! parsed and printed without loss, so a shortened sequence is a file that can be replayed.
 
 mod lexer;
-mod moment;
+mod script_zxid;
 mod parse;
 mod print;
 pub mod random;
@@ -25,8 +25,8 @@ mod value;
 
 use std::time::Duration;
 
-pub use lexer::Bad;
-pub use moment::Moment;
+pub use lexer::SyntaxError;
+pub use script_zxid::ScriptZxid;
 pub use parse::ScriptError;
 pub use request::{Request, SetWatchesAt};
 pub use value::{acl_text, data_text};
@@ -91,7 +91,7 @@ pub struct Hello {
     /// `protocol=N`.
     pub protocol: i32,
     /// `zxid=+N` relative to the script's first, or the absolute `zxid=N`.
-    pub last_zxid: Moment,
+    pub last_zxid: ScriptZxid,
     /// `session=HEX`: the session id, if it is not 0 or that of the taken session.
     pub session: Option<i64>,
     /// `passwd=…`.
@@ -132,7 +132,7 @@ impl Hello {
         Hello {
             timeout_ms,
             protocol: 0,
-            last_zxid: Moment::Absolute(0),
+            last_zxid: ScriptZxid::Absolute(0),
             session: None,
             passwd: Passwd::Right,
             read_only: Some(false),

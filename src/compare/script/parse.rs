@@ -3,8 +3,8 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use super::lexer::{Bad, Token, Tokens, number};
-use super::value::{Value, data, hex, moment};
+use super::lexer::{SyntaxError, Token, Tokens, number};
+use super::value::{Value, data, hex, script_zxid};
 use super::{Action, Call, Hello, Passwd, Request, Script, Step, TIMEOUT_MS};
 use crate::jute::Buffer;
 
@@ -29,27 +29,27 @@ impl FromStr for Script {
             if line.is_empty() || line.starts_with('#') {
                 continue;
             }
-            steps.push(line.parse().map_err(|Bad(why)| ScriptError { line: n + 1, why })?);
+            steps.push(line.parse().map_err(|SyntaxError(why)| ScriptError { line: n + 1, why })?);
         }
         Ok(Script { steps })
     }
 }
 
 impl FromStr for Step {
-    type Err = Bad;
+    type Err = SyntaxError;
 
-    fn from_str(line: &str) -> Result<Step, Bad> {
+    fn from_str(line: &str) -> Result<Step, SyntaxError> {
         let mut rest = Tokens::of(line)?;
         let who = rest.word()?;
         let action = action(&mut rest)?;
         match rest.next() {
             None => Ok(Step { who, action }),
-            Some(token) => Err(Bad(format!("more than a step: {token:?}"))),
+            Some(token) => Err(SyntaxError(format!("more than a step: {token:?}"))),
         }
     }
 }
 
-fn action(rest: &mut Tokens) -> Result<Action, Bad> {
+fn action(rest: &mut Tokens) -> Result<Action, SyntaxError> {
     let verb = match rest.peek() {
         Some(Token::Word(word)) => word.clone(),
         _ => return Err(rest.expected("a verb")),
@@ -74,11 +74,11 @@ fn action(rest: &mut Tokens) -> Result<Action, Bad> {
     })
 }
 
-fn millis(rest: &mut Tokens) -> Result<Duration, Bad> {
+fn millis(rest: &mut Tokens) -> Result<Duration, SyntaxError> {
     Ok(Duration::from_millis(rest.number()?))
 }
 
-fn hello(rest: &mut Tokens) -> Result<Hello, Bad> {
+fn hello(rest: &mut Tokens) -> Result<Hello, SyntaxError> {
     let mut hello = Hello::new(TIMEOUT_MS);
     if rest.peek().is_some() && !matches!(rest.peek(), Some(Token::Word(w)) if w.contains('=')) {
         hello.timeout_ms = rest.number()?;
@@ -86,11 +86,11 @@ fn hello(rest: &mut Tokens) -> Result<Hello, Bad> {
     while let Some((key, value)) = rest.option() {
         match &*key {
             "protocol" => hello.protocol = number(&value)?,
-            "zxid" => hello.last_zxid = moment(&value)?,
+            "zxid" => hello.last_zxid = script_zxid(&value)?,
             "session" => {
                 let digits = value.strip_prefix("0x").unwrap_or(&value);
                 let id = u64::from_str_radix(digits, 16)
-                    .map_err(|_| Bad(format!("no session id: {value}")))?;
+                    .map_err(|_| SyntaxError(format!("no session id: {value}")))?;
                 hello.session = Some(id.cast_signed());
             }
             "passwd" if value == "wrong" => hello.passwd = Passwd::Wrong,
@@ -100,23 +100,23 @@ fn hello(rest: &mut Tokens) -> Result<Hello, Bad> {
                     "none" => None,
                     "true" => Some(true),
                     "false" => Some(false),
-                    _ => return Err(Bad(format!("readOnly={value}"))),
+                    _ => return Err(SyntaxError(format!("readOnly={value}"))),
                 }
             }
             "more" => hello.more = hex(&value)?,
-            _ => return Err(Bad(format!("unknown field {key}"))),
+            _ => return Err(SyntaxError(format!("unknown field {key}"))),
         }
     }
     Ok(hello)
 }
 
-fn call(rest: &mut Tokens) -> Result<Call, Bad> {
+fn call(rest: &mut Tokens) -> Result<Call, SyntaxError> {
     let (mut xid, mut reply) = (None, None);
     while let Some((key, value)) = rest.option() {
         match &*key {
             "xid" => xid = Some(number(&value)?),
             "reply" => reply = Some(number(&value)?),
-            _ => return Err(Bad(format!("unknown option {key}"))),
+            _ => return Err(SyntaxError(format!("unknown option {key}"))),
         }
     }
     let request = Request::parse(rest)?;

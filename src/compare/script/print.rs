@@ -3,7 +3,7 @@
 use std::fmt::{self, Display, Formatter, Write};
 
 use super::value::hex_text;
-use super::{Action, Call, Hello, Moment, Passwd, Script, Step, TIMEOUT_MS};
+use super::{Action, Call, Hello, ScriptZxid, Passwd, Script, Step, TIMEOUT_MS};
 
 impl Display for Script {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
@@ -80,11 +80,11 @@ impl Hello {
     }
 }
 
-impl Display for Moment {
+impl Display for ScriptZxid {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
-            Moment::Absolute(zxid) => write!(f, "{zxid}"),
-            Moment::Relative(offset) => write!(f, "{offset:+}"),
+            ScriptZxid::Absolute(zxid) => write!(f, "{zxid}"),
+            ScriptZxid::Relative(offset) => write!(f, "{offset:+}"),
         }
     }
 }

@@ -3,8 +3,8 @@
 
 use std::fmt::{self, Display, Formatter, Write};
 
-use super::Moment;
-use super::lexer::{Bad, Tokens};
+use super::ScriptZxid;
+use super::lexer::{SyntaxError, Tokens};
 use super::value::{Value, hex_text};
 use crate::jute::{Buffer, Input, Jute, JuteError, OutputExt};
 // The table of the operations names the records.
@@ -71,7 +71,7 @@ macro_rules! request {
                 text
             }
 
-            /// The bytes behind the request header. Relative zxids are not filled in yet.
+            /// The bytes after the request header. Relative zxids are not filled in yet.
             fn bytes(&self) -> Vec<u8> {
                 let mut bytes = Vec::new();
                 match self {
@@ -90,7 +90,7 @@ macro_rules! request {
             }
 
             /// Parses a request.
-            pub(super) fn parse(rest: &mut Tokens) -> Result<Request, Bad> {
+            pub(super) fn parse(rest: &mut Tokens) -> Result<Request, SyntaxError> {
                 let verb = rest.word()?;
                 Ok(match &*verb {
                     $($($java => Request::$name $((<$request as Value>::parse(rest)?))?,)*)*
@@ -98,7 +98,7 @@ macro_rules! request {
                     "closeSession" => Request::CloseSession,
                     "auth" => Request::Auth { scheme: rest.text()?, auth: Value::parse(rest)? },
                     "op" => Request::Any { op: any_op(rest)?, body: any_body(rest)? },
-                    _ => return Err(Bad(format!("unknown verb {verb}"))),
+                    _ => return Err(SyntaxError(format!("unknown verb {verb}"))),
                 })
             }
 
@@ -133,17 +133,17 @@ impl Display for Request {
 }
 
 impl Request {
-    /// The bytes behind the request header. `base` is the zxid for `+0`.
+    /// The bytes after the request header. `base` is the zxid for `+0`.
     pub fn body(&self, base: i64) -> Vec<u8> {
         let mut request = self.clone();
         if let Some(since) = request.since() {
-            *since = Moment::Absolute(since.zxid(base));
+            *since = ScriptZxid::Absolute(since.zxid(base));
         }
         request.bytes()
     }
 
     /// The last zxid in a setWatches.
-    pub fn since(&mut self) -> Option<&mut Moment> {
+    pub fn since(&mut self) -> Option<&mut ScriptZxid> {
         match self {
             Request::SetWatches(SetWatchesAt { since, .. })
             | Request::SetWatches2(SetWatchesAt { since, .. }) => Some(since),
@@ -188,14 +188,14 @@ const OP_CODES: &[OpCode] = &[
     OpCode::MultiRead,
 ];
 
-fn any_op(rest: &mut Tokens) -> Result<i32, Bad> {
+fn any_op(rest: &mut Tokens) -> Result<i32, SyntaxError> {
     match OP_CODES.iter().find(|code| rest.is_word(code.name())) {
         Some(code) => Ok(code.as_i32()),
         None => rest.number(),
     }
 }
 
-fn any_body(rest: &mut Tokens) -> Result<Vec<u8>, Bad> {
+fn any_body(rest: &mut Tokens) -> Result<Vec<u8>, SyntaxError> {
     Ok(Buffer::parse(rest)?.unwrap_or_default().to_vec())
 }
 
@@ -211,7 +211,7 @@ impl Value for MultiOperationRecord {
         let _ = write!(out, " [{}]", ops.join("; "));
     }
 
-    fn parse(rest: &mut Tokens) -> Result<Self, Bad> {
+    fn parse(rest: &mut Tokens) -> Result<Self, SyntaxError> {
         rest.mark('[')?;
         let mut ops = Vec::new();
         while !rest.is_mark(']') {
@@ -220,7 +220,7 @@ impl Value for MultiOperationRecord {
             }
             let request = Request::parse(rest)?;
             let op = MultiOp::decode(request.op(), &mut Input::unbounded(&request.bytes()));
-            ops.push(op.map_err(|_| Bad(format!("no part of a multi: {request}")))?);
+            ops.push(op.map_err(|_| SyntaxError(format!("no part of a multi: {request}")))?);
         }
         Ok(MultiOperationRecord { ops })
     }
@@ -231,7 +231,7 @@ impl Value for MultiOperationRecord {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SetWatchesAt<const N: usize> {
     /// The last zxid that the client has seen.
-    pub since: Moment,
+    pub since: ScriptZxid,
     /// Data, exist, child, and for setWatches2 persistent and recursive.
     pub lists: [Vec<String>; N],
 }
@@ -247,7 +247,7 @@ impl<const N: usize> Jute for SetWatchesAt<N> {
     }
 
     fn decode(input: &mut Input<'_>) -> Result<Self, JuteError> {
-        let since = Moment::Absolute(input.read_i64()?);
+        let since = ScriptZxid::Absolute(input.read_i64()?);
         let mut lists = [const { Vec::new() }; N];
         for list in &mut lists {
             *list = Jute::decode(input)?;
@@ -262,7 +262,7 @@ impl<const N: usize> Value for SetWatchesAt<N> {
         self.lists.iter().for_each(|list| list.print(out));
     }
 
-    fn parse(rest: &mut Tokens) -> Result<Self, Bad> {
+    fn parse(rest: &mut Tokens) -> Result<Self, SyntaxError> {
         let since = Value::parse(rest)?;
         let mut lists = [const { Vec::new() }; N];
         for list in &mut lists {
@@ -272,12 +272,12 @@ impl<const N: usize> Value for SetWatchesAt<N> {
     }
 }
 
-impl Moment {
+impl ScriptZxid {
     /// The number to send if the script's first zxid is `base`.
     pub fn zxid(self, base: i64) -> i64 {
         match self {
-            Moment::Absolute(zxid) => zxid,
-            Moment::Relative(offset) => base.wrapping_add(offset),
+            ScriptZxid::Absolute(zxid) => zxid,
+            ScriptZxid::Relative(offset) => base.wrapping_add(offset),
         }
     }
 }

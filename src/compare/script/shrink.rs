@@ -40,7 +40,7 @@ impl Search<'_> {
     fn fewer_steps(&mut self, best: &mut Script) {
         let mut size = best.steps.len().div_ceil(2);
         while size > 0 {
-            // Start at the end, because the steps behind the difference go first.
+            // Start at the end, because the steps after the difference go first.
             let mut end = best.steps.len();
             let mut has_dropped = false;
             while end > 0 {

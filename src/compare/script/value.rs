@@ -3,8 +3,8 @@
 use std::fmt::Write;
 use std::sync::Arc;
 
-use super::Moment;
-use super::lexer::{Bad, Token, Tokens, number};
+use super::ScriptZxid;
+use super::lexer::{SyntaxError, Token, Tokens, number};
 use crate::jute::{Buffer, Record};
 use crate::proto::{Acl, Zxid};
 
@@ -13,7 +13,7 @@ pub(super) trait Value: Sized {
     /// Appends it after a blank.
     fn print(&self, out: &mut String);
     /// Reads it from the line.
-    fn parse(rest: &mut Tokens) -> Result<Self, Bad>;
+    fn parse(rest: &mut Tokens) -> Result<Self, SyntaxError>;
 }
 
 impl<R: Record + Clone> Value for R
@@ -23,7 +23,7 @@ where
     fn print(&self, out: &mut String) {
         self.clone().into_fields().print(out);
     }
-    fn parse(rest: &mut Tokens) -> Result<R, Bad> {
+    fn parse(rest: &mut Tokens) -> Result<R, SyntaxError> {
         Ok(R::from_fields(Value::parse(rest)?))
     }
 }
@@ -36,7 +36,7 @@ macro_rules! fields {
                 let ($($name,)*) = self;
                 $($name.print(out);)*
             }
-            fn parse(rest: &mut Tokens) -> Result<Self, Bad> {
+            fn parse(rest: &mut Tokens) -> Result<Self, SyntaxError> {
                 Ok(($($name::parse(rest)?,)*))
             }
         }
@@ -49,7 +49,7 @@ fields! { A B C }
 fields! { A B C D }
 fields! { A B C D E }
 
-macro_rules! words {
+macro_rules! impl_values {
     ($($type:ty: $value:ident => $text:expr, $rest:ident => $parsed:expr;)*) => {$(
         impl Value for $type {
             fn print(&self, out: &mut String) {
@@ -57,14 +57,14 @@ macro_rules! words {
                 // Writing to a String cannot fail.
                 let _ = write!(out, " {}", $text);
             }
-            fn parse($rest: &mut Tokens) -> Result<$type, Bad> {
+            fn parse($rest: &mut Tokens) -> Result<$type, SyntaxError> {
                 $parsed
             }
         }
     )*};
 }
 
-words! {
+impl_values! {
     i32: number => number, rest => rest.number();
     i64: number => number, rest => rest.number();
     Zxid: zxid => zxid.0, rest => rest.number().map(Zxid);
@@ -78,7 +78,7 @@ words! {
         _ => data(&rest.word()?),
     };
     Vec<Acl>: list => acl_text(list), rest => acl(rest);
-    Moment: zxid => zxid, rest => moment(&rest.word()?);
+    ScriptZxid: zxid => zxid, rest => script_zxid(&rest.word()?);
 }
 
 /// `watch`, or nothing.
@@ -86,12 +86,12 @@ impl Value for bool {
     fn print(&self, out: &mut String) {
         out.push_str(if *self { " watch" } else { "" });
     }
-    fn parse(rest: &mut Tokens) -> Result<bool, Bad> {
+    fn parse(rest: &mut Tokens) -> Result<bool, SyntaxError> {
         Ok(rest.is_word("watch"))
     }
 }
 
-fn strings(rest: &mut Tokens) -> Result<Vec<String>, Bad> {
+fn strings(rest: &mut Tokens) -> Result<Vec<String>, SyntaxError> {
     rest.mark('[')?;
     let mut list = Vec::new();
     while !rest.is_mark(']') {
@@ -104,10 +104,10 @@ fn strings(rest: &mut Tokens) -> Result<Vec<String>, Bad> {
 }
 
 /// `N` or `+N`.
-pub(super) fn moment(word: &str) -> Result<Moment, Bad> {
+pub(super) fn script_zxid(word: &str) -> Result<ScriptZxid, SyntaxError> {
     match word.strip_prefix('+') {
-        Some(offset) => Ok(Moment::Relative(number(offset)?)),
-        None => Ok(Moment::Absolute(number(word)?)),
+        Some(offset) => Ok(ScriptZxid::Relative(number(offset)?)),
+        None => Ok(ScriptZxid::Absolute(number(word)?)),
     }
 }
 
@@ -131,7 +131,7 @@ pub fn data_text(buffer: &Buffer) -> String {
 }
 
 /// Parses data in any of these forms except the quoted one.
-pub(super) fn data(word: &str) -> Result<Buffer, Bad> {
+pub(super) fn data(word: &str) -> Result<Buffer, SyntaxError> {
     if word == "null" {
         return Ok(None);
     }
@@ -143,10 +143,10 @@ pub(super) fn data(word: &str) -> Result<Buffer, Bad> {
         return if count <= FILL_MAX {
             Ok(Some(vec![b'x'; count].into()))
         } else {
-            Err(Bad(format!("a fill of more than {FILL_MAX}")))
+            Err(SyntaxError(format!("a fill of more than {FILL_MAX}")))
         };
     }
-    Err(Bad(format!("no data: {word}")))
+    Err(SyntaxError(format!("no data: {word}")))
 }
 
 /// Two digits per byte.
@@ -158,8 +158,8 @@ pub(super) fn hex_text(bytes: &[u8]) -> String {
     text
 }
 
-pub(super) fn hex(digits: &str) -> Result<Vec<u8>, Bad> {
-    let bad = || Bad(format!("no hexadecimal digits: {digits}"));
+pub(super) fn hex(digits: &str) -> Result<Vec<u8>, SyntaxError> {
+    let bad = || SyntaxError(format!("no hexadecimal digits: {digits}"));
     let nibbles: Vec<u8> = digits
         .chars()
         .map(|c| c.to_digit(16).and_then(|digit| u8::try_from(digit).ok()))
@@ -186,7 +186,7 @@ fn word(text: &str) -> String {
     if is_plain { text.to_owned() } else { format!("{text:?}") }
 }
 
-fn acl(rest: &mut Tokens) -> Result<Vec<Acl>, Bad> {
+fn acl(rest: &mut Tokens) -> Result<Vec<Acl>, SyntaxError> {
     rest.mark('(')?;
     let mut list = Vec::new();
     while !rest.is_mark(')') {

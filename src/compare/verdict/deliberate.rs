@@ -40,13 +40,13 @@ pub struct Deliberate {
 pub struct Case<'a> {
     script: &'a Script,
     step: usize,
-    java: Said<'a>,
-    here: Said<'a>,
+    java: StepAnswers<'a>,
+    here: StepAnswers<'a>,
 }
 
 /// One side's answers during a step.
 #[derive(Clone, Copy)]
-pub struct Said<'a> {
+pub struct StepAnswers<'a> {
     /// All its answers.
     pub transcript: &'a Transcript,
     /// Its answers during the step.
@@ -178,13 +178,13 @@ pub const TABLE: &[Deliberate] = &[
     },
     Deliberate {
         id: "pipelined-behind-set-acl",
-        reason: "Java checks requests that are pipelined behind a setACL against the old list \
+        reason: "Java checks requests that are pipelined after a setACL against the old list \
                  until the new one is applied, so the answer depends on timing. zabkeeper checks \
                  them against the new list, which gives the later of Java's two answers. The same \
                  holds for other changes that are still pending.",
         scenario: "pipelines/behind_a_set_acl",
         is_certain: false,
-        matches: behind_set_acl,
+        matches: pipelined_after_set_acl,
         ..SHOWN
     },
     Deliberate {
@@ -210,7 +210,7 @@ pub const TABLE: &[Deliberate] = &[
         reason: "Java keeps everything that a client does not read, until it runs out of memory. \
                  zabkeeper closes the connection of a client that has left 128 MiB unread. When \
                  all clients together have left 256 MiB, long listings wait some seconds for \
-                 room, and clients that have read nothing for 5 seconds are disconnected; beyond \
+                 memory, and clients that have read nothing for 5 seconds are disconnected; beyond \
                  1 GiB slow readers are too. Their sessions live on.",
         ..UNSHOWN
     },
@@ -244,7 +244,7 @@ pub const TABLE: &[Deliberate] = &[
         id: "hidden-set-watches",
         reason: "Java's setWatches tells any client whether a node exists and whether it was \
                  changed, even if the client may not read the node (CVE-2024-23944 fixed the \
-                 other ways). zabkeeper sets the watch without a word, and checks the permission \
+                 other ways). zabkeeper sets the watch silently, and checks the permission \
                  when the watch fires.",
         scenario: "watches/set_watches_says_nothing_of_hidden_nodes",
         matches: hidden_set_watches,
@@ -314,8 +314,8 @@ pub const TABLE: &[Deliberate] = &[
 pub fn explain(
     script: &Script,
     step: usize,
-    left: Said<'_>,
-    right: Said<'_>,
+    left: StepAnswers<'_>,
+    right: StepAnswers<'_>,
 ) -> Option<&'static Deliberate> {
     let ways = [(left, right), (right, left)];
     TABLE.iter().find(|one| {
@@ -359,7 +359,7 @@ impl<'a> Case<'a> {
     }
 }
 
-impl<'a> Said<'a> {
+impl<'a> StepAnswers<'a> {
     /// The reply, if it is the only answer.
     fn reply(&self) -> Option<&'a Reply> {
         match self.entries {
@@ -423,7 +423,7 @@ fn create_session(case: &Case<'_>) -> bool {
     };
     let Some(step) = case.script.steps.get(case.step) else { return false };
     let before = case.step.checked_sub(1).and_then(|at| case.script.steps.get(at));
-    let only = |said: &Said<'_>, seen: &Seen| matches!(said.entries, [one] if one.seen == *seen);
+    let only = |step_answers: &StepAnswers<'_>, seen: &Seen| matches!(step_answers.entries, [one] if one.seen == *seen);
     match step.action {
         Action::Ends => {
             before.is_some_and(|before| is_it(before) && before.who == step.who)
@@ -477,7 +477,7 @@ fn surrogates(case: &Case<'_>) -> bool {
     match case.request() {
         Some(Request::Sync(r)) => {
             // The texts are equal after joining Java's surrogates.
-            let echo = |said: &Said<'_>| said.reply().map(|reply| reply.body.clone());
+            let echo = |step_answers: &StepAnswers<'_>| step_answers.reply().map(|reply| reply.body.clone());
             let (Some(path), Some(java), Some(here)) =
                 (&r.path, echo(&case.java), echo(&case.here))
             else {
@@ -520,7 +520,7 @@ fn cesu(text: &str) -> Vec<u8> {
 }
 
 /// Java has used the list from before a setACL in the same pipeline.
-fn behind_set_acl(case: &Case<'_>) -> bool {
+fn pipelined_after_set_acl(case: &Case<'_>) -> bool {
     let has_set_acl = case.pipelined().any(|request| matches!(request, Request::SetAcl(_)));
     let mut differing = case.java.entries.iter().zip(case.here.entries).filter(|(java, here)| {
         mask::entry(case.java.transcript, java) != mask::entry(case.here.transcript, here)
@@ -532,8 +532,8 @@ fn behind_set_acl(case: &Case<'_>) -> bool {
 
 /// The same answer, except for our own metrics.
 fn own_metrics(case: &Case<'_>) -> bool {
-    let lines = |said: &Said<'_>| -> Vec<String> {
-        let texts = said.entries.iter().map(|entry| match &entry.seen {
+    let lines = |step_answers: &StepAnswers<'_>| -> Vec<String> {
+        let texts = step_answers.entries.iter().map(|entry| match &entry.seen {
             Seen::Answer { word, text } if word == "mntr" => words::mask(word, text),
             other => format!("{other:?}"),
         });
@@ -600,8 +600,8 @@ fn is_owed(case: &Case<'_>, who: &str, path: &str, late: usize) -> bool {
     let begin = before.iter().rposition(|step| {
         step.who == who && matches!(step.action, Action::Open(_) | Action::Take { .. })
     });
-    let events = |said: &Said<'_>, is_counted: fn(&Seen) -> bool| {
-        let entries = said.transcript.entries.iter();
+    let events = |step_answers: &StepAnswers<'_>, is_counted: fn(&Seen) -> bool| {
+        let entries = step_answers.transcript.entries.iter();
         let so_far = entries.filter(|one| begin <= Some(one.step) && one.step <= case.step);
         so_far
             .filter(|one| *one.who == *who && is_counted(&one.seen))
@@ -622,9 +622,9 @@ fn event_path(entry: &Entry) -> Option<String> {
 
 /// Java's answers are the same without repeated events.
 fn is_java_repeating_events(case: &Case<'_>) -> bool {
-    let masked = |said: &Said<'_>| -> Vec<(bool, Vec<u8>)> {
-        let entries = said.entries.iter();
-        entries.map(|one| (one.seen.is_event(), mask::entry(said.transcript, one))).collect()
+    let masked = |step_answers: &StepAnswers<'_>| -> Vec<(bool, Vec<u8>)> {
+        let entries = step_answers.entries.iter();
+        entries.map(|one| (one.seen.is_event(), mask::entry(step_answers.transcript, one))).collect()
     };
     let mut java = masked(&case.java);
     java.dedup_by(|next, before| next.0 && next == before);
@@ -633,8 +633,8 @@ fn is_java_repeating_events(case: &Case<'_>) -> bool {
 
 /// Java keeps the rest of the text.
 fn long_quota_statistics(case: &Case<'_>) -> bool {
-    let length = |said: &Said<'_>| {
-        let data = said.reply()?.decode::<GetDataResponse>().ok()?.data?;
+    let length = |step_answers: &StepAnswers<'_>| {
+        let data = step_answers.reply()?.decode::<GetDataResponse>().ok()?.data?;
         data.starts_with(b"count=").then_some(data.len())
     };
     let Some(Request::GetData(request)) = case.request() else { return false };
@@ -662,8 +662,8 @@ pub fn text() -> String {
         let _ = writeln!(text, "{}", one.id);
         let scenario =
             if one.scenario.is_empty() { "none: no script shows it" } else { one.scenario };
-        for (what, words) in [("", one.reason), ("see", one.reference), ("scenario", scenario)] {
-            let _ = writeln!(text, "  {what:8} {words}");
+        for (what, value) in [("", one.reason), ("see", one.reference), ("scenario", scenario)] {
+            let _ = writeln!(text, "  {what:8} {value}");
         }
     }
     text

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::deliberate::{self, Deliberate, Said};
+use super::deliberate::{self, Deliberate, StepAnswers};
 use super::mask;
 use crate::compare::drive::transcript::{Entry, Seen, Transcript};
 use crate::compare::script::Script;
@@ -45,8 +45,8 @@ struct During<'a> {
 }
 
 impl<'a> During<'a> {
-    fn said(&'a self) -> Said<'a> {
-        Said { transcript: self.transcript, entries: &self.entries }
+    fn step_answers(&'a self) -> StepAnswers<'a> {
+        StepAnswers { transcript: self.transcript, entries: &self.entries }
     }
 
     fn masked(&self) -> Vec<(String, Vec<u8>)> {
@@ -71,11 +71,11 @@ pub fn compare(script: &Script, left: &mut Transcript, right: &mut Transcript) -
             continue;
         }
         let request = script.steps.get(step).map_or_else(
-            || "(the end: packets under way, and closeSession)".to_owned(),
+            || "(the end: packets in flight, and closeSession)".to_owned(),
             ToString::to_string,
         );
         let (one_lines, other_lines) = differing_lines(&one, &other);
-        let deliberate = deliberate::explain(script, step, one.said(), other.said());
+        let deliberate = deliberate::explain(script, step, one.step_answers(), other.step_answers());
         let skew = deliberate
             .filter(|found| found.skews_zxids)
             .and_then(|_| skew(&one.entries, &other.entries, left, right));

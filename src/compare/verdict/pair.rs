@@ -4,7 +4,7 @@ use std::thread;
 
 use super::difference::{Compared, compare};
 use crate::compare::drive::driver::Driver;
-use crate::compare::drive::stage::{Stage, StageError};
+use crate::compare::drive::control_session::{ControlSession, ControlSessionError};
 use crate::compare::drive::transcript::Transcript;
 use crate::compare::launch::LaunchError;
 use crate::compare::launch::flavor::Flavor;
@@ -20,19 +20,19 @@ pub enum PairError {
     Launch(#[from] LaunchError),
     /// A server cannot be prepared.
     #[error("{name}: {error}")]
-    Stage {
+    ControlSession {
         /// The side.
         name: String,
         /// The error.
         #[source]
-        error: StageError,
+        error: ControlSessionError,
     },
 }
 
 /// Both sides, and the comparison's sessions with them.
 pub struct Pair {
     sides: [Side; 2],
-    stages: [Option<Stage>; 2],
+    controls: [Option<ControlSession>; 2],
     is_checked: bool,
 }
 
@@ -45,7 +45,7 @@ impl Pair {
 
     /// Creates a pair from two sides.
     pub fn new(left: Side, right: Side) -> Pair {
-        Pair { sides: [left, right], stages: [None, None], is_checked: false }
+        Pair { sides: [left, right], controls: [None, None], is_checked: false }
     }
 
     /// The sides.
@@ -64,22 +64,22 @@ impl Pair {
     pub fn transcripts(&mut self, script: &Script) -> Result<[(String, Transcript); 2], PairError> {
         let is_checked = std::mem::replace(&mut self.is_checked, true);
         let [left, right] = &self.sides;
-        let [left_stage, right_stage] = &mut self.stages;
+        let [left_control, right_control] = &mut self.controls;
         let (one, other) = both(
-            || play(left, left_stage, script, is_checked),
-            || play(right, right_stage, script, is_checked),
+            || play(left, left_control, script, is_checked),
+            || play(right, right_control, script, is_checked),
         );
         Ok([(left.name.clone(), one?), (right.name.clone(), other?)])
     }
 
     /// Whether a server did not show its tree after the last script, and so may have ended.
     pub fn has_lost_a_server(&self) -> bool {
-        self.stages.iter().any(Option::is_none)
+        self.controls.iter().any(Option::is_none)
     }
 
     /// Restarts with empty servers, unless they were running before.
     pub fn renew(&mut self) -> Result<(), PairError> {
-        self.stages = [None, None];
+        self.controls = [None, None];
         let [left, right] = &mut self.sides;
         let (left, right) = both(|| left.renew(), || right.renew());
         left?;
@@ -91,15 +91,15 @@ impl Pair {
 /// Runs the script on one side.
 pub fn play(
     side: &Side,
-    kept: &mut Option<Stage>,
+    kept: &mut Option<ControlSession>,
     script: &Script,
     is_checked: bool,
 ) -> Result<Transcript, PairError> {
-    let failed = |error| PairError::Stage { name: side.name.clone(), error };
+    let failed = |error| PairError::ControlSession { name: side.name.clone(), error };
     // The session may have ended since the last script, which is no error.
-    let mut stage = match kept.take() {
-        Some(mut stage) => match stage.set() {
-            Ok(()) => stage,
+    let mut control = match kept.take() {
+        Some(mut control) => match control.reset_tree() {
+            Ok(()) => control,
             Err(_) => prepared(side, true).map_err(failed)?,
         },
         None => prepared(side, is_checked).map_err(failed)?,
@@ -107,23 +107,23 @@ pub fn play(
     let mut driver = Driver::new(side.endpoint());
     driver.play(script);
     driver.collect();
-    let dumped = stage.dump(driver.transcript_mut(), script.steps.len());
+    let dumped = control.dump(driver.transcript_mut(), script.steps.len());
     let mut transcript = driver.finish();
     match dumped {
-        Ok(()) => *kept = Some(stage),
+        Ok(()) => *kept = Some(control),
         // If a server has ended, that is a difference, and not a failure of the comparison.
         Err(error) => transcript.add_end(script.steps.len(), &error.to_string()),
     }
     Ok(transcript)
 }
 
-fn prepared(side: &Side, is_checked: bool) -> Result<Stage, StageError> {
-    let mut stage = Stage::enter(side.endpoint())?;
+fn prepared(side: &Side, is_checked: bool) -> Result<ControlSession, ControlSessionError> {
+    let mut control = ControlSession::open(side.endpoint())?;
     if !is_checked {
-        stage.check_empty()?;
+        control.check_empty()?;
     }
-    stage.set()?;
-    Ok(stage)
+    control.reset_tree()?;
+    Ok(control)
 }
 
 /// Runs both at the same time.

@@ -7,15 +7,15 @@
 //! auth packet, which overtakes earlier replies, and each write after a hard quota was set: the
 //! quota counts only applied writes, so a pipeline could exceed it.
 
-mod dice;
-mod picture;
+mod split_mix;
+mod tree_model;
 
 use std::sync::Arc;
 
-pub use dice::Dice;
-use picture::Picture;
+pub use split_mix::SplitMix64;
+use tree_model::TreeModel;
 
-use super::{Action, Call, Hello, Moment, Passwd, Request, Script, SetWatchesAt, Step};
+use super::{Action, Call, Hello, ScriptZxid, Passwd, Request, Script, SetWatchesAt, Step};
 use crate::compare::launch::SUPER_TOKEN;
 use crate::jute::Buffer;
 use crate::proto::messages::{
@@ -48,20 +48,20 @@ impl Default for Plan {
 
 /// The sequence of `seed`.
 pub fn sequence(seed: u64, plan: Plan) -> Script {
-    let mut author = Author {
-        dice: Dice::new(seed),
-        picture: Picture::default(),
+    let mut generator = SequenceGenerator {
+        rng: SplitMix64::new(seed),
+        model: TreeModel::default(),
         script: Script::default(),
         zxids: 0,
         has_hard_quota: false,
     };
-    author.write(plan);
-    author.script
+    generator.write(plan);
+    generator.script
 }
 
-struct Author {
-    dice: Dice,
-    picture: Picture,
+struct SequenceGenerator {
+    rng: SplitMix64,
+    model: TreeModel,
     script: Script,
     /// The approximate number of transactions so far.
     zxids: i64,
@@ -71,21 +71,21 @@ struct Author {
 
 /// The position of a request in its pipeline.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum PipelinePosition {
     Alone,
     Inside,
     Last,
 }
 
-impl Author {
+impl SequenceGenerator {
     fn write(&mut self, plan: Plan) {
         let names: Vec<String> = (0..plan.sessions.max(1)).map(|n| format!("s{n}")).collect();
         for name in &names {
             self.act(name, Action::Open(Hello::new(TIMEOUT_MS)));
         }
         for (n, name) in names.iter().enumerate() {
-            if self.dice.is_one_in(3) {
-                let auth = if self.dice.is_one_in(6) {
+            if self.rng.is_one_in(3) {
+                let auth = if self.rng.is_one_in(6) {
                     SUPER_TOKEN.to_owned()
                 } else {
                     format!("u{n}:pw")
@@ -95,26 +95,26 @@ impl Author {
         }
         let mut written = 0;
         while written < plan.ops {
-            let who = names.get(self.dice.roll(names.len())).cloned().unwrap_or_default();
-            match self.dice.roll(80) {
+            let who = names.get(self.rng.below(names.len())).cloned().unwrap_or_default();
+            match self.rng.below(80) {
                 0 => self.reconnect(&who),
                 1 => self.close(&who),
                 2 => self.lose(&who),
                 3 => self.steal(&who),
                 4 => self.quota(&who),
                 5 => {
-                    let auth = self.dice.one_of(&["u0:pw", "u1:pw", "x:y", "u0:other"]);
+                    let auth = self.rng.one_of(&["u0:pw", "u1:pw", "x:y", "u0:other"]);
                     let auth = Request::Auth { scheme: "digest".into(), auth: text(auth) };
                     self.send(&who, auth);
                 }
                 6..=40 => {
-                    let length = (1 + self.dice.roll(40)).min(plan.ops - written);
+                    let length = (1 + self.rng.below(40)).min(plan.ops - written);
                     self.pipeline(&who, length);
                     written += length;
                     continue;
                 }
                 _ => {
-                    let request = self.request(Place::Alone);
+                    let request = self.request(PipelinePosition::Alone);
                     let is_refused = matches!(request, Request::Check(_));
                     self.send(&who, request);
                     // This operation is only valid inside a multi. The server answers it and ends
@@ -139,9 +139,9 @@ impl Author {
 
     fn pipeline(&mut self, who: &str, length: usize) {
         for n in 1..=length {
-            let place = if n == length { Place::Last } else { Place::Inside };
-            let request = self.request(place);
-            let is_last = place == Place::Last
+            let position = if n == length { PipelinePosition::Last } else { PipelinePosition::Inside };
+            let request = self.request(position);
+            let is_last = position == PipelinePosition::Last
                 || matches!(request, Request::SetAcl(_))
                 || (self.has_hard_quota && request.is_write());
             let call = Call { is_joined: !is_last, ..Call::new(request) };
@@ -159,7 +159,7 @@ impl Author {
         self.send(who, Request::Ping);
         self.send(who, Request::CloseSession);
         self.act(who, Action::Ends);
-        if self.dice.is_one_in(3) {
+        if self.rng.is_one_in(3) {
             // The session no longer exists.
             self.act(who, Action::Take { from: who.to_owned(), hello: Hello::new(TIMEOUT_MS) });
         }
@@ -168,14 +168,14 @@ impl Author {
 
     fn lose(&mut self, who: &str) {
         self.send(who, Request::Ping);
-        let end = if self.dice.is_one_in(2) { Action::Cut } else { Action::Reset };
+        let end = if self.rng.is_one_in(2) { Action::Cut } else { Action::Reset };
         self.act(who, end);
         self.reconnect(who);
-        let since = Moment::Relative(self.moment());
+        let since = ScriptZxid::Relative(self.zxid_offset());
         let mut lists = [const { Vec::new() }; 5];
         for list in &mut lists {
-            for _ in 0..self.dice.roll(4) {
-                list.push(self.picture.path(&mut self.dice));
+            for _ in 0..self.rng.below(4) {
+                list.push(self.model.path(&mut self.rng));
             }
         }
         self.send(who, Request::SetWatches2(SetWatchesAt { since, lists }));
@@ -192,8 +192,8 @@ impl Author {
 
     /// Does the same as zkCli's setquota: creates the nodes of the path, then limits and stats.
     fn quota(&mut self, who: &str) {
-        let path = self.dice.one_of(&["/t/a", "/t/b", "/t", "/t/a/x"]);
-        let limits = self.dice.one_of(&[
+        let path = self.rng.one_of(&["/t/a", "/t/b", "/t", "/t/a/x"]);
+        let limits = self.rng.one_of(&[
             "count=5,bytes=60",
             "count=-1,bytes=40,byteHardLimit=80,countHardLimit=-1",
             "count=3,bytes=-1=;byteHardLimit=-1;countHardLimit=6",
@@ -209,7 +209,7 @@ impl Author {
         }
         let stats = format!("{at}/zookeeper_stats");
         let limit = format!("{at}/zookeeper_limits");
-        match self.dice.roll(5) {
+        match self.rng.below(5) {
             0 => {
                 self.join(who, Request::Delete(DeleteRequest { path: limit.into(), version: -1 }));
                 let delete = DeleteRequest { path: stats.as_str().into(), version: -1 };
@@ -234,29 +234,29 @@ impl Author {
     }
 
     /// A zxid from the past, sometimes from the future.
-    fn moment(&mut self) -> i64 {
+    fn zxid_offset(&mut self) -> i64 {
         let past = usize::try_from(self.zxids).unwrap_or_default();
-        i64::try_from(self.dice.roll(past + 3)).unwrap_or_default()
+        i64::try_from(self.rng.below(past + 3)).unwrap_or_default()
     }
 
     fn flags(&mut self) -> i32 {
-        self.dice.one_of(&[0, 0, 0, 0, 0, 1, 1, 2, 3, 4, 5])
+        self.rng.one_of(&[0, 0, 0, 0, 0, 1, 1, 2, 3, 4, 5])
     }
 
     fn data(&mut self) -> Buffer {
-        match self.dice.roll(12) {
+        match self.rng.below(12) {
             0 => None,
-            1 => Some(vec![b'x'; 100 + self.dice.roll(900)].into()),
+            1 => Some(vec![b'x'; 100 + self.rng.below(900)].into()),
             2 => text("0123456789012345678901234567890123456789"),
             3 | 4 => text(""),
             5 => Some(Arc::from([0xff, 0, 0x80])),
-            _ => text(self.dice.one_of(&["x", "yy", "some data", "é"])),
+            _ => text(self.rng.one_of(&["x", "yy", "some data", "é"])),
         }
     }
 
     fn acl(&mut self) -> Vec<Acl> {
         let anyone = |bits| vec![Acl::new(bits, "world", "anyone")];
-        match self.dice.roll(24) {
+        match self.rng.below(24) {
             0 => anyone(perms::READ),
             1 => anyone(perms::ALL & !perms::READ),
             2 => anyone(perms::ALL & !perms::WRITE),
@@ -273,50 +273,50 @@ impl Author {
                 Acl::new(perms::READ, "world", "anyone"),
             ],
             11 => vec![Acl::new(perms::ALL, "nonsense", "x")],
-            12 => anyone(self.dice.one_of(&[0, 32, -1])),
+            12 => anyone(self.rng.one_of(&[0, 32, -1])),
             _ => Acl::open_unsafe(),
         }
     }
 
-    fn request(&mut self, place: Place) -> Request {
-        let path = self.picture.path(&mut self.dice);
-        let watch = self.dice.is_one_in(2);
-        match self.dice.roll(100) {
+    fn request(&mut self, position: PipelinePosition) -> Request {
+        let path = self.model.path(&mut self.rng);
+        let watch = self.rng.is_one_in(2);
+        match self.rng.below(100) {
             0..=21 => {
-                let (path, flags) = (self.picture.new_path(&mut self.dice), self.flags());
+                let (path, flags) = (self.model.new_path(&mut self.rng), self.flags());
                 let request = create(&path, self.data(), self.acl(), flags);
                 self.zxids += 1;
-                self.picture.create(&path, flags);
-                if self.dice.is_one_in(4) {
+                self.model.create(&path, flags);
+                if self.rng.is_one_in(4) {
                     Request::Create2(request)
                 } else {
                     Request::Create(request)
                 }
             }
             22..=24 => {
-                let path = self.picture.new_path(&mut self.dice);
-                let flags = self.dice.one_of(&[4, 4, 4, 4, 0, 5]);
+                let path = self.model.new_path(&mut self.rng);
+                let flags = self.rng.one_of(&[4, 4, 4, 4, 0, 5]);
                 self.zxids += 1;
-                self.picture.create(&path, flags);
+                self.model.create(&path, flags);
                 Request::CreateContainer(create(&path, self.data(), self.acl(), flags))
             }
             25..=27 => {
-                let path = self.picture.new_path(&mut self.dice);
+                let path = self.model.new_path(&mut self.rng);
                 self.zxids += 1;
                 let request = self.create_ttl(&path);
-                self.picture.create(&path, request.flags);
+                self.model.create(&path, request.flags);
                 Request::CreateTtl(request)
             }
             28..=36 => {
                 let version = self.version(&path);
                 self.zxids += 1;
-                self.picture.change(&path);
+                self.model.change(&path);
                 Request::SetData(SetDataRequest { path: path.into(), data: self.data(), version })
             }
             37..=46 => {
                 let version = self.version(&path);
                 self.zxids += 1;
-                self.picture.delete(&path);
+                self.model.delete(&path);
                 Request::Delete(DeleteRequest { path: path.into(), version })
             }
             47..=49 => Request::Exists(ExistsRequest { path, watch }),
@@ -327,41 +327,41 @@ impl Author {
             62..=65 => {
                 self.zxids += 1;
                 let version =
-                    if self.dice.is_one_in(2) { -1 } else { self.dice.one_of(&[0, 1, 2]) };
+                    if self.rng.is_one_in(2) { -1 } else { self.rng.one_of(&[0, 1, 2]) };
                 Request::SetAcl(SetAclRequest { path: path.into(), acl: self.acl(), version })
             }
             66..=73 => {
                 self.zxids += 1;
-                let count = self.dice.roll(7);
+                let count = self.rng.below(7);
                 let ops = (0..count).map(|_| self.multi_op()).collect();
                 Request::Multi(MultiOperationRecord { ops })
             }
             74..=76 => {
-                let count = self.dice.roll(5);
+                let count = self.rng.below(5);
                 let ops = (0..count).map(|_| self.multi_read_op()).collect();
                 Request::MultiRead(MultiOperationRecord { ops })
             }
             77..=82 => {
-                let mode = self.dice.one_of(&[0, 1, 1, 0, 1, 2]);
+                let mode = self.rng.one_of(&[0, 1, 1, 0, 1, 2]);
                 Request::AddWatch(AddWatchRequest { path, mode })
             }
             83 | 84 => {
-                let watcher_type = self.dice.one_of(&[1, 2, 3, 4, 5, 0]);
+                let watcher_type = self.rng.one_of(&[1, 2, 3, 4, 5, 0]);
                 Request::RemoveWatches(RemoveWatchesRequest { path, watcher_type })
             }
             85 | 86 => {
-                let watcher_type = self.dice.one_of(&[1, 2, 3, 4, 5, 6]);
+                let watcher_type = self.rng.one_of(&[1, 2, 3, 4, 5, 6]);
                 Request::CheckWatches(CheckWatchesRequest { path, watcher_type })
             }
             87 | 88 => {
-                let since = Moment::Relative(self.moment());
+                let since = ScriptZxid::Relative(self.zxid_offset());
                 let mut lists = [const { Vec::new() }; 5];
                 for list in &mut lists {
-                    for _ in 0..self.dice.roll(3) {
-                        list.push(self.picture.path(&mut self.dice));
+                    for _ in 0..self.rng.below(3) {
+                        list.push(self.model.path(&mut self.rng));
                     }
                 }
-                if self.dice.is_one_in(3) {
+                if self.rng.is_one_in(3) {
                     let [a, b, c, ..] = lists;
                     Request::SetWatches(SetWatchesAt { since, lists: [a, b, c] })
                 } else {
@@ -369,25 +369,25 @@ impl Author {
                 }
             }
             89 | 90 => {
-                let prefix = self.dice.one_of(&["/", "/t/a", "/t/b", ""]);
+                let prefix = self.rng.one_of(&["/", "/t/a", "/t/b", ""]);
                 Request::GetEphemerals(GetEphemeralsRequest { prefix_path: Some(prefix.into()) })
             }
             91 => Request::GetAllChildrenNumber(GetAllChildrenNumberRequest { path }),
             92..=94 => Request::Sync(SyncRequest { path: Some(path) }),
             95 => Request::WhoAmI,
-            96 if place == Place::Alone => Request::Check(CheckVersionRequest {
+            96 if position == PipelinePosition::Alone => Request::Check(CheckVersionRequest {
                 path: path.into(),
-                version: self.dice.one_of(&[-1, 0]),
+                version: self.rng.one_of(&[-1, 0]),
             }),
             _ => Request::Ping,
         }
     }
 
     fn version(&mut self, path: &str) -> i32 {
-        match self.dice.roll(6) {
-            0 => self.dice.one_of(&[0, 1, 2, 3, -2]),
+        match self.rng.below(6) {
+            0 => self.rng.one_of(&[0, 1, 2, 3, -2]),
             1..=3 => -1,
-            _ => self.picture.version(path),
+            _ => self.model.version(path),
         }
     }
 
@@ -396,21 +396,21 @@ impl Author {
             path: path.into(),
             data: self.data(),
             acl: self.acl(),
-            flags: self.dice.one_of(&[5, 6, 5, 6, 5]),
-            ttl: self.dice.one_of(&[1_000_000, 5_000_000, 1_000_000, 0, -1]),
+            flags: self.rng.one_of(&[5, 6, 5, 6, 5]),
+            ttl: self.rng.one_of(&[1_000_000, 5_000_000, 1_000_000, 0, -1]),
         }
     }
 
     fn multi_op(&mut self) -> MultiOp {
-        let path = self.picture.path(&mut self.dice);
-        let new_path = self.picture.new_path(&mut self.dice);
-        match self.dice.roll(16) {
+        let path = self.model.path(&mut self.rng);
+        let new_path = self.model.new_path(&mut self.rng);
+        match self.rng.below(16) {
             0..=3 => {
-                let flags = self.dice.one_of(&[0, 0, 1, 2, 3]);
+                let flags = self.rng.one_of(&[0, 0, 1, 2, 3]);
                 MultiOp::Create(create(&new_path, self.data(), self.acl(), flags))
             }
             4 | 5 => {
-                let flags = self.dice.one_of(&[0, 2, 1]);
+                let flags = self.rng.one_of(&[0, 2, 1]);
                 MultiOp::Create2(create(&new_path, self.data(), Acl::open_unsafe(), flags))
             }
             6 | 7 => {
@@ -430,9 +430,9 @@ impl Author {
     }
 
     fn multi_read_op(&mut self) -> MultiOp {
-        let path = self.picture.path(&mut self.dice);
-        let watch = self.dice.is_one_in(4);
-        if self.dice.is_one_in(2) {
+        let path = self.model.path(&mut self.rng);
+        let watch = self.rng.is_one_in(4);
+        if self.rng.is_one_in(2) {
             MultiOp::GetData(GetDataRequest { path, watch })
         } else {
             MultiOp::GetChildren(GetChildrenRequest { path, watch })

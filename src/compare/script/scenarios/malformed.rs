@@ -78,12 +78,12 @@ fn on(flavor: &'static Flavor, name: &str, script: Script) -> Scenario {
 
 /// Builds a script in which another client must not notice anything.
 #[derive(Default)]
-struct Scene {
+struct MalformedScriptBuilder {
     script: Script,
     count: usize,
 }
 
-impl Scene {
+impl MalformedScriptBuilder {
     fn step(&mut self, who: &str, action: Action) {
         self.script.steps.push(Step::new(who, action));
     }
@@ -127,7 +127,7 @@ impl Scene {
         self.request_and(op, body, |who| Step::send(who, Request::Ping));
     }
 
-    /// Like [`Scene::request`], for requests after whose answer the connection ends. Whether a ping
+    /// Like [`Self::request`], for requests after whose answer the connection ends. Whether a ping
     /// would still be answered depends on timing.
     fn refused(&mut self, op: i32, body: Vec<u8>) {
         self.request_and(op, body, |who| Step::new(who, Action::Ends));
@@ -146,7 +146,7 @@ impl Scene {
 }
 
 fn first_packets() -> Scenario {
-    let mut s = Scene::default();
+    let mut s = MalformedScriptBuilder::default();
     s.throw(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", false);
     s.throw(&[0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3, 0, 0, 0, 0, 0, 0, 0, 0], false);
     s.throw(b"SSH-2.0-OpenSSH_9.2\r\n", false);
@@ -172,7 +172,7 @@ fn first_packets() -> Scenario {
 /// Connect requests with passwords that no server has issued: the longest one that zabkeeper takes,
 /// and one with a byte more.
 fn long_first_packet() -> Scenario {
-    let mut s = Scene::default();
+    let mut s = MalformedScriptBuilder::default();
     let mut connect = new_session_request(5000);
     // This session does not exist, so there is no transaction.
     connect.session_id = SessionId(1);
@@ -186,7 +186,7 @@ fn long_first_packet() -> Scenario {
 }
 
 fn connections_that_end_early() -> Scenario {
-    let mut s = Scene::default();
+    let mut s = MalformedScriptBuilder::default();
     let connect = frame(&new_session_request(5000).to_bytes());
     s.throw(&[], true);
     s.throw(&[0, 0], true);
@@ -196,7 +196,7 @@ fn connections_that_end_early() -> Scenario {
 }
 
 fn frames_without_a_header() -> Scenario {
-    let mut s = Scene::default();
+    let mut s = MalformedScriptBuilder::default();
     for bytes in [&[][..], &[1, 2, 3], &[0; 7]] {
         s.after_hello(&frame(bytes));
     }
@@ -210,7 +210,7 @@ fn frames_without_a_header() -> Scenario {
 }
 
 fn undecodable_bodies(op: OpCode) -> Scenario {
-    let mut s = Scene::default();
+    let mut s = MalformedScriptBuilder::default();
     let mut half_a_path = Vec::new();
     half_a_path.put_i32(9);
     half_a_path.extend(b"/t");
@@ -242,7 +242,7 @@ fn undecodable_bodies(op: OpCode) -> Scenario {
 }
 
 fn undecodable_auth_and_sasl() -> Scenario {
-    let mut s = Scene::default();
+    let mut s = MalformedScriptBuilder::default();
     for op in [OpCode::Auth, OpCode::Sasl] {
         for body in [vec![], vec![0, 0, 0, 0], vec![0, 0, 0, 0, 0, 0, 0, 9, b'x']] {
             s.after_hello(&request_frame(-4, op.as_i32(), &body));
@@ -252,7 +252,7 @@ fn undecodable_auth_and_sasl() -> Scenario {
 }
 
 fn null_strings_and_lists() -> Scenario {
-    let mut s = Scene::default();
+    let mut s = MalformedScriptBuilder::default();
     for op in [
         OpCode::Exists,
         OpCode::GetData,
@@ -284,7 +284,7 @@ fn null_strings_and_lists() -> Scenario {
 }
 
 fn null_lists_and_paths() -> Scenario {
-    let mut s = Scene::default();
+    let mut s = MalformedScriptBuilder::default();
     for op in [OpCode::SetData, OpCode::SetAcl, OpCode::AddWatch] {
         let mut body = vec![0xff; 4];
         body.extend([0; 8]);
@@ -304,7 +304,7 @@ fn null_lists_and_paths() -> Scenario {
 }
 
 fn null_acl_in_a_multi() -> Scenario {
-    let mut s = Scene::default();
+    let mut s = MalformedScriptBuilder::default();
     let mut body = MultiHeader { op: OpCode::Create.as_i32(), done: false, err: -1 }.to_bytes();
     body.put_str("/t/n");
     body.put_i32(0);
@@ -316,7 +316,7 @@ fn null_acl_in_a_multi() -> Scenario {
 }
 
 fn characters_beyond_the_bmp() -> Scenario {
-    let mut s = Scene::default();
+    let mut s = MalformedScriptBuilder::default();
     let who = s.begin();
     s.step(&who, Action::Open(Hello::new(5000)));
     let path = Some("/t/\u{1f600}".to_owned());
@@ -332,7 +332,7 @@ fn characters_beyond_the_bmp() -> Scenario {
 }
 
 fn an_id_that_is_no_utf8() -> Scenario {
-    let mut s = Scene::default();
+    let mut s = MalformedScriptBuilder::default();
     let acl = vec![Acl::new(31, "digest", "J?rgen:x"), Acl::new(31, "world", "anyone")];
     let set_acl = SetAclRequest { path: "/t/missing".into(), acl, version: -1 };
     let latin_1 = |byte: u8| if byte == b'?' { 0xfc } else { byte };
@@ -342,7 +342,7 @@ fn an_id_that_is_no_utf8() -> Scenario {
 }
 
 fn unknown_operations() -> Scenario {
-    let mut s = Scene::default();
+    let mut s = MalformedScriptBuilder::default();
     for op in [-1, 0, 10, 23, 50, 99, 108, 200, 1000, -2, -9, -12, -100, i32::MAX, i32::MIN] {
         s.refused(op, Vec::new());
         s.refused(op, "/t".to_owned().to_bytes());
@@ -351,7 +351,7 @@ fn unknown_operations() -> Scenario {
 }
 
 fn create_session_by_a_client() -> Scenario {
-    let mut s = Scene::default();
+    let mut s = MalformedScriptBuilder::default();
     // Without another client, which would see the transactions that this costs Java.
     let who = "c1".to_owned();
     s.step(&who, Action::Open(Hello::new(5000)));
@@ -362,7 +362,7 @@ fn create_session_by_a_client() -> Scenario {
 }
 
 fn limits_of_frames() -> Scenario {
-    let mut s = Scene::default();
+    let mut s = MalformedScriptBuilder::default();
     for bytes in [100, 201, 999, 1000, 1001, 1002, 5000] {
         let mut body = "/t".to_owned().to_bytes();
         body.push(0);

@@ -9,7 +9,7 @@ pub type Fault = Box<dyn FnMut(Vec<u8>, &mut Vec<Vec<u8>>) + Send>;
 
 /// The address of the changed server. The proxy's threads end with the connections; the listener
 /// lives as long as the process.
-pub fn stand_between(server: SocketAddr, make: fn() -> Fault) -> SocketAddr {
+pub fn start_fault_proxy(server: SocketAddr, make: fn() -> Fault) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let addr = listener.local_addr().unwrap();
     thread::spawn(move || {

@@ -2,7 +2,7 @@
 
 /// A zxid in a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Moment {
+pub enum ScriptZxid {
     /// `N`: the number itself.
     Absolute(i64),
     /// `+N`: relative to the script's first zxid.

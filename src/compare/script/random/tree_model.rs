@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::dice::Dice;
+use super::split_mix::SplitMix64;
 
 /// The names of nodes. There are few, so that sessions collide.
 const NAMES: &[&str] = &["a", "b", "c", "x", "y", "e"];
@@ -13,49 +13,49 @@ const DEPTH_MAX: usize = 5;
 
 /// The nodes that probably exist.
 #[derive(Debug)]
-pub(super) struct Picture {
+pub(super) struct TreeModel {
     /// The version of each path.
     nodes: BTreeMap<String, i32>,
 }
 
-impl Default for Picture {
-    fn default() -> Picture {
-        Picture { nodes: BTreeMap::from([("/t".to_owned(), 0)]) }
+impl Default for TreeModel {
+    fn default() -> TreeModel {
+        TreeModel { nodes: BTreeMap::from([("/t".to_owned(), 0)]) }
     }
 }
 
-impl Picture {
+impl TreeModel {
     /// A path for a request, mostly of an existing node. Never the root or /zookeeper, because they
     /// remember earlier scripts.
-    pub(super) fn path(&self, dice: &mut Dice) -> String {
-        match dice.roll(40) {
+    pub(super) fn path(&self, rng: &mut SplitMix64) -> String {
+        match rng.below(40) {
             0 => {
                 let odd = ["/t/", "/t//a", "bad", "/t/a/.", "/t/\u{1}", "/t/é"];
-                dice.one_of(&odd).to_owned()
+                rng.one_of(&odd).to_owned()
             }
-            1..=6 => self.new_path(dice),
-            _ => self.known(dice),
+            1..=6 => self.new_path(rng),
+            _ => self.known(rng),
         }
     }
 
     /// A path for a create, below an existing node.
-    pub(super) fn new_path(&self, dice: &mut Dice) -> String {
-        if dice.is_one_in(40) {
-            return dice.one_of(&["/t/a/..", "/t", "t", "/t/a/"]).to_owned();
+    pub(super) fn new_path(&self, rng: &mut SplitMix64) -> String {
+        if rng.is_one_in(40) {
+            return rng.one_of(&["/t/a/..", "/t", "t", "/t/a/"]).to_owned();
         }
-        let mut parent = self.known(dice);
+        let mut parent = self.known(rng);
         if parent.matches('/').count() >= DEPTH_MAX {
             "/t".clone_into(&mut parent);
         }
-        match dice.roll(8) {
+        match rng.below(8) {
             0 => format!("{parent}/s-"),
-            1 => format!("{parent}/{}", dice.one_of(&["s-0000000000", "s-0000000003", "é"])),
-            _ => format!("{parent}/{}", dice.one_of(NAMES)),
+            1 => format!("{parent}/{}", rng.one_of(&["s-0000000000", "s-0000000003", "é"])),
+            _ => format!("{parent}/{}", rng.one_of(NAMES)),
         }
     }
 
-    fn known(&self, dice: &mut Dice) -> String {
-        let at = dice.roll(self.nodes.len());
+    fn known(&self, rng: &mut SplitMix64) -> String {
+        let at = rng.below(self.nodes.len());
         self.nodes.keys().nth(at).cloned().unwrap_or_else(|| "/t".to_owned())
     }
 

@@ -9,12 +9,12 @@ use anyhow::{Context, bail};
 
 use super::cases::{Case, End, Refusal};
 use super::dump::{Dump, Mismatch};
-use super::history::{build, wander};
+use super::history::{build, run_random_ops};
 use super::log_files::{last_logged, remove_snapshots, snapshots, tear_tail};
 use super::session::{Credentials, Session};
 use crate::client::{four_letter_word, request_frame};
 use crate::compare::launch::{Implementation, LaunchError, Server};
-use crate::compare::script::random::Dice;
+use crate::compare::script::random::SplitMix64;
 use crate::jute::Jute;
 use crate::proto::messages::{
     CreateRequest, ExistsRequest, GetEphemeralsRequest, GetEphemeralsResponse,
@@ -22,14 +22,14 @@ use crate::proto::messages::{
 use crate::proto::{Acl, OpCode};
 
 /// The number of random operations before each handover.
-const WANDER: usize = 150;
+const RANDOM_OPS: usize = 150;
 /// The parent of nodes that are meant to vanish.
 const LOST: &str = "/lost";
 /// The timeout of the session whose client does not come back.
 const LOST_TIMEOUT_MS: i32 = 1000;
 const EXPIRY_MAX: Duration = Duration::from_secs(20);
 
-/// The findings of a journey.
+/// The findings of a run.
 #[derive(Debug, Default)]
 pub struct Findings {
     /// The number of compared things.
@@ -45,18 +45,18 @@ pub struct Findings {
 
 impl Findings {
     /// Compares two values and counts that.
-    fn check(&mut self, place: &str, what: &str, before: &str, after: &str) {
+    fn check(&mut self, label: &str, what: &str, before: &str, after: &str) {
         self.compared += 1;
         if before != after {
             let what = what.to_owned();
             let (before, after) = (before.to_owned(), after.to_owned());
-            self.mismatches.push((place.to_owned(), Mismatch { what, before, after }));
+            self.mismatches.push((label.to_owned(), Mismatch { what, before, after }));
         }
     }
 }
 
 /// The state that the next server must find.
-struct Carried {
+struct ExpectedState {
     dump: Dump,
     lasting: Credentials,
     ephemerals: Vec<String>,
@@ -68,23 +68,23 @@ struct Carried {
 }
 
 /// One server's turn with the directory.
-struct Stop<'a> {
+struct ServerRun<'a> {
     case: &'a Case,
     server: &'a mut Server,
     /// The number of the turn, from 0.
     n: usize,
     /// `java, turn 1`.
-    place: String,
+    label: String,
     /// The number of wrong digests when the server started.
     mismatches: String,
 }
 
 /// [`hand_over`] or [`stream`]. Gets the first server running, and those that follow it.
-type Journey = fn(&Case, &mut Server, &[&Implementation], u64, &mut Findings) -> anyhow::Result<()>;
+type Procedure = fn(&Case, &mut Server, &[&Implementation], u64, &mut Findings) -> anyhow::Result<()>;
 
-/// Runs a journey in a new directory, which stays if anything goes wrong.
-pub(super) fn travel(
-    journey: Journey,
+/// Runs a procedure in a new directory, which stays if anything goes wrong.
+pub(super) fn run_in_new_dir(
+    procedure: Procedure,
     case: &Case,
     route: &[&Implementation],
     seed: u64,
@@ -93,7 +93,7 @@ pub(super) fn travel(
     let Some((first, later)) = route.split_first() else { return Ok(()) };
     // Owns the directory, and outlives the servers that run in it.
     let mut home = Server::start(first, &case.setup())?;
-    let result = journey(case, &mut home, later, seed, findings);
+    let result = procedure(case, &mut home, later, seed, findings);
     if result.is_ok() && findings.mismatches.is_empty() {
         return result;
     }
@@ -117,28 +117,28 @@ pub(super) fn hand_over(
     findings: &mut Findings,
 ) -> anyhow::Result<()> {
     let first = home.implementation().clone();
-    let mut dice = Dice::new(seed);
-    let mut stop = Stop::new(case, home, 0, &first);
-    let mut lasting = Session::open(stop.server.addr(), 120_000)?;
+    let mut rng = SplitMix64::new(seed);
+    let mut server_run = ServerRun::new(case, home, 0, &first);
+    let mut lasting = Session::open(server_run.server.addr(), 120_000)?;
     lasting.create("/lasting", Some(b"e"), Acl::open_unsafe(), 1)?;
     lasting.create(LOST, None, Acl::open_unsafe(), 0)?;
-    let mut carried = stop.act_and_end(lasting, &mut dice, findings)?;
+    let mut carried = server_run.act_and_end(lasting, &mut rng, findings)?;
     let dir = home.dir().to_owned();
     for (n, implementation) in (1..).zip(later) {
-        let mut guest = Server::on_dir(&dir, implementation, &case.setup());
-        let mut stop = Stop::new(case, &mut guest, n, implementation);
-        if !stop.start(findings)? {
+        let mut successor = Server::on_dir(&dir, implementation, &case.setup());
+        let mut server_run = ServerRun::new(case, &mut successor, n, implementation);
+        if !server_run.start(findings)? {
             return Ok(());
         }
-        let lasting = stop.compare(&carried, findings)?;
-        carried = stop.act_and_end(lasting, &mut dice, findings)?;
+        let lasting = server_run.compare(&carried, findings)?;
+        carried = server_run.act_and_end(lasting, &mut rng, findings)?;
     }
     Ok(())
 }
 
-impl<'a> Stop<'a> {
-    fn new(case: &'a Case, server: &'a mut Server, n: usize, name: &Implementation) -> Stop<'a> {
-        Stop { case, server, n, place: format!("{name}, turn {n}"), mismatches: "0".into() }
+impl<'a> ServerRun<'a> {
+    fn new(case: &'a Case, server: &'a mut Server, n: usize, name: &Implementation) -> ServerRun<'a> {
+        ServerRun { case, server, n, label: format!("{name}, turn {n}"), mismatches: "0".into() }
     }
 
     fn addr(&self) -> SocketAddr {
@@ -150,7 +150,7 @@ impl<'a> Stop<'a> {
         let Err(error) = self.server.restart() else {
             let is_refused = self.case.refusal == Refusal::Everybody;
             let expected = if is_refused { "refuses to start" } else { "serves" };
-            findings.check(&self.place, "the start with the directory", expected, "serves");
+            findings.check(&self.label, "the start with the directory", expected, "serves");
             return Ok(!is_refused);
         };
         let LaunchError::Dead { why, log, .. } = &error else { return Err(error.into()) };
@@ -164,39 +164,39 @@ impl<'a> Stop<'a> {
         match self.case.refusal {
             Refusal::Everybody => {}
             Refusal::Java(id) if is_java => {
-                findings.deliberate.push((id, self.place.clone(), mismatch));
+                findings.deliberate.push((id, self.label.clone(), mismatch));
             }
             Refusal::Java(_) | Refusal::Nobody => {
-                findings.mismatches.push((self.place.clone(), mismatch));
+                findings.mismatches.push((self.label.clone(), mismatch));
             }
         }
         Ok(false)
     }
 
     /// Compares the present state with the earlier one, and reconnects to the lasting session.
-    fn compare(&mut self, before: &Carried, findings: &mut Findings) -> anyhow::Result<Session> {
+    fn compare(&mut self, before: &ExpectedState, findings: &mut Findings) -> anyhow::Result<Session> {
         let zxid = zxid(self.addr())?;
         // The expiring session may already be gone, which takes a transaction.
         let sessions = four_letter_word(self.addr(), "dump", Duration::from_secs(10))?;
         if sessions.contains(&before.lost_path) {
-            findings.check(&self.place, "the last zxid", &before.zxid, &zxid);
+            findings.check(&self.label, "the last zxid", &before.zxid, &zxid);
         }
         let wrong = Credentials { passwd: [7; 16], ..before.lasting };
         let refused = Session::take(self.addr(), &wrong)?.is_none();
-        findings.check(&self.place, "a wrong password", "refused: true", &refused_text(refused));
+        findings.check(&self.label, "a wrong password", "refused: true", &refused_text(refused));
         let Some(mut lasting) = Session::take(self.addr(), &before.lasting)? else {
             let id = before.lasting.id;
-            bail!("{}: the session {id:#x} is lost\n{}", self.place, self.server.log_tail());
+            bail!("{}: the session {id:#x} is lost\n{}", self.label, self.server.log_tail());
         };
         let text = |session: &Credentials| format!("{session:x?}");
         let now = text(&lasting.credentials());
-        findings.check(&self.place, "the session", &text(&before.lasting), &now);
+        findings.check(&self.label, "the session", &text(&before.lasting), &now);
         let held = ephemerals(&mut lasting)?.join("\n");
-        findings.check(&self.place, "its ephemerals", &before.ephemerals.join("\n"), &held);
+        findings.check(&self.label, "its ephemerals", &before.ephemerals.join("\n"), &held);
         let after = Dump::of(self.addr())?.without(LOST);
         findings.compared += before.dump.len() as u64;
         let found = before.dump.mismatches(&after).into_iter();
-        findings.mismatches.extend(found.map(|one| (self.place.clone(), one)));
+        findings.mismatches.extend(found.map(|one| (self.label.clone(), one)));
         self.compare_digests(before.is_from_java, findings)?;
         self.expect_expiry(&mut lasting, before, findings)?;
         Ok(lasting)
@@ -206,7 +206,7 @@ impl<'a> Stop<'a> {
     fn expect_expiry(
         &self,
         session: &mut Session,
-        before: &Carried,
+        before: &ExpectedState,
         findings: &mut Findings,
     ) -> anyhow::Result<()> {
         let request = ExistsRequest { path: before.lost_path.clone(), watch: false };
@@ -220,9 +220,9 @@ impl<'a> Stop<'a> {
         }
         let expired = |gone: bool| if gone { "gone" } else { "there" };
         let what = "the ephemeral of a session that expires";
-        findings.check(&self.place, what, expired(true), expired(is_gone));
+        findings.check(&self.label, what, expired(true), expired(is_gone));
         let refused = Session::take(self.addr(), &before.lost)?.is_none();
-        findings.check(&self.place, "an expired session", "refused: true", &refused_text(refused));
+        findings.check(&self.label, "an expired session", "refused: true", &refused_text(refused));
         Ok(())
     }
 
@@ -238,9 +238,9 @@ impl<'a> Stop<'a> {
             findings.compared += 1;
             let (before, after) = ("0".to_owned(), self.mismatches.clone());
             let mismatch = Mismatch { what: what.to_owned(), before, after };
-            findings.deliberate.push(("fuzzy-snapshot", self.place.clone(), mismatch));
+            findings.deliberate.push(("fuzzy-snapshot", self.label.clone(), mismatch));
         } else {
-            findings.check(&self.place, what, "0", &self.mismatches);
+            findings.check(&self.label, what, "0", &self.mismatches);
         }
         Ok(())
     }
@@ -248,7 +248,7 @@ impl<'a> Stop<'a> {
     /// Transactions that are applied while the server runs may cause no further mismatches.
     fn check_digests(&self, findings: &mut Findings) -> anyhow::Result<()> {
         let now = mismatching_digests(self.addr())?;
-        findings.check(&self.place, "mismatching digests", &self.mismatches, &now);
+        findings.check(&self.label, "mismatching digests", &self.mismatches, &now);
         Ok(())
     }
 
@@ -256,16 +256,16 @@ impl<'a> Stop<'a> {
     fn act_and_end(
         &mut self,
         mut lasting: Session,
-        dice: &mut Dice,
+        rng: &mut SplitMix64,
         findings: &mut Findings,
-    ) -> anyhow::Result<Carried> {
+    ) -> anyhow::Result<ExpectedState> {
         let (addr, n) = (self.addr(), self.n);
         let mut session = Session::open(addr, 20_000)?;
-        build(&mut session, n).with_context(|| self.place.clone())?;
+        build(&mut session, n).with_context(|| self.label.clone())?;
         session.close()?;
         let mut session = Session::open(addr, 20_000)?;
         session.auth("some:body")?;
-        wander(&mut session, n, WANDER, dice).with_context(|| self.place.clone())?;
+        run_random_ops(&mut session, n, RANDOM_OPS, rng).with_context(|| self.label.clone())?;
         session.close()?;
         lasting.create(&format!("/lasting-{n}"), None, Acl::open_unsafe(), 1)?;
         self.wait_for_snapshot()?;
@@ -283,7 +283,7 @@ impl<'a> Stop<'a> {
         match self.case.end {
             End::Kill => self.server.kill(),
             End::Term => {
-                self.server.stop();
+                self.server.server_run();
             }
         }
         let version_dir = self.server.version_dir();
@@ -299,7 +299,7 @@ impl<'a> Stop<'a> {
         let lasting = lasting.credentials();
         let lost = forgotten.credentials();
         let is_from_java = matches!(self.server.implementation(), Implementation::Java { .. });
-        Ok(Carried { dump, lasting, ephemerals, zxid, lost, lost_path, is_from_java })
+        Ok(ExpectedState { dump, lasting, ephemerals, zxid, lost, lost_path, is_from_java })
     }
 
     /// A case about a kind of snapshots needs one.
@@ -312,7 +312,7 @@ impl<'a> Stop<'a> {
                 return Ok(());
             }
             if Instant::now() > deadline {
-                bail!("{} writes no snapshot with {ending}", self.place);
+                bail!("{} writes no snapshot with {ending}", self.label);
             }
             std::thread::sleep(Duration::from_millis(20));
         }
@@ -357,26 +357,26 @@ pub(super) fn stream(
     let mut wrote_java = matches!(home.implementation(), Implementation::Java { .. });
     let dir = home.dir().to_owned();
     for (n, implementation) in (1..).zip(later) {
-        let mut guest = Server::on_dir(&dir, implementation, &case.setup());
-        let mut stop = Stop::new(case, &mut guest, n, implementation);
-        if !stop.start(findings)? {
+        let mut successor = Server::on_dir(&dir, implementation, &case.setup());
+        let mut server_run = ServerRun::new(case, &mut successor, n, implementation);
+        if !server_run.start(findings)? {
             return Ok(());
         }
-        let place = stop.place.clone();
-        let dump = Dump::of(stop.addr())?;
+        let label = server_run.label.clone();
+        let dump = Dump::of(server_run.addr())?;
         let count = dump.nodes.keys().filter(|path| path.starts_with("/w-")).count();
         findings.compared += count as u64;
         let names: BTreeMap<String, ()> =
             (0..count).map(|number| (format!("/w-{number:010}"), ())).collect();
         let holes: Vec<&String> =
             names.keys().filter(|path| !dump.nodes.contains_key(*path)).collect();
-        findings.check(&place, "missing in the middle", "[]", &format!("{holes:?}"));
+        findings.check(&label, "missing in the middle", "[]", &format!("{holes:?}"));
         let lost = acknowledged.saturating_sub(count);
-        findings.check(&place, "acknowledged writes that are lost", "0", &lost.to_string());
+        findings.check(&label, "acknowledged writes that are lost", "0", &lost.to_string());
         let from_java = wrote_java;
-        wrote_java = matches!(stop.server.implementation(), Implementation::Java { .. });
-        stop.compare_digests(from_java, findings)?;
-        acknowledged = count + write_until_killed(&mut guest, seed.wrapping_add(n as u64))?;
+        wrote_java = matches!(server_run.server.implementation(), Implementation::Java { .. });
+        server_run.compare_digests(from_java, findings)?;
+        acknowledged = count + write_until_killed(&mut successor, seed.wrapping_add(n as u64))?;
     }
     Ok(())
 }
@@ -398,7 +398,7 @@ fn write_until_killed(server: &mut Server, seed: u64) -> anyhow::Result<usize> {
     }
     session.send_bytes(&bytes)?;
     let mut acknowledged = 0;
-    let enough = 200 + Dice::new(seed).roll(1200);
+    let enough = 200 + SplitMix64::new(seed).below(1200);
     while acknowledged < enough {
         let reply = session.next_reply().context("the server ends by itself")?;
         if reply.header.err != 0 {
@@ -407,7 +407,7 @@ fn write_until_killed(server: &mut Server, seed: u64) -> anyhow::Result<usize> {
         acknowledged += 1;
     }
     server.kill();
-    // Replies that were already under way count too.
+    // Replies that were already in flight count too.
     while session.next_reply().is_some_and(|reply| reply.header.err == 0) {
         acknowledged += 1;
     }

@@ -21,7 +21,7 @@ pub const ROOT: &str = "/t";
 
 /// The reason why a server cannot be prepared.
 #[derive(Debug, thiserror::Error)]
-pub enum StageError {
+pub enum ControlSessionError {
     /// The connection failed.
     #[error("{0}")]
     Client(#[from] ClientError),
@@ -46,42 +46,42 @@ pub enum StageError {
 }
 
 /// The session.
-pub struct Stage {
+pub struct ControlSession {
     raw: RawConnection,
     xid: i32,
     /// The zxid of the last preparation.
     zxid: i64,
 }
 
-impl Stage {
+impl ControlSession {
     /// Opens a session with a timeout of a minute, and becomes the super user.
-    pub fn enter(server: impl ToEndpoint) -> Result<Stage, StageError> {
+    pub fn open(server: impl ToEndpoint) -> Result<ControlSession, ControlSessionError> {
         let (mut raw, _) = RawConnection::open(server, 60_000, TIMEOUT)?;
         raw.send_auth("digest", SUPER_TOKEN.as_bytes())?;
         let reply = raw.read_reply()?;
-        let mut stage = Stage { raw, xid: 0, zxid: 0 };
+        let mut control = ControlSession { raw, xid: 0, zxid: 0 };
         if reply.header.err != 0 {
-            return Err(StageError::NotSuper);
+            return Err(ControlSessionError::NotSuper);
         }
         // The server accepts a wrong password as just another identity.
-        let reply = stage.call(Request::WhoAmI)?;
+        let reply = control.call(Request::WhoAmI)?;
         if !is_super(&reply) {
-            return Err(StageError::NotSuper);
+            return Err(ControlSessionError::NotSuper);
         }
-        Ok(stage)
+        Ok(control)
     }
 
     /// Fails if there are nodes that an empty server lacks.
-    pub fn check_empty(&mut self) -> Result<(), StageError> {
+    pub fn check_empty(&mut self) -> Result<(), ControlSessionError> {
         let children = self.children("/")?.unwrap_or_default();
         match children.iter().find(|name| *name != "zookeeper" && *name != ROOT.trim_matches('/')) {
             None => Ok(()),
-            Some(name) => Err(StageError::NotEmpty(format!("/{name}"))),
+            Some(name) => Err(ControlSessionError::NotEmpty(format!("/{name}"))),
         }
     }
 
     /// Removes everything, and creates an empty node [`ROOT`].
-    pub fn set(&mut self) -> Result<(), StageError> {
+    pub fn reset_tree(&mut self) -> Result<(), ControlSessionError> {
         self.remove_below("/")?;
         self.remove_below("/zookeeper/quota")?;
         let request = Request::Create(CreateRequest {
@@ -96,7 +96,7 @@ impl Stage {
 
     /// Records data, stat, ACL and children of every node, except for those that remember earlier
     /// scripts.
-    pub fn dump(&mut self, transcript: &mut Transcript, step: usize) -> Result<(), StageError> {
+    pub fn dump(&mut self, transcript: &mut Transcript, step: usize) -> Result<(), ControlSessionError> {
         // A script without a session has no first zxid yet.
         transcript.names.base_zxid.get_or_insert(self.zxid);
         let mut level: Vec<String> = self.below("/")?;
@@ -140,28 +140,28 @@ impl Stage {
 
     /// Closes the session.
     #[cfg(any(test, feature = "testing"))]
-    pub fn leave(mut self) {
+    pub fn close(mut self) {
         if self.raw.send_close_session(self.xid + 1).is_ok() {
             let _ = self.raw.read_reply(); // The end, either way.
         }
     }
 
-    fn call(&mut self, request: Request) -> Result<Reply, StageError> {
+    fn call(&mut self, request: Request) -> Result<Reply, ControlSessionError> {
         let replies = self.burst(std::slice::from_ref(&request))?;
-        replies.into_iter().next().ok_or(StageError::Client(ClientError::Closed))
+        replies.into_iter().next().ok_or(ControlSessionError::Client(ClientError::Closed))
     }
 
-    fn expect(&mut self, request: Request, codes: &[i32]) -> Result<Reply, StageError> {
+    fn expect(&mut self, request: Request, codes: &[i32]) -> Result<Reply, ControlSessionError> {
         let text = request.to_string();
         let reply = self.call(request)?;
         if codes.contains(&reply.header.err) {
             Ok(reply)
         } else {
-            Err(StageError::Refused { request: text, reply: format!("{:?}", reply.header) })
+            Err(ControlSessionError::Refused { request: text, reply: format!("{:?}", reply.header) })
         }
     }
 
-    fn burst(&mut self, requests: &[Request]) -> Result<Vec<Reply>, StageError> {
+    fn burst(&mut self, requests: &[Request]) -> Result<Vec<Reply>, ControlSessionError> {
         let mut replies = Vec::with_capacity(requests.len());
         // Send them in pieces, so that the buffers of both sides do not fill up.
         for chunk in requests.chunks(200) {
@@ -179,7 +179,7 @@ impl Stage {
         Ok(replies)
     }
 
-    fn children(&mut self, path: &str) -> Result<Option<Vec<String>>, StageError> {
+    fn children(&mut self, path: &str) -> Result<Option<Vec<String>>, ControlSessionError> {
         let request =
             Request::GetChildren(GetChildrenRequest { path: path.to_owned(), watch: false });
         let reply = self.expect(request, &[0, -101])?;
@@ -190,7 +190,7 @@ impl Stage {
     }
 
     /// The paths of the children, sorted, without those that every server has.
-    fn below(&mut self, path: &str) -> Result<Vec<String>, StageError> {
+    fn below(&mut self, path: &str) -> Result<Vec<String>, ControlSessionError> {
         let mut names = self.children(path)?.unwrap_or_default();
         names.sort();
         let parent = if path == "/" { "" } else { path };
@@ -202,7 +202,7 @@ impl Stage {
     }
 
     /// Removes all nodes in one pipeline, the deepest first.
-    fn remove_below(&mut self, path: &str) -> Result<(), StageError> {
+    fn remove_below(&mut self, path: &str) -> Result<(), ControlSessionError> {
         let mut found = Vec::new();
         let mut open = VecDeque::from(self.below(path)?);
         while !open.is_empty() {
@@ -228,7 +228,7 @@ impl Stage {
             // Ephemerals and containers may have vanished already.
             if !matches!(reply.header.err, 0 | -101) {
                 let reply = format!("{:?}", reply.header);
-                return Err(StageError::Refused { request: request.to_string(), reply });
+                return Err(ControlSessionError::Refused { request: request.to_string(), reply });
             }
         }
         Ok(())
