@@ -1,4 +1,5 @@
-//! The server: connections, the processor chain, the words. See ARCHITECTURE.md for the threads.
+//! The server: connections, the processor chain, the four letter words. See ARCHITECTURE.md for the
+//! threads.
 //!
 //! The folders are floors. Each sees only those below it:
 //!

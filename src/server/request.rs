@@ -39,11 +39,11 @@ pub struct Request {
     pub chain_bytes: i64,
     /// Its arrival, in ms of the elapsed clock.
     pub created_ms: ElapsedMs,
-    /// Receives the error that `Prep` finds, if it has room. Dropped with the request, so a
-    /// receiver learns that the request has left the chain.
+    /// Receives the error that `Prep` finds, if the channel has space. Dropped with the request, so
+    /// a receiver learns that the request has left the chain.
     pub finished: Option<Sender<Code>>,
-    /// Short reads that the client has sent right behind it. They are answered right after it.
-    pub reads_behind: Vec<ReadBehind>,
+    /// Short reads that the client has sent right after it. They are answered right after it.
+    pub pipelined_reads: Vec<PipelinedRead>,
     /// Counts it as a large request, if it is one, until it is dropped.
     pub large_permit: Option<LargeRequestPermit>,
     /// The results of the processors so far.
@@ -51,7 +51,7 @@ pub struct Request {
 }
 
 /// A read that goes through the chain with the request before it.
-pub struct ReadBehind {
+pub struct PipelinedRead {
     /// The client's number for it.
     pub cxid: i32,
     /// The operation and its arguments.
@@ -120,14 +120,14 @@ impl Request {
             chain_bytes: 0,
             created_ms: ElapsedMs::from_ns(now_ns),
             finished: None,
-            reads_behind: Vec::new(),
+            pipelined_reads: Vec::new(),
             large_permit: None,
             outcome: Outcome::start(now_ns),
         }
     }
 
     /// The request in a REQUEST packet: session id, cxid, operation, body (`LearnerHandler.run`).
-    /// If its body cannot be decoded, it is answered with an error in its turn.
+    /// If its body cannot be decoded, it is answered with an error, in request order.
     ///
     /// Errors: the packet ends before the body. The connection to the learner then has to end.
     pub fn from_learner(
@@ -145,7 +145,7 @@ impl Request {
 
     /// The number of requests of the client that it stands for.
     pub fn count(&self) -> u32 {
-        u32::try_from(self.reads_behind.len()).map_or(1, |reads| reads.saturating_add(1))
+        u32::try_from(self.pipelined_reads.len()).map_or(1, |reads| reads.saturating_add(1))
     }
 
     /// Whether a learner forwarded it. Otherwise it is from this server or one of its clients.

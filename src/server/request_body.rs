@@ -2,7 +2,7 @@
 //!
 //! Java decodes in the processors; here the thread that reads from the connection does it. A body
 //! that cannot be decoded travels on as [`RequestBody::Malformed`], because Java answers it with
-//! `MarshallingError` only when its turn comes.
+//! `MarshallingError` only when the chain reaches it.
 
 use crate::jute::{Input, Jute, JuteError};
 // The table of the operations names the records.
@@ -72,8 +72,8 @@ macro_rules! request_body {
 operations! { request_body }
 
 impl RequestBody {
-    /// Decodes the bytes behind a client's request header of type `op`. `Auth` and `Sasl` packets are
-    /// not requests: the connection handles them before.
+    /// Decodes the bytes after a client's request header of type `op`. `Auth` and `Sasl` packets
+    /// are not requests: the connection handles them before.
     pub fn decode(op: i32, input: &mut Input<'_>) -> RequestBody {
         match OpCode::from_i32(op) {
             Some(OpCode::CreateSession | OpCode::DeleteContainer) => RequestBody::Unknown(op),
@@ -83,7 +83,7 @@ impl RequestBody {
 
     /// Decodes a request that a learner forwarded: a client's request, the learner's own
     /// createSession or, from a Java learner, a client's deleteContainer. The server refuses the
-    /// latter in its turn, because the learner waits for a transaction.
+    /// latter in request order, because the learner waits for a transaction.
     pub fn decode_forwarded(op: i32, input: &mut Input<'_>) -> RequestBody {
         let Some(op) = OpCode::from_i32(op) else { return RequestBody::Unknown(op) };
         RequestBody::decode_known(op, input).unwrap_or(RequestBody::Malformed(op))

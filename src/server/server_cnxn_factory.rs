@@ -5,7 +5,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use super::answer::client_packets::Nobody;
+use super::answer::client_packets::NoRoleHandler;
 use super::cnxn::accept_thread::ClientListener;
 use super::cnxn::client_ports::{ClientListeners, ClientPorts};
 use super::cnxn::selector_thread::SelectorThread;
@@ -36,9 +36,9 @@ impl ServerCnxnFactory {
         let count = usize::try_from(config.connections.num_selector_threads).unwrap_or(1);
         let selectors = (0..count).map(SelectorThread::start).collect::<io::Result<Vec<_>>>()?;
         let handles = selectors.iter().map(SelectorThread::handle).collect();
-        let nobody = Nobody { config: Arc::clone(config), metrics: Arc::clone(metrics) };
+        let no_role = NoRoleHandler { config: Arc::clone(config), metrics: Arc::clone(metrics) };
         let (config, metrics) = (Arc::clone(config), Arc::clone(metrics));
-        let slot = ServerSlot::new(config, metrics, handles, Arc::new(nobody), sasl);
+        let slot = ServerSlot::new(config, metrics, handles, Arc::new(no_role), sasl);
         let listeners = ClientListeners::new(&slot, Resolver::system().clone())?;
         Ok(ServerCnxnFactory { slot, listeners, selectors })
     }

@@ -15,7 +15,7 @@ use crate::request_throttler::{Admission, Arrival, ChainBytes, CnxnGate, Decisio
 pub const MODELS: &[Model] = &[
     ("gate::the_last_request_of_a_full_chain_wakes", the_last_request_of_a_full_chain_wakes),
     ("gate::another_connections_request_wakes", another_connections_request_wakes),
-    ("gate::room_for_a_connections_bytes_wakes_it", room_for_a_connections_bytes_wakes_it),
+    ("gate::capacity_for_a_connections_bytes_wakes_it", capacity_for_a_connections_bytes_wakes_it),
     ("gate::a_free_place_wakes", a_free_place_wakes),
     ("gate::a_close_wakes", a_close_wakes),
     ("gate::a_stop_wakes", a_stop_wakes),
@@ -76,7 +76,7 @@ fn another_connections_request_wakes() {
     assert_eq!(admission.in_process(), 2);
 }
 
-fn room_for_a_connections_bytes_wakes_it() {
+fn capacity_for_a_connections_bytes_wakes_it() {
     the_second_waits_for_the_first(|_, bytes| bytes.cnxn_max = BYTES);
 }
 

@@ -14,7 +14,7 @@ pub const MODELS: &[Model] = &[
     ("send_queue::a_selector_sends_the_rest", a_selector_sends_the_rest),
     ("send_queue::the_thread_sends_the_rest", the_thread_sends_the_rest),
     ("send_queue::the_thread_sends_all", the_thread_sends_all),
-    ("send_queue::who_waits_for_room_is_woken", who_waits_for_room_is_woken),
+    ("send_queue::a_sender_that_waits_for_space_is_woken", a_sender_that_waits_for_space_is_woken),
     ("send_queue::a_close_wakes_all", a_close_wakes_all),
 ];
 
@@ -145,7 +145,7 @@ fn the_thread_sends_all() {
     with_thread(&Link::new(true));
 }
 
-fn who_waits_for_room_is_woken() {
+fn a_sender_that_waits_for_space_is_woken() {
     let link = Link::new(false);
     link.add(1);
     let waiter = link.spawn(|link| link.queue.wait_while(None, |queue| !queue.waiting.is_empty()));

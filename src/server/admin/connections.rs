@@ -48,7 +48,7 @@ fn describe(cnxn: &CnxnReport, is_brief: bool, json: &mut Json) {
     json.key("max_latency").integer(stats.max_latency_ms);
 }
 
-/// `host:port`, without the slash of the word `cons`.
+/// `host:port`, without the slash of the four letter word `cons`.
 fn address(address: &SocketAddr) -> String {
     socket_address_text(address).trim_start_matches('/').to_owned()
 }

@@ -6,7 +6,7 @@
 //! - *Started*: the data is in memory. Looking for a leader comes later, because the first servers of an
 //!   ensemble wait for the others.
 //!
-//! The decisions are pure; [`Facts::new`] asks the process.
+//! The decisions are pure; [`ProcessFacts::new`] asks the process.
 
 use std::fmt::Write as _;
 
@@ -18,7 +18,7 @@ use crate::http::{Request, Response, refuse_method};
 /// earlier.
 const STUCK_MS: i64 = 30_000;
 
-/// The question of a probe.
+/// What a probe checks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Probe {
     Live,
@@ -52,7 +52,7 @@ impl Probe {
         }
         let has = |name| request.parameter(name).is_some();
         let excluded: Vec<&str> = request.parameters("exclude").collect();
-        let mut checks = Facts::new(process).checks(self, has("ro"));
+        let mut checks = ProcessFacts::new(process).checks(self, has("ro"));
         checks.retain(|check| !excluded.contains(&check.name));
         let (status, text) = self.result(&checks, has("verbose"));
         Response::new(status, "text/plain; charset=utf-8", text)
@@ -97,7 +97,7 @@ pub struct Health {
 impl Health {
     /// Asks the process.
     pub fn new(process: &ProcessView) -> Health {
-        Facts::new(process).health()
+        ProcessFacts::new(process).health()
     }
 }
 
@@ -110,7 +110,7 @@ struct Check {
 
 /// The state of the process that the probes depend on.
 #[derive(Debug, Clone, Default)]
-struct Facts {
+struct ProcessFacts {
     /// How long the data has been loading.
     loading_ms: Option<i64>,
     is_stopping: bool,
@@ -135,15 +135,15 @@ struct ServerFacts {
 /// The stages that can be stuck.
 const STAGES: [&str; 3] = ["prepare", "log", "apply"];
 
-impl Facts {
-    fn new(process: &ProcessView) -> Facts {
+impl ProcessFacts {
+    fn new(process: &ProcessView) -> ProcessFacts {
         let server = process.current_server.get().filter(|server| server.is_running());
         let now_ms = time::elapsed_ms();
         let busy_ms = server.as_ref().map(|server| {
             let stages = server.stages();
             [&stages.prepare, &stages.log, &stages.apply].map(|work| work.busy_ms(now_ms))
         });
-        Facts {
+        ProcessFacts {
             busy_ms: busy_ms.unwrap_or_default(),
             loading_ms: process.loading_ms(),
             is_stopping: process.is_stopping(),
@@ -246,14 +246,14 @@ mod tests {
         Some(ServerFacts { role, is_read_only: false, hears_quorum: true })
     }
 
-    fn member(state: &str, server: Option<ServerFacts>) -> Facts {
-        Facts { peer_state: Some(state.to_owned()), server, ..Facts::default() }
+    fn member(state: &str, server: Option<ServerFacts>) -> ProcessFacts {
+        ProcessFacts { peer_state: Some(state.to_owned()), server, ..ProcessFacts::default() }
     }
 
     /// The rows of the table in `docs/OPERATIONS.md`, with the states that they are about.
-    fn states() -> Vec<(&'static str, Facts)> {
-        let loading = Facts { loading_ms: Some(5000), ..Facts::default() };
-        let standalone = Facts { server: serving("standalone"), ..Facts::default() };
+    fn states() -> Vec<(&'static str, ProcessFacts)> {
+        let loading = ProcessFacts { loading_ms: Some(5000), ..ProcessFacts::default() };
+        let standalone = ProcessFacts { server: serving("standalone"), ..ProcessFacts::default() };
         let leader = member("leading - broadcast", serving("leader"));
         let deaf = ServerFacts { hears_quorum: false, ..serving("leader").unwrap() };
         let read_only = ServerFacts { is_read_only: true, ..serving("read-only").unwrap() };
@@ -270,9 +270,9 @@ mod tests {
                 "leader that a quorum has not answered lately",
                 member("leading - broadcast", Some(deaf)),
             ),
-            ("has no port for clients", Facts { lacks_client_port: true, ..standalone.clone() }),
-            ("stops", Facts { is_stopping: true, ..leader }),
-            ("stuck for 30 seconds", Facts { busy_ms: [0, STUCK_MS, 0], ..standalone }),
+            ("has no port for clients", ProcessFacts { lacks_client_port: true, ..standalone.clone() }),
+            ("stops", ProcessFacts { is_stopping: true, ..leader }),
+            ("stuck for 30 seconds", ProcessFacts { busy_ms: [0, STUCK_MS, 0], ..standalone }),
         ]
     }
 
@@ -289,7 +289,7 @@ mod tests {
 
     #[test]
     fn service_manager_hears_the_role_or_the_reason() {
-        let summary = |facts: &Facts| facts.health().summary;
+        let summary = |facts: &ProcessFacts| facts.health().summary;
         let mut looking = member("looking", None);
         assert_eq!(summary(&looking), "no quorum serves with this server yet: looking");
         assert!(looking.health().is_started && looking.health().is_live);
@@ -305,7 +305,7 @@ mod tests {
     #[test]
     fn failed_checks_are_named() {
         let facts = member("looking", None);
-        let ready = |facts: &Facts, accepts_read_only, is_verbose| {
+        let ready = |facts: &ProcessFacts, accepts_read_only, is_verbose| {
             Probe::Ready.result(&facts.checks(Probe::Ready, accepts_read_only), is_verbose)
         };
         let (status, text) = ready(&facts, false, false);
@@ -314,7 +314,7 @@ mod tests {
                         [-]role failed: no quorum serves with this server yet: looking\n\
                         [+]prepare ok\n[+]log ok\n[+]apply ok\nreadyz check failed\n";
         assert_eq!(text, expected);
-        let standalone = Facts { server: serving("standalone"), ..Facts::default() };
+        let standalone = ProcessFacts { server: serving("standalone"), ..ProcessFacts::default() };
         assert_eq!(ready(&standalone, false, false), (200, "ok".to_owned()));
         let (status, text) = ready(&standalone, false, true);
         assert!(status == 200 && text.contains("[+]role ok: standalone\n"), "{text}");

@@ -1,4 +1,4 @@
-//! Writes JSON in Jackson's layout: two blanks for each level, ` : ` behind a key, and lists in one
+//! Writes JSON in Jackson's layout: two blanks for each level, ` : ` after a key, and lists in one
 //! line.
 
 use std::fmt::{Display, Write as _};
@@ -74,10 +74,10 @@ impl Json {
         let is_escaped = |byte: u8| byte < b' ' || matches!(byte, b'"' | b'\\');
         // Paths can have a megabyte, so copy them in long pieces.
         while let Some(at) = rest.bytes().position(is_escaped) {
-            let (plain, behind) = rest.split_at(at);
+            let (plain, tail) = rest.split_at(at);
             self.out.push_str(plain);
-            let mut behind = behind.chars();
-            match behind.next().unwrap_or_default() {
+            let mut tail = tail.chars();
+            match tail.next().unwrap_or_default() {
                 '"' => self.out.push_str("\\\""),
                 '\\' => self.out.push_str("\\\\"),
                 '\u{8}' => self.out.push_str("\\b"),
@@ -89,7 +89,7 @@ impl Json {
                     let _ = write!(self.out, "\\u{:04X}", u32::from(control)); // Memory only.
                 }
             }
-            rest = behind.as_str();
+            rest = tail.as_str();
         }
         self.out.push_str(rest);
         self.out.push('"');

@@ -8,7 +8,7 @@ use crossbeam_channel::{Receiver, Sender, bounded};
 use crate::http::Interest;
 
 /// How long a long command waits for another one.
-const TURN_MAX: Duration = Duration::from_secs(5);
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of requests that may wait. Each one holds a connection, and health probes need some.
 const WAITING_MAX: usize = 16;
 
@@ -16,49 +16,49 @@ const WAITING_MAX: usize = 16;
 /// memory and time.
 pub(super) struct LongCommands {
     /// Holds a token while no long command runs.
-    turn: (Sender<()>, Receiver<()>),
+    permit: (Sender<()>, Receiver<()>),
     waiting: AtomicUsize,
 }
 
 impl LongCommands {
     /// Starts without a running command.
     pub(super) fn new() -> LongCommands {
-        let turn = bounded(1);
-        let _ = turn.0.send(()); // There is room for one.
-        LongCommands { turn, waiting: AtomicUsize::new(0) }
+        let permit = bounded(1);
+        let _ = permit.0.send(()); // The channel holds one.
+        LongCommands { permit, waiting: AtomicUsize::new(0) }
     }
 
     /// Waits until no other long command runs. `None`: too many wait already, the others take too long,
     /// or the client has gone.
-    pub(super) fn take_turn(&self, interest: &Interest) -> Option<Turn<'_>> {
-        let _place = Place::take(&self.waiting)?;
-        let (done, turn) = &self.turn;
-        let turn = turn.recv_timeout(TURN_MAX).ok().map(|()| Turn(done))?;
-        (!interest.is_lost()).then_some(turn)
+    pub(super) fn acquire(&self, interest: &Interest) -> Option<LongCommandPermit<'_>> {
+        let _slot = WaitingSlot::take(&self.waiting)?;
+        let (done, permit) = &self.permit;
+        let permit = permit.recv_timeout(PERMIT_TIMEOUT).ok().map(|()| LongCommandPermit(done))?;
+        (!interest.is_lost()).then_some(permit)
     }
 }
 
 /// Lets the next long command run when it is dropped.
-pub(super) struct Turn<'a>(&'a Sender<()>);
+pub(super) struct LongCommandPermit<'a>(&'a Sender<()>);
 
-impl Drop for Turn<'_> {
+impl Drop for LongCommandPermit<'_> {
     fn drop(&mut self) {
-        let _ = self.0.try_send(()); // There is room, because this one was taken out.
+        let _ = self.0.try_send(()); // The channel has space, because this one was taken out.
     }
 }
 
-/// A place among the waiting requests.
-struct Place<'a>(&'a AtomicUsize);
+/// A slot among the waiting requests.
+struct WaitingSlot<'a>(&'a AtomicUsize);
 
-impl Place<'_> {
-    fn take(waiting: &AtomicUsize) -> Option<Place<'_>> {
+impl WaitingSlot<'_> {
+    fn take(waiting: &AtomicUsize) -> Option<WaitingSlot<'_>> {
         // Relaxed: the number protects nothing else.
-        let place = Place(waiting);
-        (waiting.fetch_add(1, Ordering::Relaxed) < WAITING_MAX).then_some(place)
+        let slot = WaitingSlot(waiting);
+        (waiting.fetch_add(1, Ordering::Relaxed) < WAITING_MAX).then_some(slot)
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for WaitingSlot<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -69,16 +69,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn few_requests_wait_for_a_turn() {
+    fn few_requests_wait_for_a_permit() {
         let (commands, interest) = (LongCommands::new(), Interest::default());
-        let turn = commands.take_turn(&interest).unwrap();
-        let places: Vec<_> = (0..WAITING_MAX).map(|_| Place::take(&commands.waiting)).collect();
-        assert!(places.iter().all(Option::is_some));
-        // Another one would wait for ever here, or get the turn.
-        drop(turn);
-        assert!(commands.take_turn(&interest).is_none());
-        drop(places);
-        assert!(commands.take_turn(&interest).is_some());
-        assert!(commands.take_turn(&interest).is_some());
+        let permit = commands.acquire(&interest).unwrap();
+        let slots: Vec<_> = (0..WAITING_MAX).map(|_| WaitingSlot::take(&commands.waiting)).collect();
+        assert!(slots.iter().all(Option::is_some));
+        // Another one would wait for ever here, or get the permit.
+        drop(permit);
+        assert!(commands.acquire(&interest).is_none());
+        drop(slots);
+        assert!(commands.acquire(&interest).is_some());
+        assert!(commands.acquire(&interest).is_some());
     }
 }

@@ -6,7 +6,7 @@ use crate::common::config::{HIDDEN, is_secret_key};
 /// The characters that end a key.
 const SEPARATORS: [char; 5] = ['=', ':', ' ', '\t', '\u{c}'];
 
-/// The value of a system property, or a word in its place.
+/// The value of a system property, or a placeholder.
 pub(super) fn property<'a>(name: &str, value: &'a str) -> &'a str {
     let is_known = OPTIONS.iter().any(|option| option.property == Some(name))
         || name.strip_prefix("zookeeper.").is_some_and(|key| find(key).is_some());
@@ -14,7 +14,7 @@ pub(super) fn property<'a>(name: &str, value: &'a str) -> &'a str {
 }
 
 /// The text of a configuration file without its secrets. An unknown key may be the misspelt one of a
-/// password, so its value is hidden as well. So is the rest of a comment after a word that
+/// password, so its value is hidden as well. So is the rest of a comment after a token that
 /// names a secret. Keeps all other lines as they are.
 pub(super) fn configuration(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
@@ -24,11 +24,11 @@ pub(super) fn configuration(text: &str) -> String {
         // A lone carriage return ends a line as well.
         let end = rest.find(['\r', '\n']).unwrap_or(rest.len());
         let line_end = match rest.get(end..) {
-            Some(behind) if behind.starts_with("\r\n") => 2,
+            Some(tail) if tail.starts_with("\r\n") => 2,
             _ => 1,
         };
-        let (line, behind) = rest.split_at(rest.len().min(end + line_end));
-        rest = behind;
+        let (line, tail) = rest.split_at(rest.len().min(end + line_end));
+        rest = tail;
         let content = line.trim_end_matches(['\r', '\n']);
         let line_end = line.get(content.len()..).unwrap_or_default();
         let start = content.trim_start_matches(['\u{feff}', ' ', '\t', '\u{c}']);
@@ -65,12 +65,12 @@ pub(super) fn configuration(text: &str) -> String {
     shown
 }
 
-/// `line` up to the first word of its comment that names a secret, if more follows that word.
+/// `line` up to the first token of its comment that names a secret, if more follows that token.
 fn before_secret_in_comment(line: &str) -> Option<&str> {
     let mut at = line.find(['#', '!'])?;
-    for word in line[at..].split(SEPARATORS) {
-        at += word.len();
-        if is_secret_key(word) {
+    for token in line[at..].split(SEPARATORS) {
+        at += token.len();
+        if is_secret_key(token) {
             return (at < line.len()).then(|| &line[..at]);
         }
         at += 1; // Each separator is one byte.

@@ -54,8 +54,8 @@ fn buffer_sizes(sizes: BufferSizes, json: &mut Json) {
     json.key("max_buffer_size").integer(sizes.max);
 }
 
-/// `monitor`: version and state, then every metric, as the word `mntr`. `metrics` is `None` if the
-/// server keeps none.
+/// `monitor`: version and state, then every metric, as the four letter word `mntr`. `metrics` is
+/// `None` if the server keeps none.
 pub(super) fn monitor(role: &dyn ServerRole, metrics: Option<&ServerMetrics>, json: &mut Json) {
     json.key("version").text(&version::full());
     json.key("server_state").text(role.state());

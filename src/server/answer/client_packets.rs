@@ -1,7 +1,7 @@
 //! Handles the packets of clients (`ZooKeeperServer.processPacket`, `submitRequest`): the server as
 //! its connections see it.
 //!
-//! If nothing of its session is under way, the thread that has received a read answers it at once.
+//! If nothing of its session is in flight, the thread that has received a read answers it at once.
 //! All other requests go through the chain.
 
 use std::sync::Arc;
@@ -9,18 +9,18 @@ use std::sync::Arc;
 use super::chain_request::chain_request;
 use super::connect;
 use super::eager_acl_check;
-use super::listing_room::{wait_for_answers, wait_for_room};
+use super::listing_space::{wait_for_answers, wait_for_space};
 use super::long_listing::estimate_listing;
 use super::replies::{self, ReadRequest};
 use super::sasl_packets;
-use super::short_runs;
+use super::inline_batches;
 use crate::common::config::ServerConfig;
 use crate::common::millis::ElapsedMs;
 use crate::common::time;
 use crate::jute::Input;
 use crate::metrics::ServerMetrics;
 use crate::proto::{Code, OpCode, Zxid};
-use crate::server::cnxn::cnxn_handler::{CnxnHandler, ShortRun};
+use crate::server::cnxn::cnxn_handler::{CnxnHandler, InlineBatch};
 use crate::server::cnxn::disconnect::Disconnect;
 use crate::server::cnxn::server_cnxn::{Reply, ReplyBody, ServerCnxn};
 use crate::server::command::four_letter_commands;
@@ -29,7 +29,7 @@ use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::session::Session;
 
 impl CnxnHandler for ZooKeeperServer {
-    fn answer_word(
+    fn answer_four_letter_word(
         &self,
         cnxn: &ServerCnxn,
         received: &[u8],
@@ -93,16 +93,16 @@ impl CnxnHandler for ZooKeeperServer {
         }
     }
 
-    fn handle_at_once(&self, runs: &mut [ShortRun<'_>], scratch: &mut Vec<u8>) {
-        short_runs::handle_at_once(self, runs, scratch);
+    fn handle_at_once(&self, batches: &mut [InlineBatch<'_>], scratch: &mut Vec<u8>) {
+        inline_batches::handle_at_once(self, batches, scratch);
     }
 
-    fn room_for_requests(&self) -> usize {
-        self.intake().admission().room()
+    fn request_capacity(&self) -> usize {
+        self.intake().admission().free_capacity()
     }
 
     fn passes_writes_on(&self) -> bool {
-        short_runs::passes_writes_on(self)
+        inline_batches::passes_writes_on(self)
     }
 
     fn remove_watches(&self, cnxn: &ServerCnxn) {
@@ -111,15 +111,15 @@ impl CnxnHandler for ZooKeeperServer {
 }
 
 /// Serves connections while a member of an ensemble has no role. It answers only four-letter words.
-pub struct Nobody {
+pub struct NoRoleHandler {
     /// The settings.
     pub config: Arc<ServerConfig>,
     /// The metrics.
     pub metrics: Arc<ServerMetrics>,
 }
 
-impl CnxnHandler for Nobody {
-    fn answer_word(
+impl CnxnHandler for NoRoleHandler {
+    fn answer_four_letter_word(
         &self,
         cnxn: &ServerCnxn,
         received: &[u8],
@@ -173,14 +173,14 @@ fn submit_request(
     if session.in_flight() == 0 && server.is_direct_read(&body) {
         server.role().before_direct_read(&body);
     }
-    let outlook = estimate_listing(server, &body);
-    let listing_bytes = outlook.bytes;
-    let _room = wait_for_room(server, cnxn, session, listing_bytes);
-    if outlook.is_long(&body) {
+    let estimate = estimate_listing(server, &body);
+    let listing_bytes = estimate.bytes;
+    let _reservation = wait_for_space(server, cnxn, session, listing_bytes);
+    if estimate.is_long(&body) {
         wait_for_answers(server, cnxn, session);
     }
     if session.in_flight() == 0 && server.is_direct_read(&body) && !session.has_moved() {
-        let children = outlook.names(server, &cnxn.auth_info(), &body);
+        let children = estimate.names(server, &cnxn.auth_info(), &body);
         let request = ReadRequest {
             cnxn,
             session_id: session.id(),

@@ -4,7 +4,7 @@
 //! A refusal then costs the ensemble no transaction. The local tree may be out of date, so Prep
 //! checks again whatever passes here.
 //!
-//! Deliberate difference: if other requests of the session are under way, the leader does the
+//! Deliberate difference: if other requests of the session are in flight, the leader does the
 //! check, because a refusal must not overtake their replies. Java sends the refusal at once, and
 //! its clients then drop the connection.
 
@@ -20,7 +20,7 @@ use crate::server::state::zk_database::ZkDatabase;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 
 /// Returns whether the request may go on. If not, the client has received its answer, with zxid 0.
-/// Only for sessions without requests under way. Called on the connection's thread.
+/// Only for sessions without requests in flight. Called on the connection's thread.
 pub fn auth_write_request(
     server: &ZooKeeperServer,
     cnxn: &Arc<ServerCnxn>,

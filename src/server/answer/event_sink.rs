@@ -119,8 +119,8 @@ impl Delivery<'_> {
         self.stats.add_packets_sent(connections * count as i64);
         self.metrics.watch_bytes.add(connections * bytes);
         if cnxns.unsent().is_exceeded() {
-            // A single transaction can cause more events than there is room for.
-            cnxns.close_debtors();
+            // A single transaction can cause more events than the limit allows.
+            cnxns.close_slow_readers();
         }
     }
 }
@@ -192,7 +192,7 @@ mod tests {
     use crate::server::cnxn::outbox::Flush;
 
     /// Connections with the ids from 0 on. Their clients read nothing.
-    struct Herd {
+    struct Watchers {
         cnxns: CnxnTable,
         clients: Vec<TcpStream>,
         acl_policy: AclPolicy,
@@ -200,8 +200,8 @@ mod tests {
         notified: Vec<Arc<ServerCnxn>>,
     }
 
-    impl Herd {
-        fn new(count: WatcherId, unsent_max: usize) -> Herd {
+    impl Watchers {
+        fn new(count: WatcherId, unsent_max: usize) -> Watchers {
             let (cnxns, mut clients) = (CnxnTable::with_unsent_max(unsent_max), Vec::new());
             for id in 0..count {
                 let (wire, client) = pair();
@@ -213,7 +213,7 @@ mod tests {
             let metrics = Arc::default();
             let providers = ProviderRegistry::new(&AuthSettings::default(), &metrics).unwrap();
             let acl_policy = AclPolicy::new(Arc::new(providers), false);
-            Herd { cnxns, clients, acl_policy, metrics, notified: Vec::new() }
+            Watchers { cnxns, clients, acl_policy, metrics, notified: Vec::new() }
         }
 
         /// Fires the events of one transaction.
@@ -230,16 +230,16 @@ mod tests {
 
     #[test]
     fn each_watcher_gets_its_events_in_order_and_shared_ones_count_once() {
-        let mut herd = Herd::new(20, 256 << 20);
+        let mut fixture = Watchers::new(20, 256 << 20);
         let (all, some, long) = ((0..20).collect::<Vec<_>>(), vec![3, 4], "/".repeat(100_000));
         let mut events = vec![("/a", all.clone()), ("/b", some.clone()), (&*long, all.clone())];
         events.extend([("/c", some.clone()), ("/d", all), ("/e", some)]);
-        herd.fire(&events);
-        assert!(herd.cnxns.unsent().bytes() < 3 * long.len());
-        assert_eq!(herd.notified.len(), 20);
-        for cnxn in &herd.notified {
+        fixture.fire(&events);
+        assert!(fixture.cnxns.unsent().bytes() < 3 * long.len());
+        assert_eq!(fixture.notified.len(), 20);
+        for cnxn in &fixture.notified {
             cnxn.close_after_flush();
-            let mut client = &herd.clients[cnxn.id() as usize];
+            let mut client = &fixture.clients[cnxn.id() as usize];
             let mut got = Vec::new();
             std::thread::scope(|scope| {
                 let reader = scope.spawn(|| client.read_to_end(&mut got).unwrap());
@@ -254,20 +254,20 @@ mod tests {
                 .collect();
             assert!(got == expected, "{}", cnxn.id());
         }
-        assert_eq!(herd.cnxns.unsent().bytes(), 0);
+        assert_eq!(fixture.cnxns.unsent().bytes(), 0);
     }
 
     #[test]
     fn one_transaction_does_not_fill_the_memory() {
         const MAX: usize = 1 << 20;
-        let mut herd = Herd::new(40, MAX);
+        let mut fixture = Watchers::new(40, MAX);
         let path = "/".repeat(100_000);
         // Each event has a different watcher from the one before.
         let events: Vec<_> = (0..40 * 20).map(|n| (&*path, vec![n % 40])).collect();
-        herd.fire(&events);
-        let unsent = herd.cnxns.unsent().bytes();
+        fixture.fire(&events);
+        let unsent = fixture.cnxns.unsent().bytes();
         assert!(unsent < 5 * MAX, "{unsent}");
-        let open = herd.cnxns.all().iter().filter(|cnxn| !cnxn.outbox().is_closed()).count();
+        let open = fixture.cnxns.all().iter().filter(|cnxn| !cnxn.outbox().is_closed()).count();
         assert!((1..40).contains(&open), "{open}");
     }
 

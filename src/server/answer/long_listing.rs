@@ -8,11 +8,11 @@
 
 use std::sync::Arc;
 
-use super::listing_room::guess_listing_bytes;
+use super::listing_space::guess_listing_bytes;
 use crate::proto::{Id, perms};
 use crate::server::cnxn::unsent::SharedBytes;
 use crate::server::request_body::RequestBody;
-use crate::server::state::listings::{Known, Listing};
+use crate::server::state::listings::{ListingLookup, Listing};
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::tree::Listed;
 
@@ -32,10 +32,10 @@ const ATTEMPTS: usize = 5;
 pub struct ListingEstimate {
     /// About the length of a listing; 0 for any other reply.
     pub bytes: usize,
-    names: Known,
+    names: ListingLookup,
 }
 
-/// Looks at what a request asks for. Call it without holding any lock.
+/// Inspects what a request asks for. Call it without holding any lock.
 pub fn estimate_listing(server: &ZooKeeperServer, body: &RequestBody) -> ListingEstimate {
     let is_caching = server.live_settings().response_caching.is_on();
     let list = path_of(body).filter(|_| is_caching).and_then(|path| {
@@ -43,10 +43,10 @@ pub fn estimate_listing(server: &ZooKeeperServer, body: &RequestBody) -> Listing
         let node = tree.node(path).filter(|node| node.child_count() >= KEPT_COUNT_MIN);
         node.map(|node| node.list_children())
     });
-    let names = list.map_or(Known::Nothing, |list| server.listings().find(list));
+    let names = list.map_or(ListingLookup::Nothing, |list| server.listings().find(list));
     let bytes = match &names {
-        Known::Names(listing) => listing.bytes(),
-        Known::Request | Known::Nothing => guess_listing_bytes(server.db(), body),
+        ListingLookup::Names(listing) => listing.bytes(),
+        ListingLookup::Request | ListingLookup::Nothing => guess_listing_bytes(server.db(), body),
     };
     ListingEstimate { bytes, names }
 }
@@ -66,16 +66,16 @@ impl ListingEstimate {
         body: &RequestBody,
     ) -> Option<Arc<Listing>> {
         match self.names {
-            Known::Names(listing) => {
+            ListingLookup::Names(listing) => {
                 server.metrics().response_packet_get_children_cache_hits.increment();
                 Some(listing)
             }
-            Known::Request => {
+            ListingLookup::Request => {
                 server.metrics().response_packet_get_children_cache_misses.increment();
                 Some(server.listings().keep(list_ahead(server, auth, body, self.bytes)?))
             }
-            Known::Nothing if self.is_long(body) => list_ahead(server, auth, body, self.bytes),
-            Known::Nothing => None,
+            ListingLookup::Nothing if self.is_long(body) => list_ahead(server, auth, body, self.bytes),
+            ListingLookup::Nothing => None,
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Answers requests: sends the reply with its code and zxid, and updates the statistics.
 //!
 //! [`answer_read`] answers reads. It runs on the thread that has received the read if nothing of the
-//! session is under way, otherwise in the final processor. [`send`] answers writes, only in the final
-//! processor. Both hold a guard of the tree until the reply is in the outbox.
+//! session is in flight, otherwise in the final processor. [`send`] answers writes, only in the
+//! final processor. Both hold a guard of the tree until the reply is in the outbox.
 
 use super::event_sink::encode_event;
 use super::read_requests::{self, ReadContext};
@@ -20,8 +20,8 @@ use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::tree::DataTree;
 
 /// The time, and the statistics of writes, while one thread answers many requests under one guard
-/// of the tree. Looking at the clocks and counting for each request took a tenth of that thread's
-/// time.
+/// of the tree. Reading the clocks and counting for each request would take a tenth of that
+/// thread's time.
 #[derive(Debug)]
 pub struct Answering {
     elapsed_ns: i64,
@@ -34,7 +34,7 @@ pub struct Answering {
 }
 
 impl Answering {
-    /// Looks at both clocks.
+    /// Reads both clocks.
     pub fn begin() -> Answering {
         let elapsed_ns = time::elapsed_ns();
         Answering {
@@ -47,13 +47,13 @@ impl Answering {
         }
     }
 
-    /// Looks at the clock, and returns the elapsed time in ns. Call this after long work.
-    pub fn look(&mut self) -> i64 {
+    /// Reads the clock, and returns the elapsed time in ns. Call this after long work.
+    pub fn read_clock(&mut self) -> i64 {
         self.elapsed_ns = time::elapsed_ns();
         self.elapsed_ns
     }
 
-    /// The elapsed time at the last look.
+    /// The elapsed time when the clock was last read.
     pub fn now_ms(&self) -> ElapsedMs {
         ElapsedMs::from_ns(self.elapsed_ns)
     }

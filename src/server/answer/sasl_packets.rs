@@ -2,7 +2,7 @@
 //! at once, outside the chain.
 //!
 //! Difference: where Java's server with a login fails on a token with a `NullPointerException` or an
-//! `IllegalArgumentException`, and drops the connection without a word, the client gets the usual
+//! `IllegalArgumentException`, and drops the connection without a reply, the client gets the usual
 //! answer to a wrong token.
 
 use std::sync::Arc;
@@ -83,7 +83,7 @@ fn evaluate(
     // Without the lock, because GSSAPI may read files. An error leaves it over.
     let mut exchange = match cnxn.replace_sasl(SaslExchange::Over) {
         SaslExchange::New => sasl.server()?,
-        SaslExchange::UnderWay(exchange) => exchange,
+        SaslExchange::InProgress(exchange) => exchange,
         SaslExchange::Over => {
             return Err(SaslError::Protocol("the SASL exchange is over".to_owned()));
         }
@@ -91,7 +91,7 @@ fn evaluate(
     let step = exchange.evaluate(token)?;
     match &step.authorized {
         Some(authorized) => add_ids(cnxn, sasl, authorized)?,
-        None => drop(cnxn.replace_sasl(SaslExchange::UnderWay(exchange))),
+        None => drop(cnxn.replace_sasl(SaslExchange::InProgress(exchange))),
     }
     Ok(step.reply)
 }

@@ -18,7 +18,7 @@ pub fn encode_write_reply(txn: &Txn, result: &ProcessTxnResult<'_>, out: &mut Ve
         }
         OpCode::SetData | OpCode::SetAcl => stat(result).encode(out),
         OpCode::Reconfig => {
-            // Java sends the configuration in force, which may already be a later one.
+            // Java sends the active configuration, which may already be a later one.
             let Txn::Reconfig(txn) = txn else { return result.code };
             GetDataResponse { data: txn.data.clone(), stat: stat(result) }.encode(out);
         }

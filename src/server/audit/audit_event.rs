@@ -143,13 +143,13 @@ impl Display for Escaped<'_> {
         let is_escaped = |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}');
         let shown = self.0.floor_char_boundary(TEXT_BYTES_MAX);
         let mut rest = self.0.get(..shown).unwrap_or_default();
-        while let Some((plain, c, behind)) = rest.find(is_escaped).and_then(|at| {
-            let (plain, behind) = rest.split_at_checked(at)?;
-            let c = behind.chars().next()?;
-            Some((plain, c, behind.get(c.len_utf8()..)?))
+        while let Some((plain, c, tail)) = rest.find(is_escaped).and_then(|at| {
+            let (plain, tail) = rest.split_at_checked(at)?;
+            let c = tail.chars().next()?;
+            Some((plain, c, tail.get(c.len_utf8()..)?))
         }) {
             write!(f, "{plain}{}", c.escape_default())?;
-            rest = behind;
+            rest = tail;
         }
         f.write_str(rest)?;
         if shown < self.0.len() { f.write_char('…') } else { Ok(()) }

@@ -4,12 +4,12 @@
 //! events into the connections' outboxes while it holds the tree's write guard, and then sends them.
 //! It releases the guard now and then to let readers in: see [`GuardBudget`]. During a long batch
 //! selector threads send the replies so far, so that their clients go on while the rest is applied.
-//! Reads do not come here if nothing of their session is under way.
+//! Reads do not come here if nothing of their session is in flight.
 //! [`replies`](crate::server::answer::replies) has the code that both ways share.
 
 use std::sync::Arc;
 
-use super::guard_budget::{GuardBudget, Turns, operations_of};
+use super::guard_budget::{GuardBudget, LockHandover, operations_of};
 use super::prefetch;
 use super::request_processor::{RequestProcessor, ToApply};
 use crate::common::time;
@@ -25,7 +25,7 @@ use crate::server::answer::replies::{
 use crate::server::answer::write_replies;
 use crate::server::audit::AuditLines;
 use crate::server::cnxn::server_cnxn::{ReplyBody, ServerCnxn};
-use crate::server::request::{ReadBehind, Request};
+use crate::server::request::{PipelinedRead, Request};
 use crate::server::request_body::RequestBody;
 use crate::server::state::zk_database::TreeWriter;
 use crate::server::state::zookeeper_server::{State, ZooKeeperServer};
@@ -64,7 +64,7 @@ impl FinalRequestProcessor {
         let mut work = work.into_iter();
         // The number of watches that the next request has set already, if it is a long setWatches.
         let mut watches_set = 0;
-        let (mut turns, mut unsent_since_ns) = (Turns::default(), None);
+        let (mut handover, mut unsent_since_ns) = (LockHandover::default(), None);
         while !work.as_slice().is_empty() {
             let applied_before = unsent.writes.len();
             let mut tree = server.db().tree_mut();
@@ -108,7 +108,7 @@ impl FinalRequestProcessor {
                     ToApply::Request(mut request) => {
                         process(server, &mut tree, target, &request, watches_set, &mut scratch);
                         watches_set = 0;
-                        answer_reads_behind(server, &tree, &request, &mut scratch);
+                        answer_pipelined_reads(server, &tree, &request, &mut scratch);
                         if let Some(cnxn) = &request.cnxn {
                             // Not before the reply is in the outbox: see `claim_flush`.
                             if cnxn.claim_flush() {
@@ -125,25 +125,25 @@ impl FinalRequestProcessor {
                         let entry = request.outcome.entry.take();
                         let operations =
                             entry.as_ref().map_or(1, |entry| operations_of(&entry.txn))
-                                + request.reads_behind.len();
+                                + request.pipelined_reads.len();
                         if keeps_committed_log {
                             committed.extend(entry);
                         }
                         operations
                     }
                 };
-                if !budget.spend(operations, || answering.look()) {
+                if !budget.spend(operations, || answering.read_clock()) {
                     break;
                 }
             }
             drop(sink);
             answering.end(server);
-            server.intake().admission().make_room(finished);
+            server.intake().admission().release_capacity(finished);
             let mismatches = tree.digest_mismatches() - mismatches;
             let applied_ns = time::elapsed_ns();
             // After the last request the lock is free long enough anyway.
             let now_ns = work.as_slice().first().map(|_| applied_ns);
-            if now_ns.is_some_and(|now_ns| turns.is_due(now_ns)) {
+            if now_ns.is_some_and(|now_ns| handover.is_due(now_ns)) {
                 tree.unlock_fair();
             } else {
                 drop(tree);
@@ -264,9 +264,9 @@ impl Unsent {
                 }
             }
         }
-        // Selector threads do not look at the total.
+        // Selector threads do not check the total.
         if server.cnxns().unsent().is_exceeded() {
-            server.cnxns().close_debtors();
+            server.cnxns().close_slow_readers();
         }
         for cnxn in self.closing.iter().filter(|cnxn| cnxn.outbox().is_closing()) {
             cnxn.stop_reading();
@@ -326,7 +326,7 @@ fn apply_txn<'t>(
         None => {}
     }
     if operations_of(&entry.txn) > 1 {
-        answering.look();
+        answering.read_clock();
     }
     answering.applied(server, entry.header.time);
     result
@@ -404,19 +404,19 @@ fn process(
 }
 
 /// Answers the reads that have come with a request.
-fn answer_reads_behind(
+fn answer_pipelined_reads(
     server: &ZooKeeperServer,
     tree: &DataTree,
     request: &Request,
     scratch: &mut Vec<u8>,
 ) {
-    let Some(cnxn) = request.cnxn.as_ref().filter(|_| !request.reads_behind.is_empty()) else {
+    let Some(cnxn) = request.cnxn.as_ref().filter(|_| !request.pipelined_reads.is_empty()) else {
         return;
     };
     if failure(request) == Some(Code::SessionMoved) {
         return; // As for the request itself, the client may not get an answer from here.
     }
-    for ReadBehind { cxid, body } in &request.reads_behind {
+    for PipelinedRead { cxid, body } in &request.pipelined_reads {
         let read = ReadRequest { xid: *cxid, body, ..ReadRequest::new(cnxn, request) };
         answer_read(server, tree, &read, &request.auth_info, scratch);
     }

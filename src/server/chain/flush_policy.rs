@@ -39,7 +39,7 @@ impl FlushPolicy {
     }
 
     /// Whether `more` requests may join `appended` ones in one flush.
-    pub fn has_room(&self, appended: usize, more: usize) -> bool {
+    pub fn has_capacity(&self, appended: usize, more: usize) -> bool {
         self.max_batch_size == 0 || appended.saturating_add(more) <= self.max_batch_size
     }
 
@@ -62,7 +62,7 @@ mod tests {
         assert_eq!(policy.poll_time_ms(0), 0);
         assert!(!policy.should_flush(999, || 1_000_000));
         assert!(policy.should_flush(1000, || 0));
-        assert!(policy.has_room(990, 10) && !policy.has_room(990, 11));
+        assert!(policy.has_capacity(990, 10) && !policy.has_capacity(990, 11));
     }
 
     #[test]
@@ -74,6 +74,6 @@ mod tests {
         assert_eq!(policy.poll_time_ms(40), 0);
         assert!(!policy.should_flush(1_000_000, || 29));
         assert!(policy.should_flush(1, || 30));
-        assert!(policy.has_room(1_000_000, 1_000_000));
+        assert!(policy.has_capacity(1_000_000, 1_000_000));
     }
 }

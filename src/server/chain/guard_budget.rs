@@ -5,7 +5,7 @@
 //! requests. A transaction is never interrupted; `jute.maxbuffer` limits its length, to some 20 ms.
 //!
 //! A thread that takes a lock again at once is faster than any thread that has to wake up for it.
-//! So once a millisecond the lock is handed to a waiting thread: see [`Turns`].
+//! So once a millisecond the lock is handed to a waiting thread: see [`LockHandover`].
 
 use crate::proto::Txn;
 
@@ -14,7 +14,7 @@ use crate::proto::Txn;
 const OPERATIONS_MAX: usize = 64;
 /// The time limit, for slow operations.
 const TIME_NS_MAX: i64 = 1_000_000;
-/// The number of operations between two looks at the clock.
+/// The number of operations between two reads of the clock.
 const OPERATIONS_UNTIMED_MAX: usize = 8;
 
 /// The work done since the lock was taken.
@@ -22,7 +22,7 @@ const OPERATIONS_UNTIMED_MAX: usize = 8;
 pub struct GuardBudget {
     operations: usize,
     untimed: usize,
-    /// Set at the first look at the clock. Most holds end before that.
+    /// Set at the first read of the clock. Most holds end before that.
     end_ns: Option<i64>,
 }
 
@@ -47,11 +47,11 @@ impl GuardBudget {
 /// Decides when to hand a lock that a thread takes again and again to a waiting thread. Doing so
 /// more often would cost a switch of threads every few requests.
 #[derive(Debug, Default)]
-pub struct Turns {
+pub struct LockHandover {
     handed_over_ns: i64,
 }
 
-impl Turns {
+impl LockHandover {
     /// Whether to hand over the lock at `now_ns`.
     pub fn is_due(&mut self, now_ns: i64) -> bool {
         let is_due = now_ns.saturating_sub(self.handed_over_ns) >= TIME_NS_MAX;
@@ -101,10 +101,10 @@ mod tests {
     }
 
     #[test]
-    fn others_get_their_turn_once_a_millisecond() {
-        let mut turns = Turns::default();
-        let due = (1..=40).map(|hold| hold * 250_000).filter(|now_ns| turns.is_due(*now_ns));
+    fn the_lock_is_handed_over_once_a_millisecond() {
+        let mut handover = LockHandover::default();
+        let due = (1..=40).map(|hold| hold * 250_000).filter(|now_ns| handover.is_due(*now_ns));
         assert_eq!(due.count(), 10);
-        assert!(turns.is_due(50_000_000));
+        assert!(handover.is_due(50_000_000));
     }
 }

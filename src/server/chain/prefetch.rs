@@ -1,4 +1,4 @@
-//! Loads the requests of a batch into the processor's caches before their turn.
+//! Loads the requests of a batch into the processor's caches before they are applied.
 //!
 //! Another core has written a request last, and the cache of this one may have lost it. A stage that
 //! takes one request after the other waits for each: for the request itself, then for the
@@ -17,7 +17,7 @@ const AHEAD_MAX: usize = 64;
 /// Loads what `Prep` needs: the nodes that the writes name.
 pub(super) fn for_prep(tree: &DataTree, requests: &[Box<Request>]) {
     black_box(requests.iter().fold(0, |sum, request| sum ^ request.cxid));
-    // A read only has to wait for its turn here.
+    // A read only has to keep its order here.
     let writes = requests.iter().filter(|request| request.body.is_write());
     tree.prefetch(writes.filter_map(|request| request.body.path()));
 }

@@ -46,7 +46,7 @@ impl ToLog for RequestBatch {
         self.requests.len()
     }
 
-    fn leave_queue(&self, _behind: usize) -> usize {
+    fn leave_queue(&self, _queued_after: usize) -> usize {
         self.queued.fetch_sub(self.requests.len(), Ordering::Relaxed)
     }
 
@@ -107,15 +107,15 @@ impl RequestProcessor for SyncRequestProcessor {
         // Reads in front of the first transaction need not wait for the disk.
         let first_txn = requests.iter().position(|request| request.outcome.entry.is_some());
         let reads = first_txn.unwrap_or(requests.len());
-        let mut behind = requests.split_off(reads);
+        let mut remaining = requests.split_off(reads);
         let mut batches = vec![std::mem::take(requests)];
         // No flush may have more than these. 0 means no limit.
         let limit = FlushPolicy::of(self.server.live_settings()).max_batch_size;
-        while limit > 0 && behind.len() > limit {
-            let rest = behind.split_off(limit);
-            batches.push(std::mem::replace(&mut behind, rest));
+        while limit > 0 && remaining.len() > limit {
+            let rest = remaining.split_off(limit);
+            batches.push(std::mem::replace(&mut remaining, rest));
         }
-        batches.push(behind);
+        batches.push(remaining);
         // Encoded before the queue is locked.
         let batches: Vec<RequestBatch> =
             batches.into_iter().filter_map(|requests| self.batch(requests)).collect();

@@ -121,8 +121,8 @@ impl SnapshotPolicy {
         self.log_factor > 0.0
     }
 
-    /// Decides about a snapshot of about `tree_bytes`, with this log behind the last one. Call it after
-    /// each append, because it also measures the growth of the tree.
+    /// Decides about a snapshot of about `tree_bytes`, with this log written since the last one.
+    /// Call it after each append, because it also measures the growth of the tree.
     pub fn decide(
         &mut self,
         log: &LogSinceSnapshot,

@@ -25,8 +25,8 @@ use crate::server::state::zookeeper_server::ZooKeeperServer;
 
 /// The number of requests to take from the queue at once, besides the next one.
 const TAKEN_MAX: usize = 64;
-/// The interval at which an idle thread looks after a snapshot that was put off.
-const LOOK_AFTER_SNAPSHOT: Duration = Duration::from_millis(500);
+/// The interval at which an idle thread checks on a snapshot that was put off.
+const SNAPSHOT_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Keeps the log of a server while no thread uses it. The SyncThread takes it at its start, and
 /// puts it back, closed, after an orderly end. After an I/O error, which the listener has heard of,
@@ -61,9 +61,9 @@ pub trait ToLog: Sized + Send + 'static {
     /// The number of requests that it counts for.
     fn requests(&self) -> usize;
 
-    /// Called when its turn comes. Returns the number of requests in the queue, with its own. `behind` is
-    /// the number of pieces of work behind it.
-    fn leave_queue(&self, behind: usize) -> usize;
+    /// Called when it leaves the queue. Returns the number of requests in the queue, with its own.
+    /// `queued_after` is the number of pieces of work after it.
+    fn leave_queue(&self, queued_after: usize) -> usize;
 
     /// When it entered the queue.
     fn queued_ms(&self) -> ElapsedMs;
@@ -102,7 +102,7 @@ struct SyncThread<T, N> {
     snapshot_policy: SnapshotPolicy,
     /// Whether a snapshot is due, but waits for the end of a bulk load or of the snapshot before it.
     is_snapshot_put_off: bool,
-    /// Appended transactions that are not synced yet, and reads behind them, in order.
+    /// Appended transactions that are not synced yet, and reads after them, in order.
     to_flush: Vec<T>,
     /// The number of requests in `to_flush`.
     to_flush_count: usize,
@@ -175,7 +175,7 @@ impl<T: ToLog, N: FnMut(&mut Vec<T>)> SyncThread<T, N> {
             self.flush()?;
         }
         while self.is_snapshot_put_off {
-            match self.requests.recv_timeout(LOOK_AFTER_SNAPSHOT) {
+            match self.requests.recv_timeout(SNAPSHOT_POLL_INTERVAL) {
                 Ok(request) => return Ok(Some(request)),
                 Err(RecvTimeoutError::Disconnected) => return Ok(None),
                 Err(RecvTimeoutError::Timeout) => self.snapshot_if_due()?,
@@ -184,7 +184,7 @@ impl<T: ToLog, N: FnMut(&mut Vec<T>)> SyncThread<T, N> {
         Ok(self.requests.recv().ok())
     }
 
-    /// The next request, if there is one. Takes those behind it from the queue as well.
+    /// The next request, if there is one. Takes those after it from the queue as well.
     fn take_next(&mut self) -> Result<T, TryRecvError> {
         if let Some(request) = self.taken.pop_front() {
             return Ok(request);
@@ -201,7 +201,7 @@ impl<T: ToLog, N: FnMut(&mut Vec<T>)> SyncThread<T, N> {
         metrics.sync_processor_queue_size.add(queued as i64);
         metrics.sync_processor_request_queued.add(count as i64);
         let policy = FlushPolicy::of(self.server.live_settings());
-        if !policy.has_room(self.to_flush_count, count) {
+        if !policy.has_capacity(self.to_flush_count, count) {
             self.flush()?;
         }
         if request.txns() > 0 {

@@ -14,7 +14,7 @@ use crate::proto::Id;
 /// The identities from the beginning, and the latest ones.
 pub(super) struct AuthInfo {
     first: Arc<Vec<Id>>,
-    /// Whether `latest` counts. Set once, behind it.
+    /// Whether `latest` counts. Set once, after `latest`.
     has_changed: AtomicBool,
     latest: Mutex<Option<Arc<Vec<Id>>>>,
 }

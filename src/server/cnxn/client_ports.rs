@@ -23,20 +23,20 @@ use crate::common::thread::{self, OwnedThread};
 /// How long the caller waits for a move, which mostly takes less than a millisecond. So a client
 /// that has asked for the move, and has its answer, finds the new port.
 const CALLER_WAITS: Duration = Duration::from_millis(50);
-/// How long the name service may take.
+/// How long a DNS lookup may take.
 const RESOLVES_WITHIN: Duration = Duration::from_secs(5);
 /// How long the old port stays closed for a server that waits for it, and that has the new one. Two
 /// servers that exchange their ports come to this point together, or else at random times.
 const GAP: Duration = Duration::from_millis(250);
-/// The pause between two looks at the new port in that time.
-const GAP_LOOK: Duration = Duration::from_millis(10);
+/// The pause between two checks of the new port in that time.
+const GAP_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The pause after a failed attempt, at least half of it. It doubles up to [`PAUSE_MAX`].
 const PAUSE_MIN: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// Moves the port for clients.
 pub trait ClientPorts: Send + Sync {
-    /// Called when the configuration in force has changed, with this server's address for clients
+    /// Called when the active configuration has changed, with this server's address for clients
     /// in it. The port stays if that is `None` or the same address. Returns after a moment at most,
     /// and goes on in the background. Call it without locks.
     fn move_to(&self, address: Option<HostPort>);
@@ -210,7 +210,7 @@ impl Shared {
                 return false;
             }
             state = self.state.lock();
-            let next = Instant::now() + GAP_LOOK;
+            let next = Instant::now() + GAP_POLL_INTERVAL;
             while !state.is_stopped && !self.changed.wait_until(&mut state, next) {}
         }
         false

@@ -60,7 +60,7 @@ impl ClientTls {
 struct Outstanding<'a>(&'a AtomicI64);
 
 impl<'a> Outstanding<'a> {
-    /// `None` if `max` are under way already; 0 or less is no limit.
+    /// `None` if `max` are in progress already; 0 or less is no limit.
     fn begin(count: &'a AtomicI64, max: i64) -> Option<Self> {
         let before = count.fetch_add(1, Ordering::Relaxed);
         let begun = Outstanding(count);

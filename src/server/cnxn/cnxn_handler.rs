@@ -10,13 +10,13 @@ use super::server_cnxn::ServerCnxn;
 use crate::proto::OpCode;
 
 /// A few short requests that a client without a thread has sent at once.
-pub struct ShortRun<'a> {
+pub struct InlineBatch<'a> {
     /// Its connection.
     pub cnxn: &'a Arc<ServerCnxn>,
     /// Whole frames: those that are not handled yet.
     pub frames: &'a [u8],
-    /// Set if the next one only waits for room in the chain.
-    pub waits_for_room: bool,
+    /// Set if the next one only waits for capacity in the chain.
+    pub waits_for_capacity: bool,
 }
 
 /// Whether a request of this kind is a ping, or a read of one node.
@@ -36,7 +36,7 @@ pub fn is_short_read(op: OpCode) -> bool {
     matches!(op, OpCode::Ping | OpCode::GetData | OpCode::Exists)
 }
 
-/// Whether it is a write that needs nothing but its turn.
+/// Whether it is a write that only has to be queued.
 pub fn is_plain_write(op: OpCode) -> bool {
     // Only the server itself deletes containers.
     op.is_change() && !matches!(op, OpCode::Reconfig | OpCode::DeleteContainer)
@@ -46,8 +46,9 @@ pub fn is_plain_write(op: OpCode) -> bool {
 /// defaults are for the time without a server, when only four-letter words are answered.
 pub trait CnxnHandler: Send + Sync {
     /// The answer to the four-letter word at the start of `received`, which has at least four
-    /// bytes. The caller sends it and closes the connection. `None` if it is not a word.
-    fn answer_word(&self, cnxn: &ServerCnxn, received: &[u8])
+    /// bytes. The caller sends it and closes the connection. `None` if it is not a four letter
+    /// word.
+    fn answer_four_letter_word(&self, cnxn: &ServerCnxn, received: &[u8])
     -> Result<Option<String>, Disconnect>;
 
     /// Whether the server handles requests (`ZooKeeperServer.isRunning`).
@@ -92,17 +93,17 @@ pub trait CnxnHandler: Send + Sync {
         Err(Disconnect::NotRunning)
     }
 
-    /// Handles the requests that take hardly any time, and takes their frames out of the runs:
-    /// answers short reads if nothing of their sessions is under way, and passes on writes, and reads
-    /// behind them, for which there is room. The others are left for [`CnxnHandler::process_packet`].
-    /// Overwrites `scratch`.
+    /// Handles the requests that take hardly any time, and takes their frames out of the batches:
+    /// answers short reads if nothing of their sessions is in flight, and passes on writes, and
+    /// reads after them, for which there is capacity. The others are left for
+    /// [`CnxnHandler::process_packet`]. Overwrites `scratch`.
     ///
     /// The threads that listen to parked connections call this, so it waits for nothing but the
     /// tree, and on a learner for a moment for a commit.
-    fn handle_at_once(&self, _runs: &mut [ShortRun<'_>], _scratch: &mut Vec<u8>) {}
+    fn handle_at_once(&self, _batches: &mut [InlineBatch<'_>], _scratch: &mut Vec<u8>) {}
 
-    /// About the number of requests that the chain has room for; 0 while it is nearly full.
-    fn room_for_requests(&self) -> usize {
+    /// About the number of requests that the chain has capacity for; 0 while it is nearly full.
+    fn request_capacity(&self) -> usize {
         usize::MAX
     }
 

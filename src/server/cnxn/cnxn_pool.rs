@@ -12,7 +12,7 @@ use hashbrown::HashMap;
 
 use super::cnxn_thread::{self, Idle, Start};
 use super::disconnect::Disconnect;
-use super::idleness::{Busy, Crowd};
+use super::idleness::{Busy, BusyCount};
 use super::open_cnxn::OpenCnxn;
 use super::parked_cnxns::ParkedCnxns;
 use crate::common::sync::{Mutex, Rank};
@@ -41,7 +41,7 @@ pub(super) struct CnxnPool {
     /// all of them, the others over the first half: a single request mostly has to wake its thread, and
     /// fewer threads sleep less.
     parked: Box<[ParkedCnxns]>,
-    crowd: Arc<Crowd>,
+    busy_count: Arc<BusyCount>,
     next: Receiver<Job>,
     state: Mutex<State>,
 }
@@ -71,7 +71,7 @@ impl CnxnPool {
         let state = Mutex::new(Rank::Leaf, state);
         let sets = cores.clamp(1, PARKED_SETS_MAX);
         let parked = (0..sets).map(|_| ParkedCnxns::new()).collect::<Result<_, _>>()?;
-        Ok(CnxnPool { parked, crowd: Crowd::new(cores), next, state })
+        Ok(CnxnPool { parked, busy_count: BusyCount::new(cores), next, state })
     }
 
     /// The connections without a thread.
@@ -82,7 +82,7 @@ impl CnxnPool {
     fn park(&self, open: OpenCnxn, idle: Idle, busy: Busy) -> Result<(), OpenCnxn> {
         let (busy, sends_several) = match idle {
             Idle::Silent => (None, false),
-            Idle::Brisk { sends_several } => (Some(busy), sends_several),
+            Idle::FastPath { sends_several } => (Some(busy), sends_several),
         };
         let sets = if sends_several { self.parked.len() } else { self.parked.len().div_ceil(2) };
         let number = open.cnxn().id() as usize % sets.max(1);
@@ -135,7 +135,7 @@ impl CnxnPool {
         loop {
             match job {
                 Job::Serve(open, start) => {
-                    let busy = self.crowd.enter();
+                    let busy = self.busy_count.enter();
                     if let Some((open, idle)) = cnxn_thread::run(open, start, &busy)
                         && let Err(open) = self.park(open, idle, busy)
                     {

@@ -1,4 +1,4 @@
-//! The statistics of a connection, for the words `cons` and `stat`
+//! The statistics of a connection, for the four letter words `cons` and `stat`
 //! (`ServerCnxn.updateStatsForResponse`).
 
 use crate::common::millis::ElapsedMs;
@@ -82,7 +82,7 @@ impl CnxnStats {
         if self.count == 0 { 0 } else { self.total_latency_ms / self.count }
     }
 
-    /// Resets the counters, for the word `crst`.
+    /// Resets the counters, for the four letter word `crst`.
     pub fn reset(&mut self) {
         *self = CnxnStats::default();
     }

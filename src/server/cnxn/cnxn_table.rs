@@ -19,8 +19,9 @@ use crate::proto::SessionId;
 use crate::server::throttle::reply_limits::ReplyLimits;
 use crate::tree::WatcherId;
 
-/// The pause between two looks at a connection that another thread is sending to. That does not block.
-const SENDING_LOOK: Duration = Duration::from_micros(50);
+/// The pause between two checks of a connection that another thread is sending to. That does not
+/// block.
+const SENDING_POLL_INTERVAL: Duration = Duration::from_micros(50);
 
 /// The reason for refusing a connection.
 #[derive(Debug, thiserror::Error)]
@@ -69,7 +70,7 @@ impl CnxnTable {
         CnxnTable { unsent, ..CnxnTable::new(ReplyLimits::default(), Vec::new()) }
     }
 
-    /// The number of TLS handshakes under way.
+    /// The number of TLS handshakes in progress.
     pub fn outstanding_handshakes(&self) -> &AtomicI64 {
         &self.outstanding_handshakes
     }
@@ -212,7 +213,7 @@ impl CnxnTable {
             selector.continue_sending(Arc::clone(cnxn));
         }
         if self.unsent.is_exceeded() {
-            self.close_debtors();
+            self.close_slow_readers();
         }
     }
 
@@ -224,15 +225,15 @@ impl CnxnTable {
     /// Closes connections of clients that have left much unread and read nothing, starting with
     /// those that have read nothing for the longest time, until the total is within the limit.
     #[cold]
-    pub fn close_debtors(&self) {
+    pub fn close_slow_readers(&self) {
         let now_ms = time::elapsed_ms();
-        if !self.unsent.claim_look(now_ms) {
+        if !self.unsent.claim_check(now_ms) {
             return;
         }
-        let since = |cnxn: Arc<ServerCnxn>| Some((cnxn.outbox().in_debt_since_ms()?, cnxn));
-        let mut debtors: Vec<_> = self.all().into_iter().filter_map(since).collect();
-        debtors.sort_unstable_by_key(|(since_ms, _)| *since_ms);
-        for (since_ms, cnxn) in debtors {
+        let since = |cnxn: Arc<ServerCnxn>| Some((cnxn.outbox().unsent_since_ms()?, cnxn));
+        let mut slow_readers: Vec<_> = self.all().into_iter().filter_map(since).collect();
+        slow_readers.sort_unstable_by_key(|(since_ms, _)| *since_ms);
+        for (since_ms, cnxn) in slow_readers {
             if !self.unsent.must_close(since_ms, now_ms) {
                 return;
             }
@@ -252,7 +253,7 @@ impl CnxnTable {
         for cnxn in self.all() {
             self.flush(&cnxn);
             while cnxn.outbox().is_sending() && Instant::now() < deadline {
-                std::thread::park_timeout(SENDING_LOOK);
+                std::thread::park_timeout(SENDING_POLL_INTERVAL);
             }
         }
     }

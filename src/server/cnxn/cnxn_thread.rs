@@ -2,7 +2,7 @@
 //!
 //! In Java NIO workers do this for any connection that is ready. Here a connection keeps its thread
 //! as long as its client is busy, so a read can be answered without another thread if nothing of its
-//! session is under way. A silent client's connection is parked, see [`idleness`](super::idleness).
+//! session is in flight. A silent client's connection is parked, see [`idleness`](super::idleness).
 
 use std::io::{ErrorKind, Write};
 use std::net::Shutdown;
@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 use super::client_tls::{Security, secure};
 use super::cnxn_handler::CnxnHandler;
 use super::disconnect::Disconnect;
-use super::frame::{FrameReader, Next, SMALL_BYTES};
-use super::idleness::{Busy, Habit, IdleLimits, Patience};
+use super::frame::{FrameReader, NextFrame, SMALL_BYTES};
+use super::idleness::{Busy, FastPathStreak, IdleLimits, IdleTimeout};
 use super::open_cnxn::OpenCnxn;
 use super::server_cnxn::ServerCnxn;
 use super::server_slot::ServerSlot;
@@ -21,7 +21,7 @@ use crate::common::net::wire::Wire;
 
 /// How long a client may take to receive the answer to a four-letter word, or its last reply before
 /// the connection closes.
-const LAST_WORDS: Duration = Duration::from_secs(10);
+const FINAL_REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 /// A connection that sends its last replies checks at this interval whether the server is stopping,
 /// because the end of an ensemble member's role waits for it.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -49,10 +49,10 @@ pub(super) enum Start {
 /// The reason why a connection needs no thread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Idle {
-    /// Its client is silent, and nothing of it is under way.
+    /// Its client is silent, and nothing of it is in flight.
     Silent,
-    /// Its client is one of many brisk ones.
-    Brisk {
+    /// Its client is one of many on the fast path.
+    FastPath {
         /// Whether it sends several requests at once.
         sends_several: bool,
     },
@@ -93,18 +93,18 @@ fn converse(
     busy: &Busy,
 ) -> Result<Idle, Disconnect> {
     let limits = IdleLimits::new(open.slot().config().connections.idle_connection_park_ms);
-    let patience = match start {
+    let idle_timeout = match start {
         Start::Accepted(security) => {
             greet(open, security, frames)?;
-            Patience::new(limits)
+            IdleTimeout::new(limits)
         }
         Start::Woken(received) => {
             let _ = frames.fill(&mut &*received); // They fit, and reading from memory cannot fail.
-            Patience::new(limits)
+            IdleTimeout::new(limits)
         }
-        Start::NotParked => Patience::endless(),
+        Start::NotParked => IdleTimeout::endless(),
     };
-    serve_requests(open, frames, patience, busy)
+    serve_requests(open, frames, idle_timeout, busy)
 }
 
 /// Handles everything up to the connect request: TLS, and four-letter words.
@@ -125,8 +125,8 @@ fn greet(
     while frames.buffered().len() < 4 {
         fill_until(cnxn, frames, deadline)?;
     }
-    if let Some(answer) = server.answer_word(cnxn, frames.buffered())? {
-        return Err(send_last_words(open, frames, &answer));
+    if let Some(answer) = server.answer_four_letter_word(cnxn, frames.buffered())? {
+        return Err(send_final_reply(open, frames, &answer));
     }
     if !server.is_running() {
         return Err(Disconnect::NotRunning);
@@ -167,7 +167,7 @@ fn finish_sending(slot: &ServerSlot, server: &dyn CnxnHandler, cnxn: &Arc<Server
     cnxn.set_stale();
     cnxn.close_after_flush();
     slot.cnxns().flush(cnxn);
-    let deadline = Instant::now() + LAST_WORDS;
+    let deadline = Instant::now() + FINAL_REPLY_TIMEOUT;
     // The final processor may have removed it from the table already, so the thread that stops the
     // server cannot find it. Check for that here.
     while cnxn.outbox().is_closing() && server.is_running() && Instant::now() < deadline {
@@ -236,28 +236,28 @@ fn next_frame(
     length_max: i32,
 ) -> Result<Option<usize>, Disconnect> {
     match frames.next(length_max) {
-        Next::More => match frames.expected() {
+        NextFrame::More => match frames.expected() {
             Some(length) => server.check_request_size(length).map(|()| None),
             None => Ok(None),
         },
-        Next::BadLength(length) => Err(Disconnect::Length(length, length_max)),
-        Next::Frame(length) => Ok(Some(length)),
+        NextFrame::BadLength(length) => Err(Disconnect::Length(length, length_max)),
+        NextFrame::Frame(length) => Ok(Some(length)),
     }
 }
 
 fn serve_requests(
     open: &OpenCnxn,
     frames: &mut FrameReader,
-    mut patience: Patience,
+    mut idle_timeout: IdleTimeout,
     busy: &Busy,
 ) -> Result<Idle, Disconnect> {
     let (slot, cnxn) = (open.slot(), open.cnxn());
     let server = &**open.server().ok_or(Disconnect::NotRunning)?;
-    let (mut scratch, mut habit) = (Vec::new(), Habit::default());
-    // Whether `habit` has yet to hear of the received bytes.
+    let (mut scratch, mut streak) = (Vec::new(), FastPathStreak::default());
+    // Whether `streak` has yet to record the received bytes.
     let mut is_news = true;
     let length_max = slot.config().packets.jute_maxbuffer;
-    cnxn.wire().set_read_timeout(patience.timeout()).map_err(Disconnect::Io)?;
+    cnxn.wire().set_read_timeout(idle_timeout.timeout()).map_err(Disconnect::Io)?;
     loop {
         let next = next_frame(server, frames, length_max);
         if !matches!(next, Ok(None)) {
@@ -272,23 +272,23 @@ fn serve_requests(
             // for more.
             slot.cnxns().flush(cnxn);
             cnxn.outbox().wait_until_drained();
-            let is_brisk = habit.is_brisk() && busy.is_one_of_many();
+            let is_fast_path = streak.qualifies() && busy.is_one_of_many();
             let has_more = !frames.is_empty() || cnxn.wire().may_have_more();
-            if is_brisk && !has_more && patience.may_park() && cnxn.is_ready() {
-                return Ok(Idle::Brisk { sends_several: habit.sends_several() });
+            if is_fast_path && !has_more && idle_timeout.may_park() && cnxn.is_ready() {
+                return Ok(Idle::FastPath { sends_several: streak.sends_several() });
             }
             if !fill(cnxn, frames)? && frames.is_empty() && cnxn.rest() {
                 return Ok(Idle::Silent);
             }
             is_news = true;
-            if patience.client_is_busy() {
-                cnxn.wire().set_read_timeout(patience.timeout()).map_err(Disconnect::Io)?;
+            if idle_timeout.client_is_busy() {
+                cnxn.wire().set_read_timeout(idle_timeout.timeout()).map_err(Disconnect::Io)?;
             }
             continue;
         };
         open.count_received(length);
         if std::mem::take(&mut is_news) {
-            habit.heard(frames.buffered(), open.standing());
+            streak.record(frames.buffered(), open.fast_path_conditions());
         }
         let result = server.process_packet(cnxn, frames.frame(length), &mut scratch);
         frames.advance(length);
@@ -329,14 +329,14 @@ fn write_until(mut wire: &Wire, mut bytes: &[u8], deadline: Instant) -> std::io:
 }
 
 /// Sends the answer to a four-letter word, and closes the connection.
-fn send_last_words(open: &mut OpenCnxn, frames: &mut FrameReader, answer: &str) -> Disconnect {
+fn send_final_reply(open: &mut OpenCnxn, frames: &mut FrameReader, answer: &str) -> Disconnect {
     let cnxn = &Arc::clone(open.cnxn());
-    let written = write_until(cnxn.wire(), answer.as_bytes(), Instant::now() + LAST_WORDS);
+    let written = write_until(cnxn.wire(), answer.as_bytes(), Instant::now() + FINAL_REPLY_TIMEOUT);
     // Do this before the client sees the end: its next request must not count this connection.
     open.remove();
     let result = written.and_then(|()| cnxn.wire().shutdown(Shutdown::Write));
     if result.is_ok() {
-        // If a newline behind the word stayed unread, closing the socket would send a reset, and
+        // If a newline after the command stayed unread, closing the socket would reset it, and
         // the client could lose the answer.
         let linger = Instant::now() + LINGER;
         frames.consume(usize::MAX);
@@ -360,7 +360,7 @@ mod tests {
         let answer = vec![7; 64 << 20];
         std::thread::scope(|scope| {
             scope.spawn(|| {
-                // Each read makes room for the server's next write.
+                // Each read frees buffer space for the server's next write.
                 let mut bytes = vec![0; 64 << 10];
                 while client.read(&mut bytes).is_ok_and(|count| count > 0) {
                     std::thread::park_timeout(Duration::from_millis(10));

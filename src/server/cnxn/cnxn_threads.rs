@@ -115,7 +115,7 @@ mod tests {
     use crate::common::millis::ElapsedMs;
     use crate::common::net::wire;
     use crate::proto::SessionId;
-    use crate::server::cnxn::cnxn_handler::{CnxnHandler, ShortRun};
+    use crate::server::cnxn::cnxn_handler::{CnxnHandler, InlineBatch};
     use crate::server::cnxn::disconnect::Disconnect;
     use crate::server::cnxn::frame::split_frame;
     use crate::server::cnxn::server_cnxn::ServerCnxn;
@@ -127,14 +127,14 @@ mod tests {
     /// Sends every packet back.
     #[derive(Default)]
     struct Echo {
-        /// Whether something of the sessions is under way.
+        /// Whether something of the sessions is in flight.
         is_busy: AtomicBool,
-        /// Whether the chain has no room.
+        /// Whether the chain has no capacity.
         is_full: AtomicBool,
     }
 
     impl CnxnHandler for Echo {
-        fn answer_word(&self, _: &ServerCnxn, _: &[u8]) -> Result<Option<String>, Disconnect> {
+        fn answer_four_letter_word(&self, _: &ServerCnxn, _: &[u8]) -> Result<Option<String>, Disconnect> {
             Ok(None)
         }
 
@@ -164,21 +164,21 @@ mod tests {
         }
 
         /// Takes one frame of each client.
-        fn handle_at_once(&self, runs: &mut [ShortRun<'_>], _: &mut Vec<u8>) {
+        fn handle_at_once(&self, batches: &mut [InlineBatch<'_>], _: &mut Vec<u8>) {
             let is_full = self.is_full.load(Ordering::SeqCst);
-            for run in runs.iter_mut().filter(|_| !self.is_busy.load(Ordering::SeqCst)) {
-                run.waits_for_room = is_full && run.cnxn.is_in_flight();
-                if run.waits_for_room {
+            for batch in batches.iter_mut().filter(|_| !self.is_busy.load(Ordering::SeqCst)) {
+                batch.waits_for_capacity = is_full && batch.cnxn.is_in_flight();
+                if batch.waits_for_capacity {
                     continue;
                 }
-                assert!(run.frames.len() < 200, "a panic that a client causes");
-                run.cnxn.send_packet(b"pong");
-                run.cnxn.flush();
-                run.frames = split_frame(run.frames).unwrap().1;
+                assert!(batch.frames.len() < 200, "a panic that a client causes");
+                batch.cnxn.send_packet(b"pong");
+                batch.cnxn.flush();
+                batch.frames = split_frame(batch.frames).unwrap().1;
             }
         }
 
-        fn room_for_requests(&self) -> usize {
+        fn request_capacity(&self) -> usize {
             if self.is_full.load(Ordering::SeqCst) { 0 } else { 1 }
         }
 
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_client_is_parked_until_it_speaks() {
+    fn a_silent_client_is_parked_until_it_sends() {
         let fixture = Fixture::new(20);
         let mut client = fixture.connect();
         for _ in 0..3 {
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn pings_need_no_thread_unless_something_is_under_way() {
+    fn pings_need_no_thread_unless_a_request_is_in_flight() {
         let fixture = Fixture::new(20);
         let mut clients = [fixture.connect(), fixture.connect()];
         fixture.await_parked(2);
@@ -293,14 +293,14 @@ mod tests {
             client.write_all(PING).unwrap();
         }
         fixture.await_parked(0);
-        // One is closed meanwhile, and one has nothing under way any more.
+        // One is closed meanwhile, and one has nothing in flight any more.
         cnxns[2].close();
         assert_eq!(clients[2].read(&mut [0]).unwrap_or(0), 0);
         sessions[1].request_finished();
         exchange(&mut clients[1], b"", PONG);
         fixture.echo.is_full.store(false, Ordering::SeqCst);
         exchange(&mut clients[0], b"", PONG);
-        // They are listened to again. The end of a server does not wait for room.
+        // They are listened to again. The end of a server does not wait for capacity.
         fixture.await_parked(2);
         fixture.echo.is_full.store(true, Ordering::SeqCst);
         std::thread::sleep(Duration::from_millis(2));
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn many_brisk_clients_share_a_thread() {
+    fn many_fast_path_clients_share_a_thread() {
         const GET: &[u8] = b"\0\0\0\x08\0\0\0\x01\0\0\0\x04";
         const SYNC: &[u8] = b"\0\0\0\x08\0\0\0\x01\0\0\0\x09";
         let fixture = Fixture::new(3_600_000);

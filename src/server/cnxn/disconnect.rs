@@ -24,7 +24,7 @@ pub enum Disconnect {
     NotRunning,
     /// The TLS handshake failed.
     Handshake(io::Error),
-    /// Too many TLS handshakes are under way.
+    /// Too many TLS handshakes are in progress.
     HandshakeLimit,
     /// The authentication provider refused the client's certificate.
     Certificate,
@@ -81,7 +81,7 @@ impl fmt::Display for Disconnect {
             Disconnect::LargeRequest => f.write_str("Rejecting large request"),
             Disconnect::NotRunning => f.write_str("ZooKeeperServer not running"),
             Disconnect::Handshake(error) => write!(f, "Unsuccessful handshake: {error}"),
-            Disconnect::HandshakeLimit => f.write_str("too many TLS handshakes are under way"),
+            Disconnect::HandshakeLimit => f.write_str("too many TLS handshakes are in progress"),
             Disconnect::Certificate => {
                 f.write_str("Authentication failed: the certificate was refused")
             }

@@ -14,7 +14,7 @@ const GROWTH_BYTES: usize = 64 << 10;
 
 /// The state of the next frame.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Next {
+pub enum NextFrame {
     /// A frame of this length is complete.
     Frame(usize),
     /// More bytes are needed.
@@ -85,19 +85,19 @@ impl FrameReader {
     }
 
     /// Checks whether there is a complete frame of at most `length_max` bytes.
-    pub fn next(&mut self, length_max: i32) -> Next {
+    pub fn next(&mut self, length_max: i32) -> NextFrame {
         if let Some(length) = self.large_length {
-            return if self.large_end == length { Next::Frame(length) } else { Next::More };
+            return if self.large_end == length { NextFrame::Frame(length) } else { NextFrame::More };
         }
         let buffered = self.buffered();
-        let Some((head, rest)) = buffered.split_first_chunk::<4>() else { return Next::More };
+        let Some((head, rest)) = buffered.split_first_chunk::<4>() else { return NextFrame::More };
         let length = i32::from_be_bytes(*head);
         if length < 0 || length > length_max {
-            return Next::BadLength(length);
+            return NextFrame::BadLength(length);
         }
         let length = length as usize;
         if rest.len() >= length {
-            return Next::Frame(length);
+            return NextFrame::Frame(length);
         }
         if 4 + length > SMALL_BYTES {
             self.large = rest.to_vec();
@@ -106,7 +106,7 @@ impl FrameReader {
             self.start = 0;
             self.end = 0;
         }
-        Next::More
+        NextFrame::More
     }
 
     /// The length of a large frame that is incomplete.
@@ -133,7 +133,7 @@ impl FrameReader {
     }
 }
 
-/// Splits the first whole frame off: its content, and the bytes behind it.
+/// Splits the first whole frame off: its content, and the bytes after it.
 pub fn split_frame(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (length, rest) = bytes.split_first_chunk::<4>()?;
     rest.split_at_checked(usize::try_from(i32::from_be_bytes(*length)).ok()?)
@@ -165,13 +165,13 @@ mod tests {
         let mut found = Vec::new();
         loop {
             match reader.next(1 << 20) {
-                Next::Frame(length) => {
+                NextFrame::Frame(length) => {
                     found.push(reader.frame(length).to_vec());
                     reader.advance(length);
                 }
-                Next::More if reader.fill(&mut source).unwrap() == 0 => break,
-                Next::More => {}
-                Next::BadLength(length) => panic!("{length}"),
+                NextFrame::More if reader.fill(&mut source).unwrap() == 0 => break,
+                NextFrame::More => {}
+                NextFrame::BadLength(length) => panic!("{length}"),
             }
         }
         assert!(found.iter().map(Vec::as_slice).eq(bodies.iter().copied()), "step {step}");
@@ -191,7 +191,7 @@ mod tests {
         for length in [-1, i32::MIN, 1001, i32::MAX] {
             let mut reader = FrameReader::default();
             reader.fill(&mut &length.to_be_bytes()[..]).unwrap();
-            assert_eq!(reader.next(1000), Next::BadLength(length));
+            assert_eq!(reader.next(1000), NextFrame::BadLength(length));
         }
     }
 }

@@ -1,19 +1,19 @@
 //! Decides when a connection gives up its thread, and when it gets one again.
 //!
 //! ```text
-//!             silent for as long as its thread waits, with nothing under way and nothing unsent;
+//!             silent for as long as its thread waits, with nothing in flight and nothing unsent;
 //!             or one of many clients with quick requests
 //!              ┌──────────────────────────────────────────────────────────────┐
 //! accepted ─▶ on a thread                                                  parked ◀─┐
 //!              └──────────────────────────────────────────────────────────────┘└────┘
-//!               any other request, the end, or a second word shortly after     a quick request,
+//!               any other request, the end, or a second request shortly after  a quick request,
 //!               the last                                                       handled
 //! ```
 //!
-//! A brisk client reads single nodes and writes, one request after the other or a few at a time. With
-//! a thread of its own, each time costs two switches of threads, which take longer than to answer some
-//! reads, or to pass writes on. If there are many such clients, a thread that listens to all of them
-//! finds the next requests ready when it has handled the last ones.
+//! A fast-path client reads single nodes and writes, one request after the other or a few at a
+//! time. With a thread of its own, each time costs two switches of threads, which take longer than
+//! to answer some reads, or to pass writes on. If there are many such clients, a thread that
+//! listens to all of them finds the next requests ready when it has handled the last ones.
 //!
 //! Exactly one thread may read from a connection at any time: its own, or the one that listens to
 //! parked ones.
@@ -30,8 +30,8 @@ use crate::proto::OpCode;
 /// longer than this fraction of the full time. So thousands of clients that each send one request,
 /// because an event has woken them or a server has failed, share a few threads.
 const BRIEF: u32 = 20;
-/// A client is brisk after it has sent quick requests this many times in a row. So a client that
-/// also sends others seldom moves back and forth.
+/// A client qualifies for the fast path after it has sent quick requests this many times in a row.
+/// So a client that also sends others seldom moves back and forth.
 const QUICK_IN_A_ROW: u32 = 16;
 
 /// How long clients may be silent.
@@ -59,19 +59,19 @@ impl IdleLimits {
     }
 
     /// Decides about a parked connection.
-    pub(super) fn next(self, heard: &Heard<'_>, pace: Pace, standing: Standing) -> Next {
-        match *heard {
-            Heard::Nothing => Next::Stay,
-            Heard::End => Next::End,
-            Heard::Bytes { bytes, has_more } => {
+    pub(super) fn next(self, read_outcome: &ReadOutcome<'_>, pace: Pace, conditions: FastPathConditions) -> ParkedAction {
+        match *read_outcome {
+            ReadOutcome::Nothing => ParkedAction::Stay,
+            ReadOutcome::End => ParkedAction::End,
+            ReadOutcome::Bytes { bytes, has_more } => {
                 let needs_thread = match pace {
-                    Pace::Brisk => false,
+                    Pace::FastPath => false,
                     Pace::Silent(time) => self.brief().is_some_and(|brief| time < brief),
                 };
-                if standing.is_quick(bytes) && !has_more && !needs_thread {
-                    Next::Answer
+                if conditions.is_quick(bytes) && !has_more && !needs_thread {
+                    ParkedAction::Answer
                 } else {
-                    Next::Wake
+                    ParkedAction::Wake
                 }
             }
         }
@@ -83,25 +83,25 @@ impl IdleLimits {
 pub(super) enum Pace {
     /// Its client has been silent for this time, since it was parked or sent its last request.
     Silent(Duration),
-    /// Its client is one of many brisk ones.
-    Brisk,
+    /// Its client is one of many on the fast path.
+    FastPath,
 }
 
 /// The reasons for which a listening thread could not handle a request, however short it is.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Standing {
+pub(super) struct FastPathConditions {
     /// Whether the server puts writes into the chain without any other work.
     pub(super) passes_writes_on: bool,
     /// Whether a request of the client is in the chain. A read has to follow it.
     pub(super) is_in_flight: bool,
 }
 
-impl Standing {
+impl FastPathConditions {
     /// Whether a listening thread can handle these bytes quickly. They are whole requests: pings, reads of
-    /// one node, and writes, which it only passes on. It passes on a read behind a write as well.
+    /// one node, and writes, which it only passes on. It passes on a read after a write as well.
     fn is_quick(mut self, bytes: &[u8]) -> bool {
         let mut rest = bytes;
-        while let Some((packet, behind)) = split_frame(rest) {
+        while let Some((packet, tail)) = split_frame(rest) {
             let is_handled = op_of(packet).is_some_and(|op| {
                 let is_write = is_plain_write(op);
                 self.is_in_flight |= is_write;
@@ -114,25 +114,25 @@ impl Standing {
             if !is_handled {
                 return false;
             }
-            rest = behind;
+            rest = tail;
         }
         rest.is_empty() && !bytes.is_empty()
     }
 }
 
-/// Finds brisk clients among those that have a thread.
+/// Finds fast-path clients among those that have a thread.
 #[derive(Debug, Default)]
-pub(super) struct Habit {
+pub(super) struct FastPathStreak {
     in_a_row: u32,
     sends_several: bool,
 }
 
-impl Habit {
+impl FastPathStreak {
     /// Called each time that something has come, with all bytes that are not handled yet.
-    pub(super) fn heard(&mut self, bytes: &[u8], standing: Standing) {
-        let is_quick = standing.is_quick(bytes);
+    pub(super) fn record(&mut self, bytes: &[u8], conditions: FastPathConditions) {
+        let is_quick = conditions.is_quick(bytes);
         self.in_a_row = if is_quick { self.in_a_row.saturating_add(1) } else { 0 };
-        self.sends_several = split_frame(bytes).is_some_and(|(_, behind)| !behind.is_empty());
+        self.sends_several = split_frame(bytes).is_some_and(|(_, tail)| !tail.is_empty());
     }
 
     /// Whether the client has sent several requests the last time.
@@ -140,8 +140,8 @@ impl Habit {
         self.sends_several
     }
 
-    /// Whether the client is brisk.
-    pub(super) fn is_brisk(&self) -> bool {
+    /// Whether the client qualifies for the fast path.
+    pub(super) fn qualifies(&self) -> bool {
         self.in_a_row >= QUICK_IN_A_ROW
     }
 }
@@ -149,16 +149,16 @@ impl Habit {
 /// Counts the clients that are busy. While they are few, each has a thread to itself, which answers
 /// a little sooner.
 #[derive(Debug)]
-pub(super) struct Crowd {
+pub(super) struct BusyCount {
     /// Only a hint, so no other data depends on it.
     busy: AtomicUsize,
     many: usize,
 }
 
-impl Crowd {
+impl BusyCount {
     /// Starts without clients. More than two busy clients for each of the `cores` are many.
-    pub(super) fn new(cores: usize) -> Arc<Crowd> {
-        Arc::new(Crowd { busy: AtomicUsize::new(0), many: 2 * cores })
+    pub(super) fn new(cores: usize) -> Arc<BusyCount> {
+        Arc::new(BusyCount { busy: AtomicUsize::new(0), many: 2 * cores })
     }
 
     /// Counts a client.
@@ -168,9 +168,9 @@ impl Crowd {
     }
 }
 
-/// One of the [`Crowd`], until it is dropped.
+/// One client in the [`BusyCount`], until it is dropped.
 #[derive(Debug)]
-pub(super) struct Busy(Arc<Crowd>);
+pub(super) struct Busy(Arc<BusyCount>);
 
 impl Busy {
     /// Whether it is one of many.
@@ -187,20 +187,20 @@ impl Drop for Busy {
 
 /// How long a connection's thread waits for its client.
 #[derive(Debug)]
-pub(super) struct Patience {
+pub(super) struct IdleTimeout {
     limits: IdleLimits,
     is_busy: bool,
 }
 
-impl Patience {
+impl IdleTimeout {
     /// For a client that has just got a thread.
-    pub(super) fn new(limits: IdleLimits) -> Patience {
-        Patience { limits, is_busy: false }
+    pub(super) fn new(limits: IdleLimits) -> IdleTimeout {
+        IdleTimeout { limits, is_busy: false }
     }
 
     /// For a connection that cannot be parked.
-    pub(super) fn endless() -> Patience {
-        Patience { limits: IdleLimits { park: None }, is_busy: true }
+    pub(super) fn endless() -> IdleTimeout {
+        IdleTimeout { limits: IdleLimits { park: None }, is_busy: true }
     }
 
     /// The timeout of the next read; `None` is for ever.
@@ -220,9 +220,9 @@ impl Patience {
     }
 }
 
-/// The latest news of a parked connection.
+/// The result of reading from a parked connection.
 #[derive(Debug)]
-pub(super) enum Heard<'a> {
+pub(super) enum ReadOutcome<'a> {
     /// Nothing that could be handled.
     Nothing,
     /// It has sent `bytes`, and perhaps more that was received already.
@@ -238,7 +238,7 @@ pub(super) enum Heard<'a> {
 
 /// The decision about a parked connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Next {
+pub(super) enum ParkedAction {
     /// It stays parked.
     Stay,
     /// It has sent quick requests. It stays parked, and they are handled at once if possible.
@@ -258,8 +258,8 @@ fn op_of(packet: &[u8]) -> Option<OpCode> {
 mod tests {
     use super::*;
 
-    const FREE: Standing = Standing { passes_writes_on: true, is_in_flight: false };
-    const BUSY: Standing = Standing { passes_writes_on: true, is_in_flight: true };
+    const FREE: FastPathConditions = FastPathConditions { passes_writes_on: true, is_in_flight: false };
+    const BUSY: FastPathConditions = FastPathConditions { passes_writes_on: true, is_in_flight: true };
 
     fn frame(op: OpCode, body: &[u8]) -> Vec<u8> {
         let length = 8 + u8::try_from(body.len()).unwrap();
@@ -267,51 +267,51 @@ mod tests {
     }
 
     #[test]
-    fn a_client_that_speaks_again_at_once_gets_the_full_time() {
+    fn a_client_that_sends_again_at_once_gets_the_full_time() {
         let ms = |ms| Some(Duration::from_millis(ms));
-        let mut patience = Patience::new(IdleLimits::new(1000));
-        assert_eq!(patience.timeout(), ms(50));
-        assert!(patience.client_is_busy() && !patience.client_is_busy());
-        assert_eq!(patience.timeout(), ms(1000));
-        assert_eq!(Patience::new(IdleLimits::new(1)).timeout(), ms(1));
-        assert_eq!(Patience::new(IdleLimits::new(0)).timeout(), None);
-        assert_eq!(Patience::new(IdleLimits::new(-1)).timeout(), None);
-        assert_eq!(Patience::endless().timeout(), None);
+        let mut idle_timeout = IdleTimeout::new(IdleLimits::new(1000));
+        assert_eq!(idle_timeout.timeout(), ms(50));
+        assert!(idle_timeout.client_is_busy() && !idle_timeout.client_is_busy());
+        assert_eq!(idle_timeout.timeout(), ms(1000));
+        assert_eq!(IdleTimeout::new(IdleLimits::new(1)).timeout(), ms(1));
+        assert_eq!(IdleTimeout::new(IdleLimits::new(0)).timeout(), None);
+        assert_eq!(IdleTimeout::new(IdleLimits::new(-1)).timeout(), None);
+        assert_eq!(IdleTimeout::endless().timeout(), None);
     }
 
     #[test]
     fn only_quick_requests_are_handled_without_a_thread() {
         let silent = |ms| Pace::Silent(Duration::from_millis(ms));
         let check = |bytes: &[u8], has_more, pace, next| {
-            let heard = Heard::Bytes { bytes, has_more };
-            assert_eq!(IdleLimits::new(1000).next(&heard, pace, FREE), next, "{bytes:?} {pace:?}");
+            let read_outcome = ReadOutcome::Bytes { bytes, has_more };
+            assert_eq!(IdleLimits::new(1000).next(&read_outcome, pace, FREE), next, "{bytes:?} {pace:?}");
         };
         let (ping, get) = (frame(OpCode::Ping, &[]), frame(OpCode::GetData, b"\0\0\0\x02/a\0"));
         for quick in [&ping, &get] {
-            check(quick, false, silent(50), Next::Answer);
-            check(quick, false, silent(49), Next::Wake);
-            check(quick, false, Pace::Brisk, Next::Answer);
-            for pace in [silent(50), Pace::Brisk] {
-                check(quick, true, pace, Next::Wake);
-                check(&[&**quick, &[0]].concat(), false, pace, Next::Wake);
-                check(&[&**quick, &**quick].concat(), false, pace, Next::Answer);
+            check(quick, false, silent(50), ParkedAction::Answer);
+            check(quick, false, silent(49), ParkedAction::Wake);
+            check(quick, false, Pace::FastPath, ParkedAction::Answer);
+            for pace in [silent(50), Pace::FastPath] {
+                check(quick, true, pace, ParkedAction::Wake);
+                check(&[&**quick, &[0]].concat(), false, pace, ParkedAction::Wake);
+                check(&[&**quick, &**quick].concat(), false, pace, ParkedAction::Answer);
                 for length in 1..quick.len() {
-                    check(&quick[..length], false, pace, Next::Wake);
+                    check(&quick[..length], false, pace, ParkedAction::Wake);
                 }
             }
         }
         let (set, create) = (frame(OpCode::SetData, b"abc"), frame(OpCode::Create, &[]));
-        check(&set, false, Pace::Brisk, Next::Answer);
+        check(&set, false, Pace::FastPath, ParkedAction::Answer);
         let list = frame(OpCode::GetChildren, b"\0\0\0\x02/a\0");
-        check(&[&*list, &*set, &*get, &*create].concat(), false, Pace::Brisk, Next::Answer);
+        check(&[&*list, &*set, &*get, &*create].concat(), false, Pace::FastPath, ParkedAction::Answer);
         for other in [&*list, &set[..5], &frame(OpCode::CloseSession, &[])] {
-            check(&[&*set, other].concat(), false, Pace::Brisk, Next::Wake);
+            check(&[&*set, other].concat(), false, Pace::FastPath, ParkedAction::Wake);
         }
         for op in [OpCode::Sync, OpCode::SetWatches, OpCode::MultiRead, OpCode::Reconfig] {
-            check(&frame(op, &[]), false, Pace::Brisk, Next::Wake);
+            check(&frame(op, &[]), false, Pace::FastPath, ParkedAction::Wake);
         }
-        assert_eq!(IdleLimits::new(1000).next(&Heard::End, silent(50), FREE), Next::End);
-        assert_eq!(IdleLimits::new(1000).next(&Heard::Nothing, silent(50), FREE), Next::Stay);
+        assert_eq!(IdleLimits::new(1000).next(&ReadOutcome::End, silent(50), FREE), ParkedAction::End);
+        assert_eq!(IdleLimits::new(1000).next(&ReadOutcome::Nothing, silent(50), FREE), ParkedAction::Stay);
     }
 
     #[test]
@@ -322,37 +322,37 @@ mod tests {
             assert!(FREE.is_quick(request));
             assert_eq!(BUSY.is_quick(request), *request != list);
             let passes_writes_on = false;
-            assert_eq!(Standing { passes_writes_on, ..FREE }.is_quick(request), *request != set);
-            assert!(!Standing { passes_writes_on, ..BUSY }.is_quick(request));
+            assert_eq!(FastPathConditions { passes_writes_on, ..FREE }.is_quick(request), *request != set);
+            assert!(!FastPathConditions { passes_writes_on, ..BUSY }.is_quick(request));
         }
     }
 
     #[test]
-    fn brisk_clients_send_nothing_but_quick_requests() {
+    fn fast_path_clients_send_nothing_but_quick_requests() {
         let (get, sync) = (frame(OpCode::GetData, &[]), frame(OpCode::Sync, &[]));
         let two = [&*get, &*sync].concat();
         for other in [&sync, &two] {
-            let mut habit = Habit::default();
+            let mut streak = FastPathStreak::default();
             for _ in 0..3 {
                 for _ in 1..QUICK_IN_A_ROW {
-                    habit.heard(&get, FREE);
-                    assert!(!habit.is_brisk());
+                    streak.record(&get, FREE);
+                    assert!(!streak.qualifies());
                 }
-                habit.heard(other, FREE);
+                streak.record(other, FREE);
             }
-            (0..QUICK_IN_A_ROW).for_each(|_| habit.heard(&get, FREE));
-            assert!(habit.is_brisk() && !habit.sends_several());
-            habit.heard(&[&*get, &*get].concat(), FREE);
-            assert!(habit.is_brisk() && habit.sends_several());
+            (0..QUICK_IN_A_ROW).for_each(|_| streak.record(&get, FREE));
+            assert!(streak.qualifies() && !streak.sends_several());
+            streak.record(&[&*get, &*get].concat(), FREE);
+            assert!(streak.qualifies() && streak.sends_several());
         }
     }
 
     #[test]
-    fn a_crowd_is_more_than_two_clients_a_core() {
-        let crowd = Crowd::new(2);
-        let mut clients: Vec<Busy> = (0..4).map(|_| crowd.enter()).collect();
+    fn more_than_two_busy_clients_a_core_are_many() {
+        let busy_count = BusyCount::new(2);
+        let mut clients: Vec<Busy> = (0..4).map(|_| busy_count.enter()).collect();
         assert!(!clients[0].is_one_of_many());
-        clients.push(crowd.enter());
+        clients.push(busy_count.enter());
         assert!(clients[0].is_one_of_many());
         clients.pop();
         assert!(!clients[0].is_one_of_many());

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use super::idleness::Standing;
+use super::idleness::FastPathConditions;
 use super::server_cnxn::ServerCnxn;
 use super::server_slot::{ServerSlot, Serving};
 
@@ -43,8 +43,8 @@ impl OpenCnxn {
     }
 
     /// What a listening thread could do for the client now.
-    pub(super) fn standing(&self) -> Standing {
-        Standing {
+    pub(super) fn fast_path_conditions(&self) -> FastPathConditions {
+        FastPathConditions {
             passes_writes_on: self.server().is_some_and(|server| server.passes_writes_on()),
             is_in_flight: self.cnxn.is_in_flight(),
         }

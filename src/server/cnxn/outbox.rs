@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::cnxn_stats::CnxnStats;
-use super::unsent::{Debt, SharedBytes, UnsentTotal};
+use super::unsent::{UnsentShare, SharedBytes, UnsentTotal};
 use crate::common::millis::ElapsedMs;
 pub use crate::common::net::send_queue::Flush;
 use crate::common::net::send_queue::{Outgoing, Queue, SendQueue, Sent};
@@ -140,9 +140,9 @@ pub struct OutboxState {
     blocked: Option<Batch>,
     /// Whether the answer to the connect request is sent, or in front of everything else here.
     is_established: bool,
-    /// Something could not be appended, so the bytes behind it must not be sent.
+    /// Something could not be appended, so the bytes after it must not be sent.
     must_close: bool,
-    debt: Debt,
+    unsent_share: UnsentShare,
 }
 
 impl OutboxState {
@@ -197,7 +197,7 @@ impl OutboxState {
 
     fn count(&mut self) {
         let (own, shared) = self.held();
-        self.debt.grow(own, shared);
+        self.unsent_share.grow(own, shared);
     }
 
     /// The number of bytes stored for this client alone, and of shared ones.
@@ -210,7 +210,7 @@ impl OutboxState {
     /// Whether nothing more can be appended.
     fn is_overfull(&mut self) -> bool {
         let held = self.pending.own_bytes() + self.pending.shared_bytes;
-        self.must_close |= self.debt.is_too_much(held);
+        self.must_close |= self.unsent_share.is_too_much(held);
         self.must_close
     }
 
@@ -236,12 +236,12 @@ impl Outgoing for OutboxState {
 
     fn put_back(&mut self, mut rest: Batch) {
         if rest.sent > rest.sent_before {
-            self.debt.progress();
+            self.unsent_share.progress();
         }
         rest.sent_before = rest.sent;
         self.blocked = Some(rest);
         let (own, shared) = self.held();
-        self.debt.recount(own, shared);
+        self.unsent_share.recount(own, shared);
     }
 
     fn sent(&mut self, mut batch: Batch) {
@@ -250,14 +250,14 @@ impl Outgoing for OutboxState {
             self.spare = batch.bytes;
         }
         let (own, shared) = self.held();
-        self.debt.settle(own, shared);
+        self.unsent_share.settle(own, shared);
     }
 
     fn clear(&mut self) {
         self.pending = Batch::default();
         self.blocked = None;
         self.spare = Vec::new();
-        self.debt.settle(0, 0);
+        self.unsent_share.settle(0, 0);
     }
 
     fn is_broken(&self) -> bool {
@@ -273,7 +273,7 @@ pub struct Outbox {
 impl Outbox {
     /// Creates an empty outbox for this connection. Its bytes count in `total`.
     pub fn new(wire: Wire, total: Arc<UnsentTotal>) -> Outbox {
-        let state = OutboxState { debt: Debt::new(total), ..OutboxState::default() };
+        let state = OutboxState { unsent_share: UnsentShare::new(total), ..OutboxState::default() };
         Outbox { queue: SendQueue::new(Rank::Outbox, wire, state) }
     }
 
@@ -283,8 +283,8 @@ impl Outbox {
     }
 
     /// Since when the client has read nothing (monotonic clock), if it has left much unread.
-    pub fn in_debt_since_ms(&self) -> Option<ElapsedMs> {
-        self.lock().debt.since_ms()
+    pub fn unsent_since_ms(&self) -> Option<ElapsedMs> {
+        self.lock().unsent_share.since_ms()
     }
 
     /// Locks the outbox to append frames. Hold the lock for memory work only.
@@ -477,7 +477,7 @@ mod tests {
         let megabyte = data(&vec![7; 1 << 20]);
         let segments = (0..2048).map(|_| (0, megabyte.clone()));
         outbox.lock().push_frame(b"", b"x", segments);
-        outbox.lock().push_frame(b"", b"behind it", []);
+        outbox.lock().push_frame(b"", b"after it", []);
         assert_eq!(outbox.flush(), Flush::Closed);
         let mut bytes = Vec::new();
         client.read_to_end(&mut bytes).unwrap();
@@ -496,7 +496,7 @@ mod tests {
             assert!(pushed < 1 << 30, "any number is kept");
         }
         assert!(outbox.is_closed() && outbox.lock().unsent() == 0);
-        assert_eq!(outbox.in_debt_since_ms(), None);
+        assert_eq!(outbox.unsent_since_ms(), None);
     }
 
     #[test]
@@ -507,9 +507,9 @@ mod tests {
         let names = SharedBytes::new(vec![7; 64 << 20], &total);
         outbox.lock().push_frame(b"", b"xy", [(1, Segment::Shared(names))]);
         assert_eq!(outbox.flush(), Flush::Blocked);
-        assert!(total.bytes() > 64 << 20 && outbox.in_debt_since_ms().is_some());
+        assert!(total.bytes() > 64 << 20 && outbox.unsent_since_ms().is_some());
         outbox.close_now();
-        assert_eq!((total.bytes(), outbox.in_debt_since_ms()), (0, None));
+        assert_eq!((total.bytes(), outbox.unsent_since_ms()), (0, None));
     }
 
     #[test]
@@ -519,13 +519,13 @@ mod tests {
         let outbox = Outbox::new(server, Arc::clone(&total));
         // The data itself does not count, because the tree holds it anyway.
         outbox.lock().push_frame(b"", b"xy", [(1, data(&vec![7; 32 << 20]))]);
-        assert_eq!((total.bytes(), outbox.in_debt_since_ms()), (0, None));
+        assert_eq!((total.bytes(), outbox.unsent_since_ms()), (0, None));
         assert_eq!(outbox.flush(), Flush::Blocked);
         let encrypted = outbox.wire().kept_bytes();
         assert!(encrypted > 64 << 10 && total.bytes() > encrypted);
-        assert!(outbox.in_debt_since_ms().is_some());
+        assert!(outbox.unsent_since_ms().is_some());
         outbox.close_now();
-        assert_eq!((total.bytes(), outbox.in_debt_since_ms()), (0, None));
+        assert_eq!((total.bytes(), outbox.unsent_since_ms()), (0, None));
     }
 
     #[test]

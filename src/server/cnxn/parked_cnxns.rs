@@ -1,4 +1,5 @@
-//! `ParkedCnxns`: connections that have no thread, because their clients are silent or brisk.
+//! `ParkedCnxns`: connections that have no thread, because their clients are silent or on the fast
+//! path.
 //!
 //! The kernel reports a connection as long as there is something to read (epoll, level-triggered).
 //! So bytes that arrive while a thread parks the connection are not missed.
@@ -27,7 +28,7 @@ const END: u64 = u64::MAX;
 /// A connection without a thread.
 pub(super) struct ParkedCnxn {
     pub(super) open: OpenCnxn,
-    /// Set if its client is one of many brisk ones.
+    /// Set if its client is one of many on the fast path.
     pub(super) busy: Option<Busy>,
     /// When it was parked, or sent its last request.
     pub(super) heard_ms: ElapsedMs,
@@ -38,7 +39,7 @@ pub(super) struct ParkedCnxn {
 impl ParkedCnxn {
     pub(super) fn pace(&self) -> Pace {
         match self.busy {
-            Some(_) => Pace::Brisk,
+            Some(_) => Pace::FastPath,
             None => Pace::Silent(self.silent(time::elapsed_ms())),
         }
     }
@@ -64,7 +65,7 @@ pub(super) struct ParkedCnxns {
     epoll: OwnedFd,
     /// Readable after the end.
     end: OwnedFd,
-    /// By descriptor. The connections that the waiting thread is looking at are missing. `None`
+    /// By descriptor. The connections that the waiting thread is handling are missing. `None`
     /// after the end.
     cnxns: Mutex<Option<HashMap<RawFd, ParkedCnxn>>>,
 }
@@ -79,7 +80,7 @@ impl ParkedCnxns {
         Ok(ParkedCnxns { epoll, end, cnxns })
     }
 
-    /// Parks a connection; `busy` if its client is brisk. Gives it back if that is not
+    /// Parks a connection; `busy` if its client is on the fast path. Gives it back if that is not
     /// possible: the set has ended, or the system watches no more descriptors.
     pub(super) fn add(&self, open: OpenCnxn, busy: Option<Busy>) -> Result<(), OpenCnxn> {
         let heard_ms = time::elapsed_ms();

@@ -1,29 +1,29 @@
 //! The threads `ParkedCnxns`: each listens to a share of the connections that have no thread.
 //!
 //! It handles quick requests itself: it answers all reads that arrive at the same time under one guard
-//! of the tree, and passes all writes on together. While the chain has no room for them, their clients
-//! wait ([`HeldBack`]). It gives everything else to a thread of the [`CnxnPool`]. So no client waits
-//! for the long request of another one. Selector threads do not do this work, because they must not
-//! wait for the tree: they send the replies of slow clients.
+//! of the tree, and passes all writes on together. While the chain has no capacity for them, their
+//! clients wait ([`HeldBack`]). It gives everything else to a thread of the [`CnxnPool`]. So no
+//! client waits for the long request of another one. Selector threads do not do this work, because
+//! they must not wait for the tree: they send the replies of slow clients.
 
 use std::io::ErrorKind;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::cnxn_handler::ShortRun;
+use super::cnxn_handler::InlineBatch;
 use super::cnxn_pool::{CnxnPool, Job};
 use super::cnxn_thread::Start;
 use super::disconnect::Disconnect;
 use super::frame::SMALL_BYTES;
 use super::held_back::HeldBack;
-use super::idleness::{Heard, IdleLimits, Next};
+use super::idleness::{ReadOutcome, IdleLimits, ParkedAction};
 use super::parked_cnxns::{ParkedCnxn, ParkedCnxns};
 use crate::common::time;
 
 /// The pause after the system has refused a thread.
 const TRY_AGAIN: Duration = Duration::from_millis(10);
-/// The pause before it looks for room again, for clients that were held back.
+/// The pause before it polls for capacity again, for clients that were held back.
 const CAPACITY_POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// The number of connections to handle together.
 const CNXNS_AT_ONCE: usize = 64;
@@ -31,7 +31,7 @@ const CNXNS_AT_ONCE: usize = 64;
 const BUFFER_BYTES_MAX: usize = 64 << 10;
 
 /// The next step for a connection that has something to read.
-enum Verdict<'a> {
+enum ParkedStep<'a> {
     Stay,
     /// The server may handle these frames at once.
     Answer(&'a [u8]),
@@ -52,13 +52,13 @@ struct Round {
 
 /// What is left of a round.
 #[derive(Default)]
-struct Rest {
+struct RoundLeftovers {
     /// For threads.
     jobs: Vec<Job>,
     held_back: HeldBack,
 }
 
-impl Rest {
+impl RoundLeftovers {
     /// When to wait no longer for the next requests.
     fn timeout(&self) -> Option<Duration> {
         if !self.held_back.is_empty() {
@@ -74,7 +74,7 @@ pub(super) fn run(pool: &Arc<CnxnPool>, number: usize, limits: IdleLimits) {
     let mut received = [0; SMALL_BYTES];
     let mut ready = Vec::new();
     let mut round = Round::default();
-    let mut left = Rest::default();
+    let mut left = RoundLeftovers::default();
     while parked.wait(&mut ready, left.timeout()) {
         let mut ended = Vec::new();
         if !left.held_back.is_empty() {
@@ -88,10 +88,10 @@ pub(super) fn run(pool: &Arc<CnxnPool>, number: usize, limits: IdleLimits) {
         }
         for cnxn in ready.drain(..) {
             match listen(&cnxn, limits, &mut received) {
-                Verdict::Stay => put_back(parked, cnxn, &mut left.jobs),
-                Verdict::Answer(frames) => round.add(cnxn, frames),
-                Verdict::Serve(bytes) => left.jobs.push(serve(parked, cnxn, bytes)),
-                Verdict::End(reason) => ended.push((parked.release(cnxn), reason)),
+                ParkedStep::Stay => put_back(parked, cnxn, &mut left.jobs),
+                ParkedStep::Answer(frames) => round.add(cnxn, frames),
+                ParkedStep::Serve(bytes) => left.jobs.push(serve(parked, cnxn, bytes)),
+                ParkedStep::End(reason) => ended.push((parked.release(cnxn), reason)),
             }
         }
         if !ended.is_empty() {
@@ -133,35 +133,35 @@ fn give(pool: &Arc<CnxnPool>, jobs: &mut Vec<Job>) {
 }
 
 /// Reads what the client has sent, and decides.
-fn listen<'a>(parked: &ParkedCnxn, limits: IdleLimits, received: &'a mut [u8]) -> Verdict<'a> {
+fn listen<'a>(parked: &ParkedCnxn, limits: IdleLimits, received: &'a mut [u8]) -> ParkedStep<'a> {
     let cnxn = parked.open.cnxn();
-    let (heard, error) = match cnxn.wire().read_now(received) {
-        Ok(0) => (Heard::End, None),
+    let (read_outcome, error) = match cnxn.wire().read_now(received) {
+        Ok(0) => (ReadOutcome::End, None),
         Ok(count) => {
             let bytes = received.get(..count).unwrap_or_default();
-            (Heard::Bytes { bytes, has_more: cnxn.wire().may_have_more() }, None)
+            (ReadOutcome::Bytes { bytes, has_more: cnxn.wire().may_have_more() }, None)
         }
         Err(error) => match error.kind() {
-            ErrorKind::WouldBlock | ErrorKind::Interrupted => (Heard::Nothing, None),
-            _ => (Heard::End, Some(error)),
+            ErrorKind::WouldBlock | ErrorKind::Interrupted => (ReadOutcome::Nothing, None),
+            _ => (ReadOutcome::End, Some(error)),
         },
     };
-    let next = limits.next(&heard, parked.pace(), parked.open.standing());
-    let bytes = match heard {
-        Heard::Bytes { bytes, .. } => bytes,
-        Heard::Nothing | Heard::End => &[],
+    let next = limits.next(&read_outcome, parked.pace(), parked.open.fast_path_conditions());
+    let bytes = match read_outcome {
+        ReadOutcome::Bytes { bytes, .. } => bytes,
+        ReadOutcome::Nothing | ReadOutcome::End => &[],
     };
     let length_max = parked.open.slot().config().packets.jute_maxbuffer;
     let is_acceptable = i32::try_from(bytes.len()).is_ok_and(|length| length - 4 <= length_max);
     match next {
-        Next::Stay => Verdict::Stay,
-        Next::Answer if is_acceptable && !cnxn.outbox().is_full() => Verdict::Answer(bytes),
+        ParkedAction::Stay => ParkedStep::Stay,
+        ParkedAction::Answer if is_acceptable && !cnxn.outbox().is_full() => ParkedStep::Answer(bytes),
         // The client of a closed session may have yet to read its last replies. That takes a thread,
         // which sees the end again.
-        Next::End if !cnxn.outbox().is_closing() => {
-            Verdict::End(error.map_or(Disconnect::EndOfStream, Disconnect::of_read))
+        ParkedAction::End if !cnxn.outbox().is_closing() => {
+            ParkedStep::End(error.map_or(Disconnect::EndOfStream, Disconnect::of_read))
         }
-        Next::Answer | Next::Wake | Next::End => Verdict::Serve(bytes),
+        ParkedAction::Answer | ParkedAction::Wake | ParkedAction::End => ParkedStep::Serve(bytes),
     }
 }
 
@@ -173,25 +173,25 @@ impl Round {
 
     /// Handles the requests, and puts their connections back. Leaves those that the server does not
     /// handle at once.
-    fn answer(&mut self, parked: &ParkedCnxns, limits: IdleLimits, left: &mut Rest) {
+    fn answer(&mut self, parked: &ParkedCnxns, limits: IdleLimits, left: &mut RoundLeftovers) {
         let Round { cnxns, bytes, scratch } = self;
         let mut rest = &**bytes;
         while let Some((first, _)) = cnxns.first() {
             // All have one server, except while a role is ending.
             let is_alike = |other: &ParkedCnxn| first.open.has_same_server(&other.open);
             let alike = cnxns.iter().take(CNXNS_AT_ONCE).take_while(|(cnxn, _)| is_alike(cnxn));
-            let mut runs: Vec<ShortRun<'_>> = Vec::with_capacity(CNXNS_AT_ONCE);
-            let mut behind = rest;
+            let mut batches: Vec<InlineBatch<'_>> = Vec::with_capacity(CNXNS_AT_ONCE);
+            let mut tail = rest;
             for (cnxn, length) in alike {
-                let (frames, next) = behind.split_at_checked(*length).unwrap_or_default();
-                behind = next;
-                runs.push(ShortRun { cnxn: cnxn.open.cnxn(), frames, waits_for_room: false });
+                let (frames, next) = tail.split_at_checked(*length).unwrap_or_default();
+                tail = next;
+                batches.push(InlineBatch { cnxn: cnxn.open.cnxn(), frames, waits_for_capacity: false });
             }
             if let Some(server) = first.open.server() {
-                server.handle_at_once(&mut runs, scratch);
+                server.handle_at_once(&mut batches, scratch);
             }
             let unhandled: Vec<(usize, bool)> =
-                runs.iter().map(|run| (run.frames.len(), run.waits_for_room)).collect();
+                batches.iter().map(|batch| (batch.frames.len(), batch.waits_for_capacity)).collect();
             // Count at least one, even if it has lost its server and so does not match itself.
             let count = unhandled.len().max(1);
             let now_ms = time::elapsed_ms();
@@ -199,12 +199,12 @@ impl Round {
             for ((mut cnxn, length), unhandled) in cnxns.drain(..count).zip(unhandled) {
                 let (frames, next) = rest.split_at_checked(length).unwrap_or_default();
                 rest = next;
-                let (unhandled, waits_for_room) = unhandled;
+                let (unhandled, waits_for_capacity) = unhandled;
                 let frames = frames.get(length.saturating_sub(unhandled)..).unwrap_or_default();
                 if unhandled == 0 {
                     cnxn.answered(now_ms, limits);
                     put_back(parked, cnxn, &mut left.jobs);
-                } else if waits_for_room {
+                } else if waits_for_capacity {
                     parked.stop_watching(&mut cnxn);
                     left.held_back.add(cnxn, frames);
                 } else {

@@ -28,8 +28,8 @@ const TRY_ALL: Duration = Duration::from_secs(1);
 const TRY_ALL_TIMEOUT: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
 /// The number of sockets that one wait reports.
 const READY_MAX: usize = 64;
-/// Stands for the [`Bell`] among the descriptors of connections.
-const BELL: u64 = u64::MAX;
+/// Stands for the [`Waker`] among the descriptors of connections.
+const WAKER_TOKEN: u64 = u64::MAX;
 
 enum Message {
     /// A connection whose socket took no more.
@@ -43,31 +43,31 @@ enum Message {
 #[derive(Clone)]
 pub struct SelectorHandle {
     inbox: Sender<Message>,
-    bell: Arc<Bell>,
+    waker: Arc<Waker>,
 }
 
 /// Wakes the thread.
-struct Bell {
+struct Waker {
     wake: OwnedFd,
-    /// Whether it was rung since the thread last began to read its messages. An event for hundreds of
-    /// watchers is as many messages, and the first one wakes the thread for all.
-    has_rung: AtomicBool,
+    /// Whether it was signalled since the thread last began to read its messages. An event for
+    /// hundreds of watchers is as many messages, and the first one wakes the thread for all.
+    is_signalled: AtomicBool,
 }
 
-impl Bell {
-    /// Call it behind the message.
-    fn ring(&self) {
-        if !self.has_rung.swap(true, Ordering::AcqRel) {
+impl Waker {
+    /// Call it after the message.
+    fn signal(&self) {
+        if !self.is_signalled.swap(true, Ordering::AcqRel) {
             let _ = rustix::io::write(&self.wake, &1u64.to_ne_bytes()); // The count is never full.
         }
     }
 
-    /// Call it before reading the messages. A message whose sender finds the bell rung is there when
-    /// this returns.
-    fn heard(&self) {
-        // Resets the count. Not behind the next line, which allows the next ring.
+    /// Call it before reading the messages. A message whose sender finds the waker signalled is
+    /// there when this returns.
+    fn reset(&self) {
+        // Resets the count. Not after the next line, which allows the next signal.
         let _ = rustix::io::read(&self.wake, &mut [0u8; 8]);
-        self.has_rung.swap(false, Ordering::AcqRel);
+        self.is_signalled.swap(false, Ordering::AcqRel);
     }
 }
 
@@ -84,7 +84,7 @@ impl SelectorHandle {
 
     fn send(&self, message: Message) {
         if self.inbox.send(message).is_ok() {
-            self.bell.ring();
+            self.waker.signal();
         }
     }
 }
@@ -101,15 +101,15 @@ impl SelectorThread {
         let (inbox, messages) = unbounded();
         let wake = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
         let epoll = epoll::create(epoll::CreateFlags::CLOEXEC)?;
-        epoll::add(&epoll, &wake, EventData::new_u64(BELL), EventFlags::IN)?;
+        epoll::add(&epoll, &wake, EventData::new_u64(WAKER_TOKEN), EventFlags::IN)?;
         let blocked =
             Blocked { epoll, cnxns: HashMap::new(), due: Vec::new(), tried_all: Instant::now() };
-        let bell = Arc::new(Bell { wake, has_rung: AtomicBool::new(false) });
-        let own_bell = Arc::clone(&bell);
+        let waker = Arc::new(Waker { wake, is_signalled: AtomicBool::new(false) });
+        let own_waker = Arc::clone(&waker);
         let name = format!("NIOServerCxnFactory.SelectorThread-{index}");
         let thread =
-            thread::spawn(&name, thread::STACK_BYTES, move || run(&messages, &own_bell, blocked))?;
-        Ok(SelectorThread { handle: SelectorHandle { inbox, bell }, thread: Some(thread) })
+            thread::spawn(&name, thread::STACK_BYTES, move || run(&messages, &own_waker, blocked))?;
+        Ok(SelectorThread { handle: SelectorHandle { inbox, waker }, thread: Some(thread) })
     }
 
     /// A handle to pass connections to it.
@@ -132,10 +132,10 @@ impl Drop for SelectorThread {
     }
 }
 
-fn run(messages: &Receiver<Message>, bell: &Bell, mut blocked: Blocked) {
+fn run(messages: &Receiver<Message>, waker: &Waker, mut blocked: Blocked) {
     loop {
-        // Not until none is left: slow clients get their turn while messages keep coming. Later ones
-        // have rung the bell.
+        // Not until none is left: slow clients are served while messages keep coming. Later ones
+        // have signalled the waker.
         for _ in 0..=messages.len() {
             match messages.try_recv() {
                 Ok(Message::Blocked(cnxn)) => blocked.add(cnxn),
@@ -151,14 +151,14 @@ fn run(messages: &Receiver<Message>, bell: &Bell, mut blocked: Blocked) {
         }
         match blocked.due.pop() {
             Some(fd) => blocked.resume(fd),
-            None => blocked.wait(bell),
+            None => blocked.wait(waker),
         }
     }
 }
 
 /// The connections whose sockets took no more.
 struct Blocked {
-    /// Watches their sockets, and the bell.
+    /// Watches their sockets, and the waker.
     epoll: OwnedFd,
     /// By descriptor, which stays open as long as its connection is here.
     cnxns: HashMap<RawFd, Arc<ServerCnxn>>,
@@ -186,8 +186,8 @@ impl Blocked {
         }
     }
 
-    /// Sleeps until the bell rings, or some connections are due.
-    fn wait(&mut self, bell: &Bell) {
+    /// Sleeps until the waker is signalled, or some connections are due.
+    fn wait(&mut self, waker: &Waker) {
         let mut events = [MaybeUninit::uninit(); READY_MAX];
         let timeout = (!self.cnxns.is_empty()).then_some(&TRY_ALL_TIMEOUT);
         match epoll::wait(&self.epoll, &mut events, timeout) {
@@ -195,7 +195,7 @@ impl Blocked {
                 for event in events {
                     let data = event.data; // The event is packed.
                     match data.u64() {
-                        BELL => bell.heard(),
+                        WAKER_TOKEN => waker.reset(),
                         fd => self.due.extend(RawFd::try_from(fd)),
                     }
                 }

@@ -61,7 +61,7 @@ pub enum SaslExchange {
     #[default]
     New,
     /// The client has to send its next token.
-    UnderWay(Box<dyn SaslServer>),
+    InProgress(Box<dyn SaslServer>),
     /// It has succeeded or failed. There is no second one.
     Over,
 }
@@ -248,7 +248,7 @@ impl ServerCnxn {
         &self.gate
     }
 
-    /// Resets the statistics, for the word `crst`.
+    /// Resets the statistics, for the four letter word `crst`.
     pub fn reset_stats(&self) {
         self.packets_received.store(0, Ordering::Relaxed);
         self.outbox.lock().stats.reset();

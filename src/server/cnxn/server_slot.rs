@@ -25,7 +25,7 @@ use crate::server::live_settings::LiveSettings;
 use crate::server::throttle::reply_limits::ReplyLimits;
 
 /// The first pause before checking for connections that are still open. It doubles up to
-/// [`CLOSE_AGAIN_MAX`], because each check looks at all of them.
+/// [`CLOSE_AGAIN_MAX`], because each check visits all of them.
 const CLOSE_AGAIN: Duration = Duration::from_micros(250);
 const CLOSE_AGAIN_MAX: Duration = Duration::from_millis(16);
 
@@ -43,9 +43,9 @@ pub struct ServerSlot {
     /// The audit log, if it is on.
     audit: OnceLock<Arc<ZkAuditProvider>>,
     /// Serves connections while there is no server.
-    nobody: Arc<Occupant>,
+    no_role: Arc<CountedHandler>,
     /// Each accepted connection locks this for a moment.
-    server: Mutex<Option<Arc<Occupant>>>,
+    server: Mutex<Option<Arc<CountedHandler>>>,
 }
 
 /// The ports of the listeners, or the configured ones before they are bound. They may change at any
@@ -76,26 +76,26 @@ impl ClientPortNumbers {
 }
 
 /// A server, and the number of connections that it serves.
-struct Occupant {
+struct CountedHandler {
     handler: Arc<dyn CnxnHandler>,
     cnxns: AtomicUsize,
 }
 
-impl Occupant {
-    fn new(handler: Arc<dyn CnxnHandler>) -> Arc<Occupant> {
-        Arc::new(Occupant { handler, cnxns: AtomicUsize::new(0) })
+impl CountedHandler {
+    fn new(handler: Arc<dyn CnxnHandler>) -> Arc<CountedHandler> {
+        Arc::new(CountedHandler { handler, cnxns: AtomicUsize::new(0) })
     }
 }
 
 impl ServerSlot {
-    /// Creates an empty slot. `nobody` answers connections without a server. One of the `selectors`
-    /// sends the rest of a connection's unsent bytes. `sasl` is the login for clients, if there is
-    /// one.
+    /// Creates an empty slot. `no_role` answers connections without a server. One of the
+    /// `selectors` sends the rest of a connection's unsent bytes. `sasl` is the login for clients,
+    /// if there is one.
     pub fn new(
         config: Arc<ServerConfig>,
         metrics: Arc<ServerMetrics>,
         selectors: Vec<SelectorHandle>,
-        nobody: Arc<dyn CnxnHandler>,
+        no_role: Arc<dyn CnxnHandler>,
         sasl: Option<ClientAuthentication>,
     ) -> Arc<ServerSlot> {
         let replies = ReplyLimits::new(config.packets.reply_max_bytes);
@@ -109,7 +109,7 @@ impl ServerSlot {
             sasl: sasl.map(Arc::new),
             cnxns: Arc::new(CnxnTable::new(replies, selectors)),
             accept_errors: RateLogger::default(),
-            nobody: Occupant::new(nobody),
+            no_role: CountedHandler::new(no_role),
             server: Mutex::new(Rank::Leaf, None),
         })
     }
@@ -205,7 +205,7 @@ impl ServerSlot {
     /// Makes `server` serve all new connections (`setZooKeeperServer`). Existing ones keep their
     /// server.
     pub fn set_server(&self, server: Arc<impl CnxnHandler + 'static>) {
-        let earlier = self.server.lock().replace(Occupant::new(server));
+        let earlier = self.server.lock().replace(CountedHandler::new(server));
         drop(earlier);
     }
 
@@ -229,15 +229,15 @@ impl ServerSlot {
     /// The server for a new connection.
     pub fn enter(&self) -> Serving {
         let server = self.server.lock();
-        let occupant = server.as_ref().unwrap_or(&self.nobody);
+        let counted = server.as_ref().unwrap_or(&self.no_role);
         // Under the lock, so that a thread that removes the server afterwards waits for this one.
-        occupant.cnxns.fetch_add(1, Ordering::AcqRel);
-        Serving(Arc::clone(occupant))
+        counted.cnxns.fetch_add(1, Ordering::AcqRel);
+        Serving(Arc::clone(counted))
     }
 }
 
 /// A connection's claim on its server. [`ServerSlot::clear`] waits until it is dropped.
-pub struct Serving(Arc<Occupant>);
+pub struct Serving(Arc<CountedHandler>);
 
 impl Serving {
     /// Whether both are claims on one server.

@@ -2,7 +2,7 @@
 //!
 //! A few bytes of requests can cause any amount of replies, and a client need not read them. So
 //! connections with many unread bytes count here, and the total has a limit. Beyond it long
-//! listings wait for room, and clients that have read nothing for some seconds are disconnected.
+//! listings wait for space, and clients that have read nothing for some seconds are disconnected.
 //! Clients that all keep reading are only slowed down. Data of nodes does not count, because
 //! outboxes share it with the tree. Events and names that several outboxes share count once. With
 //! TLS the encrypted copies of all these count as well while the socket does not take them.
@@ -22,7 +22,7 @@ const READERS_FACTOR: usize = 4;
 /// Beyond the limit, clients that have read nothing for this long may be disconnected.
 const STALLED_MS: i64 = 5000;
 /// The interval of checking all connections while the limit is exceeded.
-const LOOK_INTERVAL_MS: i64 = 100;
+const CHECK_INTERVAL_MS: i64 = 100;
 /// The bytes that a connection may hold beside the longest reply. Only events get that far, and
 /// replies to requests that were sent before the first reply came.
 const CNXN_BYTES_MAX: usize = 64 << 20;
@@ -36,17 +36,17 @@ pub struct UnsentTotal {
     bytes_max: usize,
     cnxn_bytes_max: usize,
     /// The time of the last check of all connections (monotonic clock).
-    looked_ms: AtomicI64,
+    checked_ms: AtomicI64,
 }
 
-/// Room that is reserved for a reply until the reply itself counts.
+/// Space that is reserved for a reply until the reply itself counts.
 #[derive(Debug)]
-pub struct Room<'a> {
+pub struct Reservation<'a> {
     total: &'a UnsentTotal,
     bytes: usize,
 }
 
-impl Drop for Room<'_> {
+impl Drop for Reservation<'_> {
     fn drop(&mut self) {
         if self.bytes > 0 {
             self.total.bytes.fetch_sub(self.bytes, Ordering::Relaxed);
@@ -55,13 +55,13 @@ impl Drop for Room<'_> {
 }
 
 impl UnsentTotal {
-    /// Creates an empty counter. Its limit leaves room for some of the longest replies.
+    /// Creates an empty counter. Its limit leaves space for some of the longest replies.
     pub fn new(limits: ReplyLimits) -> UnsentTotal {
         UnsentTotal {
             bytes: AtomicUsize::new(0),
             bytes_max: TOTAL_BYTES_MAX.max(limits.listing.saturating_mul(4)),
             cnxn_bytes_max: CNXN_BYTES_MAX.saturating_add(limits.listing),
-            looked_ms: AtomicI64::new(0),
+            checked_ms: AtomicI64::new(0),
         }
     }
 
@@ -86,24 +86,24 @@ impl UnsentTotal {
         self.bytes.load(Ordering::Relaxed) / READERS_FACTOR > self.bytes_max
     }
 
-    /// Reserves room for a reply of about `bytes`, unless the limit is exceeded. Short replies
-    /// always get room.
-    pub fn reserve(&self, bytes: usize) -> Option<Room<'_>> {
+    /// Reserves space for a reply of about `bytes`, unless the limit is exceeded. Short replies
+    /// always get space.
+    pub fn reserve(&self, bytes: usize) -> Option<Reservation<'_>> {
         if bytes <= STEP_BYTES {
-            return Some(Room { total: self, bytes: 0 });
+            return Some(Reservation { total: self, bytes: 0 });
         }
         let bytes = bytes.min(self.bytes_max / 4);
         let add = |sum: usize| (sum <= self.bytes_max).then_some(sum + bytes);
         self.bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add).ok()?;
-        Some(Room { total: self, bytes })
+        Some(Reservation { total: self, bytes })
     }
 
     /// Whether to check for connections to close. True for only one caller per interval.
-    pub(super) fn claim_look(&self, now_ms: ElapsedMs) -> bool {
-        let looked_ms = self.looked_ms.load(Ordering::Relaxed);
-        let is_due = now_ms - ElapsedMs(looked_ms) >= LOOK_INTERVAL_MS || self.is_far_exceeded();
+    pub(super) fn claim_check(&self, now_ms: ElapsedMs) -> bool {
+        let checked_ms = self.checked_ms.load(Ordering::Relaxed);
+        let is_due = now_ms - ElapsedMs(checked_ms) >= CHECK_INTERVAL_MS || self.is_far_exceeded();
         let (set, read) = (Ordering::Relaxed, Ordering::Relaxed);
-        is_due && self.looked_ms.compare_exchange(looked_ms, now_ms.0, set, read).is_ok()
+        is_due && self.checked_ms.compare_exchange(checked_ms, now_ms.0, set, read).is_ok()
     }
 
     /// Whether to close a connection whose client has read nothing since `since_ms`.
@@ -149,7 +149,7 @@ impl Drop for SharedBytes {
 
 /// The share of one connection in the total. Dropping it gives the share back.
 #[derive(Debug, Default)]
-pub(super) struct Debt {
+pub(super) struct UnsentShare {
     total: Arc<UnsentTotal>,
     /// The bytes in the total.
     bytes: usize,
@@ -159,9 +159,9 @@ pub(super) struct Debt {
     since_ms: ElapsedMs,
 }
 
-impl Debt {
-    pub(super) fn new(total: Arc<UnsentTotal>) -> Debt {
-        Debt { total, ..Debt::default() }
+impl UnsentShare {
+    pub(super) fn new(total: Arc<UnsentTotal>) -> UnsentShare {
+        UnsentShare { total, ..UnsentShare::default() }
     }
 
     /// The connection now holds `own` bytes of its own, and `shared` ones, which is more than
@@ -217,7 +217,7 @@ impl Debt {
     }
 }
 
-impl Drop for Debt {
+impl Drop for UnsentShare {
     fn drop(&mut self) {
         self.settle(0, 0);
     }
@@ -231,46 +231,46 @@ mod tests {
     fn only_connections_that_hold_much_count() {
         let total = Arc::new(UnsentTotal::default());
         let sum = || total.bytes.load(Ordering::Relaxed);
-        let mut debt = Debt::new(Arc::clone(&total));
-        debt.grow(STEP_BYTES, 0);
-        assert_eq!((sum(), debt.since_ms()), (0, None));
-        debt.grow(STEP_BYTES + 1, 0);
+        let mut unsent_share = UnsentShare::new(Arc::clone(&total));
+        unsent_share.grow(STEP_BYTES, 0);
+        assert_eq!((sum(), unsent_share.since_ms()), (0, None));
+        unsent_share.grow(STEP_BYTES + 1, 0);
         let other = {
-            let mut other = Debt::new(Arc::clone(&total));
+            let mut other = UnsentShare::new(Arc::clone(&total));
             other.grow(TOTAL_BYTES_MAX, 0);
             other
         };
-        assert!(total.is_exceeded() && debt.since_ms().is_some());
+        assert!(total.is_exceeded() && unsent_share.since_ms().is_some());
         drop(other);
         assert_eq!(sum(), STEP_BYTES + 1);
-        debt.grow(4 * STEP_BYTES, 0);
-        debt.settle(3 * STEP_BYTES, 0);
+        unsent_share.grow(4 * STEP_BYTES, 0);
+        unsent_share.settle(3 * STEP_BYTES, 0);
         assert_eq!(sum(), 3 * STEP_BYTES);
-        debt.settle(10, 0);
-        assert_eq!((sum(), debt.since_ms()), (0, None));
+        unsent_share.settle(10, 0);
+        assert_eq!((sum(), unsent_share.since_ms()), (0, None));
     }
 
     #[test]
     fn who_takes_something_is_closed_only_far_beyond_the_sum() {
         let total = Arc::new(UnsentTotal::default());
-        let mut debt = Debt::new(Arc::clone(&total));
+        let mut unsent_share = UnsentShare::new(Arc::clone(&total));
         let (fresh, stalled) = (ElapsedMs(1), ElapsedMs(0));
         let must_close = |since_ms| total.must_close(since_ms, ElapsedMs(STALLED_MS));
-        debt.grow(TOTAL_BYTES_MAX, 0);
+        unsent_share.grow(TOTAL_BYTES_MAX, 0);
         assert!(!must_close(stalled));
-        debt.set(TOTAL_BYTES_MAX + 1, 0);
+        unsent_share.set(TOTAL_BYTES_MAX + 1, 0);
         assert!(must_close(stalled) && !must_close(fresh));
-        debt.set(READERS_FACTOR * (TOTAL_BYTES_MAX + 1), 0);
+        unsent_share.set(READERS_FACTOR * (TOTAL_BYTES_MAX + 1), 0);
         assert!(must_close(fresh));
     }
 
     #[test]
-    fn long_replies_need_room_and_short_ones_do_not() {
+    fn long_replies_need_space_and_short_ones_do_not() {
         let total = UnsentTotal::default();
-        let rooms: Vec<_> = (0..5).map(|_| total.reserve(usize::MAX).unwrap()).collect();
+        let reservations: Vec<_> = (0..5).map(|_| total.reserve(usize::MAX).unwrap()).collect();
         assert!(total.is_exceeded());
         assert!(total.reserve(STEP_BYTES + 1).is_none() && total.reserve(STEP_BYTES).is_some());
-        drop(rooms);
+        drop(reservations);
         assert_eq!(total.bytes.load(Ordering::Relaxed), 0);
     }
 }

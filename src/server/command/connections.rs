@@ -1,4 +1,4 @@
-//! The words about connections and sessions: `cons`, `dump`, and the clients of `stat`
+//! The commands about connections and sessions: `cons`, `dump`, and the clients of `stat`
 //! (`ConsCommand`, `ServerCnxn.dumpConnectionInfo`, `DumpCommand`).
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,4 @@
-//! The words about the process and its settings: `conf`, `dirs`, `envi` (`ConfCommand`,
+//! The commands about the process and its settings: `conf`, `dirs`, `envi` (`ConfCommand`,
 //! `DirsCommand`, `EnviCommand`).
 
 use std::fmt::Write as _;

@@ -83,7 +83,7 @@ pub fn answer(
     cnxn: &ServerCnxn,
     received: &[u8],
 ) -> Result<Option<String>, Disconnect> {
-    let Some((head, behind)) = received.split_first_chunk() else { return Ok(None) };
+    let Some((head, tail)) = received.split_first_chunk() else { return Ok(None) };
     let Some(word) = Word::from_bytes(head) else { return Ok(None) };
     cnxn.packet_received();
     metrics.bytes_received_count.add(4);
@@ -93,7 +93,7 @@ pub fn answer(
     let mut mask = None;
     if word.takes_mask() && is_enabled(settings, word) {
         // Compat: the mask has to arrive together with the word. Otherwise there is no answer.
-        let bytes = behind.first_chunk().ok_or(Disconnect::Probe)?;
+        let bytes = tail.first_chunk().ok_or(Disconnect::Probe)?;
         mask = Some(i64::from_be_bytes(*bytes));
     }
     let answer = execute(server, settings, cnxn, word, mask);

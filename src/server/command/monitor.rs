@@ -1,4 +1,5 @@
-//! The words `srvr`, `stat`, `mntr` and `hash` (`StatCommand`, `MonitorCommand`, `DigestCommand`).
+//! The four letter words `srvr`, `stat`, `mntr` and `hash` (`StatCommand`, `MonitorCommand`,
+//! `DigestCommand`).
 
 use std::fmt::Write as _;
 

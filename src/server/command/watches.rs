@@ -1,4 +1,4 @@
-//! The words about watches: `wchs`, `wchc`, `wchp` (`WatchCommand`). Data watches only, as in Java.
+//! The commands about watches: `wchs`, `wchc`, `wchp` (`WatchCommand`). Data watches only, as in Java.
 
 use std::collections::HashMap;
 use std::fmt::Write as _;

@@ -398,7 +398,7 @@ mod tests {
     const PATHS: [&str; 5] = ["/", "/a", "/a/b", "/a/c", "/d"];
 
     #[test]
-    fn very_many_changes_leave_no_memory_behind() {
+    fn very_many_changes_retain_no_memory() {
         let tree = DataTree::new(TreeOptions::default());
         let mut changes = OutstandingChanges::default();
         let count = 2 * SPARE_RECORDS_MAX;

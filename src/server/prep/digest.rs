@@ -48,8 +48,8 @@ impl Preparation<'_, '_, '_> {
         context.changes.add(context.tree, self.header.zxid, path, None, node.digest);
     }
 
-    /// The digest to write behind the transaction: that of the tree with all outstanding changes.
-    /// None behind a closeSession without its list, because Java would take the digest for the list
+    /// The digest to write after the transaction: that of the tree with all outstanding changes.
+    /// None after a closeSession without its list, because Java would take the digest for the list
     /// and end.
     pub(super) fn txn_digest(&self, txn: &Txn) -> Option<TxnDigest> {
         let context = &*self.context;

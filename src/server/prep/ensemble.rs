@@ -1,4 +1,4 @@
-//! The questions that a reconfiguration puts to the leader.
+//! The queries that a reconfiguration makes of the leader.
 
 use crate::proto::messages::ReconfigRequest;
 use crate::proto::{Code, Zxid};
@@ -15,7 +15,7 @@ pub struct ReconfigRefusal {
 /// The ensemble that this server leads. The preparing thread asks while it holds the locks of the
 /// outstanding changes and the tree, so an answer must neither block nor need earlier locks.
 pub trait Ensemble: Send + Sync {
-    /// The version of the configuration in force: the zxid of its transaction.
+    /// The version of the active configuration: the zxid of its transaction.
     fn config_version(&self) -> Zxid;
 
     /// Checks a request in Java's order. Returns the text of the new configuration, with `zxid` as

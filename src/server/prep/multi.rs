@@ -8,7 +8,7 @@ use crate::proto::{Code, CreateMode, OpCode};
 
 impl Preparation<'_, '_, '_> {
     /// A failed multi is logged too, as a multi: the operations before the failed one keep their
-    /// transactions, the failed one has its code, and those behind it have `RuntimeInconsistency`.
+    /// transactions, the failed one has its code, and those after it have `RuntimeInconsistency`.
     /// Applying it changes nothing. An empty multi is legal.
     pub(super) fn multi(&mut self, request: &MultiOperationRecord) -> Result<Txn, Code> {
         if !request.ops.iter().all(is_decodable) {

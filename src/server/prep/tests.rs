@@ -458,7 +458,7 @@ fn set_data_and_set_acl_check_in_javas_order() {
 }
 
 #[test]
-fn a_new_acl_counts_for_the_requests_right_behind() {
+fn a_new_acl_counts_for_the_very_next_requests() {
     check(|server| {
         let read_only = vec![Acl::new(perms::READ, "world", "anyone")];
         expect(
@@ -576,7 +576,7 @@ fn a_multi_sees_its_own_changes() {
 }
 
 #[test]
-fn a_failed_multi_leaves_nothing_behind() {
+fn a_failed_multi_leaves_no_changes() {
     // A failed multi.
     check(|server| {
         expect(server, vec![(create("/p", 0), 0), (create("/p/1", 0), 0)]);
@@ -693,7 +693,7 @@ fn close_session_leaves_out_a_list_that_is_too_long_or_unwanted() {
                 assert_eq!(server.code(create(&format!("/e{index}"), 1)), 0);
             }
             let closed = server.prepare(ALICE, &RequestBody::CloseSession);
-            // Java would read a digest behind it as the list, and fail.
+            // Java would read a digest after it as the list, and fail.
             assert_eq!(closed.txn.as_ref().unwrap().digest, None);
             assert_eq!(closed_paths(closed), None);
             server.apply_all_but(0);

@@ -57,7 +57,7 @@ impl CnxnReport {
         let session = cnxn.session();
         CnxnReport {
             remote: cnxn.remote(),
-            // Java does not select on a connection that sent a word.
+            // Java does not select on a connection that sent a four letter word.
             interest_ops: match session {
                 None => 0,
                 Some(_) if unsent > 0 => OP_READ | OP_WRITE,

@@ -9,7 +9,7 @@ use crate::proto::{ServerId, Zxid};
 #[allow(missing_docs, reason = "named as the options, or as in MemberReport")]
 pub struct EnsembleReport {
     pub id: ServerId,
-    /// Java's word for the role: `leaderelection`, `leading`, `following` or `observing`.
+    /// Java's name for the role: `leaderelection`, `leading`, `following` or `observing`.
     pub state: &'static str,
     pub init_limit: i32,
     pub sync_limit: i32,
@@ -24,7 +24,7 @@ pub struct EnsembleReport {
     pub election_since_ms: Option<ElapsedMs>,
     /// How long the last one took.
     pub election_taken_ms: i64,
-    /// The configuration in force, as text, and its version.
+    /// The active configuration, as text, and its version.
     pub config: String,
     pub config_version: Zxid,
     /// The address at which this server has its clients.

@@ -11,7 +11,7 @@ use crate::server::live_settings::LiveQuorumSettings;
 
 /// A member of an ensemble, also between its roles.
 pub trait EnsembleMember: Send + Sync {
-    /// Its role and phase, in Java's words: `following - synchronization`.
+    /// Its role and phase, as Java names it: `following - synchronization`.
     fn peer_state(&self) -> String;
     /// The settings that operators can change.
     fn live_settings(&self) -> &LiveQuorumSettings;
@@ -26,7 +26,7 @@ pub struct MemberReport {
     pub is_leader: bool,
     /// The leader, and its hosts, separated by `|`.
     pub leader: Option<(ServerId, String)>,
-    /// The phase of the protocol, in Java's words.
+    /// The phase of the protocol, as Java names it.
     pub zab_state: String,
     /// Whether it votes.
     pub is_voting: bool,
@@ -36,7 +36,7 @@ pub struct MemberReport {
     pub election_address: MultipleAddresses,
     /// Its address for clients.
     pub client_address: Option<HostPort>,
-    /// The voters of the configuration in force, by their ids.
+    /// The voters of the active configuration, by their ids.
     pub voters: Vec<VoterReport>,
 }
 

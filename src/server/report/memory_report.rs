@@ -22,7 +22,7 @@ pub struct MemoryReport {
     /// Sessions, also those whose clients are elsewhere.
     pub sessions: usize,
     /// Long replies and events that clients have not read yet, the names that are kept for the next
-    /// ones, and requests under way.
+    /// ones, and requests in flight.
     pub buffers: usize,
 }
 
@@ -32,12 +32,12 @@ impl MemoryReport {
         let tree = db.tree();
         let (nodes, watches) = (tree.memory_bytes(), tree.watches_memory_bytes());
         drop(tree);
-        let under_way = usize::try_from(admission.in_process_bytes()).unwrap_or_default();
+        let in_flight = usize::try_from(admission.in_process_bytes()).unwrap_or_default();
         MemoryReport {
             tree: nodes,
             watches,
             sessions: db.session_count() * (size_of::<Session>() + SESSION_ENTRIES_BYTES),
-            buffers: unsent.bytes() + under_way,
+            buffers: unsent.bytes() + in_flight,
         }
     }
 

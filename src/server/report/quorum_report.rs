@@ -5,7 +5,7 @@ use crate::proto::ServerId;
 /// The state of a member (`QuorumZooKeeperServer.dumpMonitorValues`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PeerReport {
-    /// The role and phase, in Java's words: `following - broadcast`.
+    /// The role and phase, as Java names them: `following - broadcast`.
     pub state: String,
     /// The server that an observer follows.
     pub observer_master_id: Option<ServerId>,

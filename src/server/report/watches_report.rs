@@ -32,7 +32,7 @@ pub fn each_watched_path(
     }
 }
 
-/// Looks up the session of a watcher's connection. The lock of the connections ranks behind that of
+/// Looks up the session of a watcher's connection. The lock of the connections ranks after that of
 /// the watches, so this may be called under the latter.
 fn session_of(cnxns: &CnxnTable, watcher: WatcherId) -> SessionId {
     cnxns.session_of(watcher).unwrap_or(SessionId(0))

@@ -128,7 +128,7 @@ impl ReplayedLog {
                 Ok(entry) => log.add(Arc::new(entry)),
                 Err(error) => {
                     log::error!("Cannot cache a committed proposal: {error}");
-                    // The log begins behind it. It must not end before it: see `push`.
+                    // The log begins after it. It must not end before it: see `push`.
                     log.clear();
                 }
             }
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn old_ones_are_ignored_and_a_hole_begins_anew() {
+    fn old_ones_are_ignored_and_a_gap_restarts_the_log() {
         let mut log = CommittedLog::new(500);
         log.add(entry(0x5_0000_0001));
         log.add(entry(0x5_0000_0002));
@@ -220,12 +220,12 @@ mod tests {
 
     #[test]
     fn the_log_never_ends_before_a_transaction_that_cannot_be_decoded() {
-        for (behind, expected) in [(0, (0, 0, 0)), (2, (5, 6, 2))] {
+        for (later_count, expected) in [(0, (0, 0, 0)), (2, (5, 6, 2))] {
             let mut log = CommittedLog::new(500);
             let mut replayed = ReplayedLog::for_log(&log);
             (1..=3).for_each(|zxid| replayed.push(Zxid(zxid), entry(zxid).bytes()));
             replayed.push(Zxid(4), b"broken");
-            (5..5 + behind).for_each(|zxid| replayed.push(Zxid(zxid), entry(zxid).bytes()));
+            (5..5 + later_count).for_each(|zxid| replayed.push(Zxid(zxid), entry(zxid).bytes()));
             replayed.add_to(&mut log);
             assert_eq!(bounds(&log), expected);
         }

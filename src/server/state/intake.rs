@@ -1,8 +1,8 @@
 //! `Intake`: the entry to the processor chain (`ZooKeeperServer.enqueueRequest`,
 //! `submitRequestNow`).
 //!
-//! Clients wait here until the chain has room for their requests. Requests of learners do not wait,
-//! because the learner has admitted them. Nor do the server's own requests.
+//! Clients wait here until the chain has capacity for their requests. Requests of learners do not
+//! wait, because the learner has admitted them. Nor do the server's own requests.
 
 use std::sync::Arc;
 
@@ -112,11 +112,11 @@ impl Intake {
     pub fn request_finished(&self, request: &Request) {
         let mut finished = Finished::default();
         self.finish_one(request, &mut finished);
-        self.admission.make_room(finished);
+        self.admission.release_capacity(finished);
     }
 
     /// As [`request_finished`](Self::request_finished). The caller passes `finished` to
-    /// [`Admission::make_room`] before it sends the replies.
+    /// [`Admission::release_capacity`] before it sends the replies.
     pub fn finish_one(&self, request: &Request, finished: &mut Finished) {
         if let Some(session) = &request.session {
             session.request_finished();

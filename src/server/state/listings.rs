@@ -3,7 +3,7 @@
 //! Clients that watch a node list its children again after each change, and all get the same names.
 //! So the server keeps a list that is asked for the second time, until a child comes or goes. The
 //! parent tells whether that has happened, so nobody has to remove lists. Permissions, the stat and
-//! watches are not kept: each reply looks at the node itself.
+//! watches are not kept: each reply reads the node itself.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::tree::{ChildList, NodeRef};
 /// The limit of all kept names: one list of a million, or a thousand lists of a thousand.
 const BYTES_MAX: usize = 16 << 20;
 
-/// The names of all children of a node, each behind its length.
+/// The names of all children of a node, each prefixed with its length.
 #[derive(Debug)]
 pub struct Listing {
     list: ChildList,
@@ -48,7 +48,7 @@ impl Listing {
 
 /// The answer of [`Listings::find`].
 #[derive(Debug)]
-pub enum Known {
+pub enum ListingLookup {
     /// The names are kept.
     Names(Arc<Listing>),
     /// The names are not kept, but somebody has asked for them before. So they are worth
@@ -93,9 +93,9 @@ impl Listings {
 
     /// Looks for a list, and remembers that somebody has asked for it. Call it without the tree's
     /// guard, because it may free much memory.
-    pub fn find(&self, list: ChildList) -> Known {
+    pub fn find(&self, list: ChildList) -> ListingLookup {
         if self.count_max == 0 {
-            return Known::Nothing;
+            return ListingLookup::Nothing;
         }
         let mut dropped = Vec::new();
         let mut state = self.state.lock();
@@ -104,8 +104,8 @@ impl Listings {
             entry.was_used = true;
             if entry.list.is_like(&list) {
                 return match &entry.listing {
-                    Some(listing) => Known::Names(Arc::clone(listing)),
-                    None => Known::Request,
+                    Some(listing) => ListingLookup::Names(Arc::clone(listing)),
+                    None => ListingLookup::Request,
                 };
             }
             entry.list = list;
@@ -121,7 +121,7 @@ impl Listings {
         }
         drop(state);
         drop(dropped);
-        Known::Nothing
+        ListingLookup::Nothing
     }
 
     /// Keeps names that [`Listings::find`] has not found. If another thread was faster, returns its
@@ -205,16 +205,16 @@ mod tests {
     /// Asks as a client does, and returns whether the names were there.
     fn ask(listings: &Listings, tree: &DataTree, parent: usize, bytes: usize) -> bool {
         match listings.find(list(tree, parent)) {
-            Known::Names(found) => {
+            ListingLookup::Names(found) => {
                 assert!(found.is_true_for(&tree.node(&format!("/{parent}")).unwrap()));
                 assert_eq!(found.bytes(), bytes);
                 true
             }
-            Known::Request => {
+            ListingLookup::Request => {
                 listings.keep(listing(tree, parent, bytes));
                 false
             }
-            Known::Nothing => false,
+            ListingLookup::Nothing => false,
         }
     }
 
@@ -236,18 +236,18 @@ mod tests {
         let (listings, mut tree) = (Listings::new(400), tree(1));
         let early = listing(&tree, 0, 10);
         assert!(Arc::ptr_eq(&listings.keep(Arc::clone(&early)), &early));
-        assert!(matches!(listings.find(list(&tree, 0)), Known::Nothing));
+        assert!(matches!(listings.find(list(&tree, 0)), ListingLookup::Nothing));
         let (first, second) = (listing(&tree, 0, 10), listing(&tree, 0, 10));
         assert!(Arc::ptr_eq(&listings.keep(Arc::clone(&first)), &first));
         assert!(Arc::ptr_eq(&listings.keep(second), &first));
         create(&mut tree, "/0/a");
-        assert!(matches!(listings.find(list(&tree, 0)), Known::Nothing));
+        assert!(matches!(listings.find(list(&tree, 0)), ListingLookup::Nothing));
         assert!(Arc::ptr_eq(&listings.keep(Arc::clone(&first)), &first));
-        assert!(matches!(listings.find(list(&tree, 0)), Known::Request));
+        assert!(matches!(listings.find(list(&tree, 0)), ListingLookup::Request));
     }
 
     #[test]
-    fn lists_that_nobody_uses_make_room() {
+    fn unused_lists_are_evicted() {
         let (listings, tree) = (Listings::new(3), tree(10));
         for parent in [0, 0, 0, 1, 1, 0, 2, 0, 3, 0, 4, 0, 5] {
             ask(&listings, &tree, parent, 10);

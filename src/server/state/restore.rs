@@ -21,14 +21,14 @@ pub struct Restored {
     /// The sessions' timeouts, ms.
     pub sessions: Sessions,
     /// The part of the tree that the newest snapshot lacks.
-    pub behind_snapshot: BehindSnapshot,
+    pub after_snapshot: AfterSnapshot,
     /// Whether ephemerals of unknown sessions were removed. The files do not show that yet.
     pub has_removed_ephemerals: bool,
 }
 
 /// The part of a restored tree that the newest snapshot lacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum BehindSnapshot {
+pub enum AfterSnapshot {
     /// Nothing.
     Nothing,
     /// The transactions that the logs hold.
@@ -115,7 +115,7 @@ impl RestoreTarget for CountedTree<'_> {
     }
 }
 
-/// Restores a standalone server from the newest readable snapshot and the logs behind it.
+/// Restores a standalone server from the newest readable snapshot and the logs after it.
 pub fn restore(
     snap_log: &mut FileTxnSnapLog,
     settings: &DataSettings,
@@ -127,12 +127,12 @@ pub fn restore(
         && report.broken_snapshots.is_empty()
         && report.uncovered_snapshot_zxid.is_none();
     let last_zxid = tree.last_processed_zxid();
-    let behind_snapshot = match &report.snapshot {
-        Some(_) if is_plain && report.txns_loaded > 0 => BehindSnapshot::Logs,
-        Some(snapshot) if is_plain && snapshot.zxid == last_zxid => BehindSnapshot::Nothing,
-        _ => BehindSnapshot::Unknown,
+    let after_snapshot = match &report.snapshot {
+        Some(_) if is_plain && report.txns_loaded > 0 => AfterSnapshot::Logs,
+        Some(snapshot) if is_plain && snapshot.zxid == last_zxid => AfterSnapshot::Nothing,
+        _ => AfterSnapshot::Unknown,
     };
-    Ok(Restored { tree, sessions, behind_snapshot, has_removed_ephemerals })
+    Ok(Restored { tree, sessions, after_snapshot, has_removed_ephemerals })
 }
 
 /// Restores the content of the files (Java: `loadDataBase`). Calls `listener` with each logged

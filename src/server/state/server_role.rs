@@ -131,7 +131,7 @@ pub trait ServerRole: Send + Sync {
 
     /// Called before a client's request enters the chain (`checkUpgradeSession`). Returns a
     /// createSession that must precede it, or the code with which it fails (-120). A failing
-    /// request still enters the chain, with its error set, to be answered in its turn.
+    /// request still enters the chain, with its error set, to be answered in request order.
     /// Called on the connection's thread.
     fn check_upgrade_session(&self, _request: &Request) -> Result<Option<Request>, Code> {
         Ok(None)
@@ -153,8 +153,8 @@ pub trait ServerRole: Send + Sync {
         None
     }
 
-    /// Resets the statistics of this role for the word `srst`, such as the sizes of a leader's
-    /// proposals.
+    /// Resets the statistics of this role for the four letter word `srst`, such as the sizes of a
+    /// leader's proposals.
     fn reset_stats(&self) {}
 
     /// The state of a member of an ensemble.

@@ -1,4 +1,5 @@
-//! The server's statistics, for the words `srvr`, `stat` and `mntr` (`ServerStats`, `BufferStats`).
+//! The server's statistics, for the four letter words `srvr`, `stat` and `mntr` (`ServerStats`,
+//! `BufferStats`).
 //!
 //! Every request touches the counters, so they are spread over cache lines; see [`crate::metrics`].
 
@@ -180,8 +181,8 @@ impl ServerStats {
         self.packets_sent.reset();
     }
 
-    /// Resets latencies, packets, sizes and all metrics, for the word `srst`. The counters of
-    /// connections and syncs keep their values.
+    /// Resets latencies, packets, sizes and all metrics, for the four letter word `srst`. The
+    /// counters of connections and syncs keep their values.
     pub fn reset(&self) {
         self.reset_latency();
         self.reset_request_counters();

@@ -66,7 +66,7 @@ impl SlowRequests {
 
     /// Writes the lines. Call it without a lock.
     pub fn write(&self) {
-        // The first look costs nothing while no request is slow.
+        // The first check costs nothing while no request is slow.
         if self.has_notes.load(Ordering::Relaxed) && self.has_notes.swap(false, Ordering::Acquire) {
             let mut notes = std::mem::take(&mut *self.notes.lock());
             notes.write();

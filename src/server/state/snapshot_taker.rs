@@ -55,12 +55,12 @@ pub struct SnapshotParts {
 
 /// The order of the fields matters: the thread ends when the sender is dropped.
 struct Worker {
-    orders: Sender<Order>,
+    orders: Sender<SnapshotTask>,
     _thread: OwnedThread,
 }
 
 /// A task of the thread.
-enum Order {
+enum SnapshotTask {
     /// Write a snapshot, and try again until it is written.
     Due,
     /// Write one at once, and send the result to somebody who waits for it.
@@ -128,7 +128,7 @@ impl SnapshotTaker {
     }
 
     /// Starts a snapshot of the current state, or of a slightly later one. Returns false if one is
-    /// under way. If writing it fails, it is tried again until it succeeds.
+    /// in progress. If writing it fails, it is tried again until it succeeds.
     pub fn start(&self) -> bool {
         {
             let mut phase = self.job.phase.lock();
@@ -140,7 +140,7 @@ impl SnapshotTaker {
         }
         match self.orders() {
             Ok(orders) => {
-                let _ = orders.send(Order::Due); // It has panicked: the server is stopping.
+                let _ = orders.send(SnapshotTask::Due); // It has panicked: the server is stopping.
             }
             Err(error) => {
                 *self.job.phase.lock() = Phase::Idle;
@@ -161,11 +161,11 @@ impl SnapshotTaker {
         let (reply, result) = bounded(1);
         // Without a thread the role is over, so do not start another one.
         let orders = self.worker.lock().as_ref().map(|worker| worker.orders.clone());
-        orders.and_then(|orders| orders.send(Order::Wanted(reply)).ok()).ok_or_else(ending)?;
+        orders.and_then(|orders| orders.send(SnapshotTask::Wanted(reply)).ok()).ok_or_else(ending)?;
         result.recv().map_err(|_| ending())?.map_err(io::Error::other)
     }
 
-    /// Whether a snapshot is under way that was started by [`start`](Self::start).
+    /// Whether a snapshot is in progress that was started by [`start`](Self::start).
     pub fn is_writing(&self) -> bool {
         *self.job.phase.lock() == Phase::Writing
     }
@@ -177,7 +177,7 @@ impl SnapshotTaker {
     }
 
     /// The channel to the thread, which is started if necessary.
-    fn orders(&self) -> io::Result<Sender<Order>> {
+    fn orders(&self) -> io::Result<Sender<SnapshotTask>> {
         if let Some(worker) = &*self.worker.lock() {
             return Ok(worker.orders.clone());
         }
@@ -205,9 +205,9 @@ impl SnapshotTaker {
 
 impl Job {
     /// Takes orders until the sender is dropped.
-    fn run(&self, orders: &Receiver<Order>) {
+    fn run(&self, orders: &Receiver<SnapshotTask>) {
         while let Ok(order) = orders.recv() {
-            if let Order::Wanted(reply) = order {
+            if let SnapshotTask::Wanted(reply) = order {
                 self.answer(&reply);
                 continue;
             }
@@ -235,8 +235,8 @@ impl Job {
                 *self.phase.lock() = Phase::Waiting;
                 match orders.recv_timeout(wait) {
                     Err(RecvTimeoutError::Disconnected) => return,
-                    Ok(Order::Wanted(reply)) => self.answer(&reply),
-                    Ok(Order::Due) | Err(RecvTimeoutError::Timeout) => {}
+                    Ok(SnapshotTask::Wanted(reply)) => self.answer(&reply),
+                    Ok(SnapshotTask::Due) | Err(RecvTimeoutError::Timeout) => {}
                 }
                 *self.phase.lock() = Phase::Writing;
             }
@@ -380,9 +380,9 @@ mod tests {
         assert!(disk.read(path).is_ok());
     }
 
-    struct Nobody;
+    struct IgnoringListener;
 
-    impl ServerListener for Nobody {
+    impl ServerListener for IgnoringListener {
         fn notify_stopping(&self, thread: &str, _: ExitCode, why: &str) {
             panic!("{thread}: {why}");
         }
@@ -399,7 +399,7 @@ mod tests {
             config: Arc::default(),
             metrics: Arc::default(),
         };
-        let taker = SnapshotTaker::new(parts, Arc::new(Nobody));
+        let taker = SnapshotTaker::new(parts, Arc::new(IgnoringListener));
         let taken = taker.take().unwrap();
         assert_eq!(taker.last().unwrap().path, taken.path);
         // At the end of the role nobody may wait for ever, and nothing more may be written.

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use crate::common::millis::ElapsedMs;
 
-/// The stages that a probe looks at.
+/// The stages that a probe checks.
 #[derive(Debug, Default)]
 pub struct StageWatch {
     /// Checking requests (`PrepRequestProcessor`).

@@ -432,11 +432,11 @@ impl ZooKeeperServer {
         self.intake.enqueue(request);
     }
 
-    /// Waits until everything up to `zxid` is applied and answered, for at most `patience`. Call it
+    /// Waits until everything up to `zxid` is applied and answered, for at most `timeout`. Call it
     /// before this server ends because of that transaction: its end drops replies that have not left.
     /// Clients that do not read are not waited for.
-    pub fn await_replies(&self, zxid: Zxid, patience: Duration) {
-        let deadline = Instant::now() + patience;
+    pub fn await_replies(&self, zxid: Zxid, timeout: Duration) {
+        let deadline = Instant::now() + timeout;
         while self.db.last_processed_zxid() < zxid {
             if Instant::now() >= deadline {
                 return;

@@ -16,7 +16,7 @@ pub struct ReplyLimits {
 /// The factor for listings. A user who has created too many nodes must be able to list them, with a
 /// client that accepts long replies.
 const LISTING_FACTOR: usize = 4;
-/// Leaves room for headers below the maximal length of a frame.
+/// Leaves space for headers below the maximal length of a frame.
 const FRAME_BYTES_MAX: usize = i32::MAX as usize - 1024;
 
 impl ReplyLimits {

@@ -46,7 +46,7 @@ const CNXN_BYTES_MAX: i64 = 8 << 20;
 const SHARE_BYTES: i64 = 64 << 10;
 
 impl ChainBytes {
-    /// Leaves room for some of the longest requests.
+    /// Leaves space for some of the longest requests.
     #[must_use]
     pub fn new(jute_maxbuffer: i32) -> ChainBytes {
         ChainBytes {
@@ -63,7 +63,7 @@ pub struct Arrival {
     pub op: Option<OpCode>,
     /// The client's number of the request. Requests with 0 or less are not shown as outstanding.
     pub xid: i32,
-    /// The number of requests that it counts for: itself, and reads behind it.
+    /// The number of requests that it counts for: itself, and reads after it.
     pub requests: u32,
     /// The bytes that it counts for in the chain.
     pub bytes: i64,
@@ -78,7 +78,7 @@ pub struct Arrival {
 pub enum Decision {
     /// It enters the chain, and counts until [`Admission::finish`].
     Proceed,
-    /// Like `Proceed`, but it must not be executed: the reply is `ThrottledOp`, in its turn.
+    /// Like `Proceed`, but it must not be executed: the reply is `ThrottledOp`, in request order.
     Throttle,
     /// It is dropped without a reply. Its connection ends too, which keeps the order of requests.
     Drop,
@@ -126,8 +126,8 @@ impl Default for CnxnGate {
 }
 
 impl CnxnGate {
-    /// The number of this connection's requests in the chain (`queued` of the word `cons`). Counts
-    /// only numbered ones, as Java does.
+    /// The number of this connection's requests in the chain (`queued` of the four letter word
+    /// `cons`). Counts only numbered ones, as Java does.
     #[must_use]
     pub fn outstanding(&self) -> u32 {
         self.outstanding.load(Ordering::Relaxed)
@@ -169,10 +169,10 @@ impl CnxnGate {
     }
 }
 
-/// How long a client waits before it looks again. No wake-up is ever lost; this would limit the damage
-/// if one were. It is also the interval at which the client is marked as alive: its pings stay unread, so
-/// it would expire if this were as long as its session's timeout.
-fn look_again(session_timeout_ms: i32) -> Duration {
+/// How long a client waits before it checks again. No wake-up is ever lost; this would limit the
+/// damage if one were. It is also the interval at which the client is marked as alive: its pings
+/// stay unread, so it would expire if this were as long as its session's timeout.
+fn recheck_interval(session_timeout_ms: i32) -> Duration {
     let quarter = u64::try_from(session_timeout_ms / 4).unwrap_or(0);
     Duration::from_millis(quarter.clamp(20, 1000))
 }
@@ -267,13 +267,13 @@ impl Admission {
         self.in_process.bytes.load(Ordering::Relaxed)
     }
 
-    /// The number of short requests that a full chain has room for again; 0 until it is worth waking
-    /// those that wait.
+    /// The number of short requests that a full chain has capacity for again; 0 until it is worth
+    /// waking those that wait.
     #[must_use]
-    pub fn room(&self) -> usize {
+    pub fn free_capacity(&self) -> usize {
         let (requests, limit) = (self.in_process(), self.global_outstanding_limit);
-        let room = if requests <= low_water(limit) { limit - requests } else { 0 };
-        usize::try_from(room).unwrap_or(0)
+        let capacity = if requests <= low_water(limit) { limit - requests } else { 0 };
+        usize::try_from(capacity).unwrap_or(0)
     }
 
     /// Whether a connection with requests in the chain may not add another one, however short.
@@ -313,12 +313,12 @@ impl Admission {
     /// Lets the request enter the chain if it need not wait, and counts it then. Only the thread that
     /// reads from the connection may call this.
     pub fn admit_at_once(&self, gate: &CnxnGate, arrival: &Arrival) -> bool {
-        let has_room = !self.is_stopping.load(Ordering::Relaxed)
+        let has_capacity = !self.is_stopping.load(Ordering::Relaxed)
             && self.live.max_requests.get() <= 0
             && self.must_wait(gate, arrival.bytes).is_none()
             && self.take_place();
         // Only requests that have waited are throttled.
-        has_room && self.enter(gate, arrival, 0) == Decision::Proceed
+        has_capacity && self.enter(gate, arrival, 0) == Decision::Proceed
     }
 
     /// Counts a request that has a place in the chain.
@@ -348,12 +348,12 @@ impl Admission {
     pub fn finish(&self, gate: &CnxnGate, xid: i32, requests: u32, bytes: i64) {
         let mut finished = Finished::default();
         self.finish_one(gate, xid, requests, bytes, &mut finished);
-        self.make_room(finished);
+        self.release_capacity(finished);
     }
 
     /// As [`finish`](Self::finish), but the request still counts for the whole chain, until the caller
-    /// passes `finished` to [`make_room`](Self::make_room). For many requests in a row that is cheaper:
-    /// other cores write to the totals as well.
+    /// passes `finished` to [`release_capacity`](Self::release_capacity). For many requests in a
+    /// row that is cheaper: other cores write to the totals as well.
     pub fn finish_one(
         &self,
         gate: &CnxnGate,
@@ -368,16 +368,16 @@ impl Admission {
         let own_bytes = gate.bytes.fetch_sub(bytes, Ordering::SeqCst) - bytes;
         let waits_for = gate.waits_for.load(Ordering::SeqCst);
         if waits_for != 0 {
-            let has_room =
+            let has_capacity =
                 waits_for == WaitFor::Own as u8 && own_bytes <= self.chain_bytes.cnxn_max / 2;
-            if has_room || !gate.is_in_chain() {
+            if has_capacity || !gate.is_in_chain() {
                 gate.wake();
             }
         }
     }
 
-    /// Takes requests off the totals of the chain, and wakes those that wait for room.
-    pub fn make_room(&self, finished: Finished) {
+    /// Takes requests off the totals of the chain, and wakes those that wait for capacity.
+    pub fn release_capacity(&self, finished: Finished) {
         let Finished { requests, bytes } = finished;
         if requests == 0 {
             return;
@@ -431,7 +431,7 @@ impl Admission {
         Ok(Some(permit))
     }
 
-    /// The total bytes of large requests under way.
+    /// The total bytes of large requests in flight.
     #[must_use]
     #[cfg(test)]
     pub fn large_request_bytes(&self) -> i64 {
@@ -499,7 +499,7 @@ impl Admission {
         arrival: &Arrival,
         still_here: &dyn Fn(),
     ) -> Result<(), Decision> {
-        self.wait_for_turn(gate, arrival, still_here)?;
+        self.wait_for_capacity(gate, arrival, still_here)?;
         loop {
             // Only this limit drops stale requests, as in Java.
             let may_drop = self.live.drop_stale.is_on() && self.live.max_requests.get() > 0;
@@ -519,7 +519,7 @@ impl Admission {
     }
 
     /// Waits as long as [`Admission::must_wait`] returns a reason.
-    fn wait_for_turn(
+    fn wait_for_capacity(
         &self,
         gate: &Arc<CnxnGate>,
         arrival: &Arrival,
@@ -532,7 +532,7 @@ impl Admission {
             // Check again: a change before this thread was visible as waiting wakes nobody.
             let is_closed = || gate.is_closed() || self.is_stopping.load(Ordering::SeqCst);
             if self.must_wait(gate, bytes) == Some(wait_for) && !is_closed() {
-                gate.sleep(look_again(arrival.session_timeout_ms));
+                gate.sleep(recheck_interval(arrival.session_timeout_ms));
             }
             gate.waits_for.store(0, Ordering::SeqCst);
             self.unblock(gate);

@@ -52,7 +52,7 @@ struct PathStatsQueue {
 /// The number of different paths per slot. Further ones are not counted.
 const PATHS_MAX: usize = 100_000;
 
-/// The number of paths that [`RequestPathMetricsCollector::recent_paths`] looks at. It looks at
+/// The number of paths that [`RequestPathMetricsCollector::recent_paths`] examines. It examines
 /// fewer paths of the slot that is still open, because requests wait meanwhile.
 const RECENT_PATHS_MAX: usize = 200_000;
 const CURRENT_PATHS_MAX: usize = 1000;
@@ -167,7 +167,7 @@ impl RequestPathMetricsCollector {
     }
 
     /// The most frequent paths of the last slots, with the numbers of their reads and writes in the
-    /// sample. Holds no lock for long, and looks at a limited number of paths.
+    /// sample. Holds no lock for long, and examines a limited number of paths.
     #[must_use]
     pub fn recent_paths(&self, max: usize) -> Vec<(String, RecentCounts)> {
         let mut slots: Vec<(usize, bool, Arc<Counts>)> = Vec::new();

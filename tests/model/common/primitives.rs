@@ -93,7 +93,7 @@ pub mod channel {
     const SENDER: usize = 1 << 16;
 
     struct Shared<T> {
-        /// No step of the model: threads take turns there.
+        /// No step of the model: the threads alternate there.
         messages: Mutex<VecDeque<T>>,
         state: AtomicUsize,
     }

@@ -125,7 +125,7 @@ pub(super) fn local_peer(report: &EnsembleReport, own: &OwnSettings) -> Attribut
     all
 }
 
-/// An election under way (`LeaderElectionBean`).
+/// An election in progress (`LeaderElectionBean`).
 pub(super) fn election(report: &EnsembleReport) -> Attributes {
     let mut all = Attributes::default();
     let since_ms = report.election_since_ms.map(time::elapsed_to_wall_ms);

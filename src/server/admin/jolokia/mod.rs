@@ -30,7 +30,7 @@ pub(super) fn read_body(request: &mut Request<'_>) -> Option<Vec<u8>> {
     Some(body)
 }
 
-/// Answers a request with this body. `path` is the part of its path behind `/jolokia`.
+/// Answers a request with this body. `path` is the part of its path after `/jolokia`.
 pub(super) fn answer(
     process: &ProcessView,
     authorizer: &Authorizer,

@@ -71,7 +71,7 @@ impl ObjectName {
         &self.domain
     }
 
-    /// The part behind the domain.
+    /// The part after the domain.
     pub(super) fn properties(&self) -> String {
         let mut parts: Vec<String> =
             self.properties.iter().map(|(key, value)| format!("{key}={value}")).collect();
@@ -110,7 +110,7 @@ fn fits(pattern: &str, text: &str) -> bool {
     let (pattern, text): (Vec<char>, Vec<char>) =
         (pattern.chars().collect(), text.chars().collect());
     let (mut p, mut t) = (0, 0);
-    // Behind the last star, and the letters that it stands for so far.
+    // The position after the last star, and the letters that it stands for so far.
     let mut star: Option<(usize, usize)> = None;
     while let Some(letter) = text.get(t) {
         match pattern.get(p) {
@@ -123,9 +123,9 @@ fn fits(pattern: &str, text: &str) -> bool {
                 t += 1;
             }
             _ => {
-                let Some((behind, taken)) = star else { return false };
-                star = Some((behind, taken + 1));
-                (p, t) = (behind, taken + 1);
+                let Some((after_star, taken)) = star else { return false };
+                star = Some((after_star, taken + 1));
+                (p, t) = (after_star, taken + 1);
             }
         }
     }

@@ -19,8 +19,8 @@ use crate::tree::DataTree;
 
 const TEXT: &str = "java.lang.String";
 
-/// An operation that only looks.
-const fn question(name: &'static str, result: &'static str) -> Operation {
+/// An operation that changes nothing.
+const fn query(name: &'static str, result: &'static str) -> Operation {
     Operation { name, arguments: &[], result, changes: false }
 }
 
@@ -41,8 +41,8 @@ pub(super) const SERVER: &[Operation] = &[
 
 /// `LeaderBean`: those of a server, and these.
 pub(super) const LEADER: &[Operation] = &[
-    question("followerInfo", TEXT),
-    question("nonVotingFollowerInfo", TEXT),
+    query("followerInfo", TEXT),
+    query("nonVotingFollowerInfo", TEXT),
     command("resetAuthFailedCount"),
     command("resetFsyncThresholdExceedCount"),
     command("resetLatency"),
@@ -54,7 +54,7 @@ pub(super) const LEADER: &[Operation] = &[
 
 /// `DataTreeBean`.
 pub(super) const TREE: &[Operation] =
-    &[question("approximateDataSize", "long"), question("countEphemerals", "int")];
+    &[query("approximateDataSize", "long"), query("countEphemerals", "int")];
 
 /// `ConnectionBean`.
 pub(super) const CONNECTION: &[Operation] =
@@ -65,8 +65,8 @@ pub(super) const LEARNER_CONNECTION: &[Operation] = &[command("terminateConnecti
 
 /// `JMXConfigurator` of logback, as far as it concerns levels.
 pub(super) const LOGGERS: &[Operation] = &[
-    Operation { arguments: &[TEXT], ..question("getLoggerEffectiveLevel", TEXT) },
-    Operation { arguments: &[TEXT], ..question("getLoggerLevel", TEXT) },
+    Operation { arguments: &[TEXT], ..query("getLoggerEffectiveLevel", TEXT) },
+    Operation { arguments: &[TEXT], ..query("getLoggerLevel", TEXT) },
     Operation { arguments: &[TEXT, TEXT], ..command("setLoggerLevel") },
 ];
 

@@ -1,4 +1,4 @@
-//! The requests and answers of Jolokia 1, which programs such as Telegraf and hawtio speak. Pure: the
+//! The requests and answers of Jolokia 1, which programs such as Telegraf and hawtio use. Pure: the
 //! beans come from a [`BeanServer`].
 //!
 //! The status of HTTP is always 200; that of the request is in the answer.
@@ -92,8 +92,8 @@ const REQUESTS_MAX: usize = 100;
 /// The number of beans that one HTTP request may read or find. Each connection of a client is one.
 const BEANS_MAX: usize = 20_000;
 
-/// Answers `GET /read/…`, `/list`, … `path` begins behind the agent's own path. A parameter `p` may have
-/// the rest of it.
+/// Answers `GET /read/…`, `/list`, … `path` begins after the agent's own path. A parameter `p` may
+/// have the rest of it.
 pub(super) fn answer_path(
     beans: &dyn BeanServer,
     path: &str,
@@ -449,16 +449,16 @@ mod tests {
     use super::*;
 
     /// Two beans.
-    struct Two([ObjectName; 2]);
+    struct TwoBeans([ObjectName; 2]);
 
-    fn two() -> Two {
-        Two([A, B].map(|name| ObjectName::parse(name).unwrap()))
+    fn two() -> TwoBeans {
+        TwoBeans([A, B].map(|name| ObjectName::parse(name).unwrap()))
     }
 
     const A: &str = "d:name0=a";
     const B: &str = "d:name0=a,name1=\"x/y\"";
 
-    impl BeanServer for Two {
+    impl BeanServer for TwoBeans {
         fn names(&self) -> &[ObjectName] {
             &self.0
         }

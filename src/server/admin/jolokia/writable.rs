@@ -53,17 +53,17 @@ pub(super) const OF_SERVER: &[&str] = &[
 pub(super) const OF_MASTER: &[&str] = &["MaxConcurrentSnapSyncs", "MaxConcurrentDiffSyncs"];
 
 /// A value for an attribute, as the client sent it.
-struct Given<'a> {
+struct AttributeInput<'a> {
     attribute: &'a Attribute,
     value: &'a Value,
     /// Some clients send all values as texts.
     text: String,
 }
 
-impl Given<'_> {
-    fn new<'a>(attribute: &'a Attribute, value: &'a Value) -> Given<'a> {
+impl AttributeInput<'_> {
+    fn new<'a>(attribute: &'a Attribute, value: &'a Value) -> AttributeInput<'a> {
         let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        Given { attribute, value, text }
+        AttributeInput { attribute, value, text }
     }
 
     fn wrong(&self, expected: &str) -> Failure {
@@ -102,7 +102,7 @@ pub(super) fn set_of_member(
     attribute: &Attribute,
     value: &Value,
 ) -> Result<(), Failure> {
-    let given = Given::new(attribute, value);
+    let given = AttributeInput::new(attribute, value);
     let (setting, min): (&LiveSetting, i64) = match attribute.name {
         "InitLimit" => (&live.init_limit, 1),
         "SyncLimit" => (&live.sync_limit, 1),
@@ -121,7 +121,7 @@ pub(super) fn set_of_server(
     attribute: &Attribute,
     value: &Value,
 ) -> Result<(), Failure> {
-    let given = Given::new(attribute, value);
+    let given = AttributeInput::new(attribute, value);
     if attribute.name == "LearnerMaster" {
         let is_known = server.role().set_learner_master(&given.text);
         return if is_known {
@@ -150,12 +150,12 @@ pub(super) fn set_of_server(
     Ok(())
 }
 
-/// The setting behind an attribute, and its new value. `None`: the attribute belongs to the limit on
-/// connects.
+/// The setting that backs an attribute, and its new value. `None`: the attribute belongs to the
+/// limit on connects.
 fn live_setting<'a>(
     live: &'a LiveSettings,
     tick_ms: i64,
-    given: &Given<'_>,
+    given: &AttributeInput<'_>,
 ) -> Result<Option<(&'a LiveSetting, i64)>, Failure> {
     let admission = &*live.admission;
     let (setting, value) = match given.attribute.name {
@@ -215,7 +215,7 @@ mod tests {
     /// The value that is set, or the status of the refusal.
     fn set(live: &LiveSettings, name: &'static str, value: Value) -> Result<i64, u16> {
         let attribute = Attribute { name, kind: "int", is_writable: true, value: json!(0) };
-        match live_setting(live, 2000, &Given::new(&attribute, &value)) {
+        match live_setting(live, 2000, &AttributeInput::new(&attribute, &value)) {
             Ok(Some((setting, value))) => {
                 setting.set(value);
                 Ok(setting.get())

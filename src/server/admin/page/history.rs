@@ -68,7 +68,7 @@ impl Samples {
         }
     }
 
-    /// The samples behind number `since`. All of them if that number does not exist yet, because
+    /// The samples after number `since`. All of them if that number does not exist yet, because
     /// the server has restarted.
     fn since(&self, since: u64) -> impl Iterator<Item = &Sample> {
         let new = self.taken.checked_sub(since).and_then(|new| usize::try_from(new).ok());
@@ -98,7 +98,7 @@ impl History {
         Ok(History { samples, _stop: stop, _thread: thread })
     }
 
-    /// The samples behind number `since`.
+    /// The samples after number `since`.
     pub(super) fn answer(&self, since: Option<&str>) -> Response {
         let since = since.and_then(|since| since.parse().ok()).unwrap_or(0);
         let (last, samples) = {

@@ -1,15 +1,15 @@
-//! The page for people at the admin port (`admin.page.enabled`), and the JSON behind it. Java has
-//! none.
+//! The page for people at the admin port (`admin.page.enabled`), and the JSON that it loads. Java
+//! has none.
 //!
 //! It only reads. Each answer takes a short time for any number of nodes and clients, so no client
-//! of the server notices that somebody looks. Whoever reaches the port sees as much as with the
+//! of the server notices that the page is open. Whoever reaches the port sees as much as with the
 //! admin commands. Nodes are shown as far as a session of the viewer could read them.
 //!
 //! | path | content |
 //! | --- | --- |
 //! | `/` | the page, as one document |
 //! | `/page/overview` | the server and its ensemble |
-//! | `/page/history?since=N` | figures of the last ten minutes, behind sample N |
+//! | `/page/history?since=N` | figures of the last ten minutes, after sample N |
 //! | `/page/clients` | connections |
 //! | `/page/node?path=P&after=NAME` | a node, and a part of its children |
 

@@ -22,24 +22,24 @@ const TEXT_BYTES_MAX: usize = 64 << 10;
 const BINARY_BYTES_MAX: usize = 4 << 10;
 
 /// A node and a part of its children, copied from the tree.
-struct Picture {
-    node: Facts,
+struct NodeCopy {
+    node: NodeSummary,
     data: Buffer,
-    children: Vec<Facts>,
+    children: Vec<NodeSummary>,
     has_more: bool,
 }
 
 /// A node without its data.
-struct Facts {
+struct NodeSummary {
     name: String,
     stat: Stat,
     kind: EphemeralType,
     acl: Arc<[Acl]>,
 }
 
-impl Facts {
-    fn new(node: NodeRef<'_>) -> Facts {
-        Facts {
+impl NodeSummary {
+    fn new(node: NodeRef<'_>) -> NodeSummary {
+        NodeSummary {
             name: node.name().to_owned(),
             stat: node.stat(),
             kind: node.ephemeral_type(),
@@ -48,11 +48,11 @@ impl Facts {
     }
 }
 
-impl Picture {
-    /// The children come newest first. They begin behind the first name in `after` that is still
+impl NodeCopy {
+    /// The children come newest first. They begin after the first name in `after` that is still
     /// there, or with the newest one if `after` is empty. `None`: the node does not exist, or none
     /// of these.
-    fn take(tree: &DataTree, path: &str, after: &[&str]) -> Option<Picture> {
+    fn take(tree: &DataTree, path: &str, after: &[&str]) -> Option<NodeCopy> {
         let node = tree.node(path)?;
         let top = path.trim_end_matches('/');
         let sibling = |name: &&str| tree.node(&format!("{top}/{name}"));
@@ -64,10 +64,10 @@ impl Picture {
                 .find_map(sibling)?
                 .older_siblings(),
         };
-        Some(Picture {
-            node: Facts::new(node),
+        Some(NodeCopy {
+            node: NodeSummary::new(node),
             data: node.data_buffer(),
-            children: children.by_ref().take(CHILDREN_MAX).map(Facts::new).collect(),
+            children: children.by_ref().take(CHILDREN_MAX).map(NodeSummary::new).collect(),
             has_more: children.next().is_some(),
         })
     }
@@ -80,9 +80,9 @@ pub(super) fn node(
     path: &str,
     after: &[&str],
 ) -> Result<Response, Denied> {
-    let picture = Picture::take(&db.tree(), path, after);
-    let Picture { node, data, children, has_more } =
-        picture.ok_or((404, "This node does not exist"))?;
+    let node_copy = NodeCopy::take(&db.tree(), path, after);
+    let NodeCopy { node, data, children, has_more } =
+        node_copy.ok_or((404, "This node does not exist"))?;
     if !viewer.may(perms::READ, &node.acl) {
         return Err((403, "You may not read this node"));
     }
@@ -115,7 +115,7 @@ pub(super) fn node(
     Ok(json_response(200, json))
 }
 
-fn describe(node: &Facts, json: &mut Json) {
+fn describe(node: &NodeSummary, json: &mut Json) {
     json.key("kind").text(match node.kind {
         EphemeralType::Void => "persistent",
         EphemeralType::Normal => "ephemeral",
@@ -173,7 +173,7 @@ fn text(data: &[u8]) -> Option<&str> {
     (!text.contains(is_control)).then_some(text)
 }
 
-/// `rwcda`, as `getAcl` prints permissions, but in the order of that word.
+/// `rwcda`, as `getAcl` prints permissions, but in the order of those letters.
 fn letters(perms: i32) -> String {
     let all = [
         (perms::READ, 'r'),
@@ -215,25 +215,25 @@ mod tests {
         tree
     }
 
-    fn names(picture: &Picture) -> Vec<&str> {
-        picture.children.iter().map(|child| child.name.as_str()).collect()
+    fn names(node_copy: &NodeCopy) -> Vec<&str> {
+        node_copy.children.iter().map(|child| child.name.as_str()).collect()
     }
 
     #[test]
     fn children_come_in_parts_whatever_is_deleted_meanwhile() {
         let paths: Vec<String> = (0..250).map(|n| format!("/a/{n}")).collect();
         let tree = tree_with(["/a"].into_iter().chain(paths.iter().map(String::as_str)));
-        let first = Picture::take(&tree, "/a", &[]).unwrap();
+        let first = NodeCopy::take(&tree, "/a", &[]).unwrap();
         assert_eq!((names(&first)[0], names(&first)[99], first.has_more), ("249", "150", true));
-        let next = Picture::take(&tree, "/a", &["gone", "151"]).unwrap();
+        let next = NodeCopy::take(&tree, "/a", &["gone", "151"]).unwrap();
         assert_eq!((names(&next)[0], names(&next)[99]), ("150", "51"));
-        let last = Picture::take(&tree, "/a", &["51"]).unwrap();
+        let last = NodeCopy::take(&tree, "/a", &["51"]).unwrap();
         assert_eq!((names(&last).len(), last.has_more), (51, false));
         for after in ["gone", "", "../a", "/a/3"] {
-            assert!(Picture::take(&tree, "/a", &[after]).is_none(), "{after:?}");
+            assert!(NodeCopy::take(&tree, "/a", &[after]).is_none(), "{after:?}");
         }
-        assert!(Picture::take(&tree, "/none", &[]).is_none());
-        let root = Picture::take(&tree, "/", &["a"]).unwrap();
+        assert!(NodeCopy::take(&tree, "/none", &[]).is_none());
+        let root = NodeCopy::take(&tree, "/", &["a"]).unwrap();
         assert_eq!(names(&root), ["zookeeper"]);
     }
 

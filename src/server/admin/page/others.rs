@@ -1,7 +1,8 @@
-//! The other members of the ensemble, as they describe themselves with the word `srvr`. Java's servers
-//! answer it by default, too. So each member's page shows the ensemble, not only the leader's.
+//! The other members of the ensemble, as they describe themselves with the four letter word `srvr`.
+//! Java's servers answer it by default, too. So each member's page shows the ensemble, not only the
+//! leader's.
 //!
-//! They are asked only while somebody looks at the page. A member whose port for clients is unknown,
+//! They are asked only while the page is open. A member whose port for clients is unknown,
 //! takes TLS only or does not answer in time is left out.
 
 use std::collections::BTreeMap;
@@ -40,8 +41,8 @@ pub(super) struct Other {
 
 type Answers = BTreeMap<ServerId, Other>;
 
-/// Asks the other members now and then. Dropping it ends its thread, at the latest when the name
-/// service has answered.
+/// Asks the other members now and then. Dropping it ends its thread, at the latest when the DNS
+/// lookup has ended.
 pub(super) struct Others {
     answers: Arc<Mutex<Answers>>,
     /// When the last round began.

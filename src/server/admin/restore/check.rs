@@ -16,7 +16,7 @@ const TXN_BYTES: usize = 64;
 const CHANGE_BYTES: usize = 32;
 
 /// The bytes for changes in a transaction of at most `txn_bytes_max` bytes.
-pub(super) fn room(txn_bytes_max: usize) -> usize {
+pub(super) fn txn_capacity(txn_bytes_max: usize) -> usize {
     txn_bytes_max.saturating_sub(TXN_BYTES)
 }
 
@@ -41,7 +41,7 @@ fn list_bytes(acl: &[Acl]) -> usize {
 
 /// Checks all nodes that a restore writes. Errors: the first node that the server would refuse, and why.
 pub(super) fn check(wanted: &DataTree, txn_bytes_max: usize) -> Result<(), String> {
-    let room = room(txn_bytes_max);
+    let capacity = txn_capacity(txn_bytes_max);
     // Nodes that follow each other mostly share their ACL.
     let mut last: Option<(&Arc<[Acl]>, usize)> = None;
     let mut open: Vec<(String, NodeRef<'_>)> = Vec::new();
@@ -66,13 +66,13 @@ pub(super) fn check(wanted: &DataTree, txn_bytes_max: usize) -> Result<(), Strin
         };
         last = Some((acl, acl_len));
         let too_long = |what, bytes| {
-            let why = "but a transaction has room for";
-            refused(format!("has {what} of {bytes} bytes, {why} {room}. Raise jute.maxbuffer"))
+            let why = "but a transaction can hold only";
+            refused(format!("has {what} of {bytes} bytes, {why} {capacity}. Raise jute.maxbuffer"))
         };
-        if data_bytes(&path, node.data()) > room {
+        if data_bytes(&path, node.data()) > capacity {
             return too_long("data", node.data_len());
         }
-        if path_bytes(&path) + acl_len > room {
+        if path_bytes(&path) + acl_len > capacity {
             return too_long("an ACL", acl_len);
         }
         for name in node.children() {

@@ -7,7 +7,7 @@
 use std::io;
 use std::sync::Arc;
 
-use super::check::{acl_bytes, data_bytes, join, path_bytes, room};
+use super::check::{acl_bytes, data_bytes, join, path_bytes, txn_capacity};
 use crate::jute::Buffer;
 use crate::proto::{Acl, EphemeralType, StatPersisted};
 use crate::server::restore_request::{Change, NodeImage, RestoreRequest};
@@ -78,7 +78,7 @@ impl<'a> Differences<'a> {
         db: &'a ZkDatabase,
         txn_bytes_max: usize,
     ) -> Differences<'a> {
-        let bytes_max = room(txn_bytes_max).min(BYTES_MAX);
+        let bytes_max = txn_capacity(txn_bytes_max).min(BYTES_MAX);
         Differences { wanted, db, changes: Vec::new(), bytes: 0, bytes_max, count: 0 }
     }
 
@@ -129,7 +129,7 @@ impl<'a> Differences<'a> {
     }
 
     /// Creates and changes nodes, parents first. A node of another kind stays, with all below it, until
-    /// [`delete_others`](Differences::delete_others) has made room. Returns the number of changes.
+    /// [`delete_others`](Differences::delete_others) has run. Returns the number of changes.
     /// Errors: that of the sink.
     pub(super) fn put_wanted(mut self, sink: Sink<'_>) -> io::Result<usize> {
         let root = self.wanted.node("/").map(|node| ("/".to_owned(), node));

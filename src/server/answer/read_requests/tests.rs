@@ -294,7 +294,7 @@ fn get_acl_masks_hashes_without_admin() {
 }
 
 #[test]
-fn multi_read_goes_on_behind_an_error() {
+fn multi_read_continues_after_an_error() {
     let server = Server::new();
     let get = |path: &str| MultiOp::GetData(GetDataRequest { path: path.into(), watch: true });
     let children =

@@ -70,8 +70,8 @@ impl Replay {
         };
         // Java accepts it from any client, this server only from itself.
         let is_own = matches!(body, RequestBody::DeleteContainer(_));
-        let asker = if is_own { SessionId(0) } else { session };
-        let request = PrepRequest::new(asker, cxid, body, &auth);
+        let requester = if is_own { SessionId(0) } else { session };
+        let request = PrepRequest::new(requester, cxid, body, &auth);
         let mut txn = prepare(&mut context, &request).txn.unwrap();
         txn.header.client_id = session;
         let entry = TxnLogEntry::new(txn.header, txn.txn, txn.digest);

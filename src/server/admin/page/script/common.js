@@ -1,5 +1,5 @@
 'use strict';
-// Elements, texts of numbers, and questions to the server. `document.rs` puts the scripts together.
+// Elements, texts of numbers, and requests to the server. `document.rs` puts the scripts together.
 
 const find = (id) => document.getElementById(id);
 
@@ -46,7 +46,7 @@ function fillTable(body, rows) {
 const wholeNumbers = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const number = (value) => wholeNumbers.format(value);
 
-/** `1.2 k`, for places with little room. */
+/** `1.2 k`, for places with little space. */
 function short(value) {
   const units = ['', ' k', ' M', ' G'];
   let unit = 0;

@@ -48,7 +48,7 @@ function showFigures(now) {
     ['Sessions', number(now.sessions), now.local_sessions > 0 ? `${number(now.local_sessions)} local` : ''],
     ['Connections', number(now.connections), ''],
     ['Watches', number(now.watches.total), `on ${plural(now.watches.paths, 'path')}`],
-    ['Under way', number(now.outstanding), now.outstanding === 1 ? 'request' : 'requests'],
+    ['In flight', number(now.outstanding), now.outstanding === 1 ? 'request' : 'requests'],
     ['Serving for', duration(now.uptime_ms), `zxid ${now.zxid}`],
   ];
   const list = find('figures');
@@ -75,7 +75,7 @@ function memberRow(member, now) {
     }
     return member.is_synced ? { text: 'synced', class: 'good' } : { text: 'catching up', class: 'warn' };
   };
-  const behind = () => {
+  const lagText = () => {
     const [count, unit] = member.lag !== undefined ? [member.lag, 'write'] : [member.queued_packets, 'packet'];
     return count === undefined ? '–' : count === 0 ? 'nothing' : plural(count, unit);
   };
@@ -86,7 +86,7 @@ function memberRow(member, now) {
       { text: member.is_voter || role === 'observer' ? role : `${role}, no vote`, class: role === 'unknown' ? 'soft' : '' },
       state(),
       { text: member.zxid || '–', class: 'mono' },
-      { text: behind(), class: member.lag > 0 || member.queued_packets > 0 ? '' : 'soft' },
+      { text: lagText(), class: member.lag > 0 || member.queued_packets > 0 ? '' : 'soft' },
       { text: member.address, class: 'mono soft wide' },
     ],
   };
@@ -107,7 +107,7 @@ function showEnsemble(now) {
     : `Epoch ${now.epoch}, ${now.leader ? `server ${now.leader} leads` : 'no leader'}`);
   fillTable(find('members'), now.members.map((member) => memberRow(member, now)));
   setHint(find('ensemble-hint'), isLeader ? ''
-    : 'Only the leader knows how far the others are behind. Its page shows that.');
+    : 'Only the leader knows how far the others lag. Its page shows that.');
 }
 
 function showMemory(now) {
@@ -180,7 +180,7 @@ const clientColumns = [
   { name: 'Connected', key: 'age_ms', class: 'number', text: duration },
   { name: 'Received', key: 'received', class: 'number', text: number },
   { name: 'Sent', key: 'sent', class: 'number', text: number },
-  { name: 'Under way', key: 'outstanding', class: 'number', text: number },
+  { name: 'In flight', key: 'outstanding', class: 'number', text: number },
   { name: 'Latency', key: 'avg_latency_ms', class: 'number', text: (value) => `${value} ms` },
   { name: 'Longest', key: 'max_latency_ms', class: 'number', text: (value) => `${value} ms` },
   { name: 'Last operation', key: 'last_operation', class: '' },

@@ -5,7 +5,7 @@
 const shown = { path: null, list: null, count: 0, children: [], hasMore: false };
 /** The lines on the screen: the children of `list`. */
 const drawn = { list: null, children: [] };
-/** Counts the questions, because a late answer must not replace a newer one. */
+/** Counts the requests, because a late answer must not replace a newer one. */
 let asked = 0;
 
 const nodeAddress = (path) => `#/tree${path.split('/').map(encodeURIComponent).join('/')}`;
@@ -13,7 +13,7 @@ const below = (path, name) => (path === '/' ? `/${name}` : `${path}/${name}`);
 const parentOf = (path) => path.slice(0, path.lastIndexOf('/')) || '/';
 
 async function openNode(path) {
-  const question = asked += 1;
+  const requestId = asked += 1;
   shown.path = path;
   showCrumbs(path);
   setText(find('node-name'), path.slice(path.lastIndexOf('/') + 1) || '/');
@@ -22,29 +22,29 @@ async function openNode(path) {
   find('node-body').replaceChildren(waiting(), waiting(), waiting());
   try {
     const node = await ask('/page/node', [['path', path]]);
-    if (question !== asked) return;
+    if (requestId !== asked) return;
     showNode(node);
     if (node.children.length > 0 || path === '/') keepList(path, node);
-    else await openSiblings(question);
+    else await openSiblings(requestId);
   } catch (error) {
-    if (question !== asked) return;
+    if (requestId !== asked) return;
     showNodeError(error);
-    await openSiblings(question);
+    await openSiblings(requestId);
   }
   // On a phone the node is above the list from which it was chosen.
   const card = find('node-card');
-  if (question === asked && card.getBoundingClientRect().bottom < 100) card.scrollIntoView();
+  if (requestId === asked && card.getBoundingClientRect().bottom < 100) card.scrollIntoView();
 }
 
 /** Keeps the list if the node was chosen from it. */
-async function openSiblings(question) {
+async function openSiblings(requestId) {
   const parent = parentOf(shown.path);
   if (shown.list === parent) return showChildren();
   try {
     const node = await ask('/page/node', [['path', parent]]);
-    if (question === asked) keepList(parent, node);
+    if (requestId === asked) keepList(parent, node);
   } catch {
-    if (question === asked) keepList(shown.path, { child_count: 0, children: [], has_more: false });
+    if (requestId === asked) keepList(shown.path, { child_count: 0, children: [], has_more: false });
   }
   return undefined;
 }
@@ -176,20 +176,20 @@ function childLine(list, child) {
 
 async function showMoreChildren() {
   const button = find('more-children');
-  const question = asked;
+  const requestId = asked;
   // The last one may be deleted meanwhile, so name a few.
   const after = shown.children.slice(-5).reverse().map((child) => ['after', child.name]);
   button.disabled = true;
   try {
     const node = await ask('/page/node', [['path', shown.list], ...after]);
-    if (question !== asked) return;
+    if (requestId !== asked) return;
     const first = shown.children.length;
     shown.children = shown.children.concat(node.children);
     Object.assign(shown, { hasMore: node.has_more, count: node.child_count });
     showChildren();
     find('children').children[first]?.querySelector('a')?.focus();
   } catch (error) {
-    if (question !== asked) return;
+    if (requestId !== asked) return;
     setHint(find('children-hint'), error.status === 404
       ? 'The children have changed too much. Reload the node.' : 'The server does not answer. Try again.');
   } finally {

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use crate::common::time;
 use crate::proto::multi::MultiOp;
 use crate::server::cnxn::server_cnxn::ServerCnxn;
-use crate::server::cnxn::unsent::Room;
+use crate::server::cnxn::unsent::Reservation;
 use crate::server::request_body::RequestBody;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
@@ -19,53 +19,53 @@ use crate::tree::DataTree;
 /// stay connected. It is also at most a third of the session's timeout, so that the client does not
 /// give up.
 const TIMEOUT: Duration = Duration::from_secs(8);
-/// The interval of checking for room.
+/// The interval of checking for space.
 const CAPACITY_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The interval of checking for the answers to earlier requests.
-const LOOK_FOR_ANSWERS: Duration = Duration::from_millis(1);
-/// The number of children to look at when guessing the length of a listing.
+const ANSWERS_POLL_INTERVAL: Duration = Duration::from_millis(1);
+/// The number of children to sample when guessing the length of a listing.
 const SAMPLE: usize = 16;
 /// The guess for listings that cannot be sampled.
 const EPHEMERALS_BYTES: usize = 1 << 20;
 /// Higher guesses make no difference.
 const GUESS_BYTES_MAX: usize = 16 << 20;
 
-/// Reserves room for the reply to a listing of `bytes`. If clients have left too much unread, waits
-/// for room. Short replies do not wait. Gives up after a while, and when the connection or the
-/// server closes. Call it without holding any lock.
-pub fn wait_for_room<'a>(
+/// Reserves space for the reply to a listing of `bytes`. If clients have left too much unread,
+/// waits for space. Short replies do not wait. Gives up after a while, and when the connection or
+/// the server closes. Call it without holding any lock.
+pub fn wait_for_space<'a>(
     server: &'a ZooKeeperServer,
     cnxn: &Arc<ServerCnxn>,
     session: &Session,
     bytes: usize,
-) -> Option<Room<'a>> {
+) -> Option<Reservation<'a>> {
     let unsent = server.cnxns().unsent();
-    let room = unsent.reserve(bytes);
-    if room.is_some() {
-        return room;
+    let reservation = unsent.reserve(bytes);
+    if reservation.is_some() {
+        return reservation;
     }
     wait(server, cnxn, session, CAPACITY_POLL_INTERVAL, || {
-        server.cnxns().close_debtors();
+        server.cnxns().close_slow_readers();
         unsent.reserve(bytes)
     })
 }
 
 /// Waits until the earlier requests of the session are answered. Then the connection's thread can
 /// answer a long listing, instead of the one thread that answers for all. Gives up as
-/// [`wait_for_room`] does.
+/// [`wait_for_space`] does.
 pub fn wait_for_answers(server: &ZooKeeperServer, cnxn: &Arc<ServerCnxn>, session: &Session) {
     if session.in_flight() > 0 {
-        wait(server, cnxn, session, LOOK_FOR_ANSWERS, || (session.in_flight() == 0).then_some(()));
+        wait(server, cnxn, session, ANSWERS_POLL_INTERVAL, || (session.in_flight() == 0).then_some(()));
     }
 }
 
-/// Calls `look` in intervals until it returns something.
+/// Calls `poll` in intervals until it returns something.
 fn wait<T>(
     server: &ZooKeeperServer,
     cnxn: &Arc<ServerCnxn>,
     session: &Session,
     interval: Duration,
-    mut look: impl FnMut() -> Option<T>,
+    mut poll: impl FnMut() -> Option<T>,
 ) -> Option<T> {
     // Send the replies that are ready, because their clients may wait for them.
     server.cnxns().flush(cnxn);
@@ -79,7 +79,7 @@ fn wait<T>(
     {
         cnxn.outbox().wait_until_closed(interval);
         session.touch(time::elapsed_ms()); // Its pings are not read meanwhile.
-        found = look();
+        found = poll();
     }
     found
 }

@@ -1,30 +1,30 @@
 //! Handles short requests for the threads that listen to parked connections.
 //!
 //! Pings and reads of one node are answered: all that have come at once, under one guard of the tree.
-//! Writes enter the chain, all at once, and so do reads behind them. Everything that may take longer, or
-//! may have to wait, is left to a connection's own thread.
+//! Writes enter the chain, all at once, and so do reads after them. Everything that may take
+//! longer, or may have to wait, is left to a connection's own thread.
 
 use std::sync::Arc;
 
 use super::chain_request::chain_request;
-use super::listing_room::guess_children_bytes;
+use super::listing_space::guess_children_bytes;
 use super::long_listing::path_of;
 use super::replies::{self, ReadRequest};
 use crate::common::millis::ElapsedMs;
 use crate::common::time;
 use crate::jute::Input;
 use crate::proto::OpCode;
-use crate::server::cnxn::cnxn_handler::{ShortRun, is_plain_write, is_quick_read, is_short_read};
+use crate::server::cnxn::cnxn_handler::{InlineBatch, is_plain_write, is_quick_read, is_short_read};
 use crate::server::cnxn::frame::split_frame;
 use crate::server::cnxn::server_cnxn::ServerCnxn;
-use crate::server::request::{ReadBehind, Request};
+use crate::server::request::{PipelinedRead, Request};
 use crate::server::request_body::RequestBody;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::session::Session;
 use crate::tree::DataTree;
 
 /// The number of children that are listed here. Kept names are not used, and a longer reply might
-/// have to wait for room.
+/// have to wait for space.
 const CHILDREN_MAX: usize = 32;
 /// The length of their names.
 const CHILDREN_BYTES_MAX: usize = 4096;
@@ -33,7 +33,7 @@ const CHILDREN_BYTES_MAX: usize = 4096;
 /// nodes again and again, and the others wait meanwhile.
 const ANSWER_NS_MAX: i64 = 5_000_000;
 
-/// The number of packets that go through the chain as one request. The last stage looks at the clock
+/// The number of packets that go through the chain as one request. The last stage reads the clock
 /// after as many operations.
 const PACKETS_TOGETHER_MAX: usize = 8;
 
@@ -41,17 +41,17 @@ const PACKETS_TOGETHER_MAX: usize = 8;
 const HOLD_NS_MAX: i64 = 200_000;
 
 /// Implements [`handle_at_once`](crate::server::cnxn::cnxn_handler::CnxnHandler::handle_at_once).
-pub fn handle_at_once(server: &ZooKeeperServer, runs: &mut [ShortRun<'_>], scratch: &mut Vec<u8>) {
+pub fn handle_at_once(server: &ZooKeeperServer, batches: &mut [InlineBatch<'_>], scratch: &mut Vec<u8>) {
     if !server.is_running() {
         return;
     }
     let now_ns = time::elapsed_ns();
     loop {
         // First, because the reads may have to wait for the tree.
-        pass_on(server, runs, now_ns);
-        let has_answered = answer_reads(server, runs, now_ns, scratch);
+        pass_on(server, batches, now_ns);
+        let has_answered = answer_reads(server, batches, now_ns, scratch);
         // Writes may follow the reads, and reads the writes.
-        let is_done = !has_answered || runs.iter().all(|run| run.frames.is_empty());
+        let is_done = !has_answered || batches.iter().all(|batch| batch.frames.is_empty());
         if is_done || time::elapsed_ns() - now_ns > ANSWER_NS_MAX {
             return;
         }
@@ -60,50 +60,50 @@ pub fn handle_at_once(server: &ZooKeeperServer, runs: &mut [ShortRun<'_>], scrat
 
 /// A read that may be answered at once.
 struct Read<'a> {
-    /// The number of its run.
-    run: usize,
+    /// The number of its batch.
+    batch: usize,
     xid: i32,
     body: RequestBody,
-    /// The frames behind it.
-    behind: &'a [u8],
+    /// The frames after it.
+    tail: &'a [u8],
 }
 
-/// Answers the reads at the beginning of each run. Returns whether there were any.
+/// Answers the reads at the beginning of each batch. Returns whether there were any.
 fn answer_reads(
     server: &ZooKeeperServer,
-    runs: &mut [ShortRun<'_>],
+    batches: &mut [InlineBatch<'_>],
     begun_ns: i64,
     scratch: &mut Vec<u8>,
 ) -> bool {
     let created_ms = ElapsedMs::from_ns(begun_ns);
     let mut reads = Vec::new();
-    for (number, run) in runs.iter().enumerate() {
-        accept_reads(server, number, run, created_ms, &mut reads);
+    for (number, batch) in batches.iter().enumerate() {
+        accept_reads(server, number, batch, created_ms, &mut reads);
     }
     if reads.is_empty() {
         return false;
     }
     reads.iter().for_each(|read| server.role().before_direct_read(&read.body));
-    let mut answered: Vec<&Arc<ServerCnxn>> = Vec::with_capacity(runs.len());
-    // The run whose next read takes longer, or has to wait.
+    let mut answered: Vec<&Arc<ServerCnxn>> = Vec::with_capacity(batches.len());
+    // The batch whose next read takes longer, or has to wait.
     let mut stopped = None;
     let mut tree = server.db().tree();
     let (mut since_ns, mut is_late) = (time::elapsed_ns(), false);
     let (mut packets, mut frame_bytes) = (0, 0);
     for read in reads {
-        let Some(run) = runs.get_mut(read.run).filter(|_| stopped != Some(read.run)) else {
+        let Some(batch) = batches.get_mut(read.batch).filter(|_| stopped != Some(read.batch)) else {
             continue;
         };
-        let cnxn = run.cnxn;
+        let cnxn = batch.cnxn;
         let is_first = !answered.last().is_some_and(|last| Arc::ptr_eq(last, cnxn));
         if (is_late && !is_first) || !is_quick(&tree, &read.body) || cnxn.outbox().is_full() {
-            stopped = Some(read.run);
+            stopped = Some(read.batch);
             continue;
         }
         cnxn.packets_received_add(1);
         packets += 1;
-        frame_bytes += run.frames.len() - read.behind.len();
-        run.frames = read.behind;
+        frame_bytes += batch.frames.len() - read.tail.len();
+        batch.frames = read.tail;
         if is_first {
             answered.push(cnxn);
         }
@@ -133,31 +133,31 @@ fn answer_reads(
     has_answered
 }
 
-/// Adds the reads at the beginning of a run, if they may be answered at once.
+/// Adds the reads at the beginning of a batch, if they may be answered at once.
 fn accept_reads<'a>(
     server: &ZooKeeperServer,
     number: usize,
-    run: &ShortRun<'a>,
+    batch: &InlineBatch<'a>,
     now_ms: ElapsedMs,
     reads: &mut Vec<Read<'a>>,
 ) {
-    let mut frames = run.frames;
+    let mut frames = batch.frames;
     let mut is_accepted = false;
-    while let Some((packet, behind)) = split_frame(frames) {
+    while let Some((packet, tail)) = split_frame(frames) {
         let mut input = Input::new(packet, server.limits());
         let (Ok(xid), Ok(op)) = (input.read_i32(), input.read_i32()) else { return };
         if !OpCode::from_i32(op).is_some_and(is_quick_read) {
             return;
         }
         if !is_accepted {
-            let session = accept_client(server, run.cnxn, now_ms);
+            let session = accept_client(server, batch.cnxn, now_ms);
             if !session.is_some_and(|session| session.in_flight() == 0 && !session.has_moved()) {
                 return;
             }
             is_accepted = true;
         }
-        reads.push(Read { run: number, xid, body: RequestBody::decode(op, &mut input), behind });
-        frames = behind;
+        reads.push(Read { batch: number, xid, body: RequestBody::decode(op, &mut input), tail });
+        frames = tail;
     }
 }
 
@@ -196,40 +196,40 @@ pub fn passes_writes_on(server: &ZooKeeperServer) -> bool {
         && server.live_settings().admission.max_requests.get() <= 0
 }
 
-/// Puts the writes at the beginning of each run into the chain, and the reads that have to wait for
-/// them.
-fn pass_on(server: &ZooKeeperServer, runs: &mut [ShortRun<'_>], now_ns: i64) {
+/// Puts the writes at the beginning of each batch into the chain, and the reads that have to wait
+/// for them.
+fn pass_on(server: &ZooKeeperServer, batches: &mut [InlineBatch<'_>], now_ns: i64) {
     if !passes_writes_on(server) {
         return;
     }
     // First all that could fail: an admitted request has to get into the chain.
-    let mut ordered: Vec<Ordered<'_>> = Vec::with_capacity(runs.len() * PACKETS_TOGETHER_MAX);
-    for (number, run) in runs.iter_mut().enumerate() {
-        run.waits_for_room = false;
-        if run.cnxn.outbox().is_full() {
+    let mut ordered: Vec<Ordered<'_>> = Vec::with_capacity(batches.len() * PACKETS_TOGETHER_MAX);
+    for (number, batch) in batches.iter_mut().enumerate() {
+        batch.waits_for_capacity = false;
+        if batch.cnxn.outbox().is_full() {
             continue; // Its client has to read first.
         }
-        let mut frames = run.frames;
-        let mut is_in_flight = run.cnxn.is_in_flight();
+        let mut frames = batch.frames;
+        let mut is_in_flight = batch.cnxn.is_in_flight();
         let mut is_accepted = false;
-        while let Some((packet, behind)) = split_frame(frames)
+        while let Some((packet, tail)) = split_frame(frames)
             && let Some((xid, body, bytes)) = read_ordered(server, packet, is_in_flight)
         {
             if !is_accepted {
-                if accept_client(server, run.cnxn, ElapsedMs::from_ns(now_ns)).is_none() {
+                if accept_client(server, batch.cnxn, ElapsedMs::from_ns(now_ns)).is_none() {
                     break;
                 }
                 is_accepted = true;
             }
-            (frames, is_in_flight) = (behind, true);
-            let last = ordered.last_mut().filter(|last| last.run == number && last.has_room());
+            (frames, is_in_flight) = (tail, true);
+            let last = ordered.last_mut().filter(|last| last.batch == number && last.has_capacity());
             if let Some(last) = last.filter(|_| !body.is_write()) {
-                last.add_read(ReadBehind { cxid: xid, body }, bytes.len(), behind);
+                last.add_read(PipelinedRead { cxid: xid, body }, bytes.len(), tail);
                 continue;
             }
-            let (cnxn, session) = (run.cnxn, run.cnxn.session_id());
+            let (cnxn, session) = (batch.cnxn, batch.cnxn.session_id());
             let request = chain_request(server, cnxn, session, xid, body, (bytes, 0), now_ns);
-            ordered.push(Ordered { run: number, request, packets: 1, behind });
+            ordered.push(Ordered { batch: number, request, packets: 1, tail });
         }
     }
     if ordered.is_empty() {
@@ -237,22 +237,22 @@ fn pass_on(server: &ZooKeeperServer, runs: &mut [ShortRun<'_>], now_ns: i64) {
     }
     let mut requests = Vec::with_capacity(ordered.len());
     let (mut packets_received, mut frame_bytes) = (0, 0);
-    // The run whose next request has to wait.
+    // The batch whose next request has to wait.
     let mut waiting = None;
-    for Ordered { run: number, request, packets, behind } in ordered {
-        let Some(run) = runs.get_mut(number).filter(|_| waiting != Some(number)) else { continue };
-        let cnxn = run.cnxn;
+    for Ordered { batch: number, request, packets, tail } in ordered {
+        let Some(batch) = batches.get_mut(number).filter(|_| waiting != Some(number)) else { continue };
+        let cnxn = batch.cnxn;
         let admit = |session| server.intake().admit_at_once(cnxn, session, request);
         let Some(request) = cnxn.session().and_then(admit) else {
             waiting = Some(number);
-            run.waits_for_room = server.intake().admission().is_full();
+            batch.waits_for_capacity = server.intake().admission().is_full();
             continue;
         };
         cnxn.packets_received_add(packets);
         packets_received += packets;
-        frame_bytes += run.frames.len() - behind.len();
+        frame_bytes += batch.frames.len() - tail.len();
         requests.push(request);
-        run.frames = behind;
+        batch.frames = tail;
     }
     if !requests.is_empty() {
         count_received(server, packets_received, frame_bytes);
@@ -262,31 +262,31 @@ fn pass_on(server: &ZooKeeperServer, runs: &mut [ShortRun<'_>], now_ns: i64) {
 
 /// A request for the chain.
 struct Ordered<'a> {
-    /// The number of its run.
-    run: usize,
+    /// The number of its batch.
+    batch: usize,
     request: Box<Request>,
     /// The number of packets that it consists of.
     packets: u64,
-    /// The frames behind it.
-    behind: &'a [u8],
+    /// The frames after it.
+    tail: &'a [u8],
 }
 
 impl<'a> Ordered<'a> {
-    fn has_room(&self) -> bool {
+    fn has_capacity(&self) -> bool {
         self.packets < PACKETS_TOGETHER_MAX as u64
     }
 
-    /// Adds a read that has come right behind it. So the chain has fewer requests to pass from thread to
-    /// thread.
-    fn add_read(&mut self, read: ReadBehind, bytes: usize, behind: &'a [u8]) {
+    /// Adds a read that has come right after it. So the chain has fewer requests to pass from
+    /// thread to thread.
+    fn add_read(&mut self, read: PipelinedRead, bytes: usize, tail: &'a [u8]) {
         self.request.chain_bytes += bytes as i64;
-        self.request.reads_behind.push(read);
+        self.request.pipelined_reads.push(read);
         self.packets += 1;
-        self.behind = behind;
+        self.tail = tail;
     }
 }
 
-/// Decodes a packet for the chain, if it is a write that needs nothing but its turn, or a short read
+/// Decodes a packet for the chain, if it is a write that only has to be queued, or a short read
 /// while another request of the client `is_in_flight`. Returns its body with its bytes.
 fn read_ordered<'a>(
     server: &ZooKeeperServer,
