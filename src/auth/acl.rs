@@ -108,11 +108,11 @@ fn fixup_acl(providers: &ProviderRegistry, ids: &[Id], acls: &[Acl]) -> Result<V
         if is_world_anyone(&entry.id) {
             fixed.push(entry.clone());
         } else if &*entry.id.scheme == "auth" {
-            let mut standing = ids.iter().filter(|id| stands_for_client(providers, id)).peekable();
-            if standing.peek().is_none() {
+            let mut client_ids = ids.iter().filter(|id| stands_for_client(providers, id)).peekable();
+            if client_ids.peek().is_none() {
                 return Err(Code::InvalidAcl);
             }
-            for id in standing {
+            for id in client_ids {
                 if fixed.len() >= ACL_ENTRIES_MAX || id.id.len() > ID_BYTES_MAX {
                     return Err(Code::InvalidAcl);
                 }
@@ -343,8 +343,8 @@ mod tests {
                 (3, "sasl", "bob"),
             ]),
         );
-        let nobody = policy().fixup_acl(&ids(&[("ip", "10.1.1.1")]), &acls(&[(31, "auth", "")]));
-        assert_eq!(nobody, Err(Code::InvalidAcl));
+        let without_user = policy().fixup_acl(&ids(&[("ip", "10.1.1.1")]), &acls(&[(31, "auth", "")]));
+        assert_eq!(without_user, Err(Code::InvalidAcl));
     }
 
     #[test]

@@ -99,13 +99,13 @@ fn java_bin(id: &Id, bins: u32) -> u32 {
     (hash ^ (hash >> 16)) & (bins - 1)
 }
 
-/// The questions that providers may ask the server.
+/// The queries that providers may make to the server.
 pub trait AuthServer {
     /// The data of a node, whatever its ACL; `None` if there is no node or its data is null.
     fn node_data(&self, path: &str) -> Buffer;
 }
 
-/// The question whether an id matches (`ServerAuthenticationProvider.MatchValues`). Java also tells
+/// A query whether an id matches (`ServerAuthenticationProvider.MatchValues`). Java also tells
 /// its providers the node and the request, because some may not be its own.
 #[derive(Debug, Clone, Copy)]
 pub struct MatchValues<'a> {

@@ -45,7 +45,7 @@ pub struct SaslOptions {
     pub service: String,
     /// The whole Kerberos name of every server (`zookeeper.server.principal`).
     pub principal: Option<String>,
-    /// Whether the name service is asked for the host in Kerberos names
+    /// Whether DNS is queried for the host in Kerberos names
     /// (`zookeeper.sasl.client.canonicalize.hostname`).
     pub canonicalizes_host: bool,
 }
@@ -122,7 +122,7 @@ impl Endpoint {
         Ok(Endpoint { addresses, host: host.to_owned(), security: Security::default() })
     }
 
-    /// The same server, spoken to with `security`.
+    /// The same server, reached with `security`.
     #[must_use]
     pub fn with(self, security: &Security) -> Endpoint {
         Endpoint { security: security.clone(), ..self }
@@ -162,7 +162,7 @@ impl Endpoint {
         tls.client_session(self.address()?.ip(), &self.host).map(Some)
     }
 
-    /// The credentials for SASL, and the Kerberos name of the service. May ask the name service.
+    /// The credentials for SASL, and the Kerberos name of the service. May query DNS.
     pub(super) fn login(&self) -> Option<(Arc<dyn ClientLogin>, String)> {
         let sasl = self.security.sasl.as_ref()?;
         let options = &sasl.options;
@@ -177,7 +177,7 @@ impl Endpoint {
 }
 
 impl Security {
-    /// Speaks TLS with these options. A key store is needed only for servers that ask for a
+    /// Uses TLS with these options. A key store is needed only for servers that ask for a
     /// certificate. Reads the files.
     pub fn tls(settings: &TlsSettings) -> Result<Security, TlsError> {
         let context = TlsContext::load_for_client(settings)?;

@@ -34,12 +34,12 @@ pub struct RawConnection {
     login: Option<(Arc<dyn ClientLogin>, String)>,
 }
 
-/// A reply, or a watch event: a header and the bytes behind it.
+/// A reply, or a watch event: a header and the bytes after it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reply {
     /// Xid, zxid and error code.
     pub header: ReplyHeader,
-    /// The bytes behind the header, unchanged.
+    /// The bytes after the header, unchanged.
     pub body: Vec<u8>,
 }
 
@@ -116,7 +116,7 @@ impl RawConnection {
         self.send_bytes(&request_frame(xid, op, &record.to_bytes()))
     }
 
-    /// Sends a request header with any xid and operation, and any bytes behind it.
+    /// Sends a request header with any xid and operation, and any bytes after it.
     pub fn send_request_bytes(
         &mut self,
         xid: i32,

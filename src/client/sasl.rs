@@ -16,8 +16,8 @@ pub(super) fn exchange(
     Ok(())
 }
 
-/// The request behind the server's `challenge`, which is empty at the start. `None`: the exchange has
-/// succeeded.
+/// The request that answers the server's `challenge`, which is empty at the start. `None`: the
+/// exchange has succeeded.
 pub(super) fn next_request(
     client: &mut dyn SaslClient,
     challenge: Option<&[u8]>,

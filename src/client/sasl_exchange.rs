@@ -18,7 +18,7 @@ impl SaslExchange {
         Ok(Some(SaslExchange(login.client(&service)?)))
     }
 
-    /// The first frame to send, behind the answer to the connect request. May ask the KDC.
+    /// The first frame to send, after the answer to the connect request. May ask the KDC.
     pub fn begin(&mut self) -> Result<Option<Vec<u8>>, ClientError> {
         Ok(next_request(&mut *self.0, Some(b""))?.map(|request| framed(&request)))
     }

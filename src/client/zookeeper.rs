@@ -378,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reply_out_of_turn_is_an_error() {
+    fn a_reply_out_of_order_is_an_error() {
         let mut zk = session(reply(2, 1, 0, None));
         assert!(matches!(zk.delete("/a", -1), Err(ClientError::BadReply(_))));
     }

@@ -5,7 +5,7 @@
 
 use crate::common::log::client_lines::Shown;
 
-/// The reason why a path is refused, in Java's words.
+/// The reason why a path is refused, with Java's message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PathError {
     /// The path is empty.

@@ -5,14 +5,14 @@ use std::time::{Duration, Instant};
 
 /// The time between two updates of the progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
-/// The number of bytes to read between two looks at the clock.
+/// The number of bytes to read between two checks of the clock.
 const PROGRESS_BYTES: u64 = 4 << 20;
 
 /// A line on the terminal that shows how much of a file was read. It vanishes at the end.
 pub struct Progress {
     out: Option<Box<dyn Write + Send>>,
     total: u64,
-    /// The next offset at which to look at the clock.
+    /// The next offset at which to check the clock.
     next: u64,
     shown: Option<Instant>,
 }
@@ -49,7 +49,7 @@ impl Progress {
         }
     }
 
-    /// Removes the line, to make room for a message.
+    /// Removes the line, to make space for a message.
     pub fn clear(&mut self) {
         if self.shown.take().is_some()
             && let Some(out) = &mut self.out

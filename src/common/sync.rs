@@ -57,9 +57,9 @@ mod order {
 
     /// An entry in this thread's list of held ranks. Guards of `parking_lot` are not `Send`, so the
     /// thread that made it also drops it.
-    pub(super) struct Held(Rank);
+    pub(super) struct HeldRank(Rank);
 
-    impl Held {
+    impl HeldRank {
         pub(super) fn new(rank: Rank) -> Self {
             HELD.with_borrow_mut(|held| {
                 let highest = held.iter().max().copied();
@@ -73,7 +73,7 @@ mod order {
         }
     }
 
-    impl Drop for Held {
+    impl Drop for HeldRank {
         fn drop(&mut self) {
             // Guards may be dropped in any order. `try_with`, because a guard may outlive the
             // thread locals.
@@ -91,9 +91,9 @@ mod order {
 mod order {
     use super::Rank;
 
-    pub(super) struct Held;
+    pub(super) struct HeldRank;
 
-    impl Held {
+    impl HeldRank {
         #[inline(always)]
         pub(super) fn new(_: Rank) -> Self {
             Self
@@ -101,7 +101,7 @@ mod order {
     }
 }
 
-use order::Held;
+use order::HeldRank;
 
 /// The rank as a lock stores it: nothing in release builds.
 #[derive(Clone, Copy)]
@@ -120,11 +120,11 @@ impl StoredRank {
     }
 
     #[inline(always)]
-    fn hold(self) -> Held {
+    fn hold(self) -> HeldRank {
         #[cfg(debug_assertions)]
-        return Held::new(self.rank);
+        return HeldRank::new(self.rank);
         #[cfg(not(debug_assertions))]
-        Held::new(Rank::Leaf)
+        HeldRank::new(Rank::Leaf)
     }
 }
 
@@ -137,7 +137,7 @@ pub struct Mutex<T: ?Sized> {
 /// Access to the data of a [`Mutex`].
 pub struct MutexGuard<'a, T: ?Sized> {
     // Declared first, so dropped first: the rank is given back a moment too early, never too late.
-    _held: Held,
+    _held: HeldRank,
     inner: parking_lot::MutexGuard<'a, T>,
 }
 
@@ -161,8 +161,8 @@ impl<T: ?Sized> Mutex<T> {
         MutexGuard { _held: held, inner: self.inner.lock() }
     }
 
-    /// Takes the lock if it is free. Checks the order as well, so that a wrong order cannot hide
-    /// behind luck.
+    /// Takes the lock if it is free. Checks the order as well, so that a wrong order is found
+    /// even when the lock happens to be free.
     #[inline]
     pub fn try_lock(&self) -> Option<MutexGuard<'_, T>> {
         let held = self.rank.hold();
@@ -252,13 +252,13 @@ pub struct RwLock<T: ?Sized> {
 
 /// Shared access to the data of a [`RwLock`].
 pub struct RwLockReadGuard<'a, T: ?Sized> {
-    _held: Held,
+    _held: HeldRank,
     inner: parking_lot::RwLockReadGuard<'a, T>,
 }
 
 /// Exclusive access to the data of a [`RwLock`].
 pub struct RwLockWriteGuard<'a, T: ?Sized> {
-    _held: Held,
+    _held: HeldRank,
     inner: parking_lot::RwLockWriteGuard<'a, T>,
 }
 
@@ -346,14 +346,14 @@ mod tests {
 
     #[test]
     fn a_fair_unlock_lets_those_in_who_wait() {
-        let (tree, turns) = (RwLock::new(Rank::Tree, 0), Mutex::new(Rank::Outbox, 0));
+        let (tree, outbox) = (RwLock::new(Rank::Tree, 0), Mutex::new(Rank::Outbox, 0));
         let is_waiting = std::sync::Barrier::new(2);
         std::thread::scope(|scope| {
-            let (mut written, mut locked) = (tree.write(), turns.lock());
+            let (mut written, mut locked) = (tree.write(), outbox.lock());
             scope.spawn(|| {
                 is_waiting.wait();
                 let seen = *tree.read();
-                *turns.lock() = seen;
+                *outbox.lock() = seen;
             });
             is_waiting.wait();
             // This thread takes the locks again at once, and the other one must still get them.
@@ -362,7 +362,7 @@ mod tests {
                 RwLockWriteGuard::unlock_fair(written);
                 MutexGuard::unlock_fair(locked);
                 written = tree.write();
-                locked = turns.lock();
+                locked = outbox.lock();
             }
         });
     }

@@ -99,7 +99,7 @@ impl Drop for OwnedThread {
     }
 }
 
-/// Starts a thread whose failure does not stop the server: a panic is logged, with Java's words.
+/// Starts a thread whose failure does not stop the server: a panic is logged, with Java's message.
 ///
 /// Errors: the kernel refused the thread (limits of processes, memory or mappings).
 pub fn spawn(

@@ -5,18 +5,18 @@ use std::io::{self, ErrorKind, Read};
 use super::client_socket::{ClientSocket, TimeBudget};
 use super::head::Framing;
 
-/// The longest line before a chunk, and the longest lines behind the last one.
+/// The longest line before a chunk, and the longest lines after the last one.
 const LINE_BYTES_MAX: usize = 1024;
 const CONTINUE: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
 
 /// Bytes that have come and were not used yet.
 #[derive(Default)]
-pub(super) struct Unread(pub(super) Vec<u8>);
+pub(super) struct BufferedInput(pub(super) Vec<u8>);
 
 /// A body. Its end is the end of reading.
 pub(super) struct Body<'a> {
     socket: &'a ClientSocket,
-    unread: &'a mut Unread,
+    unread: &'a mut BufferedInput,
     budget: TimeBudget,
     state: State,
     /// The client waits for an interim answer.
@@ -29,7 +29,7 @@ enum State {
     Length(u64),
     /// A line with the length of a chunk comes next.
     ChunkLength,
-    /// So many bytes of the chunk are left, and behind them a line end.
+    /// So many bytes of the chunk are left, and after them a line end.
     Chunk(u64),
     Ended,
 }
@@ -37,7 +37,7 @@ enum State {
 impl<'a> Body<'a> {
     pub(super) fn new(
         socket: &'a ClientSocket,
-        unread: &'a mut Unread,
+        unread: &'a mut BufferedInput,
         framing: Framing,
         is_expected: bool,
     ) -> Body<'a> {
@@ -94,7 +94,7 @@ impl<'a> Body<'a> {
         }
     }
 
-    /// Reads the length of the next chunk; behind the last one, the trailer.
+    /// Reads the length of the next chunk; after the last one, the trailer.
     fn next_chunk(&mut self) -> io::Result<State> {
         let line = self.line()?;
         let digits = line.split(|byte| *byte == b';').next().unwrap_or_default();

@@ -175,7 +175,7 @@ impl ClientSocket {
         })
     }
 
-    /// Ends the connection behind an answer. Ignores what the client is still sending: if the server
+    /// Ends the connection after an answer. Ignores what the client is still sending: if the server
     /// closed at once, the client would get a reset, which removes an unread answer.
     pub(super) fn finish(&self) {
         let _ = self.wire.shutdown(Shutdown::Write); // It may be closed already.

@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Instant;
 
-use super::body::{Body, Unread};
+use super::body::{Body, BufferedInput};
 use super::client_socket::ClientSocket;
 use super::head::{BadRequest, Head};
 use super::open_sockets::OpenSockets;
@@ -19,7 +19,7 @@ pub(super) fn serve(
 ) -> io::Result<()> {
     let deadline = Instant::now() + socket.timeout();
     socket.waiting(|| service.secure(socket.wire(), deadline))?;
-    let mut unread = Unread::default();
+    let mut unread = BufferedInput::default();
     loop {
         let head = match read_head(socket, &mut unread)? {
             Ok(Some(head)) => head,
@@ -40,7 +40,7 @@ pub(super) fn serve(
             (false, true) => Persistence::Implied,
             (false, false) => Persistence::KeepAlive,
         };
-        sockets.make_room(socket, response.memory_bytes());
+        sockets.make_space(socket, response.memory_bytes());
         response.send(socket, head.method == "HEAD", persistence)?;
         socket.set_unsent_bytes(0);
         socket.set_answered(true);
@@ -63,7 +63,7 @@ pub fn serve_one(wire: crate::common::net::wire::Wire, service: &dyn Service) ->
 /// Reads the next head. `None`: the client has closed the connection instead.
 fn read_head(
     socket: &ClientSocket,
-    unread: &mut Unread,
+    unread: &mut BufferedInput,
 ) -> io::Result<Result<Option<Head>, BadRequest>> {
     let mut budget = socket.time_budget();
     let mut buffer = [0; 4096];

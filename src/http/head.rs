@@ -2,7 +2,7 @@
 
 use super::target::{Target, text_of};
 
-/// The longest first line, and the longest headers behind it, in bytes. Both are Jetty's.
+/// The longest first line, and the longest headers after it, in bytes. Both are Jetty's.
 const PART_BYTES_MAX: usize = 8 << 10;
 /// Headers of ordinary length reach the limit in bytes first.
 const HEADERS_MAX: usize = 128;

@@ -23,7 +23,7 @@ impl OpenSockets {
 
     /// Called before `own` sends an answer of `bytes`. If there are too many, ends the connections whose
     /// clients take theirs most slowly.
-    pub(super) fn make_room(&self, own: &ClientSocket, bytes: u64) {
+    pub(super) fn make_space(&self, own: &ClientSocket, bytes: u64) {
         own.set_unsent_bytes(bytes);
         let sockets: Vec<Arc<ClientSocket>> = {
             let sockets = self.0.lock();

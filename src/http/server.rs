@@ -15,7 +15,7 @@ use super::service::Service;
 use crate::common::net::wire::Wire;
 use crate::common::thread::{self, OwnedThread};
 
-/// The stack size of a connection's thread. It has room for a TLS handshake.
+/// The stack size of a connection's thread. It is enough for a TLS handshake.
 const STACK_BYTES: usize = 512 << 10;
 /// The pause after the process has run out of file descriptors.
 const PAUSE_ACCEPT: Timespec = Timespec { tv_sec: 0, tv_nsec: 10_000_000 };
@@ -125,7 +125,7 @@ struct Connections {
 impl Connections {
     /// Gives the connection a thread.
     fn serve(&mut self, wire: Wire, remote: SocketAddr) -> io::Result<()> {
-        if !self.make_room() {
+        if !self.make_space() {
             log::debug!("{} refuses a connection: all others are busy", self.name);
             return wire.reset();
         }
@@ -149,14 +149,14 @@ impl Connections {
     }
 
     /// Makes sure that one more connection may be open. False if all others are busy for a second.
-    fn make_room(&mut self) -> bool {
+    fn make_space(&mut self) -> bool {
         let deadline = Instant::now() + BUSY_MAX;
         loop {
             self.open.retain(|(_, thread)| !thread.is_finished());
             self.ending.retain(|thread| !thread.is_finished());
             let connections_max = self.settings.connections_max;
-            let has_room = self.open.len() < connections_max;
-            if has_room || (self.ending.len() < connections_max && self.end_slowest()) {
+            let has_space = self.open.len() < connections_max;
+            if has_space || (self.ending.len() < connections_max && self.end_slowest()) {
                 return true;
             }
             if Instant::now() > deadline {

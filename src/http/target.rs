@@ -10,8 +10,8 @@ pub(super) struct Target {
 }
 
 impl Target {
-    /// Parses `/path;parameter?name=value`, also behind `http://host`. `None` if it is no path, leads out of
-    /// the root, is ambiguous, or has a NUL or a wrong escape.
+    /// Parses `/path;parameter?name=value`, also after `http://host`. `None` if it is no path,
+    /// leads out of the root, is ambiguous, or has a NUL or a wrong escape.
     pub(super) fn parse(target: &str) -> Option<Target> {
         let target = match target.split_once("://") {
             Some(("http" | "https", rest)) => rest.find('/').map_or("/", |at| rest.split_at(at).1),
@@ -42,7 +42,7 @@ fn normalize(path: &str) -> Option<String> {
     let has_wrong_escape = encoded
         .split('%')
         .skip(1)
-        .any(|behind| behind.as_bytes().get(..2).and_then(hexadecimal).is_none());
+        .any(|tail| tail.as_bytes().get(..2).and_then(hexadecimal).is_none());
     let path = decode(&encoded, false);
     if has_wrong_escape || path.contains('\0') {
         return None;
@@ -81,14 +81,14 @@ fn parameters(query: &str) -> Vec<(String, String)> {
 fn decode(text: &str, is_query: bool) -> String {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
-    while let Some((&first, behind)) = rest.split_first() {
-        rest = behind;
-        let escaped = (first == b'%').then(|| behind.split_at_checked(2)).flatten();
-        let escaped = escaped.and_then(|(digits, behind)| Some((hexadecimal(digits)?, behind)));
+    while let Some((&first, tail)) = rest.split_first() {
+        rest = tail;
+        let escaped = (first == b'%').then(|| tail.split_at_checked(2)).flatten();
+        let escaped = escaped.and_then(|(digits, tail)| Some((hexadecimal(digits)?, tail)));
         match escaped {
-            Some((byte, behind)) => {
+            Some((byte, tail)) => {
                 bytes.push(byte);
-                rest = behind;
+                rest = tail;
             }
             None if first == b'+' && is_query => bytes.push(b' '),
             None => bytes.push(first),

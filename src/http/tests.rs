@@ -75,7 +75,7 @@ fn status(answer: &str) -> &str {
 }
 
 #[test]
-fn requests_of_one_connection_are_answered_in_turn() {
+fn requests_of_one_connection_are_answered_in_order() {
     let server = start(10_000, 4);
     let requests = b"GET /a HTTP/1.1\r\nHost:\r\n\r\n\
         POST /echo HTTP/1.1\r\nHost:\r\nContent-Length: 4\r\n\r\nbody\
@@ -145,7 +145,7 @@ fn a_client_reads_the_answer_to_a_body_that_nobody_wants() {
 }
 
 #[test]
-fn silent_clients_make_room_for_others() {
+fn silent_clients_make_space_for_others() {
     let server = start(600_000, 4);
     let mut silent: Vec<TcpStream> = (0..20).map(|_| connect(&server)).collect();
     assert_eq!(status(&talk(&server, b"GET / HTTP/1.0\r\n\r\n")), "200");
@@ -154,7 +154,7 @@ fn silent_clients_make_room_for_others() {
 }
 
 #[test]
-fn clients_with_an_answer_make_room_before_those_without() {
+fn clients_with_an_answer_make_space_before_those_without() {
     let server = start(600_000, 4);
     let mut early = connect(&server);
     let mut answered: Vec<TcpStream> = (0..3).map(|_| connect(&server)).collect();
@@ -199,7 +199,7 @@ fn sockets_are_closed_before_the_next_client_comes() {
 }
 
 #[test]
-fn answers_that_nobody_takes_make_room_for_others() {
+fn answers_that_nobody_takes_make_space_for_others() {
     let server = start(600_000, 4);
     let mut slow = connect(&server);
     slow.write_all(b"GET /big HTTP/1.0\r\n\r\n").unwrap();

@@ -31,7 +31,7 @@ impl Default for Limits {
     }
 }
 
-/// A cursor over bytes. Copy it, which is cheap, to look ahead.
+/// A cursor over bytes. Copy it, which is cheap, to peek.
 #[derive(Debug, Clone, Copy)]
 pub struct Input<'a> {
     rest: &'a [u8],

@@ -1,9 +1,9 @@
-//! Quantiles since the last look, for charts.
+//! Quantiles since the last read, for charts.
 
 use super::Percentile;
 use super::histogram::quantiles;
 
-/// The counts of a summary at the last look.
+/// The counts of a summary at the last read.
 #[derive(Debug, Default)]
 pub struct RecentQuantiles {
     earlier: Vec<u64>,

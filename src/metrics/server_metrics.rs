@@ -77,8 +77,8 @@ impl ServerMetrics {
         provider.map(|one| one.families(&self.gauges, &self.metrics())).unwrap_or_default()
     }
 
-    /// Passes every value to `sink`, under the key that the word `mntr` (without `zk_`) and the
-    /// admin command `monitor` use: first the gauges, then kind by kind, as Java does.
+    /// Passes every value to `sink`, under the key that the four letter word `mntr` (without `zk_`)
+    /// and the admin command `monitor` use: first the gauges, then kind by kind, as Java does.
     pub fn dump(&self, sink: &mut dyn FnMut(&str, MetricValue)) {
         if self.prometheus.get().is_some() {
             for family in self.javas_families() {
@@ -102,7 +102,8 @@ impl ServerMetrics {
         }
     }
 
-    /// Removes all values except the gauges', for the word `srst`. Not those for Prometheus.
+    /// Removes all values except the gauges', for the four letter word `srst`. Not those for
+    /// Prometheus.
     pub fn reset(&self) {
         if self.prometheus.get().is_some() {
             return;
@@ -256,7 +257,7 @@ server_metrics! {
     requests_in_session_queue: AvgMinMax,
     /// Number of sessions with queues.
     pending_session_queue_size: AvgMinMax,
-    /// Reads released behind a write.
+    /// Reads released after a write.
     reads_after_write_in_session_queue: AvgMinMax,
     /// Reads released per loop from session queues.
     reads_issued_from_session_queue: AvgMinMax,
@@ -416,7 +417,7 @@ mod tests {
         ("last_client_response_size", "Bytes, -1 before the first"),
         ("max_client_response_size", "Bytes"),
         ("min_client_response_size", "Bytes"),
-        ("outstanding_tls_handshake", "TLS handshakes under way (Netty)"),
+        ("outstanding_tls_handshake", "TLS handshakes in progress (Netty)"),
         ("auth_failed_count", "Failed TLS client auth"),
         ("non_mtls_remote_conn_count", "Non-TLS connections from other hosts (Netty)"),
         ("non_mtls_local_conn_count", "Non-TLS connections from loopback (Netty)"),

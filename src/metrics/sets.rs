@@ -195,7 +195,7 @@ mod tests {
         let set = CounterSet::default();
         let long = "é".repeat(CounterSet::KEY_BYTES_MAX);
         set.add(&format!("0{long}"), 1);
-        set.add(&format!("0{long}behind"), 1);
+        set.add(&format!("0{long}suffix"), 1);
         let cut = "é".repeat(CounterSet::KEY_BYTES_MAX / 2 - 1);
         assert!(set.table.load().keys().map(AsRef::as_ref).eq([format!("0{cut}").as_str()]));
         let set = CounterSet::default();

@@ -26,7 +26,7 @@ macro_rules! codes {
 codes! {
     /// Success. A failed multi has it in its header too, and the errors in its results.
     Ok = 0, "OK";
-    /// For the parts of a multi behind the one that failed.
+    /// For the parts of a multi after the one that failed.
     RuntimeInconsistency = -2, "RUNTIMEINCONSISTENCY";
     /// Data inconsistency; never sent.
     DataInconsistency = -3, "DATAINCONSISTENCY";
@@ -44,7 +44,7 @@ codes! {
     UnknownSession = -12, "UNKNOWNSESSION";
     /// Reconfiguration without a synced quorum of the new configuration.
     NewConfigNoQuorum = -13, "NEWCONFIGNOQUORUM";
-    /// Another reconfiguration is under way.
+    /// Another reconfiguration is in progress.
     ReconfigInProgress = -14, "RECONFIGINPROGRESS";
     /// The node, or on create its parent, does not exist.
     NoNode = -101, "NONODE";

@@ -43,7 +43,7 @@ macro_rules! multi_ops {
                 match self { $(MultiOp::$name(request) => request.encode(out),)* }
             }
 
-            /// Reads the record behind a header of type `op`.
+            /// Reads the record after a header of type `op`.
             pub fn decode(op: i32, input: &mut Input<'_>) -> Result<MultiOp, JuteError> {
                 match OpCode::from_i32(op) {
                     $(Some(OpCode::$name) => Ok(MultiOp::$name(Jute::decode(input)?)),)*
@@ -86,7 +86,7 @@ impl MultiOp {
     }
 }
 
-/// Whether the list behind the path and data of a create is null. (An empty list is refused with
+/// Whether the list after the path and data of a create is null. (An empty list is refused with
 /// its own code, and does not prevent the decoding of other operations.)
 fn has_null_acl(mut create: Input<'_>) -> Result<bool, JuteError> {
     create.read_bytes()?;

@@ -299,7 +299,7 @@ impl TxnLogEntry {
         TxnLogEntry { header, txn, digest, bytes: Some(bytes) }
     }
 
-    /// Reads an entry from the payload of a log record or proposal. Ignores bytes behind the
+    /// Reads an entry from the payload of a log record or proposal. Ignores bytes after the
     /// digest, as Java does.
     pub fn decode(bytes: &[u8]) -> Result<TxnLogEntry, JuteError> {
         TxnLogEntry::decode_shared(bytes.into())

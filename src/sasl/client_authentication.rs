@@ -26,7 +26,7 @@ impl ClientAuthentication {
     /// Logs in. `None` if there is no login configuration, or no section for clients in it: then
     /// there is no SASL, as in Java.
     ///
-    /// Errors: the server must not start. A file, a module, a key table or a rule is wrong.
+    /// Errors: the server must not start. A file, a module, a keytab or a rule is wrong.
     pub fn load(
         settings: &SaslSettings,
         properties: &SystemProperties,

@@ -1,5 +1,5 @@
-//! DIGEST-MD5 as the JDK speaks it (`DigestMD5Server`, `DigestMD5Client`), without the layers that
-//! encrypt (RFC 2831).
+//! DIGEST-MD5 as the JDK implements it (`DigestMD5Server`, `DigestMD5Client`), without the layers
+//! that encrypt (RFC 2831).
 //!
 //! ```text
 //! connecting                                accepting
@@ -442,7 +442,7 @@ impl<'a> Cursor<'a> {
         self.take_until(|byte| !is_blank(byte));
     }
 
-    /// The value behind `=`, with the separator that ends it. `None` if there is none, or its quotes
+    /// The value after `=`, with the separator that ends it. `None` if there is none, or its quotes
     /// are wrong.
     fn value(&mut self) -> Option<Vec<u8>> {
         self.skip_blanks();
@@ -575,8 +575,8 @@ mod tests {
             ("q\"uo\\te", "", false),
         ] {
             let mut server = server();
-            let (name, word) = (user.to_owned(), Password::new(password));
-            let mut client = DigestMd5Client::new(name, word, CLIENT_DOMAIN.uri, "c".to_owned());
+            let (name, secret) = (user.to_owned(), Password::new(password));
+            let mut client = DigestMd5Client::new(name, secret, CLIENT_DOMAIN.uri, "c".to_owned());
             let first = client.evaluate(b"").unwrap().unwrap();
             let challenge = server.evaluate(&first).unwrap().reply.unwrap();
             let response = client.evaluate(&challenge).unwrap().unwrap();
@@ -595,8 +595,8 @@ mod tests {
 
     #[test]
     fn a_server_must_know_the_password_as_well() {
-        let word = Password::new("secret");
-        let mut client = DigestMd5Client::new("bob".to_owned(), word, "a/b", "c".to_owned());
+        let secret = Password::new("secret");
+        let mut client = DigestMd5Client::new("bob".to_owned(), secret, "a/b", "c".to_owned());
         client.evaluate(b"").unwrap();
         client.evaluate(b"realm=\"r\",nonce=\"n\",algorithm=md5-sess").unwrap();
         assert!(client.evaluate(&[b"rspauth=".as_slice(), &[b'0'; 32]].concat()).is_err());

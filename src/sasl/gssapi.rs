@@ -3,14 +3,14 @@
 //!
 //! The system's MIT library does the cryptography. Its settings are those of `krb5.conf`.
 //!
-//! - The accepting side needs only its key table, and reads it for each connection. Java's also
+//! - The accepting side needs only its keytab, and reads it for each connection. Java's also
 //!   gets a ticket for itself when it starts, and so needs the KDC then.
-//! - The connecting side gets its tickets when it connects. The library renews them from the key
-//!   table when half of their time is over.
+//! - The connecting side gets its tickets when it connects. The library renews them from the keytab
+//!   when half of their time is over.
 
 mod client;
 mod exchange;
-mod kdc_questions;
+mod kdc_requests;
 mod library;
 mod options;
 mod server;
@@ -23,16 +23,16 @@ use self::server::Keys;
 use super::jaas::LoginModule;
 use super::{ClientLogin, SaslError, ServerLogin};
 
-/// The login of an accepting side: its principal (`service/host@REALM`) and its key table.
+/// The login of an accepting side: its principal (`service/host@REALM`) and its keytab.
 ///
-/// Errors: the library is missing, or the key table has no key of the principal.
+/// Errors: the library is missing, or the keytab has no key of the principal.
 pub fn server_login(module: &LoginModule) -> Result<Arc<dyn ServerLogin>, SaslError> {
     Ok(Arc::new(Keys::new(module)?))
 }
 
-/// The login of a connecting side, with a key table or a ticket cache.
+/// The login of a connecting side, with a keytab or a ticket cache.
 ///
-/// Errors: the library is missing, or the key table has no key of the principal. Does not ask the
+/// Errors: the library is missing, or the keytab has no key of the principal. Does not ask the
 /// KDC yet.
 pub fn client_login(module: &LoginModule) -> Result<Arc<dyn ClientLogin>, SaslError> {
     Ok(Arc::new(Tickets::new(module)?))

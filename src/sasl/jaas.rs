@@ -114,7 +114,7 @@ impl LoginModule {
 
 /// A piece of the file.
 enum Token {
-    /// A word, or the inside of quotes.
+    /// An unquoted token, or the inside of quotes.
     Text(String),
     /// Any other character. Java reads numbers as such; a valid file has none.
     Symbol(char),
@@ -127,7 +127,7 @@ enum Token {
 impl fmt::Display for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Token::Text(_) => f.write_str("a word"),
+            Token::Text(_) => f.write_str("a token"),
             Token::Symbol(c @ ('{' | '}' | '=' | ';' | ',')) => write!(f, "'{c}'"),
             Token::Symbol(c) if c.is_ascii_digit() || matches!(c, '.' | '-') => {
                 f.write_str("a number, which needs quotes")
@@ -188,7 +188,7 @@ impl Parser<'_> {
         const ANY_FLAG: &str = "required, requisite, sufficient or optional";
         match self.token() {
             Token::Text(flag) if FLAGS.contains(&flag.to_ascii_lowercase().as_str()) => {}
-            // Any other word may be the rest of a password with a `;` in it.
+            // Any other token may be the rest of a password with a `;` in it.
             Token::Text(flag) if class.ends_with("LoginModule") => {
                 return Err(self.error(format!("expected {ANY_FLAG} after {class}, found {flag}")));
             }
@@ -205,7 +205,7 @@ impl Parser<'_> {
             match self.token() {
                 Token::Symbol(';') => return Ok(LoginModule { class, options }),
                 Token::Text(key) => {
-                    self.expect('=', &format!("the word that follows {last}"))?;
+                    self.expect('=', &format!("the token that follows {last}"))?;
                     let value = self.text(&format!("a value for {key}"))?;
                     last = format!("the value of {key}");
                     let value = expand(&value, self.property).map_err(|why| self.error(why))?;
@@ -227,12 +227,12 @@ impl Parser<'_> {
                 '#' if is_after_blank => return Token::Hash,
                 '/' => self.skip_comment(),
                 '"' => return Token::Text(self.quoted()),
-                c if is_word_start(c) => {
-                    let mut word = String::from(c);
-                    while let Some(c) = self.chars.next_if(|c| is_word(*c)) {
-                        word.push(c);
+                c if is_token_start(c) => {
+                    let mut unquoted = String::from(c);
+                    while let Some(c) = self.chars.next_if(|c| is_token_char(*c)) {
+                        unquoted.push(c);
                     }
-                    return Token::Text(word);
+                    return Token::Text(unquoted);
                 }
                 c => return Token::Symbol(c),
             }
@@ -278,7 +278,7 @@ impl Parser<'_> {
         text
     }
 
-    /// The character behind a backslash: a letter, up to three octal digits, or itself.
+    /// The character after a backslash: a letter, up to three octal digits, or itself.
     fn escaped(&mut self) -> Option<char> {
         let first = self.next()?;
         let Some(digit) = first.to_digit(8) else {
@@ -319,10 +319,10 @@ pub(super) fn expand(
         rest = reference;
         let is_quoted = reference.starts_with("${{");
         let Some(end) = reference.find(if is_quoted { "}}" } else { "}" }) else { break };
-        let (inside, behind) = reference.split_at(end);
+        let (inside, tail) = reference.split_at(end);
         if is_quoted {
             expanded.extend([inside, "}}"]);
-            rest = behind.get(2..).unwrap_or_default();
+            rest = tail.get(2..).unwrap_or_default();
             continue;
         }
         let name = inside.trim_start_matches("${");
@@ -331,7 +331,7 @@ pub(super) fn expand(
         if expanded.len() > VALUE_BYTES_MAX {
             return Err("the value is too long with its system properties");
         }
-        rest = behind.get(1..).unwrap_or_default();
+        rest = tail.get(1..).unwrap_or_default();
     }
     expanded.push_str(rest);
     if expanded.is_empty() {
@@ -342,12 +342,12 @@ pub(super) fn expand(
 }
 
 /// Digits, `.` and `-` begin a number.
-fn is_word_start(c: char) -> bool {
+fn is_token_start(c: char) -> bool {
     c.is_ascii_alphabetic() || matches!(c, '$' | '_' | '*') || c > '\u{a0}'
 }
 
-fn is_word(c: char) -> bool {
-    is_word_start(c) || c.is_ascii_digit() || matches!(c, '.' | '-')
+fn is_token_char(c: char) -> bool {
+    is_token_start(c) || c.is_ascii_digit() || matches!(c, '.' | '-')
 }
 
 #[cfg(test)]
@@ -393,7 +393,7 @@ mod tests {
     }
 
     #[test]
-    fn words_and_quotes_are_cut_as_java_does() {
+    fn tokens_and_quotes_are_split_as_java_does() {
         check("a=b-c.d1*$_ é=ü", &["a=b-c.d1*$_", "é=ü"]);
         check("\"user_al@FOO\" = \"pw\"", &["user_al@FOO=pw"]);
     }
@@ -439,7 +439,7 @@ mod tests {
     fn errors_name_the_line_and_no_part_of_a_value() {
         check_error(
             "S {\n M required a=b c;\n};",
-            "line 2: expected '=' after the word that follows the value of a, found ';'",
+            "line 2: expected '=' after the token that follows the value of a, found ';'",
         );
         check_error(
             "S { M required user_a=12ab; };",
@@ -451,7 +451,7 @@ mod tests {
              quotes",
         );
         let flags = "line 1: expected required, requisite, sufficient or optional";
-        check_error("S { M required a=b;c secret; };", &format!("{flags}, found a word"));
+        check_error("S { M required a=b;c secret; };", &format!("{flags}, found a token"));
         check_error(
             "S { LoginModule requird",
             &format!("{flags} after LoginModule, found requird"),
@@ -471,10 +471,10 @@ mod tests {
         check_error("S { };\r\nS { };", "line 2: the section S is there twice");
         check_error("= {};", "line 1: expected the name of a section, found '='");
         check_error("S /* open", "line 1: expected '{' after S, found the end of the file");
-        check_error("S secret", "line 1: expected '{' after S, found a word");
+        check_error("S secret", "line 1: expected '{' after S, found a token");
         check_error(
             "S { \"\" required; };",
-            "line 1: expected the class of a module or '}', found a word",
+            "line 1: expected the class of a module or '}', found a token",
         );
     }
 }

@@ -13,12 +13,12 @@ pub struct KerberosName<'a> {
     pub service: &'a str,
     /// The part between them.
     pub host: Option<&'a str>,
-    /// The part behind `@`.
+    /// The part after `@`.
     pub realm: Option<&'a str>,
 }
 
 impl<'a> KerberosName<'a> {
-    /// Errors: a name with `@` has more than one of `/` or `@`, or a `/` behind the `@`.
+    /// Errors: a name with `@` has more than one of `/` or `@`, or a `/` after the `@`.
     pub fn parse(name: &'a str) -> Result<KerberosName<'a>, SaslError> {
         let Some((principal, realm)) = name.split_once('@') else {
             return Ok(KerberosName { service: name, host: None, realm: None });
@@ -184,7 +184,7 @@ fn parse_rules(text: &str) -> Result<Vec<Rule>, SaslError> {
         };
         let rule;
         (rule, rest) = match rest.strip_prefix("DEFAULT") {
-            Some(behind) => (Rule::Default, behind),
+            Some(tail) => (Rule::Default, tail),
             None => parse_rule(rest)
                 .ok_or_else(|| invalid(""))?
                 .map_err(|error| invalid(&format!(": {error}")))?,
@@ -195,7 +195,7 @@ fn parse_rules(text: &str) -> Result<Vec<Rule>, SaslError> {
     Ok(rules)
 }
 
-/// A rule, and the text behind it. `None` if there is none; an error for its expressions.
+/// A rule, and the text after it. `None` if there is none; an error for its expressions.
 fn parse_rule(text: &str) -> Option<Result<(Rule, &str), String>> {
     let (parts, rest) = text.strip_prefix("RULE:[")?.split_once(':')?;
     let (format, mut rest) = rest.split_once(']')?;
@@ -206,16 +206,16 @@ fn parse_rule(text: &str) -> Option<Result<(Rule, &str), String>> {
         return None;
     }
     let mut matches = None;
-    if let Some((expression, behind)) = rest.strip_prefix('(').and_then(|r| r.split_once(')')) {
+    if let Some((expression, tail)) = rest.strip_prefix('(').and_then(|r| r.split_once(')')) {
         matches = Some(expression);
-        rest = behind;
+        rest = tail;
     }
     let mut edit = None;
-    if let Some((from, behind)) = rest.strip_prefix("s/").and_then(|rest| rest.split_once('/'))
-        && let Some((to, behind)) = behind.split_once('/')
+    if let Some((from, tail)) = rest.strip_prefix("s/").and_then(|rest| rest.split_once('/'))
+        && let Some((to, tail)) = tail.split_once('/')
     {
-        rest = behind.strip_prefix('g').unwrap_or(behind);
-        edit = Some((from, to, rest.len() < behind.len()));
+        rest = tail.strip_prefix('g').unwrap_or(tail);
+        edit = Some((from, to, rest.len() < tail.len()));
     }
     let rule = || {
         let matches = matches.map(java_regex::compile_anchored).transpose()?;

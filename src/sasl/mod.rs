@@ -1,5 +1,5 @@
-//! SASL as Java's servers speak it: the login configuration (JAAS), the mechanisms DIGEST-MD5 and
-//! GSSAPI, and Kerberos names. Nothing here knows packets: the callers carry the tokens.
+//! SASL as Java's servers implement it: the login configuration (JAAS), the mechanisms DIGEST-MD5
+//! and GSSAPI, and Kerberos names. Nothing here knows packets: the callers carry the tokens.
 //!
 //! A login ([`ServerLogin`], [`ClientLogin`]) is made once, at the start. Each connection gets its
 //! own exchange from it: a [`SaslServer`] on the side that accepts, a [`SaslClient`] on the other.
@@ -79,7 +79,7 @@ pub enum SaslError {
     /// The other side has not proved its identity, or lacks the permission that it asks for.
     #[error("{0}")]
     Refused(String),
-    /// This side lacks something: a module that is not supported, a key table that cannot be read.
+    /// This side lacks something: a module that is not supported, a keytab that cannot be read.
     #[error("{0}")]
     Login(String),
 }

@@ -6,7 +6,7 @@
 pub enum Owner {
     /// Nobody has claimed the session yet, or the request is the server's own.
     #[default]
-    Nobody,
+    Unclaimed,
     /// A connection of this server.
     Me,
     /// A learner, identified by the number of its connection to this leader.
@@ -17,7 +17,7 @@ impl Owner {
     /// The owner as a number, for an atomic.
     pub(super) const fn as_u64(self) -> u64 {
         match self {
-            Owner::Nobody => 0,
+            Owner::Unclaimed => 0,
             Owner::Me => 1,
             Owner::Learner(link) => link.saturating_add(2),
         }
@@ -26,7 +26,7 @@ impl Owner {
     /// The reverse of [`Owner::as_u64`].
     pub(super) const fn from_u64(number: u64) -> Owner {
         match number {
-            0 => Owner::Nobody,
+            0 => Owner::Unclaimed,
             1 => Owner::Me,
             number => Owner::Learner(number - 2),
         }

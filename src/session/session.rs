@@ -11,7 +11,7 @@ use super::Owner;
 use crate::common::millis::ElapsedMs;
 use crate::proto::SessionId;
 
-/// A session. Its connection, the tracker and its requests under way share it.
+/// A session. Its connection, the tracker and its requests in flight share it.
 pub struct Session {
     id: SessionId,
     /// Milliseconds. Written on reconnect, read at each touch. Relaxed, because no other data
@@ -40,7 +40,7 @@ impl Session {
             is_closing: AtomicBool::new(false),
             deadline_ms: AtomicI64::new((now_ms + i64::from(timeout_ms)).0),
             in_flight: AtomicU32::new(0),
-            owner: AtomicU64::new(Owner::Nobody.as_u64()),
+            owner: AtomicU64::new(Owner::Unclaimed.as_u64()),
         }
     }
 
@@ -60,14 +60,14 @@ impl Session {
     /// session is closing; then drop the request that caused the touch, as Java does.
     ///
     /// The session may begin to close right after this returns true. Prep then refuses the request
-    /// with `SessionExpired`, because it comes behind the closeSession.
+    /// with `SessionExpired`, because it comes after the closeSession.
     pub fn touch(&self, now_ms: ElapsedMs) -> bool {
         let timeout_ms = i64::from(self.timeout_ms.load(Ordering::Relaxed));
         self.deadline_ms.store((now_ms + timeout_ms).0, Ordering::Relaxed);
         !self.is_closing()
     }
 
-    /// Whether a closeSession is under way.
+    /// Whether a closeSession is in progress.
     #[must_use]
     pub fn is_closing(&self) -> bool {
         self.is_closing.load(Ordering::Acquire)

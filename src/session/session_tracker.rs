@@ -176,7 +176,7 @@ impl SessionTrackerImpl {
         loop {
             let now_ms = (self.clock)();
             let mut state = self.state.lock();
-            let put_off_ms = state.stalls.look(now_ms);
+            let put_off_ms = state.stalls.on_check(now_ms);
             if let Some(by_ms) = put_off_ms {
                 state.by_id.values().for_each(|session| session.put_off(by_ms));
             }
@@ -190,8 +190,8 @@ impl SessionTrackerImpl {
                 return wait_ms;
             }
             if !expirer.may_expire() {
-                let next_look_ms = now_ms + MAY_NOT_EXPIRE_WAIT_MS;
-                self.state.lock().stalls.sleep_until(next_look_ms);
+                let next_check_ms = now_ms + MAY_NOT_EXPIRE_WAIT_MS;
+                self.state.lock().stalls.sleep_until(next_check_ms);
                 return MAY_NOT_EXPIRE_WAIT_MS;
             }
             let mut state = self.state.lock();
@@ -255,10 +255,10 @@ impl SessionTracker for SessionTrackerImpl {
     fn check_session(&self, id: SessionId, owner: Owner) -> Result<(), Code> {
         let state = self.state.lock();
         let session = state.checked(id)?;
-        if owner == Owner::Nobody {
+        if owner == Owner::Unclaimed {
             return Ok(());
         }
-        if session.owner() == Owner::Nobody {
+        if session.owner() == Owner::Unclaimed {
             session.set_owner(owner);
         } else if session.owner() != owner {
             return Err(Code::SessionMoved);
@@ -600,7 +600,7 @@ mod tests {
         assert_eq!(tracker.set_owner(id, Owner::Learner(2)), Ok(()));
         assert_eq!(tracker.check_session(id, Owner::Learner(2)), Ok(()));
         assert_eq!(tracker.check_session(id, Owner::Me), Err(Code::SessionMoved));
-        assert_eq!(tracker.check_session(id, Owner::Nobody), Ok(()));
+        assert_eq!(tracker.check_session(id, Owner::Unclaimed), Ok(()));
     }
 
     #[test]

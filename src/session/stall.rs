@@ -9,7 +9,7 @@ use crate::common::millis::ElapsedMs;
 pub(super) struct StallDetector {
     tick_ms: i64,
     /// When the next check is due; `None` before the first one.
-    next_look_ms: Option<ElapsedMs>,
+    next_check_ms: Option<ElapsedMs>,
 }
 
 /// Shorter delays are normal on a busy machine.
@@ -18,21 +18,21 @@ const STALL_MS_MIN: i64 = 250;
 impl StallDetector {
     /// Creates a detector. `tick_ms` is the width of an expiry bucket.
     pub(super) fn new(tick_ms: i32) -> StallDetector {
-        StallDetector { tick_ms: tick_ms.into(), next_look_ms: None }
+        StallDetector { tick_ms: tick_ms.into(), next_check_ms: None }
     }
 
     /// The tracker starts a check. After a stall this returns the time by which to extend all
     /// deadlines: the stall plus a tick, so that the clients' pings can be read, or arrive through
     /// the learners.
-    pub(super) fn look(&mut self, now_ms: ElapsedMs) -> Option<i64> {
-        let late_ms = now_ms - self.next_look_ms.replace(now_ms)?;
+    pub(super) fn on_check(&mut self, now_ms: ElapsedMs) -> Option<i64> {
+        let late_ms = now_ms - self.next_check_ms.replace(now_ms)?;
         (late_ms >= STALL_MS_MIN.max(self.tick_ms / 2))
             .then(|| late_ms.saturating_add(self.tick_ms))
     }
 
     /// The tracker will sleep until then at most.
-    pub(super) fn sleep_until(&mut self, next_look_ms: ElapsedMs) {
-        self.next_look_ms = Some(next_look_ms);
+    pub(super) fn sleep_until(&mut self, next_check_ms: ElapsedMs) {
+        self.next_check_ms = Some(next_check_ms);
     }
 }
 
@@ -41,17 +41,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_look_that_is_late_by_half_a_tick_tells_of_a_stall() {
-        let check = |tick_ms, next_look_ms, now_ms, expected| {
+    fn only_a_check_that_is_late_by_half_a_tick_reports_a_stall() {
+        let check = |tick_ms, next_check_ms, now_ms, expected| {
             let mut stalls = StallDetector::new(tick_ms);
-            assert_eq!(stalls.look(ElapsedMs(0)), None);
-            stalls.sleep_until(ElapsedMs(next_look_ms));
+            assert_eq!(stalls.on_check(ElapsedMs(0)), None);
+            stalls.sleep_until(ElapsedMs(next_check_ms));
             assert_eq!(
-                stalls.look(ElapsedMs(now_ms)),
+                stalls.on_check(ElapsedMs(now_ms)),
                 expected,
-                "{tick_ms} {next_look_ms} {now_ms}"
+                "{tick_ms} {next_check_ms} {now_ms}"
             );
-            assert_eq!(stalls.look(ElapsedMs(now_ms)), None, "told twice");
+            assert_eq!(stalls.on_check(ElapsedMs(now_ms)), None, "told twice");
         };
         check(2000, 1000, 1000, None);
         check(2000, 1000, 500, None);

@@ -38,7 +38,7 @@ pub trait SessionTracker: Send + Sync {
 
     /// Checks whether requests through `owner` may be executed (`checkSession`). Errors:
     /// `UnknownSession`, `SessionExpired` if it is closing, `SessionMoved` if another owner has it.
-    /// Claims an unclaimed session for `owner`. [`Owner::Nobody`] skips the check of the owner.
+    /// Claims an unclaimed session for `owner`. [`Owner::Unclaimed`] skips the check of the owner.
     fn check_session(&self, id: SessionId, owner: Owner) -> Result<(), Code>;
 
     /// Like [`SessionTracker::check_session`], but returns `SessionExpired` unless it is a known
@@ -86,6 +86,6 @@ pub trait SessionTracker: Send + Sync {
         self.local_sessions().len()
     }
 
-    /// All sessions, for the word `dump` (`dumpSessions`).
+    /// All sessions, for the four letter word `dump` (`dumpSessions`).
     fn report(&self) -> SessionsReport;
 }

@@ -71,7 +71,7 @@ fn versions(
     match (settings.protocol.as_deref().unwrap_or("TLS"), settings.side) {
         // Compat: the port for clients takes the version of this name only. The ports between
         // servers take all those that Java enables in a context of this name. Without the option
-        // both take both, as after 3.9.5: clients of 3.8 and before speak only TLS 1.2 by default.
+        // both take both, as after 3.9.5: clients of 3.8 and before use only TLS 1.2 by default.
         ("TLSv1.3", TlsSide::Client) => Ok(vec![&TLS13]),
         ("TLSv1.3" | "TLS", _) => Ok(vec![&TLS13, &TLS12]),
         ("TLSv1.2", _) => Ok(vec![&TLS12]),

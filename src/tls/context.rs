@@ -109,12 +109,12 @@ impl TlsContext {
         let chain = wire.peer_certificates();
         let (own, issuers) = chain.split_first().ok_or(io::Error::other("no certificate"))?;
         let (_, verifier) = self.verifier_of_client(wire)?;
-        let checked = verifier.judge(own, issuers, Purpose::Connect);
+        let checked = verifier.verify_chain(own, issuers, Purpose::Connect);
         checked.map_err(|error| verifier.explain(io::Error::other(error)))
     }
 
     fn verifier_of_client(&self, wire: &Wire) -> io::Result<(Arc<Identity>, Arc<PeerVerifier>)> {
-        self.look_for_changes();
+        self.poll_for_changes();
         let address = wire.peer_addr()?.ip().to_canonical();
         let host = self.verifies_clients().then(|| self.peer_host(address, None));
         let identity = self.current.load_full();
@@ -144,7 +144,7 @@ impl TlsContext {
         host: &str,
         end: EndSignal,
     ) -> io::Result<(ClientConnection, Arc<PeerVerifier>)> {
-        self.look_for_changes();
+        self.poll_for_changes();
         let address = address.to_canonical();
         let is_name = host.trim_matches(['[', ']']).parse::<IpAddr>().is_err();
         let name = is_name.then(|| host.to_owned());
@@ -157,7 +157,7 @@ impl TlsContext {
     }
 
     /// New connections notice changed files after [`POLL_INTERVAL`].
-    fn look_for_changes(&self) {
+    fn poll_for_changes(&self) {
         {
             let mut seen_at = self.seen_at.lock();
             if seen_at.elapsed() < POLL_INTERVAL {

@@ -1,4 +1,4 @@
-//! Asks the name service for the name of an address, but not longer than its connection lasts.
+//! Queries DNS for the name of an address, but not longer than its connection lasts.
 
 use std::mem;
 use std::net::IpAddr;
@@ -12,10 +12,10 @@ use crate::common::net::wire::{EndSignal, release_handshake_permit};
 use crate::common::thread::{self, STACK_BYTES};
 
 /// How long a handshake waits for an answer.
-const ANSWER_MAX: Duration = Duration::from_secs(5);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The interval of checking whether the connection still lasts.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// The number of threads that may wait for an answer. If there are so many, the name service is
+/// The number of threads that may wait for an answer. If there are so many, DNS is
 /// down.
 const WAITING_MAX: usize = 32;
 
@@ -36,7 +36,7 @@ pub(super) fn look_up(address: IpAddr, end: &EndSignal) -> Option<String> {
     });
     let thread = thread.ok()?;
     release_handshake_permit();
-    let deadline = Instant::now() + ANSWER_MAX;
+    let deadline = Instant::now() + LOOKUP_TIMEOUT;
     while !end.is_over() && Instant::now() < deadline {
         match answer.recv_timeout(POLL_INTERVAL) {
             Err(RecvTimeoutError::Timeout) => {}

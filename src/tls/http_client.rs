@@ -11,7 +11,7 @@ use crate::common::net::wire::Wire;
 
 /// For the whole answer, from connecting to its last byte.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The longest lists of public authorities have some megabytes.
+/// The longest lists of public CAs have some megabytes.
 const ANSWER_BYTES_MAX: usize = 16 << 20;
 const HEAD_BYTES_MAX: usize = 16 << 10;
 const REDIRECTS_MAX: usize = 3;
@@ -30,7 +30,7 @@ pub(super) enum Answer {
 ///
 /// Errors: `InvalidInput` if this is not a URL of HTTP. Otherwise the server cannot be reached, is
 /// too slow, or answers with an error or with too much. Waits for at most ten seconds for each
-/// server, and for the name service.
+/// server, and for DNS.
 pub(super) fn fetch(
     url: &str,
     ocsp_request: Option<&[u8]>,

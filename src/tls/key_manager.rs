@@ -5,7 +5,7 @@
 //! asks for, then one of the kind that it prefers, and then the first.
 //!
 //! The JDK settles the kind of key first, and wants `keyAgreement` of a server's EC key, so it may
-//! prefer an expired certificate. It shows none if no CA fits; here the other side gets to judge.
+//! prefer an expired certificate. It shows none if no CA fits; here the other side decides.
 
 use std::sync::Arc;
 

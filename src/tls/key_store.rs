@@ -16,7 +16,7 @@ use super::{jks, library, pem, pkcs12};
 use crate::common::config::{Password, TlsSettings};
 use crate::common::text::text_file;
 
-/// The certificates of all public authorities have a quarter of a megabyte.
+/// The certificates of all public CAs have a quarter of a megabyte.
 const FILE_BYTES_MAX: u64 = 16 << 20;
 const PASSWORD_BYTES_MAX: u64 = 64 << 10;
 
@@ -48,7 +48,7 @@ pub fn load_key_store(settings: &TlsSettings) -> Result<Option<KeyStore>, TlsErr
     Ok(store)
 }
 
-/// Reads the certificates of the authorities, and of single servers and clients, that are trusted.
+/// Reads the certificates of the CAs, and of single servers and clients, that are trusted.
 /// `None`: no file is set. Two of the same name are both there; Java forgets the first if the file
 /// is in PEM.
 ///
@@ -303,7 +303,7 @@ mod tests {
             assert_ne!(certificates[0], certificates[1], "{name}");
             assert!(certificates.iter().all(|certificate| is_named(certificate, "Authority")));
         }
-        // OpenSSL's words about trust behind the certificate are not part of it.
+        // OpenSSL's trust settings after the certificate are not part of it.
         let all = trusted("trust.pem", "").unwrap();
         assert_eq!(trusted("trusted-certificate.pem", "").unwrap(), all[..1]);
     }

@@ -35,7 +35,7 @@ unsafe extern "C" {
 
 /// The provider of RC2 and DES, with which older tools encrypt key stores, if it is installed.
 static LEGACY: LazyLock<Option<Provider>> = LazyLock::new(|| {
-    // The system's `openssl.cnf` is not read, so all members of an ensemble judge alike.
+    // The system's `openssl.cnf` is not read, so all members of an ensemble verify alike.
     // SAFETY: null stands for no settings. A failure shows in the next call of the library.
     unsafe { OPENSSL_init_crypto(INIT_NO_LOAD_CONFIG | ffi::OPENSSL_INIT_NO_ATEXIT, ptr::null()) };
     // The legacy provider finds MD5 only in a provider that was loaded by name.
@@ -76,7 +76,7 @@ pub(super) fn store(anchor: &X509, crl: Option<&X509CrlRef>) -> Result<X509Store
     }
     store.set_param(&parameters)?;
     // SAFETY: the store is alive, and the callback has the type that OpenSSL declares.
-    unsafe { X509_STORE_set_verify_cb(store.as_ptr(), judge_error) };
+    unsafe { X509_STORE_set_verify_cb(store.as_ptr(), verify_callback) };
     Ok(store.build())
 }
 
@@ -103,7 +103,7 @@ pub(super) fn object_id(der: &[u8]) -> Option<String> {
 }
 
 /// Returns 1 if path validation may go on after a step.
-extern "C" fn judge_error(is_ok: c_int, context: *mut ffi::X509_STORE_CTX) -> c_int {
+extern "C" fn verify_callback(is_ok: c_int, context: *mut ffi::X509_STORE_CTX) -> c_int {
     // SAFETY: OpenSSL passes the context of the validation that runs on this thread.
     let context = unsafe { X509StoreContextRef::from_ptr(context) };
     c_int::from(is_ok != 0 || is_forgiven(context))

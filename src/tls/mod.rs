@@ -1,7 +1,8 @@
-//! TLS as Java's servers speak it: the files with keys and certificates, the rules of trust, and
-//! the contexts of new connections. The record layer is in [`common::net::wire`](crate::common::net::wire).
+//! TLS as Java's servers implement it: the files with keys and certificates, the rules of trust,
+//! and the contexts of new connections. The record layer is in
+//! [`common::net::wire`](crate::common::net::wire).
 //!
-//! `rustls` speaks the protocol. The system's OpenSSL reads keys and judges certificates.
+//! `rustls` implements the protocol. The system's OpenSSL reads keys and verifies certificates.
 
 pub mod context;
 pub mod detection;

@@ -2,7 +2,7 @@
 //!
 //! Each certificate of a path but the trusted one is checked. With `ocsp` its responder is asked
 //! first; if that gives no status, or without `ocsp`, its CRL decides. As in Java a certificate whose
-//! status cannot be had is refused. OpenSSL judges both kinds of answers.
+//! status cannot be had is refused. OpenSSL verifies both kinds of answers.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -15,7 +15,7 @@ use openssl::x509::{X509, X509KeyUsage, X509Ref};
 
 use super::library;
 use super::refusal::{Refusal, reason};
-use super::revocation_cache::{CLOCK_SKEW_SECS, RevocationCache, Source, Status};
+use super::revocation_cache::{CLOCK_SKEW_SECS, RevocationCache, RevocationSource, RevocationStatus};
 use super::trust_manager::validate;
 use crate::common::log::client_lines::Shown;
 use crate::common::net::wire::EndSignal;
@@ -85,7 +85,7 @@ impl RevocationChecker {
         }
         let status = self.cache.get(&sources, deadline, end);
         let status = status.map_err(|why| unknown(format!("its CRL cannot be had: {why}")))?;
-        let Status::Crl(crl) = &*status else { unreachable!("the sources are those of a CRL") };
+        let RevocationStatus::Crl(crl) = &*status else { unreachable!("the sources are those of a CRL") };
         validate(certificate, &[], issuer, Some(crl)).map(drop)
     }
 
@@ -102,9 +102,9 @@ impl RevocationChecker {
         request.add_id(id()?)?;
         let url = responder(certificate).map_err(unknown)?;
         let status =
-            self.cache.get(&[Source { url, request: Some(request.to_der()?) }], deadline, end);
+            self.cache.get(&[RevocationSource { url, request: Some(request.to_der()?) }], deadline, end);
         let status = status.map_err(|why| unknown(format!("no answer of OCSP: {why}")))?;
-        let Status::Ocsp(answer) = &*status else { unreachable!("the source is a responder") };
+        let RevocationStatus::Ocsp(answer) = &*status else { unreachable!("the source is a responder") };
         let invalid = |errors: ErrorStack| {
             unknown(format!("the answer of its OCSP responder is invalid: {}", reason(&errors)))
         };
@@ -144,12 +144,12 @@ fn responder(certificate: &X509Ref) -> Result<String, String> {
 }
 
 /// The places of the CRL that a certificate would be on. Each has the same one.
-fn crl_sources(certificate: &X509Ref) -> Result<Vec<Source>, String> {
+fn crl_sources(certificate: &X509Ref) -> Result<Vec<RevocationSource>, String> {
     let points = certificate.crl_distribution_points();
     let names = points.iter().flatten().filter_map(|point| point.distpoint()?.fullname());
     let urls = names.flatten().filter_map(|name| name.uri().map(str::to_owned));
     let urls = over_http("CRL", urls.collect())?;
-    Ok(urls.into_iter().map(|url| Source { url, request: None }).collect())
+    Ok(urls.into_iter().map(|url| RevocationSource { url, request: None }).collect())
 }
 
 /// At least one.

@@ -43,14 +43,14 @@ const OCSP_ANSWERS_MAX: usize = 10_000;
 
 /// A place to ask.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Source {
+pub(super) struct RevocationSource {
     /// The request for an OCSP responder; `None` for a CRL.
     pub(super) request: Option<Vec<u8>>,
     pub(super) url: String,
 }
 
 /// What a source has said.
-pub(super) enum Status {
+pub(super) enum RevocationStatus {
     Crl(X509Crl),
     Ocsp(OcspBasicResponse),
 }
@@ -83,7 +83,7 @@ impl RevocationCache {
     }
 
     /// Begins to fetch from these sources.
-    pub(super) fn prefetch(&self, sources: &[Source]) {
+    pub(super) fn prefetch(&self, sources: &[RevocationSource]) {
         // A missing answer is reported when it is needed.
         let _ = self.shared.state.lock().want(sources, Instant::now());
         self.shared.changed.notify_all();
@@ -93,10 +93,10 @@ impl RevocationCache {
     /// until the deadline or the end of the connection. Errors: why there is none.
     pub(super) fn get(
         &self,
-        sources: &[Source],
+        sources: &[RevocationSource],
         deadline: Instant,
         end: &EndSignal,
-    ) -> Result<Arc<Status>, String> {
+    ) -> Result<Arc<RevocationStatus>, String> {
         let mut state = self.shared.state.lock();
         state.want(sources, Instant::now())?;
         if let Some(found) = state.find(sources, wall_ms()) {
@@ -140,11 +140,11 @@ impl Shared {
         let mut state = self.state.lock();
         while !state.is_closing {
             match state.next(Instant::now()) {
-                Next::Nothing => self.changed.wait(&mut state),
-                Next::At(time) => {
+                FetcherTask::Nothing => self.changed.wait(&mut state),
+                FetcherTask::At(time) => {
                     self.changed.wait_until(&mut state, time);
                 }
-                Next::Fetch { source, modified, is_broken } => {
+                FetcherTask::Fetch { source, modified, is_broken } => {
                     drop(state);
                     let result = self.fetch(&source, modified.as_deref());
                     match &result {
@@ -163,7 +163,7 @@ impl Shared {
     }
 
     /// `None`: there is nothing newer.
-    fn fetch(&self, source: &Source, modified: Option<&str>) -> Result<Option<Fetched>, String> {
+    fn fetch(&self, source: &RevocationSource, modified: Option<&str>) -> Result<Option<Fetched>, String> {
         let register = |wire: &Wire| {
             let mut state = self.state.lock();
             state.connections.insert(source.clone(), wire.clone());
@@ -182,7 +182,7 @@ impl Shared {
 }
 
 struct Fetched {
-    status: Arc<Status>,
+    status: Arc<RevocationStatus>,
     expires: WallMs,
     /// The text of the server about its age.
     modified: Option<String>,
@@ -202,13 +202,13 @@ impl Fetched {
         if moment(crl.last_update()).is_none_or(|made| made.0 > latest) {
             return Err("its thisUpdate is in the future".to_owned());
         }
-        Ok(Fetched { status: Arc::new(Status::Crl(crl)), expires, modified })
+        Ok(Fetched { status: Arc::new(RevocationStatus::Crl(crl)), expires, modified })
     }
 
     fn ocsp(content: &[u8]) -> Result<Fetched, String> {
         let answer = OcspResponse::from_der(content).map_err(|_| "not an answer of OCSP")?;
         let failed = |_| format!("the responder answers with status {}", answer.status().as_raw());
-        let status = Arc::new(Status::Ocsp(answer.basic().map_err(failed)?));
+        let status = Arc::new(RevocationStatus::Ocsp(answer.basic().map_err(failed)?));
         let signed = DerReader::new(content).inside(SEQUENCE).and_then(|mut fields| {
             let mut body =
                 fields.next().and_then(|_| fields.inside(context(0)))?.inside(SEQUENCE)?;
@@ -223,9 +223,9 @@ impl Fetched {
 #[derive(Default)]
 struct State {
     /// CRLs come first.
-    entries: BTreeMap<Source, Entry>,
+    entries: BTreeMap<RevocationSource, Entry>,
     /// The connections of the requests in flight.
-    connections: BTreeMap<Source, Wire>,
+    connections: BTreeMap<RevocationSource, Wire>,
     is_closing: bool,
 }
 
@@ -239,7 +239,7 @@ struct Entry {
 }
 
 impl Entry {
-    fn is_obsolete(&self, source: &Source, now: Instant) -> bool {
+    fn is_obsolete(&self, source: &RevocationSource, now: Instant) -> bool {
         match source.request {
             None => now.saturating_duration_since(self.wanted) >= FORGET,
             Some(_) => (self.fetched.is_some() || self.problem.is_some()) && self.due <= now,
@@ -247,15 +247,15 @@ impl Entry {
     }
 }
 
-enum Next {
+enum FetcherTask {
     Nothing,
     At(Instant),
-    Fetch { source: Source, modified: Option<String>, is_broken: bool },
+    Fetch { source: RevocationSource, modified: Option<String>, is_broken: bool },
 }
 
 impl State {
     /// Remembers that a certificate needs one of these sources.
-    fn want(&mut self, sources: &[Source], now: Instant) -> Result<(), String> {
+    fn want(&mut self, sources: &[RevocationSource], now: Instant) -> Result<(), String> {
         for source in sources {
             let entry = self.entries.get_mut(source);
             if let Some(entry) = entry.filter(|entry| !entry.is_obsolete(source, now)) {
@@ -278,7 +278,7 @@ impl State {
     }
 
     /// A current answer from one of these sources, or why there is none. `None`: one may still come.
-    fn find(&self, sources: &[Source], now: WallMs) -> Option<Result<Arc<Status>, String>> {
+    fn find(&self, sources: &[RevocationSource], now: WallMs) -> Option<Result<Arc<RevocationStatus>, String>> {
         let mut problems = Vec::new();
         for source in sources {
             let Some(entry) = self.entries.get(source) else { continue };
@@ -295,7 +295,7 @@ impl State {
     }
 
     /// The next task of a thread. Forgets what nobody needs any more.
-    fn next(&mut self, now: Instant) -> Next {
+    fn next(&mut self, now: Instant) -> FetcherTask {
         self.entries.retain(|source, entry| !entry.is_obsolete(source, now));
         let waiting = self.entries.iter_mut().filter(|(_, entry)| !entry.is_in_flight);
         // First CRLs, which each serve many certificates, and those that have not failed.
@@ -303,19 +303,19 @@ impl State {
             true => (true, false, false, entry.due),
             false => (false, source.request.is_some(), entry.problem.is_some(), entry.due),
         });
-        let Some((source, entry)) = next else { return Next::Nothing };
+        let Some((source, entry)) = next else { return FetcherTask::Nothing };
         if entry.due > now {
-            return Next::At(entry.due);
+            return FetcherTask::At(entry.due);
         }
         entry.is_in_flight = true;
-        Next::Fetch {
+        FetcherTask::Fetch {
             source: source.clone(),
             modified: entry.fetched.as_ref().and_then(|fetched| fetched.modified.clone()),
             is_broken: entry.problem.is_some(),
         }
     }
 
-    fn store(&mut self, source: &Source, result: Result<Option<Fetched>, String>, now: Instant) {
+    fn store(&mut self, source: &RevocationSource, result: Result<Option<Fetched>, String>, now: Instant) {
         let Some(entry) = self.entries.get_mut(source) else { return };
         entry.is_in_flight = false;
         entry.due = now + if result.is_ok() { REFRESH } else { RETRY };
@@ -342,26 +342,26 @@ mod tests {
 
     #[test]
     fn an_old_crl_serves_while_its_server_is_away_and_unneeded_ones_are_forgotten() {
-        let sources = [Source { url: "http://a/".to_owned(), request: None }];
+        let sources = [RevocationSource { url: "http://a/".to_owned(), request: None }];
         let (start, mut state) = (Instant::now(), State::default());
         state.want(&sources, start).unwrap();
-        assert!(matches!(state.next(start), Next::Fetch { modified: None, .. }));
+        assert!(matches!(state.next(start), FetcherTask::Fetch { modified: None, .. }));
         state.store(&sources[0], crl(), start);
         let is_there = |state: &State| matches!(state.find(&sources, WallMs(0)), Some(Ok(_)));
-        assert!(matches!(state.next(start), Next::At(time) if time == start + REFRESH));
+        assert!(matches!(state.next(start), FetcherTask::At(time) if time == start + REFRESH));
         let next = state.next(start + REFRESH);
-        assert!(matches!(next, Next::Fetch { modified: Some(time), .. } if time == "then"));
+        assert!(matches!(next, FetcherTask::Fetch { modified: Some(time), .. } if time == "then"));
         state.store(&sources[0], Err("away".to_owned()), start + REFRESH);
         assert!(is_there(&state));
-        assert!(matches!(state.next(start + REFRESH), Next::At(t) if t == start + REFRESH + RETRY));
+        assert!(matches!(state.next(start + REFRESH), FetcherTask::At(t) if t == start + REFRESH + RETRY));
         state.store(&sources[0], Ok(None), start + REFRESH);
         assert!(is_there(&state));
-        assert!(matches!(state.next(start + FORGET), Next::Nothing) && state.entries.is_empty());
+        assert!(matches!(state.next(start + FORGET), FetcherTask::Nothing) && state.entries.is_empty());
     }
 
     #[test]
     fn an_answer_of_ocsp_serves_for_half_a_minute() {
-        let sources = [Source { url: "http://a/".to_owned(), request: Some(vec![1]) }];
+        let sources = [RevocationSource { url: "http://a/".to_owned(), request: Some(vec![1]) }];
         let (start, mut state) = (Instant::now(), State::default());
         state.want(&sources, start).unwrap();
         state.store(&sources[0], crl(), start);
@@ -379,7 +379,7 @@ mod tests {
         let (cache, end) = (RevocationCache::start().unwrap(), wire.end_signal());
         let _silent = std::thread::scope(|scope| {
             let never = Instant::now() + FORGET;
-            let (cache, sources) = (&cache, [Source { url, request: None }]);
+            let (cache, sources) = (&cache, [RevocationSource { url, request: None }]);
             let waiting = scope.spawn(move || cache.get(&sources, never, &end).err());
             let silent = listener.accept().unwrap();
             wire.shutdown(Shutdown::Both).unwrap();

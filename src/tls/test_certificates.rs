@@ -20,8 +20,8 @@ pub(super) struct TestCertificate {
     key: Vec<u8>,
     /// The owner's, then others that are shown with it.
     pub(super) chain: Vec<CertificateDer<'static>>,
-    /// The certificate that stands for its authority in a trust store.
-    pub(super) authority: CertificateDer<'static>,
+    /// The certificate that stands for its CA in a trust store.
+    pub(super) ca: CertificateDer<'static>,
     /// Java's verdicts: accepted as a client, as a server; the same if it is trusted itself.
     pub(super) verdicts: [bool; 4],
 }
@@ -32,13 +32,13 @@ pub(super) fn all() -> Vec<TestCertificate> {
     let certificate = |hex: &str| CertificateDer::from(unhex(hex));
     let row = |line: &'static str| {
         let columns: Vec<&str> = line.split('\t').collect();
-        let [name, key, chain, authority, verdicts] = columns.as_slice() else { panic!("{line}") };
+        let [name, key, chain, ca, verdicts] = columns.as_slice() else { panic!("{line}") };
         let verdicts: Vec<bool> = verdicts.chars().map(|letter| letter == 'y').collect();
         TestCertificate {
             name,
             key: unhex(key),
             chain: chain.split(',').map(certificate).collect(),
-            authority: certificate(authority),
+            ca: certificate(ca),
             verdicts: verdicts.try_into().unwrap(),
         }
     };
@@ -55,7 +55,7 @@ pub(crate) fn encrypted_pair() -> (Wire, Wire) {
     let folder = tempfile::tempdir().unwrap();
     let certificate = named("both");
     let mut settings = TlsSettings::new(TlsSide::Quorum);
-    certificate.store(folder.path(), &[&certificate.authority], &mut settings);
+    certificate.store(folder.path(), &[&certificate.ca], &mut settings);
     let context = TlsContext::load(&settings).unwrap();
     let (accepted, other) = pair();
     let connected = Wire::from(other);

@@ -206,7 +206,7 @@ mod tests {
         for certificate in all() {
             let (shown, others) = certificate.chain.split_first().unwrap();
             let mut verdicts = Vec::new();
-            for trusted in [&certificate.authority, shown] {
+            for trusted in [&certificate.ca, shown] {
                 let manager = TrustManager::new(vec![trusted.clone()]);
                 for purpose in [Purpose::Connect, Purpose::Accept] {
                     verdicts.push(manager.check(shown, others, purpose).map(drop));
@@ -225,7 +225,7 @@ mod tests {
 
     #[test]
     fn damaged_certificates_are_refused_without_a_panic() {
-        let manager = TrustManager::new(vec![named("both").authority]);
+        let manager = TrustManager::new(vec![named("both").ca]);
         for name in ["both", "version_1"] {
             let whole = named(name).chain.remove(0);
             manager.check(&whole, &[], Purpose::Accept).unwrap();

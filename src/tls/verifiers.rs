@@ -1,4 +1,4 @@
-//! Judges the certificate of the other side of one connection, for `rustls` (Java:
+//! Verifies the certificate of the other side of one connection, for `rustls` (Java:
 //! `ZKTrustManager`): first whether it is trusted, then whether it is for the host that showed it.
 
 use std::io;
@@ -31,7 +31,7 @@ pub(super) struct PeerHost {
     pub(super) address: IpAddr,
     /// The name that this side has connected to.
     pub(super) name: Option<String>,
-    /// Whether this side asks the name service if it has no name (`allowReverseDnsLookup`). Anybody
+    /// Whether this side queries DNS if it has no name (`allowReverseDnsLookup`). Anybody
     /// who answers for the address can choose the name, and so the certificate that fits
     /// (CVE-2026-24281).
     pub(super) looks_up_name: bool,
@@ -59,7 +59,7 @@ impl PeerHost {
     }
 }
 
-/// The judge of one connection.
+/// The verifier of one connection.
 #[derive(Debug)]
 pub(super) struct PeerVerifier {
     trust: Arc<TrustManager>,
@@ -100,7 +100,7 @@ impl PeerVerifier {
         io::Error::new(error.kind(), ExplainedError { text: text.to_owned(), error })
     }
 
-    pub(super) fn judge(
+    pub(super) fn verify_chain(
         &self,
         shown: &CertificateDer<'_>,
         others: &[CertificateDer<'_>],
@@ -196,7 +196,7 @@ impl ClientCertVerifier for PeerVerifier {
         others: &[CertificateDer<'_>],
         _: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.judge(shown, others, Purpose::Connect).map(|()| ClientCertVerified::assertion())
+        self.verify_chain(shown, others, Purpose::Connect).map(|()| ClientCertVerified::assertion())
     }
 
     signature_methods!();
@@ -212,7 +212,7 @@ impl ServerCertVerifier for PeerVerifier {
         _: &[u8],
         _: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.judge(shown, others, Purpose::Accept).map(|()| ServerCertVerified::assertion())
+        self.verify_chain(shown, others, Purpose::Accept).map(|()| ServerCertVerified::assertion())
     }
 
     signature_methods!();

@@ -32,8 +32,8 @@ impl AuditSettings {
     /// The settings of the command line alone, for a server that cannot read its configuration.
     #[must_use]
     pub fn of_properties(system: &SystemProperties) -> Option<AuditSettings> {
-        let surroundings = &super::surroundings::Machine;
-        AuditSettings::read(&mut Reader { system, surroundings, notes: &mut Vec::new() }).ok()
+        let environment = &super::host_environment::Machine;
+        AuditSettings::read(&mut Reader { system, environment, notes: &mut Vec::new() }).ok()
     }
 
     /// Java cannot start without the class either.

@@ -4,7 +4,7 @@ use super::error::ConfigError;
 use super::settings::{Checked, Reader, only_true, options};
 
 options! {
-    /// The connections of clients, and the words they may send.
+    /// The connections of clients, and the four letter words they may send.
     pub struct ConnectionSettings for "both" {
         /// limit on all client connections of a server (per listener)
         max_cnxns: i32 = 0 => "maxCnxns", note "(none)",
@@ -13,13 +13,13 @@ options! {
         client_tcp_keep_alive: bool = false => "clientTcpKeepAlive", after "serverCnxnFactory";
         /// close connections without session; also expiry bucket size
         sessionless_cnxn_timeout_ms: i32 = 10_000 => "nio.sessionlessCnxnTimeout", note "ms";
-        /// a client that is silent for so long gives up its thread until it speaks again; 0 or less =
-        /// never. Not in Java
+        /// a client that is silent for so long gives up its thread until it sends again; 0 or less
+        /// = never. Not in Java
         idle_connection_park_ms: i32 = 1000 => "idleConnectionParkMs", note "ms";
         /// selector threads
         num_selector_threads: i32 = 1 => "nio.numSelectorThreads", shown "max(1, sqrt(cores/2))",
             by num_selector_threads;
-        /// comma list of enabled words, * = all
+        /// comma list of enabled four letter words, * = all
         four_lw_commands_whitelist: Option<String> = None => "4lw.commands.whitelist",
             shown "srvr only (+ isro when readonlymode.enabled)", after "client.certReload";
         /// serve read-only clients while LOOKING
@@ -29,7 +29,7 @@ options! {
 }
 
 fn num_selector_threads(reader: &mut Reader<'_>, property: &str, _: i32) -> Checked<i32> {
-    let by_cores = (reader.surroundings.cores() / 2).isqrt().max(1);
+    let by_cores = (reader.environment.cores() / 2).isqrt().max(1);
     let threads = reader.system.int(property, i32::try_from(by_cores).unwrap_or(i32::MAX));
     if threads < 1 {
         return Err(ConfigError::unexpected("numSelectorThreads must be at least 1"));

@@ -11,10 +11,10 @@ use log::Level;
 
 use super::error::ConfigError;
 use super::guards::swallowed_keys;
-use super::misreading::{Evident, as_utf_8, shown};
+use super::misreading::{IntendedValue, as_utf_8, shown};
 use super::settings::Notes;
 use super::spelling::suggest_key;
-use super::surroundings::Surroundings;
+use super::host_environment::HostEnvironment;
 use crate::common::text::java_number::trim;
 use crate::common::text::properties::{Entry, escape_value};
 use crate::common::text::text_file::Encoding;
@@ -26,7 +26,7 @@ pub(super) struct DataDirectories<'a> {
     pub(super) path: &'a str,
     pub(super) bytes: &'a [u8],
     pub(super) entries: &'a [Entry],
-    pub(super) surroundings: &'a dyn Surroundings,
+    pub(super) environment: &'a dyn HostEnvironment,
 }
 
 impl DataDirectories<'_> {
@@ -117,15 +117,15 @@ impl DataDirectories<'_> {
     }
 
     /// A name may have a `#` or `;`, so these end it only if the part before them holds data.
-    fn meant_directory(&self, name: &str) -> Evident {
-        let before = |(at, _)| Evident::of(name.split_at(at).0.trim_end()).text;
+    fn meant_directory(&self, name: &str) -> IntendedValue {
+        let before = |(at, _)| IntendedValue::of(name.split_at(at).0.trim_end()).text;
         let mut shorter = name.match_indices(['#', ';']).map(before);
-        let evident = Evident::of(name);
+        let evident = IntendedValue::of(name);
         if !evident.hints.is_empty() || self.is_used(name) {
             return evident;
         }
         match shorter.find(|text| !text.is_empty() && self.has_files(text, "")) {
-            Some(text) => Evident { text, hints: vec!["# and ; count as part of the name"] },
+            Some(text) => IntendedValue { text, hints: vec!["# and ; count as part of the name"] },
             None => evident,
         }
     }
@@ -142,7 +142,7 @@ impl DataDirectories<'_> {
             all.zip(entry.line..).map(|((name, value), line)| (line, trim(name), trim(value)))
         });
         let other = lines.find(|(_, name, value)| {
-            suggest_key(name) == Some(key) && self.has_files(&Evident::of(value).text, prefix)
+            suggest_key(name) == Some(key) && self.has_files(&IntendedValue::of(value).text, prefix)
         });
         let Some((line, name, value)) = other else { return Ok(()) };
         Err(ConfigError::config(format!(
@@ -154,12 +154,12 @@ impl DataDirectories<'_> {
     }
 
     fn is_used(&self, directory: &str) -> bool {
-        let names = self.surroundings.list(Path::new(directory));
+        let names = self.environment.list(Path::new(directory));
         names.iter().any(|name| name == VERSION_DIR || name == "myid")
     }
 
     fn has_files(&self, directory: &str, prefix: &str) -> bool {
-        let names = self.surroundings.list(&Path::new(directory).join(VERSION_DIR));
+        let names = self.environment.list(&Path::new(directory).join(VERSION_DIR));
         names.iter().any(|name| name.starts_with(prefix))
     }
 }

@@ -1,5 +1,5 @@
-//! Every option with the value in force, the place that it comes from, and its effect: for people who
-//! check a configuration before a start.
+//! Every option with the effective value, the place that it comes from, and its effect: for people
+//! who check a configuration before a start.
 //!
 //! The values are those of a [`Configuration`], which a start reads in the same way. So the report
 //! always agrees with the server.
@@ -54,10 +54,10 @@ pub enum Source {
     Default,
 }
 
-/// Whether a setting is in force, and if not, why.
+/// Whether a setting is in effect, and if not, why.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
-    /// It is in force.
+    /// It is in effect.
     InEffect,
     /// It has no effect, and needs none, for this reason.
     NotNeeded(String),
@@ -72,17 +72,17 @@ pub enum Effect {
 pub struct EffectiveOption {
     /// The key, as written.
     pub key: String,
-    /// The value in force; `None` if it is not set. Secrets are hidden.
+    /// The effective value; `None` if it is not set. Secrets are hidden.
     pub value: Option<String>,
     /// The value as written, if it differs from that.
     pub written: Option<String>,
     /// Where it comes from.
     pub source: Source,
-    /// Whether it is in force.
+    /// Whether it is in effect.
     pub effect: Effect,
 }
 
-/// Options that are also read under another name, behind their own one.
+/// Options that are also read under another name, after their own one.
 const OTHER_NAMES: [(&str, &str); 4] = [
     ("fsync.warningthresholdms", "fsync.warningthresholdms"),
     ("learner.asyncSending", "learner.asyncSending"),
@@ -252,7 +252,7 @@ impl Report<'_> {
         };
         Some(EffectiveOption {
             key: option.key.to_owned(),
-            value: in_words(option, value.clone()),
+            value: in_option_syntax(option, value.clone()),
             written: None,
             source,
             effect: match self.is_idle(option) {
@@ -273,11 +273,11 @@ impl Report<'_> {
         // An unknown key may be the misspelt one of a password.
         let is_hidden = option.is_none() || is_secret_key(key);
         let text = if is_hidden { HIDDEN } else { text };
-        let in_force = option
+        let effective_value = option
             .filter(|_| !is_hidden && matches!(effect, Effect::InEffect | Effect::Mistake(_)))
             .filter(|option| !option.key.contains('<')) // Its values are those of several keys.
-            .and_then(|option| Some(in_words(option, self.values.get(option.key)?.clone())));
-        let value = in_force.unwrap_or_else(|| Some(text.to_owned()));
+            .and_then(|option| Some(in_option_syntax(option, self.values.get(option.key)?.clone())));
+        let value = effective_value.unwrap_or_else(|| Some(text.to_owned()));
         let is_same = value.as_ref().is_some_and(|value| value.eq_ignore_ascii_case(text));
         let written = (!is_same).then(|| text.to_owned());
         EffectiveOption { key: key.to_owned(), value, written, source, effect }
@@ -306,7 +306,7 @@ impl Report<'_> {
             Status::InEffect if self.is_idle(option) => not_needed("only in an ensemble"),
             Status::InEffect => {
                 let value = self.values.get(option.key).cloned().flatten();
-                let counts = in_words(option, value);
+                let counts = in_option_syntax(option, value);
                 misread(option, text, counts.as_deref()).map_or(Effect::InEffect, Effect::Mistake)
             }
         }
@@ -346,8 +346,8 @@ fn is_security_property(name: &str) -> bool {
     name != "java.security.egd" && prefixes.iter().any(|prefix| name.starts_with(prefix))
 }
 
-/// The value in the words of its option, if these are not true and false.
-fn in_words(option: &ConfigOption, value: Option<String>) -> Option<String> {
+/// The value as its option spells it, if that is not true and false.
+fn in_option_syntax(option: &ConfigOption, value: Option<String>) -> Option<String> {
     let (yes, no) = match option.kind {
         "yes or no" => ("yes", "no"),
         "text or json" => ("json", "text"),
@@ -356,7 +356,7 @@ fn in_words(option: &ConfigOption, value: Option<String>) -> Option<String> {
     value.map(|value| if value == "true" { yes } else { no }.to_owned())
 }
 
-/// The values in force of all options that have a field.
+/// The effective values of all options that have a field.
 fn values(configuration: &Configuration) -> BTreeMap<&'static str, Option<String>> {
     let server = &configuration.server;
     let no_quorum = QuorumSettings::default();
@@ -398,7 +398,7 @@ fn values(configuration: &Configuration) -> BTreeMap<&'static str, Option<String
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::config::surroundings::Nowhere;
+    use crate::common::config::host_environment::EmptyHost;
     use crate::common::config::{quorum_settings, server_config};
     use crate::common::text::properties::entries;
 
@@ -408,7 +408,7 @@ mod tests {
         system.take_flags(flags.iter().map(|flag| (*flag).to_owned()));
         let text = format!("dataDir=/data\n{text}");
         let configuration =
-            Configuration::from_file(text.as_bytes(), "zoo.cfg", &system, &Nowhere).unwrap();
+            Configuration::from_file(text.as_bytes(), "zoo.cfg", &system, &EmptyHost).unwrap();
         let written = Written {
             files: vec![("zoo.cfg".to_owned(), entries(text.as_bytes()).unwrap())],
             flags: vec![("JVMFLAGS".to_owned(), system)],
@@ -433,7 +433,7 @@ mod tests {
     }
 
     #[test]
-    fn a_report_has_the_values_in_force_and_their_places() {
+    fn a_report_has_the_effective_values_and_their_sources() {
         check(
             "autopurge.snapRetainCount=1\ntickTime=500\nleaderServes=no\nsnapCount=0x10",
             &["-Djute.maxbuffer=5000"],

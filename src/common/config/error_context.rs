@@ -2,7 +2,7 @@
 //! about the value there, and a misspelt key that may be the cause. Pure.
 
 use super::error::ConfigError;
-use super::misreading::Evident;
+use super::misreading::IntendedValue;
 use super::options::find;
 use super::spelling::suggest_key;
 use crate::common::text::java_number::trim;
@@ -11,21 +11,21 @@ use crate::common::text::properties::Entry;
 /// `files` are paths with their entries.
 pub(super) fn with_context(mut error: ConfigError, files: &[(String, Vec<Entry>)]) -> ConfigError {
     let is_in_key = |c: char| c.is_alphanumeric() || "._-".contains(c);
-    let words = error.message.split(|c| !is_in_key(c)).map(|word| word.trim_end_matches('.'));
-    let words: Vec<&str> = words.map(|word| word.trim_start_matches("zookeeper.")).collect();
+    let tokens = error.message.split(|c| !is_in_key(c)).map(|token| token.trim_end_matches('.'));
+    let tokens: Vec<&str> = tokens.map(|token| token.trim_start_matches("zookeeper.")).collect();
     let entries =
         || files.iter().flat_map(|(path, entries)| entries.iter().map(move |entry| (path, entry)));
     let mut context = String::new();
     let line_of =
-        |word: &&str| entries().rfind(|(_, entry)| !word.is_empty() && trim(&entry.key) == *word);
-    if let Some((path, entry)) = words.iter().find_map(line_of) {
-        let hints = Evident::of(trim(&entry.value)).hints;
+        |token: &&str| entries().rfind(|(_, entry)| !token.is_empty() && trim(&entry.key) == *token);
+    if let Some((path, entry)) = tokens.iter().find_map(line_of) {
+        let hints = IntendedValue::of(trim(&entry.value)).hints;
         let hints: String = hints.iter().flat_map(|hint| ["; ", *hint]).collect();
         context += &format!(" ({path}:{}{hints})", entry.line);
     }
     let misspelt = entries().find_map(|(path, entry)| {
         let key = Some(trim(&entry.key)).filter(|key| find(key).is_none())?;
-        let meant = suggest_key(key).filter(|meant| words.contains(meant))?;
+        let meant = suggest_key(key).filter(|meant| tokens.contains(meant))?;
         Some(format!(". {path}:{} has {key}: did you mean {meant}?", entry.line))
     });
     context.extend(misspelt);

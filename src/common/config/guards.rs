@@ -6,7 +6,7 @@
 //! out. Otherwise we refuse to start: clients and members may rely on the protection being off.
 
 use super::error::ConfigError;
-use super::misreading::{Evident, java_switch, shown};
+use super::misreading::{IntendedValue, java_switch, shown};
 use super::options::find;
 use super::spelling::suggest_key;
 use super::system_properties::SystemProperties;
@@ -15,7 +15,7 @@ use crate::common::text::properties::Entry;
 
 /// A setting as somebody wrote it.
 #[derive(Debug)]
-pub(super) struct Given<'a> {
+pub(super) struct GivenSetting<'a> {
     /// The start of a message: `line 3: key`, or `-Dname`.
     label: String,
     name: &'a str,
@@ -50,15 +50,15 @@ pub(super) fn swallowed_keys(continued: &[(String, String)]) -> impl Iterator<It
     keys.map(resembled_key).filter(|key| find(key).is_some())
 }
 
-impl<'a> Given<'a> {
+impl<'a> GivenSetting<'a> {
     /// The flags, then the lines of a file: a later one wins. In the file of a client the keys are
     /// names of properties.
     pub(super) fn all(
         flags: &'a SystemProperties,
         entries: &'a [Entry],
         is_client: bool,
-    ) -> Vec<Given<'a>> {
-        let flags = flags.iter().map(|(name, text)| Given {
+    ) -> Vec<GivenSetting<'a>> {
+        let flags = flags.iter().map(|(name, text)| GivenSetting {
             label: format!("-D{name}"),
             name,
             text,
@@ -70,7 +70,7 @@ impl<'a> Given<'a> {
         let lines = entries.iter().map(|entry| {
             let name = trim(&entry.key);
             let (meant, text) = without_script_syntax(name, &entry.value);
-            Given {
+            GivenSetting {
                 label: format!("line {}: {name}", entry.line),
                 name,
                 text,
@@ -108,7 +108,7 @@ impl<'a> Given<'a> {
 
 /// What to do about the misread settings.
 #[derive(Debug, Default)]
-pub(super) struct Verdict {
+pub(super) struct GuardOutcome {
     /// The system properties to set to their evident meaning.
     corrections: Vec<(String, String)>,
     /// One for each correction or lost line that no other warning explains.
@@ -119,7 +119,7 @@ pub(super) struct Verdict {
 
 /// The part that a setting protects. Settings of a part that is not in use leave nothing open.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Part {
+enum Feature {
     Server,
     Ensemble,
     Admin,
@@ -137,50 +137,50 @@ enum Action {
 }
 
 /// A key, the value that protects, the default, and what to do.
-type Switch = (&'static str, bool, bool, Part, Action);
+type Switch = (&'static str, bool, bool, Feature, Action);
 
 #[rustfmt::skip]
 const SWITCHES: [Switch; 26] = [
     // First: the other settings of the admin server matter only if it runs.
-    ("admin.enableServer",                    false, true,  Part::Server,    Action::Correct),
-    ("admin.snapshot.enabled",                false, true,  Part::Admin,     Action::Correct),
-    ("admin.restore.enabled",                 false, true,  Part::Admin,     Action::Correct),
-    ("admin.forceHttps",                      true,  false, Part::Admin,     Action::Refuse),
-    ("admin.needClientAuth",                  true,  false, Part::Admin,     Action::Refuse),
-    ("audit.enable",                          true,  false, Part::Server,    Action::Correct),
-    ("datadir.autocreate",                    false, true,  Part::Server,    Action::Correct),
-    ("db.autocreate",                         false, true,  Part::Ensemble,  Action::Refuse),
-    ("sessionRequireClientSASLAuth",          true,  false, Part::Server,    Action::Refuse),
-    ("enforce.auth.enabled",                  true,  false, Part::Server,    Action::Refuse),
-    ("allowSaslFailedClients",                false, false, Part::Server,    Action::Refuse),
-    ("skipACL",                               false, false, Part::Server,    Action::Refuse),
-    ("DigestAuthenticationProvider.enabled",  false, true,  Part::Server,    Action::Refuse),
-    ("sslQuorum",                             true,  false, Part::Ensemble,  Action::Refuse),
-    ("quorum.auth.enableSasl",                true,  false, Part::Ensemble,  Action::Refuse),
-    ("quorum.auth.learnerRequireSasl",        true,  false, Part::Ensemble,  Action::Refuse),
-    ("quorum.auth.serverRequireSasl",         true,  false, Part::Ensemble,  Action::Refuse),
-    ("ssl.hostnameVerification",              true,  true,  Part::ClientTls, Action::Refuse),
-    ("ssl.clientHostnameVerification",        true,  false, Part::ClientTls, Action::Refuse),
-    ("ssl.crl",                               true,  false, Part::ClientTls, Action::Refuse),
-    ("ssl.ocsp",                              true,  false, Part::ClientTls, Action::Refuse),
-    ("ssl.quorum.hostnameVerification",       true,  true,  Part::QuorumTls, Action::Refuse),
-    ("ssl.quorum.clientHostnameVerification", true,  true,  Part::QuorumTls, Action::Refuse),
-    ("ssl.quorum.crl",                        true,  false, Part::QuorumTls, Action::Refuse),
-    ("ssl.quorum.ocsp",                       true,  false, Part::QuorumTls, Action::Refuse),
-    ("client.secure",                         true,  false, Part::Client,    Action::Correct),
+    ("admin.enableServer",                    false, true,  Feature::Server,    Action::Correct),
+    ("admin.snapshot.enabled",                false, true,  Feature::Admin,     Action::Correct),
+    ("admin.restore.enabled",                 false, true,  Feature::Admin,     Action::Correct),
+    ("admin.forceHttps",                      true,  false, Feature::Admin,     Action::Refuse),
+    ("admin.needClientAuth",                  true,  false, Feature::Admin,     Action::Refuse),
+    ("audit.enable",                          true,  false, Feature::Server,    Action::Correct),
+    ("datadir.autocreate",                    false, true,  Feature::Server,    Action::Correct),
+    ("db.autocreate",                         false, true,  Feature::Ensemble,  Action::Refuse),
+    ("sessionRequireClientSASLAuth",          true,  false, Feature::Server,    Action::Refuse),
+    ("enforce.auth.enabled",                  true,  false, Feature::Server,    Action::Refuse),
+    ("allowSaslFailedClients",                false, false, Feature::Server,    Action::Refuse),
+    ("skipACL",                               false, false, Feature::Server,    Action::Refuse),
+    ("DigestAuthenticationProvider.enabled",  false, true,  Feature::Server,    Action::Refuse),
+    ("sslQuorum",                             true,  false, Feature::Ensemble,  Action::Refuse),
+    ("quorum.auth.enableSasl",                true,  false, Feature::Ensemble,  Action::Refuse),
+    ("quorum.auth.learnerRequireSasl",        true,  false, Feature::Ensemble,  Action::Refuse),
+    ("quorum.auth.serverRequireSasl",         true,  false, Feature::Ensemble,  Action::Refuse),
+    ("ssl.hostnameVerification",              true,  true,  Feature::ClientTls, Action::Refuse),
+    ("ssl.clientHostnameVerification",        true,  false, Feature::ClientTls, Action::Refuse),
+    ("ssl.crl",                               true,  false, Feature::ClientTls, Action::Refuse),
+    ("ssl.ocsp",                              true,  false, Feature::ClientTls, Action::Refuse),
+    ("ssl.quorum.hostnameVerification",       true,  true,  Feature::QuorumTls, Action::Refuse),
+    ("ssl.quorum.clientHostnameVerification", true,  true,  Feature::QuorumTls, Action::Refuse),
+    ("ssl.quorum.crl",                        true,  false, Feature::QuorumTls, Action::Refuse),
+    ("ssl.quorum.ocsp",                       true,  false, Feature::QuorumTls, Action::Refuse),
+    ("client.secure",                         true,  false, Feature::Client,    Action::Correct),
 ];
 
 /// Without these a port is open on all addresses.
-const ADDRESSES: [(&str, Part); 4] = [
-    ("clientPortAddress", Part::Server),
-    ("secureClientPortAddress", Part::ClientTls),
-    ("admin.serverAddress", Part::Admin),
-    ("metricsProvider.httpHost", Part::Prometheus),
+const ADDRESSES: [(&str, Feature); 4] = [
+    ("clientPortAddress", Feature::Server),
+    ("secureClientPortAddress", Feature::ClientTls),
+    ("admin.serverAddress", Feature::Admin),
+    ("metricsProvider.httpHost", Feature::Prometheus),
 ];
 
 /// Whether the accepting side asks for a certificate.
-const CLIENT_AUTH: [(&str, Part); 2] =
-    [("ssl.clientAuth", Part::ClientTls), ("ssl.quorum.clientAuth", Part::QuorumTls)];
+const CLIENT_AUTH: [(&str, Feature); 2] =
+    [("ssl.clientAuth", Feature::ClientTls), ("ssl.quorum.clientAuth", Feature::QuorumTls)];
 
 /// Without this the metrics have a port without TLS.
 const HTTPS_PORT: &str = "metricsProvider.httpsPort";
@@ -200,38 +200,38 @@ fn is_file_only(key: &str) -> bool {
     find(key).is_some_and(|option| option.property.is_none())
 }
 
-fn last<'a>(given: &'a [Given<'a>], key: &str) -> Option<&'a Given<'a>> {
+fn last<'a>(given: &'a [GivenSetting<'a>], key: &str) -> Option<&'a GivenSetting<'a>> {
     given.iter().rfind(|one| one.sets(key))
 }
 
-impl Verdict {
-    /// Judges the settings of a server, or of a client.
-    pub(super) fn of(given: &[Given<'_>], is_client: bool) -> Verdict {
-        let mut verdict = Verdict::default();
+impl GuardOutcome {
+    /// Checks the settings of a server, or of a client.
+    pub(super) fn of(given: &[GivenSetting<'_>], is_client: bool) -> GuardOutcome {
+        let mut verdict = GuardOutcome::default();
         for one in given {
-            verdict.judge_continued_lines(one);
+            verdict.check_continued_lines(one);
         }
         for switch @ (.., part, _) in SWITCHES {
             if verdict.is_in_use(part, given, is_client) {
-                verdict.judge_switch(given, switch);
+                verdict.check_switch(given, switch);
             }
         }
         for (key, part) in ADDRESSES {
             if !is_client && verdict.is_in_use(part, given, is_client) {
-                verdict.judge_address(given, key);
+                verdict.check_address(given, key);
             }
         }
         for (key, part) in CLIENT_AUTH {
             if !is_client && verdict.is_in_use(part, given, is_client) {
-                verdict.judge_client_auth(given, key);
+                verdict.check_client_auth(given, key);
             }
         }
-        if verdict.is_in_use(Part::Prometheus, given, is_client) {
-            verdict.judge_https_port(given);
+        if verdict.is_in_use(Feature::Prometheus, given, is_client) {
+            verdict.check_https_port(given);
         }
         if !is_client {
-            verdict.judge_admin_port(given);
-            verdict.judge_whitelist(given);
+            verdict.check_admin_port(given);
+            verdict.check_whitelist(given);
         }
         verdict
     }
@@ -243,58 +243,58 @@ impl Verdict {
         }
     }
 
-    fn is_in_use(&self, part: Part, given: &[Given<'_>], is_client: bool) -> bool {
+    fn is_in_use(&self, part: Feature, given: &[GivenSetting<'_>], is_client: bool) -> bool {
         let has_store = |prefix: &str| {
             let is_set = |store| last(given, &format!("{prefix}{store}.location")).is_some();
             is_set("keyStore") || is_set("trustStore")
         };
         match part {
-            Part::Client => is_client,
-            Part::ClientTls => has_store("ssl."),
+            Feature::Client => is_client,
+            Feature::ClientTls => has_store("ssl."),
             _ if is_client => false,
-            Part::Server => true,
-            Part::QuorumTls => has_store("ssl.quorum."),
-            Part::Ensemble => {
+            Feature::Server => true,
+            Feature::QuorumTls => has_store("ssl.quorum."),
+            Feature::Ensemble => {
                 let members = given.iter().filter(|one| one.name.starts_with("server."));
                 members.count() > 1
                     || last(given, "dynamicConfigFile").is_some()
                     || last(given, "standaloneEnabled").is_some_and(|one| one.text == "false")
             }
-            Part::Admin => {
+            Feature::Admin => {
                 const KEY: &str = "admin.enableServer";
                 last(given, KEY).is_none_or(|one| java_switch(KEY, one.text))
                     && !self.corrections.iter().any(|(key, _)| key == KEY)
             }
-            Part::Prometheus => last(given, "metricsProvider.className")
+            Feature::Prometheus => last(given, "metricsProvider.className")
                 .is_some_and(|one| one.text.contains("Prometheus")),
         }
     }
 
-    fn judge_switch(&mut self, given: &[Given<'_>], (key, safe, default, _, action): Switch) {
-        let word = |value: bool| match (key, value) {
+    fn check_switch(&mut self, given: &[GivenSetting<'_>], (key, safe, default, _, action): Switch) {
+        let spelled = |value: bool| match (key, value) {
             ("skipACL", true) => "yes".to_owned(),
             ("skipACL", false) => "no".to_owned(),
             _ => value.to_string(),
         };
-        let (safe_word, open_word) = (word(safe), word(!safe));
-        let means_safe = |one: &&Given<'_>| Evident::of(one.text).switch() == Some(safe);
+        let (safe_text, open_text) = (spelled(safe), spelled(!safe));
+        let means_safe = |one: &&GivenSetting<'_>| IntendedValue::of(one.text).switch() == Some(safe);
         let Some(counted) = last(given, key) else {
             let missed = given.iter().filter(|one| one.misses(key)).find(means_safe);
             let Some(missed) = missed.filter(|_| default != safe) else { return };
-            let (label, right) = (&missed.label, missed.right_spelling(key, &safe_word));
+            let (label, right) = (&missed.label, missed.right_spelling(key, &safe_text));
             if action == Action::Refuse {
                 return self.refuse(format!(
-                    "{label} has no effect, so {key} would be {open_word}. Write {right}, or \
+                    "{label} has no effect, so {key} would be {open_text}. Write {right}, or \
                      remove it"
                 ));
             }
             self.warnings.push(format!("{label} counts as {right}. Java would ignore it"));
-            return self.corrections.push((key.to_owned(), safe_word));
+            return self.corrections.push((key.to_owned(), safe_text));
         };
         if java_switch(key, counted.text) == safe {
             return;
         }
-        let evident = Evident::of(counted.text);
+        let evident = IntendedValue::of(counted.text);
         // A template with an unset variable leaves an empty value.
         let is_unset = counted.text.is_empty() && counted.is_in_file;
         let meant = if is_unset { Some(default) } else { evident.switch() };
@@ -303,16 +303,16 @@ impl Verdict {
             let mut lines = given.iter().filter(|one| one.is_in_file && one.sets(key));
             if let Some(earlier) = lines.find(means_safe).filter(|_| action == Action::Refuse) {
                 self.refuse(format!(
-                    "{}={open_word} would override {}={safe_word}. Remove one of them",
+                    "{}={open_text} would override {}={safe_text}. Remove one of them",
                     counted.label, earlier.label
                 ));
             }
         } else if meant.is_some() && action == Action::Correct {
-            self.corrections.push((key.to_owned(), safe_word));
+            self.corrections.push((key.to_owned(), safe_text));
         } else if !is_file_only(key) {
             // The file's parser refuses wrong values of its own keys.
             self.refuse(format!(
-                "{}: {} would count as {open_word}. Write {safe_word} or {open_word}{}",
+                "{}: {} would count as {open_text}. Write {safe_text} or {open_text}{}",
                 counted.label,
                 shown(counted.text),
                 evident.advice()
@@ -320,8 +320,8 @@ impl Verdict {
         }
     }
 
-    fn judge_address(&mut self, given: &[Given<'_>], key: &str) {
-        let is_wildcard = |one: &Given<'_>| ["0.0.0.0", "::", "[::]"].contains(&one.text);
+    fn check_address(&mut self, given: &[GivenSetting<'_>], key: &str) {
+        let is_wildcard = |one: &GivenSetting<'_>| ["0.0.0.0", "::", "[::]"].contains(&one.text);
         let missed = given.iter().find(|one| one.misses(key) && !is_wildcard(one));
         if let Some(missed) = missed.filter(|_| last(given, key).is_none()) {
             self.refuse(format!(
@@ -333,7 +333,7 @@ impl Verdict {
         }
     }
 
-    fn judge_continued_lines(&mut self, one: &Given<'_>) {
+    fn check_continued_lines(&mut self, one: &GivenSetting<'_>) {
         for key in swallowed_keys(one.continued) {
             let text = format!(
                 "{} ends with a backslash, so the line with {key} is part of its value and has no \
@@ -348,9 +348,9 @@ impl Verdict {
         }
     }
 
-    fn judge_client_auth(&mut self, given: &[Given<'_>], key: &str) {
-        let strength = |one: &Given<'_>| {
-            ["none", "want", "need"].iter().position(|word| one.text.eq_ignore_ascii_case(word))
+    fn check_client_auth(&mut self, given: &[GivenSetting<'_>], key: &str) {
+        let strength = |one: &GivenSetting<'_>| {
+            ["none", "want", "need"].iter().position(|spelled| one.text.eq_ignore_ascii_case(spelled))
         };
         let Some(counted) = last(given, key).filter(|one| strength(one).is_some()) else { return };
         let mut lines = given.iter().filter(|one| one.is_in_file && one.sets(key));
@@ -362,7 +362,7 @@ impl Verdict {
         }
     }
 
-    fn judge_https_port(&mut self, given: &[Given<'_>]) {
+    fn check_https_port(&mut self, given: &[GivenSetting<'_>]) {
         let has_port =
             last(given, HTTPS_PORT).or(last(given, "metricsProvider.httpPort")).is_some();
         let missed = given.iter().find(|one| one.misses(HTTPS_PORT) && one.text != "-1");
@@ -377,19 +377,19 @@ impl Verdict {
     }
 
     /// Java would open 8080, which the firewall may not expect.
-    fn judge_admin_port(&mut self, given: &[Given<'_>]) {
+    fn check_admin_port(&mut self, given: &[GivenSetting<'_>]) {
         const KEY: &str = "admin.serverPort";
         let misread = last(given, KEY).filter(|one| decode_int(one.text).is_none());
-        if let Some(port) = misread.and_then(|one| Evident::of(one.text).number()) {
+        if let Some(port) = misread.and_then(|one| IntendedValue::of(one.text).number()) {
             self.corrections.push((KEY.to_owned(), port.to_string()));
         }
     }
 
     /// Java would allow the four letter words that a comment lists.
-    fn judge_whitelist(&mut self, given: &[Given<'_>]) {
+    fn check_whitelist(&mut self, given: &[GivenSetting<'_>]) {
         const KEY: &str = "4lw.commands.whitelist";
         let Some(list) = last(given, KEY) else { return };
-        let meant = Evident::of(list.text).text;
+        let meant = IntendedValue::of(list.text).text;
         if list.text.matches(',').count() > meant.matches(',').count() {
             self.corrections.push((KEY.to_owned(), meant));
         }
@@ -409,28 +409,28 @@ mod tests {
     const ALL_PARTS: &str = "dynamicConfigFile=d\nssl.keyStore.location=k\n\
                              ssl.quorum.keyStore.location=k\n";
 
-    fn verdict(text: &str, flags: &[&str]) -> Verdict {
+    fn verdict(text: &str, flags: &[&str]) -> GuardOutcome {
         let mut system = SystemProperties::default();
         system.take_flags(flags.iter().map(|flag| (*flag).to_owned()));
-        Verdict::of(&Given::all(&system, &entries(text.as_bytes()).unwrap(), false), false)
+        GuardOutcome::of(&GivenSetting::all(&system, &entries(text.as_bytes()).unwrap(), false), false)
     }
 
-    fn is_silent(verdict: &Verdict) -> bool {
+    fn is_silent(verdict: &GuardOutcome) -> bool {
         verdict.refusals.is_empty() && verdict.corrections.is_empty()
     }
 
     #[test]
     fn no_switch_is_off_although_it_was_meant_to_be_on() {
         for (key, safe, default, part, _) in SWITCHES {
-            if part == Part::Client {
+            if part == Feature::Client {
                 continue;
             }
             assert!(find(key).is_some(), "{key}");
             let of = |line: String| verdict(&format!("{ALL_PARTS}{line}"), &[]);
             assert!(is_silent(&of(format!("{key}={safe}"))), "{key}");
             assert!(is_silent(&of(format!("{key}={}", !safe))), "{key}");
-            let word = if safe { "Yes" } else { "No" };
-            for text in [format!("{safe} # x"), format!("\"{safe}\""), word.into(), "maybe".into()]
+            let spelled = if safe { "Yes" } else { "No" };
+            for text in [format!("{safe} # x"), format!("\"{safe}\""), spelled.into(), "maybe".into()]
             {
                 let is_open = java_switch(key, &text) != safe && !is_file_only(key);
                 assert_eq!(is_silent(&of(format!("{key}={text}"))), !is_open, "{key}={text}");

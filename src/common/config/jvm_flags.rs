@@ -26,16 +26,16 @@ pub const CLIENT_VARIABLES: &[&str] = &["CLIENT_JVMFLAGS", "JVMFLAGS"];
 pub const TOOL_VARIABLES: &[&str] = &["JVMFLAGS"];
 
 const OPTIONS_FILE: &str = "-XX:VMOptionsFile=";
-/// The launcher's options whose value is the next word.
+/// The launcher's options whose value is the next argument.
 #[rustfmt::skip]
 const OPTIONS_WITH_VALUE: [&str; 11] = [
     "-cp", "-classpath", "--class-path", "-p", "--module-path", "--add-modules", "--add-opens",
     "--add-exports", "--add-reads", "--patch-module", "--enable-native-access",
 ];
 
-/// Who reads a list of words. Each expands fewer kinds of files than the one before.
+/// Who reads a list of arguments. Each expands fewer kinds of files than the one before.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Stage {
+enum FlagReader {
     CommandLine,
     Launcher,
     Jvm,
@@ -49,10 +49,10 @@ pub struct JvmFlags {
     pub system: SystemProperties,
     /// The properties by the names of their places. A later place wins.
     pub places: Vec<(String, SystemProperties)>,
-    /// The words of the command line that are neither properties nor files of flags, in order.
+    /// The arguments of the command line that are neither properties nor files of flags, in order.
     pub arguments: Vec<String>,
-    /// The flags that only a JVM understands. Their values may hold passwords; a word that may be
-    /// the rest of one is empty.
+    /// The flags that only a JVM understands. Their values may hold passwords; an argument that may
+    /// be the rest of one is empty.
     pub ignored: Vec<String>,
     /// What is probably not meant as it counts.
     pub warnings: Vec<String>,
@@ -68,60 +68,60 @@ impl JvmFlags {
             |name| std::env::var_os(name).unwrap_or_default().to_string_lossy().into_owned();
         let quoted = |name| split_quoted(name, &value(name));
         let mut flags = JvmFlags::default();
-        flags.add("JAVA_TOOL_OPTIONS", Stage::Jvm, quoted("JAVA_TOOL_OPTIONS")?)?;
-        flags.add("JDK_JAVA_OPTIONS", Stage::Launcher, quoted("JDK_JAVA_OPTIONS")?)?;
+        flags.add("JAVA_TOOL_OPTIONS", FlagReader::Jvm, quoted("JAVA_TOOL_OPTIONS")?)?;
+        flags.add("JDK_JAVA_OPTIONS", FlagReader::Launcher, quoted("JDK_JAVA_OPTIONS")?)?;
         for name in variables.iter().copied() {
-            flags.add(name, Stage::Launcher, split_script_variable(&value(name)))?;
+            flags.add(name, FlagReader::Launcher, split_script_variable(&value(name)))?;
         }
-        flags.add("command line", Stage::CommandLine, args)?;
-        flags.add("_JAVA_OPTIONS", Stage::Jvm, quoted("_JAVA_OPTIONS")?)?;
+        flags.add("command line", FlagReader::CommandLine, args)?;
+        flags.add("_JAVA_OPTIONS", FlagReader::Jvm, quoted("_JAVA_OPTIONS")?)?;
         Ok(flags)
     }
 
-    /// Messages name a word by its number: after a blank it may be the rest of a password.
-    fn add(&mut self, place: &str, stage: Stage, words: Vec<String>) -> Result<(), ConfigError> {
+    /// Messages name an argument by its number: after a blank it may be the rest of a password.
+    fn add(&mut self, place: &str, reader: FlagReader, tokens: Vec<String>) -> Result<(), ConfigError> {
         let mut properties = SystemProperties::default();
         let (mut previous, mut follows_secret) = (String::new(), false);
-        for (word, number) in words.into_iter().zip(1_usize..) {
+        for (token, number) in tokens.into_iter().zip(1_usize..) {
             let read = |path: &str| {
-                let hidden = format!("the file of word {number}, which follows a password");
+                let hidden = format!("the file of argument {number}, which follows a password");
                 read_file(place, path, if follows_secret { &hidden } else { path })
             };
-            let options_file = word.strip_prefix(OPTIONS_FILE);
-            if let Some(path) = argument_file(&word, stage) {
+            let options_file = token.strip_prefix(OPTIONS_FILE);
+            if let Some(path) = argument_file(&token, reader) {
                 self.add_place(place, std::mem::take(&mut properties));
-                self.add_argument_file(&format!("{place} {word}"), &read(path)?)?;
-            } else if let Some(path) = options_file.filter(|_| stage != Stage::OptionsFile) {
+                self.add_argument_file(&format!("{place} {token}"), &read(path)?)?;
+            } else if let Some(path) = options_file.filter(|_| reader != FlagReader::OptionsFile) {
                 self.add_place(place, std::mem::take(&mut properties));
-                let place = format!("{place} {word}");
-                self.add(&place, Stage::OptionsFile, split_quoted(&place, &read(path)?)?)?;
-            } else if stage == Stage::CommandLine && !word.starts_with('-') {
-                self.arguments.push(word.clone());
-            } else if let Some(name) = hidden_setting(&word) {
+                let place = format!("{place} {token}");
+                self.add(&place, FlagReader::OptionsFile, split_quoted(&place, &read(path)?)?)?;
+            } else if reader == FlagReader::CommandLine && !token.starts_with('-') {
+                self.arguments.push(token.clone());
+            } else if let Some(name) = hidden_setting(&token) {
                 return Err(ConfigError::config(format!(
-                    "{place}: {name} in word {number} would have no effect. Each flag needs a \
+                    "{place}: {name} in argument {number} would have no effect. Each flag needs a \
                      plain blank and a plain hyphen before it (-Dname=value), and no quotes around \
                      several flags"
                 )));
-            } else if let Some(name) = property_name(&word) {
+            } else if let Some(name) = property_name(&token) {
                 follows_secret = is_secret_key(name);
-                properties.take_flags([word.clone()]);
+                properties.take_flags([token.clone()]);
             } else {
-                if stage == Stage::CommandLine {
-                    self.arguments.push(word.clone());
+                if reader == FlagReader::CommandLine {
+                    self.arguments.push(token.clone());
                 }
-                if !word.starts_with('-') && !OPTIONS_WITH_VALUE.contains(&previous.as_str()) {
+                if !token.starts_with('-') && !OPTIONS_WITH_VALUE.contains(&previous.as_str()) {
                     let after = property_name(&previous).map(|name| format!(", after -D{name},"));
                     self.warnings.push(format!(
-                        "{place}: word {number}{} is no flag, and is ignored. A flag begins with \
-                         a plain hyphen, and a value with a blank needs quotes",
+                        "{place}: argument {number}{} is no flag, and is ignored. A flag begins \
+                         with a plain hyphen, and a value with a blank needs quotes",
                         after.unwrap_or_default()
                     ));
                 }
-                self.ignored.push(if follows_secret { String::new() } else { word.clone() });
-                follows_secret |= is_secret_key(&word);
+                self.ignored.push(if follows_secret { String::new() } else { token.clone() });
+                follows_secret |= is_secret_key(&token);
             }
-            previous = word;
+            previous = token;
         }
         self.add_place(place, properties);
         Ok(())
@@ -129,7 +129,7 @@ impl JvmFlags {
 
     fn add_argument_file(&mut self, place: &str, text: &str) -> Result<(), ConfigError> {
         let file = split_argument_file(text);
-        for name in file.dropped.iter().filter_map(|word| property_name(word)) {
+        for name in file.dropped.iter().filter_map(|token| property_name(token)) {
             let text = format!(
                 "{place}: -D{name} runs into a #, so Java drops it with the comment. Put a blank \
                  before the #, or the value in quotes"
@@ -139,7 +139,7 @@ impl JvmFlags {
             }
             self.warnings.push(text);
         }
-        self.add(place, Stage::Jvm, file.words)
+        self.add(place, FlagReader::Jvm, file.tokens)
     }
 
     fn add_place(&mut self, place: &str, properties: SystemProperties) {
@@ -152,26 +152,26 @@ impl JvmFlags {
     }
 }
 
-fn property_name(word: &str) -> Option<&str> {
-    word.strip_prefix("-D").filter(|flag| !flag.is_empty())?.split('=').next()
+fn property_name(token: &str) -> Option<&str> {
+    token.strip_prefix("-D").filter(|flag| !flag.is_empty())?.split('=').next()
 }
 
 /// The path of an `@file`. On our command line a file or directory may have such a name itself.
-fn argument_file(word: &str, stage: Stage) -> Option<&str> {
-    word.strip_prefix('@').filter(|path| match stage {
+fn argument_file(token: &str, reader: FlagReader) -> Option<&str> {
+    token.strip_prefix('@').filter(|path| match reader {
         _ if path.starts_with('@') => false,
-        Stage::CommandLine => !Path::new(word).exists(),
-        Stage::Launcher => true,
-        Stage::Jvm | Stage::OptionsFile => false,
+        FlagReader::CommandLine => !Path::new(token).exists(),
+        FlagReader::Launcher => true,
+        FlagReader::Jvm | FlagReader::OptionsFile => false,
     })
 }
 
-/// A setting that protects something, or a file that may have one, inside a word that does not set
-/// it: an ignored word, or another property.
-fn hidden_setting(word: &str) -> Option<&'static str> {
-    let (rest, before) = match property_name(word) {
-        Some(_) => (word.strip_prefix("-D")?, "dzookeeper."),
-        None => (word, "zookeeper."),
+/// A setting that protects something, or a file that may have one, inside an argument that does not
+/// set it: an ignored argument, or another property.
+fn hidden_setting(token: &str) -> Option<&'static str> {
+    let (rest, before) = match property_name(token) {
+        Some(_) => (token.strip_prefix("-D")?, "dzookeeper."),
+        None => (token, "zookeeper."),
     };
     let lower = rest.to_ascii_lowercase();
     let is_inside = |key: &&str| lower.contains(&format!("{before}{}", key.to_ascii_lowercase()));

@@ -4,7 +4,7 @@ use log::Level;
 
 use super::error::ConfigError;
 use super::settings::{Checked, Notes, file_options};
-use super::surroundings::Surroundings;
+use super::host_environment::HostEnvironment;
 use crate::common::net::inet_address::InetAddress;
 use crate::common::net::net_utils::{HostPort, delimited_host};
 
@@ -53,7 +53,7 @@ impl ListenerSettings {
     /// Resolves the hosts of the file, and notes where clients are served.
     pub(super) fn check(
         &mut self,
-        surroundings: &dyn Surroundings,
+        environment: &dyn HostEnvironment,
         notes: &mut Notes,
     ) -> Result<(), ConfigError> {
         let address_of = |port_key: &str, port: Option<u16>, host: &Option<String>| {
@@ -63,7 +63,7 @@ impl ListenerSettings {
                     "{port_key}Address is set but {port_key} is not set ({port_key}Address={host})"
                 )));
             }
-            resolve(surroundings, &format!("{port_key}Address"), host)
+            resolve(environment, &format!("{port_key}Address"), host)
         };
         self.client_port_address =
             address_of("clientPort", self.client_port, &self.client_port_host)?;
@@ -92,10 +92,10 @@ impl ListenerSettings {
         &mut self,
         own: &HostPort,
         is_distributed: bool,
-        surroundings: &dyn Surroundings,
+        environment: &dyn HostEnvironment,
         notes: &mut Notes,
     ) -> Result<(), ConfigError> {
-        let address = match resolve(surroundings, "server.N", &own.host) {
+        let address = match resolve(environment, "server.N", &own.host) {
             Ok(address) => address,
             Err(error) if is_distributed && self.client_port.is_none() => {
                 let text = format!("Clients cannot connect yet: {}", error.message);
@@ -123,9 +123,9 @@ impl ListenerSettings {
     pub(super) fn take_secure_client_address(
         &mut self,
         own: &HostPort,
-        surroundings: &dyn Surroundings,
+        environment: &dyn HostEnvironment,
     ) -> Result<(), ConfigError> {
-        let address = resolve(surroundings, "server.N", &own.host)?;
+        let address = resolve(environment, "server.N", &own.host)?;
         if !agree((self.secure_client_port, self.secure_client_port_address), (own.port, address)) {
             return Err(ConfigError::config(format!(
                 "secure client address for this server in static config file is {} and different \
@@ -151,8 +151,8 @@ fn agree(
 
 /// The address of a host; `None` means all of them. Java's wildcard listens on all addresses of both
 /// families, so this does too.
-fn resolve(surroundings: &dyn Surroundings, key: &str, host: &str) -> Checked<Option<InetAddress>> {
-    let address = surroundings
+fn resolve(environment: &dyn HostEnvironment, key: &str, host: &str) -> Checked<Option<InetAddress>> {
+    let address = environment
         .resolve(host)
         .map_err(|error| ConfigError::config(format!("{key}: {host}: {error}")))?;
     Ok(Some(address).filter(|address| !address.ip.is_unspecified()))

@@ -11,8 +11,8 @@ options! {
     /// The options of the server's log.
     pub struct LoggingSettings for "both" {
         /// lines of this level and above are logged: OFF, ERROR, WARN, INFO, DEBUG or TRACE. The environment
-        /// variables RUST_LOG and ZK_LOG_LEVEL come before it, -Dzookeeper.console.threshold and
-        /// -Dzookeeper.root.logger=INFO,CONSOLE behind it
+        /// variables RUST_LOG and ZK_LOG_LEVEL take precedence over it,
+        /// -Dzookeeper.console.threshold and -Dzookeeper.root.logger=INFO,CONSOLE do not
         level: Option<LevelFilter> = None => "log.level", kind "text", shown "INFO", by root_level,
             after "auditlog.maxBackupIndex";
         /// level of one logger: a class as the log lines show it, or a package of Java such as
@@ -36,9 +36,9 @@ impl LoggingSettings {
     /// The settings of the command line alone, until the configuration is read.
     #[must_use]
     pub fn of_properties(system: &SystemProperties) -> LoggingSettings {
-        let surroundings = &super::surroundings::Machine;
+        let environment = &super::host_environment::Machine;
         let read =
-            LoggingSettings::read(&mut Reader { system, surroundings, notes: &mut Vec::new() });
+            LoggingSettings::read(&mut Reader { system, environment, notes: &mut Vec::new() });
         read.unwrap_or_default() // The configuration has the same error, and reports it.
     }
 }

@@ -1,5 +1,5 @@
 //! Values that Java reads otherwise than their writer evidently meant: `true # prod`, `yes`,
-//! `"quotes"`, `100,000`. Pure. This file finds the evident meaning and words the warning;
+//! `"quotes"`, `100,000`. Pure. This file finds the evident meaning and writes the warning;
 //! [`guards`](super::guards) and [`data_directories`](super::data_directories) decide where a
 //! warning is not enough.
 
@@ -15,15 +15,15 @@ const QUOTES: [(char, char); 4] = [('"', '"'), ('\'', '\''), ('“', '”'), ('�
 
 /// A value without what only looks like syntax.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Evident {
+pub(super) struct IntendedValue {
     pub(super) text: String,
     /// What the value has besides, as advice; empty if nothing.
     pub(super) hints: Vec<&'static str>,
 }
 
-impl Evident {
+impl IntendedValue {
     /// Takes a trailing comment, quotes and invisible characters off a value.
-    pub(super) fn of(written: &str) -> Evident {
+    pub(super) fn of(written: &str) -> IntendedValue {
         let decoded = as_utf_8(written);
         let written = decoded.as_deref().unwrap_or(written);
         let mut hints = Vec::new();
@@ -47,7 +47,7 @@ impl Evident {
             hints.push("the quotes count as part of the value");
             text = inner;
         }
-        Evident { text: text.to_owned(), hints }
+        IntendedValue { text: text.to_owned(), hints }
     }
 
     /// The hints for the end of a message: ` (a; b)`, or nothing.
@@ -55,7 +55,7 @@ impl Evident {
         if self.hints.is_empty() { String::new() } else { format!(" ({})", self.hints.join("; ")) }
     }
 
-    /// The value as a switch, in any of the usual words.
+    /// The value as a switch, in any of the usual spellings.
     pub(super) fn switch(&self) -> Option<bool> {
         match self.bare().to_lowercase().as_str() {
             "true" | "yes" | "y" | "on" | "1" | "enabled" | "enable" => Some(true),
@@ -100,10 +100,10 @@ pub(super) fn java_switch(key: &str, text: &str) -> bool {
 /// The warning for a value that Java misreads or ignores: what was written, what was expected and
 /// what counts. `counts` is the value in effect, if known. Shows no secret.
 pub(super) fn misread(option: &ConfigOption, text: &str, counts: Option<&str>) -> Option<String> {
-    let evident = Evident::of(text);
-    let is_word = |words: &[&str]| words.iter().any(|word| text.eq_ignore_ascii_case(word));
+    let evident = IntendedValue::of(text);
+    let is_one_of = |spellings: &[&str]| spellings.iter().any(|spelling| text.eq_ignore_ascii_case(spelling));
     let is_switch =
-        |words| is_word(words) && evident.switch() == Some(java_switch(option.key, text));
+        |spellings| is_one_of(spellings) && evident.switch() == Some(java_switch(option.key, text));
     // The file's parser refuses wrong values of its own keys.
     let is_lenient = option.property.is_some();
     let is_decimal = |number: Option<i64>| {
@@ -122,7 +122,7 @@ pub(super) fn misread(option: &ConfigOption, text: &str, counts: Option<&str>) -
             "a number without separators, unit or leading zero"
         }
         _ if option.key == "snapshot.compression.method"
-            && !is_word(&["", "checked", "gz", "snappy"]) =>
+            && !is_one_of(&["", "checked", "gz", "snappy"]) =>
         {
             "gz, snappy or nothing"
         }
@@ -141,7 +141,7 @@ pub(super) fn misread(option: &ConfigOption, text: &str, counts: Option<&str>) -
 fn misread_text(
     option: &ConfigOption,
     text: &str,
-    evident: &Evident,
+    evident: &IntendedValue,
     counts: Option<&str>,
 ) -> Option<String> {
     let is_secret = is_secret_key(option.key);
@@ -173,11 +173,11 @@ mod tests {
     fn the_evident_meaning_has_no_comment_and_no_quotes() {
         for text in ["true # prod", "true#prod", "\"True\" // x", "yes", "ON;", "true\u{c2}\u{a0}"]
         {
-            assert_eq!(Evident::of(text).switch(), Some(true), "{text}");
+            assert_eq!(IntendedValue::of(text).switch(), Some(true), "{text}");
         }
-        assert_eq!(Evident::of("maybe").switch(), None);
-        assert_eq!(Evident::of("'100,000' # x").number(), Some(100_000));
-        assert_eq!(Evident::of("/a#b c"), Evident { text: "/a#b c".to_owned(), hints: vec![] });
+        assert_eq!(IntendedValue::of("maybe").switch(), None);
+        assert_eq!(IntendedValue::of("'100,000' # x").number(), Some(100_000));
+        assert_eq!(IntendedValue::of("/a#b c"), IntendedValue { text: "/a#b c".to_owned(), hints: vec![] });
     }
 
     #[test]

@@ -37,7 +37,7 @@ mod settings;
 mod shown_value;
 mod spelling;
 mod storage_settings;
-mod surroundings;
+mod host_environment;
 mod system_properties;
 mod tls_settings;
 
@@ -72,7 +72,7 @@ pub use secret::{HIDDEN, Password, Secret, is_secret_key};
 pub use server_config::{PauseSettings, PurgeSettings, ServerConfig};
 pub use session_settings::SessionSettings;
 pub use storage_settings::{SnapshotCompression, StorageSettings};
-pub(crate) use surroundings::{Machine, Surroundings};
+pub(crate) use host_environment::{Machine, HostEnvironment};
 pub use system_properties::SystemProperties;
 pub use tls_settings::{ClientAuth, ClientTlsSettings, TlsSettings, TlsSide};
 

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use super::error::ConfigError;
-use super::surroundings::Surroundings;
+use super::host_environment::HostEnvironment;
 use crate::common::text::java_number::parse_long;
 use crate::common::text::text_file;
 use crate::proto::ServerId;
@@ -18,11 +18,11 @@ const SHOWN_CHARS_MAX: usize = 64;
 /// cannot be read, or its first line that is not empty is no number.
 pub(crate) fn read_my_id(
     data_dir: &Path,
-    surroundings: &dyn Surroundings,
+    environment: &dyn HostEnvironment,
 ) -> Result<Option<ServerId>, ConfigError> {
     let path = data_dir.join("myid");
     let in_file = |why: String| ConfigError::config(format!("{}: {why}", path.display()));
-    let bytes = surroundings.read_file(&path).map_err(|error| in_file(error.to_string()))?;
+    let bytes = environment.read_file(&path).map_err(|error| in_file(error.to_string()))?;
     let Some(bytes) = bytes else { return Ok(None) };
     let text = text_file::decode_lenient(&bytes).map_err(|error| in_file(error.to_string()))?;
     let mut lines = text.lines().map(str::trim).zip(1..);

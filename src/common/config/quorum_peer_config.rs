@@ -24,8 +24,8 @@ use super::server_config::{DEFAULT_METRICS_PROVIDER, ServerConfig, relative_path
 use super::session_settings::SessionSettings;
 use super::settings::{FileSetting, Reader};
 #[cfg(any(test, feature = "testing"))]
-use super::surroundings::Nowhere;
-use super::surroundings::{Machine, Surroundings};
+use super::host_environment::EmptyHost;
+use super::host_environment::{Machine, HostEnvironment};
 use super::system_properties::SystemProperties;
 use crate::common::text::java_number::{parse_boolean, parse_long, trim};
 use crate::common::text::properties::{self, Entry};
@@ -56,12 +56,12 @@ impl Configuration {
     pub(crate) fn from_args_on(
         args: &[String],
         system: &SystemProperties,
-        surroundings: &dyn Surroundings,
+        environment: &dyn HostEnvironment,
     ) -> Result<Self, ConfigError> {
         match args {
             [file] => {
-                let bytes = read(file, surroundings)?;
-                let mut configuration = Self::from_file(&bytes, file, system, surroundings)?;
+                let bytes = read(file, environment)?;
+                let mut configuration = Self::from_file(&bytes, file, system, environment)?;
                 let start = vec![
                     (Level::Info, format!("Reading configuration from: {file}")),
                     (Level::Warn, relative_path_warning(Path::new(file)).unwrap_or_default()),
@@ -71,7 +71,7 @@ impl Configuration {
                 Ok(configuration)
             }
             [port, directory, rest @ ..] if rest.len() <= 2 => {
-                short_form(port, directory, rest, system, surroundings)
+                short_form(port, directory, rest, system, environment)
             }
             // Java shows them. After a stray blank they may hold a password.
             _ => Err(ConfigError::arguments(format!(
@@ -101,9 +101,9 @@ impl Configuration {
         bytes: &[u8],
         path: &str,
         system: &SystemProperties,
-        surroundings: &dyn Surroundings,
+        environment: &dyn HostEnvironment,
     ) -> Result<Self, ConfigError> {
-        let mut parser = Parser::new(system.clone(), surroundings);
+        let mut parser = Parser::new(system.clone(), environment);
         parser.quorum.config_file = PathBuf::from(path);
         let (file, refusals) = parser.read_file(bytes).map_err(|error| error.in_file(path))?;
         if let Some(refusal) = refusals.into_iter().next() {
@@ -119,9 +119,9 @@ pub(crate) fn read_refused_file(
     bytes: &[u8],
     path: &str,
     system: &SystemProperties,
-    surroundings: &dyn Surroundings,
+    environment: &dyn HostEnvironment,
 ) -> (Configuration, Vec<ConfigError>) {
-    let mut parser = Parser::new(system.clone(), surroundings);
+    let mut parser = Parser::new(system.clone(), environment);
     parser.quorum.config_file = PathBuf::from(path);
     let (file, refusals) = match parser.read_file(bytes) {
         Ok(read) => read,
@@ -132,8 +132,8 @@ pub(crate) fn read_refused_file(
     (configuration, refusals.into_iter().chain(errors).map(|error| error.in_file(path)).collect())
 }
 
-fn read(file: &str, surroundings: &dyn Surroundings) -> Result<Vec<u8>, ConfigError> {
-    surroundings
+fn read(file: &str, environment: &dyn HostEnvironment) -> Result<Vec<u8>, ConfigError> {
+    environment
         .read_file(Path::new(file))
         .map_err(|error| ConfigError::config(error.to_string()))
         .and_then(|bytes| {
@@ -146,7 +146,7 @@ fn read(file: &str, surroundings: &dyn Surroundings) -> Result<Vec<u8>, ConfigEr
 /// fuzzing: it must not panic on any input.
 #[cfg(any(test, feature = "testing"))]
 pub fn parse_config(bytes: &[u8]) -> Result<Configuration, ConfigError> {
-    Configuration::from_file(bytes, "zoo.cfg", &SystemProperties::default(), &Nowhere)
+    Configuration::from_file(bytes, "zoo.cfg", &SystemProperties::default(), &EmptyHost)
 }
 
 fn short_form(
@@ -154,7 +154,7 @@ fn short_form(
     directory: &str,
     rest: &[String],
     system: &SystemProperties,
-    surroundings: &dyn Surroundings,
+    environment: &dyn HostEnvironment,
 ) -> Result<Configuration, ConfigError> {
     let wrong = |error: ConfigError| ConfigError::arguments(error.message);
     // The texts below show no argument that may be a property, or the rest of a password with a
@@ -195,14 +195,14 @@ fn short_form(
         return Err(refusal);
     }
     let mut notes = verdict.warnings.into_iter().map(|text| (Level::Warn, text)).collect();
-    server.read_system_properties(&corrected, surroundings, &mut notes)?;
+    server.read_system_properties(&corrected, environment, &mut notes)?;
     notes.extend(options::notes(&BTreeMap::new(), system, false));
     Ok(Configuration { server, notes, ..Configuration::default() })
 }
 
 /// Handles the keys that are not simply copied to [`ServerConfig`].
 struct Parser<'a> {
-    surroundings: &'a dyn Surroundings,
+    environment: &'a dyn HostEnvironment,
     system: SystemProperties,
     server: ServerConfig,
     notes: Vec<(Level, String)>,
@@ -228,9 +228,9 @@ const PROMETHEUS_METRICS_PROVIDER: &str =
     "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
 
 impl<'a> Parser<'a> {
-    fn new(system: SystemProperties, surroundings: &'a dyn Surroundings) -> Self {
+    fn new(system: SystemProperties, environment: &'a dyn HostEnvironment) -> Self {
         Self {
-            surroundings,
+            environment,
             system,
             server: ServerConfig {
                 sessions: SessionSettings::with_timeouts_in_ticks(),
@@ -251,8 +251,8 @@ impl<'a> Parser<'a> {
         self.verdict = Verdict::of(&Given::all(&self.system, &entries, false), false);
         let mut refusals = std::mem::take(&mut self.verdict.refusals);
         self.notes.extend(self.verdict.warnings.drain(..).map(|text| (Level::Warn, text)));
-        let surroundings = self.surroundings;
-        let directories = DataDirectories { path: &path, bytes, entries: &entries, surroundings };
+        let environment = self.environment;
+        let directories = DataDirectories { path: &path, bytes, entries: &entries, environment };
         match directories.choose(&mut self.notes) {
             Ok(names) => {
                 let names = ["dataDir", "dataLogDir"].into_iter().zip(names);
@@ -277,7 +277,7 @@ impl<'a> Parser<'a> {
             Some(path) => self.read_dynamic_file(&path)?,
         };
         let (server_id, is_distributed, is_member) = self.check_members(&members)?;
-        self.server.read_system_properties(&self.system, self.surroundings, &mut self.notes)?;
+        self.server.read_system_properties(&self.system, self.environment, &mut self.notes)?;
         self.server.initial_config = Secret::new(&readable(bytes));
         let quorum = match server_id {
             Some(server_id) if is_distributed => {
@@ -294,7 +294,7 @@ impl<'a> Parser<'a> {
         })
     }
 
-    /// The steps of `run`, also behind an error.
+    /// The steps of `run`, also after an error.
     fn run_to_the_end(&mut self, file: &Keys) -> (Configuration, Vec<ConfigError>) {
         let is_dynamic = file.contains_key("dynamicConfigFile");
         let read = |(key, value): (&String, &String)| self.read_key(key, value, is_dynamic).err();
@@ -315,8 +315,8 @@ impl<'a> Parser<'a> {
         });
         let found = self.check_members(&members);
         let of_properties =
-            self.server.read_system_properties(&self.system, self.surroundings, &mut self.notes);
-        let server_id = read_my_id(&self.server.data_dir, self.surroundings).ok().flatten();
+            self.server.read_system_properties(&self.system, self.environment, &mut self.notes);
+        let server_id = read_my_id(&self.server.data_dir, self.environment).ok().flatten();
         let mut quorum = None;
         match found {
             Ok((Some(server_id), true, is_member)) => {
@@ -420,7 +420,7 @@ impl<'a> Parser<'a> {
         if self.server.data_log_dir.as_os_str().is_empty() {
             self.server.data_log_dir.clone_from(&self.server.data_dir);
         }
-        self.server.listeners.check(self.surroundings, &mut self.notes)?;
+        self.server.listeners.check(self.environment, &mut self.notes)?;
         self.server.sessions.check()?;
         let class = &self.server.metrics_provider_class_name;
         if !METRICS_PROVIDERS.contains(&class.as_str()) {
@@ -434,7 +434,7 @@ impl<'a> Parser<'a> {
     /// Reads the members of the ensemble. If that fails, the error names a newer file of this kind.
     fn read_dynamic_file(&mut self, path: &str) -> Result<BTreeMap<String, String>, ConfigError> {
         self.read_members(path).map_err(|mut error| {
-            if let Some(newest) = newest_dynamic_file(self.surroundings, path) {
+            if let Some(newest) = newest_dynamic_file(self.environment, path) {
                 error.message += &format!(
                     ". There is also {newest}: name it in dynamicConfigFile if the ensemble has no \
                      newer version"
@@ -448,7 +448,7 @@ impl<'a> Parser<'a> {
         let context =
             |reason: String| ConfigError::config(format!("dynamicConfigFile={path}: {reason}"));
         let bytes = self
-            .surroundings
+            .environment
             .read_file(Path::new(path))
             .map_err(|error| context(error.to_string()))?
             .ok_or_else(|| context("No such file or directory".to_owned()))?;
@@ -506,19 +506,19 @@ impl<'a> Parser<'a> {
                 "Invalid configuration, only one server specified (ignoring)".to_owned(),
             );
         }
-        let server_id = read_my_id(&self.server.data_dir, self.surroundings)?;
+        let server_id = read_my_id(&self.server.data_dir, self.environment)?;
         let own = server_id.and_then(|sid| servers.get(&sid));
         let is_member = own.is_some();
         if let Some(client) = own.and_then(|server| server.client_addr.as_ref()) {
             self.server.listeners.take_client_address(
                 client,
                 is_distributed,
-                self.surroundings,
+                self.environment,
                 &mut self.notes,
             )?;
         }
         if let Some(secure) = own.and_then(|server| server.secure_client_addr.as_ref()) {
-            self.server.listeners.take_secure_client_address(secure, self.surroundings)?;
+            self.server.listeners.take_secure_client_address(secure, self.environment)?;
         }
         let by_list = own.map_or(LearnerType::Participant, |server| server.learner_type);
         if by_list != self.quorum.learner_type {
@@ -572,10 +572,10 @@ impl<'a> Parser<'a> {
             )));
         }
         let mut quorum = std::mem::take(&mut self.quorum);
-        let Self { system, surroundings, notes, .. } = self;
+        let Self { system, environment, notes, .. } = self;
         quorum.read_system_properties(&mut Reader {
             system,
-            surroundings: *surroundings,
+            environment: *environment,
             notes,
         })?;
         if let Some(file) = &quorum.dynamic_config_file {
@@ -593,7 +593,7 @@ impl<'a> Parser<'a> {
     }
 
     /// `<zoo.cfg>.dynamic.next`: a membership that was still a proposal when the server stopped.
-    /// `None` if it is not newer than the one in force. Java then offers it to the ensemble again.
+    /// `None` if it is not newer than the one in effect. Java then offers it to the ensemble again.
     fn read_next_members(
         &mut self,
         config_file: &Path,
@@ -602,7 +602,7 @@ impl<'a> Parser<'a> {
         let mut path = config_file.as_os_str().to_owned();
         path.push(NEXT_DYNAMIC_CONFIG_SUFFIX);
         let path = Path::new(&path);
-        let bytes = match self.surroundings.read_file(path) {
+        let bytes = match self.environment.read_file(path) {
             Ok(Some(bytes)) => bytes,
             Ok(None) => return Ok(None),
             Err(error) => {
@@ -619,7 +619,7 @@ impl<'a> Parser<'a> {
         }
         let refuse = |why: &str| {
             ConfigError::config(format!(
-                "{path}: {why}. If the ensemble has no reconfiguration under way, remove the file"
+                "{path}: {why}. If the ensemble has no reconfiguration in progress, remove the file"
             ))
         };
         let members = by_key(&entries(&bytes).map_err(|error| refuse(&error.message))?);
@@ -676,10 +676,10 @@ fn version_from_file_name(path: &str) -> Option<Zxid> {
 }
 
 /// The file with the highest version whose path differs from `path` only in that.
-fn newest_dynamic_file(surroundings: &dyn Surroundings, path: &str) -> Option<String> {
+fn newest_dynamic_file(environment: &dyn HostEnvironment, path: &str) -> Option<String> {
     let (all_but_version, _) = path.rsplit_once('.')?;
     let name = Path::new(all_but_version).file_name()?.to_str()?;
-    let names = surroundings.list(Path::new(path).parent()?);
+    let names = environment.list(Path::new(path).parent()?);
     let versions = names
         .iter()
         .filter_map(|found| Zxid::from_hex(found.strip_prefix(name)?.strip_prefix('.')?));

@@ -34,7 +34,7 @@ impl LearnerType {
 
     /// The name as a configuration spells it.
     #[must_use]
-    pub const fn word(self) -> &'static str {
+    pub const fn as_str(self) -> &'static str {
         match self {
             Self::Participant => "participant",
             Self::Observer => "observer",
@@ -101,7 +101,7 @@ const FORMAT: &str = " does not have the form server_config or server_config;cli
      client_config is port or host:port";
 
 impl QuorumServer {
-    /// Reads the text behind `server.N=`: one or more `host:port:port[:role]`, separated by `|`,
+    /// Reads the text after `server.N=`: one or more `host:port:port[:role]`, separated by `|`,
     /// then optionally `;port` or `;host:port` for clients, and one more for clients with TLS; the
     /// first may then be empty. IPv6 addresses stand in brackets.
     pub fn parse(
@@ -111,11 +111,11 @@ impl QuorumServer {
     ) -> Result<Self, ConfigError> {
         let wrong_format = || ConfigError::config(format!("{line}{FORMAT}"));
         let halves = split(line, ';');
-        let Some((servers, behind)) = halves.split_first() else {
+        let Some((servers, client_parts)) = halves.split_first() else {
             return Err(ConfigError::member(format!("{line}{FORMAT}")));
         };
         let client = |index: usize| {
-            let text = behind.get(index).filter(|text| !text.is_empty());
+            let text = client_parts.get(index).filter(|text| !text.is_empty());
             text.map(|text| parse_client(line, text)).transpose()
         };
         let (client_addr, secure_client_addr) = (client(0)?, client(1)?);
@@ -136,7 +136,7 @@ impl QuorumServer {
         for server in servers {
             let parts = host_and_port(server)?;
             let (host, quorum, election, kind) = match parts.as_slice() {
-                _ if behind.len() > 2 => return Err(wrong_format()),
+                _ if client_parts.len() > 2 => return Err(wrong_format()),
                 [host, quorum, election] => (*host, quorum, election, None),
                 [host, quorum, election, kind] => (*host, quorum, election, Some(*kind)),
                 _ => return Err(wrong_format()),
@@ -203,7 +203,7 @@ impl fmt::Display for QuorumServer {
             let separator = if n == 0 { "" } else { "|" };
             write!(f, "{separator}{addr}:{}", election.port)?;
         }
-        write!(f, ":{}", self.learner_type.word())?;
+        write!(f, ":{}", self.learner_type.as_str())?;
         let client = self.client_addr.as_ref().filter(|_| !self.is_client_addr_from_static);
         if let Some(client) = client {
             write!(f, ";{}:{}", delimited_host(&client.host), client.port)?;

@@ -271,7 +271,7 @@ fn check_commit_processor(system: &SystemProperties) -> Result<(), ConfigError> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::config::surroundings::Nowhere;
+    use crate::common::config::host_environment::EmptyHost;
 
     fn check(
         flags: &[(&str, &str)],
@@ -282,7 +282,7 @@ mod tests {
         flags.iter().for_each(|(name, value)| system.set(*name, *value));
         let mut settings = QuorumSettings::default();
         let reader =
-            &mut Reader { system: &system, surroundings: &Nowhere, notes: &mut Vec::new() };
+            &mut Reader { system: &system, environment: &EmptyHost, notes: &mut Vec::new() };
         let result = settings.read_system_properties(reader).map(|()| read(&settings));
         match (result, expected) {
             (Ok(actual), Ok(expected)) => assert_eq!(actual, expected, "{flags:?}"),

@@ -68,7 +68,7 @@ pub(super) fn rows() -> impl Iterator<Item = Row> {
     SaslSettings::rows().into_iter().chain(QuorumAuthSettings::rows())
 }
 
-/// `zookeeper.superUser`, and with anything behind a further dot.
+/// `zookeeper.superUser`, and with anything after a further dot.
 fn super_users(reader: &mut Reader<'_>, property: &str, _: Vec<String>) -> Checked<Vec<String>> {
     let is_one = |name: &str| {
         name.strip_prefix(property).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
@@ -80,14 +80,14 @@ fn super_users(reader: &mut Reader<'_>, property: &str, _: Vec<String>) -> Check
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::config::surroundings::Nowhere;
+    use crate::common::config::host_environment::EmptyHost;
     use crate::common::config::system_properties::SystemProperties;
 
     fn read(flags: &[(&str, &str)]) -> SaslSettings {
         let mut system = SystemProperties::default();
         flags.iter().for_each(|(name, value)| system.set(format!("zookeeper.{name}"), *value));
         let notes = &mut Vec::new();
-        SaslSettings::read(&mut Reader { system: &system, surroundings: &Nowhere, notes }).unwrap()
+        SaslSettings::read(&mut Reader { system: &system, environment: &EmptyHost, notes }).unwrap()
     }
 
     #[test]
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_cut_only_by_the_exact_word() {
+    fn names_are_cut_only_by_the_exact_value() {
         for (value, expected) in [("true", true), ("True", false), ("yes", false)] {
             let settings = read(&[("kerberos.removeHostFromPrincipal", value)]);
             assert_eq!(settings.removes_host, expected, "{value}");

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::error::ConfigError;
-use super::surroundings::Surroundings;
+use super::host_environment::HostEnvironment;
 use crate::common::text::text_file::{self, Encoding};
 
 /// Shown in place of a value that may be a secret.
@@ -16,8 +16,8 @@ pub const HIDDEN: &str = "(hidden)";
 #[must_use]
 pub fn is_secret_key(key: &str) -> bool {
     let key = key.to_ascii_lowercase();
-    let words = ["password", "passwd", "secret", "superdigest"];
-    words.iter().any(|word| key.contains(word)) && !key.ends_with("path")
+    let markers = ["password", "passwd", "secret", "superdigest"];
+    markers.iter().any(|marker| key.contains(marker)) && !key.ends_with("path")
 }
 
 /// The content of a file that only the operator may read.
@@ -47,10 +47,10 @@ impl Secret {
     pub(super) fn read(
         key: &str,
         path: &str,
-        surroundings: &dyn Surroundings,
+        environment: &dyn HostEnvironment,
     ) -> Result<Secret, ConfigError> {
         let refused = |why: String| ConfigError::config(format!("{key}={path}: {why}"));
-        let bytes = surroundings.read_file(Path::new(path));
+        let bytes = environment.read_file(Path::new(path));
         let bytes = bytes.map_err(|error| refused(error.to_string()))?;
         let bytes = bytes.ok_or_else(|| refused("no such file".to_owned()))?;
         // Random bytes may look like UTF-16, but not like ASCII in it. They count as they are.
@@ -103,7 +103,7 @@ mod tests {
 
     struct OneFile(&'static [u8]);
 
-    impl Surroundings for OneFile {
+    impl HostEnvironment for OneFile {
         fn read_file(&self, path: &Path) -> io::Result<Option<Vec<u8>>> {
             Ok((path == Path::new("/secret")).then(|| self.0.to_vec()))
         }

@@ -25,11 +25,11 @@ use super::secret::Secret;
 use super::session_settings::SessionSettings;
 use super::settings::{Checked, Notes, Reader, Row, file_options};
 use super::storage_settings::StorageSettings;
-use super::surroundings::Surroundings;
+use super::host_environment::HostEnvironment;
 use super::system_properties::SystemProperties;
 use super::tls_settings::{self, ClientTlsSettings, TlsSettings, TlsSide};
 
-/// This provider keeps counters for the word `mntr`.
+/// This provider keeps counters for the four letter word `mntr`.
 pub(super) const DEFAULT_METRICS_PROVIDER: &str =
     "org.apache.zookeeper.metrics.impl.DefaultMetricsProvider";
 
@@ -70,7 +70,7 @@ file_options! {
         storage: StorageSettings;
         /// Requests in the processor chain.
         admission: AdmissionSettings;
-        /// Connections, and the words they may send.
+        /// Connections, and the four letter words they may send.
         connections: ConnectionSettings;
         /// Packets: their length, and what is kept for replies.
         packets: PacketSettings;
@@ -157,10 +157,10 @@ impl ServerConfig {
     pub(crate) fn read_system_properties(
         &mut self,
         system: &SystemProperties,
-        surroundings: &dyn Surroundings,
+        environment: &dyn HostEnvironment,
         notes: &mut Notes,
     ) -> Result<(), ConfigError> {
-        let reader = &mut Reader { system, surroundings, notes };
+        let reader = &mut Reader { system, environment, notes };
         self.storage = StorageSettings::read(reader)?;
         self.admission = AdmissionSettings::read(reader)?;
         self.connections = ConnectionSettings::read(reader)?;

@@ -31,7 +31,7 @@ use super::config_option::ConfigOption;
 use super::error::ConfigError;
 use super::quorum_server::LearnerType;
 use super::secret::{Password, Secret};
-use super::surroundings::Surroundings;
+use super::host_environment::HostEnvironment;
 use super::system_properties::SystemProperties;
 use crate::common::text::java_number::{parse_double, parse_int, parse_long};
 
@@ -41,7 +41,7 @@ pub(super) type Checked<T> = Result<T, ConfigError>;
 /// The input of readers, and a place for their warnings.
 pub(super) struct Reader<'a> {
     pub(super) system: &'a SystemProperties,
-    pub(super) surroundings: &'a dyn Surroundings,
+    pub(super) environment: &'a dyn HostEnvironment,
     pub(super) notes: &'a mut Notes,
 }
 
@@ -172,7 +172,7 @@ impl Setting for Option<Secret> {
     fn read(reader: &mut Reader<'_>, property: &str, default: Self) -> Checked<Self> {
         let Some(path) = reader.system.get(property) else { return Ok(default) };
         let key = property.trim_start_matches("zookeeper.");
-        Secret::read(key, path, reader.surroundings).map(Some)
+        Secret::read(key, path, reader.environment).map(Some)
     }
 }
 
@@ -413,7 +413,7 @@ macro_rules! options {
 }
 
 /// Like `options!`, for keys that Java's parser of `zoo.cfg` reads itself. Name a system property
-/// only if some class reads one as well. The fields behind `and` are not options.
+/// only if some class reads one as well. The fields after `and` are not options.
 macro_rules! file_options {
     (
         $(#[$about:meta])*

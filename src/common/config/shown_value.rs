@@ -37,7 +37,7 @@ impl ShownValue for PathBuf {
 
 impl ShownValue for LearnerType {
     fn shown(&self) -> Option<String> {
-        Some(self.word().to_owned())
+        Some(self.as_str().to_owned())
     }
 }
 

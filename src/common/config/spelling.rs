@@ -3,7 +3,7 @@
 use super::config_option::Status;
 use super::options::OPTIONS;
 
-/// Longer words are no keys, and would take long to compare.
+/// Longer names are no keys, and would take long to compare.
 const KEY_CHARS_MAX: usize = 100;
 
 /// The key that `wrong` probably stands for, a name that no option has. `None` if it resembles none.
@@ -11,17 +11,18 @@ const KEY_CHARS_MAX: usize = 100;
 pub(super) fn suggest_key(wrong: &str) -> Option<&'static str> {
     let wrong = wrong.strip_prefix("zookeeper.").unwrap_or(wrong);
     let lower: Vec<char> = wrong.to_lowercase().chars().take(KEY_CHARS_MAX).collect();
-    // A short word resembles many.
+    // A short name resembles many.
     let distance_max = (lower.len() / 5).min(3);
     let keys = OPTIONS.iter().filter(|option| {
         let is_pattern = option.key.contains(['*', '<']) || option.key.ends_with(".N");
-        // Keys are ASCII. Words are as far from each other as their lengths are, or farther.
+        // Keys are ASCII. Names are as far from each other as their lengths are, or farther.
         let has_fitting_length = option.key.len().abs_diff(lower.len()) <= distance_max;
         has_fitting_length
             && !is_pattern
             && !matches!(option.status, Status::Client | Status::Scripts)
     });
-    // Each character that only one of two words has takes a change. That rules most keys out cheaply.
+    // Each character that only one of two names has takes a change. That rules most keys out
+    // cheaply.
     let own = character_set(lower.iter().copied());
     let is_close = |key: &str| {
         let other = character_set(key.chars());
@@ -35,8 +36,8 @@ pub(super) fn suggest_key(wrong: &str) -> Option<&'static str> {
 }
 
 /// A bit for each character, whatever its case. Those beyond ASCII share the last bit.
-fn character_set(word: impl Iterator<Item = char>) -> u128 {
-    word.fold(0, |set, c| set | (1 << u32::from(c.to_ascii_lowercase()).min(127)))
+fn character_set(chars: impl Iterator<Item = char>) -> u128 {
+    chars.fold(0, |set, c| set | (1 << u32::from(c.to_ascii_lowercase()).min(127)))
 }
 
 /// The number of characters to insert, remove, replace or swap with their neighbour.

@@ -10,17 +10,17 @@ use crate::common::text::java_number;
 pub struct SystemProperties(BTreeMap<String, String>);
 
 impl SystemProperties {
-    /// Takes the `-D` flags out of `words`. The last value of a repeated name counts. Returns the
+    /// Takes the `-D` flags out of `tokens`. The last value of a repeated name counts. Returns the
     /// rest in order: arguments, or other flags of a JVM.
-    pub fn take_flags(&mut self, words: impl IntoIterator<Item = String>) -> Vec<String> {
+    pub fn take_flags(&mut self, tokens: impl IntoIterator<Item = String>) -> Vec<String> {
         let mut rest = Vec::new();
-        for word in words {
-            match word.strip_prefix("-D") {
+        for token in tokens {
+            match token.strip_prefix("-D") {
                 Some(flag) if !flag.is_empty() => {
                     let (name, value) = flag.split_once('=').unwrap_or((flag, ""));
                     self.set(name, value);
                 }
-                _ => rest.push(word),
+                _ => rest.push(token),
             }
         }
         rest
@@ -60,7 +60,7 @@ impl SystemProperties {
         self.get(name).and_then(java_number::decode_long).unwrap_or(default)
     }
 
-    /// `Boolean.parseBoolean(System.getProperty(name, default))`: any word other than `true` is
+    /// `Boolean.parseBoolean(System.getProperty(name, default))`: any value other than `true` is
     /// false, whatever the default.
     #[must_use]
     pub fn boolean(&self, name: &str, default: bool) -> bool {
@@ -81,8 +81,8 @@ mod tests {
     #[test]
     fn flags_are_taken_and_the_last_counts() {
         let mut properties = SystemProperties::default();
-        let words = ["-Da=1", "-Xmx1g", "-Db", "-Da=2=3", "-D", "zoo.cfg"].map(str::to_owned);
-        assert_eq!(properties.take_flags(words), ["-Xmx1g", "-D", "zoo.cfg"]);
+        let tokens = ["-Da=1", "-Xmx1g", "-Db", "-Da=2=3", "-D", "zoo.cfg"].map(str::to_owned);
+        assert_eq!(properties.take_flags(tokens), ["-Xmx1g", "-D", "zoo.cfg"]);
         assert_eq!(properties.iter().collect::<Vec<_>>(), [("a", "2=3"), ("b", "")]);
         assert_eq!(format!("{properties:?}"), r#"{"a", "b"}"#);
     }

@@ -9,7 +9,7 @@ use proptest::prelude::*;
 
 use super::options::{OPTIONS, find, options_markdown};
 use super::settings::Row;
-use super::surroundings::Surroundings;
+use super::host_environment::HostEnvironment;
 use super::*;
 use crate::common::net::inet_address::InetAddress;
 use crate::common::os::exit_code::ExitCode;
@@ -18,7 +18,7 @@ use crate::proto::ServerId;
 /// A machine with a few files and one name.
 struct Fake(&'static [(&'static str, &'static str)]);
 
-impl Surroundings for Fake {
+impl HostEnvironment for Fake {
     fn read_file(&self, path: &Path) -> io::Result<Option<Vec<u8>>> {
         let found = self.0.iter().find(|(name, _)| path == Path::new(name));
         Ok(found.map(|(_, text)| text.as_bytes().to_vec()))

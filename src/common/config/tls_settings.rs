@@ -8,7 +8,7 @@ use super::error::ConfigError;
 use super::secret::Password;
 use super::settings::{Checked, Reader, Row, Setting, options};
 use super::shown_value::{KeyAndValue, ShownValue};
-use super::surroundings::Machine;
+use super::host_environment::Machine;
 use super::system_properties::SystemProperties;
 
 /// The ports that the options are for.
@@ -64,12 +64,12 @@ impl Setting for ClientAuth {
 
 impl ShownValue for ClientAuth {
     fn shown(&self) -> Option<String> {
-        let word = match self {
+        let text = match self {
             ClientAuth::None => "none",
             ClientAuth::Want => "want",
             ClientAuth::Need => "need",
         };
-        Some(word.to_owned())
+        Some(text.to_owned())
     }
 }
 
@@ -96,7 +96,7 @@ macro_rules! tls_options {
             /// (`ClientX509Util`). Errors: a value is malformed.
             pub fn of_client(system: &SystemProperties) -> Result<TlsSettings, ConfigError> {
                 let notes = &mut Vec::new(); // They concern times that only a server has.
-                let mut reader = Reader { system, surroundings: &Machine, notes };
+                let mut reader = Reader { system, environment: &Machine, notes };
                 TlsSettings::read(&mut reader, TlsSide::Client)
             }
 
@@ -196,7 +196,7 @@ tls_options! {
     /// the accepting side checks the host name as well
     client_hostname_verification: Option<bool> = None => "clientHostnameVerification",
         shown "client: false, quorum: true (and hostnameVerification)";
-    /// if a certificate does not name the other side's address, the name that the name service has
+    /// if a certificate does not name the other side's address, the name that reverse DNS returns
     /// for that address may count. Anybody who answers for the address can choose that name
     allow_reverse_dns_lookup: Option<bool> = None => "allowReverseDnsLookup",
         shown "client: false, quorum: true";
@@ -221,7 +221,7 @@ options! {
         /// the plain port for clients takes TLS as well
         port_unification: bool = false => "client.portUnification",
             after "netty.server.outstandingHandshake.limit";
-        /// connections under way with their handshake; more are closed at once. Without it one per
+        /// connections whose handshake is in progress; more are closed at once. Without it one per
         /// client connection that `maxCnxns` allows
         outstanding_handshake_limit: i32 = -1 => "netty.server.outstandingHandshake.limit",
             note "(off)", after "netty.advancedFlowControl.enabled";
@@ -243,7 +243,7 @@ impl TlsSettings {
         self.hostname_verification && self.client_hostname_verification.unwrap_or(default)
     }
 
-    /// Whether a certificate may be for the name that the name service has for an address. These are
+    /// Whether a certificate may be for the name that reverse DNS returns for an address. These are
     /// the defaults of Java 3.9.5. Java 3.9.4 always asks, and between servers an ensemble may need
     /// it: the side that accepts knows only an address, and certificates often have only names.
     #[must_use]

@@ -33,7 +33,7 @@ impl LogLevels {
     #[must_use]
     pub fn parse(text: &str) -> LogLevels {
         let mut levels = LogLevels::new(LevelFilter::Error);
-        let text = text.split('/').next().unwrap_or_default(); // Behind it may stand a filter.
+        let text = text.split('/').next().unwrap_or_default(); // A filter may follow.
         for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
             let (logger, level) = match part.split_once('=') {
                 Some((logger, level)) => (logger.trim(), parse_level(level)),
@@ -57,11 +57,11 @@ impl LogLevels {
             return true;
         }
         self.rules.retain(|(name, _)| name != logger);
-        let has_room = self.rules.len() < RULES_MAX;
-        if let Some(level) = level.filter(|_| has_room) {
+        let has_space = self.rules.len() < RULES_MAX;
+        if let Some(level) = level.filter(|_| has_space) {
             self.rules.push((logger.to_owned(), level));
         }
-        has_room
+        has_space
     }
 
     /// All levels, the root's first.
@@ -111,8 +111,8 @@ fn is_class_of(class: &str, stem: &str) -> bool {
 
 /// The name of the class that lines of the file `stem` show.
 pub fn class_letters(stem: &str) -> impl Iterator<Item = char> {
-    stem.split('_').flat_map(|word| {
-        let mut letters = word.chars();
+    stem.split('_').flat_map(|part| {
+        let mut letters = part.chars();
         letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters)
     })
 }

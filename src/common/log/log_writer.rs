@@ -2,7 +2,7 @@
 //! appenders, which ZooKeeper does not use).
 //!
 //! A thread that logs only copies its line to a bounded queue. So no thread waits for a slow or
-//! dead reader, a stopped terminal or a full disk. Lines that find no room are counted, and the log
+//! dead reader, a stopped terminal or a full disk. Lines that do not fit are counted, and the log
 //! says where they are missing and how many. `tracing-appender` and `flexi_logger` can do this too,
 //! but cannot flush with a time limit before a process ends.
 
@@ -69,9 +69,9 @@ impl LogWriter {
         self.queue.put(text);
     }
 
-    /// Waits until all lines queued before are written, for at most `patience`.
-    pub fn flush(&self, patience: Duration) {
-        self.queue.flush(patience);
+    /// Waits until all lines queued before are written, for at most `timeout`.
+    pub fn flush(&self, timeout: Duration) {
+        self.queue.flush(timeout);
     }
 }
 
@@ -94,7 +94,7 @@ struct Queue {
 struct State {
     /// Whole lines, in order.
     text: Vec<u8>,
-    /// Number of lines behind `text` that found no room.
+    /// Number of lines after `text` that did not fit.
     dropped: u64,
     /// Number of calls of `put` so far.
     queued: u64,
@@ -112,9 +112,9 @@ impl Queue {
     fn put(&self, line: &[u8]) {
         let mut state = self.state.lock();
         state.queued += 1;
-        // Accept nothing behind a gap, so that the count appears where the lines are missing.
-        let has_room = state.text.is_empty() || state.text.len() + line.len() <= self.bytes_max;
-        if state.dropped == 0 && has_room {
+        // Accept nothing after a gap, so that the count appears where the lines are missing.
+        let has_space = state.text.is_empty() || state.text.len() + line.len() <= self.bytes_max;
+        if state.dropped == 0 && has_space {
             state.text.extend_from_slice(line);
         } else {
             state.dropped += 1;
@@ -123,8 +123,8 @@ impl Queue {
         self.changed.notify_all();
     }
 
-    fn flush(&self, patience: Duration) {
-        let deadline = Instant::now() + patience;
+    fn flush(&self, timeout: Duration) {
+        let deadline = Instant::now() + timeout;
         let mut state = self.state.lock();
         let queued = state.queued;
         while state.settled < queued {
@@ -223,8 +223,8 @@ mod tests {
         };
         assert!(written * 1000 >= QUEUE_BYTES_MAX as u64 && gap > 0);
         assert_eq!(written + gap, count);
-        writer.put(b"there is room again\n");
-        assert_eq!(lines.next().unwrap(), "there is room again");
+        writer.put(b"there is space again\n");
+        assert_eq!(lines.next().unwrap(), "there is space again");
         writer.flush(LONG);
     }
 

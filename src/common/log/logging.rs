@@ -36,13 +36,13 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 static MY_ID: OnceLock<ServerId> = OnceLock::new();
 /// `None` if no thread could be started: then each thread writes its own lines.
 static WRITER: OnceLock<Option<LogWriter>> = OnceLock::new();
-/// The file behind standard output at the start, if it is one.
+/// The file that standard output goes to at the start, if any.
 static LOG_FILE: OnceLock<Option<PathBuf>> = OnceLock::new();
 /// `None` until the log is set up.
 static LEVELS: ArcSwapOption<LogLevels> = ArcSwapOption::const_empty();
 static IS_JSON: AtomicBool = AtomicBool::new(false);
-/// The file behind standard output, if its size is limited. Only the writer's thread holds this lock
-/// while it writes. Not ranked: it takes no other lock inside, but may log.
+/// The file that standard output goes to, if its size is limited. Only the writer's thread holds
+/// this lock while it writes. Not ranked: it takes no other lock inside, but may log.
 static ROLLING_FILE: Mutex<Option<RollingFile>> = Mutex::new(None);
 static REOPENER: OnceLock<Reopener> = OnceLock::new();
 

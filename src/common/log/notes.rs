@@ -30,7 +30,7 @@ impl Notes {
     /// Adds a line.
     #[track_caller]
     pub fn add(&mut self, level: Level, text: impl FnOnce() -> String) {
-        // The log looks at the place's own level when the line is written.
+        // The log checks the call site's own level when the line is written.
         if level > log::max_level() {
             return;
         }

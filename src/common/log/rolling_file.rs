@@ -110,11 +110,11 @@ impl RollingFile {
         if self.file.is_none() {
             self.reopen().map_err(failed)?;
         }
-        let room = usize::try_from(self.bytes_max.saturating_sub(self.bytes)).unwrap_or(usize::MAX);
+        let space = usize::try_from(self.bytes_max.saturating_sub(self.bytes)).unwrap_or(usize::MAX);
         let mut end = text.len();
-        if text.len() > room {
+        if text.len() > space {
             let line_end = |at: usize| at + 1;
-            let fitting = text.get(..room).unwrap_or_default();
+            let fitting = text.get(..space).unwrap_or_default();
             end = match fitting.iter().rposition(|byte| *byte == b'\n').map(line_end) {
                 Some(end) => end,
                 None if self.bytes > 0 => {

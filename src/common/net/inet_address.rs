@@ -25,7 +25,7 @@ impl InetAddress {
     /// `InetAddress.getByName`: reads an address in any form (an IPv6 address also in brackets), or
     /// looks up a name. An empty text is the loopback address.
     ///
-    /// Errors: the name, address or interface does not exist. Blocks on the name service.
+    /// Errors: the name, address or interface does not exist. Blocks on DNS.
     pub fn by_name(host: &str) -> io::Result<InetAddress> {
         let bracketed = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
         if let Some(literal) = Literal::parse(bracketed.unwrap_or(host))
@@ -52,7 +52,7 @@ impl InetAddress {
 }
 
 /// The name of an address (`InetAddress.getHostName`). The owner of an address can give it any name,
-/// so only one that leads back to the address counts. Blocks on the name service.
+/// so only one that leads back to the address counts. Blocks on DNS.
 #[must_use]
 pub fn host_name(address: IpAddr) -> Option<String> {
     let name = dns_lookup::lookup_addr(&address).ok()?;

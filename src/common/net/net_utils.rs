@@ -33,8 +33,7 @@ impl HostPort {
         Self { host, port }
     }
 
-    /// All current addresses of the name, IPv4 before IPv6; never empty. Blocks on the name
-    /// service.
+    /// All current addresses of the name, IPv4 before IPv6; never empty. Blocks on DNS.
     pub fn resolve_all(&self) -> io::Result<Vec<SocketAddr>> {
         let host = self.host.as_str();
         if let Some(literal) = Literal::parse(host) {
@@ -49,7 +48,7 @@ impl HostPort {
         Ok(addresses)
     }
 
-    /// The address that Java would use. Blocks on the name service.
+    /// The address that Java would use. Blocks on DNS.
     pub fn resolve(&self) -> io::Result<SocketAddr> {
         self.resolve_all()?.into_iter().next().ok_or_else(|| io::Error::other("no address"))
     }

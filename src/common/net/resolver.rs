@@ -3,8 +3,8 @@
 //!
 //! The system's library may take a minute if no name server answers, and nothing can interrupt it.
 //! So a thread asks, and the caller waits as long as it likes. All callers that want the same host
-//! share that thread. Answers count for a moment, so that quick retries do not flood the name
-//! service, and a server that has moved is still found at the next attempt.
+//! share that thread. Answers are cached for a moment, so that quick retries do not flood DNS,
+//! and a server that has moved is still found at the next attempt.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -19,11 +19,11 @@ use super::net_utils::HostPort;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread, STACK_BYTES};
 
-/// How long an answer counts.
-const ANSWER_COUNTS: Duration = Duration::from_millis(200);
-/// The number of questions under way, for each [`Origin`]. The name service is down if there are so
+/// How long an answer is cached.
+const ANSWER_TTL: Duration = Duration::from_millis(200);
+/// The number of lookups in flight, for each [`Origin`]. DNS is down if there are so
 /// many.
-const ASKING_MAX: usize = 32;
+const IN_FLIGHT_MAX: usize = 32;
 /// The interval of checking whether an answer is still wanted.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The number of answers to keep.
@@ -33,7 +33,7 @@ static SYSTEM: LazyLock<Resolver> = LazyLock::new(|| {
     Resolver::new(|host| (host, 0).to_socket_addrs().map(Iterator::collect::<Vec<_>>))
 });
 
-/// The source of a name. Names that anybody can announce take no room from those of the
+/// The source of a name. Names that anybody can announce take no capacity from those of the
 /// configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
@@ -43,7 +43,7 @@ pub enum Origin {
     Announced,
 }
 
-/// Asks the name service. Clones share the questions and answers.
+/// Queries DNS. Clones share the lookups and answers.
 #[derive(Clone)]
 pub struct Resolver(Arc<Shared>);
 
@@ -58,20 +58,20 @@ struct Shared {
 
 #[derive(Default)]
 struct State {
-    asking: BTreeMap<String, Question>,
-    /// Each answer counts up to its time.
+    in_flight: BTreeMap<String, PendingLookup>,
+    /// Each answer with its expiry time.
     answers: BTreeMap<String, (Instant, Answer)>,
-    /// Those that have ended are joined at the next question.
+    /// Those that have ended are joined at the next lookup.
     threads: Vec<OwnedThread>,
 }
 
-struct Question {
+struct PendingLookup {
     origin: Origin,
     waiting: Vec<Sender<Answer>>,
 }
 
 /// The next step for a caller that wants an answer.
-enum Next {
+enum LookupStep {
     Tell(Answer),
     /// Another caller has asked already.
     Wait,
@@ -79,13 +79,13 @@ enum Next {
 }
 
 impl Resolver {
-    /// The name service of this machine.
+    /// The resolver of this machine.
     #[must_use]
     pub fn system() -> &'static Resolver {
         &SYSTEM
     }
 
-    /// Another name service: `ask` returns the addresses of a host, with any port.
+    /// A custom resolver: `ask` returns the addresses of a host, with any port.
     #[must_use]
     pub fn new(
         ask: impl Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync + 'static,
@@ -112,9 +112,9 @@ impl Resolver {
         };
         drop(ended);
         match next {
-            Next::Tell(answer) => tell(&sender, answer),
-            Next::Wait => {}
-            Next::Ask => self.ask(host),
+            LookupStep::Tell(answer) => tell(&sender, answer),
+            LookupStep::Wait => {}
+            LookupStep::Ask => self.ask(host),
         }
         Lookup { port, answer }
     }
@@ -142,7 +142,7 @@ impl Resolver {
                 return first.ok_or_else(|| io::Error::other("no address"));
             }
             if left.is_zero() || !is_wanted() {
-                let text = format!("{}: the name service does not answer", address.host);
+                let text = format!("{}: the DNS lookup timed out", address.host);
                 return Err(io::Error::new(ErrorKind::TimedOut, text));
             }
         }
@@ -162,37 +162,37 @@ impl Resolver {
 }
 
 impl State {
-    fn next(&mut self, host: &str, origin: Origin, sender: &Sender<Answer>) -> Next {
+    fn next(&mut self, host: &str, origin: Origin, sender: &Sender<Answer>) -> LookupStep {
         let now = Instant::now();
         self.answers.retain(|_, (until, _)| *until > now);
         if let Some((_, answer)) = self.answers.get(host) {
-            return Next::Tell(answer.clone());
+            return LookupStep::Tell(answer.clone());
         }
-        if let Some(question) = self.asking.get_mut(host) {
-            question.waiting.push(sender.clone());
-            return Next::Wait;
+        if let Some(pending) = self.in_flight.get_mut(host) {
+            pending.waiting.push(sender.clone());
+            return LookupStep::Wait;
         }
-        if self.asking.values().filter(|one| one.origin == origin).count() >= ASKING_MAX {
-            let text = format!("{host}: the name service leaves too many questions unanswered");
-            return Next::Tell(Err((ErrorKind::WouldBlock, text)));
+        if self.in_flight.values().filter(|one| one.origin == origin).count() >= IN_FLIGHT_MAX {
+            let text = format!("{host}: too many DNS lookups are pending");
+            return LookupStep::Tell(Err((ErrorKind::WouldBlock, text)));
         }
-        let question = Question { origin, waiting: vec![sender.clone()] };
-        self.asking.insert(host.to_owned(), question);
-        Next::Ask
+        let pending = PendingLookup { origin, waiting: vec![sender.clone()] };
+        self.in_flight.insert(host.to_owned(), pending);
+        LookupStep::Ask
     }
 }
 
 impl Shared {
     fn answered(&self, host: &str, answer: Answer) {
-        let question = {
+        let pending = {
             let mut state = self.state.lock();
             if state.answers.len() < ANSWERS_MAX {
-                let until = Instant::now() + ANSWER_COUNTS;
+                let until = Instant::now() + ANSWER_TTL;
                 state.answers.insert(host.to_owned(), (until, answer.clone()));
             }
-            state.asking.remove(host)
+            state.in_flight.remove(host)
         };
-        let waiting = question.map(|question| question.waiting).unwrap_or_default();
+        let waiting = pending.map(|pending| pending.waiting).unwrap_or_default();
         waiting.iter().for_each(|sender| tell(sender, answer.clone()));
     }
 }
@@ -259,16 +259,16 @@ mod tests {
     }
 
     #[test]
-    fn addresses_need_no_name_service() {
-        let nobody = Resolver::new(|_| panic!("nobody is asked"));
+    fn addresses_need_no_dns() {
+        let resolver = Resolver::new(|_| panic!("no lookup is expected"));
         for (host, expected) in [("127.1", "127.0.0.1:7"), ("::1", "[::1]:7")] {
-            let lookup = nobody.look_up(&HostPort::new(host, 7), Origin::Configured);
+            let lookup = resolver.look_up(&HostPort::new(host, 7), Origin::Configured);
             assert_eq!(texts(lookup.wait(Duration::ZERO).unwrap()), [expected]);
         }
     }
 
     #[test]
-    fn many_who_want_one_name_ask_once_and_nobody_waits_longer_than_it_likes() {
+    fn callers_share_one_lookup_and_each_has_its_own_timeout() {
         let (answers, next) = mpsc::channel::<Vec<SocketAddr>>();
         let (next, asked) = (std::sync::Mutex::new(next), Arc::new(AtomicUsize::new(0)));
         let count = Arc::clone(&asked);
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_anybody_announces_leave_room_for_the_configured_ones() {
+    fn announced_names_leave_capacity_for_the_configured_ones() {
         let (end, never) = mpsc::channel::<()>();
         let never = std::sync::Mutex::new(never);
         let resolver = Resolver::new(move |host| match host {
@@ -305,12 +305,12 @@ mod tests {
             }
         });
         let announced = |host: String| resolver.look_up(&HostPort::new(host, 1), Origin::Announced);
-        let slow: Vec<Lookup> = (0..ASKING_MAX).map(|n| announced(format!("slow{n}"))).collect();
+        let slow: Vec<Lookup> = (0..IN_FLIGHT_MAX).map(|n| announced(format!("slow{n}"))).collect();
         let never = HostPort::new("slow0", 1);
         let error = resolver.resolve_while(&never, LONG, &|| false).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::TimedOut);
         let error = announced("more".to_owned()).wait(Duration::ZERO).unwrap().unwrap_err();
-        assert!(error.to_string().contains("too many questions"), "{error}");
+        assert!(error.to_string().contains("too many DNS lookups"), "{error}");
         assert_eq!(
             resolver.resolve(&HostPort::new("good", 1), LONG).unwrap(),
             address("10.0.0.1:1")

@@ -1,7 +1,7 @@
 //! The packets that wait to be sent over one connection. Any number of threads may add some.
 //!
 //! The thread that finds nobody sending becomes the sender: it takes the waiting packets, gives up
-//! the lock, sends them, and looks again. So no thread holds the lock while it writes to the
+//! the lock, sends them, and checks again. So no thread holds the lock while it writes to the
 //! connection, packets that arrive meanwhile leave together, and a lone packet needs no other
 //! thread.
 //!
@@ -42,7 +42,7 @@ pub trait Outgoing {
     /// Drops everything, because the connection is closed.
     fn clear(&mut self);
 
-    /// Whether a packet is missing, so that nothing behind it may be sent.
+    /// Whether a packet is missing, so that nothing after it may be sent.
     fn is_broken(&self) -> bool {
         false
     }
@@ -82,8 +82,8 @@ pub enum Flush {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Sending {
     /// None: the queue is empty, or the thread that has just added a packet is about to send it.
-    Nobody,
-    /// A thread that holds no lock, and looks again before it stops.
+    Idle,
+    /// A thread that holds no lock, and checks again before it stops.
     Somebody,
     /// None, and only the successor may start.
     Successor,
@@ -140,7 +140,7 @@ pub struct SendQueue<O> {
 impl<O: Outgoing> SendQueue<O> {
     /// Creates a queue whose lock has this rank. Any thread that adds a packet may send it.
     pub fn new(rank: Rank, wire: Wire, outgoing: O) -> Self {
-        SendQueue::with(rank, wire, outgoing, Sending::Nobody)
+        SendQueue::with(rank, wire, outgoing, Sending::Idle)
     }
 
     /// As [`SendQueue::new`], but nothing is sent before [`SendQueue::run`] starts.
@@ -199,7 +199,7 @@ impl<O: Outgoing> SendQueue<O> {
     /// Leaves the waiting packets to the queue's own thread.
     pub fn leave_to_thread(&self) {
         let mut queue = self.queue.lock();
-        if queue.sending == Sending::Nobody {
+        if queue.sending == Sending::Idle {
             self.hand_over(&mut queue);
         }
     }
@@ -221,7 +221,7 @@ impl<O: Outgoing> SendQueue<O> {
         if queue.sending == Sending::Somebody
             || (queue.sending == Sending::Successor && role == Role::Adder)
         {
-            return Flush::Done; // That thread looks again.
+            return Flush::Done; // That thread checks again.
         }
         let (mut batches, mut has_yielded) = (0, false);
         loop {
@@ -244,7 +244,7 @@ impl<O: Outgoing> SendQueue<O> {
                     queue = self.queue.lock();
                     continue;
                 }
-                queue.sending = Sending::Nobody;
+                queue.sending = Sending::Idle;
                 return Flush::Done;
             };
             queue.sending = Sending::Somebody;

@@ -37,17 +37,17 @@ static HANDSHAKE_PERMITS: LazyLock<Semaphore> =
     LazyLock::new(|| Semaphore::new(available_parallelism().map_or(1, NonZero::get)));
 
 thread_local! {
-    /// The turn of this thread's handshake. `rustls` has no other way to hand it to a verifier.
-    static TURN: Cell<Option<Permit<'static>>> = const { Cell::new(None) };
+    /// The permit of this thread's handshake. `rustls` has no other way to hand it to a verifier.
+    static CURRENT_PERMIT: Cell<Option<Permit<'static>>> = const { Cell::new(None) };
 }
 
 /// Lets other handshakes compute. A verifier calls this before it waits for another server.
 pub fn release_handshake_permit() {
-    TURN.set(None);
+    CURRENT_PERMIT.set(None);
 }
 
-fn in_turn<T>(compute: impl FnOnce() -> T) -> T {
-    TURN.set(Some(HANDSHAKE_PERMITS.take()));
+fn with_handshake_permit<T>(compute: impl FnOnce() -> T) -> T {
+    CURRENT_PERMIT.set(Some(HANDSHAKE_PERMITS.take()));
     let result = compute();
     release_handshake_permit();
     result
@@ -72,7 +72,7 @@ pub(super) fn accept(
     };
     let session = accepted.and_then(|accepted| {
         let config = config(accepted.client_hello());
-        in_turn(|| accepted.into_connection(config.into()))
+        with_handshake_permit(|| accepted.into_connection(config.into()))
     });
     session.map(Connection::from).map_err(|(error, mut alert)| {
         let _ = alert.write_all(socket); // The handshake has failed in any case.
@@ -108,7 +108,7 @@ pub(super) fn handshake(
             Err(error) if error.kind() == ErrorKind::Interrupted => continue,
             Err(error) => return Err(error),
         };
-        if let Err(error) = in_turn(|| records.receive(bytes.split_at(received).0)) {
+        if let Err(error) = with_handshake_permit(|| records.receive(bytes.split_at(received).0)) {
             let mut alert = Vec::new();
             if records.take_records(&mut alert).is_ok() {
                 let _ = socket.write_all(&alert); // The handshake has failed in any case.
@@ -150,7 +150,7 @@ struct Records {
     connection: Connection,
     /// Received bytes that wait until earlier ones are read.
     received: Vec<u8>,
-    /// Whether the other side has ended the session, behind its last bytes.
+    /// Whether the other side has ended the session, after its last bytes.
     has_ended: bool,
 }
 
@@ -208,12 +208,12 @@ impl TlsSession {
         &self,
         mut receive: impl FnMut(&mut [u8]) -> io::Result<usize>,
     ) -> io::Result<Option<u8>> {
-        let look = |received: &[u8]| {
+        let try_peek = |received: &[u8]| {
             let next = self.records.lock().peek_one(received);
             self.has_more.store(true, Ordering::Relaxed);
             next
         };
-        if let Some(next) = look(&[])? {
+        if let Some(next) = try_peek(&[])? {
             return Ok(next);
         }
         let mut bytes = [0; READ_BYTES];
@@ -221,7 +221,7 @@ impl TlsSession {
         if received == 0 {
             return Ok(None);
         }
-        let next = look(bytes.get(..received).unwrap_or_default())?;
+        let next = try_peek(bytes.get(..received).unwrap_or_default())?;
         next.ok_or_else(|| ErrorKind::Interrupted.into())
     }
 

@@ -110,7 +110,7 @@ impl Wire {
             self.set_read_timeout(Some(timeout))?;
             self.set_write_timeout(Some(timeout))
         };
-        let session = handshake(session, &mut Patient(self, deadline), set_timeout, deadline)?;
+        let session = handshake(session, &mut DeadlineStream(self, deadline), set_timeout, deadline)?;
         self.set_read_timeout(None)?;
         self.set_write_timeout(None)?;
         self.inner.tls.set(session).map_err(|_| io::Error::other("a second TLS session"))
@@ -123,7 +123,7 @@ impl Wire {
         deadline: Instant,
     ) -> io::Result<()> {
         // At most an alert is written before `start_tls` sets the timeouts, which never waits.
-        self.start_tls(accept(&mut Patient(self, deadline), config)?, deadline)
+        self.start_tls(accept(&mut DeadlineStream(self, deadline), config)?, deadline)
     }
 
     /// Tells whether this side has ended the connection.
@@ -288,16 +288,16 @@ impl Read for ReadUntil<'_> {
 }
 
 /// The socket below a new TLS session. Reads wait until the deadline.
-struct Patient<'a>(&'a Wire, Instant);
+struct DeadlineStream<'a>(&'a Wire, Instant);
 
-impl Read for Patient<'_> {
+impl Read for DeadlineStream<'_> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
         self.0.wait_until_readable(self.1)?;
         self.0.socket().read(out)
     }
 }
 
-impl Write for Patient<'_> {
+impl Write for DeadlineStream<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.socket().write(bytes)
     }
@@ -335,7 +335,7 @@ impl AsFd for Wire {
 }
 
 /// With TLS a read may have nothing to return although bytes have come: part of a record. It then
-/// ends with `Interrupted`, so that the caller can look at its deadline.
+/// ends with `Interrupted`, so that the caller can check its deadline.
 impl Read for &Wire {
     fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
         match self.tls() {

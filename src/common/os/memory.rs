@@ -99,8 +99,8 @@ fn text(path: &Path) -> String {
 /// The number after `key` at the start of a line.
 fn field(text: &str, key: &str) -> Option<u64> {
     text.lines().find_map(|line| {
-        let mut words = line.split_whitespace();
-        (words.next() == Some(key)).then(|| words.next()?.parse().ok())?
+        let mut tokens = line.split_whitespace();
+        (tokens.next() == Some(key)).then(|| tokens.next()?.parse().ok())?
     })
 }
 

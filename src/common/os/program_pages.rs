@@ -7,8 +7,8 @@ use std::ptr;
 use rustix::mm::{Advice, madvise};
 
 /// Gives back the pages of the program that are in memory. Call it when the start is over, which is all
-/// that most of them were needed for. The system keeps them in its cache of files as long as it has room,
-/// and maps those that are used again. Returns the number of bytes.
+/// that most of them were needed for. The system keeps them in its cache of files as long as it has
+/// free memory, and maps those that are used again. Returns the number of bytes.
 #[expect(unsafe_code, reason = "advice on memory has no safe form")]
 pub fn give_back() -> usize {
     let (files, mut given_back) = (mapped_files(), 0);

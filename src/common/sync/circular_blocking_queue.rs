@@ -52,7 +52,7 @@ impl<T> CircularBlockingQueue<T> {
         Self { state, not_empty: Condvar::new(), capacity: capacity.max(1), size, size_max }
     }
 
-    /// Appends an item and drops the oldest ones if there is no room. Drops the item if the queue
+    /// Appends an item and drops the oldest ones if the queue is full. Drops the item if the queue
     /// is closed.
     pub fn offer(&self, item: T) {
         let mut state = self.state.lock();
@@ -121,7 +121,7 @@ mod tests {
     const NOW: Option<Duration> = Some(Duration::ZERO);
 
     #[test]
-    fn the_oldest_makes_room() {
+    fn the_oldest_is_dropped_when_full() {
         let queue = CircularBlockingQueue::new(2);
         (1..=3).for_each(|item| queue.offer(item));
         assert_eq!(queue.poll(NOW), Polled::Item(2));

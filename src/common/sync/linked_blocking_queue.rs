@@ -4,7 +4,7 @@
 //! A channel's own `recv` first spins and yields several times. With a dozen stages on few cores
 //! each yield is a useless switch of threads; together they took a fifth of the CPU time of an
 //! ensemble's writes. This receiver yields twice, so that threads that are ready can send more
-//! messages. Then it announces that it will sleep, looks once more, and sleeps. A sender that sees
+//! messages. Then it announces that it will sleep, polls once more, and sleeps. A sender that sees
 //! the announcement wakes it. (Without the yields senders wake it for each message, and the batches
 //! are smaller.)
 //!
@@ -25,21 +25,21 @@ pub fn unbounded<T>() -> (Sender<T>, Receiver<T>) {
     let (sender, receiver) = channel::unbounded();
     let parker = Parker::new();
     let asleep = Arc::new(AtomicBool::new(false));
-    let bell = Bell { asleep: Arc::clone(&asleep), receiver: parker.unparker().clone() };
-    (Sender { channel: sender, bell }, Receiver { channel: receiver, asleep, parker })
+    let waker = ReceiverWaker { asleep: Arc::clone(&asleep), receiver: parker.unparker().clone() };
+    (Sender { channel: sender, waker }, Receiver { channel: receiver, asleep, parker })
 }
 
 /// Wakes the receiver if it sleeps. Dropping it does so too, because the receiver has to notice the
 /// end of the last sender.
-struct Bell {
+struct ReceiverWaker {
     asleep: Arc<AtomicBool>,
     receiver: Unparker,
 }
 
-impl Bell {
-    fn ring(&self) {
-        // Either the receiver's last look finds the message sent before this fence, or this load
-        // finds the announcement that the receiver made before that look.
+impl ReceiverWaker {
+    fn wake(&self) {
+        // Either the receiver's last poll finds the message sent before this fence, or this load
+        // finds the announcement that the receiver made before that poll.
         fence(Ordering::SeqCst);
         if self.asleep.load(Ordering::Relaxed) && self.asleep.swap(false, Ordering::Relaxed) {
             self.receiver.unpark();
@@ -47,24 +47,24 @@ impl Bell {
     }
 }
 
-impl Drop for Bell {
+impl Drop for ReceiverWaker {
     fn drop(&mut self) {
-        self.ring();
+        self.wake();
     }
 }
 
 /// The sending end, for any number of threads.
 pub struct Sender<T> {
-    // Dropped before the bell, so that the receiver finds the channel closed when it wakes.
+    // Dropped before the waker, so that the receiver finds the channel closed when it wakes.
     channel: channel::Sender<T>,
-    bell: Bell,
+    waker: ReceiverWaker,
 }
 
 impl<T> Sender<T> {
     /// Adds a message. Never waits. Errors: the receiver is gone.
     pub fn send(&self, message: T) -> Result<(), SendError<T>> {
         self.channel.send(message)?;
-        self.bell.ring();
+        self.waker.wake();
         Ok(())
     }
 
@@ -81,15 +81,15 @@ impl<T> Sender<T> {
                 return;
             }
         }
-        self.bell.ring();
+        self.waker.wake();
     }
 }
 
 impl<T> Clone for Sender<T> {
     fn clone(&self) -> Self {
-        let Bell { asleep, receiver } = &self.bell;
-        let bell = Bell { asleep: Arc::clone(asleep), receiver: receiver.clone() };
-        Sender { channel: self.channel.clone(), bell }
+        let ReceiverWaker { asleep, receiver } = &self.waker;
+        let waker = ReceiverWaker { asleep: Arc::clone(asleep), receiver: receiver.clone() };
+        Sender { channel: self.channel.clone(), waker }
     }
 }
 
@@ -105,7 +105,7 @@ impl<T> Receiver<T> {
     /// Waits for the next message. Errors: all senders are gone, and the queue is empty.
     pub fn recv(&self) -> Result<T, RecvError> {
         loop {
-            match self.look_before_sleep() {
+            match self.poll_before_sleep() {
                 Ok(message) => return Ok(message),
                 Err(TryRecvError::Disconnected) => return Err(RecvError),
                 Err(TryRecvError::Empty) => self.parker.park(),
@@ -118,7 +118,7 @@ impl<T> Receiver<T> {
     pub fn recv_timeout(&self, timeout: Duration) -> Result<T, RecvTimeoutError> {
         let deadline = Instant::now().checked_add(timeout);
         loop {
-            match self.look_before_sleep() {
+            match self.poll_before_sleep() {
                 Ok(message) => return Ok(message),
                 Err(TryRecvError::Disconnected) => return Err(RecvTimeoutError::Disconnected),
                 Err(TryRecvError::Empty) => {}
@@ -136,7 +136,7 @@ impl<T> Receiver<T> {
     }
 
     /// Takes the next message. If there is none, tells senders to wake this thread.
-    fn look_before_sleep(&self) -> Result<T, TryRecvError> {
+    fn poll_before_sleep(&self) -> Result<T, TryRecvError> {
         for _ in 0..2 {
             let found = self.channel.try_recv();
             if !matches!(found, Err(TryRecvError::Empty)) {
@@ -148,7 +148,7 @@ impl<T> Receiver<T> {
         fence(Ordering::SeqCst);
         let found = self.channel.try_recv();
         if !matches!(found, Err(TryRecvError::Empty)) {
-            // If a sender has already seen the announcement, the next wait ends at once and looks
+            // If a sender has already seen the announcement, the next wait ends at once and polls
             // again.
             self.asleep.store(false, Ordering::Relaxed);
         }
@@ -220,7 +220,7 @@ mod tests {
 
     /// Both sides wait for each other at every step.
     #[test]
-    fn a_question_is_answered_each_time() {
+    fn a_request_is_answered_each_time() {
         let (ask, asked) = unbounded();
         let (answer, answered) = unbounded();
         let other = thread::spawn(move || {

@@ -42,7 +42,7 @@ pub fn decode_long(text: &str) -> Option<i64> {
     i64::try_from(if is_negative { -magnitude } else { magnitude }).ok()
 }
 
-/// `Boolean.parseBoolean`: true only for the word `true` in any case.
+/// `Boolean.parseBoolean`: true only for the text `true` in any case.
 #[must_use]
 pub fn parse_boolean(text: &str) -> bool {
     text.eq_ignore_ascii_case("true")
@@ -56,7 +56,7 @@ pub fn parse_double(text: &str) -> Option<f64> {
     if unsigned == "NaN" || unsigned == "Infinity" {
         return text.parse().ok();
     }
-    // Rust also parses words such as `inf`.
+    // Rust also parses literals such as `inf`.
     if !unsigned.starts_with(|c: char| c == '.' || c.is_ascii_digit()) {
         return None;
     }

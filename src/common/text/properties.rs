@@ -159,7 +159,7 @@ fn without(bytes: &[u8], is_dropped: impl Fn(&str) -> bool, end: &str) -> Vec<u8
     kept
 }
 
-/// The text that stands for a value in a file, behind the `=`.
+/// The text that stands for a value in a file, after the `=`.
 pub fn escape_value(value: &str) -> String {
     let mut text = String::with_capacity(value.len());
     for (at, unit) in value.encode_utf16().enumerate() {

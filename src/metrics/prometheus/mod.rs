@@ -2,7 +2,7 @@
 //! labels.
 //!
 //! Java's provider keeps its own numbers, which another thread updates. This one reads the same
-//! metrics as the word `mntr`.
+//! metrics as the four letter word `mntr`.
 
 mod default_exports;
 mod families;

@@ -1,5 +1,5 @@
-//! The families that Java lacks. The word `mntr` and the admin command `monitor` leave them out, so
-//! these answer as Java does.
+//! The families that Java lacks. The four letter word `mntr` and the admin command `monitor` leave
+//! them out, so these answer as Java does.
 
 use super::families::gauge;
 use super::text_format::{Family, Kind};

@@ -37,7 +37,7 @@ pub struct Family {
 /// A value.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Sample {
-    /// The text behind the name of the family.
+    /// The text after the name of the family.
     pub suffix: &'static str,
     /// Names and values of its labels.
     pub labels: Vec<(&'static str, String)>,
@@ -107,7 +107,7 @@ impl Family {
                     out.push_str(label);
                     out.push_str("=\"");
                     escape(text, out);
-                    // Compat: Java writes a comma behind the last one, too.
+                    // Compat: Java writes a comma after the last one, too.
                     out.push_str("\",");
                 }
                 out.push('}');

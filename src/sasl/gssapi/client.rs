@@ -6,7 +6,7 @@ use std::mem;
 use std::sync::Arc;
 
 use super::exchange::{LAYER_BYTES, NO_LAYER, TOKEN_BYTES_MAX};
-use super::kdc_questions::KdcQuestions;
+use super::kdc_requests::KdcRequests;
 use super::library::{Context, Credential, Gssapi, Usage};
 use super::options::{file, is_on, store};
 use crate::sasl::jaas::LoginModule;
@@ -19,24 +19,24 @@ pub(super) struct Tickets {
     /// `None`: the one that the ticket cache belongs to.
     principal: Option<Arc<str>>,
     /// In the order in which they are tried.
-    sources: Arc<[Source]>,
-    questions: KdcQuestions,
+    sources: Arc<[TicketSource]>,
+    kdc_requests: KdcRequests,
 }
 
 /// A place with tickets, or with the means to get some.
 #[derive(Debug)]
-enum Source {
+enum TicketSource {
     /// A file that somebody else renews. `None`: the default of `krb5.conf`.
     Cache(Option<CString>),
-    /// A key table, and the name of a cache in memory. Logins with the same name share it.
-    KeyTable { file: Option<CString>, cache: CString },
+    /// A keytab, and the name of a cache in memory. Logins with the same name share it.
+    Keytab { file: Option<CString>, cache: CString },
 }
 
-impl fmt::Display for Source {
+impl fmt::Display for TicketSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (kind, file) = match self {
-            Source::Cache(file) => ("ticket cache", file),
-            Source::KeyTable { file, .. } => ("key table", file),
+            TicketSource::Cache(file) => ("ticket cache", file),
+            TicketSource::Keytab { file, .. } => ("keytab", file),
         };
         match file {
             Some(file) => write!(f, "{kind} {}", file.to_string_lossy()),
@@ -51,7 +51,7 @@ impl Tickets {
         let principal: Option<Arc<str>> = module.option("principal").map(Arc::from);
         let mut sources = Vec::new();
         if is_on(module, "useTicketCache") {
-            sources.push(Source::Cache(file(module, "ticketCache")?));
+            sources.push(TicketSource::Cache(file(module, "ticketCache")?));
         }
         if is_on(module, "useKeyTab") {
             let Some(principal) = &principal else {
@@ -64,15 +64,15 @@ impl Tickets {
             gssapi.credential(Some(&name), Usage::Accept, &store(c"keytab", file.as_ref()))?;
             let cache = CString::new(format!("MEMORY:zabkeeper:{principal}"));
             let cache = cache.map_err(|_| SaslError::login("Krb5LoginModule: principal"))?;
-            sources.push(Source::KeyTable { file, cache });
+            sources.push(TicketSource::Keytab { file, cache });
         }
         if sources.is_empty() {
             return Err(SaslError::login(
                 "Krb5LoginModule: needs useKeyTab=true or useTicketCache=true",
             ));
         }
-        let questions = KdcQuestions::default();
-        Ok(Tickets { gssapi, principal, sources: sources.into(), questions })
+        let kdc_requests = KdcRequests::default();
+        Ok(Tickets { gssapi, principal, sources: sources.into(), kdc_requests })
     }
 
     /// The credential for one connection. May ask the KDC.
@@ -84,8 +84,8 @@ impl Tickets {
         let mut failure = None;
         for source in &*self.sources {
             let store = match source {
-                Source::Cache(file) => store(c"ccache", file.as_ref()),
-                Source::KeyTable { file, cache } => {
+                TicketSource::Cache(file) => store(c"ccache", file.as_ref()),
+                TicketSource::Keytab { file, cache } => {
                     let mut store = store(c"client_keytab", file.as_ref());
                     store.push((c"ccache", cache));
                     store
@@ -140,8 +140,8 @@ impl SaslClient for GssapiClient {
         }
         let (next, token) = match mem::replace(&mut self.state, State::Failed) {
             State::Begin(tickets, service) => {
-                let questions = tickets.questions.clone();
-                let (context, own, token) = questions.ask(move || tickets.begin(&service))?;
+                let kdc_requests = tickets.kdc_requests.clone();
+                let (context, own, token) = kdc_requests.ask(move || tickets.begin(&service))?;
                 (State::Sent(context, own), token)
             }
             State::Sent(mut context, own) => {

@@ -27,7 +27,7 @@ const LIBRARY: &str = "libgssapi_krb5.so.2";
 /// The library below that one.
 const KRB5_LIBRARY: &str = "libkrb5.so.3";
 
-/// `gss_name_t`, `gss_cred_id_t` or `gss_ctx_id_t`: a pointer that only the library looks behind.
+/// `gss_name_t`, `gss_cred_id_t` or `gss_ctx_id_t`: a pointer that only the library dereferences.
 /// Null stands for none.
 type Handle = *mut c_void;
 
@@ -288,7 +288,7 @@ impl Gssapi {
     }
 
     /// A principal by its text, `service/host@REALM`. Without a realm it is in the default realm of
-    /// `krb5.conf`. Asks no name service.
+    /// `krb5.conf`. Makes no DNS lookup.
     pub(super) fn principal(self, text: &str) -> Result<Name, SaslError> {
         let (mut minor, mut name) = (0, Name::none(self.functions));
         // SAFETY: see the module's rules.
@@ -307,7 +307,7 @@ impl Gssapi {
     /// Loads the keys or tickets of a principal; without a principal, of the one that the store
     /// belongs to.
     ///
-    /// `store` says where they are, in the words of MIT's `gss_acquire_cred_from`: `keytab`,
+    /// `store` says where they are, with the keys of MIT's `gss_acquire_cred_from`: `keytab`,
     /// `client_keytab`, `ccache`. With [`Usage::Initiate`] this may ask the KDC, and block for half
     /// a minute if it does not answer.
     pub(super) fn credential(

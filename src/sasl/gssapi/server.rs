@@ -14,14 +14,14 @@ use crate::sasl::{Authorized, SaslError, SaslServer, ServerLogin, ServerStep};
 /// length that Java names.
 const OFFER: [u8; LAYER_BYTES] = [NO_LAYER, 1, 0, 0];
 
-/// The login: a principal and its key table.
+/// The login: a principal and its keytab.
 #[derive(Debug, Clone)]
 pub(super) struct Keys {
     gssapi: Gssapi,
     /// `service/host`, with or without a realm.
     principal: Arc<str>,
     /// `None`: the default of `krb5.conf`.
-    key_table: Option<Arc<CString>>,
+    keytab: Option<Arc<CString>>,
 }
 
 impl Keys {
@@ -38,8 +38,8 @@ impl Keys {
                  service/host@REALM"
             )));
         }
-        let key_table = file(module, "keyTab")?.map(Arc::new);
-        let keys = Keys { gssapi: Gssapi::load()?, principal: principal.into(), key_table };
+        let keytab = file(module, "keyTab")?.map(Arc::new);
+        let keys = Keys { gssapi: Gssapi::load()?, principal: principal.into(), keytab };
         keys.read()?;
         Ok(keys)
     }
@@ -48,7 +48,7 @@ impl Keys {
     /// it checks a token.
     fn read(&self) -> Result<Credential, SaslError> {
         let name = self.gssapi.principal(&self.principal)?;
-        let store = store(c"keytab", self.key_table.as_deref());
+        let store = store(c"keytab", self.keytab.as_deref());
         self.gssapi.credential(Some(&name), Usage::Accept, &store)
     }
 }

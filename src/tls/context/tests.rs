@@ -10,10 +10,10 @@ use crate::tls::test_certificates::{TestCertificate, encrypted_pair, named};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The options of a side that shows `certificate` and trusts the authority of `plain`.
+/// The options of a side that shows `certificate` and trusts the CA of `plain`.
 fn settings(side: TlsSide, certificate: &TestCertificate, folder: &Path) -> TlsSettings {
     let mut settings = TlsSettings::new(side);
-    certificate.store(folder, &[&named("plain").authority], &mut settings);
+    certificate.store(folder, &[&named("plain").ca], &mut settings);
     settings
 }
 
@@ -143,7 +143,7 @@ fn what_cannot_work_is_refused_at_the_start() {
 fn changed_files_are_used_for_new_connections_and_bad_ones_are_not() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name);
-    // As Kubernetes does it: the files stand behind a link that is replaced.
+    // As Kubernetes does it: the files are reached through a link that is replaced.
     let version = |number: &str, name: &str| {
         std::fs::create_dir(path(number)).unwrap();
         settings(TlsSide::Client, &named(name), &path(number));
@@ -189,7 +189,7 @@ fn a_client_needs_a_key_only_if_it_is_asked_for_one() {
 }
 
 #[test]
-fn a_byte_may_be_looked_at_before_it_is_read() {
+fn a_byte_may_be_peeked_at_before_it_is_read() {
     let (mut server, mut client) = encrypted_pair();
     server.write_all(b"first").unwrap();
     assert_eq!((client.peek_one().unwrap(), client.peek_one().unwrap()), (Some(b'f'), Some(b'f')));
@@ -206,7 +206,7 @@ fn a_byte_may_be_looked_at_before_it_is_read() {
 
 /// Otherwise somebody who sends a record byte by byte renews the timeout of whoever waits.
 #[test]
-fn a_look_at_a_part_of_a_record_returns() {
+fn a_peek_at_a_partial_record_returns() {
     let (server, client) = encrypted_pair();
     rustix::io::write(&client, &[0x17, 3, 3, 0x40, 0]).unwrap();
     assert_eq!(server.peek_one().unwrap_err().kind(), std::io::ErrorKind::Interrupted);

@@ -8,7 +8,7 @@ use crate::common::net::inet_address::InetAddress;
 use crate::common::text::text_file;
 
 /// Files, names and cores.
-pub(crate) trait Surroundings {
+pub(crate) trait HostEnvironment {
     /// The content of a regular file; `None` if there is none.
     fn read_file(&self, path: &Path) -> io::Result<Option<Vec<u8>>>;
     /// The names in a directory; none if it cannot be read.
@@ -26,7 +26,7 @@ pub(crate) trait Surroundings {
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Machine;
 
-impl Surroundings for Machine {
+impl HostEnvironment for Machine {
     fn read_file(&self, path: &Path) -> io::Result<Option<Vec<u8>>> {
         if !path.is_file() {
             return Ok(None);
@@ -53,10 +53,10 @@ impl Surroundings for Machine {
 /// A machine without files and host names, with one core.
 #[cfg(any(test, feature = "testing"))]
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Nowhere;
+pub(super) struct EmptyHost;
 
 #[cfg(any(test, feature = "testing"))]
-impl Surroundings for Nowhere {
+impl HostEnvironment for EmptyHost {
     fn read_file(&self, _: &Path) -> io::Result<Option<Vec<u8>>> {
         Ok(None)
     }

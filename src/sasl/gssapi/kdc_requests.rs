@@ -1,7 +1,7 @@
-//! Questions to the KDC, with a limit of time.
+//! Requests to the KDC, with a timeout.
 //!
 //! The library waits half a minute for a KDC that is down. Newer versions wait for ever for a KDC
-//! that goes down after it has taken the question. A server that connects to another one cannot
+//! that goes down after it has taken the request. A server that connects to another one cannot
 //! wait so long, and the end of the process cannot either. So a thread of its own asks.
 
 use std::mem;
@@ -15,27 +15,27 @@ use crate::common::thread::{self, STACK_BYTES};
 use crate::sasl::SaslError;
 
 /// This is enough to reach the third KDC if the first two are down.
-const ANSWER_MAX: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The number of threads that may wait for an answer. Beyond that the next question would only wait
+/// The number of threads that may wait for an answer. Beyond that the next request would only wait
 /// with them.
 const WAITING_MAX: usize = 8;
 
 /// Asks for one login.
 #[derive(Debug, Clone, Default)]
-pub(super) struct KdcQuestions {
+pub(super) struct KdcRequests {
     /// The threads that ask. Relaxed: one more or less does not matter.
     waiting: Arc<AtomicUsize>,
 }
 
-impl KdcQuestions {
+impl KdcRequests {
     /// Runs `ask` on another thread, and waits for its answer, but not too long. If the answer comes
-    /// later, the library still keeps the tickets for the next question.
+    /// later, the library still keeps the tickets for the next request.
     pub(super) fn ask<T: Send + 'static>(
         &self,
         ask: impl FnOnce() -> Result<T, SaslError> + Send + 'static,
     ) -> Result<T, SaslError> {
-        self.ask_for(ANSWER_MAX, ask)
+        self.ask_for(REQUEST_TIMEOUT, ask)
     }
 
     fn ask_for<T: Send + 'static>(
@@ -44,7 +44,7 @@ impl KdcQuestions {
         ask: impl FnOnce() -> Result<T, SaslError> + Send + 'static,
     ) -> Result<T, SaslError> {
         if self.waiting.load(Ordering::Relaxed) >= WAITING_MAX {
-            return Err(SaslError::login("Kerberos: the KDC has not answered earlier questions"));
+            return Err(SaslError::login("Kerberos: the KDC has not answered earlier requests"));
         }
         let waiting = Arc::clone(&self.waiting);
         let (sender, answer) = bounded(1);
@@ -69,9 +69,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn questions_without_an_answer_are_limited() {
-        let questions = KdcQuestions::default();
-        assert_eq!(questions.ask(|| Ok(1)), Ok(1));
+    fn unanswered_requests_are_limited() {
+        let requests = KdcRequests::default();
+        assert_eq!(requests.ask(|| Ok(1)), Ok(1));
 
         let (hold, held) = bounded::<()>(0);
         let (begun, begin) = bounded(0);
@@ -82,17 +82,17 @@ mod tests {
                 let _ = held.recv();
                 Ok(())
             };
-            let error = questions.ask_for(Duration::ZERO, wait).unwrap_err().to_string();
+            let error = requests.ask_for(Duration::ZERO, wait).unwrap_err().to_string();
             assert!(error.contains("no KDC has answered"), "{error}");
             begin.recv().unwrap();
         }
-        let error = questions.ask(|| Ok(())).unwrap_err().to_string();
-        assert!(error.contains("earlier questions"), "{error}");
+        let error = requests.ask(|| Ok(())).unwrap_err().to_string();
+        assert!(error.contains("earlier requests"), "{error}");
 
         drop(hold);
-        while questions.waiting.load(Ordering::Relaxed) > 0 {
+        while requests.waiting.load(Ordering::Relaxed) > 0 {
             std::thread::yield_now();
         }
-        assert_eq!(questions.ask(|| Ok(2)), Ok(2));
+        assert_eq!(requests.ask(|| Ok(2)), Ok(2));
     }
 }
