@@ -7,7 +7,7 @@ const USAGE: &str = "\
 Usage: zabkeeper COMMAND [ARGUMENT...]
 
   server CONF | PORT DATADIR [TICKTIME [MAXCNXNS]]   run a server (also -Dname=value)
-  check-config CONF                                  show the settings in force, and what is wrong
+  check-config CONF                                  show the effective settings, and what is wrong
   membership COMMAND CONF                            see or repair what a stopped member knows of its
                                                      ensemble (see membership --help)
   doctor DATADIR...                                  what is damaged in the directories of stopped
@@ -36,20 +36,20 @@ fn main() -> ExitCode {
     let command = args.next().unwrap_or_default();
     match command.to_str() {
         Some("server") => {
-            let words = args.map(|arg| arg.to_string_lossy().into_owned());
-            zabkeeper::run::quorum_peer_main::run(words).into()
+            let arguments = args.map(|arg| arg.to_string_lossy().into_owned());
+            zabkeeper::run::quorum_peer_main::run(arguments).into()
         }
         Some("check-config" | "--check-config") => {
-            let words = args.map(|arg| arg.to_string_lossy().into_owned());
-            zabkeeper::inspect::config_check::run(words).into()
+            let arguments = args.map(|arg| arg.to_string_lossy().into_owned());
+            zabkeeper::inspect::config_check::run(arguments).into()
         }
         Some("membership") => {
-            let words = args.map(|arg| arg.to_string_lossy().into_owned());
-            zabkeeper::inspect::membership_tool::run(words).into()
+            let arguments = args.map(|arg| arg.to_string_lossy().into_owned());
+            zabkeeper::inspect::membership_tool::run(arguments).into()
         }
         Some("doctor") => {
-            let words = args.map(|arg| arg.to_string_lossy().into_owned());
-            zabkeeper::inspect::doctor::run(words).into()
+            let arguments = args.map(|arg| arg.to_string_lossy().into_owned());
+            zabkeeper::inspect::doctor::run(arguments).into()
         }
         Some("cli") => zabkeeper::tools::cli::run(args, &zabkeeper::server::version::full()),
         Some("bench") => zabkeeper::bench::run(args),

@@ -1,17 +1,17 @@
-//! The words after a command that reads a configuration as the server does, with the system
+//! The arguments after a command that reads a configuration as the server does, with the system
 //! properties among them and in the environment.
 
 use crate::common::config::jvm_flags::{JvmFlags, SERVER_VARIABLES};
 use crate::common::config::{ConfigError, SystemProperties};
 
-/// The words and the properties.
+/// The arguments and the properties.
 pub(crate) struct CommandLine {
     /// The system properties (`-Dname=value`).
     pub(crate) system: SystemProperties,
     /// The same by their places. A later place wins.
     pub(crate) places: Vec<(String, SystemProperties)>,
-    /// All other words, in order.
-    pub(crate) words: Vec<String>,
+    /// All other arguments, in order.
+    pub(crate) arguments: Vec<String>,
     /// The flags for a JVM, from all places.
     pub(crate) ignored: Vec<String>,
     /// Warnings about the variables.
@@ -30,12 +30,12 @@ impl CommandLine {
             Err(error) => {
                 let mut flags = JvmFlags::default();
                 flags.arguments = flags.system.take_flags(args);
-                flags.arguments.retain(|word| !word.starts_with('@') && !word.starts_with("-XX:"));
+                flags.arguments.retain(|argument| !argument.starts_with('@') && !argument.starts_with("-XX:"));
                 (flags, Some(error))
             }
         };
-        let JvmFlags { system, places, arguments: words, ignored, warnings } = flags;
-        CommandLine { system, places, words, ignored, warnings, refusal }
+        let JvmFlags { system, places, arguments, ignored, warnings } = flags;
+        CommandLine { system, places, arguments, ignored, warnings, refusal }
     }
 
     /// Logs where each property comes from. Values may be secrets, and stay out.

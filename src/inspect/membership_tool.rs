@@ -41,7 +41,7 @@ Usage: zabkeeper membership COMMAND CONF ...
   show CONF                     the members that the server of this zoo.cfg knows
   choose CONF data              the server belongs to the ensemble that its data are from
   choose CONF config            its data are a copy: only the members of this zoo.cfg count
-  forget-pending CONF [--yes]   keep the members in force, and drop a reconfiguration that hangs
+  forget-pending CONF [--yes]   keep the active members, and drop a reconfiguration that hangs
   force CONF MEMBERS [--yes]    make these the only members: server.1=HOST:PORT:PORT;PORT,server.2=...
 
 `choose` is for a server that refuses to start, and names it. The last two are for a stopped ensemble,
@@ -50,7 +50,7 @@ the whole procedure.
 ";
 
 const FORGET: &str = "\
-This keeps the members in force and forgets the proposed ones.
+This keeps the active members and forgets the proposed ones.
 
 Do it only if too many of the proposed members are lost for good. If the ensemble has committed the
 proposal, the new members may have accepted writes that the old ones lack. Those writes are lost
@@ -100,20 +100,20 @@ impl Failure {
 
 /// Runs the tool.
 pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
-    let CommandLine { system, words: mut args, refusal, .. } = CommandLine::read(args);
+    let CommandLine { system, arguments: mut args, refusal, .. } = CommandLine::read(args);
     if let Some(error) = refusal {
         eprintln!("{error}");
         return ExitCode::InvalidInvocation;
     }
-    let words = args.len();
+    let argument_count = args.len();
     args.retain(|arg| arg != "--yes");
-    let is_confirmed = args.len() < words;
+    let is_confirmed = args.len() < argument_count;
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
     let result = match args.as_slice() {
         ["help" | "--help" | "-h"] => print(USAGE),
         ["show", file] => show(file, &system),
-        ["choose", file, "data"] => choose(file, &system, Choice::Data),
-        ["choose", file, "config"] => choose(file, &system, Choice::Config),
+        ["choose", file, "data"] => choose(file, &system, MemberSource::Data),
+        ["choose", file, "config"] => choose(file, &system, MemberSource::Config),
         ["forget-pending", file] => forget_pending(file, &system, is_confirmed),
         ["force", file, members] => force(file, members, &system, is_confirmed),
         _ => Err(Failure::Usage),
@@ -133,21 +133,21 @@ fn print(text: &str) -> Result<(), Failure> {
 }
 
 /// Everything that the files of a server say about its ensemble.
-struct Known {
+struct StoredMembership {
     server: ServerConfig,
     settings: QuorumSettings,
     /// The members that the configuration files list.
     listed: Arc<QuorumVerifier>,
-    /// From the configuration files; after [`Known::decide`] as a start has it.
+    /// From the configuration files; after [`StoredMembership::decide`] as a start has it.
     membership: Arc<Membership>,
-    /// From the log. `None` if it is not newer than the one in force.
+    /// From the log. `None` if it is not newer than the active one.
     logged: Option<QuorumVerifier>,
     last_zxid: Zxid,
 }
 
-impl Known {
+impl StoredMembership {
     /// Reads the files and changes none, so the server may be running.
-    fn read(file: &str, system: &SystemProperties) -> Result<Known, Failure> {
+    fn read(file: &str, system: &SystemProperties) -> Result<StoredMembership, Failure> {
         let configuration = Configuration::from_args(&[file.to_owned()], system)?;
         let Some(settings) = configuration.quorum else {
             return Err(Failure::Refused(format!("{file} has no ensemble")));
@@ -161,7 +161,7 @@ impl Known {
             .transpose()?;
         let last_zxid = tree.last_processed_zxid();
         let listed = Arc::clone(membership.committed());
-        Ok(Known { server, settings, listed, membership, logged, last_zxid })
+        Ok(StoredMembership { server, settings, listed, membership, logged, last_zxid })
     }
 
     fn snap_dir(&self) -> PathBuf {
@@ -169,7 +169,7 @@ impl Known {
     }
 
     /// Keeps of the members in the data what a start would keep.
-    fn decide(mut self) -> Result<Known, Failure> {
+    fn decide(mut self) -> Result<StoredMembership, Failure> {
         if !self.server.reconfig_enabled {
             return Ok(self);
         }
@@ -234,14 +234,14 @@ fn lines(config: &QuorumVerifier) -> String {
 }
 
 fn show(file: &str, system: &SystemProperties) -> Result<(), Failure> {
-    let known = Known::read(file, system)?.decide()?;
+    let known = StoredMembership::read(file, system)?.decide()?;
     let committed = known.membership.committed();
     let place = match committed.version() == known.listed.version() {
         true => known.settings.dynamic_config_file.as_deref().unwrap_or(file),
         false => "the data directory",
     };
     let mut text = format!(
-        "Server {}, last transaction {}\n\nIn force: version {:x}, from {place}\n{}\n",
+        "Server {}, last transaction {}\n\nActive: version {:x}, from {place}\n{}\n",
         known.settings.server_id,
         known.last_zxid,
         committed.version(),
@@ -276,20 +276,20 @@ fn show(file: &str, system: &SystemProperties) -> Result<(), Failure> {
 
 /// The members that count if the data and the configuration files disagree.
 #[derive(Clone, Copy)]
-enum Choice {
+enum MemberSource {
     Data,
     Config,
 }
 
-fn choose(file: &str, system: &SystemProperties, choice: Choice) -> Result<(), Failure> {
-    let known = Known::read(file, system)?;
+fn choose(file: &str, system: &SystemProperties, choice: MemberSource) -> Result<(), Failure> {
+    let known = StoredMembership::read(file, system)?;
     check_changeable(file, &known.server, &known.settings, &known.listed)?;
     let snap_dir = known.snap_dir();
     let logged = known.logged.as_ref().map_or(Zxid(0), QuorumVerifier::version);
     let newest = logged.max(ActivatedConfig::read(&snap_dir)?.0);
     let (ignored_up_to, confirmed) = match choice {
-        Choice::Data => (Zxid(0), newest),
-        Choice::Config => (newest, Zxid(0)),
+        MemberSource::Data => (Zxid(0), newest),
+        MemberSource::Config => (newest, Zxid(0)),
     };
     // This also replaces a damaged record.
     StartRecord { listed: Arc::clone(&known.listed), ignored_up_to, confirmed }.write(&snap_dir)?;
@@ -297,13 +297,13 @@ fn choose(file: &str, system: &SystemProperties, choice: Choice) -> Result<(), F
 }
 
 fn forget_pending(file: &str, system: &SystemProperties, yes: bool) -> Result<(), Failure> {
-    let known = Known::read(file, system)?.decide()?;
+    let known = StoredMembership::read(file, system)?.decide()?;
     let Some((pending, place)) = known.pending() else {
         return print("Nothing is proposed, so there is nothing to forget.\n");
     };
     let members = known.membership.committed();
     let plan = format!(
-        "{FORGET}\nProposed: version {:x}, from {place}\n{}\nIn force, and kept:\n{}{BEFORE}",
+        "{FORGET}\nProposed: version {:x}, from {place}\n{}\nActive, and kept:\n{}{BEFORE}",
         pending.version(),
         lines(pending),
         lines(members)
@@ -331,7 +331,7 @@ fn force(file: &str, members: &str, system: &SystemProperties, yes: bool) -> Res
         return Err(Failure::Refused(why));
     }
     // A removed server does not start with its present files, and may still have the best data.
-    let known = Known::read(file, system).ok();
+    let known = StoredMembership::read(file, system).ok();
     let newest = known.as_ref().map(|known| match known.pending() {
         Some((pending, _)) => pending.version(),
         None => known.membership.committed().version(),

@@ -74,16 +74,16 @@ fn sockets_at(table: &str, address: SocketAddr) -> impl Iterator<Item = Socket> 
     })
 }
 
-/// An address as the kernel shows it: words of 32 bits in the order of this machine.
+/// An address as the kernel shows it: 32-bit groups in native byte order.
 fn parse_ip(text: &str) -> Option<IpAddr> {
-    let word = |at: usize| {
-        let word = u32::from_str_radix(text.get(8 * at..8 * at + 8)?, 16).ok()?;
-        Some(u128::from(u32::from_be_bytes(word.to_ne_bytes())))
+    let group = |at: usize| {
+        let group = u32::from_str_radix(text.get(8 * at..8 * at + 8)?, 16).ok()?;
+        Some(u128::from(u32::from_be_bytes(group.to_ne_bytes())))
     };
     if text.len() == 8 {
-        return Some(Ipv4Addr::from(word(0)? as u32).into());
+        return Some(Ipv4Addr::from(group(0)? as u32).into());
     }
-    let bits = word(0)? << 96 | word(1)? << 64 | word(2)? << 32 | word(3)?;
+    let bits = group(0)? << 96 | group(1)? << 64 | group(2)? << 32 | group(3)?;
     Some(IpAddr::from(Ipv6Addr::from(bits)).to_canonical())
 }
 

@@ -75,7 +75,7 @@ impl Directories {
         if !is_server(&args) {
             return Some(false);
         }
-        // `cwd` is a link, so paths behind it are those that the process means.
+        // `cwd` is a link, so paths through it are those that the process means.
         let there = process.join("cwd");
         let is_hidden =
             fs::read_link(&there).is_err_and(|error| error.kind() == ErrorKind::PermissionDenied);
@@ -192,12 +192,12 @@ mod tests {
         fs::create_dir(dir.path().join("data")).unwrap();
         fs::write(dir.path().join("zoo.cfg"), "dataDir=./data\n").unwrap();
         fs::write(dir.path().join("other.cfg"), "dataDir=elsewhere\n").unwrap();
-        let check = |words: &str, is_server: bool| {
-            // A shell that waits for input, with the server's words as its own arguments.
-            let mut words = words.split(' ');
+        let check = |command_line: &str, is_server: bool| {
+            // A shell that waits for input, with the server's arguments as its own.
+            let mut command_line = command_line.split(' ');
             let mut command = Command::new("sh");
-            std::os::unix::process::CommandExt::arg0(&mut command, words.next().unwrap());
-            command.args(words).stdin(Stdio::piped());
+            std::os::unix::process::CommandExt::arg0(&mut command, command_line.next().unwrap());
+            command.args(command_line).stdin(Stdio::piped());
             assert_eq!(is_used(dir.path(), &mut command), is_server);
         };
         check("sh -s org.apache.zookeeper.server.quorum.QuorumPeerMain zoo.cfg", true);

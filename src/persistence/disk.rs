@@ -36,7 +36,7 @@ pub trait Disk: Send + Sync + fmt::Debug {
     /// Whether the directory can be written.
     fn can_write(&self, dir: &Path) -> bool;
 
-    /// Cuts a log to `bytes`, writes `end` behind them if there is space, and makes both durable.
+    /// Cuts a log to `bytes`, writes `end` after them if there is space, and makes both durable.
     fn cut_log(&self, path: &Path, bytes: u64, end: &[u8]) -> io::Result<()>;
 
     /// Makes a file durable that another process has written.
@@ -67,7 +67,7 @@ pub trait Disk: Send + Sync + fmt::Debug {
     }
 }
 
-/// An open transaction log. After an error the content behind the last successful sync is unknown.
+/// An open transaction log. After an error the content after the last successful sync is unknown.
 pub trait LogFile: Send {
     /// Writes `bytes` at the end of the file; the next append overwrites the last `temporary` of them.
     /// Not durable before `sync`.
@@ -81,7 +81,7 @@ pub trait LogFile: Send {
     fn position(&self) -> u64;
     /// Size of the file, including the space reserved ahead.
     fn allocated(&self) -> u64;
-    /// Writes `end` behind the last record, and gives back the space reserved ahead. No append may
+    /// Writes `end` after the last record, and gives back the space reserved ahead. No append may
     /// follow.
     fn finish(&mut self, end: &[u8]) -> io::Result<()>;
 }

@@ -38,7 +38,7 @@ pub enum PersistenceError {
     /// A synced record is no longer readable. Going on would silently drop acknowledged
     /// transactions.
     #[error(
-        "{path}: transaction log is damaged at offset {offset}, {}: {what}. {}", behind(*last_zxid),
+        "{path}: transaction log is damaged at offset {offset}, {}: {what}. {}", describe_position(*last_zxid),
         how_to_repair(path, *offset, *last_zxid, &how_to_keep_all(path, what)), path = path.display()
     )]
     DamagedLog {
@@ -66,11 +66,11 @@ pub enum PersistenceError {
         /// The last transaction of the older part; -1 if this file has none before it.
         last_zxid: Zxid,
     },
-    /// A log ends within a record, and the transactions behind it do not fit the tree. So
+    /// A log ends within a record, and the transactions after it do not fit the tree. So
     /// transactions are missing between them. Zxids cannot show that at the border of two epochs.
     #[error(
         "{path}: transactions are missing from offset {offset} on, {}: the log continues with {found}, whose digest does not match the tree. {}",
-        behind(*last_zxid), how_to_repair(path, *offset, *last_zxid, ""), path = path.display()
+        describe_position(*last_zxid), how_to_repair(path, *offset, *last_zxid, ""), path = path.display()
     )]
     HiddenGap {
         /// The log file with the incomplete end.
@@ -79,7 +79,7 @@ pub enum PersistenceError {
         offset: u64,
         /// The last transaction of that part.
         last_zxid: Zxid,
-        /// The first transaction behind the gap.
+        /// The first transaction after the gap.
         found: Zxid,
     },
     /// The file does not begin with a log header.
@@ -113,7 +113,7 @@ pub enum PersistenceError {
         path: PathBuf,
         /// The last transaction before the gap; 0 or less if there is none.
         after: Zxid,
-        /// The first transaction behind it.
+        /// The first transaction after it.
         found: Zxid,
     },
     /// An append whose zxid is not greater than the last one (ZOOKEEPER-4712).
@@ -174,11 +174,11 @@ fn how_to_keep_all(path: &Path, what: &str) -> String {
     )
 }
 
-/// The place behind the last readable transaction of a log, in a sentence.
-pub fn behind(last: Zxid) -> String {
+/// The position after the last readable transaction of a log, in a sentence.
+pub fn describe_position(last: Zxid) -> String {
     match last {
         Zxid::NONE => "before its first transaction".to_owned(),
-        last => format!("behind zxid {last}"),
+        last => format!("after zxid {last}"),
     }
 }
 
@@ -209,7 +209,7 @@ fn how_to_repair(path: &Path, offset: u64, last_zxid: Zxid, first: &str) -> Stri
     let (file, dir) = (path.display(), path.parent().unwrap_or(path).display());
     let lost = match last_zxid {
         Zxid::NONE => "all transactions of this log".to_owned(),
-        last => format!("every transaction behind {last}"),
+        last => format!("every transaction after {last}"),
     };
     format!(
         "Nothing was changed. {first}A member of an ensemble that serves without it: move {dir} away, and the \

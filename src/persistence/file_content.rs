@@ -22,7 +22,7 @@ pub enum FileContent {
     Log,
     /// A log that somebody has packed, and its first transaction; `Zxid::NONE` if it has none.
     PackedLog(Zxid),
-    /// A snapshot with this compression, and the sections behind its tree. `None`: it is not whole.
+    /// A snapshot with this compression, and the sections after its tree. `None`: it is not whole.
     Snapshot(StreamMode, Option<SnapshotTrailer>),
     /// Something that this program has packed.
     Packed(&'static str),

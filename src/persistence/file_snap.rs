@@ -12,7 +12,7 @@
 //! Deliberate differences:
 //! - Snapshots are always written under a temporary name, synced and renamed, and the directory is
 //!   synced. Java writes most snapshots in place and syncs none of those. Java does not take the
-//!   temporary name for a snapshot, so the file may be left behind at any moment.
+//!   temporary name for a snapshot, so the file may be left over at any moment.
 //! - The reader finds the trailing sections by trying, not by the settings: Java 3.9.4 cannot read
 //!   its own snapshots after `digest.enabled` was switched off.
 //! - If a snapshot does not load, the tree is cleared before the next one is tried.
@@ -48,7 +48,7 @@ pub const TEMPORARY_PREFIX: &str = "tmp-snapshot.";
 /// The sessions of a snapshot and their timeouts in milliseconds.
 pub type Sessions = HashMap<SessionId, i32>;
 
-/// The sections behind the tree in a snapshot.
+/// The sections after the tree in a snapshot.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct SnapshotTrailer {
     /// The digest section; `None` with `digest.enabled=false`.
@@ -94,7 +94,7 @@ pub struct SnapshotInfo {
 pub struct LoadedSnapshot {
     /// The file.
     pub info: SnapshotInfo,
-    /// The sections behind the tree.
+    /// The sections after the tree.
     pub trailer: SnapshotTrailer,
     /// Newer snapshots that were unreadable.
     pub broken: Vec<PathBuf>,
@@ -187,7 +187,7 @@ impl FileSnap {
         self.last_bytes.store(bytes, Ordering::Relaxed);
         let superseded = self.last_snapshot_info.lock().replace(info.clone());
         if let Some(older) = superseded.filter(|older| older.path != info.path) {
-            // Make room in the cache for the next snapshot. The newest one stays cached, for a
+            // Free space in the cache for the next snapshot. The newest one stays cached, for a
             // quick restart.
             self.disk.uncache(&older.path);
         }
@@ -355,7 +355,7 @@ pub fn read_snapshot(
     read_trailer(stream)
 }
 
-/// Reads the sections behind the tree's seal. Their own seals tell them apart.
+/// Reads the sections after the tree's seal. Their own seals tell them apart.
 fn read_trailer(stream: &mut SnapReader) -> io::Result<SnapshotTrailer> {
     const ZXID_BYTES: usize = 8;
     /// Both sections are shorter.
@@ -379,7 +379,7 @@ fn read_trailer(stream: &mut SnapReader) -> io::Result<SnapshotTrailer> {
         at += ZXID_BYTES + SEAL_BYTES;
     }
     // Java takes an end within the first number of a section for its absence, and does not look
-    // behind the last section.
+    // after the last section.
     let is_complete = trailer.last_processed_zxid.is_some() || rest.len() - at < ZXID_BYTES;
     if !is_complete {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "CRC corruption"));
@@ -389,10 +389,10 @@ fn read_trailer(stream: &mut SnapReader) -> io::Result<SnapshotTrailer> {
 
 /// Whether a matching seal begins at `end`. `checksum` is that of the stream before `rest`.
 fn is_sealed(checksum: u32, rest: &[u8], end: usize) -> bool {
-    let Some((sealed, behind)) = rest.split_at_checked(end) else { return false };
+    let Some((sealed, remainder)) = rest.split_at_checked(end) else { return false };
     let mut adler = simd_adler32::Adler32::from_checksum(checksum);
     adler.write(sealed);
-    behind.starts_with(&seal(adler.finish()))
+    remainder.starts_with(&seal(adler.finish()))
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@
 //! - It makes a new file's header and directory entry durable before it writes the first record.
 //!   Java never syncs the directory, so a power failure can remove a whole file.
 //! - After a failed write or sync every later call fails.
-//! - It writes a mark behind the last record, in the padding that Java does not read.
+//! - It writes a mark after the last record, in the padding that Java does not read.
 //! - A finished file gives its padding back, because the padding consists of real blocks here.
 //! - `txnLogSizeLimitInKb` counts written bytes. Java counts the padding too, and so rolls after
 //!   every commit once the limit is below `preAllocSize`.
@@ -136,7 +136,7 @@ impl FileTxnLog {
     ///
     /// [`commit`]: FileTxnLog::commit
     pub fn append(&mut self, entry: &TxnLogEntry) -> Result<(), PersistenceError> {
-        self.make_room(1)?;
+        self.sync_if_limit_exceeded(1)?;
         let start = self.buffer.len();
         put_record(&mut self.buffer, self.last_zxid_seen, entry)?;
         self.appended(start, entry.zxid(), entry.zxid(), 1)
@@ -145,7 +145,7 @@ impl FileTxnLog {
     /// Appends records, as [`append`](FileTxnLog::append) does.
     pub fn append_records(&mut self, records: LogRecords) -> Result<(), PersistenceError> {
         let LogRecords { bytes, txns, first, last, refusal } = records;
-        self.make_room(txns)?;
+        self.sync_if_limit_exceeded(txns)?;
         if txns > 0 {
             if first <= self.last_zxid_seen {
                 let last = self.last_zxid_seen;
@@ -160,7 +160,7 @@ impl FileTxnLog {
 
     /// Syncs first if so many more transactions would be too many without a sync. After a loss of power a
     /// start would take the middle of a longer batch for damage.
-    fn make_room(&mut self, txns: u64) -> Result<(), PersistenceError> {
+    fn sync_if_limit_exceeded(&mut self, txns: u64) -> Result<(), PersistenceError> {
         self.check_failure()?;
         if self.unsynced_txns > 0 && self.unsynced_txns + txns > BATCH_RECORDS_MAX as u64 {
             self.make_durable()?;
@@ -252,7 +252,7 @@ impl FileTxnLog {
         Ok(Zxid::NONE)
     }
 
-    /// Removes everything after `zxid`: cuts the file behind that record, and deletes later files.
+    /// Removes everything after `zxid`: cuts the file after that record, and deletes later files.
     /// Closes the open file. Does not touch snapshots. Fails if the log does not reach `zxid`.
     ///
     /// If there is no record with exactly this zxid, it cuts before the first later one. Java keeps

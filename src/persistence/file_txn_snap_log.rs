@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::disk::Disk;
-use super::error::{AtPath, PersistenceError, behind};
+use super::error::{AtPath, PersistenceError, describe_position};
 use super::file_names::{
     LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, is_log_file_name, is_snapshot_file_name, sort_data_dir,
 };
@@ -222,7 +222,7 @@ impl FileTxnSnapLog {
         self.options.trust_empty_snapshot && self.last_snapshot_info().is_none()
     }
 
-    /// Fills an empty tree and `sessions` from the newest readable snapshot and the logs behind it.
+    /// Fills an empty tree and `sessions` from the newest readable snapshot and the logs after it.
     /// Calls `listener` with every transaction after it was applied. Call this before the first
     /// append, and while no snapshot is being written.
     pub fn restore(
@@ -312,7 +312,7 @@ impl FileTxnSnapLog {
         Ok(report)
     }
 
-    /// Applies the logged transactions behind the tree's last processed zxid, without a snapshot.
+    /// Applies the logged transactions after the tree's last processed zxid, without a snapshot.
     /// Close the log first, see [`close`](FileTxnSnapLog::close).
     pub fn fast_forward_from_edits(
         &mut self,
@@ -407,7 +407,7 @@ impl FileTxnSnapLog {
                     "Cutting {} at offset {}, {}: the next transactions are torn. A crash does that to transactions that were never acknowledged. If somebody has shortened the file, acknowledged ones are missing too",
                     tail.path.display(),
                     tail.offset,
-                    behind(tail.last_zxid)
+                    describe_position(tail.last_zxid)
                 );
                 let end = sync_mark::encode(tail.offset, tail.offset);
                 self.disk.cut_log(&tail.path, tail.offset, &end).at("truncate", &tail.path)?;
@@ -464,7 +464,7 @@ impl FileTxnSnapLog {
         self.txn_log.set_last_zxid_seen(zxid);
     }
 
-    /// Removes everything behind `zxid` from the logs; see [`FileTxnLog::truncate`].
+    /// Removes everything after `zxid` from the logs; see [`FileTxnLog::truncate`].
     pub fn truncate_log(&mut self, zxid: Zxid) -> Result<(), PersistenceError> {
         self.txn_log.truncate(zxid)
     }
@@ -505,7 +505,7 @@ impl FileTxnSnapLog {
         self.txn_log.roll_log()
     }
 
-    /// The log behind the last snapshot, or behind the one that is being written.
+    /// The log after the last snapshot, or after the one that is being written.
     pub fn log_since_snapshot(&self) -> LogSinceSnapshot {
         LogSinceSnapshot {
             snapshot_bytes: self.snap_log.last_snapshot_bytes(),
@@ -528,13 +528,13 @@ impl FileTxnSnapLog {
 /// transactions are missing between the two. Java leaves such tails when it crashes.
 struct HiddenGap {
     tail: TornTail,
-    /// The first transaction behind it.
+    /// The first transaction after it.
     found: Zxid,
     /// Whether the last digest before it matched the tree. If not, the digests are wrong for
     /// another reason, for example because Java encoded paths with another `file.encoding`, and
     /// prove nothing here.
     has_fitted: bool,
-    /// Whether the digests of all transactions behind it have differed from the tree's.
+    /// Whether the digests of all transactions describe_position it have differed from the tree's.
     has_differed: bool,
 }
 
@@ -549,7 +549,7 @@ impl HiddenGap {
         log::warn!(
             "{}: cut short at offset {offset}, {}; the log continues with {found}. No digest can show whether transactions are missing in between",
             path.display(),
-            behind(last_zxid)
+            describe_position(last_zxid)
         );
         Ok(())
     }
@@ -667,7 +667,7 @@ mod tests {
     }
 
     #[test]
-    fn the_tree_is_the_newest_snapshot_and_the_logs_behind_it() {
+    fn the_tree_is_the_newest_snapshot_and_the_logs_after_it() {
         let disk = small_database();
         let (tree, report) = restore(&mut open(&disk)).unwrap();
         assert_eq!((tree.zxids, tree.last), (all(), 9));

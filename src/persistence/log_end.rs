@@ -1,8 +1,8 @@
 //! Decides what an unreadable record means: the one rule for damaged transaction logs.
-//! `docs/LOGS.md` has the argument behind it.
+//! `docs/LOGS.md` has the reasoning.
 //!
 //! A record is *torn* if a crash can have left it so in a batch that was not synced, and so never
-//! acknowledged: it is cut short with nothing behind it, or it lacks a whole sector. Everything
+//! acknowledged: it is cut short with nothing after it, or it lacks a whole sector. Everything
 //! else is *damage*, and so is any fault before the point up to which the file was synced,
 //! according to its [mark](super::sync_mark).
 //!
@@ -31,7 +31,7 @@ const DIGEST_BYTES: usize = 12;
 /// leaves more without a sync. For files without a mark only.
 pub(super) const BATCH_RECORDS_MAX: usize = 1000;
 
-/// The bytes behind the last readable record.
+/// The bytes after the last readable record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum LogEnd {
     /// Nothing.
@@ -72,7 +72,7 @@ impl LogReader {
             });
         }
         if has_mark {
-            // The writer stopped here once. Anything behind belongs to a batch that lost its
+            // The writer stopped here once. Anything after belongs to a batch that lost its
             // beginning.
             let is_torn = self.is_newest && end > start + MARK_BYTES as u64;
             return Ok(if is_torn { LogEnd::Torn } else { LogEnd::Clean });
@@ -152,7 +152,7 @@ impl LogReader {
         end: u64,
         is_batch_complete: bool,
     ) -> Result<LogEnd, PersistenceError> {
-        // It lies behind the start of the last batch, according to the mark; or it is a hole that
+        // It lies after the start of the last batch, according to the mark; or it is a hole that
         // the next file will show.
         if is_batch_complete || !self.is_newest {
             return Ok(LogEnd::Torn);
@@ -233,7 +233,7 @@ impl LogReader {
         Ok(is_flipped_bit(self.bytes(payload, head.length)?, head.checksum))
     }
 
-    /// The start of the whole record that ends at `end`, if there is one behind `floor`.
+    /// The start of the whole record that ends at `end`, if there is one after `floor`.
     fn record_before(&mut self, end: u64, floor: u64) -> Result<Option<u64>, PersistenceError> {
         /// A client can make its data look like many heads of the same record.
         const CANDIDATES_MAX: usize = 4;

@@ -88,7 +88,7 @@ pub(super) struct LogFeed<'a> {
 }
 
 impl<'a> LogFeed<'a> {
-    /// The transactions behind `highest`.
+    /// The transactions after `highest`.
     pub(super) fn new(
         entries: &'a mut TxnLogIterator,
         log_dir: &'a Path,
@@ -228,7 +228,7 @@ mod tests {
         Some(LoggedCreates::new(&DataTree::new(TreeOptions::default())))
     }
 
-    /// The zxids that are delivered from a log with these, and the error behind them.
+    /// The zxids that are delivered from a log with these, and the error after them.
     fn delivered(
         zxids: impl Iterator<Item = i64>,
         data_bytes: usize,
@@ -283,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn a_torn_tail_comes_with_the_create_behind_it() {
+    fn a_torn_tail_comes_with_the_create_after_it() {
         let (sim, disk, dir) = sim_dir();
         let mut log = log_in(&disk, &dir);
         (1..=3).for_each(|zxid| log.append(&entry_of(zxid, 20)).unwrap());
@@ -319,12 +319,12 @@ mod tests {
 
     #[test]
     fn a_record_that_cannot_be_decoded_is_named_with_its_file_and_place() {
-        for behind in [1, 3000] {
+        for whole_records in [1, 3000] {
             let (_, disk, dir) = sim_dir();
             let mut log = log_in(&disk, &dir);
-            (1..=behind).for_each(|zxid| log.append(&entry_of(zxid, 50)).unwrap());
+            (1..=whole_records).for_each(|zxid| log.append(&entry_of(zxid, 50)).unwrap());
             log.roll_log().unwrap();
-            let broken = entry_of(behind + 1, 50);
+            let broken = entry_of(whole_records + 1, 50);
             // An unknown type, with a right checksum.
             let mut bytes = broken.bytes().to_vec();
             bytes[31] = 99;
@@ -338,7 +338,7 @@ mod tests {
             let result = feed.deliver(&mut |_, _| heard += 1);
             let here = result.unwrap_err().to_string();
             let there = log.read(Zxid(1)).unwrap().find_map(Result::err).unwrap().to_string();
-            assert_eq!((heard, here), (behind, there));
+            assert_eq!((heard, here), (whole_records, there));
         }
     }
 }

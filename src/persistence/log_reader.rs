@@ -18,7 +18,7 @@ pub const FILE_HEADER_BYTES: u64 = 16;
 pub const RECORD_HEAD_BYTES: usize = 12;
 /// Bytes of a transaction's header, the shortest payload.
 pub(super) const TXN_HEADER_BYTES: usize = 32;
-/// Behind each payload: 'B'.
+/// After each payload: 'B'.
 pub const RECORD_TRAILER: u8 = 0x42;
 /// The longest record to look for where its length is in doubt: 32 times the longest that a server
 /// writes by default. It limits the memory that a damaged length can cost.
@@ -39,7 +39,7 @@ pub(super) struct LogReader {
     window_start: u64,
     /// The last transaction read; `Zxid::NONE` before the first.
     pub(super) last_zxid: Zxid,
-    /// Whether a crash has left something behind the readable part.
+    /// Whether a crash has left data after the readable part.
     pub(super) is_torn: bool,
     /// The caller does not want records before this zxid.
     pub(super) from: Zxid,
@@ -163,7 +163,7 @@ impl LogReader {
     ///
     /// A server may write the file meanwhile. Then some of the bytes that were read are older than
     /// others, which looks like damage. But it writes a record's last byte at the end, and later
-    /// records behind it. So a reader that has seen one of these finds the whole record now.
+    /// records after it. So a reader that has seen one of these finds the whole record now.
     pub(super) fn is_written_now(&mut self) -> Result<bool, PersistenceError> {
         self.window.clear();
         if self.offset < FILE_HEADER_BYTES || self.record_at(self.offset)?.is_none() {

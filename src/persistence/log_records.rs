@@ -49,7 +49,7 @@ impl LogRecords {
     }
 }
 
-/// Appends the record of a transaction behind that of `last`.
+/// Appends the record of a transaction after that of `last`.
 pub(super) fn put_record(
     out: &mut Vec<u8>,
     last: Zxid,

@@ -1,5 +1,5 @@
-//! Finds the transactions behind a snapshot in a log that is damaged before them. A server reads its
-//! logs from their beginning, and stops at the damage. A tool can save what is whole behind it.
+//! Finds the transactions after a snapshot in a log that is damaged before them. A server reads its
+//! logs from their beginning, and stops at the damage. A tool can save what is whole after it.
 
 use std::ops::Range;
 
@@ -12,16 +12,16 @@ use super::log_reader::{
 use super::log_survey::{SEARCH_BYTES_MAX, frame_at};
 use crate::proto::{TxnLogEntry, Zxid};
 
-/// Whole records of a log, each right behind the other.
+/// Whole records of a log, each right after the other.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogRest {
     /// The first transaction.
     pub first: Zxid,
     /// The last one.
     pub last: Zxid,
-    /// The offsets of the first byte, and of the one behind the last.
+    /// The offsets of the first byte, and of the one after the last.
     pub place: Range<u64>,
-    /// Whether the log has nothing behind them.
+    /// Whether the log has nothing after them.
     pub is_end: bool,
 }
 
@@ -29,7 +29,8 @@ pub struct LogRest {
 /// is not whole. Errors: the system cannot read the file.
 ///
 /// The data of a client can look like records. So after a search for the next record, only those count
-/// that reach the end of the log: a client's data have at least the end of their own record behind them.
+/// that reach the end of the log: a client's data have at least the end of their own record after
+/// them.
 pub fn find_log_rest(
     disk: &dyn Disk,
     file: &ZxidFile,
@@ -37,7 +38,7 @@ pub fn find_log_rest(
 ) -> Result<Option<LogRest>, PersistenceError> {
     let mut reader = LogReader::new(disk, file.clone(), Zxid(0), true)?;
     let end = reader.content_end(FILE_HEADER_BYTES)?.unwrap_or(FILE_HEADER_BYTES);
-    // Our server writes a mark behind its last record.
+    // Our server writes a mark after its last record.
     let end = reader.mark_before(end)?.map_or(end, |(position, _)| position);
     let (mut at, mut bytes_left) = (FILE_HEADER_BYTES, SEARCH_BYTES_MAX);
     // Whether all lengths so far have led from one record to the next.

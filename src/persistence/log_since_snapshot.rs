@@ -1,7 +1,7 @@
 //! `LogSinceSnapshot`: the transactions that the next start has to replay (Java: `txnCount` and
 //! `getTotalLogSize`).
 
-/// The log behind the last snapshot. All lengths are in bytes.
+/// The log after the last snapshot. All lengths are in bytes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct LogSinceSnapshot {
     /// The transactions that this process has appended.

@@ -1,5 +1,5 @@
 //! Reads one log for an operator, and reports its transactions and its damage. A server stops at
-//! the first damage. This survey continues behind records whose checksum alone is wrong, because
+//! the first damage. This survey continues after records whose checksum alone is wrong, because
 //! such a log can be repaired.
 
 use std::path::Path;
@@ -36,12 +36,12 @@ pub struct LogSurvey {
     /// Damage that a new checksum does not repair: the first of it. It ends the readable part, except
     /// for a [`Record`](PersistenceError::Record) that is whole, but has no transaction.
     pub damage: Option<PersistenceError>,
-    /// The highest transaction in a whole record behind that damage; `Zxid::NONE` if there is none.
+    /// The highest transaction in a whole record after that damage; `Zxid::NONE` if there is none.
     /// `Zxid(i64::MAX)`: the search would take too long.
     pub last_hidden: Zxid,
 }
 
-/// The limit on the bytes whose checksums are computed in a search behind damage. A client's data
+/// The limit on the bytes whose checksums are computed in a search after damage. A client's data
 /// can look like the beginnings of many records.
 pub(super) const SEARCH_BYTES_MAX: u64 = 4 << 30;
 
@@ -51,7 +51,7 @@ impl LogSurvey {
         self.wrong_checksums > 0 || self.damage.is_some()
     }
 
-    /// Whether the log has this transaction, or others before and behind it.
+    /// Whether the log has this transaction, or others before and after it.
     pub fn spans(&self, zxid: Zxid) -> bool {
         self.txns > 0 && (self.first..=self.last).contains(&zxid)
     }
@@ -86,7 +86,7 @@ pub fn survey_log(disk: &dyn Disk, file: &ZxidFile, is_newest: bool) -> LogSurve
     survey
 }
 
-/// The highest transaction in a whole record behind this offset.
+/// The highest transaction in a whole record after this offset.
 fn last_hidden(disk: &dyn Disk, file: &ZxidFile, from: u64) -> Result<Zxid, PersistenceError> {
     let mut reader = LogReader::new(disk, file.clone(), Zxid(0), true)?;
     let (mut at, mut last, mut bytes_left) =
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn records_behind_a_wrong_checksum_are_found() {
+    fn records_after_a_wrong_checksum_are_found() {
         let log = survey(|bytes| {
             for record in [2, 5] {
                 bytes[16 + record * record_bytes() + RECORD_HEAD_BYTES + 40] ^= 4;

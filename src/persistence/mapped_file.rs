@@ -5,8 +5,8 @@
 //! - It calls `fallocate` first, so a full disk is an error here and never a SIGBUS in the copy
 //!   below.
 //! - Java's padding takes no space. So a step takes a quarter of the free space at most, whatever
-//!   `preAllocSize` says, and leaves the rest to snapshots and others. If there is no room for that
-//!   either, it reserves space for the current batch.
+//!   `preAllocSize` says, and leaves the rest to snapshots and others. If there is no space for
+//!   that either, it reserves space for the current batch.
 //! - It copies batches under a page into the map (the sync is the only system call), and writes
 //!   larger ones with `pwrite`. Both see the same page cache. Measured per commit on ext4, p50,
 //!   bare append and fdatasync 206 µs: 200 B map 134, pwrite 139 µs; 4 KiB map 212, pwrite 203 µs;
@@ -36,7 +36,7 @@ use rustix::io::{Errno, retry_on_intr};
 
 use super::disk::LogFile;
 
-/// The space kept free behind the position (`FilePadding`: "within 4KB of the known end").
+/// The space kept free after the position (`FilePadding`: "within 4KB of the known end").
 const NEAR_END_BYTES: u64 = 4096;
 /// Batches from this size on go through `pwrite`.
 pub(super) const MAP_BATCH_BYTES_MAX: usize = 4096;
@@ -161,8 +161,8 @@ impl MappedFile {
         Ok(())
     }
 
-    /// Drops the padding behind `end` from the system's cache, once for each [`WINDOW_ALIGN`] bytes of
-    /// the log. Other readers of the file, a backup for example, leave it there in large pieces.
+    /// Drops the padding after `end` from the system's cache, once for each [`WINDOW_ALIGN`] bytes
+    /// of the log. Other readers of the file, a backup for example, leave it there in large pieces.
     fn uncache_padding(&mut self, end: u64) {
         if end > self.uncached_from {
             self.uncached_from = end.next_multiple_of(WINDOW_ALIGN);
@@ -313,7 +313,7 @@ fn file_size_with_padding(position: u64, end: u64, size: u64, pre_alloc: u64) ->
     if pre_alloc == 0 || end.saturating_add(NEAR_END_BYTES) < size {
         return size;
     }
-    // A record that begins near the end needs padding, and so does the one behind this batch. Only
+    // A record that begins near the end needs padding, and so does the one after this batch. Only
     // a record that begins before that zone and ends beyond the file makes the size a multiple of
     // the step.
     let is_near_end = position.saturating_add(NEAR_END_BYTES) >= size || end <= size;
@@ -375,7 +375,7 @@ mod tests {
             let actual = file_size_with_padding(position, end, size, step);
             assert_eq!(actual, want, "{position} {end} {size} {step}");
         };
-        // The first record, behind the header.
+        // The first record, after the header.
         check(16, 200, 16, STEP, STEP + 16);
         check(16, 16 + STEP, 16, STEP, STEP + 16);
         check(16, 17 + STEP, 16, STEP, 2 * STEP);
@@ -408,8 +408,8 @@ mod tests {
             want.extend_from_slice(&batch);
             let bytes = std::fs::read(&path).unwrap();
             assert_eq!(bytes[..want.len()], want[..], "visible to a reader at once");
-            let (behind, padding) = bytes[want.len()..].split_at(end.len());
-            assert!(behind == end && padding.iter().all(|&b| b == 0), "padded with zeros");
+            let (written_end, padding) = bytes[want.len()..].split_at(end.len());
+            assert!(written_end == end && padding.iter().all(|&b| b == 0), "padded with zeros");
             assert_eq!(bytes.len() as u64, file.allocated());
         }
         file.sync().unwrap();

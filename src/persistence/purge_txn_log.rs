@@ -55,7 +55,7 @@ pub fn find_purgeable(
     let Some(oldest) = snapshots.last() else { return Ok(Vec::new()) };
 
     let logs = sort_data_dir(disk.as_ref(), log_dir, LOG_FILE_PREFIX)?;
-    // A log may hold transactions behind the snapshot although its name is below it, and may even
+    // A log may hold transactions after the snapshot although its name is below it, and may even
     // span several snapshots. The newest such log stays.
     let kept = log_files_from(&logs, oldest.zxid).len();
     let old_logs = logs.iter().take(logs.len() - kept);

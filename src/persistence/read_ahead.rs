@@ -130,13 +130,13 @@ mod tests {
     use super::*;
 
     /// Gives the content in pieces of different lengths, and then fails or ends.
-    struct Source {
+    struct ChunkedReader {
         content: Vec<u8>,
         at: usize,
         fails: bool,
     }
 
-    impl Read for Source {
+    impl Read for ChunkedReader {
         fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
             let rest = &self.content[self.at..];
             if rest.is_empty() && self.fails {
@@ -155,7 +155,7 @@ mod tests {
 
     fn check(bytes: usize, fails: bool) {
         let content = content(bytes);
-        let source = Source { content: content.clone(), at: 0, fails };
+        let source = ChunkedReader { content: content.clone(), at: 0, fails };
         let mut ahead = ReadAhead::start(source).unwrap();
         let mut read = Vec::new();
         let end = loop {
@@ -172,7 +172,7 @@ mod tests {
         };
         assert!(read == content, "{bytes}");
         assert_eq!(end.as_deref(), fails.then_some("broken"), "{bytes}");
-        assert!(ahead.fill_buf().unwrap().is_empty(), "nothing behind the end");
+        assert!(ahead.fill_buf().unwrap().is_empty(), "nothing after the end");
     }
 
     #[test]

@@ -56,7 +56,7 @@ const PLAN_MAX_BYTES: u64 = 64 << 20;
 const EPOCH_FILES: [&str; 2] = ["acceptedEpoch", "currentEpoch"];
 
 impl FileTxnSnapLog {
-    /// Removes everything behind `zxid` durably: cuts the log, then sets newer snapshots aside.
+    /// Removes everything after `zxid` durably: cuts the log, then sets newer snapshots aside.
     /// Restore the tree afterwards. Fails, and changes nothing, if snapshots and log do not lead up
     /// to `zxid`.
     ///
@@ -85,7 +85,7 @@ impl FileTxnSnapLog {
         folders.into_iter().try_for_each(|folder| disk.sync_dir(folder).at("sync", folder))
     }
 
-    /// Cuts off everything behind `zxid` in the log, durably. Does nothing if there is nothing to
+    /// Cuts off everything after `zxid` in the log, durably. Does nothing if there is nothing to
     /// cut.
     fn discard_log_after(&mut self, zxid: Zxid) -> Result<(), PersistenceError> {
         match self.truncate_log(zxid) {
@@ -108,7 +108,7 @@ impl FileTxnSnapLog {
     }
 
     /// Moves that snapshot, which must be complete, to its place, and sets everything else aside,
-    /// durably. The log goes on behind it.
+    /// durably. The log goes on after it.
     pub fn finish_replacement(&mut self) -> Result<(), PersistenceError> {
         self.close()?;
         self.write_plan()?;
@@ -202,7 +202,7 @@ impl FileTxnSnapLog {
         self.snap_log().adopt(zxid, to)
     }
 
-    /// Fails unless a snapshot and the log behind it lead up to `zxid` without a hole.
+    /// Fails unless a snapshot and the log after it lead up to `zxid` without a hole.
     fn check_reaches(&mut self, zxid: Zxid) -> Result<(), PersistenceError> {
         self.close()?;
         let snapshots = self.snap_log().find_n_valid_snapshots(usize::MAX)?;

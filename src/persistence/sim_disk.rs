@@ -146,7 +146,7 @@ impl SimDisk {
     }
 }
 
-/// The live image up to a byte behind the first difference, and the durable one from there on.
+/// The live image up to a byte after the first difference, and the durable one from there on.
 fn torn(file: &SimFile, per_mille: u32) -> Vec<u8> {
     let same = file.live.iter().zip(&file.durable).take_while(|(a, b)| a == b).count();
     // Padding is not content, so cut within the written bytes.

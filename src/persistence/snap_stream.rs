@@ -122,8 +122,8 @@ pub struct SnapWriter {
 }
 
 enum Encoder {
-    Checked(Stepped),
-    Gzip(Box<GzEncoder<Stepped>>),
+    Checked(IncrementalSyncFile),
+    Gzip(Box<GzEncoder<IncrementalSyncFile>>),
     Snappy(Box<SnappyWriter>),
 }
 
@@ -131,7 +131,7 @@ impl SnapWriter {
     /// Begins a stream.
     pub fn new(file: Box<dyn OutputFile>, mode: StreamMode) -> SnapWriter {
         let buffer = Vec::with_capacity(BUFFER_BYTES);
-        let file = Stepped { file, buffer, written: 0, synced: 0, is_polite: false };
+        let file = IncrementalSyncFile { file, buffer, written: 0, synced: 0, is_polite: false };
         let encoder = match mode {
             StreamMode::Checked => Encoder::Checked(file),
             // Java's default level is also zlib's 6.
@@ -182,7 +182,7 @@ impl SnapWriter {
 }
 
 /// The file below the encoders. Collects large writes, and syncs in steps.
-struct Stepped {
+struct IncrementalSyncFile {
     file: Box<dyn OutputFile>,
     buffer: Vec<u8>,
     written: u64,
@@ -190,7 +190,7 @@ struct Stepped {
     is_polite: bool,
 }
 
-impl Stepped {
+impl IncrementalSyncFile {
     fn write_out(&mut self) -> io::Result<()> {
         let end = self.written + self.buffer.len() as u64;
         self.file.write(&self.buffer)?;
@@ -225,7 +225,7 @@ fn rest_after(sync: Duration) -> Duration {
     sync.min(REST_MAX)
 }
 
-impl Write for Stepped {
+impl Write for IncrementalSyncFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let space = BUFFER_BYTES.saturating_sub(self.buffer.len());
         let (now, _) = bytes.split_at(space.min(bytes.len()));
@@ -242,14 +242,14 @@ impl Write for Stepped {
 }
 
 struct SnappyWriter {
-    file: Stepped,
+    file: IncrementalSyncFile,
     encoder: snap::raw::Encoder,
     block: Vec<u8>,
     has_header: bool,
 }
 
 impl SnappyWriter {
-    fn new(file: Stepped) -> SnappyWriter {
+    fn new(file: IncrementalSyncFile) -> SnappyWriter {
         let block = Vec::with_capacity(SNAPPY_BLOCK_BYTES);
         SnappyWriter { file, encoder: snap::raw::Encoder::new(), block, has_header: false }
     }
@@ -281,7 +281,7 @@ impl SnappyWriter {
         self.file.write_all(&out)
     }
 
-    fn finish(mut self) -> io::Result<Stepped> {
+    fn finish(mut self) -> io::Result<IncrementalSyncFile> {
         if !self.block.is_empty() || !self.has_header {
             self.write_block()?;
         }
@@ -292,11 +292,11 @@ impl SnappyWriter {
 /// Reads a snapshot's stream: expands it, and keeps the checksum of the consumed bytes. Decoders
 /// use [`BufRead`] or [`Read`].
 pub struct SnapReader {
-    source: Source,
+    source: SnapInput,
     bytes_read: u64,
 }
 
-enum Source {
+enum SnapInput {
     /// Read by the thread that decodes.
     Here { stream: Box<dyn BufRead + Send>, adler: Adler32 },
     /// Read by another thread.
@@ -321,7 +321,7 @@ impl SnapReader {
             StreamMode::Snappy => ReadAhead::start(SnappyReader::new(buffered(stored))),
         };
         Ok(match ahead {
-            Ok(ahead) => SnapReader { source: Source::Ahead(ahead), bytes_read: 0 },
+            Ok(ahead) => SnapReader { source: SnapInput::Ahead(ahead), bytes_read: 0 },
             Err(error) => {
                 log::debug!("Reading {} on one thread: {error}", path.display());
                 SnapReader::new(buffered(StoredBytes::open(disk, path)?.0), mode)
@@ -351,15 +351,15 @@ impl SnapReader {
 
     /// Reads a stream from any source, compressed as `mode` says.
     pub fn new(stored: impl BufRead + Send + 'static, mode: StreamMode) -> SnapReader {
-        let source = Source::Here { stream: expand(stored, mode), adler: Adler32::new() };
+        let source = SnapInput::Here { stream: expand(stored, mode), adler: Adler32::new() };
         SnapReader { source, bytes_read: 0 }
     }
 
     /// The checksum of all bytes read so far.
     pub fn checksum(&self) -> u32 {
         match &self.source {
-            Source::Here { adler, .. } => adler.finish(),
-            Source::Ahead(ahead) => ahead.checksum(),
+            SnapInput::Here { adler, .. } => adler.finish(),
+            SnapInput::Ahead(ahead) => ahead.checksum(),
         }
     }
 
@@ -397,8 +397,8 @@ impl Read for SnapReader {
 impl BufRead for SnapReader {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         match &mut self.source {
-            Source::Here { stream, .. } => stream.fill_buf(),
-            Source::Ahead(ahead) => ahead.fill_buf(),
+            SnapInput::Here { stream, .. } => stream.fill_buf(),
+            SnapInput::Ahead(ahead) => ahead.fill_buf(),
         }
     }
 
@@ -406,7 +406,7 @@ impl BufRead for SnapReader {
     fn consume(&mut self, count: usize) {
         self.bytes_read += count as u64;
         match &mut self.source {
-            Source::Here { stream, adler } if count > 0 => {
+            SnapInput::Here { stream, adler } if count > 0 => {
                 // The last `fill_buf` left these bytes in place, so this call returns them again
                 // without reading.
                 if let Ok(bytes) = stream.fill_buf() {
@@ -414,8 +414,8 @@ impl BufRead for SnapReader {
                 }
                 stream.consume(count);
             }
-            Source::Here { .. } => {}
-            Source::Ahead(ahead) => ahead.consume(count),
+            SnapInput::Here { .. } => {}
+            SnapInput::Ahead(ahead) => ahead.consume(count),
         }
     }
 }

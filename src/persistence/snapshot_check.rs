@@ -1,5 +1,5 @@
 //! Checks a snapshot while its bytes pass by, without decoding the tree: the last seal covers
-//! everything before it, and the sections behind the tree have a fixed length.
+//! everything before it, and the sections after the tree have a fixed length.
 
 use std::io::BufRead;
 
@@ -60,7 +60,7 @@ impl SnapshotCheck {
         }
     }
 
-    /// The sections behind the tree; `None` if this is no whole snapshot.
+    /// The sections after the tree; `None` if this is no whole snapshot.
     pub fn finish(self) -> Option<SnapshotTrailer> {
         if self.magic != SNAP_MAGIC.to_be_bytes() {
             return None;
@@ -93,10 +93,10 @@ impl SnapshotCheck {
 
     /// Whether the seal of everything before it stands at `at` of the end.
     fn is_sealed(&self, at: usize) -> bool {
-        let Some((before, behind)) = self.end.split_at_checked(at) else { return false };
+        let Some((before, remainder)) = self.end.split_at_checked(at) else { return false };
         let mut adler = self.adler.clone();
         adler.write(before);
-        behind.starts_with(&seal(adler.finish()))
+        remainder.starts_with(&seal(adler.finish()))
     }
 }
 
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn the_sections_are_found_from_behind() {
+    fn the_sections_are_found_from_the_end() {
         let digest = ZxidDigest { zxid: Zxid(7), digest_version: 2, digest: 77 };
         for digest in [None, Some(digest)] {
             for last_processed_zxid in [None, Some(Zxid(9))] {

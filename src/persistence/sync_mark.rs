@@ -1,4 +1,4 @@
-//! A mark behind a log's last record, in the padding. It says how much of the log was synced when
+//! A mark after a log's last record, in the padding. It says how much of the log was synced when
 //! its last bytes were written. The next batch overwrites it.
 //!
 //! ```text
@@ -11,7 +11,7 @@
 //! Java writes no marks, and stops reading at the empty head. A mark lets the reader tell a batch
 //! that a power failure has torn from damage to synced data; see [`log_end`](super::log_end).
 
-/// The bytes behind the last record, including the empty head. Shorter than the shortest record, so
+/// The bytes after the last record, including the empty head. Shorter than the shortest record, so
 /// the last byte of a new record never lies inside the mark that the record overwrites.
 pub(super) const MARK_BYTES: usize = 28;
 

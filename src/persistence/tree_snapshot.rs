@@ -16,8 +16,8 @@ use crate::tree::{
 /// notice.
 const NODES_PER_CHUNK: usize = 1024;
 
-/// A snapshot of a tree that may be behind a lock. `with_tree` calls its argument with the tree. It
-/// takes the lock for reading in each call, and holds no lock in between.
+/// A snapshot of a tree that may be guarded by a lock. `with_tree` calls its argument with the
+/// tree. It takes the lock for reading in each call, and holds no lock in between.
 pub struct TreeSnapshot<F> {
     with_tree: F,
     walk: SnapshotWalk,

@@ -46,7 +46,7 @@ struct State {
 #[derive(Debug, Clone)]
 enum TrialFile {
     /// A file of the other disk, without the bytes in `gap`. If it was cut: the bytes that are left of
-    /// it, and those behind them.
+    /// it, and those after them.
     Base { path: PathBuf, gap: Range<u64>, cut: Option<(u64, Vec<u8>)> },
     /// Written here. Recovery only writes the snapshot of an empty tree.
     Written(Arc<Mutex<Vec<u8>>>),
@@ -79,7 +79,7 @@ impl TrialDisk {
         Ok(())
     }
 
-    /// The file behind a name. Errors: there is none.
+    /// The file that a name refers to. Errors: there is none.
     fn find(&self, path: &Path) -> io::Result<TrialFile> {
         let known = self.state.lock().files.get(path).cloned();
         match known {
@@ -133,7 +133,7 @@ impl Disk for TrialDisk {
             }
             TrialFile::Written(content) => {
                 let end = content.lock().clone();
-                Box::new(CutInput { file: Box::new(Nothing), bytes: 0, end })
+                Box::new(CutInput { file: Box::new(EmptyFile), bytes: 0, end })
             }
         })
     }
@@ -303,7 +303,7 @@ impl InputFile for GapInput {
     }
 }
 
-/// The first bytes of a file, and others behind them.
+/// The first bytes of a file, and others after them.
 struct CutInput {
     file: Box<dyn InputFile>,
     bytes: u64,
@@ -330,9 +330,9 @@ impl InputFile for CutInput {
 }
 
 /// An empty file.
-struct Nothing;
+struct EmptyFile;
 
-impl InputFile for Nothing {
+impl InputFile for EmptyFile {
     fn read_at(&mut self, _offset: u64, _out: &mut [u8]) -> io::Result<usize> {
         Ok(0)
     }

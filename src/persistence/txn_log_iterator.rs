@@ -106,7 +106,7 @@ impl TxnLogIterator {
         }
     }
 
-    /// The size of the open file and of the files behind it (`FileTxnIterator.getStorageSize`,
+    /// The size of the open file and of the files after it (`FileTxnIterator.getStorageSize`,
     /// called before the first transaction).
     pub fn storage_size(&self) -> Result<u64, PersistenceError> {
         let mut sum = 0u64;

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use super::quorum_roles::QuorumRoles;
-use super::server_process::{Foundation, Serving};
+use super::server_process::{ProcessResources, Serving};
 use super::service::{raise_open_files_limit, serve, start_audit};
 use super::start_failure::{
     StartFailure, persistence_failure, tls_failure, unexpected, with_doctor,
@@ -45,7 +45,7 @@ pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
 fn initialize_and_run(args: impl IntoIterator<Item = String>) -> ExitCode {
     let line = CommandLine::read(args);
     let system = &line.system;
-    let args: Vec<_> = line.words.iter().filter(|word| !word.starts_with('-')).cloned().collect();
+    let args: Vec<_> = line.arguments.iter().filter(|arg| !arg.starts_with('-')).cloned().collect();
     let krb5_conf = krb5_conf::set_environment(system);
     logging::init(&LoggingSettings::of_properties(system));
     if let Err(error) = krb5_conf {
@@ -97,7 +97,7 @@ fn initialize_and_run(args: impl IntoIterator<Item = String>) -> ExitCode {
 }
 
 /// The part of a flag that may be logged. Leaves out values, which may hold a password
-/// (`-javaagent:agent.jar=password=…`), even in a separate word.
+/// (`-javaagent:agent.jar=password=…`), even in a separate argument.
 fn flag_name(flag: &str) -> &str {
     let end = match flag.strip_prefix('-') {
         None => return "…",
@@ -141,11 +141,11 @@ impl Serving for Member {
 }
 
 fn start(
-    process: Foundation<'_>,
+    process: ProcessResources<'_>,
     settings: QuorumSettings,
     membership: CurrentMembership,
 ) -> Result<Member, StartFailure> {
-    let Foundation { config, metrics, factory, admin, .. } = process;
+    let ProcessResources { config, metrics, factory, admin, .. } = process;
     let quorum_auth = QuorumAuth::load(&settings.auth, &config.sasl, &config.system_properties);
     let quorum_auth = quorum_auth.map_err(unexpected)?;
     let link_security = LinkSecurity::load(&settings).map_err(tls_failure)?;
@@ -220,8 +220,8 @@ fn start(
     Ok(Member { peer, roles, thread })
 }
 
-/// Decides which members in the data count, and records that. Returns those in force, if they are newer
-/// than the configuration files.
+/// Decides which members in the data count, and records that. Returns the active ones, if they are
+/// newer than the configuration files.
 fn find_members(
     settings: &QuorumSettings,
     membership: &CurrentMembership,

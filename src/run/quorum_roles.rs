@@ -28,7 +28,7 @@ impl QuorumRoles {
         Ok(QuorumRoles { election: FastLeaderElection::start(peer)? })
     }
 
-    /// Called when another configuration is in force.
+    /// Called when another configuration becomes active.
     pub(super) fn reconfigured(&self) {
         self.election.membership_changed();
     }

@@ -35,7 +35,7 @@ pub(super) trait Serving: Sized {
 }
 
 /// The parts of the process that it uses.
-pub(super) struct Foundation<'a> {
+pub(super) struct ProcessResources<'a> {
     pub(super) config: &'a Arc<ServerConfig>,
     pub(super) metrics: Arc<ServerMetrics>,
     pub(super) listener: &'a Arc<dyn ServerListener>,
@@ -84,7 +84,7 @@ impl<S: Serving> ServerProcess<S> {
         is_lost_tail_fatal: bool,
         listener: &Arc<dyn ServerListener>,
         audit: Option<&Arc<ZkAuditProvider>>,
-        serve: impl FnOnce(Foundation<'_>) -> Result<S, StartFailure>,
+        serve: impl FnOnce(ProcessResources<'_>) -> Result<S, StartFailure>,
     ) -> Result<ServerProcess<S>, StartFailure> {
         let metrics = Arc::new(ServerMetrics::default());
         let mut services: Vec<Service> = Vec::new();
@@ -119,7 +119,7 @@ impl<S: Serving> ServerProcess<S> {
         let view = ProcessView::new(config, live, acl_policy.clone(), auth_helper.clone());
         let mut admin = Admin { process: Arc::new(view), server: None };
         let service_manager = ServiceManager::start(&admin.process).map_err(unexpected)?;
-        let serving = serve(Foundation {
+        let serving = serve(ProcessResources {
             config,
             metrics: Arc::clone(&metrics),
             listener,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crossbeam_channel::{Receiver, RecvError, Sender, unbounded};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use super::server_process::{Foundation, ServerProcess, Serving};
+use super::server_process::{ProcessResources, ServerProcess, Serving};
 use super::signals;
 use super::start_failure::StartFailure;
 use crate::common::config::{AuditSettings, ServerConfig, SystemProperties};
@@ -85,7 +85,7 @@ pub(super) fn start_audit(
 pub(super) fn serve<S: Serving>(
     config: &Arc<ServerConfig>,
     is_lost_tail_fatal: bool,
-    start: impl FnOnce(Foundation<'_>) -> Result<S, StartFailure>,
+    start: impl FnOnce(ProcessResources<'_>) -> Result<S, StartFailure>,
 ) -> ExitCode {
     let (stop, stopped) = unbounded();
     // Do this first, so that no signal during a long start is lost.

@@ -60,7 +60,7 @@ fn cpu_ms(schedstat: &str) -> Option<u64> {
     Some(schedstat.split(' ').next()?.parse::<u64>().ok()? / 1_000_000)
 }
 
-/// The letter behind the name. The name is in brackets, and may contain anything.
+/// The letter after the name. The name is in brackets, and may contain anything.
 fn state(stat: &str) -> &'static str {
     let letter = stat.rsplit_once(") ").and_then(|(_, rest)| rest.chars().next());
     match letter {
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn words_of_the_kernel_are_read() {
+    fn kernel_thread_states_are_read() {
         let futex = format!("{} 0x0 0x0 0x7ffd", libc::SYS_futex);
         assert_eq!(waits_for(&futex, "0"), " in futex: a lock, a queue or a timer");
         assert_eq!(waits_for("99999 0x0", "pipe_read"), " in system call 99999 (pipe_read)");

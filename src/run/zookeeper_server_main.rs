@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::server_process::{Foundation, Serving};
+use super::server_process::{ProcessResources, Serving};
 use super::service::serve;
 use super::start_failure::{StartFailure, admin_failure, persistence_failure, unexpected};
 use crate::common::config::ServerConfig;
@@ -26,8 +26,8 @@ impl Serving for StandaloneServer {
 }
 
 /// Starts the server. Clients are accepted after the data is loaded.
-fn start(process: Foundation<'_>) -> Result<StandaloneServer, StartFailure> {
-    let Foundation { snap_log, acl_policy, auth_helper, factory, admin, .. } = process;
+fn start(process: ProcessResources<'_>) -> Result<StandaloneServer, StartFailure> {
+    let ProcessResources { snap_log, acl_policy, auth_helper, factory, admin, .. } = process;
     // It answers while the data is loaded, as in Java.
     admin.start(process.config, &process.metrics).map_err(admin_failure)?;
     for listener in &process.client_listeners {

@@ -7,7 +7,7 @@ use crate::common::text::java_number;
 /// An option of a tool.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct CliOption {
-    /// The letter behind one dash, also used in messages.
+    /// The letter after one dash, also used in messages.
     pub short: &'static str,
     /// The long name. Empty if it has none.
     pub long: &'static str,
@@ -21,14 +21,14 @@ pub(super) struct CliOption {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct CommandLine {
     options: Vec<(&'static str, Option<String>)>,
-    /// Words that are not options.
+    /// Tokens that are not options.
     pub args: Vec<String>,
 }
 
 impl CommandLine {
     /// A line without options.
-    pub(super) fn of_words(words: &[String]) -> CommandLine {
-        CommandLine { options: Vec::new(), args: words.to_vec() }
+    pub(super) fn from_tokens(tokens: &[String]) -> CommandLine {
+        CommandLine { options: Vec::new(), args: tokens.to_vec() }
     }
 
     /// Whether the option with this short name was given.
@@ -47,17 +47,17 @@ impl CommandLine {
     }
 }
 
-/// Parses the words of a command line. The error is Java's message.
-pub(super) fn parse(options: &[CliOption], words: &[String]) -> Result<CommandLine, String> {
+/// Parses the tokens of a command line. The error is Java's message.
+pub(super) fn parse(options: &[CliOption], tokens: &[String]) -> Result<CommandLine, String> {
     let mut parser = DefaultParser { options, line: CommandLine::default(), is_waiting: false };
-    let mut words = words.iter();
-    for word in words.by_ref() {
-        if word == "--" {
+    let mut tokens = tokens.iter();
+    for token in tokens.by_ref() {
+        if token == "--" {
             break;
         }
-        parser.handle_token(word)?;
+        parser.handle_token(token)?;
     }
-    parser.line.args.extend(words.cloned());
+    parser.line.args.extend(tokens.cloned());
     parser.check_required_args()?;
     let is_missing =
         |option: &&CliOption| option.is_required && !parser.line.has_option(option.short);
@@ -154,13 +154,13 @@ impl DefaultParser<'_> {
     /// `-rv`, `-z5`.
     fn handle_concatenated_options(&mut self, token: &str) -> Result<(), String> {
         for (at, letter) in token.char_indices().skip(1) {
-            let behind = at + letter.len_utf8();
-            let name = token.get(at..behind).unwrap_or_default();
+            let letter_end = at + letter.len_utf8();
+            let name = token.get(at..letter_end).unwrap_or_default();
             let Some(option) = self.short_option(name) else {
                 return self.handle_unknown_token(token);
             };
             self.handle_option(option)?;
-            let rest = token.get(behind..).unwrap_or_default();
+            let rest = token.get(letter_end..).unwrap_or_default();
             if option.has_arg && !rest.is_empty() {
                 self.add_value(rest);
                 break;
@@ -245,7 +245,7 @@ fn strip_hyphens(token: &str) -> &str {
     token.strip_prefix("--").or_else(|| token.strip_prefix('-')).unwrap_or(token)
 }
 
-/// Java removes one pair of quotes from a value that is a separate word.
+/// Java removes one pair of quotes from a value that is a separate token.
 fn strip_quotes(token: &str) -> &str {
     let inner = token.strip_prefix('"').and_then(|token| token.strip_suffix('"'));
     inner.filter(|inner| !inner.contains('"')).unwrap_or(token)
@@ -266,9 +266,9 @@ mod tests {
         option("z", "zxid", true),
     ];
 
-    fn check(words: &str, want: Result<(&str, &str), &str>) {
-        let words: Vec<String> = words.split_whitespace().map(str::to_owned).collect();
-        let line = parse(&OPTIONS, &words).map(|line| {
+    fn check(tokens: &str, want: Result<(&str, &str), &str>) {
+        let tokens: Vec<String> = tokens.split_whitespace().map(str::to_owned).collect();
+        let line = parse(&OPTIONS, &tokens).map(|line| {
             let options = line.options.iter().map(|(name, value)| match value {
                 Some(value) => format!("{name}={value}"),
                 None => (*name).to_owned(),
@@ -276,7 +276,7 @@ mod tests {
             (options.collect::<Vec<_>>().join(" "), line.args.join(" "))
         });
         let line = line.as_ref().map(|(options, args)| (&**options, &**args));
-        assert_eq!(line.map_err(String::as_str), want, "{words:?}");
+        assert_eq!(line.map_err(String::as_str), want, "{tokens:?}");
     }
 
     #[test]
@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_told_in_the_words_of_java() {
+    fn mistakes_are_reported_with_javas_messages() {
         check("-x", Err("Unrecognized option: -x"));
         check("-rx", Err("Unrecognized option: -rx"));
         check("--recover=yes", Err("Unrecognized option: --recover=yes"));

@@ -1,7 +1,8 @@
-//! `org.apache.zookeeper.client.FourLetterWordMain`: sends a word to a server and prints the answer.
+//! `org.apache.zookeeper.client.FourLetterWordMain`: sends a four letter word to a server and
+//! prints the answer.
 //!
 //! For TLS the `-D` settings `zookeeper.ssl.*` in `CLIENT_JVMFLAGS` name the files, as for Java's
-//! scripts. Difference: without a trust store Java trusts the authorities that come with it.
+//! scripts. Difference: without a trust store Java trusts the CAs that come with it.
 
 use std::time::Duration;
 

@@ -69,7 +69,7 @@ mod tests {
     /// From Java as well: with a ninth name in a bucket the table grows earlier, and `p5` comes
     /// first.
     #[test]
-    fn a_crowded_bucket_makes_the_table_grow() {
+    fn an_overfull_bucket_makes_the_table_grow() {
         let colliding = |n: u32| format!("a{}", char::from_u32(1024 + 64 * n).unwrap());
         let others = || ["pB", "p5"].map(str::to_owned);
         assert!(sorted((0..8).map(colliding).chain(others())).starts_with("pB p5 "));

@@ -1,7 +1,7 @@
 //! Copies a log up to a transaction: `org.apache.zookeeper.server.util.LogChopper`, which
 //! `zkTxnLogToolkit.sh -c -z` calls.
 //!
-//! Difference: the records behind the wanted transaction may be unreadable, so this can cut a log
+//! Difference: the records after the wanted transaction may be unreadable, so this can cut a log
 //! in front of its damage. Java fails there.
 
 use std::path::Path;

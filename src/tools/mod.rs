@@ -38,7 +38,7 @@ use crate::common::os::exit_code::ExitCode;
 /// The function of a tool. An error that it returns is printed to standard error.
 type Run = fn(&[String], &mut Output) -> Result<ExitCode, ToolError>;
 
-/// The subcommands: Java's names of the classes, as words.
+/// The subcommands: Java's class names, in kebab case.
 const TOOLS: [(&str, Run); 9] = [
     ("txn-log-toolkit", txn_log_toolkit::run),
     ("snapshot-formatter", snapshot_formatter::run),

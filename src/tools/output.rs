@@ -69,8 +69,8 @@ impl Output {
         self.print(format_args!("{text}\n"));
     }
 
-    /// Prints a line to standard error, behind everything that was printed so far. On a terminal it is
-    /// red, unless the variable `NO_COLOR` is set.
+    /// Prints a line to standard error, after everything that was printed so far. On a terminal it
+    /// is red, unless the variable `NO_COLOR` is set.
     pub(super) fn complain(&mut self, line: &str) {
         self.print_error(line, is_colored());
     }

@@ -152,8 +152,8 @@ fn read(file: &str) -> Result<String, ToolError> {
 
 fn read_credentials(file: &str) -> Result<(String, String), ToolError> {
     let text = read(file)?;
-    let words = text.trim().split_once(char::is_whitespace);
-    let (scheme, credentials) = words.ok_or_else(|| {
+    let tokens = text.trim().split_once(char::is_whitespace);
+    let (scheme, credentials) = tokens.ok_or_else(|| {
         ToolError::unexpected(format!("{file}: expected a scheme and credentials"))
     })?;
     Ok((scheme.to_owned(), credentials.trim_start().to_owned()))
@@ -185,7 +185,7 @@ fn explained(error: &ClientError, servers: &str) -> ToolError {
     let hint = match error {
         ClientError::Code(Code::ReconfigDisabled) => "the leader needs reconfigEnabled=true",
         ClientError::Code(Code::Unimplemented) => "a standalone server has no members",
-        ClientError::Code(Code::ReconfigInProgress) => "another reconfiguration is under way",
+        ClientError::Code(Code::ReconfigInProgress) => "another reconfiguration is in progress",
         ClientError::Code(Code::BadVersion) => "the configuration has another version than -v says",
         ClientError::Code(Code::NewConfigNoQuorum) => {
             "too few voters of the new configuration follow the leader; an observer counts only \
@@ -212,9 +212,9 @@ fn explained(error: &ClientError, servers: &str) -> ToolError {
 mod tests {
     use super::*;
 
-    fn parse(words: &str) -> Result<Option<ReconfigRequest>, String> {
-        let words: Vec<String> = words.split_whitespace().map(str::to_owned).collect();
-        let line = default_parser::parse(&OPTIONS, &words)?;
+    fn parse(tokens: &str) -> Result<Option<ReconfigRequest>, String> {
+        let tokens: Vec<String> = tokens.split_whitespace().map(str::to_owned).collect();
+        let line = default_parser::parse(&OPTIONS, &tokens)?;
         request(&line, &|why| ToolError::unexpected(why)).map_err(|error| error.to_string())
     }
 
@@ -227,11 +227,11 @@ mod tests {
             new_members: None,
             cur_config_id: Zxid(0x1_0000_0000),
         };
-        let words = "h:1 -add server.4=h:1:2;3 -remove 1,2 -v 100000000";
-        assert_eq!(parse(words), Ok(Some(expected)));
+        let tokens = "h:1 -add server.4=h:1:2;3 -remove 1,2 -v 100000000";
+        assert_eq!(parse(tokens), Ok(Some(expected)));
         let request = parse("h:1 -members server.1=h:1:2").unwrap().unwrap();
         assert_eq!(request.new_members.as_deref(), Some("server.1=h:1:2"));
-        for (words, part) in [
+        for (tokens, part) in [
             ("h:1 -members a -remove 1", "cannot stand beside"),
             ("h:1 -members a -file b", "exclude each other"),
             ("h:1 -file /no/such/file", "/no/such/file: "),
@@ -239,8 +239,8 @@ mod tests {
             ("h:1 -v x -remove 1", "not a hexadecimal number"),
             ("h:1 -wings", "-wings"),
         ] {
-            let error = parse(words).unwrap_err();
-            assert!(error.contains(part), "{words}: {error}");
+            let error = parse(tokens).unwrap_err();
+            assert!(error.contains(part), "{tokens}: {error}");
         }
     }
 }

@@ -15,17 +15,17 @@ impl<R: BufRead> Scanner<R> {
         Scanner { input, line: String::new() }
     }
 
-    /// The next word, which may be in the rest of the last line (`next`); `None` at the end of the
+    /// The next token, which may be in the rest of the last line (`next`); `None` at the end of the
     /// input.
-    pub(super) fn next_word(&mut self) -> io::Result<Option<String>> {
+    pub(super) fn next_token(&mut self) -> io::Result<Option<String>> {
         loop {
             let rest = self.line.trim_start();
             if !rest.is_empty() {
-                let (word, rest) =
+                let (token, rest) =
                     rest.split_at(rest.find(char::is_whitespace).unwrap_or(rest.len()));
-                let word = word.to_owned();
+                let token = token.to_owned();
                 self.line = rest.to_owned();
-                return Ok(Some(word));
+                return Ok(Some(token));
             }
             match self.next_line()? {
                 Some(line) => self.line = line,
@@ -54,7 +54,7 @@ mod tests {
     fn several_answers_may_stand_on_a_line() {
         let mut scanner = Scanner::new(&b"\n yes no\r\n\nAbort"[..]);
         for want in [Some("yes"), Some("no"), Some("Abort"), None] {
-            assert_eq!(scanner.next_word().unwrap().as_deref(), want);
+            assert_eq!(scanner.next_token().unwrap().as_deref(), want);
         }
     }
 

@@ -109,7 +109,7 @@ impl BufRead for StoredBytes {
 pub(super) enum Step<'t> {
     /// To a node, before its children.
     Down(NodeRef<'t>),
-    /// Back from a node, behind its children.
+    /// Back from a node, after its children.
     Up(NodeRef<'t>),
 }
 

@@ -136,7 +136,7 @@ struct TxnLogToolkit<'a> {
 struct Repairs {
     fixed: u64,
     /// The last transaction before the first undecodable one.
-    unreadable_behind: Option<Zxid>,
+    unreadable_after: Option<Zxid>,
     /// Whether Java's tool fails at one of them. It decodes only the transactions that it prints.
     has_failed: bool,
 }
@@ -184,7 +184,7 @@ impl TxnLogToolkit<'_> {
             }
             count += 1;
         }
-        let rest = if self.is_recovery { records.data_behind()? } else { None };
+        let rest = if self.is_recovery { records.data_after()? } else { None };
         records.progress.clear();
         out.println(format_args!("EOF reached after {count} txns."));
         if let Some(copy) = copy {
@@ -196,12 +196,12 @@ impl TxnLogToolkit<'_> {
             if let Some(offset) = rest {
                 out.flush();
                 eprintln!(
-                    "It ends with zxid 0x{:x}. There is more data at offset {offset}, behind a gap: remains of a crash, or lost transactions.",
+                    "It ends with zxid 0x{:x}. There is more data at offset {offset}, after a gap: remains of a crash, or lost transactions.",
                     last_zxid.0
                 );
             }
         }
-        if let Some(zxid) = repairs.unreadable_behind.filter(|_| self.is_recovery) {
+        if let Some(zxid) = repairs.unreadable_after.filter(|_| self.is_recovery) {
             out.flush();
             eprintln!(
                 "{fixed_path} still has transactions that no server can read. {}",
@@ -235,7 +235,7 @@ impl TxnLogToolkit<'_> {
             Err(error) => {
                 out.flush();
                 eprintln!("The transaction at offset {} cannot be read: {error}", record.offset);
-                repairs.unreadable_behind.get_or_insert(last_zxid);
+                repairs.unreadable_after.get_or_insert(last_zxid);
                 repairs.has_failed |= is_shown;
                 return Ok(record.stored_checksum);
             }
@@ -274,7 +274,7 @@ fn ask_for_fix(out: &mut Output, answers: &mut Scanner<impl BufRead>) -> Result<
     loop {
         out.print(format_args!("Would you like to fix it (Yes/No/Abort) ? "));
         out.flush();
-        let Some(answer) = answers.next_word()? else {
+        let Some(answer) = answers.next_token()? else {
             return Err(ToolError::unexpected("No answer. (-y repairs all without asking.)"));
         };
         match answer.chars().next().map(|c| c.to_ascii_uppercase()) {

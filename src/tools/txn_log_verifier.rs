@@ -54,7 +54,7 @@ pub(super) fn verify(log: &Path, out: &mut Output) -> Result<ExitCode, ToolError
     Ok(ExitCode::ExecutionFinished)
 }
 
-/// Lists the damage behind the first place, where a server stops reading.
+/// Lists the damage after the first place, where a server stops reading.
 fn list_damage(log: &Path, out: &mut Output) -> Result<(), ToolError> {
     let (mut records, _) = open_log(log, false)?;
     let name = log.display().to_string();

@@ -20,7 +20,7 @@ use crate::proto::file::{FileHeader, TXNLOG_MAGIC};
 
 /// The number of bytes before a payload.
 const HEAD_BYTES: u64 = RECORD_HEAD_BYTES as u64;
-/// The longest mark that a server may write behind its last record.
+/// The longest mark that a server may write after its last record.
 const NOTE_BYTES_MAX: u64 = 32;
 /// The number of bytes to read at once.
 const BUFFER_BYTES: usize = 1 << 20;
@@ -230,9 +230,9 @@ impl TxnRecords {
         whole().unwrap_or(false)
     }
 
-    /// The offset of any data behind the last record that `next_record` has returned. Zeros are
+    /// The offset of any data after the last record that `next_record` has returned. Zeros are
     /// padding, and do not count, nor do records that a server has added meanwhile.
-    pub(super) fn data_behind(&mut self) -> Result<Option<u64>, TxnFileError> {
+    pub(super) fn data_after(&mut self) -> Result<Option<u64>, TxnFileError> {
         let mut at = self.offset + NOTE_BYTES_MAX;
         let at_path = |source| TxnFileError::Io { path: self.path.clone(), source };
         self.input.seek(SeekFrom::Start(at)).map_err(at_path)?;

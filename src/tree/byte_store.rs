@@ -28,11 +28,11 @@ const CHUNK_SHARE: usize = 4;
 
 /// The place of a string, below 2^31.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Place(pub(super) u32);
+pub(super) struct SlotAddress(pub(super) u32);
 
-impl Place {
-    fn new(chunk: u32, slot: u16) -> Place {
-        Place((chunk << SLOT_BITS) | u32::from(slot))
+impl SlotAddress {
+    fn new(chunk: u32, slot: u16) -> SlotAddress {
+        SlotAddress((chunk << SLOT_BITS) | u32::from(slot))
     }
 
     #[inline]
@@ -48,7 +48,7 @@ impl Place {
 
 #[derive(Debug, Default)]
 struct Chunk {
-    /// The slots that were ever used, one after the other. Has room for all from the start.
+    /// The slots that were ever used, one after the other. Has capacity for all from the start.
     bytes: Vec<u8>,
     /// The bytes of a slot.
     size: u16,
@@ -58,7 +58,7 @@ struct Chunk {
     live: u16,
     /// The first free slot. Each begins with the number of the next one.
     free: u16,
-    /// The place in [`Size::with_room`], if there is room.
+    /// The place in [`Size::with_free_slots`], if a slot is free.
     listed_at: u32,
 }
 
@@ -79,7 +79,7 @@ impl Chunk {
         self.bytes.get_mut(start..start + usize::from(self.size))
     }
 
-    /// Takes a slot. There is room.
+    /// Takes a slot. One must be free.
     fn take(&mut self) -> u16 {
         let slot = if self.free == NO_SLOT {
             // All slots that were ever used have strings.
@@ -108,8 +108,8 @@ impl Chunk {
 /// The chunks for strings of one rounded length.
 #[derive(Debug, Clone, Default)]
 struct Size {
-    /// The chunks with room. Only the last one takes new strings.
-    with_room: Vec<u32>,
+    /// The chunks with free slots. Only the last one takes new strings.
+    with_free_slots: Vec<u32>,
     /// The length of all its chunks.
     bytes: usize,
 }
@@ -132,42 +132,42 @@ impl Default for ByteStore {
 }
 
 impl ByteStore {
-    /// The room that a string of this length gets.
+    /// The slot size that a string of this length gets.
     pub(super) fn rounded(length: usize) -> usize {
         length.max(1).next_multiple_of(GRAIN)
     }
 
-    /// Makes room for a string; `None` if it is too long, or if there are too many chunks. The bytes
-    /// there are arbitrary.
-    pub(super) fn insert(&mut self, length: usize) -> Option<Place> {
+    /// Allocates a slot for a string; `None` if it is too long, or if there are too many chunks.
+    /// The bytes there are arbitrary.
+    pub(super) fn insert(&mut self, length: usize) -> Option<SlotAddress> {
         let size = ByteStore::rounded(length);
-        let number = match self.sizes.get(size / GRAIN - 1)?.with_room.last() {
+        let number = match self.sizes.get(size / GRAIN - 1)?.with_free_slots.last() {
             Some(number) => *number,
             None => self.add_chunk(size)?,
         };
         let chunk = self.chunks.get_mut(number as usize)?;
         let slot = chunk.take();
         if chunk.live == chunk.slots {
-            self.sizes.get_mut(size / GRAIN - 1)?.with_room.pop();
+            self.sizes.get_mut(size / GRAIN - 1)?.with_free_slots.pop();
         }
-        Some(Place::new(number, slot))
+        Some(SlotAddress::new(number, slot))
     }
 
-    /// The room of a string: its length rounded up.
+    /// The slot of a string: its length rounded up.
     #[inline]
-    pub(super) fn get(&self, place: Place) -> &[u8] {
+    pub(super) fn get(&self, place: SlotAddress) -> &[u8] {
         let chunk = self.chunks.get(place.chunk() as usize);
         chunk.and_then(|chunk| chunk.get(place.slot())).unwrap_or_default()
     }
 
     /// As [`get`](Self::get), for changes.
-    pub(super) fn get_mut(&mut self, place: Place) -> &mut [u8] {
+    pub(super) fn get_mut(&mut self, place: SlotAddress) -> &mut [u8] {
         let chunk = self.chunks.get_mut(place.chunk() as usize);
         chunk.and_then(|chunk| chunk.get_mut(place.slot())).unwrap_or_default()
     }
 
     /// Removes a string. Call this once for each.
-    pub(super) fn remove(&mut self, place: Place) {
+    pub(super) fn remove(&mut self, place: SlotAddress) {
         let number = place.chunk();
         let Some(chunk) = self.chunks.get_mut(number as usize) else { return };
         let was_full = chunk.live == chunk.slots;
@@ -177,20 +177,20 @@ impl ByteStore {
             return;
         };
         if was_full {
-            chunk.listed_at = size.with_room.len() as u32;
-            size.with_room.push(number);
+            chunk.listed_at = size.with_free_slots.len() as u32;
+            size.with_free_slots.push(number);
         }
-        // The next string would need a new chunk, so the last one with room stays. The only chunk of a
-        // size goes too, because a new first chunk is short.
+        // The next string would need a new chunk, so the last one with free slots stays. The only
+        // chunk of a size goes too, because a new first chunk is short.
         let bytes = chunk.bytes.capacity();
-        if chunk.live == 0 && (size.with_room.len() > 1 || size.bytes == bytes) {
+        if chunk.live == 0 && (size.with_free_slots.len() > 1 || size.bytes == bytes) {
             let listed_at = chunk.listed_at;
             *chunk = Chunk::default();
             self.unused.push(number);
             self.memory_bytes -= bytes;
             size.bytes -= bytes;
-            size.with_room.swap_remove(listed_at as usize);
-            let moved = size.with_room.get(listed_at as usize).copied();
+            size.with_free_slots.swap_remove(listed_at as usize);
+            let moved = size.with_free_slots.get(listed_at as usize).copied();
             if let Some(moved) = moved.and_then(|moved| self.chunks.get_mut(moved as usize)) {
                 moved.listed_at = listed_at;
             }
@@ -223,12 +223,12 @@ impl ByteStore {
             slots: (bytes / length) as u16,
             live: 0,
             free: NO_SLOT,
-            listed_at: size.with_room.len() as u32,
+            listed_at: size.with_free_slots.len() as u32,
         };
         if bytes == CHUNK_BYTES.1 {
             provide_pages(chunk.bytes.spare_capacity_mut());
         }
-        size.with_room.push(number);
+        size.with_free_slots.push(number);
         size.bytes += bytes;
         self.memory_bytes += bytes;
         Some(number)
@@ -241,7 +241,7 @@ mod tests {
 
     use super::*;
 
-    fn insert(store: &mut ByteStore, length: usize, fill: u8) -> Place {
+    fn insert(store: &mut ByteStore, length: usize, fill: u8) -> SlotAddress {
         let place = store.insert(length).unwrap();
         store.get_mut(place).fill(fill);
         place
@@ -250,23 +250,23 @@ mod tests {
     #[test]
     fn a_string_takes_its_length_rounded_up() {
         let mut store = ByteStore::default();
-        for (length, room) in [(0, 4), (1, 4), (4, 4), (5, 8), (504, 504), (512, 512)] {
+        for (length, slot_bytes) in [(0, 4), (1, 4), (4, 4), (5, 8), (504, 504), (512, 512)] {
             let place = store.insert(length).unwrap();
-            assert_eq!(store.get(place).len(), room, "{length}");
+            assert_eq!(store.get(place).len(), slot_bytes, "{length}");
         }
         assert_eq!(store.insert(513), None);
-        assert!(store.get(Place(u32::MAX >> 1)).is_empty());
+        assert!(store.get(SlotAddress(u32::MAX >> 1)).is_empty());
     }
 
     #[test]
     fn empty_chunks_return_their_memory() {
         let mut store = ByteStore::default();
-        let places: Vec<Place> = (0..50_000).map(|_| insert(&mut store, 100, 1)).collect();
+        let places: Vec<SlotAddress> = (0..50_000).map(|_| insert(&mut store, 100, 1)).collect();
         let full = store.memory_bytes();
         assert!(full < 50_000 * 108);
         places.into_iter().for_each(|place| store.remove(place));
         assert!(store.memory_bytes() < full / 20);
-        let places: Vec<Place> = (0..5_000).map(|_| insert(&mut store, 100, 1)).collect();
+        let places: Vec<SlotAddress> = (0..5_000).map(|_| insert(&mut store, 100, 1)).collect();
         assert!(places.iter().all(|place| store.get(*place).len() == 100));
         assert!(store.memory_bytes() < full / 5);
     }
@@ -277,7 +277,7 @@ mod tests {
             steps in prop::collection::vec((any::<u16>(), 0_usize..40, any::<bool>()), 1..60)
         ) {
             let mut store = ByteStore::default();
-            let mut live: Vec<(Place, usize, u8)> = Vec::new();
+            let mut live: Vec<(SlotAddress, usize, u8)> = Vec::new();
             for (fill, (random, length, add)) in (0..).zip(steps) {
                 // In large steps, so that chunks fill and empty.
                 for _ in 0..random % 1500 {

@@ -60,7 +60,7 @@ impl NodeRef<'_> {
 }
 
 impl DataTree {
-    /// Appends the next names of the list to `out`, each behind its length: up to `max`, and none
+    /// Appends the next names of the list to `out`, each after its length: up to `max`, and none
     /// for which `out` has to grow, but at least one. Release the tree's guard between two calls.
     pub fn next_children(&self, list: &mut ChildList, max: usize, out: &mut Vec<u8>) -> Listed {
         if !self.at(list.parent).has_children(list) {
@@ -117,13 +117,13 @@ mod tests {
         let node = tree.node("/a").unwrap();
         let mut expected = Vec::new();
         node.children().for_each(|name| expected.put_str(name));
-        for (max, room) in [(1, 99), (3, 99), (5, 99), (10, 99), (11, 99), (10, 0), (10, 12)] {
+        for (max, capacity) in [(1, 99), (3, 99), (5, 99), (10, 99), (11, 99), (10, 0), (10, 12)] {
             let mut list = node.list_children();
             let (mut listed, mut names) = (Listed::Some, Vec::new());
             while listed == Listed::Some {
-                let mut piece = Vec::with_capacity(room);
+                let mut piece = Vec::with_capacity(capacity);
                 listed = tree.next_children(&mut list, max, &mut piece);
-                assert!(piece.len() <= room.max(5), "{max} {room}");
+                assert!(piece.len() <= capacity.max(5), "{max} {capacity}");
                 names.extend(piece);
             }
             assert_eq!((listed, &names), (Listed::All, &expected));

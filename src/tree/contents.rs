@@ -6,11 +6,11 @@
 
 use std::sync::Arc;
 
-use super::byte_store::{ByteStore, Place, STRING_BYTES_MAX};
+use super::byte_store::{ByteStore, SlotAddress, STRING_BYTES_MAX};
 use super::slabs::{NONE, Pool};
 use crate::jute::Buffer;
 
-/// The bytes in front of a short name: its length, and the number of unused bytes behind the data.
+/// The bytes in front of a short name: its length, and the number of unused bytes after the data.
 const HEAD_BYTES: usize = 2;
 /// The number of unused bytes that means "the data is null".
 const NULL: u8 = u8::MAX;
@@ -28,8 +28,8 @@ impl ContentId {
     pub(super) const NONE: ContentId = ContentId(NONE);
 
     #[inline]
-    fn short(self) -> Option<Place> {
-        (self.0 & LONG == 0).then_some(Place(self.0))
+    fn short(self) -> Option<SlotAddress> {
+        (self.0 & LONG == 0).then_some(SlotAddress(self.0))
     }
 }
 
@@ -148,17 +148,17 @@ impl Contents {
             self.remove(id);
             return self.insert(&name, data);
         };
-        let room = self.short.get_mut(place);
-        let name_length = read_name(room).len();
+        let slot = self.short.get_mut(place);
+        let name_length = read_name(slot).len();
         let length = HEAD_BYTES + name_length + data.len();
-        if ByteStore::rounded(length) == room.len() {
-            write_data(room, name_length, data);
+        if ByteStore::rounded(length) == slot.len() {
+            write_data(slot, name_length, data);
             return id;
         }
         let mut name = [0; STRING_BYTES_MAX];
         let name = match name.get_mut(..name_length) {
             Some(copy) => {
-                copy.copy_from_slice(read_name(room));
+                copy.copy_from_slice(read_name(slot));
                 &*copy
             }
             None => return id, // No short name is that long.
@@ -189,18 +189,18 @@ fn short_length(name: &[u8], data: Data<'_>) -> Option<usize> {
 }
 
 /// | length of the name | number of unused bytes | name | data | unused bytes |
-fn write(room: &mut [u8], name: &[u8], data: Data<'_>) {
-    if let [length, _, rest @ ..] = room
+fn write(slot: &mut [u8], name: &[u8], data: Data<'_>) {
+    if let [length, _, rest @ ..] = slot
         && let Some(place) = rest.get_mut(..name.len())
     {
         *length = name.len() as u8;
         place.copy_from_slice(name);
-        write_data(room, name.len(), data);
+        write_data(slot, name.len(), data);
     }
 }
 
-fn write_data(room: &mut [u8], name_length: usize, data: Data<'_>) {
-    let [_, unused, rest @ ..] = room else { return };
+fn write_data(slot: &mut [u8], name_length: usize, data: Data<'_>) {
+    let [_, unused, rest @ ..] = slot else { return };
     let bytes = data.bytes();
     *unused = match bytes {
         Some(bytes) => (rest.len() - name_length).saturating_sub(bytes.len()) as u8,
@@ -213,16 +213,16 @@ fn write_data(room: &mut [u8], name_length: usize, data: Data<'_>) {
 }
 
 #[inline]
-fn read_name(room: &[u8]) -> &[u8] {
-    match room {
+fn read_name(slot: &[u8]) -> &[u8] {
+    match slot {
         [length, _, rest @ ..] => rest.get(..usize::from(*length)).unwrap_or_default(),
         _ => &[],
     }
 }
 
 #[inline]
-fn read_data(room: &[u8]) -> Data<'_> {
-    let [length, unused, rest @ ..] = room else { return Data::Null };
+fn read_data(slot: &[u8]) -> Data<'_> {
+    let [length, unused, rest @ ..] = slot else { return Data::Null };
     if *unused == NULL {
         return Data::Null;
     }

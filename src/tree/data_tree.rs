@@ -269,7 +269,7 @@ impl DataTree {
         self.digest_log.last()
     }
 
-    /// Digests of earlier transactions, every 128th, at most 1024 of them, for the word `hash`.
+    /// Digests of earlier transactions, every 128th, at most 1024 of them, for the `hash` command.
     pub fn digest_log(&self) -> impl Iterator<Item = &ZxidDigest> {
         self.digest_log.entries()
     }

@@ -135,7 +135,8 @@ fn assert_same(tree: &DataTree, expected: &DataTree) {
     assert_eq!(show(tree), show(expected));
 }
 
-/// Checks that a snapshot and the transactions behind it give the tree, however creates are replayed.
+/// Checks that a snapshot and the transactions after it give the tree, however creates are
+/// replayed.
 fn check_replay(bytes: &[u8], zxid: Zxid, history: &History) {
     for is_fast in [false, true] {
         assert_same(&load_and_replay(bytes, zxid, history, is_fast), &history.tree);

@@ -1,6 +1,6 @@
 //! `DataTree.deserialize`: loads a tree from the ACL and node part of a snapshot.
 //!
-//! The reader is any `BufRead`, and nothing behind the end mark is consumed. A record that lies
+//! The reader is any `BufRead`, and nothing after the end mark is consumed. A record that lies
 //! completely in the reader's buffer is decoded in place. Any other is collected first, without
 //! trusting a length beyond the bytes that exist.
 //!
@@ -25,7 +25,7 @@ use crate::common::thread;
 use crate::jute::{Input, Jute, JuteError};
 use crate::proto::{Acl, StatPersisted};
 
-/// The ACL id and statistics behind a node's data.
+/// The ACL id and statistics after a node's data.
 const TAIL_BYTES: usize = 8 + STAT_BYTES;
 /// The length in front of a path.
 const LENGTH_BYTES: usize = 4;
@@ -380,7 +380,7 @@ impl<R: BufRead> Decoder<'_, R> {
             reader.consume(consumed);
             return Ok(at_end);
         }
-        // The record continues behind the buffer.
+        // The record continues past the buffer.
         scratch.clear();
         if collect_record(*reader, scratch)? {
             return Ok(true);
@@ -428,8 +428,8 @@ impl Batch {
     }
 }
 
-/// The memory for an entry of an ACL. A list that has just grown has room for twice its entries, and
-/// is then copied once.
+/// The memory for an entry of an ACL. A list that has just grown has capacity for twice its
+/// entries, and is then copied once.
 fn entry_bytes(entry: &Acl) -> usize {
     let strings = [&entry.id.scheme, &entry.id.id];
     let strings = strings.into_iter().filter(|text| !text.is_empty());
@@ -560,7 +560,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_behind_the_end_mark_is_taken() {
+    fn nothing_after_the_end_mark_is_taken() {
         let mut bytes = fresh();
         bytes.extend(b"rest");
         for capacity in [1, 7, 64, 100, 4096] {
@@ -598,10 +598,10 @@ mod tests {
         let load = |bytes: &[u8], bytes_max| {
             DataTree::load_within(TreeOptions::default(), &mut &bytes[..], bytes_max)
         };
-        const ROOM: usize = 4 << 20;
+        const MEMORY_LIMIT: usize = 4 << 20;
         let small = snapshot(&["", "/a"], 5);
-        assert!(load(&small, ROOM).is_ok());
-        let refused = |bytes: &[u8]| match load(bytes, ROOM) {
+        assert!(load(&small, MEMORY_LIMIT).is_ok());
+        let refused = |bytes: &[u8]| match load(bytes, MEMORY_LIMIT) {
             Err(TreeError::Io(error)) => assert_eq!(error.kind(), ErrorKind::OutOfMemory),
             other => panic!("{other:?}"),
         };
@@ -624,7 +624,7 @@ mod tests {
         let paths: Vec<&str> = [""].into_iter().chain(paths.iter().map(String::as_str)).collect();
         let nodes = snapshot(&paths, 5);
         let mut reader = BufReader::new(&nodes[..]);
-        assert!(DataTree::load_within(TreeOptions::default(), &mut reader, ROOM).is_err());
+        assert!(DataTree::load_within(TreeOptions::default(), &mut reader, MEMORY_LIMIT).is_err());
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The replicated state: nodes, ACLs, quotas, digests, ephemerals and watches. No I/O, and no threads
 //! except for helpers that a large snapshot gets while it is loaded.
 //!
-//! Start with [`DataTree`]. It has no lock for its nodes: the server keeps it behind one read-write
+//! Start with [`DataTree`]. It has no lock for its nodes: the server keeps it under one read-write
 //! lock, with many readers or one writer that applies transactions. The watch tables have their own
 //! locks, so that readers can register watches.
 

@@ -20,9 +20,9 @@ use crate::proto::{
 };
 
 /// Repeatable numbers. They need not be those of `java.util.Random`.
-struct Dice(u64);
+struct SeededRng(u64);
 
-impl Dice {
+impl SeededRng {
     fn roll(&mut self, sides: usize) -> usize {
         self.0 = self.0.wrapping_mul(6364136223846793005).wrapping_add(1442695040888963407);
         (self.0 >> 33) as usize % sides
@@ -133,7 +133,7 @@ fn show_node(out: &mut String, tree: &DataTree, path: &str) {
 
 /// Generates a script while it runs it on our tree.
 struct Run {
-    dice: Dice,
+    rng: SeededRng,
     tree: DataTree,
     zxid: i64,
     script: Vec<u8>,
@@ -148,20 +148,20 @@ impl Run {
     fn new(seed: u64) -> Run {
         let tree = DataTree::new(options());
         let out = format!("fresh {}\n", tree.tree_digest() as i64);
-        Run { dice: Dice(seed), tree, zxid: 0, script: vec![], out, events: Events::default() }
+        Run { rng: SeededRng(seed), tree, zxid: 0, script: vec![], out, events: Events::default() }
     }
 
     fn path(&mut self) -> String {
         let mut path = String::new();
-        for _ in 0..self.dice.roll(3) + 1 {
+        for _ in 0..self.rng.roll(3) + 1 {
             path.push('/');
-            path.push_str(self.dice.one_of(&NAMES));
+            path.push_str(self.rng.one_of(&NAMES));
         }
         path
     }
 
     fn data(&mut self) -> Buffer {
-        match self.dice.roll(8) {
+        match self.rng.roll(8) {
             0 => None,
             1 => Some([].into()),
             2 => Some(vec![b'x'; 700].into()),
@@ -170,9 +170,9 @@ impl Run {
     }
 
     fn acl(&mut self) -> Vec<Acl> {
-        let perms = self.dice.one_of(&[31, 1, 7]);
+        let perms = self.rng.one_of(&[31, 1, 7]);
         let mut acl = vec![Acl::new(perms, "world", "anyone")];
-        if self.dice.roll(4) == 0 {
+        if self.rng.roll(4) == 0 {
             acl.push(Acl::new(31, "digest", "a:b"));
         }
         acl
@@ -206,7 +206,7 @@ impl Run {
     fn parent_cversion(&mut self, path: &str) -> i32 {
         let parent = self.tree.node(path.rsplit_once('/').unwrap().0);
         let now = parent.map_or(0, |node| node.stat_persisted().cversion);
-        match self.dice.roll(6) {
+        match self.rng.roll(6) {
             0 => -1,
             1 => now,
             2 => now - 1,
@@ -218,7 +218,7 @@ impl Run {
         let path = self.path_to_create();
         let (data, acl) = (self.data(), self.acl());
         let parent_cversion = self.parent_cversion(&path);
-        match self.dice.roll(8) {
+        match self.rng.roll(8) {
             0 => Txn::CreateTtl(CreateTtlTxn {
                 path: path.into(),
                 data,
@@ -233,7 +233,7 @@ impl Run {
                 parent_cversion,
             }),
             kind => {
-                let ephemeral = self.dice.roll(4) == 0;
+                let ephemeral = self.rng.roll(4) == 0;
                 let txn = CreateTxn { path: path.into(), data, acl, ephemeral, parent_cversion };
                 if kind < 5 { Txn::Create(txn) } else { Txn::Create2(txn) }
             }
@@ -241,29 +241,29 @@ impl Run {
     }
 
     fn simple(&mut self) -> Txn {
-        match self.dice.roll(10) {
+        match self.rng.roll(10) {
             0..4 => self.create(),
             4 | 5 => Txn::Delete(DeleteTxn { path: self.path_to_delete().into() }),
             6 => Txn::DeleteContainer(DeleteTxn { path: self.path_to_delete().into() }),
             _ => {
-                let path = if self.dice.roll(20) == 0 { "/".into() } else { self.path() };
-                let version = self.dice.roll(100) as i32;
+                let path = if self.rng.roll(20) == 0 { "/".into() } else { self.path() };
+                let version = self.rng.roll(100) as i32;
                 Txn::SetData(SetDataTxn { path: path.into(), data: self.data(), version })
             }
         }
     }
 
     fn quota(&mut self) -> Txn {
-        let path = self.dice.one_of(&["/a", "/a/b", "/b", "/c1"]);
+        let path = self.rng.one_of(&["/a", "/a/b", "/b", "/c1"]);
         let mut at = format!("/zookeeper/quota{path}");
-        if self.dice.roll(3) > 0 {
-            at = format!("{at}/{}", self.dice.one_of(&[LIMIT_NODE, STAT_NODE]));
+        if self.rng.roll(3) > 0 {
+            at = format!("{at}/{}", self.rng.one_of(&[LIMIT_NODE, STAT_NODE]));
         }
         let texts =
             ["count=5,bytes=-1", "count=1,bytes=3=;byteHardLimit=9;countHardLimit=8", "bytes=7"];
-        let data: Buffer = Some(self.dice.one_of(&texts).as_bytes().into());
+        let data: Buffer = Some(self.rng.one_of(&texts).as_bytes().into());
         let acl = vec![Acl::new(31, "world", "anyone")];
-        match self.dice.roll(6) {
+        match self.rng.roll(6) {
             0 if self.is_childless(&at) => Txn::Delete(DeleteTxn { path: at.into() }),
             1 => Txn::SetData(SetDataTxn { path: at.into(), data, version: 3 }),
             _ => Txn::Create(CreateTxn {
@@ -280,23 +280,23 @@ impl Run {
         let mut paths = self.tree.ephemerals(session);
         paths.sort();
         // Unlisted ephemerals are deleted in no particular order, so leave at most one.
-        if self.dice.roll(2) == 0 {
+        if self.rng.roll(2) == 0 {
             paths.pop();
         }
-        if paths.is_empty() && self.dice.roll(2) == 0 {
+        if paths.is_empty() && self.rng.roll(2) == 0 {
             return Txn::CloseSession(None);
         }
-        if self.dice.roll(3) == 0 {
+        if self.rng.roll(3) == 0 {
             paths.push("/no/such".into());
         }
         Txn::CloseSession(Some(CloseSessionTxn { paths_to_delete: paths }))
     }
 
     fn multi(&mut self) -> Txn {
-        let failing = self.dice.roll(3) == 0;
+        let failing = self.rng.roll(3) == 0;
         let mut txns = Vec::new();
         let mut touched = BTreeSet::new();
-        for _ in 0..self.dice.roll(4) + 1 {
+        for _ in 0..self.rng.roll(4) + 1 {
             let txn = self.simple();
             // Each part is chosen for the tree before the multi.
             let path = match &txn {
@@ -314,21 +314,21 @@ impl Run {
         }
         txns.push(Txn::CheckVersion(CheckVersionTxn { path: self.path().into(), version: 0 }));
         if failing {
-            let at = self.dice.roll(txns.len() + 1);
+            let at = self.rng.roll(txns.len() + 1);
             txns.insert(at, Txn::Error(ErrorTxn { err: -110 }));
         }
         Txn::Multi(txns)
     }
 
     fn txn(&mut self) {
-        let session = SessionId(self.dice.one_of(&SESSIONS));
-        let txn = match self.dice.roll(20) {
+        let session = SessionId(self.rng.one_of(&SESSIONS));
+        let txn = match self.rng.roll(20) {
             0 => self.close(session),
             1 | 2 => self.quota(),
             3 | 4 => self.multi(),
             5 => {
                 let (path, acl) = (self.path(), self.acl());
-                let version = self.dice.roll(9) as i32;
+                let version = self.rng.roll(9) as i32;
                 Txn::SetAcl(SetAclTxn { path: path.into(), acl, version })
             }
             6 => Txn::Error(ErrorTxn { err: -101 }),
@@ -337,7 +337,7 @@ impl Run {
         };
         // Sometimes use an older one, as in a replay on a fuzzy snapshot.
         self.zxid += 1;
-        let zxid = if self.dice.roll(15) == 0 { self.zxid / 2 } else { self.zxid };
+        let zxid = if self.rng.roll(15) == 0 { self.zxid / 2 } else { self.zxid };
         let time = 1_700_000_000_000 + self.zxid * 7;
         let txn_type = txn.op_code().as_i32();
         let header = TxnHeader { client_id: session, cxid: 1, zxid: Zxid(zxid), time, txn_type };
@@ -359,11 +359,11 @@ impl Run {
     }
 
     fn watch_op(&mut self) {
-        let watcher = self.dice.roll(4) as WatcherId;
-        let path = if self.dice.roll(20) == 0 { "/".to_owned() } else { self.path() };
-        match self.dice.roll(20) {
+        let watcher = self.rng.roll(4) as WatcherId;
+        let path = if self.rng.roll(20) == 0 { "/".to_owned() } else { self.path() };
+        match self.rng.roll(20) {
             0..14 => {
-                let kind = self.dice.one_of(&[0, 0, 0, 1, 1, 2, 3]);
+                let kind = self.rng.one_of(&[0, 0, 0, 1, 1, 2, 3]);
                 self.script.put_i32(1);
                 self.script.put_i32(kind);
                 self.script.put_str(&path);
@@ -377,7 +377,7 @@ impl Run {
                 }
             }
             14..18 => {
-                let kind = self.dice.roll(5) as i32 + 1;
+                let kind = self.rng.roll(5) as i32 + 1;
                 self.script.put_i32(2);
                 self.script.put_i32(kind);
                 self.script.put_str(&path);
@@ -393,13 +393,13 @@ impl Run {
                 while self.tree.remove_watcher(watcher) {}
             }
             _ => {
-                let relative_zxid = self.dice.roll(self.zxid as usize + 1) as i64;
+                let relative_zxid = self.rng.roll(self.zxid as usize + 1) as i64;
                 self.script.put_i32(4);
                 self.script.put_i64(relative_zxid);
                 let mut list = || {
-                    let paths: Vec<String> = (0..self.dice.roll(3))
+                    let paths: Vec<String> = (0..self.rng.roll(3))
                         .map(|_| {
-                            format!("/{}/{}", self.dice.one_of(&NAMES), self.dice.one_of(&NAMES))
+                            format!("/{}/{}", self.rng.one_of(&NAMES), self.rng.one_of(&NAMES))
                         })
                         .collect();
                     self.script.put_count(paths.len());
@@ -431,7 +431,7 @@ impl Run {
 
     fn run(mut self, steps: usize) -> Run {
         for _ in 0..steps {
-            if self.dice.roll(3) == 0 {
+            if self.rng.roll(3) == 0 {
                 self.watch_op();
             } else {
                 self.txn();

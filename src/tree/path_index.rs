@@ -19,7 +19,7 @@ use crate::common::thread;
 const SHARD_BITS: u32 = 10;
 /// A shard grows when it is fuller than this share of its range.
 const FULL: (usize, usize) = (17, 20);
-/// The most places behind the range. The entries with the highest hashes may be displaced to there.
+/// The most places past the range. The entries with the highest hashes may be displaced to there.
 const TAIL_MAX: usize = 32;
 /// Few entries are further from their home than this.
 const DISPLACED_USUAL: usize = 7;
@@ -206,11 +206,11 @@ impl Shard {
             self.grow();
         }
         let home = self.home(entry);
-        let behind = self.places.get(home..).unwrap_or_default();
+        let following = self.places.get(home..).unwrap_or_default();
         // Entries with the same hash may have any order.
-        let place = home + behind.iter().take_while(|other| **other < entry).count();
-        let behind = self.places.get(place..).unwrap_or_default();
-        let gap = place + behind.iter().take_while(|other| **other != GAP).count();
+        let place = home + following.iter().take_while(|other| **other < entry).count();
+        let following = self.places.get(place..).unwrap_or_default();
+        let gap = place + following.iter().take_while(|other| **other != GAP).count();
         if gap == self.places.len() {
             self.places.reserve_exact(TAIL_MAX);
             self.places.push(GAP);
@@ -227,9 +227,9 @@ impl Shard {
         let Some((place, _)) = self.find(entry, |other| other == entry) else { return };
         self.count -= 1;
         // Those that were displaced move up by one place.
-        let behind = self.places.get(place + 1..).unwrap_or_default().iter().zip(place + 1..);
+        let following = self.places.get(place + 1..).unwrap_or_default().iter().zip(place + 1..);
         let is_displaced = |(other, at): &(&u64, usize)| **other != GAP && self.home(**other) < *at;
-        let end = place + behind.take_while(is_displaced).count();
+        let end = place + following.take_while(is_displaced).count();
         if let Some(moved) = self.places.get_mut(place..=end) {
             moved.rotate_left(1);
             if let Some(last) = moved.last_mut() {
@@ -238,13 +238,13 @@ impl Shard {
         }
     }
 
-    /// Makes room for `count` entries.
+    /// Reserves capacity for `count` entries.
     fn grow(&mut self) {
         let places = std::mem::take(&mut self.places);
         self.lay_out(places.into_iter().filter(|entry| *entry != GAP));
     }
 
-    /// Takes out the gaps, and makes room for `count` entries to be pushed. Until
+    /// Takes out the gaps, and reserves capacity for `count` entries to be pushed. Until
     /// [`settle`](Self::settle) nothing is found.
     fn open(&mut self) {
         let mut entries = Vec::with_capacity(self.size());

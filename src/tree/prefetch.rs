@@ -1,4 +1,4 @@
-//! Loads nodes into the processor's caches before their turn.
+//! Loads nodes into the processor's caches before they are needed.
 //!
 //! Looking up a node waits for memory several times, and each time the next address is known only
 //! then: the index, the node, its name and data. But lookups of different paths do not depend on

@@ -30,7 +30,7 @@ const PIECE_BYTES_MAX: usize = 4 << 20;
 
 /// The position of a walk.
 #[derive(Debug)]
-enum Stage {
+enum WalkPosition {
     Acls(AclWalk),
     /// The next node.
     Node(NodeId),
@@ -42,7 +42,7 @@ enum Stage {
 #[derive(Debug)]
 pub struct SnapshotWalk {
     token: WalkToken,
-    stage: Stage,
+    stage: WalkPosition,
     /// The path of the next node, in UTF-8.
     path: Vec<u8>,
     /// The first id of the nodes that were created after the start.
@@ -72,7 +72,7 @@ impl DataTree {
     pub fn begin_walk(&self) -> SnapshotWalk {
         SnapshotWalk {
             token: self.nodes.walk_token(),
-            stage: Stage::Acls(self.acls.begin_walk()),
+            stage: WalkPosition::Acls(self.acls.begin_walk()),
             path: Vec::new(),
             first_new: self.nodes.next_fresh_id(),
             acl_changes: self.acl_history.changes(),
@@ -96,24 +96,24 @@ impl DataTree {
         let mut left = max_nodes.max(1);
         loop {
             match &mut walk.stage {
-                Stage::Acls(acls) => {
+                WalkPosition::Acls(acls) => {
                     if !self.acls.walk_chunk(acls, out, PIECE_BYTES_MAX) {
                         return Ok(false);
                     }
-                    walk.stage = Stage::Node(NodeId::ROOT);
+                    walk.stage = WalkPosition::Node(NodeId::ROOT);
                 }
-                &mut Stage::Node(id) => {
+                &mut WalkPosition::Node(id) => {
                     if left == 0 || out.len() - start >= PIECE_BYTES_MAX {
                         return Ok(false);
                     }
                     left -= 1;
                     self.walk_node(walk, id, out);
                 }
-                Stage::End => {
+                WalkPosition::End => {
                     out.put_str(END_MARK);
-                    walk.stage = Stage::Done;
+                    walk.stage = WalkPosition::Done;
                 }
-                Stage::Done => return Ok(true),
+                WalkPosition::Done => return Ok(true),
             }
         }
     }
@@ -139,13 +139,13 @@ impl DataTree {
     fn go_to(&self, walk: &mut SnapshotWalk, id: NodeId) {
         walk.path.push(b'/');
         walk.path.extend_from_slice(self.nodes.name(self.nodes.node(id)));
-        walk.stage = Stage::Node(id);
+        walk.stage = WalkPosition::Node(id);
     }
 
     /// Moves to the next sibling, or to that of the parent, and so on.
     fn step(&self, walk: &mut SnapshotWalk, mut id: NodeId) {
         while id != NodeId::ROOT {
-            // Names contain no slash, so this name begins behind the last one.
+            // Names contain no slash, so this name begins after the last one.
             let slash = walk.path.iter().rposition(|byte| *byte == b'/');
             walk.path.truncate(slash.unwrap_or(0));
             let node = self.nodes.node(id);
@@ -158,7 +158,7 @@ impl DataTree {
                 None => break,
             }
         }
-        walk.stage = Stage::End;
+        walk.stage = WalkPosition::End;
     }
 
     /// The whole ACL and node part at once, for tests and small trees.

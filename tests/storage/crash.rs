@@ -45,7 +45,7 @@ fn run(store: &mut Store, steps: &[Step]) -> Result<(), PersistenceError> {
     Ok(())
 }
 
-/// Recovers and checks: a prefix that has all of `acknowledged` and nothing behind `appended`. Then
+/// Recovers and checks: a prefix that has all of `acknowledged` and nothing after `appended`. Then
 /// goes on, and recovers once more.
 fn check_recovery(disk: &SimDisk, acknowledged: i64, appended: i64, what: &str) -> i64 {
     assert_java_reads(disk, acknowledged, what);
@@ -190,7 +190,7 @@ fn a_failed_call_stops_the_log_and_loses_nothing_acknowledged() {
         let mut store = open(&disk).unwrap();
         disk.fail_at(call);
         let result = run(&mut store, STEPS);
-        // Only tidying up behind a roll may fail unnoticed, and a snapshot leaves the log in order.
+        // Only cleaning up after a roll may fail unnoticed, and a snapshot leaves the log in order.
         if let Err(PersistenceError::Io { path, .. }) = &result
             && path.to_string_lossy().contains("log.")
         {

@@ -107,7 +107,7 @@ impl Store {
         self.files.save(source.zxid(), &self.sessions, &mut source).map(|_| ())
     }
 
-    /// The last transaction, after checking that all before it are in the tree and none behind it.
+    /// The last transaction, after checking that all before it are in the tree and none after it.
     pub fn prefix(&self) -> i64 {
         let last = self.tree.last_processed_zxid().0;
         for zxid in 1..=last + 20 {

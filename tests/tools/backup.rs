@@ -21,34 +21,34 @@ use crate::support::server::{Setup, Target, TestServer, java_home};
 use crate::support::{TIMEOUT, wait_until};
 
 /// Runs `zabkeeper` and expects success.
-fn zabkeeper(words: &[&str]) -> String {
-    let output = attempt(words);
+fn zabkeeper(arguments: &[&str]) -> String {
+    let output = attempt(arguments);
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(
         output.status.success(),
-        "{words:?}\n{text}{}",
+        "{arguments:?}\n{text}{}",
         String::from_utf8_lossy(&output.stderr)
     );
     text
 }
 
-fn attempt(words: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_zabkeeper")).args(words).output().unwrap()
+fn attempt(arguments: &[&str]) -> Output {
+    Command::new(env!("CARGO_BIN_EXE_zabkeeper")).args(arguments).output().unwrap()
 }
 
 /// A following backup, killed when it is dropped.
-struct Following(Child);
+struct BackupProcess(Child);
 
-impl Following {
-    fn start(server: &TestServer, backup: &str) -> Following {
+impl BackupProcess {
+    fn start(server: &TestServer, backup: &str) -> BackupProcess {
         let data = server.dir().join("data");
         let mut command = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
         command.args(["backup", "--follow", "--interval", "20ms", "--to", backup, "--data-dir"]);
-        Following(command.arg(data).stderr(Stdio::null()).spawn().unwrap())
+        BackupProcess(command.arg(data).stderr(Stdio::null()).spawn().unwrap())
     }
 }
 
-impl Drop for Following {
+impl Drop for BackupProcess {
     fn drop(&mut self) {
         self.0.kill().unwrap();
         self.0.wait().unwrap();
@@ -60,7 +60,7 @@ fn range(backup: &str) -> Option<(i64, i64)> {
     let output = attempt(&["backup", "list", backup]);
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     let line = text.lines().last()?;
-    let mut zxids = line.split(' ').filter_map(|word| word.strip_prefix("0x"));
+    let mut zxids = line.split(' ').filter_map(|token| token.strip_prefix("0x"));
     let mut next = || i64::from_str_radix(zxids.next()?, 16).ok();
     Some((next()?, next()?))
 }
@@ -93,7 +93,7 @@ fn change(zk: &mut ZooKeeper, n: usize) -> Result<(), ClientError> {
     }
 }
 
-/// The digest of the tree behind each transaction, as the server has logged it. Refused requests
+/// The digest of the tree after each transaction, as the server has logged it. Refused requests
 /// change nothing, and have none of their own.
 fn logged_digests(version_dir: &Path) -> BTreeMap<i64, u64> {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
@@ -142,7 +142,7 @@ fn a_backup_of_a_busy_server_gives_back_any_state() {
         scope.spawn(|| write(&address, &stop));
         for round in 0..4 {
             let before = range(&backup).map_or(0, |(_, last)| last);
-            let following = Following::start(&server, &backup);
+            let following = BackupProcess::start(&server, &backup);
             let has_advanced = || range(&backup).filter(|(_, last)| *last > before + 60);
             let advanced = wait_until(TIMEOUT, has_advanced);
             if round == 1 {
@@ -202,8 +202,8 @@ fn a_backup_of_a_busy_server_gives_back_any_state() {
     for (name, part) in [("all", &[][..]), ("part", &["--subtree", "/busy"])] {
         let java = dir.path().join(name);
         let to = java.join("data");
-        let words = ["restore", "--from", &backup, "--to-zxid", &last, "--to-data-dir"];
-        zabkeeper(&[&words[..], &[to.to_str().unwrap()], part].concat());
+        let arguments = ["restore", "--from", &backup, "--to-zxid", &last, "--to-data-dir"];
+        zabkeeper(&[&arguments[..], &[to.to_str().unwrap()], part].concat());
         let mut theirs = Server::on_dir(&java, &Target::Java.implementation(), &Setup::default());
         theirs.restart().unwrap();
         let mut zk = ZooKeeper::connect(theirs.addr(), 10_000, TIMEOUT).unwrap();

@@ -14,20 +14,20 @@ const RECORD_HEAD_BYTES: usize = 12;
 const TYPE_AT: usize = 28;
 
 #[derive(Debug)]
-struct Told {
+struct ToolOutput {
     code: i32,
     stdout: String,
     stderr: String,
 }
 
-fn tool(dir: &Path, line: &str) -> Told {
+fn tool(dir: &Path, line: &str) -> ToolOutput {
     told(zabkeeper(dir, &run(line)))
 }
 
-fn told(output: Output) -> Told {
+fn told(output: Output) -> ToolOutput {
     let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
     let code = output.status.code().expect("no signal");
-    Told { code, stdout: text(&output.stdout), stderr: text(&output.stderr) }
+    ToolOutput { code, stdout: text(&output.stdout), stderr: text(&output.stderr) }
 }
 
 fn names(dir: &Path) -> Vec<String> {

@@ -36,7 +36,7 @@ fn data_dir() -> tempfile::TempDir {
 }
 
 #[test]
-fn broken_files_are_moved_after_a_question() {
+fn broken_files_are_moved_after_confirmation() {
     let dir = data_dir();
     let dir = dir.path();
     let (code, stdout, _) = told(dir, "doctor data");

@@ -123,7 +123,7 @@ fn a_log_that_ends_within_a_record_is_printed_up_to_there() {
 }
 
 #[test]
-fn a_log_is_cut_behind_a_transaction() {
+fn a_log_is_cut_after_a_transaction() {
     check(
         "chop",
         &files(log()),

@@ -18,7 +18,7 @@ use crate::session::{run, zabkeeper};
 
 const PROPOSED: Zxid = Zxid(0x1_0000_0001);
 
-/// Server 1 of three, with the first version in force. Its log proposes servers 2, 3 and 4.
+/// Server 1 of three, with the first version active. Its log proposes servers 2, 3 and 4.
 fn member(election_port: &Port) -> TempDir {
     let dir = TempDir::with_prefix("zabkeeper-membership-").unwrap();
     let path = |name: &str| dir.path().join(name);
@@ -80,7 +80,7 @@ fn a_pending_change_is_shown_and_forgotten_on_demand() {
         0,
         &[
             "Server 1, last transaction 0x100000001",
-            "In force: version 100000000, from zoo.cfg.dynamic.100000000\n  server.1=127.0.0.1:1:",
+            "Active: version 100000000, from zoo.cfg.dynamic.100000000\n  server.1=127.0.0.1:1:",
             "Proposed: version 100000001, from the transaction log\n  server.2=h:1:2:participant\n",
             "Server 1 has it on its disk, and so has acknowledged it.\n",
         ],

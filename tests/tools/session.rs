@@ -25,16 +25,16 @@ const CLASSES: [(&str, &str); 6] = [
 
 /// A command line, and the input that is typed while it runs.
 pub struct Line {
-    words: Vec<String>,
+    tokens: Vec<String>,
     input: String,
-    /// Java ends with a stack trace, we with words of our own.
+    /// Java ends with a stack trace, we with a message of our own.
     is_trace: bool,
 }
 
 /// A command line.
 pub fn run(line: &str) -> Line {
-    let words = line.split(' ').map(|word| if word == "''" { "" } else { word }.to_owned());
-    Line { words: words.collect(), input: String::new(), is_trace: false }
+    let tokens = line.split(' ').map(|token| if token == "''" { "" } else { token }.to_owned());
+    Line { tokens: tokens.collect(), input: String::new(), is_trace: false }
 }
 
 impl Line {
@@ -78,7 +78,7 @@ pub fn directory(files: &Files) -> TempDir {
 /// Runs one of our tools there.
 pub fn zabkeeper(dir: &Path, line: &Line) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
-    command.args(&line.words);
+    command.args(&line.tokens);
     output(command, dir, line)
 }
 
@@ -86,7 +86,7 @@ pub fn zabkeeper(dir: &Path, line: &Line) -> Output {
 pub fn java(dir: &Path, line: &Line) -> Output {
     let mut command = java_command(java_home().unwrap());
     command.arg("-Dzk.log.level=off");
-    let (tool, args) = line.words.split_first().unwrap();
+    let (tool, args) = line.tokens.split_first().unwrap();
     let class = CLASSES.iter().find(|(name, _)| name == tool).unwrap().1;
     command.arg(class).args(args);
     output(command, dir, line)
@@ -143,7 +143,7 @@ fn transcript(files: &Files, lines: &[Line], run: fn(&Path, &Line) -> Output) ->
     let mut before = content(dir.path());
     for line in lines {
         let output = run(dir.path(), line);
-        writeln!(text, "$ {}", line.words.join(" ")).unwrap();
+        writeln!(text, "$ {}", line.tokens.join(" ")).unwrap();
         writeln!(text, "exit code {}", output.status.code().unwrap()).unwrap();
         put_stream(&mut text, "|", &output.stdout, dir.path());
         if line.is_trace {
@@ -237,7 +237,7 @@ fn mask_duration(line: &str) -> String {
 /// `"timestamp":1797529606855}`
 fn mask_timestamp(line: &str) -> String {
     const KEY: &str = "\"timestamp\":";
-    let Some((before, behind)) = line.split_once(KEY) else { return line.to_owned() };
-    let behind = behind.trim_start_matches(|c: char| c.is_ascii_digit());
-    format!("{before}{KEY}N{behind}")
+    let Some((before, remainder)) = line.split_once(KEY) else { return line.to_owned() };
+    let remainder = remainder.trim_start_matches(|c: char| c.is_ascii_digit());
+    format!("{before}{KEY}N{remainder}")
 }

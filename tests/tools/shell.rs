@@ -54,7 +54,7 @@ fn settings_of_clients_come_from_a_file_as_in_java() {
 fn one_shot(target: Target, server: &str, lines: &str) -> String {
     let mut text = String::new();
     for line in lines.lines().filter(|line| !line.is_empty()) {
-        let args = words(&line.replace("SERVER", server));
+        let args = tokenize(&line.replace("SERVER", server));
         writeln!(text, "$ {line}").unwrap();
         text.push_str(&shown(target, &run(target, &args, ""), server, true));
     }
@@ -220,21 +220,21 @@ fn run(target: Target, args: &[String], input: &str) -> Output {
     child.wait_with_output().unwrap()
 }
 
-/// Splits a line of `one_shot.txt` at blanks; single quotes hold words together.
-fn words(line: &str) -> Vec<String> {
-    let (mut words, mut word, mut is_quoted) = (Vec::new(), None, false);
+/// Splits a line of `one_shot.txt` at blanks; single quotes hold tokens together.
+fn tokenize(line: &str) -> Vec<String> {
+    let (mut tokens, mut token, mut is_quoted) = (Vec::new(), None, false);
     for c in line.chars() {
         match c {
             '\'' => {
                 is_quoted = !is_quoted;
-                word.get_or_insert_with(String::new);
+                token.get_or_insert_with(String::new);
             }
-            ' ' if !is_quoted => words.extend(word.take()),
-            c => word.get_or_insert_with(String::new).push(c),
+            ' ' if !is_quoted => tokens.extend(token.take()),
+            c => token.get_or_insert_with(String::new).push(c),
         }
     }
-    words.extend(word);
-    words
+    tokens.extend(token);
+    tokens
 }
 
 /// Output, watch events, errors and exit code, with everything masked that differs from run to run.

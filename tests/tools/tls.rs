@@ -1,4 +1,4 @@
-//! The commands that speak to a server, over TLS.
+//! The commands that connect to a server over TLS.
 
 use std::fs;
 use std::process::{Command, Output};
@@ -9,19 +9,19 @@ use crate::support::certificates::Certificates;
 use crate::support::server::{Setup, Target, TestServer};
 
 /// A server that asks its clients for certificates.
-struct Secure {
+struct TlsServer {
     certificates: Certificates,
     port: Port,
     _server: TestServer,
 }
 
-impl Secure {
-    fn start() -> Secure {
-        Secure::speaking(&[])
+impl TlsServer {
+    fn start() -> TlsServer {
+        TlsServer::with_settings(&[])
     }
 
     /// With these lines in `zoo.cfg`.
-    fn speaking(lines: &[&str]) -> Secure {
+    fn with_settings(lines: &[&str]) -> TlsServer {
         let certificates = Certificates::new("both");
         let port = Port::claim().unwrap();
         let secure = format!("secureClientPort={}", port.number());
@@ -29,7 +29,7 @@ impl Secure {
         let files: [&str; 3] = [&secure, &key_store, &trust_store];
         let setup = Setup::new(&[files.as_slice(), lines].concat(), &[]);
         let server = TestServer::start(Target::Zabkeeper, &setup);
-        Secure { certificates, port, _server: server }
+        TlsServer { certificates, port, _server: server }
     }
 }
 
@@ -45,7 +45,7 @@ fn text(output: &Output) -> String {
 
 #[test]
 fn the_status_is_asked_over_tls() {
-    let secure = Secure::start();
+    let secure = TlsServer::start();
     let port = secure.port.number().to_string();
     let [key_store, trust_store] = secure.certificates.conf("-Dzookeeper.ssl.");
     let ask = |flags: &str| {
@@ -58,7 +58,7 @@ fn the_status_is_asked_over_tls() {
     assert!(!text(&refused).contains("Mode"), "a certificate is needed: {refused:?}");
 
     check_script(&secure, "");
-    let old = Secure::speaking(&["ssl.protocol=TLSv1.2"]);
+    let old = TlsServer::with_settings(&["ssl.protocol=TLSv1.2"]);
     let suites = "ssl.ciphersuites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,\
                   TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256";
     check_script(&old, &format!("ssl.protocol=TLSv1.2\n{suites}"));
@@ -66,7 +66,7 @@ fn the_status_is_asked_over_tls() {
 }
 
 /// The script finds the port, the files and the version in the configuration.
-fn check_script(secure: &Secure, lines: &str) {
+fn check_script(secure: &TlsServer, lines: &str) {
     // Names may have blanks.
     let home = tempfile::TempDir::with_prefix("zabkeeper tools ").unwrap();
     for (name, file) in [
@@ -96,16 +96,16 @@ fn check_script(secure: &Secure, lines: &str) {
 }
 
 #[test]
-fn the_generator_speaks_tls() {
-    let secure = Secure::start();
+fn the_generator_uses_tls() {
+    let secure = TlsServer::start();
     let server = format!("127.0.0.1:{}", secure.port.number());
     let trust_store = secure.certificates.trust_store().display().to_string();
     let key_store = secure.certificates.key_store().display().to_string();
     let run = |line: &str, options: &[&str]| {
-        let words: Vec<&str> = line.split(' ').collect();
+        let tokens: Vec<&str> = line.split(' ').collect();
         let mut command = zabkeeper(&["bench"]);
         let common = ["--warmup", "0", "--tls", &trust_store];
-        command.args(&words).args(common).args(options).output().unwrap()
+        command.args(&tokens).args(common).args(options).output().unwrap()
     };
     for line in [
         "get --sessions 5 --nodes 10 --count 200",
@@ -129,8 +129,8 @@ fn the_generator_speaks_tls() {
 }
 
 #[test]
-fn the_shell_speaks_tls() {
-    let secure = Secure::start();
+fn the_shell_uses_tls() {
+    let secure = TlsServer::start();
     let server = format!("127.0.0.1:{}", secure.port.number());
     let [key_store, trust_store] = secure.certificates.conf("-Dzookeeper.ssl.");
     let ask = |flags: &str| {

@@ -1,5 +1,5 @@
 //! The files and directories that a configuration names: whether this user can use them, whether others
-//! can read secrets, and whether the disk has room. Changes nothing.
+//! can read secrets, and whether the disk has free space. Changes nothing.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -19,7 +19,7 @@ use crate::quorum::epoch_files::StartEpochs;
 const OTHERS_READ: u32 = 0o004;
 const OTHERS_WRITE: u32 = 0o002;
 /// With less free space a server cannot go on for long.
-const ROOM_BYTES_MIN: u64 = 1 << 20;
+const FREE_BYTES_MIN: u64 = 1 << 20;
 /// The number of files to check in a directory.
 const FILES_MAX: usize = 10_000;
 
@@ -160,7 +160,7 @@ fn data_directory(key: &str, path: &Path, server: &ServerConfig) -> Vec<Finding>
         return findings;
     }
     findings.extend(foreign_files(&name, existing));
-    findings.extend(room(&name, existing, server));
+    findings.extend(check_disk_space(&name, existing, server));
     let mode = fs::metadata(existing).map(|found| found.mode()).unwrap_or_default();
     if existing == directory {
         if mode & OTHERS_WRITE != 0 {
@@ -197,13 +197,13 @@ fn foreign_files(name: &str, directory: &Path) -> Option<Finding> {
 }
 
 /// A log file takes space ahead, and a snapshot needs about that of the last one.
-fn room(name: &str, directory: &Path, server: &ServerConfig) -> Option<Finding> {
+fn check_disk_space(name: &str, directory: &Path, server: &ServerConfig) -> Option<Finding> {
     let disk = statvfs(directory).ok()?;
     if disk.f_flag.contains(StatVfsMountFlags::RDONLY) {
         return Some(error(format!("{name}: its file system is read-only")));
     }
     if disk.f_files > 0 && disk.f_favail == 0 {
-        return Some(error(format!("{name}: the disk has no room for further files (inodes)")));
+        return Some(error(format!("{name}: the disk has no free inodes")));
     }
     let free = disk.f_bavail.saturating_mul(disk.f_frsize);
     let log = u64::try_from(server.storage.pre_alloc_size_kb).unwrap_or(0).saturating_mul(1024);
@@ -217,15 +217,15 @@ fn room(name: &str, directory: &Path, server: &ServerConfig) -> Option<Finding> 
         .map(|found| found.len())
         .max()
         .unwrap_or(0);
-    judge_room(free, log, snapshot).map(|(is_fatal, why)| {
+    space_shortage(free, log, snapshot).map(|(is_fatal, why)| {
         let text = format!("{name}: {} MiB are free, {why}", free >> 20);
         if is_fatal { error(text) } else { warning(text) }
     })
 }
 
-/// Whether it is fatal, and what there is no room for; `None` if there is enough.
-fn judge_room(free: u64, log: u64, snapshot: u64) -> Option<(bool, String)> {
-    if free < ROOM_BYTES_MIN {
+/// Whether it is fatal, and what there is no space for; `None` if there is enough.
+fn space_shortage(free: u64, log: u64, snapshot: u64) -> Option<(bool, String)> {
+    if free < FREE_BYTES_MIN {
         return Some((true, "too little for the next transactions".to_owned()));
     }
     if free < log {
@@ -325,12 +325,12 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_needs_room_for_the_next_files() {
+    fn a_disk_needs_space_for_the_next_files() {
         const MIB: u64 = 1 << 20;
-        assert_eq!(judge_room(1000 * MIB, 64 * MIB, 100 * MIB), None);
-        assert!(matches!(judge_room(63 * MIB, 64 * MIB, 0), Some((false, _))));
-        assert!(matches!(judge_room(MIB / 2, 64 * MIB, 0), Some((true, _))));
-        assert!(matches!(judge_room(200 * MIB, 64 * MIB, 100 * MIB), Some((false, _))));
-        assert!(matches!(judge_room(0, 0, 0), Some((true, _))));
+        assert_eq!(space_shortage(1000 * MIB, 64 * MIB, 100 * MIB), None);
+        assert!(matches!(space_shortage(63 * MIB, 64 * MIB, 0), Some((false, _))));
+        assert!(matches!(space_shortage(MIB / 2, 64 * MIB, 0), Some((true, _))));
+        assert!(matches!(space_shortage(200 * MIB, 64 * MIB, 100 * MIB), Some((false, _))));
+        assert!(matches!(space_shortage(0, 0, 0), Some((true, _))));
     }
 }

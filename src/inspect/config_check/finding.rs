@@ -12,7 +12,7 @@ pub(super) enum Severity {
 }
 
 impl Severity {
-    pub(super) const fn word(self) -> &'static str {
+    pub(super) const fn label(self) -> &'static str {
         match self {
             Severity::Error => "error",
             Severity::Warning => "warning",

@@ -1,4 +1,4 @@
-//! The system's limits of files, threads and memory mappings: whether they leave room for the clients.
+//! The system's limits of files, threads and memory mappings: whether they suffice for the clients.
 //! Each client takes a file, and a thread while it is busy.
 
 use std::fs;
@@ -12,10 +12,10 @@ use super::finding::{Finding, error, note, warning};
 const MAPPINGS_PER_THREAD: u64 = 4;
 /// What a server takes for itself: logs, other servers, its own threads.
 const RESERVED: u64 = 200;
-/// With room for fewer clients somebody should know, unless `maxCnxns` allows no more.
+/// A capacity of fewer clients is reported, unless `maxCnxns` allows no more.
 const CLIENTS: u64 = 10_000;
 
-/// A limit, as the number of clients for which it has room, together with the server itself.
+/// A limit, as the number of clients that it allows, together with the server itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Limit {
     /// Its name and its value, for readers.
@@ -33,14 +33,14 @@ pub(super) fn check(clients_max: i32) -> Option<Finding> {
 fn judge(limits: &[Limit], clients_max: u64) -> Option<Finding> {
     let Limit { name, clients } = limits.iter().min_by_key(|limit| limit.clients)?;
     let needed = if clients_max == 0 { CLIENTS } else { clients_max };
-    let Some(room) = clients.checked_sub(RESERVED).filter(|room| *room > 0) else {
+    let Some(capacity) = clients.checked_sub(RESERVED).filter(|capacity| *capacity > 0) else {
         return Some(error(format!(
             "{name}: too low for a server, which needs {RESERVED} for itself"
         )));
     };
-    let text = format!("{name}: room for about {room} clients");
+    let text = format!("{name}: capacity for about {capacity} clients");
     match clients_max {
-        _ if room >= needed => None,
+        _ if capacity >= needed => None,
         0 => Some(note(text)),
         _ => Some(warning(format!("{text}, and maxCnxns={clients_max} allows more"))),
     }
@@ -102,7 +102,7 @@ mod tests {
         };
         let found = |severity, text: &str| Some((severity, text.to_owned()));
         assert_eq!(judge([1 << 20, 10_200], 0), None);
-        let few = "tasks: room for about 4800 clients";
+        let few = "tasks: capacity for about 4800 clients";
         assert_eq!(judge([1 << 20, 5000], 0), found(Severity::Note, few));
         assert_eq!(judge([1 << 20, 5000], 4800), None);
         let text = format!("{few}, and maxCnxns=4801 allows more");

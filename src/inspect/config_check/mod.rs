@@ -20,7 +20,7 @@ use std::path::Path;
 use log::Level;
 
 use self::finding::{Finding, Severity, error, warning};
-use self::names::{Addresses, Impatient};
+use self::names::{Addresses, HostWithDnsTimeout};
 pub(super) use self::ports::TakenPort;
 use self::ports::{Listener, OwnServer};
 use self::report::Report;
@@ -60,13 +60,13 @@ const LOGGED_FINDINGS_MAX: usize = 100;
 pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
     let mut line = CommandLine::read(args);
     let mut take = |option: &str| {
-        let count = line.words.len();
-        line.words.retain(|word| word != option);
-        line.words.len() < count
+        let count = line.arguments.len();
+        line.arguments.retain(|argument| argument != option);
+        line.arguments.len() < count
     };
     let (is_json, has_defaults) = (take("--json"), take("--all"));
-    let file = match line.words.as_slice() {
-        [word] if ["help", "--help", "-h"].contains(&word.as_str()) => {
+    let file = match line.arguments.as_slice() {
+        [argument] if ["help", "--help", "-h"].contains(&argument.as_str()) => {
             return print(USAGE, ExitCode::ExecutionFinished);
         }
         [file] if !file.starts_with('-') => file.clone(),
@@ -95,7 +95,7 @@ fn print(text: &str, code: ExitCode) -> ExitCode {
 }
 
 fn examine(file: &str, line: &CommandLine) -> Report {
-    if !matches!(Impatient.read_file(Path::new(file)), Ok(Some(_))) {
+    if !matches!(HostWithDnsTimeout.read_file(Path::new(file)), Ok(Some(_))) {
         let (_, refusals) = read(file, &line.system);
         let findings = refusals.into_iter().map(error).collect();
         let subject = "no configuration".to_owned();
@@ -192,13 +192,13 @@ pub(super) fn ports_of_others(configuration: &Configuration, file: &Path) -> Vec
 /// The configuration as a start reads it. If a start refuses it, as much of it as can be read, and
 /// the reasons.
 fn read(file: &str, system: &SystemProperties) -> (Configuration, Vec<ConfigError>) {
-    match Configuration::from_args_on(&[file.to_owned()], system, &Impatient) {
+    match Configuration::from_args_on(&[file.to_owned()], system, &HostWithDnsTimeout) {
         Ok(configuration) => (configuration, Vec::new()),
         Err(error) => {
-            let Ok(Some(bytes)) = Impatient.read_file(Path::new(file)) else {
+            let Ok(Some(bytes)) = HostWithDnsTimeout.read_file(Path::new(file)) else {
                 return (Configuration::default(), vec![error]);
             };
-            let (rest, mut errors) = read_refused_file(&bytes, file, system, &Impatient);
+            let (rest, mut errors) = read_refused_file(&bytes, file, system, &HostWithDnsTimeout);
             if !errors.contains(&error) {
                 errors.insert(0, error);
             }
@@ -210,7 +210,7 @@ fn read(file: &str, system: &SystemProperties) -> (Configuration, Vec<ConfigErro
 /// The settings as they are written in files, flags and variables.
 fn written(file: Option<&str>, line: &CommandLine) -> Written {
     let entries = |path: &str| -> Vec<Entry> {
-        let bytes = Impatient.read_file(Path::new(path)).ok().flatten().unwrap_or_default();
+        let bytes = HostWithDnsTimeout.read_file(Path::new(path)).ok().flatten().unwrap_or_default();
         properties::entries(&bytes).unwrap_or_default()
     };
     let mut files = Vec::from_iter(file.map(|file| (file.to_owned(), entries(file))));

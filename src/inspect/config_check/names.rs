@@ -44,9 +44,9 @@ pub(super) fn look_up(hosts: impl IntoIterator<Item = String>) -> Addresses {
 }
 
 /// This machine, but looking up names takes a limited time.
-pub(super) struct Impatient;
+pub(super) struct HostWithDnsTimeout;
 
-impl Surroundings for Impatient {
+impl Surroundings for HostWithDnsTimeout {
     fn read_file(&self, path: &Path) -> io::Result<Option<Vec<u8>>> {
         Machine.read_file(path)
     }

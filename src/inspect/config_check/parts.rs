@@ -121,7 +121,7 @@ fn certificates(settings: &TlsSettings, is_member: bool, now: WallMs) -> Vec<Fin
             trusted.len(),
             first.owner
         );
-        // Collections of public authorities always have some.
+        // Bundles of public CAs always have some.
         findings.push(if over.len() == trusted.len() { error(text) } else { note(text) });
     }
     findings

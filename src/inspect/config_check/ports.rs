@@ -134,7 +134,7 @@ pub(super) struct OwnServer<'a> {
 }
 
 /// The process that has a port.
-enum Holder {
+enum PortHolder {
     /// The server of the configuration: this process.
     Own(u32),
     /// Another process, described for readers.
@@ -157,23 +157,23 @@ const ENDED_CONNECTION: &str = "no process has this port, but the system keeps i
                                 connection has just ended there. Then it is free by itself";
 
 impl OwnServer<'_> {
-    fn holder(&self, address: SocketAddr) -> Holder {
+    fn holder(&self, address: SocketAddr) -> PortHolder {
         match port_owner(address) {
             Some(Owner::Process(id, name)) => {
                 let is_own = is_started_with(id, self.file) || self.directories.belong_to(id);
                 if is_own {
-                    Holder::Own(id)
+                    PortHolder::Own(id)
                 } else {
-                    Holder::Other(format!("process {id} ({name})"))
+                    PortHolder::Other(format!("process {id} ({name})"))
                 }
             }
             // The system hides the process that has the port, but not the user of the directories.
             Some(Owner::User(user)) => match self.directories.user() {
-                Some(User::Certain(id) | User::Possible(id)) => Holder::Own(id),
-                None => Holder::Other(format!("a process of user {user}")),
+                Some(User::Certain(id) | User::Possible(id)) => PortHolder::Own(id),
+                None => PortHolder::Other(format!("a process of user {user}")),
             },
-            Some(Owner::EndedConnection) => Holder::EndedConnection,
-            None => Holder::Other("a process that this user cannot see".to_owned()),
+            Some(Owner::EndedConnection) => PortHolder::EndedConnection,
+            None => PortHolder::Other("a process that this user cannot see".to_owned()),
         }
     }
 
@@ -186,9 +186,9 @@ impl OwnServer<'_> {
         taken
             .filter_map(|Listener { setting, address, .. }| {
                 let (text, is_free_soon) = match self.holder(*address) {
-                    Holder::Own(_) => return None,
-                    Holder::Other(who) => (format!("{setting}: {who} has this port"), false),
-                    Holder::EndedConnection => (format!("{setting}: {ENDED_CONNECTION}"), true),
+                    PortHolder::Own(_) => return None,
+                    PortHolder::Other(who) => (format!("{setting}: {who} has this port"), false),
+                    PortHolder::EndedConnection => (format!("{setting}: {ENDED_CONNECTION}"), true),
                 };
                 Some(TakenPort { text, is_free_soon })
             })
@@ -210,15 +210,15 @@ pub(super) fn taken(listeners: &[Listener], own: &OwnServer<'_>) -> Vec<Finding>
         let Err(problem) = check_free(*address) else { continue };
         let finding = match problem.kind() {
             ErrorKind::AddrInUse => match own.holder(*address) {
-                Holder::Own(id) => {
+                PortHolder::Own(id) => {
                     running = Some(id);
                     continue;
                 }
-                Holder::Other(who) if *is_optional => warning(format!(
+                PortHolder::Other(who) if *is_optional => warning(format!(
                     "{setting} (the default): {who} has this port, so there will be no admin server"
                 )),
-                Holder::Other(who) => error(format!("{setting}: {who} has this port")),
-                Holder::EndedConnection => warning(format!("{setting}: {ENDED_CONNECTION}")),
+                PortHolder::Other(who) => error(format!("{setting}: {who} has this port")),
+                PortHolder::EndedConnection => warning(format!("{setting}: {ENDED_CONNECTION}")),
             },
             ErrorKind::AddrNotAvailable => {
                 error(format!("{setting}: this machine does not have the address {}", address.ip()))

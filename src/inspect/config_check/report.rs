@@ -49,7 +49,7 @@ impl Report {
         }
         text.push('\n');
         for finding in &self.findings {
-            let _ = writeln!(text, "{}: {}", finding.severity.word(), visible(&finding.text));
+            let _ = writeln!(text, "{}: {}", finding.severity.label(), visible(&finding.text));
         }
         let count = |severity| self.findings.iter().filter(|one| one.severity == severity).count();
         let (errors, warnings) = (count(Severity::Error), count(Severity::Warning));
@@ -62,7 +62,7 @@ impl Report {
         let findings = self
             .findings
             .iter()
-            .map(|finding| json!({"severity": finding.severity.word(), "text": finding.text}));
+            .map(|finding| json!({"severity": finding.severity.label(), "text": finding.text}));
         let report = json!({
             "file": self.file,
             "server": self.subject,
@@ -92,7 +92,7 @@ fn place(source: &Source) -> String {
     }
 }
 
-/// Empty if it is in force.
+/// Empty if it is in effect.
 fn effect(effect: &Effect) -> String {
     match effect {
         Effect::InEffect => String::new(),

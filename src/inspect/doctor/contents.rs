@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::statvfs;
 
-use super::place::Place;
+use super::server_directories::ServerDirectories;
 use super::stray::Stray;
 use crate::inspect::user_process::{Directories, User};
 use crate::persistence::disk::Disk;
@@ -55,7 +55,7 @@ pub(super) struct Contents {
 impl Contents {
     /// Reads the directories. A directory that cannot be listed counts as empty, because the trial
     /// of a start reports it.
-    pub(super) fn read(place: &Place) -> Contents {
+    pub(super) fn read(place: &ServerDirectories) -> Contents {
         let disk = place.disk.as_ref();
         let (snap_dir, log_dir) = (place.snap_dir(), place.log_dir());
         let snapshots = sort_data_dir(disk, &snap_dir, SNAPSHOT_FILE_PREFIX).unwrap_or_default();
@@ -148,8 +148,8 @@ impl Contents {
         let Some(newest) = self.snapshots.last() else { return 0 };
         let packed = StreamMode::of_file(&newest.file.path.to_string_lossy());
         let factor = if packed == StreamMode::Checked { 2 } else { 10 };
-        let behind = self.logs.iter().filter(|log| log.last > newest.file.zxid);
-        newest.bytes.saturating_mul(factor).saturating_add(behind.map(|log| log.bytes).sum())
+        let later_logs = self.logs.iter().filter(|log| log.last > newest.file.zxid);
+        newest.bytes.saturating_mul(factor).saturating_add(later_logs.map(|log| log.bytes).sum())
     }
 
     /// The log at this path.
@@ -174,7 +174,7 @@ fn free_bytes(dir: &Path) -> Option<u64> {
 }
 
 /// The files that the server's user cannot read, and the directories that it cannot change.
-fn inaccessible(place: &Place) -> Vec<PathBuf> {
+fn inaccessible(place: &ServerDirectories) -> Vec<PathBuf> {
     let Some(user) = place.user() else { return Vec::new() };
     let mut found = Vec::new();
     for dir in place.version_dirs() {

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use super::contents::Contents;
-use super::place::Place;
+use super::server_directories::ServerDirectories;
 use super::shell;
 use super::trial::{NewLog, Preparation, Trial};
 use crate::persistence::file_names::{ZxidFile, make_log_name};
@@ -24,32 +24,32 @@ pub(super) struct Cut {
     without: Vec<PathBuf>,
 }
 
-/// The beginning of a history behind damage.
+/// The beginning of a history after damage.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Start {
     snapshot: PathBuf,
-    /// The transactions behind it that are whole in the damaged log.
+    /// The transactions after it that are whole in the damaged log.
     new_log: Option<NewLog>,
 }
 
-/// The transactions behind a snapshot.
-struct Rest {
+/// The transactions after a snapshot.
+struct SalvagedLogs {
     new_log: NewLog,
     /// The later logs that follow without a gap.
     later: Vec<PathBuf>,
 }
 
 impl Cut {
-    /// Ends the log at `path` after so many bytes, behind transaction `last`. If it has no record there, or
-    /// is no log, it goes. Or begins the history with a snapshot behind the damage, if that leaves more.
-    /// `None` if no server starts from what is left.
+    /// Ends the log at `path` after so many bytes, after transaction `last`. If it has no record
+    /// there, or is no log, it goes. Or begins the history with a snapshot after the damage, if
+    /// that leaves more. `None` if no server starts from what is left.
     pub(super) fn plan(
-        place: &Place,
+        place: &ServerDirectories,
         contents: &Contents,
         (path, bytes, last): (&Path, u64, Zxid),
     ) -> Option<Cut> {
         let last = last.max(Zxid(0));
-        if let Some(cut) = Cut::behind_damage(place, contents, last) {
+        if let Some(cut) = Cut::after_damage(place, contents, last) {
             return Some(cut);
         }
         let log = contents.log(path).map(|log| log.file.zxid);
@@ -79,13 +79,13 @@ impl Cut {
     }
 
     /// Begins the history with the newest snapshot that leads beyond `last`, by itself or with the whole
-    /// transactions behind it.
-    fn behind_damage(place: &Place, contents: &Contents, last: Zxid) -> Option<Cut> {
+    /// transactions after it.
+    fn after_damage(place: &ServerDirectories, contents: &Contents, last: Zxid) -> Option<Cut> {
         let snapshots = contents.snapshots.iter().rev();
         let readable = snapshots.filter(|snapshot| snapshot.is_readable);
         let mut files = readable.map(|snapshot| &snapshot.file).filter(|file| file.zxid >= last);
         files.find_map(|snapshot| {
-            let rest = Rest::find(place, contents, snapshot.zxid);
+            let rest = SalvagedLogs::find(place, contents, snapshot.zxid);
             let cut = rest.and_then(|rest| Cut::begin(place, contents, snapshot, Some(rest)));
             cut.or_else(|| match snapshot.zxid > last {
                 true => Cut::begin(place, contents, snapshot, None),
@@ -96,15 +96,15 @@ impl Cut {
 
     /// Begins the history with this snapshot.
     ///
-    /// All older logs go, and with a gap behind it the later ones, too: a leader reads its logs for a
-    /// member that lags behind, and could send it the transactions before and behind the gap. The other
+    /// All older logs go, and with a gap after it the later ones, too: a leader reads its logs for
+    /// a member that lags, and could send it the transactions before and after the gap. The other
     /// snapshots go because a server falls back on an older one if this one becomes unreadable. It would
     /// apply the new log to that, and a gap between two epochs does not show in the zxids.
     fn begin(
-        place: &Place,
+        place: &ServerDirectories,
         contents: &Contents,
         snapshot: &ZxidFile,
-        rest: Option<Rest>,
+        rest: Option<SalvagedLogs>,
     ) -> Option<Cut> {
         let (new_log, mut later) = match rest {
             Some(rest) => (Some(rest.new_log), rest.later),
@@ -116,7 +116,7 @@ impl Cut {
         let logs = contents.logs.iter().map(|log| &log.file).chain(&contents.log_copies);
         let mut logs: Vec<&ZxidFile> = logs.filter(|log| !later.contains(&log.path)).collect();
         // The damaged one is the last to go. Until then no server starts.
-        let damaged = log_behind(contents, snapshot.zxid);
+        let damaged = log_after(contents, snapshot.zxid);
         logs.sort_by_key(|log| Some(*log) == damaged);
         without.extend(logs.into_iter().map(|log| log.path.clone()));
         let mut end = None;
@@ -154,8 +154,8 @@ impl Cut {
     pub(super) fn command(&self) -> String {
         let (mut commands, mut finish) = (Vec::new(), None);
         if let Some(Start { snapshot, new_log: Some(NewLog { from, part, to }) }) = &self.start {
-            let [from, new, to] = [from, &unfinished(to), to].map(|path| shell::word(path));
-            let [snapshot, away] = [snapshot, &unfinished(snapshot)].map(|path| shell::word(path));
+            let [from, new, to] = [from, &unfinished(to), to].map(|path| shell::quote(path));
+            let [snapshot, away] = [snapshot, &unfinished(snapshot)].map(|path| shell::quote(path));
             let bytes = FILE_HEADER_BYTES + (part.end - part.start);
             commands.extend([
                 // The copy gives the new log the owner of the old one.
@@ -174,7 +174,7 @@ impl Cut {
         }
         commands.extend(shell::set_aside(&self.without));
         if let Some((path, bytes)) = &self.end {
-            commands.push(format!("truncate -s {bytes} {}", shell::word(path)));
+            commands.push(format!("truncate -s {bytes} {}", shell::quote(path)));
         }
         commands.extend(finish);
         commands.join(" && ")
@@ -194,10 +194,10 @@ impl Cut {
     }
 }
 
-impl Rest {
-    /// Looks for the transactions behind this one, which a snapshot has.
-    fn find(place: &Place, contents: &Contents, after: Zxid) -> Option<Rest> {
-        let log = log_behind(contents, after)?;
+impl SalvagedLogs {
+    /// Looks for the transactions after this one, which a snapshot has.
+    fn find(place: &ServerDirectories, contents: &Contents, after: Zxid) -> Option<SalvagedLogs> {
+        let log = log_after(contents, after)?;
         // If the system cannot read the log, nothing can be copied from it.
         let rest = find_log_rest(place.disk.as_ref(), log, after).ok()??;
         let to = place.log_dir().join(make_log_name(rest.first));
@@ -209,12 +209,12 @@ impl Rest {
         let follows = rest.is_end || later.peek().is_some_and(|next| next.zxid == rest.last.next());
         let later = later.filter(|_| follows).map(|log| log.path.clone()).collect();
         let new_log = NewLog { from: log.path.clone(), part: rest.place, to };
-        Some(Rest { new_log, later })
+        Some(SalvagedLogs { new_log, later })
     }
 }
 
-/// The log in which a server looks for the transactions behind this one.
-fn log_behind(contents: &Contents, zxid: Zxid) -> Option<&ZxidFile> {
+/// The log in which a server looks for the transactions after this one.
+fn log_after(contents: &Contents, zxid: Zxid) -> Option<&ZxidFile> {
     contents.logs.iter().map(|log| &log.file).rfind(|log| log.zxid <= zxid.next())
 }
 

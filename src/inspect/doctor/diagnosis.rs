@@ -5,11 +5,11 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::ensemble::{Consultation, consult};
+use super::ensemble::{EnsembleComparison, consult};
 use super::examine::{Verdict, examine};
 use super::finding::Severity;
 use super::others::Others;
-use super::place::{Place, Role};
+use super::server_directories::{ServerDirectories, Role};
 use super::server::Server;
 use super::watched_disk::WatchedDisk;
 use crate::persistence::file_names::{LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, sort_data_dir};
@@ -19,12 +19,12 @@ use crate::persistence::real_disk::RealDisk;
 pub(super) struct Diagnosis {
     pub(super) servers: Vec<(Server, Verdict)>,
     /// `None` for a single server.
-    pub(super) ensemble: Option<Consultation>,
+    pub(super) ensemble: Option<EnsembleComparison>,
 }
 
 impl Diagnosis {
     /// Reads the directories of a server, or of the members of one ensemble. Changes nothing.
-    pub(super) fn make(places: Vec<Place>) -> Diagnosis {
+    pub(super) fn make(places: Vec<ServerDirectories>) -> Diagnosis {
         let mut places = each_once(places);
         let is_ensemble = places.len() > 1;
         let disk =
@@ -70,7 +70,7 @@ impl Diagnosis {
 
 /// About the number of bytes that a diagnosis reads: each file once, and the files that a start
 /// needs once more. The comparison of members reads all logs again.
-fn bytes_to_read(place: &Place, is_ensemble: bool) -> u64 {
+fn bytes_to_read(place: &ServerDirectories, is_ensemble: bool) -> u64 {
     let bytes = |prefix: &str, dir: &Path| -> Vec<u64> {
         let files = sort_data_dir(&RealDisk, dir, prefix).unwrap_or_default();
         // The space that a log has taken ahead is not read.
@@ -85,8 +85,8 @@ fn bytes_to_read(place: &Place, is_ensemble: bool) -> u64 {
 
 /// The same directory may be named twice, for example by a link. A configuration says more than the
 /// directory alone.
-fn each_once(places: Vec<Place>) -> Vec<Place> {
-    let mut found: Vec<(PathBuf, Place)> = Vec::new();
+fn each_once(places: Vec<ServerDirectories>) -> Vec<ServerDirectories> {
+    let mut found: Vec<(PathBuf, ServerDirectories)> = Vec::new();
     for place in places {
         let dirs = [place.snap_dir(), place.config.data_dir.clone()];
         let dir = dirs.iter().find_map(|dir| dir.canonicalize().ok());

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::contents::Contents;
-use super::place::{EPOCH_FILES, Place};
+use super::server_directories::{EPOCH_FILES, ServerDirectories};
 use super::shell::Move;
 use super::trial::{Preparation, Trial};
 use crate::persistence::StreamMode;
@@ -29,7 +29,7 @@ pub(super) struct Displaced {
 
 impl Displaced {
     /// Looks for them if the server has no data. If there are several, those that reach farthest count.
-    pub(super) fn find(place: &Place, contents: &Contents, trial: &Trial) -> Option<Displaced> {
+    pub(super) fn find(place: &ServerDirectories, contents: &Contents, trial: &Trial) -> Option<Displaced> {
         let is_new = trial.restored.as_ref().is_ok_and(|restored| !restored.has_data)
             && contents.last_logged() <= Zxid(0)
             && contents.snapshots.iter().all(|snapshot| snapshot.file.zxid.counter() == 0);
@@ -44,7 +44,7 @@ impl Displaced {
 }
 
 /// The directories that may have been meant as `dataDir` and `dataLogDir`.
-fn folders(place: &Place) -> Vec<(PathBuf, PathBuf)> {
+fn folders(place: &ServerDirectories) -> Vec<(PathBuf, PathBuf)> {
     let (data_dir, log_dir) = (&place.config.data_dir, &place.config.data_log_dir);
     let mut found = vec![(place.snap_dir(), place.log_dir())];
     let entries = fs::read_dir(data_dir).into_iter().flatten().flatten();
@@ -64,7 +64,7 @@ fn folders(place: &Place) -> Vec<(PathBuf, PathBuf)> {
 }
 
 /// The data in `version-2` of other directories.
-fn one_level_up(place: &Place, data_dir: &Path, log_dir: &Path) -> Option<Displaced> {
+fn one_level_up(place: &ServerDirectories, data_dir: &Path, log_dir: &Path) -> Option<Displaced> {
     let there = place.moved_to(data_dir, log_dir);
     let pairs = there.version_dirs().into_iter().zip(place.version_dirs());
     let is_elsewhere = |(from, to): &(PathBuf, PathBuf)| from != to && from.is_dir();
@@ -77,7 +77,7 @@ fn one_level_up(place: &Place, data_dir: &Path, log_dir: &Path) -> Option<Displa
 }
 
 /// The files that are directly in `dataDir` and `dataLogDir`.
-fn in_data_dir(place: &Place) -> Option<Displaced> {
+fn in_data_dir(place: &ServerDirectories) -> Option<Displaced> {
     let mut roots = vec![
         (place.config.data_dir.clone(), place.snap_dir()),
         (place.config.data_log_dir.clone(), place.log_dir()),

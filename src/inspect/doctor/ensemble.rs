@@ -18,18 +18,18 @@
 use std::collections::BTreeSet;
 
 use super::finding::{Finding, Kind, Severity};
-use super::histories::{Histories, Relation, compare};
+use super::histories::{Histories, HistoryRelation, compare};
 use super::older_files::OlderFiles;
 use super::others::Others;
-use super::place::Role;
-use super::repair::Donor;
+use super::server_directories::Role;
+use super::repair::CopySourceMember;
 use super::server::Server;
 use super::voters::{Quorum, newest_of};
 use crate::proto::Zxid;
 
 /// The result of comparing the members.
 #[derive(Debug)]
-pub(super) struct Consultation {
+pub(super) struct EnsembleComparison {
     /// For each server, the help that it can expect of the others.
     pub(super) others: Vec<Others>,
     /// For each server, the findings that only the comparison shows.
@@ -43,12 +43,12 @@ pub(super) struct Consultation {
     /// The servers that must not be emptied.
     pub(super) must_stay: Vec<usize>,
     /// Whether the sound servers have everything that was acknowledged.
-    pub(super) assurance: Assurance,
+    pub(super) assurance: QuorumCoverage,
 }
 
 /// Whether the sound servers have everything that was acknowledged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Assurance {
+pub(super) enum QuorumCoverage {
     /// They are a quorum, and no other file shows more.
     Whole,
     /// They are a quorum, but this server's damaged files show later transactions.
@@ -63,21 +63,21 @@ pub(super) enum Assurance {
     NoData,
 }
 
-impl Assurance {
+impl QuorumCoverage {
     /// Members without data may look like new ones, each by itself. Together they may be a quorum that
     /// would begin with an empty tree.
     pub(super) fn severity(self) -> Severity {
         match self {
-            Assurance::Contradiction | Assurance::NoQuorum | Assurance::LaterElsewhere(_) => {
+            QuorumCoverage::Contradiction | QuorumCoverage::NoQuorum | QuorumCoverage::LaterElsewhere(_) => {
                 Severity::Doubt
             }
-            Assurance::Whole | Assurance::UnknownMembers | Assurance::NoData => Severity::Note,
+            QuorumCoverage::Whole | QuorumCoverage::UnknownMembers | QuorumCoverage::NoData => Severity::Note,
         }
     }
 }
 
 /// Compares the servers of one ensemble.
-pub(super) fn consult(servers: &[Server]) -> Consultation {
+pub(super) fn consult(servers: &[Server]) -> EnsembleComparison {
     let mut sound: BTreeSet<usize> = (0..servers.len())
         .filter(|index| servers.get(*index).is_some_and(Server::is_sound))
         .collect();
@@ -119,7 +119,7 @@ pub(super) fn consult(servers: &[Server]) -> Consultation {
     for (index, like) in without_need_for_logs(servers, &sound, &quorum) {
         let text = format!(
             "No log reaches its newest snapshot, as when a leader has just sent that. {like} has the same \
-             tree in the same epoch, and nothing behind it. If this server did have later logs, put them back"
+             tree in the same epoch, and nothing after it. If this server did have later logs, put them back"
         );
         add(index, Kind::SnapshotOnly, text);
         sound.insert(index);
@@ -128,12 +128,12 @@ pub(super) fn consult(servers: &[Server]) -> Consultation {
     let mut newest = None;
     while let Some(first) = newest_of(servers, &sound) {
         let Some(reference) = servers.get(first) else { break };
-        let relations: Vec<(usize, Relation)> = sound
+        let relations: Vec<(usize, HistoryRelation)> = sound
             .iter()
             .filter(|index| **index != first)
             .filter_map(|index| {
                 let relation = match histories.difference(first, *index) {
-                    Some(zxid) => Relation::Differs(format!(
+                    Some(zxid) => HistoryRelation::Differs(format!(
                         "Transaction {zxid} is another one than elsewhere"
                     )),
                     None => compare(reference, servers.get(*index)?),
@@ -154,8 +154,8 @@ pub(super) fn consult(servers: &[Server]) -> Consultation {
         let agreeing: BTreeSet<usize> = sound.difference(&against).copied().collect();
         for (index, relation) in relations {
             match relation {
-                Relation::Agrees => {}
-                Relation::Ahead { from, count } => {
+                HistoryRelation::Agrees => {}
+                HistoryRelation::Ahead { from, count } => {
                     let text = format!(
                         "{count} transactions from {from} on are not in the history of {}, which has a later \
                          epoch. They were never committed, and the leader removes them",
@@ -163,7 +163,7 @@ pub(super) fn consult(servers: &[Server]) -> Consultation {
                     );
                     add(index, Kind::Uncommitted, text);
                 }
-                Relation::Differs(what) => {
+                HistoryRelation::Differs(what) => {
                     add(index, Kind::Diverged, format!("{what} ({})", reference.place.name()));
                     if quorum.is_in(&agreeing) {
                         sound.remove(&index);
@@ -235,7 +235,7 @@ pub(super) fn consult(servers: &[Server]) -> Consultation {
             .and_then(|best| servers.get(best))
             .filter(|best| later_than(best.trial.reached).is_none());
         Others::TooFew(
-            best.map(|best| Donor { name: best.place.name(), dirs: best.place.version_dirs() }),
+            best.map(|best| CopySourceMember { name: best.place.name(), dirs: best.place.version_dirs() }),
         )
     });
     let others = others.collect();
@@ -244,14 +244,14 @@ pub(super) fn consult(servers: &[Server]) -> Consultation {
         .filter(|index| foreign.contains(index) || !can_replace(&without(*index), *index))
         .collect();
     let assurance = match later_than(reached(&sound)) {
-        _ if is_new => Assurance::NoData,
-        _ if !undecided.is_empty() => Assurance::Contradiction,
-        _ if !quorum.is_known() => Assurance::UnknownMembers,
-        _ if !quorum.is_in(&sound) => Assurance::NoQuorum,
-        Some(index) => Assurance::LaterElsewhere(index),
-        None => Assurance::Whole,
+        _ if is_new => QuorumCoverage::NoData,
+        _ if !undecided.is_empty() => QuorumCoverage::Contradiction,
+        _ if !quorum.is_known() => QuorumCoverage::UnknownMembers,
+        _ if !quorum.is_in(&sound) => QuorumCoverage::NoQuorum,
+        Some(index) => QuorumCoverage::LaterElsewhere(index),
+        None => QuorumCoverage::Whole,
     };
-    Consultation { others, findings, undecided, sides, newest, must_stay, assurance }
+    EnsembleComparison { others, findings, undecided, sides, newest, must_stay, assurance }
 }
 
 fn names(servers: &[Server], indices: &BTreeSet<usize>) -> Vec<String> {

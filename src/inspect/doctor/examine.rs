@@ -12,7 +12,7 @@ use super::finding::{Finding, Kind, Severity};
 use super::last_log::Unlogged;
 use super::misnamed;
 use super::others::Others;
-use super::place::{Place, Role};
+use super::server_directories::{ServerDirectories, Role};
 use super::repair::Repair;
 use super::trial::{Preparation, Trial};
 use crate::inspect::user_process::User;
@@ -23,7 +23,7 @@ use crate::persistence::{
 use crate::proto::Zxid;
 use crate::quorum::zab::epoch::EPOCH_MAX;
 
-/// The room that a new log should have.
+/// The disk space that a new log should have.
 const LOG_BYTES: u64 = 64 << 20;
 
 /// The findings, and the repairs in their order.
@@ -54,7 +54,7 @@ impl Verdict {
 /// Judges a server. `compared` has the findings of the comparison with the other members.
 /// `is_undecided`: it contradicts them, and neither side has a majority.
 pub(super) fn examine(
-    place: &Place,
+    place: &ServerDirectories,
     contents: &Contents,
     trial: &Trial,
     others: &Others,
@@ -132,7 +132,7 @@ pub(super) fn examine(
     verdict
 }
 
-fn check_settings(place: &Place, verdict: &mut Verdict) {
+fn check_settings(place: &ServerDirectories, verdict: &mut Verdict) {
     let file = place.my_id_file();
     let fault = match place.my_id() {
         Ok(Some(_)) => None,
@@ -160,7 +160,7 @@ fn check_settings(place: &Place, verdict: &mut Verdict) {
     }
 }
 
-fn check_system(place: &Place, contents: &Contents, verdict: &mut Verdict) {
+fn check_system(place: &ServerDirectories, contents: &Contents, verdict: &mut Verdict) {
     if let Some(user) = contents.user_process {
         let text = match user {
             User::Certain(process) => {
@@ -206,7 +206,7 @@ fn check_system(place: &Place, contents: &Contents, verdict: &mut Verdict) {
 
 /// The server starts, but its data may still have faults.
 fn check_restored(
-    place: &Place,
+    place: &ServerDirectories,
     contents: &Contents,
     trial: &Trial,
     others: &Others,
@@ -235,7 +235,7 @@ fn check_restored(
     }
     if restored.digest_mismatches > 0 && aside.is_empty() {
         let text = format!(
-            "Behind {} of the transactions the tree is not the one that the leader had. A start goes on with it",
+            "After {} of the transactions the tree is not the one that the leader had. A start goes on with it",
             restored.digest_mismatches
         );
         verdict.add(Kind::WrongTree, text);
@@ -321,7 +321,7 @@ fn check_restored(
 }
 
 /// The snapshots without which a start has the tree of the leader. Empty if it has that anyway, or never.
-fn find_wrong_snapshots(place: &Place, contents: &Contents, trial: &Trial) -> Vec<PathBuf> {
+fn find_wrong_snapshots(place: &ServerDirectories, contents: &Contents, trial: &Trial) -> Vec<PathBuf> {
     /// Each attempt builds the tree.
     const TRIALS_MAX: usize = 3;
     let has_wrong_tree = |trial: &Trial| {
@@ -344,7 +344,7 @@ fn find_wrong_snapshots(place: &Place, contents: &Contents, trial: &Trial) -> Ve
 }
 
 /// The files in the places of folders that a member makes.
-fn find_folder_names(place: &Place) -> Vec<PathBuf> {
+fn find_folder_names(place: &ServerDirectories) -> Vec<PathBuf> {
     if place.role == Role::Standalone {
         return Vec::new();
     }
@@ -355,7 +355,7 @@ fn find_folder_names(place: &Place) -> Vec<PathBuf> {
 }
 
 /// The damaged logs that a start does not read, with everything that is older. Without them there would be a
-/// gap in the history: a leader might send a member what is before it, and then what is behind it.
+/// gap in the history: a leader might send a member what is before it, and then what is after it.
 fn find_old_damage(contents: &Contents) -> Vec<PathBuf> {
     let logs = &contents.logs;
     let Some(damaged) = logs.iter().rposition(LogSurvey::is_damaged) else { return Vec::new() };
@@ -370,16 +370,16 @@ fn find_old_damage(contents: &Contents) -> Vec<PathBuf> {
     snapshots.chain(logs).map(|file| file.path.clone()).collect()
 }
 
-fn report_missing_log_dir(place: &Place, verdict: &mut Verdict) {
+fn report_missing_log_dir(place: &ServerDirectories, verdict: &mut Verdict) {
     let dir = place.config.data_log_dir.display();
-    let text = format!("{dir} has no logs: everything behind the newest snapshot is missing");
+    let text = format!("{dir} has no logs: everything after the newest snapshot is missing");
     verdict.add(Kind::MissingDirectory, text);
     verdict.repair(Repair::FindData);
 }
 
 /// No log reaches the newest snapshot.
 fn report_missing_log(
-    place: &Place,
+    place: &ServerDirectories,
     contents: &Contents,
     Unlogged { snapshot, is_sent, .. }: Unlogged,
     others: &Others,
@@ -416,7 +416,7 @@ fn report_missing_log(
     };
     let text = format!(
         "{logs}, but the newest snapshot is of {snapshot}. So logs are missing, and perhaps acknowledged \
-         transactions behind it: look for them first{exception}"
+         transactions after it: look for them first{exception}"
     );
     verdict.add(Kind::NoLog, text);
     verdict.repair(match others {
@@ -427,7 +427,7 @@ fn report_missing_log(
 
 /// A directory without transactions.
 fn check_empty(
-    place: &Place,
+    place: &ServerDirectories,
     contents: &Contents,
     trial: &Trial,
     others: &Others,
@@ -494,7 +494,7 @@ fn check_changes(trial: &Trial, verdict: &mut Verdict) {
 
 /// A log is named after its first transaction, or another one may be read in its place.
 fn check_name(
-    place: &Place,
+    place: &ServerDirectories,
     others: &Others,
     log: &LogSurvey,
     aside: &mut Vec<PathBuf>,
@@ -514,7 +514,7 @@ fn check_name(
 
 /// Two logs have a right to the same name. The second one has it.
 fn check_copy(
-    place: &Place,
+    place: &ServerDirectories,
     others: &Others,
     (copy, log): (&Path, &Path),
     aside: &mut Vec<PathBuf>,
@@ -543,7 +543,7 @@ fn check_copy(
 /// Whether a log has a transaction that another log does not have in that place. A server that has started
 /// without a log may have written others under its name. Errors: the log is packed or damaged, and nobody
 /// knows what else it has.
-fn has_more(place: &Place, log: &Path, other: &Path) -> Result<bool, PersistenceError> {
+fn has_more(place: &ServerDirectories, log: &Path, other: &Path) -> Result<bool, PersistenceError> {
     let mut others = TxnLogIterator::of_file(&place.disk, other);
     for entry in TxnLogIterator::of_file(&place.disk, log) {
         let entry = entry?;
@@ -555,7 +555,7 @@ fn has_more(place: &Place, log: &Path, other: &Path) -> Result<bool, Persistence
     Ok(false)
 }
 
-fn check_epochs(place: &Place, trial: &Trial, verdict: &mut Verdict) {
+fn check_epochs(place: &ServerDirectories, trial: &Trial, verdict: &mut Verdict) {
     match &trial.epochs {
         None => {}
         // The number may be right, and without it the server would forget its promise.

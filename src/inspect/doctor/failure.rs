@@ -1,5 +1,5 @@
-//! Judges a server that does not start: the damage behind the error, and the repair that loses nothing
-//! that it has acknowledged.
+//! Judges a server that does not start: the damage after the error, and the repair that loses
+//! nothing that it has acknowledged.
 
 use std::path::{Path, PathBuf};
 
@@ -7,12 +7,12 @@ use super::contents::Contents;
 use super::cut::Cut;
 use super::finding::Kind;
 use super::others::Others;
-use super::place::Place;
+use super::server_directories::ServerDirectories;
 use super::repair::Repair;
 use super::shell;
 use super::trial::{Preparation, Trial};
 use crate::persistence::file_names::make_log_name;
-use crate::persistence::{PersistenceError, TxnLogIterator, behind, followed, packed_with};
+use crate::persistence::{PersistenceError, TxnLogIterator, describe_position, followed, packed_with};
 use crate::proto::Zxid;
 
 /// Names logs that have each other's names.
@@ -23,7 +23,7 @@ pub(super) fn describe_exchanged(logs: &[(PathBuf, PathBuf)]) -> String {
 
 /// A start that fails.
 pub(super) struct Failure<'a> {
-    pub(super) place: &'a Place,
+    pub(super) place: &'a ServerDirectories,
     pub(super) contents: &'a Contents,
     pub(super) trial: &'a Trial,
     pub(super) others: &'a Others,
@@ -57,14 +57,14 @@ impl Failure<'_> {
                 let text = format!(
                     "{}: damaged at offset {offset}, {}: {what}",
                     path.display(),
-                    behind(last_zxid)
+                    describe_position(last_zxid)
                 );
                 let log = self.contents.log(path).filter(|log| log.wrong_checksums > 0);
                 match log {
                     Some(log)
                         if log.damage.is_none() && self.trial.snapshot >= Some(log.last_wrong) =>
                     {
-                        // A member sends its old log to members that lag behind, together with any
+                        // A member sends its old log to members that lag, together with any
                         // change by the damage.
                         let repair = Repair::FixChecksums(path.clone(), log.last_wrong);
                         (Kind::WrongChecksum, text, help(repair))

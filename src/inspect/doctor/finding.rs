@@ -14,7 +14,7 @@ pub(super) enum Severity {
 
 impl Severity {
     /// The name in JSON.
-    pub(super) fn word(self) -> &'static str {
+    pub(super) fn label(self) -> &'static str {
         match self {
             Severity::Note => "note",
             Severity::Doubt => "doubt",

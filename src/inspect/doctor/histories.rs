@@ -2,8 +2,8 @@
 //!
 //! An epoch has one leader, which uses each zxid once. So the members of an ensemble have the same
 //! transaction under each zxid. Two that do not belong to different ensembles, or one of them went its own
-//! way. But a leader that sends a snapshot may leave old logs behind, with transactions that were never
-//! committed. So the last zxid decides that both have.
+//! way. But a leader that sends a snapshot may leave old logs in place, with transactions that were
+//! never committed. So the last zxid decides that both have.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,13 +20,13 @@ pub(super) struct Histories(BTreeMap<(usize, usize), Pair>);
 struct Pair {
     /// Whether a transaction is the same.
     has_common: bool,
-    /// The first transaction that differs, if none is the same behind it.
+    /// The first transaction that differs, if none is the same after it.
     differs_from: Option<Zxid>,
 }
 
 impl Histories {
-    /// Reads all logs once, side by side. Memory is bounded by one record of each member. Behind damage
-    /// nothing is compared.
+    /// Reads all logs once, side by side. Memory is bounded by one record of each member. After
+    /// damage nothing is compared.
     pub(super) fn read(servers: &[Server]) -> Histories {
         let mut pairs: BTreeMap<(usize, usize), Pair> = BTreeMap::new();
         let mut open = Vec::new();
@@ -130,7 +130,7 @@ fn is_same(one: &TxnLogEntry, other: &TxnLogEntry) -> bool {
 
 /// A server's history, compared with the newest one.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Relation {
+pub(super) enum HistoryRelation {
     /// It is the same, or ends earlier.
     Agrees,
     /// It has transactions that the newest one lacks.
@@ -139,35 +139,35 @@ pub(super) enum Relation {
     Differs(String),
 }
 
-impl Relation {
+impl HistoryRelation {
     /// Whether one of the two lacks something that the other one has.
     pub(super) fn contradicts(&self) -> bool {
-        !matches!(self, Relation::Agrees)
+        !matches!(self, HistoryRelation::Agrees)
     }
 }
 
-/// Compares a server with the newest one behind the snapshots of both.
-pub(super) fn compare(newest: &Server, other: &Server) -> Relation {
+/// Compares a server with the newest one after the snapshots of both.
+pub(super) fn compare(newest: &Server, other: &Server) -> HistoryRelation {
     let digest = |server: &Server| server.trial.restored.as_ref().map_or(0, |tree| tree.digest);
     match compare_logs(newest, other) {
         // A log that a start can read does not fail here, unless the disk does.
-        Err(error) => Relation::Differs(error.to_string()),
-        Ok(Relation::Agrees)
+        Err(error) => HistoryRelation::Differs(error.to_string()),
+        Ok(HistoryRelation::Agrees)
             if newest.trial.reached == other.trial.reached
                 && digest(newest) != digest(other)
                 && digest(newest) != 0
                 && digest(other) != 0 =>
         {
             let zxid = newest.trial.reached;
-            Relation::Differs(format!("At {zxid} the tree is another one than elsewhere"))
+            HistoryRelation::Differs(format!("At {zxid} the tree is another one than elsewhere"))
         }
         Ok(relation) => relation,
     }
 }
 
-/// Compares the transactions behind the snapshots of both, one at a time. Running servers may have written more
-/// since the trials, but not all of them equally.
-fn compare_logs(newest: &Server, other: &Server) -> Result<Relation, PersistenceError> {
+/// Compares the transactions after the snapshots of both, one at a time. Running servers may have
+/// written more since the trials, but not all of them equally.
+fn compare_logs(newest: &Server, other: &Server) -> Result<HistoryRelation, PersistenceError> {
     let start = newest.trial.snapshot.max(other.trial.snapshot).unwrap_or(Zxid(0)).next();
     let mut ours = History::new(newest, start, newest.trial.reached)?;
     let mut theirs = History::new(other, start, other.trial.reached)?;
@@ -179,14 +179,14 @@ fn compare_logs(newest: &Server, other: &Server) -> Result<Relation, Persistence
             (Some(one), Some(two)) if one.zxid() == two.zxid() => {
                 if !is_same(one, two) {
                     let text = format!("Transaction {} is another one than elsewhere", one.zxid());
-                    return Ok(Relation::Differs(text));
+                    return Ok(HistoryRelation::Differs(text));
                 }
                 (a, b) = (ours.next()?, theirs.next()?);
             }
             (Some(one), Some(two)) if one.zxid() < two.zxid() => {
                 let text =
                     format!("Transaction {} is missing, but later ones are there", one.zxid());
-                return Ok(Relation::Differs(text));
+                return Ok(HistoryRelation::Differs(text));
             }
             (_, Some(two)) => {
                 first = first.or(Some(two.zxid()));
@@ -195,14 +195,14 @@ fn compare_logs(newest: &Server, other: &Server) -> Result<Relation, Persistence
             }
         }
     }
-    Ok(first.map_or(Relation::Agrees, |from| Relation::Ahead { from, count }))
+    Ok(first.map_or(HistoryRelation::Agrees, |from| HistoryRelation::Ahead { from, count }))
 }
 
 /// The transactions of a server in their order, each once.
 struct History {
     entries: TxnLogIterator,
     last: Zxid,
-    /// Nothing is read behind this one.
+    /// Nothing is read after this one.
     end: Zxid,
 }
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use super::contents::Contents;
 use super::finding::{Finding, Kind};
 use super::others::Others;
-use super::place::Place;
+use super::server_directories::ServerDirectories;
 use super::repair::Repair;
 use super::stray::{Held, Stray};
 use super::trial::{Preparation, Trial};
@@ -53,7 +53,7 @@ struct Missed<'a> {
 }
 
 /// Judges the strays of a server.
-pub(super) fn judge(place: &Place, contents: &Contents, trial: &Trial, others: &Others) -> Advice {
+pub(super) fn judge(place: &ServerDirectories, contents: &Contents, trial: &Trial, others: &Others) -> Advice {
     let judge = Judge { place, contents, trial };
     let (mut advice, mut notes, mut missed) = (Advice::default(), Vec::new(), Vec::new());
     let is_started = trial.restored.is_ok();
@@ -129,7 +129,7 @@ enum Extra {
 }
 
 struct Judge<'a> {
-    place: &'a Place,
+    place: &'a ServerDirectories,
     contents: &'a Contents,
     trial: &'a Trial,
 }

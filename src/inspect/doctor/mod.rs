@@ -20,7 +20,7 @@ mod misnamed;
 mod older_files;
 mod others;
 mod outline;
-mod place;
+mod server_directories;
 mod repair;
 mod report;
 mod server;
@@ -39,7 +39,7 @@ use std::path::{Path, PathBuf};
 
 use self::diagnosis::Diagnosis;
 use self::finding::Severity;
-use self::place::Place;
+use self::server_directories::ServerDirectories;
 use super::command_line::CommandLine;
 use super::confirmation::confirm;
 use super::user_process::User;
@@ -54,16 +54,16 @@ a start would do, what is damaged, and how to repair it without losing acknowled
 
   --conf CONF      a zoo.cfg, which names the directories and the settings; CONF alone does it, too
   --json           print JSON
-  --set-aside      move what a server does not need into a dated folder beside it, after a question
+  --set-aside      move what a server does not need into a dated folder beside it, after confirmation
   --others-serve   with --set-aside, for a single member: the others serve without it, so it may be emptied
-  --yes            answer the question
+  --yes            confirm without a prompt
   --no-tree        do not build the tree: takes little memory, but compares no digests
 
 Without --set-aside nothing is changed. The exit code is 0 if all is well, 1 if something is damaged, 2 for
 wrong arguments, and 5 if nothing is damaged, but acknowledged transactions may be missing.
 ";
 
-/// The number of times that `--set-aside` looks again.
+/// The number of times that `--set-aside` checks again.
 const ROUNDS_MAX: usize = 5;
 
 /// The options.
@@ -78,7 +78,7 @@ struct Options {
 
 /// Runs the tool.
 pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
-    let CommandLine { system, words: args, refusal, .. } = CommandLine::read(args);
+    let CommandLine { system, arguments: args, refusal, .. } = CommandLine::read(args);
     if let Some(error) = refusal {
         eprintln!("{error}");
         return ExitCode::InvalidInvocation;
@@ -159,7 +159,7 @@ fn print(text: &str, code: ExitCode) -> ExitCode {
 }
 
 /// Reads the arguments. Errors are texts for the user.
-fn parse(args: &[String], system: &SystemProperties) -> Result<(Options, Vec<Place>), String> {
+fn parse(args: &[String], system: &SystemProperties) -> Result<(Options, Vec<ServerDirectories>), String> {
     let (mut options, mut places) = (Options::default(), Vec::new());
     let mut args = args.iter();
     while let Some(arg) = args.next() {
@@ -171,13 +171,13 @@ fn parse(args: &[String], system: &SystemProperties) -> Result<(Options, Vec<Pla
             "--no-tree" => options.builds_no_tree = true,
             "--conf" => {
                 let file = args.next().ok_or("--conf needs a file")?;
-                places.push(Place::of_configuration(file, system)?);
+                places.push(ServerDirectories::of_configuration(file, system)?);
             }
             option if option.starts_with('-') => return Err(format!("Unknown option: {option}")),
             file if Path::new(file).is_file() => {
-                places.push(Place::of_configuration(file, system)?)
+                places.push(ServerDirectories::of_configuration(file, system)?)
             }
-            directory => places.push(Place::of_argument(directory)),
+            directory => places.push(ServerDirectories::of_argument(directory)),
         }
     }
     if places.is_empty() {
@@ -188,14 +188,14 @@ fn parse(args: &[String], system: &SystemProperties) -> Result<(Options, Vec<Pla
     }
     if options.is_json && options.sets_aside && !options.is_confirmed {
         return Err(
-            "--json --set-aside needs --yes: the question would be among the JSON".to_owned()
+            "--json --set-aside needs --yes: the prompt would be mixed into the JSON".to_owned()
         );
     }
     Ok((options, places))
 }
 
-/// Moves the files that are not needed, after a question. Returns the folders with them; none without
-/// `--set-aside`.
+/// Moves the files that are not needed, after confirmation. Returns the folders with them; none
+/// without `--set-aside`.
 fn set_aside(diagnosis: &Diagnosis, options: Options) -> Result<Vec<PathBuf>, String> {
     let mut files = Vec::new();
     for (server, verdict) in diagnosis.servers.iter().filter(|_| options.sets_aside) {

@@ -8,7 +8,7 @@
 
 use std::collections::BTreeSet;
 
-use super::place::Role;
+use super::server_directories::Role;
 use super::server::Server;
 use super::voters::Quorum;
 use crate::proto::Zxid;

@@ -1,7 +1,7 @@
 //! The help that the other members of an ensemble can give to a server whose own files are
 //! incomplete.
 
-use super::repair::{Donor, Repair};
+use super::repair::{CopySourceMember, Repair};
 
 /// The state of the other members.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,7 +13,7 @@ pub(super) enum Others {
     /// These are sound, and have a quorum without this server.
     Suffice(Vec<String>),
     /// The sound ones have no quorum. Names the newest of them, if it shows as much as all others.
-    TooFew(Option<Donor>),
+    TooFew(Option<CopySourceMember>),
 }
 
 impl Others {

@@ -16,7 +16,7 @@ const NODE_BYTES: u64 = 8 + 60;
 const MEMBERS_BYTES_MAX: u64 = 1 << 20;
 
 /// The few facts about a tree that the doctor keeps.
-pub(super) struct Outline {
+pub(super) struct TreeSummary {
     /// The nodes in the snapshot.
     pub(super) nodes: usize,
     /// Whether some of them are not the server's own.
@@ -30,9 +30,9 @@ pub(super) struct Outline {
     new_tree: DataTree,
 }
 
-impl Outline {
-    pub(super) fn new() -> Outline {
-        Outline {
+impl TreeSummary {
+    pub(super) fn new() -> TreeSummary {
+        TreeSummary {
             nodes: 0,
             has_client_nodes: false,
             members: None,
@@ -48,9 +48,9 @@ impl Outline {
     }
 }
 
-impl SnapshotSink for Outline {
+impl SnapshotSink for TreeSummary {
     fn clear(&mut self) {
-        *self = Outline::new();
+        *self = TreeSummary::new();
     }
 
     fn load(&mut self, stream: &mut SnapReader) -> io::Result<()> {
@@ -84,7 +84,7 @@ impl SnapshotSink for Outline {
     }
 }
 
-impl RestoreTarget for Outline {
+impl RestoreTarget for TreeSummary {
     fn snapshot_loaded(&mut self, zxid: Zxid, digest: Option<ZxidDigest>) {
         let until = digest.map(|digest| digest.zxid);
         self.fuzzy_until = until.filter(|until| *until > Zxid(0) && *until > zxid);

@@ -4,14 +4,14 @@
 use std::path::{Path, PathBuf};
 
 use super::cut::Cut;
-use super::place::{Place, Role};
+use super::server_directories::{ServerDirectories, Role};
 use super::shell::{self, Move};
-use crate::persistence::behind;
+use crate::persistence::describe_position;
 use crate::proto::Zxid;
 
 /// A member whose files another one may take over.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Donor {
+pub(super) struct CopySourceMember {
     /// The server for readers.
     pub(super) name: String,
     /// Its folders `version-2`.
@@ -31,8 +31,8 @@ pub(super) enum Repair {
     /// other members have a quorum.
     Resync(Option<Vec<String>>),
     /// Copy the files of another member, which has all remaining data.
-    CopyFrom(Donor),
-    /// Put files back from a backup. Otherwise everything behind the cut is lost.
+    CopyFrom(CopySourceMember),
+    /// Put files back from a backup. Otherwise everything after the cut is lost.
     Restore(Option<Cut>),
     /// Give records in this log the right checksum, up to this transaction. A snapshot has the effects of
     /// their transactions.
@@ -58,7 +58,7 @@ pub(super) enum Repair {
     /// Find the server's own data: these are those of another ensemble. Names the other members if they
     /// have everything.
     FindOwnData(Option<Vec<String>>),
-    /// Find the logs behind the newest snapshot.
+    /// Find the logs after the newest snapshot.
     FindLogs,
     /// Run an interrupted restore again.
     RestoreAgain,
@@ -66,7 +66,7 @@ pub(super) enum Repair {
     FreePort,
     /// Give the server's user access.
     GiveAccess(Vec<PathBuf>),
-    /// Make room on the disk.
+    /// Free disk space.
     FreeSpace,
     /// Write `myid`.
     WriteMyId,
@@ -152,7 +152,7 @@ impl Repair {
     }
 
     /// The instructions.
-    pub(super) fn steps(&self, place: &Place) -> String {
+    pub(super) fn steps(&self, place: &ServerDirectories) -> String {
         let data_dir = place.config.data_dir.display();
         let dirs = list(&place.version_dirs());
         match self {
@@ -201,7 +201,7 @@ impl Repair {
                     format!(
                         " Without a backup you can give up everything {}: with the server stopped run \
                          `{}`.{}{}",
-                        behind(cut.last),
+                        describe_position(cut.last),
                         cut.command(),
                         cut.consequence(),
                         before_the_others(place)
@@ -214,7 +214,7 @@ impl Repair {
                 )
             }
             Repair::FixChecksums(file, last) => {
-                let (name, fixed) = (shell::word(file), shell::word(&with_end(file, ".fixed")));
+                let (name, fixed) = (shell::quote(file), shell::quote(&with_end(file, ".fixed")));
                 let aside = shell::set_aside(std::slice::from_ref(file)).concat();
                 let command = format!(
                     "`zabkeeper txn-log-toolkit -r -y {name} && {aside} && mv -n {fixed} {name}`"
@@ -264,9 +264,9 @@ impl Repair {
                     commands = shell::set_aside(std::slice::from_ref(to));
                 }
                 if let Some(dir) = to.parent().filter(|dir| !dir.exists()) {
-                    commands.push(format!("mkdir {}", shell::word(dir)));
+                    commands.push(format!("mkdir {}", shell::quote(dir)));
                 }
-                commands.push(format!("mv -n {} {}", shell::word(from), shell::word(to)));
+                commands.push(format!("mv -n {} {}", shell::quote(from), shell::quote(to)));
                 format!(
                     "Give the file the name under which servers read it{aside}: `{}`.",
                     commands.join(" && ")
@@ -275,7 +275,7 @@ impl Repair {
             Repair::Exchange(names) => {
                 let steps = shell::exchange(names).into_iter();
                 let commands = steps
-                    .map(|(from, to)| format!("mv -n {} {}", shell::word(&from), shell::word(&to)));
+                    .map(|(from, to)| format!("mv -n {} {}", shell::quote(&from), shell::quote(&to)));
                 format!(
                     "These logs have each other's names. With the server stopped give them their own: `{}`.",
                     commands.collect::<Vec<_>>().join(" && ")
@@ -353,11 +353,11 @@ impl Repair {
                                  may be the server itself, started in another way."
                 .to_owned(),
             Repair::GiveAccess(files) => {
-                let words = shell::words(files);
+                let quoted_files = shell::quote_all(files);
                 match place.user() {
                     Some((user, group)) => format!(
-                        "Give the user of the server access: `chown -R {user}:{group} {words} && chmod -R \
-                         u+rwX {words}`."
+                        "Give the user of the server access: `chown -R {user}:{group} {quoted_files} && chmod -R \
+                         u+rwX {quoted_files}`."
                     ),
                     None => format!(
                         "Give {} to the user of the server, with the right to read and write (chown -R, chmod \
@@ -366,7 +366,7 @@ impl Repair {
                     ),
                 }
             }
-            Repair::FreeSpace => "Make room on the disk before the server starts. zkCleanup.sh removes logs and \
+            Repair::FreeSpace => "Free disk space before the server starts. zkCleanup.sh removes logs and \
                                   snapshots that are not needed; never remove them by hand."
                 .to_owned(),
             Repair::WriteMyId => match place.role {
@@ -396,7 +396,7 @@ impl Repair {
 
 /// The command that replaces the files of a server by those of another one, if their directories are
 /// alike.
-fn take_over(place: &Place, donor: &Donor) -> String {
+fn take_over(place: &ServerDirectories, donor: &CopySourceMember) -> String {
     let own = place.version_dirs();
     if own.len() != donor.dirs.len() {
         return String::new();
@@ -404,13 +404,13 @@ fn take_over(place: &Place, donor: &Donor) -> String {
     let present: Vec<PathBuf> = own.iter().filter(|dir| dir.exists()).cloned().collect();
     let mut commands = shell::set_aside(&present);
     for (from, to) in donor.dirs.iter().zip(&own) {
-        commands.push(format!("cp -a {} {}", shell::word(from), shell::word(to)));
+        commands.push(format!("cp -a {} {}", shell::quote(from), shell::quote(to)));
     }
     format!(": `{}`", commands.join(" && "))
 }
 
 /// The order of repairs in an ensemble that gives up a part of a history.
-fn before_the_others(place: &Place) -> &'static str {
+fn before_the_others(place: &ServerDirectories) -> &'static str {
     match place.role {
         Role::Standalone => "",
         Role::Voter | Role::Observer => {

@@ -8,7 +8,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::diagnosis::Diagnosis;
-use super::ensemble::{Assurance, Consultation};
+use super::ensemble::{QuorumCoverage, EnsembleComparison};
 use super::examine::Verdict;
 use super::finding::Severity;
 use super::server::Server;
@@ -115,7 +115,7 @@ fn what_a_start_does(server: &Server) -> String {
     )
 }
 
-fn ensemble_text(diagnosis: &Diagnosis, ensemble: &Consultation) -> String {
+fn ensemble_text(diagnosis: &Diagnosis, ensemble: &EnsembleComparison) -> String {
     let name = |index: &usize| {
         diagnosis.servers.get(*index).map(|(server, _)| server.place.name()).unwrap_or_default()
     };
@@ -127,16 +127,16 @@ fn ensemble_text(diagnosis: &Diagnosis, ensemble: &Consultation) -> String {
         let _ = writeln!(out, "  newest history: {}, up to {reached}", name(newest));
     }
     let quorum = match &ensemble.assurance {
-        Assurance::Whole => {
+        QuorumCoverage::Whole => {
             "the sound servers are a quorum: together they have everything that was acknowledged"
                 .to_owned()
         }
-        Assurance::LaterElsewhere(index) => format!(
+        QuorumCoverage::LaterElsewhere(index) => format!(
             "the sound servers are a quorum, but {} shows later transactions, which may have been \
              acknowledged",
             name(index)
         ),
-        Assurance::Contradiction => {
+        QuorumCoverage::Contradiction => {
             let side = |side: &BTreeSet<usize>| side.iter().map(name).collect::<Vec<_>>().join(" and ");
             let sides: Vec<String> = ensemble.sides.iter().map(side).collect();
             format!(
@@ -145,11 +145,11 @@ fn ensemble_text(diagnosis: &Diagnosis, ensemble: &Consultation) -> String {
                 sides.join("; ")
             )
         }
-        Assurance::NoQuorum => {
+        QuorumCoverage::NoQuorum => {
             "the sound servers are NO quorum: acknowledged transactions may be missing".to_owned()
         }
-        Assurance::NoData => "no server has a transaction: a new ensemble".to_owned(),
-        Assurance::UnknownMembers => {
+        QuorumCoverage::NoData => "no server has a transaction: a new ensemble".to_owned(),
+        QuorumCoverage::UnknownMembers => {
             "nobody knows whether the sound servers are a quorum, because no list names all members. \
              Give the doctor their configurations instead of their directories"
                 .to_owned()
@@ -171,7 +171,7 @@ pub(super) fn json(diagnosis: &Diagnosis) -> Value {
     if let (Some(ensemble), Some(out)) = (&diagnosis.ensemble, out.as_object_mut()) {
         let ensemble = json!({
             "newest": ensemble.newest,
-            "soundServersAreQuorum": ensemble.assurance == Assurance::Whole,
+            "soundServersAreQuorum": ensemble.assurance == QuorumCoverage::Whole,
             "neverEmpty": ensemble.must_stay,
         });
         out.insert("ensemble".to_owned(), ensemble);
@@ -223,7 +223,7 @@ fn server_json(server: &Server, verdict: &Verdict) -> Value {
     let findings = verdict.findings.iter().map(|finding| {
         let severity = finding.kind.severity();
         json!({
-            "kind": finding.kind.code(), "severity": severity.word(),
+            "kind": finding.kind.code(), "severity": severity.label(),
             "damage": severity == Severity::Damage, "text": finding.text,
         })
     });

@@ -2,8 +2,8 @@
 
 use super::contents::Contents;
 use super::last_log::Unlogged;
-use super::place::Place;
-use super::trial::{Preparation, Restored, Trial};
+use super::server_directories::ServerDirectories;
+use super::trial::{Preparation, RestoredTree, Trial};
 use crate::common::os::memory;
 use crate::persistence::TxnLogIterator;
 use crate::proto::{Epoch, ServerId, Zxid};
@@ -14,7 +14,7 @@ const READINGS_MAX: u32 = 5;
 
 /// The contents of one server's directories, and the trial of a start.
 pub(super) struct Server {
-    pub(super) place: Place,
+    pub(super) place: ServerDirectories,
     pub(super) contents: Contents,
     pub(super) trial: Trial,
 }
@@ -24,7 +24,7 @@ impl Server {
     ///
     /// A running server writes, finishes and removes files there. So if something seems to be
     /// missing or damaged, this reads the files again.
-    pub(super) fn read(mut place: Place) -> Server {
+    pub(super) fn read(mut place: ServerDirectories) -> Server {
         let is_asked = place.why_no_tree.is_some();
         let mut files = place.files();
         let mut readings = 0;
@@ -51,7 +51,7 @@ impl Server {
 
     /// Whether all files that a start needs are whole, if none is missing.
     fn is_readable(&self) -> bool {
-        let is_whole = |restored: &Restored| {
+        let is_whole = |restored: &RestoredTree| {
             restored.digest_mismatches == 0 && restored.report.uncovered_snapshot_zxid.is_none()
         };
         self.trial.restored.as_ref().is_ok_and(is_whole)
@@ -111,7 +111,7 @@ impl Server {
     }
 
     /// Whether it has accepted this epoch, as far as is known. A running server may have done so since
-    /// its files were read, so this looks again.
+    /// its files were read, so this checks again.
     pub(super) fn has_accepted(&self, epoch: Epoch) -> bool {
         let epochs = StartEpochs::read(&self.place.snap_dir(), self.trial.reached);
         epochs.map_or(true, |epochs| epochs.accepted.at_start >= epoch)

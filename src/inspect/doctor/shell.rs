@@ -4,8 +4,8 @@
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-/// A path as one word of a shell.
-pub(super) fn word(path: &Path) -> String {
+/// Quotes a path as one shell argument.
+pub(super) fn quote(path: &Path) -> String {
     let Some(text) = path.to_str().map(str::to_owned) else {
         let bytes = path.as_os_str().as_bytes().iter();
         let escaped: String = bytes.map(|byte| format!("\\{byte:03o}")).collect();
@@ -19,8 +19,8 @@ pub(super) fn word(path: &Path) -> String {
 }
 
 /// Several of them.
-pub(super) fn words(paths: &[PathBuf]) -> String {
-    paths.iter().map(|path| word(path)).collect::<Vec<_>>().join(" ")
+pub(super) fn quote_all(paths: &[PathBuf]) -> String {
+    paths.iter().map(|path| quote(path)).collect::<Vec<_>>().join(" ")
 }
 
 /// Moves files or directories into new folders beside them, where no server looks. One command for
@@ -31,8 +31,8 @@ pub(super) fn set_aside(paths: &[PathBuf]) -> Vec<String> {
     let command = |dir: &Path| {
         let here: Vec<PathBuf> =
             paths.iter().filter(|path| path.parent() == Some(dir)).cloned().collect();
-        let folder = word(&dir.join("set-aside-XXXXXX"));
-        format!("mv {} \"$(mktemp -d {folder})\"", words(&here))
+        let folder = quote(&dir.join("set-aside-XXXXXX"));
+        format!("mv {} \"$(mktemp -d {folder})\"", quote_all(&here))
     };
     dirs.into_iter().map(command).collect()
 }
@@ -53,15 +53,15 @@ impl Move {
             true => set_aside(std::slice::from_ref(to)),
             false => Vec::new(),
         };
-        let rename = |from: &Path, to: &Path| format!("mv -n {} {}", word(from), word(to));
+        let rename = |from: &Path, to: &Path| format!("mv -n {} {}", quote(from), quote(to));
         match self {
             Move::Folder { from, to } if from.starts_with(to) => {
                 // Under a name that the doctor finds, in case the commands are interrupted.
                 let folder = to.with_extension("found");
                 let between = folder.join(to.file_name().unwrap_or_default());
-                let mut commands = vec![format!("mkdir {}", word(&folder)), rename(from, &between)];
+                let mut commands = vec![format!("mkdir {}", quote(&folder)), rename(from, &between)];
                 commands.extend(aside(to));
-                commands.extend([rename(&between, to), format!("rmdir {}", word(&folder))]);
+                commands.extend([rename(&between, to), format!("rmdir {}", quote(&folder))]);
                 commands
             }
             Move::Folder { from, to } => {
@@ -71,8 +71,8 @@ impl Move {
             }
             Move::Files { files, to } => {
                 let mut commands = aside(to);
-                commands.push(format!("mkdir {}", word(to)));
-                commands.push(format!("mv {} {}", words(files), word(to)));
+                commands.push(format!("mkdir {}", quote(to)));
+                commands.push(format!("mv {} {}", quote_all(files), quote(to)));
                 commands
             }
         }
@@ -96,16 +96,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_shell_takes_each_path_for_one_word() {
+    fn a_shell_takes_each_path_for_one_argument() {
         for (path, expected) in [
             ("/var/lib/zookeeper/version-2/log.1", "/var/lib/zookeeper/version-2/log.1"),
             ("my data/log.1", "'my data/log.1'"),
             ("it's $HOME", r"'it'\''s $HOME'"),
         ] {
-            assert_eq!(word(Path::new(path)), expected);
+            assert_eq!(quote(Path::new(path)), expected);
         }
         let latin = Path::new(std::ffi::OsStr::from_bytes(b"d/\xe9"));
-        assert_eq!(word(latin), r#""$(printf '\144\057\351')""#);
+        assert_eq!(quote(latin), r#""$(printf '\144\057\351')""#);
     }
 
     #[test]

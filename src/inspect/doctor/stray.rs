@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::place::Place;
+use super::server_directories::ServerDirectories;
 use crate::persistence::file_names::{
     LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, ZxidFile, is_log_file_name, is_snapshot_file_name,
     zxid_from_name,
@@ -40,7 +40,7 @@ pub(super) struct Stray {
 impl Stray {
     /// Looks for them among the snapshots and logs, and one level above. `doubtful` are the files with the
     /// names of logs and snapshots that a server does not read, or cannot.
-    pub(super) fn find(place: &Place, doubtful: &[&Path]) -> Vec<Stray> {
+    pub(super) fn find(place: &ServerDirectories, doubtful: &[&Path]) -> Vec<Stray> {
         let inner = place.version_dirs();
         let mut dirs = inner.clone();
         dirs.extend([place.config.data_dir.clone(), place.config.data_log_dir.clone()]);
@@ -62,7 +62,7 @@ impl Stray {
         found
     }
 
-    fn of_known_name(place: &Place, path: PathBuf) -> Option<Stray> {
+    fn of_known_name(place: &ServerDirectories, path: PathBuf) -> Option<Stray> {
         let name = name_of(&path);
         let is_log = zxid_from_name(&name, LOG_FILE_PREFIX).is_some();
         let held = Held::read(place, &path);
@@ -82,7 +82,7 @@ impl Stray {
         Some(Stray { path, held, is_known })
     }
 
-    fn of_unknown_name(place: &Place, path: PathBuf, is_inner: bool) -> Option<Stray> {
+    fn of_unknown_name(place: &ServerDirectories, path: PathBuf, is_inner: bool) -> Option<Stray> {
         let name = name_of(&path);
         let is_read = [LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX]
             .iter()
@@ -124,7 +124,7 @@ impl Stray {
 }
 
 impl Held {
-    fn read(place: &Place, path: &Path) -> Held {
+    fn read(place: &ServerDirectories, path: &Path) -> Held {
         let disk = place.disk.as_ref();
         match FileContent::of(disk, path) {
             Ok(FileContent::Log) => {

@@ -8,8 +8,8 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::outline::Outline;
-use super::place::{Place, Role};
+use super::outline::TreeSummary;
+use super::server_directories::{ServerDirectories, Role};
 use crate::common::config::ServerConfig;
 use crate::metrics::ServerMetrics;
 use crate::persistence::disk::Disk;
@@ -52,8 +52,8 @@ pub(super) struct Preparation {
 /// The result of a start.
 #[derive(Debug)]
 pub(super) struct Trial {
-    pub(super) restored: Result<Restored, PersistenceError>,
-    /// The last transaction that was restored, also if the start failed behind it.
+    pub(super) restored: Result<RestoredTree, PersistenceError>,
+    /// The last transaction that was restored, also if the start failed after it.
     pub(super) reached: Zxid,
     /// The snapshot that was loaded.
     pub(super) snapshot: Option<Zxid>,
@@ -67,11 +67,11 @@ pub(super) struct Trial {
 
 /// The tree with which a server starts.
 #[derive(Debug)]
-pub(super) struct Restored {
+pub(super) struct RestoredTree {
     pub(super) report: RestoreReport,
     /// 0 if the tree was not built.
     pub(super) digest: u64,
-    /// Transactions behind which the tree had another digest than the leader's.
+    /// Transactions after which the tree had another digest than the leader's.
     pub(super) digest_mismatches: u64,
     /// Without the tree: those in the snapshot.
     pub(super) nodes: usize,
@@ -82,12 +82,12 @@ pub(super) struct Restored {
     pub(super) members: Option<String>,
 }
 
-impl Restored {
+impl RestoredTree {
     fn read(
         files: &mut FileTxnSnapLog,
         config: &ServerConfig,
         listen: &mut dyn FnMut(ReplayedTxn<'_>),
-    ) -> Result<Restored, PersistenceError> {
+    ) -> Result<RestoredTree, PersistenceError> {
         let metrics = ServerMetrics::default();
         let (tree, sessions, report) = restore::load(files, &config.data, &metrics, listen)?;
         let members =
@@ -97,7 +97,7 @@ impl Restored {
         let is_comparable = tree.has_only_ascii_paths();
         let is_of_client = |name: &str| name != "zookeeper";
         let has_nodes = tree.node("/").is_some_and(|root| root.children().any(is_of_client));
-        Ok(Restored {
+        Ok(RestoredTree {
             report,
             digest: tree.tree_digest(),
             digest_mismatches: if is_comparable { tree.digest_mismatches() } else { 0 },
@@ -112,14 +112,14 @@ impl Restored {
     fn skim(
         files: &mut FileTxnSnapLog,
         listen: &mut dyn FnMut(ReplayedTxn<'_>),
-    ) -> Result<Restored, PersistenceError> {
-        let (mut outline, mut sessions) = (Outline::new(), Sessions::new());
+    ) -> Result<RestoredTree, PersistenceError> {
+        let (mut outline, mut sessions) = (TreeSummary::new(), Sessions::new());
         let report = files.restore(&mut outline, &mut sessions, listen)?;
-        let Outline { nodes, has_client_nodes, members, .. } = outline;
+        let TreeSummary { nodes, has_client_nodes, members, .. } = outline;
         let has_data = has_client_nodes || !sessions.is_empty();
         let sessions = sessions.len();
         let (digest, digest_mismatches) = (0, 0);
-        Ok(Restored { report, digest, digest_mismatches, nodes, sessions, has_data, members })
+        Ok(RestoredTree { report, digest, digest_mismatches, nodes, sessions, has_data, members })
     }
 }
 
@@ -130,14 +130,14 @@ impl Trial {
     }
 
     /// Whether a server starts without these files, and has as much as with them.
-    pub(super) fn works_without(place: &Place, reached: Zxid, files: &[PathBuf]) -> bool {
+    pub(super) fn works_without(place: &ServerDirectories, reached: Zxid, files: &[PathBuf]) -> bool {
         let preparation = Preparation { without: files.to_vec(), ..Preparation::default() };
         let trial = Trial::run(place, &preparation);
         trial.restored.is_ok() && trial.reached >= reached
     }
 
     /// Runs the recovery as a start does.
-    pub(super) fn run(place: &Place, preparation: &Preparation) -> Trial {
+    pub(super) fn run(place: &ServerDirectories, preparation: &Preparation) -> Trial {
         let disk = Arc::new(TrialDisk::new(Arc::clone(&place.disk)));
         preparation.without.iter().for_each(|path| disk.hide(path));
         // If one of these fails, the start shows what is wrong.
@@ -165,8 +165,8 @@ impl Trial {
             .and_then(|mut files| {
                 let mut listen = |txn: ReplayedTxn<'_>| reached = reached.max(txn.zxid);
                 let restored = match place.why_no_tree {
-                    None => Restored::read(&mut files, config, &mut listen),
-                    Some(_) => Restored::skim(&mut files, &mut listen),
+                    None => RestoredTree::read(&mut files, config, &mut listen),
+                    Some(_) => RestoredTree::skim(&mut files, &mut listen),
                 };
                 snapshot = files.last_snapshot_info().map(|snapshot| snapshot.zxid);
                 restored

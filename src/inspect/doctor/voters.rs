@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::place::Role;
+use super::server_directories::Role;
 use super::server::Server;
 use crate::proto::{ServerId, Zxid};
 use crate::quorum::verifier::{QuorumVerifier, VerifierOptions};

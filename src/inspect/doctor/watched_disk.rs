@@ -14,9 +14,9 @@ use crate::persistence::real_disk::RealDisk;
 
 /// The real files. Clones share the progress.
 #[derive(Clone)]
-pub(super) struct WatchedDisk(Arc<Reading>);
+pub(super) struct WatchedDisk(Arc<ReadProgress>);
 
-struct Reading {
+struct ReadProgress {
     /// The bytes that were read, by any thread. Only the progress shows them, so their order does not
     /// matter.
     bytes: AtomicU64,
@@ -27,17 +27,17 @@ impl WatchedDisk {
     /// About `total` bytes will be read.
     pub(super) fn new(total: u64) -> WatchedDisk {
         let progress = Mutex::new(Rank::Leaf, Some(Progress::new(total, false)));
-        WatchedDisk(Arc::new(Reading { bytes: AtomicU64::new(0), progress }))
+        WatchedDisk(Arc::new(ReadProgress { bytes: AtomicU64::new(0), progress }))
     }
 
-    /// Removes the line for good, to make room for the report.
+    /// Removes the line for good, before the report is printed.
     pub(super) fn finish(&self) {
         let progress = self.0.progress.lock().take();
         drop(progress);
     }
 }
 
-impl Reading {
+impl ReadProgress {
     fn count(&self, bytes: usize) {
         let bytes = bytes as u64;
         let total = self.bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
@@ -121,7 +121,7 @@ impl Disk for WatchedDisk {
 
 struct WatchedFile {
     file: Box<dyn InputFile>,
-    reading: Arc<Reading>,
+    reading: Arc<ReadProgress>,
 }
 
 impl InputFile for WatchedFile {

@@ -334,13 +334,13 @@ fn nothing_is_missing_from_a_log_that_was_closed() {
 
 #[test]
 fn a_sector_lost_from_a_log_of_java_is_noticed_when_more_than_a_batch_follows() {
-    for (behind, is_torn) in [(1, true), (1000, true), (1001, false)] {
+    for (later_records, is_torn) in [(1, true), (1000, true), (1001, false)] {
         for data in [Data::Letters, Data::Records] {
-            let sizes = [&[9000][..], &vec![30; behind]].concat();
+            let sizes = [&[9000][..], &vec![30; later_records]].concat();
             let mut batch = Batch::new(Writer::Java, data, &[&sizes]);
             batch.after[PAGE..2 * PAGE].fill(0);
             let (all, torn) = read(&batch.after);
-            assert_eq!(all.is_ok(), is_torn, "{behind} {data:?}");
+            assert_eq!(all.is_ok(), is_torn, "{later_records} {data:?}");
             assert_eq!(torn.len(), usize::from(is_torn));
         }
     }
@@ -391,7 +391,7 @@ fn the_error_says_where_the_damage_is_and_how_to_repair_it() {
     let error = read(&batch.after).0.unwrap_err();
     let (path, offset) = ("/data/version-2/log.1", batch.ends[1]);
     for text in [
-        format!("{path}: transaction log is damaged at offset {offset}, behind zxid 0x1"),
+        format!("{path}: transaction log is damaged at offset {offset}, after zxid 0x1"),
         "move /data/version-2 away".to_owned(),
         format!("truncate -s {offset} {path}"),
     ] {
@@ -422,7 +422,7 @@ fn a_copy_made_while_the_server_wrote_is_named_and_usable_once_it_is_cut() {
     let old = Batch::new(Writer::Here, Data::Letters, &[&[10], &sizes[..3]]);
     let new = Batch::new(Writer::Here, Data::Letters, &[&[10], &sizes[..3], sizes, &[10]]);
     for border in (old.end() + MARK_BYTES..new.begin()).step_by(SECTOR) {
-        // The copy read the part up to the border earlier than the part behind it.
+        // The copy read the part up to the border earlier than the part after it.
         let mut image = new.after.clone();
         image[..border].fill(0);
         let kept = border.min(old.after.len());

@@ -57,7 +57,7 @@ pub(super) struct ShipArgs {
     /// Go on until the process is ended.
     #[arg(long)]
     pub(super) follow: bool,
-    /// With --follow: the time between two looks at the server's files.
+    /// With --follow: the time between two polls of the server's files.
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = parse_duration)]
     pub(super) interval: Duration,
     /// Remove restore points that are older than this: 90m, 12h, 30d.

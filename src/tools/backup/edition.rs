@@ -13,17 +13,17 @@ const DIGITS: usize = 16;
 
 /// A manifest that was written once.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Edition {
+pub(super) struct ManifestEdition {
     /// Counts the manifests of a history.
     number: u64,
     digest: String,
 }
 
-impl Edition {
-    /// The one behind those with files of these names.
-    pub(super) fn next(names: &[String], manifest: &Manifest) -> Edition {
+impl ManifestEdition {
+    /// The one after those with files of these names.
+    pub(super) fn next(names: &[String], manifest: &Manifest) -> ManifestEdition {
         let number = editions(names).map(|edition| edition.number).max().unwrap_or(0);
-        Edition { number: number.saturating_add(1), digest: digest(manifest) }
+        ManifestEdition { number: number.saturating_add(1), digest: digest(manifest) }
     }
 
     /// The name of its file.
@@ -52,13 +52,13 @@ pub(super) fn is_newest(names: &[String], manifest: &Manifest) -> Option<bool> {
     Some(own.map(|edition| edition.number).max().is_some_and(|own| own.saturating_add(1) >= newest))
 }
 
-fn editions(names: &[String]) -> impl Iterator<Item = Edition> {
+fn editions(names: &[String]) -> impl Iterator<Item = ManifestEdition> {
     names.iter().filter_map(|name| parse(name))
 }
 
-fn parse(name: &str) -> Option<Edition> {
+fn parse(name: &str) -> Option<ManifestEdition> {
     let (number, digest) = name.strip_prefix(PREFIX)?.split_once('.')?;
-    Some(Edition { number: number.parse().ok()?, digest: digest.to_owned() })
+    Some(ManifestEdition { number: number.parse().ok()?, digest: digest.to_owned() })
 }
 
 fn digest(manifest: &Manifest) -> String {
@@ -77,7 +77,7 @@ mod tests {
         let mut names = vec!["log.1".to_owned()];
         assert_eq!(is_newest(&names, &manifests[0]), None);
         for (count, manifest) in (1..).zip(&manifests) {
-            let edition = Edition::next(&names, manifest);
+            let edition = ManifestEdition::next(&names, manifest);
             assert_eq!(edition.number, count);
             names.push(edition.name());
         }

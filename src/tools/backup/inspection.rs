@@ -2,7 +2,7 @@
 
 use super::error::BackupError;
 use super::manifest::Manifest;
-use super::restore_point::{Range, RestorePoint, Wanted};
+use super::restore_point::{Range, RestorePoint, RestoreSelector};
 use super::restored_tree;
 use super::store::{Store, Survey, read_listed};
 use crate::proto::Zxid;
@@ -65,11 +65,11 @@ pub(super) fn verify(
         out.flush();
     }
     if builds_tree {
-        let point = RestorePoint::find(store, Wanted::Newest, None)?;
+        let point = RestorePoint::find(store, RestoreSelector::Newest, None)?;
         let (tree, sessions) = restored_tree::load(store, &point)?;
         let (nodes, digest, last) = (tree.node_count(), tree.tree_digest(), point.last);
         out.println(format_args!(
-            "The tree behind {last} has {nodes} nodes, {} sessions and the digest {digest:x}",
+            "The tree after {last} has {nodes} nodes, {} sessions and the digest {digest:x}",
             sessions.len()
         ));
         let wrong = tree.digest_mismatches();

@@ -31,7 +31,7 @@ pub(super) type Sha = [u8; 32];
 
 /// A place in the server's log: the last record that was read there.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Mark {
+pub(super) struct SourceLogPosition {
     /// The name of the log.
     pub(super) file: String,
     /// The first byte of the record.
@@ -52,7 +52,7 @@ pub(super) struct Snapshot {
     pub(super) bytes: u64,
     pub(super) sha: Sha,
     /// It may hold parts of transactions up to this one. If the snapshot itself does not name it,
-    /// `None` until the log behind it was read.
+    /// `None` until the log after it was read.
     pub(super) until: Option<Zxid>,
     /// The time of `until`, in milliseconds since 1970. Set once the backup's log covers the
     /// snapshot: only then can it be used.
@@ -78,7 +78,7 @@ impl Segment {
     }
 }
 
-/// A history without a gap: snapshots, and the log behind the first of them.
+/// A history without a gap: snapshots, and the log after the first of them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Manifest {
     /// The highest epoch that the server has accepted.
@@ -86,7 +86,7 @@ pub(super) struct Manifest {
     /// When the backup last had everything that the server had logged, in milliseconds since 1970.
     pub(super) seen_ms: Option<i64>,
     /// `None` if the server's log had no record yet.
-    pub(super) mark: Option<Mark>,
+    pub(super) mark: Option<SourceLogPosition>,
     /// Oldest first, at least one.
     pub(super) snapshots: Vec<Snapshot>,
     /// Oldest first.
@@ -155,7 +155,7 @@ impl Manifest {
         if let Some(seen_ms) = self.seen_ms {
             let _ = writeln!(text, "seen {seen_ms}");
         }
-        if let Some(Mark { file, offset, zxid, checksum }) = &self.mark {
+        if let Some(SourceLogPosition { file, offset, zxid, checksum }) = &self.mark {
             let _ = writeln!(text, "source {file} {offset} {zxid} {checksum:08x}");
         }
         for Snapshot { name, bytes, sha, until, usable_ms, .. } in &self.snapshots {
@@ -181,18 +181,18 @@ impl Manifest {
         }
         let mut manifest = Manifest::default();
         for line in lines.lines().skip(1) {
-            let words: Vec<&str> = line.split(' ').collect();
-            manifest.take(&words).ok_or_else(|| format!("cannot read the line {line:?}"))?;
+            let fields: Vec<&str> = line.split(' ').collect();
+            manifest.take(&fields).ok_or_else(|| format!("cannot read the line {line:?}"))?;
         }
         Ok(manifest)
     }
 
-    fn take(&mut self, words: &[&str]) -> Option<()> {
-        match words {
+    fn take(&mut self, fields: &[&str]) -> Option<()> {
+        match fields {
             ["epoch", epoch] => self.epoch = Epoch(epoch.parse().ok()?),
             ["seen", seen_ms] => self.seen_ms = Some(seen_ms.parse().ok()?),
             ["source", file, offset, zxid, checksum] => {
-                self.mark = Some(Mark {
+                self.mark = Some(SourceLogPosition {
                     file: (*file).to_owned(),
                     offset: offset.parse().ok()?,
                     zxid: parse_zxid(zxid)?,
@@ -294,7 +294,7 @@ pub(super) mod tests {
 
     #[test]
     fn a_manifest_is_a_text_that_notices_every_change() {
-        let mark = Mark { file: "log.1".into(), offset: 16, zxid: Zxid(9), checksum: 0xab };
+        let mark = SourceLogPosition { file: "log.1".into(), offset: 16, zxid: Zxid(9), checksum: 0xab };
         let fresh = Snapshot { until: None, usable_ms: None, ..snapshot(8, 8) };
         let manifest = Manifest {
             epoch: Epoch(3),

@@ -45,11 +45,11 @@ use clap::Parser;
 use self::args::{BackupArgs, BackupCommand, RestoreArgs, ShipArgs};
 use self::error::{BackupError, at};
 use self::manifest::first_of;
-use self::restore::Target;
-use self::restore_point::{Range, RestorePoint, Wanted};
-use self::restored_epochs::Restored;
+use self::restore::RestoreDirectories;
+use self::restore_point::{Range, RestorePoint, RestoreSelector};
+use self::restored_epochs::RestoreRecord;
 use self::shipper::Shipper;
-use self::source::Source;
+use self::source::SourceDirectories;
 use self::store::Store;
 use super::java_flags::system_properties;
 use super::output::Output;
@@ -67,16 +67,16 @@ const LOCK_FILE: &str = "lock";
 /// The priority of the copying process, from -20 to 19: the server comes first, on the processor and
 /// at the disk.
 const NICENESS: i32 = 10;
-/// The number of looks after which a single run gives up waiting for the log behind a snapshot.
-const LOOKS_MAX: u32 = 50;
-/// The number of looks after which it gives up if the backup is still not up to date.
-const VAIN_LOOKS_MAX: u32 = 5;
+/// The number of polls after which a single run gives up waiting for the log after a snapshot.
+const POLLS_MAX: u32 = 50;
+/// The number of polls after which it gives up if the backup is still not up to date.
+const STALE_POLLS_MAX: u32 = 5;
 /// The pause between them.
-const LOOK_PAUSE: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs `zabkeeper backup`.
-pub(super) fn backup(words: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
-    let args: BackupArgs = match parse("zabkeeper backup", words) {
+pub(super) fn backup(arguments: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
+    let args: BackupArgs = match parse("zabkeeper backup", arguments) {
         Ok(args) => args,
         Err(code) => return Ok(code),
     };
@@ -95,9 +95,9 @@ pub(super) fn backup(words: &[String], out: &mut Output) -> Result<ExitCode, Too
 
 /// Parses a command line. For a mistake, or a request for help, prints the text and returns the
 /// exit code.
-fn parse<A: Parser>(name: &str, words: &[String]) -> Result<A, ExitCode> {
-    let words = std::iter::once(name).chain(words.iter().map(String::as_str));
-    A::try_parse_from(words).map_err(|error| {
+fn parse<A: Parser>(name: &str, arguments: &[String]) -> Result<A, ExitCode> {
+    let arguments = std::iter::once(name).chain(arguments.iter().map(String::as_str));
+    A::try_parse_from(arguments).map_err(|error| {
         let _ = error.print(); // There is no other place to report it.
         match error.use_stderr() {
             true => ExitCode::InvalidInvocation,
@@ -137,7 +137,7 @@ fn ship(args: &ShipArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
     disk.create_dir_all(&dir).map_err(at("create", &dir))?;
     let _lock = lock(&dir)?;
     let _ = rustix::process::nice(NICENESS); // If it fails, the copy only disturbs the server more.
-    let source = Source { disk, log_dir, snap_dir };
+    let source = SourceDirectories { disk, log_dir, snap_dir };
     let keep_ms = args.keep.and_then(|keep| i64::try_from(keep.as_millis()).ok());
     let store = open(dir.clone());
     let lost = store.survey()?.lost;
@@ -149,18 +149,18 @@ fn ship(args: &ShipArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
         return follow(&mut shipper, &dir, args.interval, out);
     }
     let mut said = HashSet::new();
-    for count in 1..=LOOKS_MAX {
-        for note in shipper.look(time::wall_ms().0)?.notes {
+    for count in 1..=POLLS_MAX {
+        for note in shipper.poll(time::wall_ms().0)?.notes {
             if !said.contains(&note) {
                 out.note(&note);
                 said.insert(note);
             }
         }
         let is_done = shipper.is_current() && !shipper.is_waiting();
-        if is_done || (!shipper.is_current() && count >= VAIN_LOOKS_MAX) {
+        if is_done || (!shipper.is_current() && count >= STALE_POLLS_MAX) {
             break;
         }
-        std::thread::sleep(LOOK_PAUSE);
+        std::thread::sleep(POLL_INTERVAL);
     }
     remove_empty_folders(&dir);
     let Some(history) = shipper.history() else {
@@ -174,7 +174,7 @@ fn ship(args: &ShipArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
     Ok(if is_sound { ExitCode::ExecutionFinished } else { ExitCode::UnexpectedError })
 }
 
-/// Looks again and again. A failure, such as a full disk, ends nothing: the next look tries again.
+/// Polls without end. A failure, such as a full disk, ends nothing: the next poll tries again.
 fn follow(
     shipper: &mut Shipper,
     dir: &Path,
@@ -183,8 +183,8 @@ fn follow(
 ) -> Result<ExitCode, ToolError> {
     let mut last_said = String::new();
     loop {
-        let said = match shipper.look(time::wall_ms().0) {
-            Ok(look) => look.notes,
+        let said = match shipper.poll(time::wall_ms().0) {
+            Ok(poll) => poll.notes,
             Err(error) => vec![format!("{error}. Trying again")],
         };
         for line in said {
@@ -230,16 +230,16 @@ fn place(dir: &Path) -> String {
 }
 
 /// Runs `zabkeeper restore`.
-pub(super) fn restore(words: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
-    let args: RestoreArgs = match parse("zabkeeper restore", words) {
+pub(super) fn restore(arguments: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
+    let args: RestoreArgs = match parse("zabkeeper restore", arguments) {
         Ok(args) => args,
         Err(code) => return Ok(code),
     };
     let store = open(args.from.clone());
     let wanted = match (args.to_zxid, args.to_time) {
-        (Some(zxid), _) => Wanted::Zxid(zxid),
-        (None, Some(time_ms)) => Wanted::Time(time_ms),
-        (None, None) => Wanted::Newest,
+        (Some(zxid), _) => RestoreSelector::Zxid(zxid),
+        (None, Some(time_ms)) => RestoreSelector::Time(time_ms),
+        (None, None) => RestoreSelector::Newest,
     };
     if let Some(path) = &args.subtree {
         validate_path(path).map_err(|error| {
@@ -249,7 +249,7 @@ pub(super) fn restore(words: &[String], out: &mut Output) -> Result<ExitCode, To
     let point = RestorePoint::find(&store, wanted, args.history)?;
     let (number, last) = (point.history, point.last);
     let newest = store.numbers()?.last().copied();
-    if wanted == Wanted::Newest && args.history.is_none() && newest != Some(number) {
+    if wanted == RestoreSelector::Newest && args.history.is_none() && newest != Some(number) {
         out.note("The newest history has no state to restore yet, so this is an older one");
     }
     let time = point.time_ms.map_or_else(String::new, |time_ms| {
@@ -265,7 +265,7 @@ pub(super) fn restore(words: &[String], out: &mut Output) -> Result<ExitCode, To
         let _ = zk.close(); // Everything is written.
         let subtree::Changes { created, changed, same, ephemerals } = changes;
         out.println(format_args!(
-            "{path} is as it was behind {last} of history {number}{time}: {created} nodes created, {changed} changed, \
+            "{path} is as it was after {last} of history {number}{time}: {created} nodes created, {changed} changed, \
              {same} the same, {ephemerals} ephemeral ones left out"
         ));
         return Ok(ExitCode::ExecutionFinished);
@@ -283,8 +283,8 @@ pub(super) fn restore(words: &[String], out: &mut Output) -> Result<ExitCode, To
         }
     };
     // From here on nothing should fail, because the directories count as unfinished.
-    let target = Target::create(Arc::new(RealDisk), data_dir, log_dir)?;
-    let restored = Restored::plan(&store, &point, args.subtree.as_deref(), &place(data_dir))?;
+    let target = RestoreDirectories::create(Arc::new(RealDisk), data_dir, log_dir)?;
+    let restored = RestoreRecord::plan(&store, &point, args.subtree.as_deref(), &place(data_dir))?;
     let epoch = restored.epoch;
     match part {
         None => restore::restore(&store, &point, &target, epoch)?,
@@ -297,7 +297,7 @@ pub(super) fn restore(words: &[String], out: &mut Output) -> Result<ExitCode, To
         ));
     }
     out.println(format_args!(
-        "{} has the state behind {last} of history {number}{time}. New transactions begin behind {}",
+        "{} has the state after {last} of history {number}{time}. New transactions begin after {}",
         data_dir.display(),
         first_of(epoch)
     ));

@@ -1,7 +1,7 @@
 //! The history that a running backup writes to.
 
 use super::error::{BackupError, at};
-use super::manifest::{Manifest, Mark, Segment, Snapshot};
+use super::manifest::{Manifest, SourceLogPosition, Segment, Snapshot};
 use super::relation::Fork;
 use super::store::{DigestedFile, PIECE_BYTES, SegmentWriter, Store};
 use crate::persistence::LogRecord;
@@ -38,7 +38,7 @@ impl OpenHistory {
     pub(super) fn begin(
         store: &Store,
         number: u32,
-        (base, mark): (Snapshot, Option<Mark>),
+        (base, mark): (Snapshot, Option<SourceLogPosition>),
     ) -> Result<OpenHistory, BackupError> {
         let manifest = Manifest { mark, snapshots: vec![base], ..Manifest::default() };
         store.save(number, &manifest)?;
@@ -194,7 +194,7 @@ impl OpenHistory {
     }
 
     /// The latest time of a transaction up to this one, or the time of the next one if the log begins
-    /// behind it. `None` without a log.
+    /// after it. `None` without a log.
     fn time_of(&self, store: &Store, zxid: Zxid) -> Result<Option<i64>, BackupError> {
         let segments = &self.manifest.segments;
         let Some(index) = segments.iter().position(|part| part.last >= zxid) else {

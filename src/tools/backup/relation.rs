@@ -7,8 +7,8 @@
 //! agree.
 
 use super::error::BackupError;
-use super::manifest::{Manifest, Mark, Segment};
-use super::source::{Source, SourceLog};
+use super::manifest::{Manifest, SourceLogPosition, Segment};
+use super::source::{SourceDirectories, SourceLog};
 use super::store::{Store, StoredSegment};
 use crate::persistence::LogRecord;
 use crate::proto::Zxid;
@@ -19,13 +19,13 @@ const SEGMENTS_SEARCHED_MAX: usize = 16;
 
 /// The relation of the server's log to a history of the backup.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Relation {
-    /// The log holds the history's last transaction, at this place. The history continues behind
+pub(super) enum LogRelation {
+    /// The log holds the history's last transaction, at this place. The history continues after
     /// it.
-    Continues(Option<Mark>),
+    Continues(Option<SourceLogPosition>),
     /// The log ends here, on the history but before its end. The server may get the rest again.
-    Behind(Mark),
-    /// The log has other transactions behind this one.
+    Lagging(SourceLogPosition),
+    /// The log has other transactions after this one.
     Forked(Fork),
     /// There is no common transaction, or the log begins too late.
     Unrelated,
@@ -37,29 +37,29 @@ pub(super) struct Fork {
     /// The transaction.
     pub(super) common: Zxid,
     /// Its place in the server's log.
-    pub(super) mark: Mark,
+    pub(super) mark: SourceLogPosition,
 }
 
 /// Compares the server's log with a history.
 pub(super) fn relate(
-    source: &Source,
+    source: &SourceDirectories,
     store: &Store,
     (number, manifest): (u32, &Manifest),
-) -> Result<Relation, BackupError> {
+) -> Result<LogRelation, BackupError> {
     let last = manifest.last();
     let Some(mark) = &manifest.mark else {
         // The server had no log up to its snapshot, so it can only have a later one.
         let first = source.read_from(last.next())?.next_record()?;
         let is_later = first.is_none_or(|first| first.zxid > last);
-        return Ok(if is_later { Relation::Continues(None) } else { Relation::Unrelated });
+        return Ok(if is_later { LogRelation::Continues(None) } else { LogRelation::Unrelated });
     };
-    if source.read_behind(mark)?.is_some() {
-        return Ok(Relation::Continues(Some(mark.clone())));
+    if source.read_after(mark)?.is_some() {
+        return Ok(LogRelation::Continues(Some(mark.clone())));
     }
     // Another server has the same records at other places.
     let last_id = (mark.zxid, mark.checksum);
     if let Some(log) = find(source, last_id)? {
-        return Ok(Relation::Continues(log.mark()));
+        return Ok(LogRelation::Continues(log.mark()));
     }
     for (index, segment) in manifest.segments.iter().enumerate().rev().take(SEGMENTS_SEARCHED_MAX) {
         let mut own = OwnLog { store, number, segments: &manifest.segments, index, open: None };
@@ -68,11 +68,11 @@ pub(super) fn relate(
             return compare(log, own, segment.first);
         }
     }
-    Ok(Relation::Unrelated)
+    Ok(LogRelation::Unrelated)
 }
 
-/// The server's log behind the record with this zxid and checksum.
-fn find(source: &Source, id: (Zxid, u32)) -> Result<Option<SourceLog>, BackupError> {
+/// The server's log after the record with this zxid and checksum.
+fn find(source: &SourceDirectories, id: (Zxid, u32)) -> Result<Option<SourceLog>, BackupError> {
     let mut log = source.read_from(id.0)?;
     while let Some(record) = log.next_record()? {
         if (record.zxid, record.checksum) == id {
@@ -85,27 +85,27 @@ fn find(source: &Source, id: (Zxid, u32)) -> Result<Option<SourceLog>, BackupErr
     Ok(None)
 }
 
-/// Both logs stand behind the same record. Goes on as long as they agree.
+/// Both logs are positioned after the same record. Goes on as long as they agree.
 fn compare(
     mut log: SourceLog,
     mut own: OwnLog<'_>,
     mut common: Zxid,
-) -> Result<Relation, BackupError> {
-    let Some(mut mark) = log.mark() else { return Ok(Relation::Unrelated) };
+) -> Result<LogRelation, BackupError> {
+    let Some(mut mark) = log.mark() else { return Ok(LogRelation::Unrelated) };
     loop {
-        let Some(next) = own.next_record()? else { return Ok(Relation::Continues(Some(mark))) };
-        let Some(found) = next_behind(&mut log, common)? else { return Ok(Relation::Behind(mark)) };
+        let Some(next) = own.next_record()? else { return Ok(LogRelation::Continues(Some(mark))) };
+        let Some(found) = next_after(&mut log, common)? else { return Ok(LogRelation::Lagging(mark)) };
         if (found.zxid, found.checksum) != (next.zxid, next.checksum) {
-            return Ok(Relation::Forked(Fork { common, mark }));
+            return Ok(LogRelation::Forked(Fork { common, mark }));
         }
         common = found.zxid;
-        let Some(here) = log.mark() else { return Ok(Relation::Unrelated) };
+        let Some(here) = log.mark() else { return Ok(LogRelation::Unrelated) };
         mark = here;
     }
 }
 
 /// Java's leaders may log a transaction twice. The backup has it once.
-fn next_behind(log: &mut SourceLog, last: Zxid) -> Result<Option<LogRecord>, BackupError> {
+fn next_after(log: &mut SourceLog, last: Zxid) -> Result<Option<LogRecord>, BackupError> {
     while let Some(record) = log.next_record()? {
         if record.zxid > last {
             return Ok(Some(record));

@@ -26,7 +26,7 @@ use crate::proto::{Code, Epoch, SessionId, Txn, TxnLogEntry, Zxid};
 const CURRENT_EPOCH_FILE: &str = "currentEpoch";
 
 /// The directories to make.
-pub(super) struct Target {
+pub(super) struct RestoreDirectories {
     pub(super) disk: Arc<dyn Disk>,
     /// `version-2` for snapshots and epochs.
     pub(super) snap_dir: PathBuf,
@@ -34,14 +34,14 @@ pub(super) struct Target {
     pub(super) log_dir: PathBuf,
 }
 
-impl Target {
+impl RestoreDirectories {
     /// Creates the directories of a server, with the files that keep servers from starting there.
     /// Refuses directories that hold something.
     pub(super) fn create(
         disk: Arc<dyn Disk>,
         data_dir: &Path,
         data_log_dir: &Path,
-    ) -> Result<Target, BackupError> {
+    ) -> Result<RestoreDirectories, BackupError> {
         let (snap_dir, log_dir) = (data_dir.join(VERSION_DIR), data_log_dir.join(VERSION_DIR));
         for (parent, dir) in [(data_dir, &snap_dir), (data_log_dir, &log_dir)] {
             disk.create_dir_all(parent).map_err(at("create", parent))?;
@@ -59,7 +59,7 @@ impl Target {
         let empty_log = log_dir.join(make_log_name(Zxid(0)));
         disk.create(&empty_log).map_err(at("create", &empty_log))?;
         disk.sync_dir(&log_dir).map_err(at("sync", &log_dir))?;
-        Ok(Target { disk, snap_dir, log_dir })
+        Ok(RestoreDirectories { disk, snap_dir, log_dir })
     }
 
     /// Writes the log with the empty transaction `boundary` of this time, which takes the place of the
@@ -105,11 +105,11 @@ impl Target {
 }
 
 /// Copies the files of a restore point. Checks all digests. No server starts before
-/// [`Target::finish`].
+/// [`RestoreDirectories::finish`].
 pub(super) fn restore(
     store: &Store,
     point: &RestorePoint,
-    target: &Target,
+    target: &RestoreDirectories,
     epoch: Epoch,
 ) -> Result<(), BackupError> {
     let folder = store.folder(point.history);

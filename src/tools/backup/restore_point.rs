@@ -11,15 +11,15 @@ use crate::common::time;
 use crate::proto::{Epoch, Zxid};
 
 /// How long after its last known moment a history still counts as the state of the server, in
-/// milliseconds: the backup lags behind, and clocks differ.
+/// milliseconds: the backup lags, and clocks differ.
 const TOLERANCE_MS: i64 = 60_000;
 
 /// The wanted state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Wanted {
+pub(super) enum RestoreSelector {
     /// The last one.
     Newest,
-    /// The state right behind this transaction.
+    /// The state right after this transaction.
     Zxid(Zxid),
     /// The state before the first transaction that is later than this, in milliseconds since 1970.
     Time(i64),
@@ -36,14 +36,14 @@ pub(super) struct RestorePoint {
     pub(super) time_ms: Option<i64>,
     /// The snapshot to begin with.
     pub(super) snapshot: Snapshot,
-    /// The logs behind it, up to the one with `last`.
+    /// The logs after it, up to the one with `last`.
     pub(super) segments: Vec<Segment>,
     /// Whether the server was a member of an ensemble.
     pub(super) is_member: bool,
 }
 
 impl RestorePoint {
-    /// The state of a history behind `last`, if the history has it.
+    /// The state of a history after `last`, if the history has it.
     fn of((number, manifest): (u32, &Manifest), last: Zxid) -> Option<RestorePoint> {
         if !manifest.contains(last) {
             return None;
@@ -58,37 +58,37 @@ impl RestorePoint {
     }
 
     /// Finds the state, in the history with this number if one is given. Otherwise a state at some
-    /// time comes from the history that was in force then, any other from the newest that has it.
+    /// time comes from the history that was current then, any other from the newest that has it.
     pub(super) fn find(
         store: &Store,
-        wanted: Wanted,
+        wanted: RestoreSelector,
         only: Option<u32>,
     ) -> Result<RestorePoint, BackupError> {
         let mut survey = store.survey()?;
         survey.sound.retain(|(number, _)| only.is_none_or(|only| only == *number));
         survey.lost.retain(|lost| only.is_none_or(|only| only == lost.number));
         let found = match wanted {
-            Wanted::Newest => {
+            RestoreSelector::Newest => {
                 let mut newest = survey.sound.iter().rev();
                 newest.find_map(|history| RestorePoint::of(as_ref(history), history.1.last()))
             }
-            Wanted::Zxid(zxid) => {
+            RestoreSelector::Zxid(zxid) => {
                 let mut newest = survey.sound.iter().rev();
                 newest.find_map(|history| RestorePoint::of(as_ref(history), zxid))
             }
-            Wanted::Time(time_ms) => {
+            RestoreSelector::Time(time_ms) => {
                 let found = RestorePoint::at(store, &survey.sound, time_ms)?;
                 if only.is_none()
                     && let Some(point) = &found
                 {
-                    check_in_force(&survey, point, time_ms)?;
+                    check_was_current(&survey, point, time_ms)?;
                 }
                 found
             }
         };
         // The wanted state may be in a history that cannot be read now.
         let is_doubtful = |lost: u32| match (wanted, &found) {
-            (Wanted::Time(_), _) | (_, None) => true,
+            (RestoreSelector::Time(_), _) | (_, None) => true,
             (_, Some(point)) => lost > point.history,
         };
         if let Some(lost) = survey.lost.iter().find(|lost| is_doubtful(lost.number)) {
@@ -99,9 +99,9 @@ impl RestorePoint {
             )));
         }
         let wanted = match wanted {
-            Wanted::Newest => "a state to restore".to_owned(),
-            Wanted::Zxid(zxid) => format!("the state behind {zxid}"),
-            Wanted::Time(time_ms) => format!("the state at {}", time::rfc3339(WallMs(time_ms))),
+            RestoreSelector::Newest => "a state to restore".to_owned(),
+            RestoreSelector::Zxid(zxid) => format!("the state after {zxid}"),
+            RestoreSelector::Time(time_ms) => format!("the state at {}", time::rfc3339(WallMs(time_ms))),
         };
         found.ok_or_else(|| {
             let dir = store.dir.display();
@@ -109,9 +109,9 @@ impl RestorePoint {
         })
     }
 
-    /// The state at this time in the history that was in force. A history that was given up, for
+    /// The state at this time in the history that was current. A history that was given up, for
     /// example by a restore, and its successor have a common past. The one with the newest
-    /// transaction up to that time was in force; if both have it, the older one was.
+    /// transaction up to that time was current; if both have it, the older one was.
     fn at(
         store: &Store,
         histories: &[(u32, Manifest)],
@@ -148,7 +148,7 @@ fn there(survey: &Survey) -> String {
 
 /// Fails if it is unknown whether the server still had this state at that time, because the history
 /// had ended long before.
-fn check_in_force(survey: &Survey, point: &RestorePoint, time_ms: i64) -> Result<(), BackupError> {
+fn check_was_current(survey: &Survey, point: &RestorePoint, time_ms: i64) -> Result<(), BackupError> {
     let number = point.history;
     let history = survey.sound.iter().find(|(found, _)| *found == number);
     let Some(end_ms) = history.and_then(|(_, manifest)| manifest.end_ms()) else { return Ok(()) };

@@ -11,13 +11,13 @@
 use sha2::{Digest, Sha256};
 
 use super::error::{BackupError, at};
-use super::restore::Target;
+use super::restore::RestoreDirectories;
 use super::restore_point::RestorePoint;
 use super::store::{Store, Survey};
 use crate::proto::Epoch;
 
 const PREFIX: &str = "restored.";
-/// The epochs between the last known one and the restored one: room for elections of which the
+/// The epochs between the last known one and the restored one: a margin for elections of which the
 /// backup has not heard.
 const EPOCHS_SKIPPED: i64 = 100;
 /// The bytes of a digest that are enough to tell states and directories apart.
@@ -25,7 +25,7 @@ const DIGEST_BYTES: usize = 8;
 
 /// One restore into one directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Restored {
+pub(super) struct RestoreRecord {
     pub(super) epoch: Epoch,
     /// Digest of the restored state.
     state: String,
@@ -33,7 +33,7 @@ pub(super) struct Restored {
     target: String,
 }
 
-impl Restored {
+impl RestoreRecord {
     /// Chooses the epoch for the restore of this state, or of the part below `subtree`, into
     /// `target`, which names host and directory.
     pub(super) fn plan(
@@ -41,13 +41,13 @@ impl Restored {
         point: &RestorePoint,
         subtree: Option<&str>,
         target: &str,
-    ) -> Result<Restored, BackupError> {
+    ) -> Result<RestoreRecord, BackupError> {
         let names = store.disk.list(&store.dir).map_err(at("list", &store.dir))?;
-        let earlier: Vec<Restored> = names.iter().filter_map(|name| parse(name)).collect();
+        let earlier: Vec<RestoreRecord> = names.iter().filter_map(|name| parse(name)).collect();
         let state = digest(&format!("{} {} {subtree:?}", point.history, point.last));
         let target = digest(target);
         let epoch = choose(known_epoch(&store.survey()?), &earlier, (&state, &target));
-        Ok(Restored { epoch, state, target })
+        Ok(RestoreRecord { epoch, state, target })
     }
 
     /// Records the restore durably, and then lets servers start from `target`. In the other order a crash in
@@ -56,7 +56,7 @@ impl Restored {
     pub(super) fn finish(
         &self,
         store: &Store,
-        target: &Target,
+        target: &RestoreDirectories,
     ) -> Result<Option<BackupError>, BackupError> {
         let unrecorded = self.record(store).err();
         target.finish(self.epoch)?;
@@ -64,18 +64,18 @@ impl Restored {
     }
 
     fn record(&self, store: &Store) -> Result<(), BackupError> {
-        let Restored { epoch, state, target } = self;
+        let RestoreRecord { epoch, state, target } = self;
         let path = store.dir.join(format!("{PREFIX}{epoch}.{state}.{target}"));
         store.disk.create(&path).and_then(|mut file| file.sync()).map_err(at("create", &path))?;
         store.disk.sync_dir(&store.dir).map_err(at("sync", &store.dir))
     }
 }
 
-fn parse(name: &str) -> Option<Restored> {
+fn parse(name: &str) -> Option<RestoreRecord> {
     let mut parts = name.strip_prefix(PREFIX)?.split('.');
     let epoch = Epoch(parts.next()?.parse().ok()?);
     let (state, target) = (parts.next()?.to_owned(), parts.next()?.to_owned());
-    Some(Restored { epoch, state, target })
+    Some(RestoreRecord { epoch, state, target })
 }
 
 fn digest(text: &str) -> String {
@@ -89,7 +89,7 @@ fn known_epoch(survey: &Survey) -> Epoch {
     sound.chain(survey.lost.iter().map(|lost| lost.epoch)).max().unwrap_or_default()
 }
 
-fn choose(known: Epoch, earlier: &[Restored], (state, target): (&str, &str)) -> Epoch {
+fn choose(known: Epoch, earlier: &[RestoreRecord], (state, target): (&str, &str)) -> Epoch {
     let newest = earlier.iter().map(|restored| restored.epoch).max().unwrap_or_default();
     let mut same = earlier.iter().filter(|restored| restored.epoch == newest);
     // Once the backup knows the epoch, the ensemble has run with it.
@@ -109,7 +109,7 @@ mod tests {
         let mut restore = |known: i64, state: &str, target: &str| {
             let epoch = choose(Epoch(known), &earlier, (state, target));
             let (state, target) = (state.to_owned(), target.to_owned());
-            earlier.push(Restored { epoch, state, target });
+            earlier.push(RestoreRecord { epoch, state, target });
             epoch.0
         };
         assert_eq!([1, 2, 3].map(|n| restore(4, "a", &n.to_string())), [104; 3]);
@@ -121,7 +121,7 @@ mod tests {
 
     #[test]
     fn a_restore_is_found_by_its_name() {
-        let restored = Restored { epoch: Epoch(104), state: digest("a"), target: digest("b") };
+        let restored = RestoreRecord { epoch: Epoch(104), state: digest("a"), target: digest("b") };
         let name = format!("{PREFIX}104.{}.{}", digest("a"), digest("b"));
         assert_eq!(parse(&name), Some(restored));
         assert_eq!((parse("restored.x.y.z"), parse("manifest.1")), (None, None));

@@ -9,7 +9,7 @@ use crate::persistence::{
 use crate::proto::{ExtendedTypes, TxnLogEntry};
 use crate::tree::{DataTree, TreeOptions};
 
-/// Bytes of a record behind its payload.
+/// Bytes of a record after its payload.
 const RECORD_TRAILER_BYTES: usize = 1;
 
 /// Builds the tree as a server does that starts from these files. Checks all digests of the backup;

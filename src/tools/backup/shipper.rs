@@ -7,11 +7,11 @@
 use std::path::PathBuf;
 
 use super::error::{BackupError, is_damage};
-use super::manifest::{Mark, Snapshot};
+use super::manifest::{SourceLogPosition, Snapshot};
 use super::open_history::OpenHistory;
-use super::relation::{Relation, relate};
+use super::relation::{LogRelation, relate};
 use super::retention::{expired, is_expired};
-use super::source::Source;
+use super::source::SourceDirectories;
 use super::store::Store;
 use crate::persistence::file_names::ZxidFile;
 use crate::proto::Zxid;
@@ -20,70 +20,70 @@ use crate::proto::Zxid;
 /// no more than this.
 const SAVE_STEP_BYTES: usize = 64 << 20;
 
-/// The longest pause, in looks, while there is nothing to begin a history with. Each attempt may
+/// The longest pause, in polls, while there is nothing to begin a history with. Each attempt may
 /// read a whole log.
-const LOOKS_SKIPPED_MAX: u32 = 64;
+const POLLS_SKIPPED_MAX: u32 = 64;
 
 /// The interval of noting in the manifest that the backup is up to date, in milliseconds.
 const SEEN_STEP_MS: i64 = 30_000;
 
 /// Copies one server's files into one backup.
 pub(super) struct Shipper {
-    source: Source,
+    source: SourceDirectories,
     store: Store,
     /// How long restore points stay, in milliseconds; `None`: for ever.
     keep_ms: Option<i64>,
     history: Option<OpenHistory>,
-    standing: Standing,
+    log_state: SourceLogState,
     /// An incomplete snapshot, and its length then.
     refused: Option<(PathBuf, u64)>,
-    /// The number of looks to skip, because there was nothing to begin a history with.
+    /// The number of polls to skip, because there was nothing to begin a history with.
     pause: u32,
     /// The length of the next such pause.
     next_pause: u32,
     /// The last history that this process does not go on with, because it is damaged.
     given_up: Option<u32>,
-    /// Whether the last look has copied everything up to the end of the server's log.
+    /// Whether the last poll has copied everything up to the end of the server's log.
     is_current: bool,
-    /// The error of a record, behind the last one in the server's log, that could not be read. The
+    /// The error of a record, after the last one in the server's log, that could not be read. The
     /// server may still be writing it.
     unread: Option<String>,
 }
 
 /// The position of the server's log in relation to the history.
-enum Standing {
+enum SourceLogState {
     Unknown,
     /// The history's manifest has the place from which to go on.
     Continues,
     /// The log ends here, before the history does.
-    Behind(Mark),
+    Lagging(SourceLogPosition),
 }
 
-/// Events of a look that an operator should know.
+/// Events of a poll that an operator should know.
 #[derive(Debug, Default)]
-pub(super) struct Look {
+pub(super) struct PollReport {
     /// Events, each a sentence.
     pub(super) notes: Vec<String>,
 }
 
 /// The reason why reading the log ended.
-enum End {
+enum ShipOutcome {
     /// There is no more yet.
     Reached,
     /// The place from which to continue is gone.
     Lost,
-    /// Transactions are missing behind the history's last one.
+    /// Transactions are missing after the history's last one.
     Gap(String),
 }
 
 impl Shipper {
-    pub(super) fn new(source: Source, store: Store, keep_ms: Option<i64>) -> Shipper {
+    pub(super) fn new(source: SourceDirectories, store: Store, keep_ms: Option<i64>) -> Shipper {
         Shipper {
             source,
             store,
             keep_ms,
             history: None,
-            standing: Standing::Unknown,
+            log_state: SourceLogState::Unknown,
             refused: None,
             pause: 0,
             next_pause: 1,
@@ -109,55 +109,55 @@ impl Shipper {
         snapshots.into_iter().any(|snapshot| snapshot.usable_ms.is_none())
     }
 
-    /// Whether the last look has copied everything up to the end of the server's log.
+    /// Whether the last poll has copied everything up to the end of the server's log.
     pub(super) fn is_current(&self) -> bool {
         self.is_current
     }
 
     /// Copies the new parts of the server's files. `now_ms` is the time of the wall clock. After an
-    /// error the next look begins with the files on the disk.
-    pub(super) fn look(&mut self, now_ms: i64) -> Result<Look, BackupError> {
-        let mut look = Look::default();
+    /// error the next poll begins with the files on the disk.
+    pub(super) fn poll(&mut self, now_ms: i64) -> Result<PollReport, BackupError> {
+        let mut poll = PollReport::default();
         self.is_current = false;
-        let result = self.try_look(now_ms, &mut look);
+        let result = self.try_poll(now_ms, &mut poll);
         if result.is_err() {
             self.history = None;
-            self.standing = Standing::Unknown;
+            self.log_state = SourceLogState::Unknown;
         }
-        result.map(|()| look)
+        result.map(|()| poll)
     }
 
-    fn try_look(&mut self, now_ms: i64, look: &mut Look) -> Result<(), BackupError> {
+    fn try_poll(&mut self, now_ms: i64, poll: &mut PollReport) -> Result<(), BackupError> {
         if self.pause > 0 {
             self.pause -= 1;
             return Ok(());
         }
         if self.history.is_none() {
-            self.open_newest(look)?;
+            self.open_newest(poll)?;
         }
-        if !self.find_place(look)? {
+        if !self.find_place(poll)? {
             return Ok(());
         }
-        match self.ship_log(look)? {
-            End::Reached => {}
-            End::Lost => {
-                self.standing = Standing::Unknown;
+        match self.ship_log(poll)? {
+            ShipOutcome::Reached => {}
+            ShipOutcome::Lost => {
+                self.log_state = SourceLogState::Unknown;
                 return Ok(());
             }
-            End::Gap(why) => {
-                look.notes.push(why);
+            ShipOutcome::Gap(why) => {
+                poll.notes.push(why);
                 let last = self.history.as_ref().map(OpenHistory::last);
-                if !self.begin(last, look)? {
+                if !self.begin(last, poll)? {
                     return Ok(());
                 }
-                self.ship_log(look)?;
+                self.ship_log(poll)?;
             }
         }
         let Some(history) = &mut self.history else { return Ok(()) };
         let mut has_changed = match history.cover(&self.store, now_ms) {
             Err(error) if error.is_damage() => {
                 let number = history.number;
-                self.give_up(number, &error, look);
+                self.give_up(number, &error, poll);
                 return Ok(());
             }
             other => other?,
@@ -181,7 +181,7 @@ impl Shipper {
     }
 
     /// Opens the newest history, unless it is damaged or a newer one has lost its manifest.
-    fn open_newest(&mut self, look: &mut Look) -> Result<(), BackupError> {
+    fn open_newest(&mut self, poll: &mut PollReport) -> Result<(), BackupError> {
         let unlisted = self.store.unlisted()?;
         for number in unlisted.remnants {
             self.store.remove_remnant(number)?;
@@ -192,80 +192,80 @@ impl Shipper {
         }
         match OpenHistory::open(&self.store, newest) {
             Ok(history) => self.history = Some(history),
-            Err(error) if error.is_damage() => self.give_up(newest, &error, look),
+            Err(error) if error.is_damage() => self.give_up(newest, &error, poll),
             Err(error) => return Err(error),
         }
         Ok(())
     }
 
     /// Leaves a damaged history as it is. The next one begins with a snapshot.
-    fn give_up(&mut self, number: u32, error: &BackupError, look: &mut Look) {
-        look.notes.push(format!(
+    fn give_up(&mut self, number: u32, error: &BackupError, poll: &mut PollReport) {
+        poll.notes.push(format!(
             "History {number} of the backup is damaged, so another one begins: {error}"
         ));
         self.given_up = Some(number);
         self.history = None;
-        self.standing = Standing::Unknown;
+        self.log_state = SourceLogState::Unknown;
     }
 
     /// Finds the place in the server's log from which the history goes on, or begins another
     /// history. Returns false if there is nothing to read now.
-    fn find_place(&mut self, look: &mut Look) -> Result<bool, BackupError> {
-        let Some(history) = &mut self.history else { return self.begin(None, look) };
-        match &self.standing {
-            Standing::Continues => return Ok(true),
-            Standing::Behind(mark) => {
-                if let Some(mut log) = self.source.read_behind(mark)?
+    fn find_place(&mut self, poll: &mut PollReport) -> Result<bool, BackupError> {
+        let Some(history) = &mut self.history else { return self.begin(None, poll) };
+        match &self.log_state {
+            SourceLogState::Continues => return Ok(true),
+            SourceLogState::Lagging(mark) => {
+                if let Some(mut log) = self.source.read_after(mark)?
                     && log.next_record()?.is_none()
                 {
                     return Ok(false);
                 }
             }
-            Standing::Unknown => {}
+            SourceLogState::Unknown => {}
         }
         let relation = relate(&self.source, &self.store, (history.number, &history.manifest));
         let relation = match relation {
             Err(error) if error.is_damage() => {
-                look.notes.push(format!("The server's log or the backup has damage: {error}"));
-                Relation::Unrelated
+                poll.notes.push(format!("The server's log or the backup has damage: {error}"));
+                LogRelation::Unrelated
             }
             other => other?,
         };
         match relation {
-            Relation::Continues(mark) => {
+            LogRelation::Continues(mark) => {
                 history.manifest.mark = mark;
-                self.standing = Standing::Continues;
+                self.log_state = SourceLogState::Continues;
                 Ok(true)
             }
-            Relation::Behind(mark) => {
+            LogRelation::Lagging(mark) => {
                 let (at, end) = (mark.zxid, history.last());
-                look.notes.push(format!(
+                poll.notes.push(format!(
                     "The server's log ends with {at}, the backup with {end}: waiting for the server to go on"
                 ));
-                self.standing = Standing::Behind(mark);
+                self.log_state = SourceLogState::Lagging(mark);
                 Ok(false)
             }
-            Relation::Forked(fork) => {
+            LogRelation::Forked(fork) => {
                 let common = fork.common;
                 let number = self.store.next_folder()?;
                 let Some(forked) = history.fork(&self.store, number, fork)? else {
-                    return self.begin(None, look);
+                    return self.begin(None, poll);
                 };
-                look.notes.push(format!(
-                    "The server has replaced its transactions behind {common}: history {number} goes on \
+                poll.notes.push(format!(
+                    "The server has replaced its transactions after {common}: history {number} goes on \
                      with the new ones, history {} keeps the old ones",
                     history.number
                 ));
                 self.history = Some(forked);
-                self.standing = Standing::Continues;
+                self.log_state = SourceLogState::Continues;
                 Ok(true)
             }
-            Relation::Unrelated => {
-                look.notes.push(format!(
+            LogRelation::Unrelated => {
+                poll.notes.push(format!(
                     "The server's log does not go on where the backup ends, with {}",
                     history.last()
                 ));
-                self.begin(None, look)
+                self.begin(None, poll)
             }
         }
     }
@@ -273,7 +273,7 @@ impl Shipper {
     /// Begins a history with a snapshot of the server, which must be newer than `last`. The first
     /// history of a backup begins with the newest snapshot, a later one with the oldest, to leave
     /// the smallest gap. Returns false if there is no snapshot to begin with.
-    fn begin(&mut self, last: Option<Zxid>, look: &mut Look) -> Result<bool, BackupError> {
+    fn begin(&mut self, last: Option<Zxid>, poll: &mut PollReport) -> Result<bool, BackupError> {
         let mut snapshots = self.source.snapshots()?;
         snapshots.retain(|file| last.is_none_or(|last| file.zxid > last));
         let number = self.store.next_folder()?;
@@ -281,31 +281,31 @@ impl Shipper {
             snapshots.reverse();
         }
         for file in snapshots {
-            let place = match self.place_behind(file.zxid) {
+            let place = match self.position_after(file.zxid) {
                 Err(BackupError::Files(error)) if is_damage(&error) => continue,
                 other => other?,
             };
             let Some(mark) = place else { continue };
             let Some(base) = self.copy_snapshot(&file, number)? else { continue };
-            look.notes.push(format!("History {number} begins with {}", base.name));
+            poll.notes.push(format!("History {number} begins with {}", base.name));
             self.history = Some(OpenHistory::begin(&self.store, number, (base, mark))?);
-            self.standing = Standing::Continues;
+            self.log_state = SourceLogState::Continues;
             self.next_pause = 1;
             return Ok(true);
         }
         self.store.settle(number)?;
         let dir = self.source.snap_dir.display();
-        look.notes.push(format!(
+        poll.notes.push(format!(
             "{dir} has no whole snapshot that its log leads on from: waiting for the next one"
         ));
         self.pause = self.next_pause;
-        self.next_pause = (2 * self.next_pause).min(LOOKS_SKIPPED_MAX);
+        self.next_pause = (2 * self.next_pause).min(POLLS_SKIPPED_MAX);
         Ok(false)
     }
 
-    /// The place in the server's log behind a snapshot; `None` if the log does not lead on from
+    /// The place in the server's log after a snapshot; `None` if the log does not lead on from
     /// there. The place itself is `None` if the log begins later.
-    fn place_behind(&self, snapshot: Zxid) -> Result<Option<Option<Mark>>, BackupError> {
+    fn position_after(&self, snapshot: Zxid) -> Result<Option<Option<SourceLogPosition>>, BackupError> {
         let mut log = self.source.read_from(snapshot)?;
         let mut before = None;
         let after = loop {
@@ -320,15 +320,15 @@ impl Shipper {
     }
 
     /// Copies the log's new records.
-    fn ship_log(&mut self, Look { notes }: &mut Look) -> Result<End, BackupError> {
-        let Some(history) = &mut self.history else { return Ok(End::Reached) };
+    fn ship_log(&mut self, PollReport { notes }: &mut PollReport) -> Result<ShipOutcome, BackupError> {
+        let Some(history) = &mut self.history else { return Ok(ShipOutcome::Reached) };
         let log = match &history.manifest.mark {
-            Some(mark) => self.source.read_behind(mark)?,
+            Some(mark) => self.source.read_after(mark)?,
             None => Some(self.source.read_from(history.last().next())?),
         };
-        let Some(mut log) = log else { return Ok(End::Lost) };
+        let Some(mut log) = log else { return Ok(ShipOutcome::Lost) };
         let snapshots = self.source.snapshots()?;
-        let mut end = End::Reached;
+        let mut end = ShipOutcome::Reached;
         // Whether the last record that was read is not part of the history.
         let mut is_beyond = false;
         loop {
@@ -340,7 +340,7 @@ impl Shipper {
                         continue;
                     }
                     let unread = is_at_end.err().map(|error| error.to_string());
-                    // A record that is being written is complete at the next look.
+                    // A record that is being written is complete at the next poll.
                     if let Some(unread) = unread.as_ref().filter(|_| self.unread == unread) {
                         notes.push(format!("The server's log cannot be read on: {unread}"));
                     }
@@ -348,7 +348,7 @@ impl Shipper {
                     break;
                 }
                 Err(error) if is_damage(&error) => {
-                    end = End::Gap(format!("The server's log has damage: {error}"));
+                    end = ShipOutcome::Gap(format!("The server's log has damage: {error}"));
                     break;
                 }
                 Err(error) => return Err(error.into()),
@@ -356,14 +356,14 @@ impl Shipper {
             let last = history.last();
             if record.zxid <= last {
                 if history.manifest.mark.is_none() {
-                    return Ok(End::Lost); // See `relate`.
+                    return Ok(ShipOutcome::Lost); // See `relate`.
                 }
                 // Java's leaders may log a transaction twice.
                 continue;
             }
             if !is_next(last, record.zxid, &snapshots) {
                 let next = record.zxid;
-                end = End::Gap(format!("The server's log has a gap between {last} and {next}"));
+                end = ShipOutcome::Gap(format!("The server's log has a gap between {last} and {next}"));
                 is_beyond = true;
                 break;
             }
@@ -380,7 +380,7 @@ impl Shipper {
         Ok(end)
     }
 
-    /// Copies the newest snapshot, once the log behind the last one has grown to the length of that.
+    /// Copies the newest snapshot, once the log after the last one has grown to the length of that.
     /// So snapshots never cost more than the log, and a restore never reads much more log than
     /// snapshot.
     fn ship_snapshot(&mut self) -> Result<Option<Snapshot>, BackupError> {

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::error::{BackupError, at, is_gone};
-use super::manifest::{Mark, Snapshot};
+use super::manifest::{SourceLogPosition, Snapshot};
 use super::store::{DigestedFile, PIECE_BYTES, Store};
 use crate::common::text::java_number::parse_long;
 use crate::persistence::disk::{Disk, read_file};
@@ -24,13 +24,13 @@ pub(super) const ACCEPTED_EPOCH_FILE: &str = "acceptedEpoch";
 
 /// The `version-2` directories of a server.
 #[derive(Clone)]
-pub(super) struct Source {
+pub(super) struct SourceDirectories {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) log_dir: PathBuf,
     pub(super) snap_dir: PathBuf,
 }
 
-impl Source {
+impl SourceDirectories {
     /// The snapshots by name, oldest first. They need not be complete.
     pub(super) fn snapshots(&self) -> Result<Vec<ZxidFile>, BackupError> {
         Ok(sort_data_dir(self.disk.as_ref(), &self.snap_dir, SNAPSHOT_FILE_PREFIX)?)
@@ -43,9 +43,9 @@ impl Source {
         Epoch(parse_long(text.trim()).unwrap_or(0))
     }
 
-    /// Reads the log behind a record that was read earlier. `None` if it is no longer there: the
+    /// Reads the log after a record that was read earlier. `None` if it is no longer there: the
     /// log was cut or removed.
-    pub(super) fn read_behind(&self, mark: &Mark) -> Result<Option<SourceLog>, BackupError> {
+    pub(super) fn read_after(&self, mark: &SourceLogPosition) -> Result<Option<SourceLog>, BackupError> {
         let logs = find_logs(self.disk.as_ref(), &self.log_dir)?;
         let name_of =
             |file: &ZxidFile| file.path.file_name().is_some_and(|name| *name == *mark.file);
@@ -137,7 +137,7 @@ pub(super) struct SourceLog {
 }
 
 impl SourceLog {
-    fn new(source: &Source, files: VecDeque<ZxidFile>) -> SourceLog {
+    fn new(source: &SourceDirectories, files: VecDeque<ZxidFile>) -> SourceLog {
         let disk = Arc::clone(&source.disk);
         let (last, previous) = (None, None);
         SourceLog { disk, files, open: None, last, previous, is_first_in_file: false }
@@ -152,7 +152,7 @@ impl SourceLog {
                 self.open = Some((name, tail));
                 Ok(true)
             }
-            // It was purged or cut off since the files were listed. The next look will show which.
+            // It was purged or cut off since the files were listed. The next poll will show which.
             Err(error) if is_gone(&error) => {
                 self.files.clear();
                 self.open = None;
@@ -187,19 +187,19 @@ impl SourceLog {
         }
     }
 
-    /// Called behind the last record. Fails unless the log ends cleanly there. Returns false if the
+    /// Called after the last record. Fails unless the log ends cleanly there. Returns false if the
     /// server has finished another record meanwhile.
     pub(super) fn check_end(&mut self) -> Result<bool, PersistenceError> {
         self.open.as_mut().map_or(Ok(true), |(_, tail)| tail.check_end())
     }
 
     /// The place of the last record.
-    pub(super) fn mark(&self) -> Option<Mark> {
+    pub(super) fn mark(&self) -> Option<SourceLogPosition> {
         self.last.as_ref().map(mark)
     }
 
     /// The place of the record before it.
-    pub(super) fn previous_mark(&self) -> Option<Mark> {
+    pub(super) fn previous_mark(&self) -> Option<SourceLogPosition> {
         self.previous.as_ref().map(mark)
     }
 
@@ -209,7 +209,7 @@ impl SourceLog {
     }
 }
 
-fn mark((file, record): &(Arc<str>, LogRecord)) -> Mark {
+fn mark((file, record): &(Arc<str>, LogRecord)) -> SourceLogPosition {
     let LogRecord { offset, zxid, checksum, .. } = *record;
-    Mark { file: file.to_string(), offset, zxid, checksum }
+    SourceLogPosition { file: file.to_string(), offset, zxid, checksum }
 }

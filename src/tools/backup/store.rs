@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
 
-use super::edition::{Edition, is_edition, is_edition_of, is_newest};
+use super::edition::{ManifestEdition, is_edition, is_edition_of, is_newest};
 use super::error::{BackupError, at};
 use super::manifest::{Manifest, Segment, Sha};
 use crate::jute::Jute;
@@ -196,7 +196,7 @@ impl Store {
         Ok(excess > 0 || names.iter().any(is_unlisted))
     }
 
-    /// The bytes of a log behind its listed length.
+    /// The bytes of a log after its listed length.
     fn excess_bytes(&self, number: u32, segment: &Segment) -> Result<u64, BackupError> {
         let path = self.folder(number).join(segment.name());
         let size = self.disk.open(&path).and_then(|file| file.size());
@@ -210,7 +210,7 @@ impl Store {
         let temporary = self.dir.join(format!("{TEMPORARY_PREFIX}{MANIFEST_PREFIX}{number}"));
         let folder = self.folder(number);
         let names = self.disk.list(&folder).map_err(at("list", &folder))?;
-        let edition = folder.join(Edition::next(&names, manifest).name());
+        let edition = folder.join(ManifestEdition::next(&names, manifest).name());
         self.disk.create(&edition).map_err(at("create", &edition))?;
         self.sync_folder(number)?;
         let write = || {
@@ -282,7 +282,7 @@ impl Store {
     }
 
     /// Removes the remains of a crash or an expiry from a history: files that the manifest does not
-    /// list, and the ends of logs behind the listed length. The manifest must be the stored one,
+    /// list, and the ends of logs after the listed length. The manifest must be the stored one,
     /// and the newest.
     pub(super) fn tidy(&self, number: u32, manifest: &Manifest) -> Result<(), BackupError> {
         let listed: HashSet<String> = manifest.names().collect();

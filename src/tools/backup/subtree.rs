@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use super::error::BackupError;
-use super::restore::Target;
+use super::restore::RestoreDirectories;
 use crate::client::{ClientError, ZooKeeper};
 use crate::persistence::{FileSnap, Sessions, StreamMode, TreeSnapshot};
 use crate::proto::txn::DeleteTxn;
@@ -59,10 +59,10 @@ fn delete(tree: &mut DataTree, path: String) {
 }
 
 /// Writes a tree into new directories, as the snapshot of this transaction. `is_member`: for a member
-/// of an ensemble. No server starts before [`Target::finish`].
+/// of an ensemble. No server starts before [`RestoreDirectories::finish`].
 pub(super) fn write(
     tree: &mut DataTree,
-    target: &Target,
+    target: &RestoreDirectories,
     zxid: Zxid,
     is_member: bool,
 ) -> Result<(), BackupError> {

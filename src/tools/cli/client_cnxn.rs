@@ -313,7 +313,7 @@ impl Drop for Connection {
 }
 
 /// The reason why a connection has ended.
-enum End {
+enum ConnectionEnd {
     Lost,
     /// The user has closed the session. The end of the sender tells the caller.
     Closed(Sender<()>),
@@ -352,25 +352,25 @@ impl Driver {
             self.refused = 0;
             // All callers that wait for a reply check the state when the connection is dropped.
             match self.serve(&mut connection) {
-                End::Lost => {
+                ConnectionEnd::Lost => {
                     self.set_state(State::Connecting);
                     self.tell("Disconnected", "None", None, Zxid(-1));
                     for (_, request) in std::mem::take(&mut connection.pending) {
                         self.fail(request);
                     }
                 }
-                End::Closed(done) => {
+                ConnectionEnd::Closed(done) => {
                     self.set_state(State::Closed);
                     self.tell("Closed", "None", None, Zxid(-1));
                     drop(done);
                     return;
                 }
-                End::AuthFailed => {
+                ConnectionEnd::AuthFailed => {
                     self.set_state(State::AuthFailed);
                     self.tell("AuthFailed", "None", None, Zxid(-1));
                     return;
                 }
-                End::Left => return,
+                ConnectionEnd::Left => return,
             }
         }
     }
@@ -507,20 +507,20 @@ impl Driver {
     }
 
     /// Passes requests and replies between the shell and the server until the connection ends.
-    fn serve(&mut self, connection: &mut Connection) -> End {
+    fn serve(&mut self, connection: &mut Connection) -> ConnectionEnd {
         let mut closing: Option<Sender<()>> = None;
         loop {
             let message = match self.messages.recv_timeout(connection.until_ping_or_deadline()) {
                 Ok(message) => message,
-                Err(RecvTimeoutError::Timeout) if connection.is_late() => return End::Lost,
+                Err(RecvTimeoutError::Timeout) if connection.is_late() => return ConnectionEnd::Lost,
                 Err(RecvTimeoutError::Timeout) => {
                     let is_silent = connection.last_heard.elapsed() >= connection.read_timeout;
                     if is_silent || connection.ping().is_err() {
-                        return End::Lost;
+                        return ConnectionEnd::Lost;
                     }
                     continue;
                 }
-                Err(RecvTimeoutError::Disconnected) => return End::Left,
+                Err(RecvTimeoutError::Disconnected) => return ConnectionEnd::Left,
             };
             let is_sent = match message {
                 Message::Request(request) => {
@@ -545,15 +545,15 @@ impl Driver {
                     connection.last_heard = Instant::now();
                     match received.and_then(|reply| self.receive(connection, reply)) {
                         Ok(()) => Ok(()),
-                        Err(ClientError::Code(Code::AuthFailed)) => return End::AuthFailed,
+                        Err(ClientError::Code(Code::AuthFailed)) => return ConnectionEnd::AuthFailed,
                         Err(error) => Err(error),
                     }
                 }
                 Message::Received(..) => Ok(()),
-                Message::Leave => return End::Left,
+                Message::Leave => return ConnectionEnd::Left,
             };
             if is_sent.is_err() {
-                return closing.map_or(End::Lost, End::Closed);
+                return closing.map_or(ConnectionEnd::Lost, ConnectionEnd::Closed);
             }
         }
     }

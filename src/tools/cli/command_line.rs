@@ -1,5 +1,5 @@
 //! The command lines of the shell (`ZooKeeperMain.MyCommandOptions`): the options before a command, and
-//! the words of a typed line.
+//! the tokens of a typed line.
 
 /// The options before a command, and the command.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,7 +16,7 @@ pub(super) struct MyCommandOptions {
     pub client_configuration: Option<String>,
     /// The command and its arguments. Empty: the user wants to type.
     pub command: Vec<String>,
-    /// The option whose value is missing. Everything behind it is ignored.
+    /// The option whose value is missing. Everything after it is ignored.
     pub without_value: Option<String>,
 }
 
@@ -32,12 +32,12 @@ impl MyCommandOptions {
             command: Vec::new(),
             without_value: None,
         };
-        let mut words = args.iter();
-        while let Some(word) = words.next() {
+        let mut tokens = args.iter();
+        while let Some(token) = tokens.next() {
             let is_value_wanted =
-                matches!(word.as_str(), "-server" | "-timeout" | "-client-configuration");
-            let value = if is_value_wanted { words.next() } else { None };
-            match (word.as_str(), value) {
+                matches!(token.as_str(), "-server" | "-timeout" | "-client-configuration");
+            let value = if is_value_wanted { tokens.next() } else { None };
+            match (token.as_str(), value) {
                 ("-server", Some(value)) => options.server.clone_from(value),
                 ("-timeout", Some(value)) => options.timeout.clone_from(value),
                 ("-client-configuration", Some(value)) => {
@@ -52,7 +52,7 @@ impl MyCommandOptions {
                 (option, _) if option.starts_with('-') => {}
                 (command, _) => {
                     options.command =
-                        std::iter::once(command.to_owned()).chain(words.cloned()).collect();
+                        std::iter::once(command.to_owned()).chain(tokens.cloned()).collect();
                     return options;
                 }
             }
@@ -61,31 +61,31 @@ impl MyCommandOptions {
     }
 }
 
-/// The words of a typed line: matches of `\s*([^"']\S*|"[^"]*"|'[^']*')\s*`. So quotes count only
-/// at the start of a word, there are no escapes, and a quote without its partner is dropped.
+/// The tokens of a typed line: matches of `\s*([^"']\S*|"[^"]*"|'[^']*')\s*`. So quotes count only
+/// at the start of a token, there are no escapes, and a quote without its partner is dropped.
 ///
-/// Difference: a line of blanks has no words. Java finds a word of one blank.
-pub(super) fn words(line: &str) -> Vec<String> {
+/// Difference: a line of blanks has no tokens. Java finds a token of one blank.
+pub(super) fn tokenize(line: &str) -> Vec<String> {
     let is_blank = |c: char| matches!(c, ' ' | '\t' | '\n' | '\r' | '\x0b' | '\x0c');
-    let mut words = Vec::new();
+    let mut tokens = Vec::new();
     let mut rest = line.trim_start_matches(is_blank);
     while let Some(first) = rest.chars().next() {
-        let behind = rest.get(first.len_utf8()..).unwrap_or_default();
-        let (word, left) = if first == '"' || first == '\'' {
-            match behind.split_once(first) {
+        let remainder = rest.get(first.len_utf8()..).unwrap_or_default();
+        let (token, left) = if first == '"' || first == '\'' {
+            match remainder.split_once(first) {
                 Some(quoted) => quoted,
                 None => {
-                    rest = behind.trim_start_matches(is_blank);
+                    rest = remainder.trim_start_matches(is_blank);
                     continue;
                 }
             }
         } else {
             rest.split_at(rest.find(is_blank).unwrap_or(rest.len()))
         };
-        words.push(word.to_owned());
+        tokens.push(token.to_owned());
         rest = left.trim_start_matches(is_blank);
     }
-    words
+    tokens
 }
 
 #[cfg(test)]
@@ -93,11 +93,11 @@ mod tests {
     use super::*;
 
     fn check(line: &str, want: &[&str]) {
-        assert_eq!(words(line), want, "{line}");
+        assert_eq!(tokenize(line), want, "{line}");
     }
 
     #[test]
-    fn quotes_hold_words_together_only_at_their_start() {
+    fn quotes_hold_tokens_together_only_at_their_start() {
         check(" create  /a \"two words\" 'it\"s'\t", &["create", "/a", "two words", "it\"s"]);
         check("set /a \"x\"y z'z", &["set", "/a", "x", "y", "z'z"]);
         check("set /a \"open end", &["set", "/a", "open", "end"]);
@@ -107,8 +107,8 @@ mod tests {
     }
 
     #[test]
-    fn options_end_with_the_first_other_word() {
-        let parse = |line| MyCommandOptions::parse(&words(line));
+    fn options_end_with_the_first_other_token() {
+        let parse = |line| MyCommandOptions::parse(&tokenize(line));
         let options = parse("-x -server a:1 -r ls -server b");
         assert_eq!((options.server.as_str(), options.read_only), ("a:1", true));
         assert_eq!(options.command, ["ls", "-server", "b"]);

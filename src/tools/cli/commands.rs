@@ -15,12 +15,12 @@ pub(super) struct Command {
     pub usage: &'static str,
     /// The list of options that two commands print below their usage.
     help: &'static str,
-    /// Empty for commands that take any words.
+    /// Empty for commands that take any tokens.
     options: &'static [CliOption],
-    /// The permitted number of words that are no options, with the command itself.
-    words: RangeInclusive<usize>,
-    /// The present name of the command, if a last word still asks for a watch.
-    watch_word: Option<&'static str>,
+    /// The permitted number of tokens that are no options, with the command itself.
+    tokens: RangeInclusive<usize>,
+    /// The usage to recommend, if a trailing argument may request a watch (deprecated).
+    legacy_watch_usage: Option<&'static str>,
     run: fn(&CommandLine, &mut Context<'_>) -> Result<(), Failure>,
 }
 
@@ -38,10 +38,10 @@ const fn command(
     name: &'static str,
     usage: &'static str,
     options: &'static [CliOption],
-    words: RangeInclusive<usize>,
+    tokens: RangeInclusive<usize>,
     run: fn(&CommandLine, &mut Context<'_>) -> Result<(), Failure>,
 ) -> Command {
-    Command { name, usage, help: "", options, words, watch_word: None, run }
+    Command { name, usage, help: "", options, tokens, legacy_watch_usage: None, run }
 }
 
 /// By name, as the usage lists them.
@@ -85,8 +85,8 @@ pub(super) const COMMANDS: &[Command] = &[
         help: "\n -b   Output data in base64 format\n -s   Print znode stats additionally\n \
                -w   Watch for changes on the znode\n -x   Output data in hexdump format\n",
         options: &[flag("s"), flag("w"), flag("b"), flag("x")],
-        words: 2..=ANY,
-        watch_word: Some("get [-s] [-w] path"),
+        tokens: 2..=ANY,
+        legacy_watch_usage: Some("get [-s] [-w] path"),
         run: nodes::get,
     },
     command("getAcl", "[-s] path", &[flag("s")], 2..=ANY, acls::get_acl),
@@ -98,9 +98,9 @@ pub(super) const COMMANDS: &[Command] = &[
         usage: "[-s] [-w] [-R] path",
         help: "",
         options: &[flag("?"), flag("s"), flag("w"), flag("R")],
-        // The command itself misses its path, behind the help.
-        words: 0..=ANY,
-        watch_word: Some("ls [-w] path"),
+        // The command itself misses its path, after the help.
+        tokens: 0..=ANY,
+        legacy_watch_usage: Some("ls [-w] path"),
         run: nodes::ls,
     },
     command(
@@ -124,8 +124,8 @@ pub(super) const COMMANDS: &[Command] = &[
         help: "\n -b         Supply data in base64 format\n -s         Print znode stats \
                additionally\n -v <arg>   Set with an expected version\n",
         options: &[flag("s"), value("v"), flag("b")],
-        words: 3..=ANY,
-        watch_word: None,
+        tokens: 3..=ANY,
+        legacy_watch_usage: None,
         run: nodes::set,
     },
     command(
@@ -147,8 +147,8 @@ pub(super) const COMMANDS: &[Command] = &[
         usage: "[-w] path",
         help: "",
         options: &[flag("w")],
-        words: 2..=ANY,
-        watch_word: Some("stat [-w] path"),
+        tokens: 2..=ANY,
+        legacy_watch_usage: Some("stat [-w] path"),
         run: nodes::stat,
     },
     command("sync", "path", &[], 2..=ANY, ensemble::sync),
@@ -189,40 +189,40 @@ impl Command {
         format!("{} {}{}", self.name, self.usage, self.help)
     }
 
-    /// Reads the words of a line and carries it out.
+    /// Reads the tokens of a line and carries it out.
     pub(super) fn execute(
         &self,
-        words: &[String],
+        tokens: &[String],
         context: &mut Context<'_>,
     ) -> Result<(), Failure> {
-        let mut line = self.parse(words)?;
-        if let Some(today) = self.watch_word
+        let mut line = self.parse(tokens)?;
+        if let Some(today) = self.legacy_watch_usage
             && line.args.len() > 2
         {
             context.complain(&format!(
                 "'{} path [watch]' has been deprecated. Please use '{today}' instead.",
                 self.name
             ));
-            // Compat: Java replaces the second word of the line, option or not.
-            let mut words = words.to_vec();
-            if let Some(word) = words.get_mut(2) {
-                "-w".clone_into(word);
+            // Compat: Java replaces the second token of the line, option or not.
+            let mut tokens = tokens.to_vec();
+            if let Some(token) = tokens.get_mut(2) {
+                "-w".clone_into(token);
             }
-            line = self.parse(&words)?;
+            line = self.parse(&tokens)?;
         }
         (self.run)(&line, context)
     }
 
-    fn parse(&self, words: &[String]) -> Result<CommandLine, Failure> {
+    fn parse(&self, tokens: &[String]) -> Result<CommandLine, Failure> {
         // Java does not parse the arguments of these two.
         let is_free = matches!(self.name, "close" | "whoami");
         let line = if is_free {
-            CommandLine::of_words(words)
+            CommandLine::from_tokens(tokens)
         } else {
-            default_parser::parse(self.options, words)
+            default_parser::parse(self.options, tokens)
                 .map_err(|error| Failure::of_parser(&error))?
         };
-        if !self.words.contains(&line.args.len()) {
+        if !self.tokens.contains(&line.args.len()) {
             return Err(Failure::new(self.usage_text()));
         }
         Ok(line)

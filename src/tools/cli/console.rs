@@ -1,4 +1,4 @@
-//! Lines from a pipe or a file. They are echoed behind the prompt, as Java's line editor (JLine)
+//! Lines from a pipe or a file. They are echoed after the prompt, as Java's line editor (JLine)
 //! does without a terminal: it assumes one of 80 columns.
 
 use std::io::{self, StdinLock};
@@ -59,8 +59,8 @@ fn folded(prompt: &str, line: &str) -> String {
 
 /// Replaces `\!` by `!`, and a line `!!` by the last one. `None` if nothing changes.
 ///
-/// Difference: JLine takes more words with `!` for references to the history, also within data, and
-/// drops a line if there is no such event.
+/// Difference: JLine takes more tokens with `!` for references to the history, also within data,
+/// and drops a line if there is no such event.
 pub(super) fn expanded(line: &str, last: Option<&str>) -> Option<String> {
     match (line, last) {
         ("!!", Some(last)) => Some(last.to_owned()),
@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn long_lines_are_folded_behind_the_last_column() {
+    fn long_lines_are_folded_after_the_last_column() {
         let (prompt, line) = ("> ", "x".repeat(160));
         let text = folded(prompt, &line);
         assert_eq!(text, format!("{} \r{} \rxx", "x".repeat(78), "x".repeat(80)));

@@ -14,7 +14,7 @@ pub(super) struct Context<'s> {
 }
 
 impl Context<'_> {
-    /// Prints a line to standard error, behind everything that was printed so far.
+    /// Prints a line to standard error, after everything that was printed so far.
     pub(super) fn complain(&mut self, line: &str) {
         self.out.complain(line);
     }

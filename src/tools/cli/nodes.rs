@@ -11,7 +11,7 @@ use crate::proto::multi::{MultiResponse, MultiResult};
 use crate::proto::{Acl, Code, CreateMode, EphemeralType};
 use crate::tools::default_parser::CommandLine;
 
-/// The second word; the table of the commands promises it to most.
+/// The second token; the table of the commands promises it to most.
 pub(super) fn path(line: &CommandLine) -> &str {
     line.args.get(1).map_or("", String::as_str)
 }
@@ -162,7 +162,7 @@ pub(super) fn delete(line: &CommandLine, context: &mut Context<'_>) -> Result<()
 
 /// The number of nodes that one request deletes, unless `-b` says otherwise.
 const BATCH: i32 = 1000;
-/// The number of requests that may be under way.
+/// The number of requests that may be in flight.
 const RATE_LIMIT: usize = 10;
 
 /// `DeleteAllCommand`
@@ -189,18 +189,18 @@ pub(super) fn delete_all(line: &CommandLine, context: &mut Context<'_>) -> Resul
 
 /// Returns whether all nodes were deleted. Sends no more after a failure.
 fn delete_in_batches(zk: &ZooKeeper, tree: &[String], batch: usize) -> Result<bool, CallError> {
-    let mut under_way: VecDeque<Pending> = VecDeque::new();
+    let mut in_flight: VecDeque<Pending> = VecDeque::new();
     let mut is_success = true;
     for paths in tree.chunks(batch) {
-        if under_way.len() == RATE_LIMIT {
-            is_success &= under_way.pop_front().is_none_or(|reply| has_succeeded(&reply));
+        if in_flight.len() == RATE_LIMIT {
+            is_success &= in_flight.pop_front().is_none_or(|reply| has_succeeded(&reply));
         }
         if !is_success {
             break;
         }
-        under_way.push_back(zk.delete_all(paths)?);
+        in_flight.push_back(zk.delete_all(paths)?);
     }
-    for reply in under_way {
+    for reply in in_flight {
         is_success &= has_succeeded(&reply);
     }
     Ok(is_success)

@@ -13,7 +13,7 @@ use crossbeam_channel::{Receiver, Sender, bounded};
 
 use super::client_cnxn::{Notice, State, Target};
 use super::client_config::{ClientConfig, settings};
-use super::command_line::{MyCommandOptions, words};
+use super::command_line::{MyCommandOptions, tokenize};
 use super::commands::{COMMANDS, LOCAL_COMMANDS, usage};
 use super::connect_string::ConnectString;
 use super::console::{Console, Pipe, Printer, expanded};
@@ -81,8 +81,8 @@ pub(super) fn run(args: &[String], version: &str) -> Code {
                 None => shell.talk(&mut Pipe::stdin(), &mut out),
             }
         } else {
-            let words = shell.options.command.clone();
-            shell.process(&words, &mut out);
+            let tokens = shell.options.command.clone();
+            shell.process(&tokens, &mut out);
         }
         shell.print_events();
         shell.exit_code
@@ -91,7 +91,7 @@ pub(super) fn run(args: &[String], version: &str) -> Code {
         out.complain(&failure.message);
         failure.exit_code
     });
-    let _ = out.finish(); // As in Java, a full disk behind standard output is not reported.
+    let _ = out.finish(); // As in Java, a full disk on standard output is not reported.
     Code(code)
 }
 
@@ -208,10 +208,10 @@ impl<'v> Shell<'v> {
                 out.println(format_args!("{expanded}"));
                 line = expanded;
             }
-            let words = words(&line);
-            if !words.is_empty() {
+            let tokens = tokenize(&line);
+            if !tokens.is_empty() {
                 self.history.push(line);
-                self.process(&words, out);
+                self.process(&tokens, out);
                 out.flush();
             }
         }
@@ -221,10 +221,10 @@ impl<'v> Shell<'v> {
     }
 
     /// Runs a command, reports its error, and keeps its exit code.
-    fn process(&mut self, words: &[String], out: &mut Output) {
+    fn process(&mut self, tokens: &[String], out: &mut Output) {
         // `quit` ends with the code of the command before it.
         let last = self.exit_code;
-        self.exit_code = match self.process_zk_cmd(words, out) {
+        self.exit_code = match self.process_zk_cmd(tokens, out) {
             Ok(()) if self.is_over => last,
             Ok(()) => 0,
             Err(failure) => {
@@ -234,15 +234,15 @@ impl<'v> Shell<'v> {
         };
     }
 
-    fn process_zk_cmd(&mut self, words: &[String], out: &mut Output) -> Result<(), Failure> {
+    fn process_zk_cmd(&mut self, tokens: &[String], out: &mut Output) -> Result<(), Failure> {
         // ZooKeeper 3.10 has `exit`. The usage stays that of 3.9.
-        let name = words.first().map_or("", |name| if name == "exit" { "quit" } else { name });
+        let name = tokens.first().map_or("", |name| if name == "exit" { "quit" } else { name });
         let command = COMMANDS.iter().find(|command| command.name == name);
         if command.is_none() && !LOCAL_COMMANDS.iter().any(|(local, _)| *local == name) {
             out.note(&usage());
             return Err(Failure::not_found(name));
         }
-        match (name, words.get(1)) {
+        match (name, tokens.get(1)) {
             ("quit", _) => {
                 if let Some(zk) = self.session.take() {
                     zk.close();
@@ -256,10 +256,10 @@ impl<'v> Shell<'v> {
                 let state = if self.print_watches.load(Ordering::Relaxed) { "on" } else { "off" };
                 out.println(format_args!("printwatches is {state}"));
             }
-            ("printwatches", Some(word)) => {
+            ("printwatches", Some(token)) => {
                 // Events from before this command are still subject to the old choice.
                 self.print_events();
-                self.print_watches.store(word == "on", Ordering::Relaxed);
+                self.print_watches.store(token == "on", Ordering::Relaxed);
             }
             ("connect", host) => {
                 let host = host.unwrap_or(&self.host).clone();
@@ -276,7 +276,7 @@ impl<'v> Shell<'v> {
         };
         match command {
             Some(command) => {
-                command.execute(words, &mut Context { zk: &zk, out, version: self.version })
+                command.execute(tokens, &mut Context { zk: &zk, out, version: self.version })
             }
             None => Ok(()),
         }
@@ -292,14 +292,14 @@ impl<'v> Shell<'v> {
         let index = usize::try_from(index).ok().filter(|index| *index < self.command_count());
         let line = index.and_then(|index| self.history.get(index)).cloned();
         let line = line.ok_or_else(|| Failure::new("Command index out of range"))?;
-        let words = words(&line);
-        if words.first().is_some_and(|name| name == "redo") {
+        let tokens = tokenize(&line);
+        if tokens.first().is_some_and(|name| name == "redo") {
             return Err(Failure::new("No redoing redos"));
         }
         if let Some(last) = self.history.last_mut() {
             *last = line;
         }
-        self.process(&words, out);
+        self.process(&tokens, out);
         Ok(())
     }
 

@@ -63,7 +63,7 @@ impl Console for Terminal {
     }
 }
 
-/// Completes the last word: a path if it begins with a slash, else a command.
+/// Completes the last token: a path if it begins with a slash, else a command.
 struct Completion {
     session: Session,
 }
@@ -94,13 +94,13 @@ impl Completion {
     }
 }
 
-/// The start of the completed part, and the words that may stand there. `list` returns the children
-/// of a node.
+/// The start of the completed part, and the tokens that may stand there. `list` returns the
+/// children of a node.
 fn candidates(before: &str, list: impl Fn(&str) -> Vec<String>) -> (usize, Vec<String>) {
     let start = before.rfind(' ').map_or(0, |blank| blank + 1);
-    let word = before.get(start..).unwrap_or_default();
-    let (start, names) = match word.rsplit_once('/') {
-        Some((above, name)) if word.starts_with('/') => {
+    let token = before.get(start..).unwrap_or_default();
+    let (start, names) = match token.rsplit_once('/') {
+        Some((above, name)) if token.starts_with('/') => {
             let above = if above.is_empty() { "/" } else { above };
             (before.len() - name.len(), sorted(list(above)))
         }

@@ -12,7 +12,7 @@ use crate::common::time;
 use crate::proto::{Acl, Stat, perms};
 use crate::tools::txn_text::put_id;
 
-/// The eleven lines of a stat (`StatPrinter`), with a newline behind each.
+/// The eleven lines of a stat (`StatPrinter`), with a newline after each.
 pub(super) fn stat(stat: &Stat) -> String {
     let date = |ms| time::java_date(WallMs(ms));
     format!(

@@ -61,9 +61,9 @@ fn stat(tree: &DataTree, path: &str) -> StatPersisted {
 }
 
 #[derive(Default)]
-struct Seen(Vec<String>);
+struct RecordingSink(Vec<String>);
 
-impl WatchSink for Seen {
+impl WatchSink for RecordingSink {
     fn deliver(
         &mut self,
         event: EventType,
@@ -77,7 +77,7 @@ impl WatchSink for Seen {
 }
 
 fn seen(tree: &mut DataTree, zxid: i64, txn: &Txn) -> Vec<String> {
-    let mut sink = Seen::default();
+    let mut sink = RecordingSink::default();
     tree.process_txn(&header(zxid, txn), txn, &mut sink);
     sink.0
 }
@@ -203,7 +203,7 @@ fn behaviour_27_a_failed_multi_changes_nothing_and_fires_nothing() {
     tree.add_data_watch("/a", 1);
     let digest = tree.tree_digest();
     let multi = Txn::Multi(vec![create("/a"), Txn::Error(ErrorTxn { err: -101 }), create("/b")]);
-    let mut sink = Seen::default();
+    let mut sink = RecordingSink::default();
     let result = tree.process_txn(&header(3, &multi), &multi, &mut sink);
     assert_eq!((result.op, result.code), (OpCode::Multi, Code::NoNode));
     let parts: Vec<(OpCode, Code)> = result.multi.iter().map(|part| (part.op, part.code)).collect();

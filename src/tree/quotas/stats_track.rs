@@ -1,7 +1,7 @@
 //! `StatsTrack`: the limits or the usage of a quota, as text.
 //!
 //! `count=4,bytes=5` or, with hard limits, `count=4,bytes=5=;byteHardLimit=10;countHardLimit=10`.
-//! The "=" behind the bytes makes parsers of 3.4 skip the rest. -1 means none.
+//! The "=" after the bytes makes parsers of 3.4 skip the rest. -1 means none.
 //!
 //! Any client may write these texts, and every write below a quota reads them, with the tree
 //! locked. So a text longer than any real one counts as invalid. Java reads it, however long that

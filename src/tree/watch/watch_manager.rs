@@ -72,12 +72,12 @@ pub struct WatchManager {
     last_serial: u64,
     /// The watchers that the last event reached through recursive watches. The next event is mostly
     /// below the same paths.
-    last_above: Above,
+    last_above: AncestorWatches,
 }
 
 /// Some paths with recursive watches, and their watchers.
 #[derive(Debug, Default)]
-struct Above {
+struct AncestorWatches {
     paths: Vec<PathId>,
     /// Distinct, in rising order.
     watchers: Vec<WatcherId>,
@@ -108,7 +108,7 @@ impl Default for WatchManager {
             recursive_paths: PrefixTable::default(),
             recursive: 0,
             last_serial: 0,
-            last_above: Above::default(),
+            last_above: AncestorWatches::default(),
         }
     }
 }
@@ -131,7 +131,7 @@ impl WatchManager {
         }
         if mode == WatcherMode::PersistentRecursive {
             self.recursive += 1;
-            self.last_above = Above::default();
+            self.last_above = AncestorWatches::default();
             match self.recursive_paths.find_mut(path, |at| at.id == id) {
                 Some(at) => at.watches += 1,
                 None => {
@@ -259,7 +259,7 @@ impl WatchManager {
     }
 
     /// Puts the recursive watchers above `path` into `last_above`. Returns the number of compared
-    /// bytes of paths. With a watch on each level it compares only the part of each path behind the
+    /// bytes of paths. With a watch on each level it compares only the part of each path after the
     /// one above.
     fn find_above(&mut self, path: &str) -> usize {
         let (mut compared, mut last, mut known) = (0, 0, 0);
@@ -282,7 +282,7 @@ impl WatchManager {
             }
             watchers.sort_unstable();
             watchers.dedup();
-            self.last_above = Above { paths, watchers };
+            self.last_above = AncestorWatches { paths, watchers };
         }
         compared
     }
@@ -389,7 +389,7 @@ impl WatchManager {
     /// Called when a path has lost a recursive watch. The path still exists.
     fn drop_recursive(&mut self, id: PathId) {
         self.recursive -= 1;
-        self.last_above = Above::default();
+        self.last_above = AncestorWatches::default();
         let Some(entry) = self.entries.get(id as usize) else { return };
         let is_it = |at: &RecursivePath| at.id == id;
         if let Some(at) = self.recursive_paths.find_mut(&entry.path, is_it) {

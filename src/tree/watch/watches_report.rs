@@ -1,8 +1,8 @@
-//! `WatchesSummary`, and the texts of the words `wchs`, `wchc` and `wchp`.
+//! `WatchesSummary`, and the texts of the four letter words `wchs`, `wchc` and `wchp`.
 
 use std::fmt;
 
-/// The figures of the data watches. Java's words ignore the child watches.
+/// The figures of the data watches. Java's commands ignore the child watches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct WatchesSummary {
     /// Connections that have, or had, watches.

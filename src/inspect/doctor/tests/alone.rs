@@ -9,7 +9,7 @@ use crate::inspect::config_check::TakenPort;
 use crate::inspect::doctor::examine::examine;
 use crate::inspect::doctor::finding::Severity;
 use crate::inspect::doctor::others::Others;
-use crate::inspect::doctor::place::{Place, Role};
+use crate::inspect::doctor::server_directories::{ServerDirectories, Role};
 use crate::inspect::doctor::repair::Repair;
 use crate::inspect::doctor::server::Server;
 use crate::inspect::doctor::{Diagnosis, set_aside};
@@ -25,7 +25,7 @@ const ALL_OF_MEMBER: i64 = (2 << 32) + 4;
 
 /// The doctor must find `kinds` (separated by blanks) in this directory and propose `repair` first,
 /// and must foresee the start. If one server can carry the repair out, it then has the tree that it had
-/// behind transaction `whole`.
+/// after transaction `whole`.
 #[track_caller]
 pub(super) fn check(directory: Directory, kinds: &str, repair: &str, whole: i64) {
     let diagnosis = diagnose(&[&directory]);
@@ -172,7 +172,7 @@ pub(super) fn carry_out(diagnosis: &Diagnosis, directory: &Directory) -> bool {
 }
 
 /// Puts these files into the directories where they belong.
-fn put_from_backup(directory: &Directory, place: &Place, is_wanted: impl Fn(&str) -> bool) {
+fn put_from_backup(directory: &Directory, place: &ServerDirectories, is_wanted: impl Fn(&str) -> bool) {
     for (name, bytes) in directory.backup.iter().filter(|(name, _)| is_wanted(name)) {
         let is_log = name.starts_with("log.");
         let dir = if is_log { place.log_dir() } else { place.snap_dir() };
@@ -277,7 +277,7 @@ fn an_interrupted_restore_is_named() {
 fn without_memory_for_the_tree_the_files_are_read_all_the_same() {
     for directory in [sound(), member(|_| {}), Directory::empty(Role::Standalone)] {
         let full = diagnose(&[&directory]);
-        let place = Place { why_no_tree: Some("no room".to_owned()), ..directory.place() };
+        let place = ServerDirectories { why_no_tree: Some("no memory".to_owned()), ..directory.place() };
         let skimmed = Diagnosis::make(vec![place]);
         let facts = |diagnosis: &Diagnosis| {
             let trial = &diagnosis.servers[0].0.trial;
@@ -289,7 +289,7 @@ fn without_memory_for_the_tree_the_files_are_read_all_the_same() {
         assert_eq!(skimmed.severity(), Severity::Note);
     }
     let broken = with_file("snapshot.9", flip_in_the_middle);
-    let place = Place { why_no_tree: Some("no room".to_owned()), ..broken.place() };
+    let place = ServerDirectories { why_no_tree: Some("no memory".to_owned()), ..broken.place() };
     let (kinds, repairs) = codes(&Diagnosis::make(vec![place]), 0);
     assert_eq!((kinds, repairs), (vec!["tree-not-built", "broken-snapshot"], vec!["set-aside"]));
 }
@@ -300,7 +300,7 @@ fn a_port_that_another_process_has_stops_a_start() {
     let repairs = |user_process, is_free_soon| {
         let text = "clientPort=2181: process 7 (java) has this port".to_owned();
         let taken_ports = vec![TakenPort { text, is_free_soon }];
-        let mut server = Server::read(Place { taken_ports, ..directory.place() });
+        let mut server = Server::read(ServerDirectories { taken_ports, ..directory.place() });
         server.contents.user_process = user_process;
         let Server { place, contents, trial } = &server;
         examine(place, contents, trial, &Others::None, Vec::new(), false).repairs
@@ -405,7 +405,7 @@ fn damaged_logs_come_from_a_backup_or_are_cut() {
 fn a_snapshot_with_parts_of_what_is_cut_off_goes_with_it() {
     let fuzzy = Directory::written(Role::Standalone, |writer| {
         writer.append(5);
-        Growing { writer, is_done: false }.save();
+        FuzzySnapshot { writer, is_done: false }.save();
     });
     fuzzy.change("log.1", in_record(6, |log, offset| log[offset + 60] ^= 4));
     check(fuzzy, "wrong-checksum", "restore", 6);
@@ -421,7 +421,7 @@ fn a_snapshot_makes_up_for_damaged_records() {
     written.change("log.1", in_record(3, |log, offset| log[offset + 60] ^= 4));
     written.change("log.1", in_record(7, |log, offset| log[offset + 60] ^= 4));
     check(written, "wrong-checksum", "fix-checksums", ALL);
-    // A start begins behind this log.
+    // A start begins after this log.
     let old = in_record(1, |log, offset| log[offset + 60] ^= 4);
     check(with_file("log.1", old), "old-damage", "set-aside", ALL);
 }
@@ -430,7 +430,7 @@ fn a_snapshot_makes_up_for_damaged_records() {
 type Damage = (&'static str, usize);
 
 #[test]
-fn a_cut_keeps_a_newer_snapshot_and_what_is_whole_behind_it() {
+fn a_cut_keeps_a_newer_snapshot_and_what_is_whole_after_it() {
     // The snapshot of 8 is in the middle of log.1, which ends with 10.
     let check = |records: &[Damage], at: usize, bit: u8, left: i64, logs: &[&str]| {
         let damaged = Directory::written(Role::Standalone, |writer| {
@@ -611,19 +611,19 @@ fn wrong_trees_are_noticed() {
     let partial = Directory::written(Role::Standalone, |writer| {
         writer.append(5);
         writer.files.roll_log().unwrap();
-        Growing { writer, is_done: false }.save();
+        FuzzySnapshot { writer, is_done: false }.save();
     });
     partial.remove(&["log.6"]);
     check(partial, "incomplete-tree", "restore", 8);
 }
 
 /// A snapshot during which transactions are applied.
-pub(super) struct Growing<'a> {
+pub(super) struct FuzzySnapshot<'a> {
     pub(super) writer: &'a mut Writer,
     pub(super) is_done: bool,
 }
 
-impl Growing<'_> {
+impl FuzzySnapshot<'_> {
     pub(super) fn save(mut self) {
         let zxid = self.writer.tree.last_processed_zxid();
         let dir = self.writer.files.snap_dir().to_owned();
@@ -636,7 +636,7 @@ impl Growing<'_> {
     }
 }
 
-impl SnapshotSource for Growing<'_> {
+impl SnapshotSource for FuzzySnapshot<'_> {
     fn next_chunk(&mut self, out: &mut Vec<u8>) -> std::io::Result<bool> {
         let tree = &self.writer.tree;
         let is_last = TreeSnapshot::begin(|act: &mut dyn FnMut(&DataTree)| act(tree), true)?
@@ -727,7 +727,7 @@ fn a_member_needs_the_names_of_its_folders() {
 fn a_member_needs_its_number() {
     let my_id = |dir: &Directory| dir.data_dir().join("myid");
     let without = member(|dir| fs::remove_file(my_id(dir)).unwrap());
-    let place = Place { is_role_guessed: false, ..without.place() };
+    let place = ServerDirectories { is_role_guessed: false, ..without.place() };
     let (kinds, repairs) = codes(&Diagnosis::make(vec![place]), 0);
     assert_eq!((kinds, repairs), (vec!["no-myid"], vec!["write-myid"]));
     // Without a configuration this may be a copy.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tempfile::TempDir;
 
 use crate::inspect::doctor::diagnosis::Diagnosis;
-use crate::inspect::doctor::place::{Place, Role};
+use crate::inspect::doctor::server_directories::{ServerDirectories, Role};
 use crate::metrics::ServerMetrics;
 use crate::persistence::disk::{Disk, read_file};
 use crate::persistence::real_disk::RealDisk;
@@ -30,7 +30,7 @@ pub(super) const HEADER_BYTES: usize = 16;
 pub(super) struct Writer {
     pub(super) files: FileTxnSnapLog,
     pub(super) tree: DataTree,
-    /// The digest of the tree behind each transaction that it has written.
+    /// The digest of the tree after each transaction that it has written.
     pub(super) digests: BTreeMap<i64, u64>,
 }
 
@@ -114,7 +114,7 @@ pub(super) struct Directory {
     pub(super) role: Role,
     /// `dataLogDir`, if it is another one.
     pub(super) log_dir: Option<PathBuf>,
-    /// The digest of the tree behind each transaction.
+    /// The digest of the tree after each transaction.
     pub(super) digests: BTreeMap<i64, u64>,
     /// The logs and snapshots as they were written, by their names.
     pub(super) backup: BTreeMap<String, Vec<u8>>,
@@ -157,7 +157,7 @@ impl Directory {
         directory.closed(writer)
     }
 
-    /// Five transactions of epoch 1, four of epoch 2, a snapshot behind the second one.
+    /// Five transactions of epoch 1, four of epoch 2, a snapshot after the second one.
     pub(super) fn member(id: i64) -> Directory {
         Directory::member_with(id, 2, |writer| {
             writer.lead(1);
@@ -213,12 +213,12 @@ impl Directory {
         fs::copy(self.path(from), self.path(to)).unwrap();
     }
 
-    pub(super) fn place(&self) -> Place {
+    pub(super) fn place(&self) -> ServerDirectories {
         let mut argument = self.data_dir().display().to_string();
         if let Some(dir) = &self.log_dir {
             argument += &format!(":{}", dir.display());
         }
-        let mut place = Place::of_argument(&argument);
+        let mut place = ServerDirectories::of_argument(&argument);
         // Tests must not depend on the machine's disk.
         place.config.storage.pre_alloc_size_kb = 4;
         assert_eq!(place.role, self.role, "{argument}");
@@ -228,7 +228,7 @@ impl Directory {
     /// Starts a server: the recovery and the epochs, on the real disk. Returns the last transaction
     /// and the digest, or the error.
     pub(super) fn start(&self) -> Result<(Zxid, u64), String> {
-        let Place { config, role, .. } = self.place();
+        let ServerDirectories { config, role, .. } = self.place();
         let options = snap_log_options(&config.storage, true);
         let disk = Arc::new(RealDisk);
         let opened = FileTxnSnapLog::new(disk, &config.data_log_dir, &config.data_dir, options);
@@ -302,7 +302,7 @@ pub(super) fn diagnose_members(directories: &[&Directory], voters: usize) -> Dia
         let options = VerifierOptions::default();
         Arc::new(QuorumVerifier::from_config_text(&lines.join("\n"), &options).unwrap())
     });
-    let place = |directory: &&Directory| Place { members: members.clone(), ..directory.place() };
+    let place = |directory: &&Directory| ServerDirectories { members: members.clone(), ..directory.place() };
     let before: Vec<_> = directories.iter().map(|directory| directory.files()).collect();
     let diagnosis = Diagnosis::make(directories.iter().map(place).collect());
     let after: Vec<_> = directories.iter().map(|directory| directory.files()).collect();

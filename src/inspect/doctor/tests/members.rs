@@ -2,12 +2,12 @@
 
 use std::fs;
 
-use super::alone::{Growing, carry_out, follow};
+use super::alone::{FuzzySnapshot, carry_out, follow};
 use super::directory::{Directory, Writer, codes, diagnose, diagnose_members, records};
 use crate::inspect::doctor::Diagnosis;
-use crate::inspect::doctor::ensemble::{Assurance, consult};
+use crate::inspect::doctor::ensemble::{QuorumCoverage, consult};
 use crate::inspect::doctor::finding::Severity;
-use crate::inspect::doctor::place::Role;
+use crate::inspect::doctor::server_directories::Role;
 use crate::inspect::doctor::server::Server;
 use crate::persistence::StreamMode::Checked;
 
@@ -168,13 +168,13 @@ fn a_log_that_no_server_reads_belongs_to_the_history() {
     let diagnosis = diagnose_members(&newest.iter().collect::<Vec<_>>(), 3);
     assert_eq!(codes(&diagnosis, 0).1, ["rename"]);
     assert!(!codes(&diagnosis, 1).1.contains(&"resync"));
-    assert_eq!(diagnosis.ensemble.unwrap().assurance, Assurance::NoQuorum);
+    assert_eq!(diagnosis.ensemble.unwrap().assurance, QuorumCoverage::NoQuorum);
 }
 
 #[test]
 fn an_unmounted_log_disk_is_looked_for_first() {
     // The snapshot was written under load, so it needs the logs.
-    let unmounted = with_history(1, 2, |writer| Growing { writer, is_done: false }.save());
+    let unmounted = with_history(1, 2, |writer| FuzzySnapshot { writer, is_done: false }.save());
     unmounted.remove(&LOGS);
     let unmounted = with_log_disk(unmounted, "");
     let servers = [unmounted, empty(2), Directory::member(3)];
@@ -273,7 +273,7 @@ fn altered_records_that_stay_are_named() {
 
 #[test]
 fn a_member_does_not_keep_altered_records() {
-    // The snapshot is newer, but the log would go to members that lag behind.
+    // The snapshot is newer, but the log would go to members that lag.
     let altered = with(|servers| {
         servers[1].change("log.100000001", |log| {
             let offset = records(log)[1];
@@ -305,8 +305,8 @@ fn with_epoch(id: i64, count: usize, epoch: i64) -> Directory {
 fn the_leader_removes_what_was_never_committed() {
     let ahead = [with_epoch(1, 9, 1), with_epoch(2, 5, 2), with_epoch(3, 5, 2)];
     check(&ahead, &["start"; 3], &[(0, "uncommitted")]);
-    let behind = [with_epoch(1, 9, 1), with_epoch(2, 9, 1), with_epoch(3, 5, 1)];
-    check(&behind, &["start"; 3], &[]);
+    let lagging = [with_epoch(1, 9, 1), with_epoch(2, 9, 1), with_epoch(3, 5, 1)];
+    check(&lagging, &["start"; 3], &[]);
 }
 
 #[test]
@@ -369,7 +369,7 @@ fn files_of_another_ensemble_never_count() {
         let expected = ["choose-history", "start-last", "choose-history"];
         check(&lost, &expected, &[]);
         let ensemble = diagnose_members(&lost.iter().collect::<Vec<_>>(), 3).ensemble.unwrap();
-        assert_eq!((ensemble.assurance, ensemble.sides.len()), (Assurance::Contradiction, 2));
+        assert_eq!((ensemble.assurance, ensemble.sides.len()), (QuorumCoverage::Contradiction, 2));
     }
     // No log has a transaction of both, so nothing tells which files are the right ones.
     let unknown = with(|servers| {
@@ -452,12 +452,12 @@ fn the_tree_knows_how_many_members_there_are() {
         })
         .collect();
     let ensemble = diagnose(&servers.iter().collect::<Vec<_>>()).ensemble.unwrap();
-    assert_eq!((ensemble.assurance, ensemble.must_stay), (Assurance::NoQuorum, vec![0, 1]));
+    assert_eq!((ensemble.assurance, ensemble.must_stay), (QuorumCoverage::NoQuorum, vec![0, 1]));
 }
 
 /// Nothing may be emptied, with a configuration of so many voters.
 #[track_caller]
-fn check_nothing_goes(servers: &[Directory], voters: usize, assurance: Assurance) {
+fn check_nothing_goes(servers: &[Directory], voters: usize, assurance: QuorumCoverage) {
     let diagnosis = diagnose_members(&servers.iter().collect::<Vec<_>>(), voters);
     let repairs: Vec<_> = (0..servers.len()).map(|server| codes(&diagnosis, server).1).collect();
     assert!(!repairs.concat().contains(&"resync"), "{repairs:?}");
@@ -478,13 +478,13 @@ fn only_known_members_are_a_quorum() {
             }
         })
     };
-    check_nothing_goes(&damaged(None), 5, Assurance::NoQuorum);
-    check_nothing_goes(&damaged(None), 3, Assurance::NoQuorum);
-    check_nothing_goes(&damaged(Some("2")), 3, Assurance::NoQuorum);
-    check_nothing_goes(&damaged(Some("3")), 5, Assurance::NoQuorum);
+    check_nothing_goes(&damaged(None), 5, QuorumCoverage::NoQuorum);
+    check_nothing_goes(&damaged(None), 3, QuorumCoverage::NoQuorum);
+    check_nothing_goes(&damaged(Some("2")), 3, QuorumCoverage::NoQuorum);
+    check_nothing_goes(&damaged(Some("3")), 5, QuorumCoverage::NoQuorum);
     // No list of members, or that of another ensemble.
-    check_nothing_goes(&damaged(Some("3")), 0, Assurance::UnknownMembers);
-    check_nothing_goes(&damaged(Some("9")), 3, Assurance::UnknownMembers);
+    check_nothing_goes(&damaged(Some("3")), 0, QuorumCoverage::UnknownMembers);
+    check_nothing_goes(&damaged(Some("9")), 3, QuorumCoverage::UnknownMembers);
 }
 
 #[test]
@@ -492,7 +492,7 @@ fn a_directory_that_is_named_twice_is_one() {
     let servers = with(|servers| damage(&servers[0], 2));
     let link = servers[0].data_dir().with_file_name("link");
     std::os::unix::fs::symlink(servers[1].data_dir(), &link).unwrap();
-    let linked = crate::inspect::doctor::Place::of_argument(link.to_str().unwrap());
+    let linked = crate::inspect::doctor::ServerDirectories::of_argument(link.to_str().unwrap());
     let places = vec![servers[0].place(), servers[1].place(), servers[1].place(), linked];
     assert_eq!(Diagnosis::make(places).servers.len(), 2);
 }
@@ -508,6 +508,6 @@ fn later_transactions_in_a_damaged_log_count() {
         });
         check(&servers, &["start", "start", "restore"], &[]);
         let diagnosis = diagnose_members(&servers.iter().collect::<Vec<_>>(), 3);
-        assert_eq!(diagnosis.ensemble.unwrap().assurance, Assurance::LaterElsewhere(2));
+        assert_eq!(diagnosis.ensemble.unwrap().assurance, QuorumCoverage::LaterElsewhere(2));
     }
 }

@@ -1,7 +1,7 @@
-//! The transactions that are whole behind damage.
+//! The transactions that are whole after damage.
 
 use super::directory::{Directory, records};
-use crate::inspect::doctor::place::Role;
+use crate::inspect::doctor::server_directories::Role;
 use crate::persistence::file_names::ZxidFile;
 use crate::persistence::find_log_rest;
 use crate::persistence::real_disk::RealDisk;
@@ -29,7 +29,7 @@ fn damaged(data: &[usize], lengths: &[usize]) -> Option<(i64, i64, bool)> {
 }
 
 #[test]
-fn whole_records_behind_damage_are_found() {
+fn whole_records_after_damage_are_found() {
     let all = Some((6, 10, true));
     assert_eq!(damaged(&[], &[]), all);
     assert_eq!(damaged(&[3], &[]), all);
@@ -43,12 +43,12 @@ fn whole_records_behind_damage_are_found() {
 
 #[test]
 fn data_that_look_like_a_record_do_not_count() {
-    // Behind a damaged length only a search finds the next record.
+    // After a damaged length only a search finds the next record.
     let insert = |log: &mut Vec<u8>, offsets: &[usize]| {
         let data = [&[0xff; 20], &log[offsets[5]..offsets[6]], &[0xff; 20]].concat();
         log.splice(offsets[2]..offsets[2], data);
     };
-    // The mark behind the last record is not in its place any more.
+    // The mark after the last record is not in its place any more.
     let cut = |log: &mut Vec<u8>, offsets: &[usize]| {
         log.truncate(offsets[10]);
         insert(log, offsets);

@@ -8,9 +8,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::super::inspection::verify_edition;
-use super::super::restore::{self, Target};
-use super::super::restore_point::{RestorePoint, Wanted};
-use super::super::restored_epochs::Restored;
+use super::super::restore::{self, RestoreDirectories};
+use super::super::restore_point::{RestorePoint, RestoreSelector};
+use super::super::restored_epochs::RestoreRecord;
 use super::super::restored_tree;
 use super::super::retention::restorable;
 use super::*;
@@ -26,9 +26,9 @@ use crate::proto::{Acl, Epoch, SessionId, Txn, TxnDigest, TxnLogEntry};
 use crate::tree::{DataTree, NoWatches, TreeOptions};
 
 /// Random numbers that repeat with their seed.
-struct Dice(Cell<u64>);
+struct SeededRng(Cell<u64>);
 
-impl Dice {
+impl SeededRng {
     /// A number below `sides`.
     fn roll(&self, sides: u64) -> u64 {
         let next = self.0.get().wrapping_mul(6364136223846793005).wrapping_add(1442695040888963407);
@@ -43,12 +43,12 @@ fn data() -> &'static Path {
 
 /// A server: its disk, its files and its tree.
 struct Server<'a> {
-    dice: &'a Dice,
+    rng: &'a SeededRng,
     disk: SimDisk,
     files: RefCell<FileTxnSnapLog>,
     tree: RefCell<DataTree>,
     sessions: RefCell<Sessions>,
-    /// The digests of the tree behind each transaction. There may be several, because a server gives
+    /// The digests of the tree after each transaction. There may be several, because a server gives
     /// the zxids of lost transactions to others.
     digests: RefCell<HashMap<Zxid, Vec<u64>>>,
     /// The last transaction of which a snapshot may have a part. Snapshots have committed
@@ -58,10 +58,10 @@ struct Server<'a> {
 }
 
 impl<'a> Server<'a> {
-    fn start(disk: SimDisk, dice: &'a Dice) -> Server<'a> {
+    fn start(disk: SimDisk, rng: &'a SeededRng) -> Server<'a> {
         let (files, tree, sessions) = recover(&disk);
         Server {
-            dice,
+            rng,
             disk,
             files: RefCell::new(files),
             tree: RefCell::new(tree),
@@ -95,9 +95,9 @@ impl<'a> Server<'a> {
     }
 
     fn apply(&self, zxid: Zxid) -> TxnLogEntry {
-        let path = format!("/n{}", self.dice.roll(40));
-        let data = Some(vec![b'x'; self.dice.roll(300) as usize].into());
-        let txn = match self.dice.roll(8) {
+        let path = format!("/n{}", self.rng.roll(40));
+        let data = Some(vec![b'x'; self.rng.roll(300) as usize].into());
+        let txn = match self.rng.roll(8) {
             0 => Txn::CreateSession(CreateSessionTxn { timeout_ms: 5000 }),
             1 | 2 => Txn::Delete(DeleteTxn { path: path.into() }),
             3 | 4 => Txn::SetData(SetDataTxn { path: path.into(), data, version: zxid.0 as i32 }),
@@ -144,11 +144,11 @@ impl<'a> Server<'a> {
         let snap_log = Arc::clone(self.files.borrow().snap_log());
         let walk = TreeSnapshot::begin(
             |act: &mut dyn FnMut(&DataTree)| act(&self.tree.borrow()),
-            self.dice.roll(4) > 0,
+            self.rng.roll(4) > 0,
         );
         let walk = walk.unwrap();
         let (zxid, sessions) = (walk.zxid(), self.sessions.borrow().clone());
-        snap_log.serialize(zxid, &sessions, &mut Busy { server: self, walk }).unwrap();
+        snap_log.serialize(zxid, &sessions, &mut SnapshotWithWrites { server: self, walk }).unwrap();
         self.committed.set(self.last());
     }
 
@@ -159,14 +159,14 @@ impl<'a> Server<'a> {
         let to = Zxid(last.0 - back).max(self.committed.get());
         let cut = self.files.borrow_mut().truncate_history(to);
         self.restart(self.disk.after_kill());
-        if cut.is_ok() && self.dice.roll(3) > 0 {
+        if cut.is_ok() && self.rng.roll(3) > 0 {
             self.begin_epoch();
         }
     }
 
     /// Takes over a snapshot of the leader, which has more transactions.
     fn take_over_snapshot(&mut self) {
-        for _ in 0..self.dice.roll(5) {
+        for _ in 0..self.rng.roll(5) {
             self.apply(self.last().next());
         }
         {
@@ -179,43 +179,43 @@ impl<'a> Server<'a> {
             files.finish_replacement().unwrap();
         }
         self.committed.set(self.last());
-        if self.dice.roll(2) == 0 {
+        if self.rng.roll(2) == 0 {
             self.begin_epoch();
         }
     }
 
-    /// Writes transactions that never reach the disk. `look` sees them before the power fails.
-    fn lose_power(&mut self, look: impl FnOnce(&Server<'_>)) {
-        for _ in 0..=self.dice.roll(4) {
+    /// Writes transactions that never reach the disk. `observe` sees them before the power fails.
+    fn lose_power(&mut self, observe: impl FnOnce(&Server<'_>)) {
+        for _ in 0..=self.rng.roll(4) {
             self.write(self.last().next());
         }
         // The bytes are written, the sync fails.
         self.disk.fail_all_from(self.disk.calls() + 1);
         let _ = self.files.borrow_mut().commit();
-        look(self);
+        observe(self);
         self.restart(self.disk.after_power_loss(Unsynced::Lost));
     }
 
-    fn source(&self) -> Source {
+    fn source(&self) -> SourceDirectories {
         let dir = data().join("version-2");
-        Source { disk: Arc::new(self.disk.clone()), log_dir: dir.clone(), snap_dir: dir }
+        SourceDirectories { disk: Arc::new(self.disk.clone()), log_dir: dir.clone(), snap_dir: dir }
     }
 }
 
 /// Writes transactions between the pieces of a snapshot.
-struct Busy<'a, F> {
+struct SnapshotWithWrites<'a, F> {
     server: &'a Server<'a>,
     walk: TreeSnapshot<F>,
 }
 
-impl<F: FnMut(&mut dyn FnMut(&DataTree))> SnapshotSource for Busy<'_, F> {
+impl<F: FnMut(&mut dyn FnMut(&DataTree))> SnapshotSource for SnapshotWithWrites<'_, F> {
     fn next_chunk(&mut self, out: &mut Vec<u8>) -> io::Result<bool> {
-        self.server.write_some(self.server.dice.roll(4));
+        self.server.write_some(self.server.rng.roll(4));
         self.walk.next_chunk(out)
     }
 
     fn trailer(&mut self) -> SnapshotTrailer {
-        self.server.write_some(self.server.dice.roll(4));
+        self.server.write_some(self.server.rng.roll(4));
         self.walk.trailer()
     }
 }
@@ -237,7 +237,7 @@ struct Backup {
     disk: SimDisk,
     shipper: Option<Shipper>,
     keep_ms: Option<i64>,
-    /// History and last transaction after each look.
+    /// History and last transaction after each poll.
     seen: Vec<(u32, Zxid)>,
 }
 
@@ -252,26 +252,26 @@ impl Backup {
         Store { disk: Arc::new(self.disk.clone()), dir: "/backup".into() }
     }
 
-    /// A look, in which the backup may be killed.
-    fn look(&mut self, server: &Server<'_>, may_die: bool) {
+    /// A poll, in which the backup may be killed.
+    fn poll(&mut self, server: &Server<'_>, may_die: bool) {
         let store = self.store();
         let shipper =
             self.shipper.get_or_insert_with(|| Shipper::new(server.source(), store, self.keep_ms));
         shipper.source = server.source();
-        let dice = server.dice;
-        if may_die && dice.roll(3) == 0 {
-            self.disk.fail_all_from(self.disk.calls() + dice.roll(25));
+        let rng = server.rng;
+        if may_die && rng.roll(3) == 0 {
+            self.disk.fail_all_from(self.disk.calls() + rng.roll(25));
         }
-        match shipper.look(server.clock_ms.get()) {
-            Ok(look) => {
-                assert!(!look.notes.concat().contains("older than the files"), "{look:?}");
+        match shipper.poll(server.clock_ms.get()) {
+            Ok(poll) => {
+                assert!(!poll.notes.concat().contains("older than the files"), "{poll:?}");
                 let end = shipper.history().map(|history| (history.number, history.last()));
                 self.seen.extend(end);
             }
             Err(error) => {
                 assert!(error.to_string().contains("simulated failure"), "{error}");
                 self.shipper = None;
-                self.disk = match dice.roll(4) {
+                self.disk = match rng.roll(4) {
                     0 => self.disk.after_kill(),
                     1 => self.disk.after_power_loss(Unsynced::Lost),
                     2 => self.disk.after_power_loss(Unsynced::Torn(500)),
@@ -284,7 +284,7 @@ impl Backup {
     /// Restores this state in both ways, and compares it with those that the server had.
     fn check(&self, server: &Server<'_>, number: u32, zxid: Zxid) {
         let store = self.store();
-        let point = RestorePoint::find(&store, Wanted::Zxid(zxid), Some(number)).unwrap();
+        let point = RestorePoint::find(&store, RestoreSelector::Zxid(zxid), Some(number)).unwrap();
         let (tree, _) = restored_tree::load(&store, &point).unwrap();
         assert_eq!((tree.digest_mismatches(), tree.last_processed_zxid()), (0, zxid));
         let digests = server.digests.borrow();
@@ -293,8 +293,8 @@ impl Backup {
 
         let target = SimDisk::default();
         let disk: Arc<dyn Disk> = Arc::new(target.clone());
-        let made = Target::create(disk, data(), data()).unwrap();
-        let epoch = Restored::plan(&store, &point, None, "here").unwrap().epoch;
+        let made = RestoreDirectories::create(disk, data(), data()).unwrap();
+        let epoch = RestoreRecord::plan(&store, &point, None, "here").unwrap().epoch;
         restore::restore(&store, &point, &made, epoch).unwrap();
         made.finish(epoch).unwrap();
         let (_, restored, _) = recover(&target.after_power_loss(Unsynced::Lost));
@@ -309,9 +309,9 @@ impl Backup {
             let parts: Vec<_> =
                 manifest.segments.iter().filter(|part| part.last >= first).collect();
             for _ in 0..2.min(parts.len()) {
-                let part = parts[server.dice.roll(parts.len() as u64) as usize];
+                let part = parts[server.rng.roll(parts.len() as u64) as usize];
                 let from = part.first.max(first);
-                let zxid = from.0 + server.dice.roll((part.last.0 - from.0 + 1) as u64) as i64;
+                let zxid = from.0 + server.rng.roll((part.last.0 - from.0 + 1) as u64) as i64;
                 self.check(server, number, Zxid(zxid));
             }
             self.check(server, number, last);
@@ -320,14 +320,14 @@ impl Backup {
 }
 
 fn live(seed: u64) {
-    let dice = Dice(Cell::new(seed));
-    let mut server = Server::start(SimDisk::default(), &dice);
+    let rng = SeededRng(Cell::new(seed));
+    let mut server = Server::start(SimDisk::default(), &rng);
     let mut backup = Backup::new(None);
     for _ in 0..60 {
-        match dice.roll(20) {
+        match rng.roll(20) {
             0 | 1 => server.save(),
-            2 => server.truncate(dice.roll(9)),
-            3 => server.lose_power(|server| backup.look(server, true)),
+            2 => server.truncate(rng.roll(9)),
+            3 => server.lose_power(|server| backup.poll(server, true)),
             4 => server.take_over_snapshot(),
             5 => {
                 let disk: Arc<dyn Disk> = Arc::new(server.disk.clone());
@@ -338,8 +338,8 @@ fn live(seed: u64) {
                 server.restart(server.disk.after_kill());
                 server.begin_epoch();
             }
-            7..=11 => server.write_some(dice.roll(20)),
-            _ => backup.look(&server, true),
+            7..=11 => server.write_some(rng.roll(20)),
+            _ => backup.poll(&server, true),
         }
     }
     // It always catches up.
@@ -349,12 +349,12 @@ fn live(seed: u64) {
     server.save();
     for _ in 0..5 {
         server.write_some(1);
-        backup.look(&server, false);
+        backup.poll(&server, false);
     }
     let (number, last) = *backup.seen.last().unwrap();
     assert_eq!(last, server.last());
     backup.check(&server, number, last);
-    let point = RestorePoint::find(&backup.store(), Wanted::Newest, None).unwrap();
+    let point = RestorePoint::find(&backup.store(), RestoreSelector::Newest, None).unwrap();
     let (tree, _) = restored_tree::load(&backup.store(), &point).unwrap();
     assert_eq!(tree.tree_digest(), server.digest());
     // Whatever the server has given up since, the backup still has.
@@ -375,8 +375,8 @@ fn every_state_of_the_backup_is_one_that_the_server_had() {
 
 #[test]
 fn what_is_kept_stays_restorable_and_the_rest_goes() {
-    let dice = Dice(Cell::new(7));
-    let mut server = Server::start(SimDisk::default(), &dice);
+    let rng = SeededRng(Cell::new(7));
+    let mut server = Server::start(SimDisk::default(), &rng);
     // The server's clock advances by a second with each transaction.
     let mut backup = Backup::new(Some(100_000));
     for round in 0..60 {
@@ -384,16 +384,16 @@ fn what_is_kept_stays_restorable_and_the_rest_goes() {
         if round % 3 == 0 {
             server.save();
         }
-        backup.look(&server, false);
+        backup.poll(&server, false);
         if round == 31 {
             server.truncate(5);
             server.begin_epoch();
-            backup.look(&server, false);
+            backup.poll(&server, false);
         }
         let (number, last) = *backup.seen.last().unwrap();
         let begin_ms = server.clock_ms.get() - 100_000;
         if round > 12 && round % 4 == 0 {
-            let oldest = RestorePoint::find(&backup.store(), Wanted::Time(begin_ms), None).unwrap();
+            let oldest = RestorePoint::find(&backup.store(), RestoreSelector::Time(begin_ms), None).unwrap();
             backup.check(&server, oldest.history, oldest.last);
             backup.check(&server, number, last);
         }
@@ -414,13 +414,13 @@ fn a_snapshot_has_to_fit_the_log_around_it() {
         assert_eq!(leads_on(some(before), Zxid(snapshot), some(after)), want, "{before} {after}");
     };
     let epoch = 1 << 32;
-    // Its last transaction is in the log, or the log begins behind it.
+    // Its last transaction is in the log, or the log begins after it.
     check(5, 5, 6, true);
     check(5, 5, 0, true);
     check(0, 5, 6, true);
     check(0, 5, 7, false);
     check(5, 5, epoch + 1, true);
-    // A leader's snapshot behind an older log.
+    // A leader's snapshot after an older log.
     check(5, 9, 10, true);
     check(5, 9, 0, false);
     // It may hold transactions that were cut off.
@@ -445,9 +445,9 @@ fn real_store() -> (tempfile::TempDir, Store) {
 fn back_up(server: &Server<'_>, store: &Store, keep_ms: Option<i64>) -> (u32, String) {
     server.write_some(10);
     let mut shipper = Shipper::new(server.source(), store.clone(), keep_ms);
-    let looks = [0, 1, 2].map(|_| shipper.look(server.clock_ms.get()).unwrap().notes);
+    let polls = [0, 1, 2].map(|_| shipper.poll(server.clock_ms.get()).unwrap().notes);
     assert!(shipper.is_current() && !shipper.is_waiting());
-    (shipper.history().unwrap().number, looks.concat().concat())
+    (shipper.history().unwrap().number, polls.concat().concat())
 }
 
 /// Names and lengths of the files in a folder.
@@ -461,8 +461,8 @@ fn files(dir: &Path) -> Vec<(std::ffi::OsString, u64)> {
 
 #[test]
 fn a_lost_manifest_costs_no_files_and_stops_no_backup() {
-    let dice = Dice(Cell::new(3));
-    let server = Server::start(SimDisk::default(), &dice);
+    let rng = SeededRng(Cell::new(3));
+    let server = Server::start(SimDisk::default(), &rng);
     let (dir, store) = real_store();
     let run = || back_up(&server, &store, Some(0)).0;
     server.write_some(10);
@@ -487,16 +487,16 @@ fn a_lost_manifest_costs_no_files_and_stops_no_backup() {
     assert_eq!(store.survey().unwrap().lost.len(), 2);
 
     // The sound history is still usable.
-    let point = RestorePoint::find(&store, Wanted::Newest, None).unwrap();
+    let point = RestorePoint::find(&store, RestoreSelector::Newest, None).unwrap();
     assert_eq!((point.history, point.last), (3, server.last()));
-    let error = RestorePoint::find(&store, Wanted::Newest, Some(2)).unwrap_err();
+    let error = RestorePoint::find(&store, RestoreSelector::Newest, Some(2)).unwrap_err();
     assert!(error.to_string().contains("manifest.2"), "{error}");
 }
 
 #[test]
 fn an_old_manifest_costs_no_files() {
-    let dice = Dice(Cell::new(13));
-    let server = Server::start(SimDisk::default(), &dice);
+    let rng = SeededRng(Cell::new(13));
+    let server = Server::start(SimDisk::default(), &rng);
     let (dir, store) = real_store();
     let run = || back_up(&server, &store, None);
     server.write_some(10);
@@ -524,19 +524,19 @@ fn an_old_manifest_costs_no_files() {
     assert_eq!(run().0, 2);
     assert_eq!(files(&store.folder(1)), before);
     // The states that it lists can still be restored.
-    let point = RestorePoint::find(&store, Wanted::Zxid(old), Some(1)).unwrap();
+    let point = RestorePoint::find(&store, RestoreSelector::Zxid(old), Some(1)).unwrap();
     assert!(restored_tree::load(&store, &point).is_ok());
 }
 
 #[test]
-fn a_time_belongs_to_the_history_that_was_in_force() {
-    let dice = Dice(Cell::new(5));
-    let mut server = Server::start(SimDisk::default(), &dice);
+fn a_time_belongs_to_the_history_that_was_current() {
+    let rng = SeededRng(Cell::new(5));
+    let mut server = Server::start(SimDisk::default(), &rng);
     let mut backup = Backup::new(None);
     let mut run = |server: &Server<'_>| {
         server.write_some(10);
-        backup.look(server, false);
-        backup.look(server, false);
+        backup.poll(server, false);
+        backup.poll(server, false);
         (server.clock_ms.get(), server.last())
     };
     server.write_some(10);
@@ -547,19 +547,19 @@ fn a_time_belongs_to_the_history_that_was_in_force() {
     // The operator goes back, and forward again.
     let store = backup.store();
     let target = SimDisk::default();
-    let made = Target::create(Arc::new(target.clone()), data(), data()).unwrap();
-    let point = RestorePoint::find(&store, Wanted::Time(early_ms), None).unwrap();
+    let made = RestoreDirectories::create(Arc::new(target.clone()), data(), data()).unwrap();
+    let point = RestorePoint::find(&store, RestoreSelector::Time(early_ms), None).unwrap();
     assert_eq!((point.history, point.last, point.time_ms), (1, early, Some(early_ms)));
     restore::restore(&store, &point, &made, Epoch(100)).unwrap();
     made.finish(Epoch(100)).unwrap();
     server.restart(target);
     server.clock_ms.set(late_ms + 600_000);
     server.write_some(10);
-    backup.look(&server, false);
-    backup.look(&server, false);
+    backup.poll(&server, false);
+    backup.poll(&server, false);
     let (now_ms, now) = (server.clock_ms.get(), server.last());
 
-    let find = |time_ms, only| RestorePoint::find(&store, Wanted::Time(time_ms), only);
+    let find = |time_ms, only| RestorePoint::find(&store, RestoreSelector::Time(time_ms), only);
     for (time_ms, want) in [(early_ms, (1, early)), (late_ms, (1, late)), (now_ms, (2, now))] {
         let point = find(time_ms, None).unwrap();
         assert_eq!((point.history, point.last), want, "{time_ms}");
@@ -573,16 +573,16 @@ fn a_time_belongs_to_the_history_that_was_in_force() {
 
 #[test]
 fn no_server_starts_from_the_remains_of_a_restore() {
-    let dice = Dice(Cell::new(9));
-    let server = Server::start(SimDisk::default(), &dice);
+    let rng = SeededRng(Cell::new(9));
+    let server = Server::start(SimDisk::default(), &rng);
     let mut backup = Backup::new(None);
     for _ in 0..3 {
         server.write_some(10);
         server.save();
-        backup.look(&server, false);
+        backup.poll(&server, false);
     }
     let store = backup.store();
-    let point = RestorePoint::find(&store, Wanted::Newest, None).unwrap();
+    let point = RestorePoint::find(&store, RestoreSelector::Newest, None).unwrap();
     let start = |disk: SimDisk| {
         let disk: Arc<dyn Disk> = Arc::new(disk);
         let mut files = FileTxnSnapLog::new(disk, data(), data(), SnapLogOptions::default())?;
@@ -591,11 +591,11 @@ fn no_server_starts_from_the_remains_of_a_restore() {
         Ok::<u64, crate::persistence::PersistenceError>(tree.tree_digest())
     };
     let snap_dir = data().join("version-2");
-    let restored = Restored::plan(&store, &point, None, "here").unwrap();
+    let restored = RestoreRecord::plan(&store, &point, None, "here").unwrap();
     for call in 0.. {
         let disk = SimDisk::default();
         disk.fail_all_from(call);
-        let target = Target::create(Arc::new(disk.clone()), data(), data());
+        let target = RestoreDirectories::create(Arc::new(disk.clone()), data(), data());
         let made = target.and_then(|target| {
             restore::restore(&store, &point, &target, restored.epoch)?;
             restored.finish(&store, &target)
@@ -626,13 +626,13 @@ fn no_server_starts_from_the_remains_of_a_restore() {
 
 #[test]
 fn a_backup_is_not_current_if_the_newest_log_is_damaged() {
-    let dice = Dice(Cell::new(11));
-    let server = Server::start(SimDisk::default(), &dice);
+    let rng = SeededRng(Cell::new(11));
+    let server = Server::start(SimDisk::default(), &rng);
     let mut backup = Backup::new(None);
     server.write_some(10);
     server.save();
     server.write_some(10);
-    backup.look(&server, false);
+    backup.poll(&server, false);
     assert!(backup.shipper.as_ref().unwrap().is_current());
 
     let newest = server.source().read_from(server.last()).unwrap();
@@ -644,6 +644,6 @@ fn a_backup_is_not_current_if_the_newest_log_is_damaged() {
     let used = log.iter().rposition(|byte| *byte != 0).unwrap();
     server.disk.flip_bit(&path, (end.offset as usize + used) / 2, 1);
     let shipper = backup.shipper.as_mut().unwrap();
-    let notes = [0, 1, 2].map(|_| shipper.look(server.clock_ms.get()).unwrap().notes);
+    let notes = [0, 1, 2].map(|_| shipper.poll(server.clock_ms.get()).unwrap().notes);
     assert!(!shipper.is_current() && notes.concat().iter().any(|note| note.contains("log.")));
 }

@@ -29,7 +29,7 @@ pub(super) enum Role {
 
 /// The directories of one server.
 #[derive(Debug)]
-pub(super) struct Place {
+pub(super) struct ServerDirectories {
     /// `dataDir`, `dataLogDir` and all other settings; the defaults without a configuration.
     pub(super) config: ServerConfig,
     pub(super) role: Role,
@@ -47,9 +47,9 @@ pub(super) struct Place {
     pub(super) disk: Arc<dyn Disk>,
 }
 
-impl Place {
-    fn new(config: ServerConfig, role: Role) -> Place {
-        Place {
+impl ServerDirectories {
+    fn new(config: ServerConfig, role: Role) -> ServerDirectories {
+        ServerDirectories {
             config,
             role,
             members: None,
@@ -63,7 +63,7 @@ impl Place {
 
     /// The directories that an argument names: `DATADIR`, or `DATADIR:DATALOGDIR`. `version-2`
     /// itself stands for its parent.
-    pub(super) fn of_argument(argument: &str) -> Place {
+    pub(super) fn of_argument(argument: &str) -> ServerDirectories {
         let (data_dir, data_log_dir) = match argument.split_once(':') {
             Some((data, log)) if !Path::new(argument).exists() => (data, log),
             _ => (argument, argument),
@@ -73,7 +73,7 @@ impl Place {
             data_log_dir: parent_of_version(data_log_dir),
             ..ServerConfig::default()
         };
-        let mut place = Place { is_role_guessed: true, ..Place::new(config, Role::Standalone) };
+        let mut place = ServerDirectories { is_role_guessed: true, ..ServerDirectories::new(config, Role::Standalone) };
         // A link that leads nowhere is there, too.
         let has_epochs =
             EPOCH_FILES.iter().any(|name| place.snap_dir().join(name).symlink_metadata().is_ok());
@@ -86,7 +86,7 @@ impl Place {
 
     /// The directories and the settings in a `zoo.cfg`. If a server refuses the file, the
     /// directories are still those that it names. Errors: it names none.
-    pub(super) fn of_configuration(file: &str, system: &SystemProperties) -> Result<Place, String> {
+    pub(super) fn of_configuration(file: &str, system: &SystemProperties) -> Result<ServerDirectories, String> {
         let read = Configuration::from_args(&[file.to_owned()], system).and_then(|read| {
             let membership = read.quorum.as_ref().map(CurrentMembership::configured).transpose()?;
             let taken_ports = ports_of_others(&read, Path::new(file));
@@ -94,7 +94,7 @@ impl Place {
         });
         match read {
             Ok((config, None, taken_ports)) => {
-                Ok(Place { taken_ports, ..Place::new(config, Role::Standalone) })
+                Ok(ServerDirectories { taken_ports, ..ServerDirectories::new(config, Role::Standalone) })
             }
             Ok((config, Some(membership), taken_ports)) => {
                 let role = match membership.learner_type() {
@@ -102,7 +102,7 @@ impl Place {
                     LearnerType::Observer => Role::Observer,
                 };
                 let members = Some(Arc::clone(membership.committed()));
-                Ok(Place { members, taken_ports, ..Place::new(config, role) })
+                Ok(ServerDirectories { members, taken_ports, ..ServerDirectories::new(config, role) })
             }
             Err(error) => {
                 let refusal = error.to_string();
@@ -113,21 +113,21 @@ impl Place {
                     return Err(refusal);
                 }
                 let log_dir = keys.get("dataLogDir").map_or(data_dir, |dir| dir.trim());
-                let place = Place::of_argument(data_dir);
+                let place = ServerDirectories::of_argument(data_dir);
                 let config = ServerConfig { data_log_dir: log_dir.into(), ..place.config };
                 let is_member = keys.keys().filter(|key| key.starts_with("server.")).count() > 1;
                 let role = if is_member { Role::Voter } else { place.role };
-                Ok(Place { refusal: Some(refusal), ..Place::new(config, role) })
+                Ok(ServerDirectories { refusal: Some(refusal), ..ServerDirectories::new(config, role) })
             }
         }
     }
 
     /// The same server with other directories.
-    pub(super) fn moved_to(&self, data_dir: &Path, data_log_dir: &Path) -> Place {
+    pub(super) fn moved_to(&self, data_dir: &Path, data_log_dir: &Path) -> ServerDirectories {
         let (data_dir, data_log_dir) = (data_dir.to_owned(), data_log_dir.to_owned());
         let config = ServerConfig { data_dir, data_log_dir, ..self.config.clone() };
         let (why_no_tree, disk) = (self.why_no_tree.clone(), Arc::clone(&self.disk));
-        Place { why_no_tree, disk, ..Place::new(config, self.role) }
+        ServerDirectories { why_no_tree, disk, ..ServerDirectories::new(config, self.role) }
     }
 
     /// The directory of the snapshots and epochs.
