@@ -1,4 +1,4 @@
-//! Rules that the compiler does not check: layers, file headers and lengths, forbidden words,
+//! Rules that the compiler does not check: layers, file headers and lengths, forbidden tokens,
 //! thread names, licences. Each failure names the file and line. The tables are at the top.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test: failing is its work")]
 
@@ -102,8 +102,8 @@ impl Source {
         let lines: Vec<&str> = self.code.lines().collect();
         let mut files = Vec::new();
         for (n, line) in lines.iter().enumerate() {
-            let Some(behind) = line.trim().strip_prefix("#[cfg(test)]") else { continue };
-            let mut next = std::iter::once(&behind)
+            let Some(after) = line.trim().strip_prefix("#[cfg(test)]") else { continue };
+            let mut next = std::iter::once(&after)
                 .chain(&lines[n + 1..])
                 .map(|next| next.trim())
                 .filter(|next| !next.is_empty() && !next.starts_with("#["));
@@ -206,10 +206,10 @@ fn strip(text: &str) -> (String, String) {
             rest = &rest[first.len_utf8()..];
             continue;
         };
-        let (part, behind) = rest.split_at(length);
+        let (part, after) = rest.split_at(length);
         without_comments.push_str(&if is_comment { blank(part) } else { part.to_owned() });
         code.push_str(&blank(part));
-        rest = behind;
+        rest = after;
     }
     (without_comments, code)
 }
@@ -274,14 +274,14 @@ fn is_name(c: char) -> bool {
     c.is_alphanumeric() || c == '_'
 }
 
-/// The numbers of the lines in which `word` stands as a whole word.
-fn lines_with_word(lines: impl Iterator<Item = (usize, String)>, word: &str) -> Vec<usize> {
+/// The numbers of the lines in which `token` occurs as a whole token.
+fn lines_with_token(lines: impl Iterator<Item = (usize, String)>, token: &str) -> Vec<usize> {
     lines
         .filter(|(_, line)| {
-            line.match_indices(word).any(|(at, _)| {
+            line.match_indices(token).any(|(at, _)| {
                 !line[..at].ends_with(is_name)
-                    && (word.ends_with(|c| !is_name(c))
-                        || !line[at + word.len()..].starts_with(is_name))
+                    && (token.ends_with(|c| !is_name(c))
+                        || !line[at + token.len()..].starts_with(is_name))
             })
         })
         .map(|(n, _)| n)
@@ -409,7 +409,7 @@ fn unsafe_code_has_few_homes() {
     for source in rust_files("src") {
         let lines = source.code.lines().enumerate().map(|(n, line)| (n + 1, line.to_owned()));
         if !UNSAFE_ALLOWED.contains(&source.path.as_str()) {
-            for line in lines_with_word(lines, "unsafe") {
+            for line in lines_with_token(lines, "unsafe") {
                 findings.push(format!("{}:{line}", source.path));
             }
         }
@@ -419,14 +419,14 @@ fn unsafe_code_has_few_homes() {
 
 /// Everybody else has a `common::net::wire::Wire`, with or without TLS.
 #[test]
-fn sockets_are_behind_the_connection_type() {
+fn sockets_are_wrapped_in_the_connection_type() {
     let mut findings = Vec::new();
     for source in rust_files("src") {
         if SOCKETS_ALLOWED.iter().any(|allowed| source.path.starts_with(allowed)) {
             continue;
         }
         let lines = source.product_code().map(|(n, line)| (n, line.to_owned()));
-        for line in lines_with_word(lines, "TcpStream") {
+        for line in lines_with_token(lines, "TcpStream") {
             findings.push(format!("{}:{line}", source.path));
         }
     }
@@ -438,10 +438,10 @@ fn product_code_neither_stops_short_nor_unwraps() {
     const FORBIDDEN: &[&str] = &["todo!", "unimplemented!", "dbg!", "panic!", "unwrap()"];
     let mut findings = Vec::new();
     for source in rust_files("src") {
-        for word in FORBIDDEN {
+        for token in FORBIDDEN {
             let lines = source.product_code().map(|(n, line)| (n, line.to_owned()));
-            for line in lines_with_word(lines, word) {
-                findings.push(format!("{}:{line}: {word}", source.path));
+            for line in lines_with_token(lines, token) {
+                findings.push(format!("{}:{line}: {token}", source.path));
             }
         }
     }
@@ -465,7 +465,7 @@ fn threads_of_the_source_are_in_the_architecture() {
                 if call == "spawn_critical(" && code[..at].ends_with("thread::") {
                     continue;
                 }
-                let Some(name) = literal_behind(&source.without_comments, line, call) else {
+                let Some(name) = first_literal_argument(&source.without_comments, line, call) else {
                     continue; // Named by a constant or a variable, whose text is checked below.
                 };
                 if !name.is_empty() && !map.contains(&name) {
@@ -486,7 +486,7 @@ fn threads_of_the_source_are_in_the_architecture() {
 }
 
 /// The fixed beginning of the first string literal that is an argument of the `call` on `line`.
-fn literal_behind(text: &str, line: usize, call: &str) -> Option<String> {
+fn first_literal_argument(text: &str, line: usize, call: &str) -> Option<String> {
     let from: usize = text.split_inclusive('\n').take(line - 1).map(str::len).sum();
     let arguments = &text[from..];
     let arguments = &arguments[arguments.find(call)? + call.len()..];
@@ -516,14 +516,14 @@ fn no_file_names_a_path_of_one_machine() {
         // Data of tests need not be text.
         let Ok(text) = fs::read_to_string(&path) else { continue };
         for (n, line) in text.lines().enumerate() {
-            for word in forbidden {
+            for token in forbidden {
                 // The end of a URL's path is no path of a machine.
                 if line
-                    .match_indices(word)
+                    .match_indices(token)
                     .any(|(at, _)| !line[..at].ends_with(|c: char| is_name(c) || ".-~".contains(c)))
                 {
                     let path = path.strip_prefix(root()).unwrap().display();
-                    findings.push(format!("{path}:{}: {word}", n + 1));
+                    findings.push(format!("{path}:{}: {token}", n + 1));
                 }
             }
         }
@@ -563,15 +563,15 @@ fn published_vulnerabilities_have_their_tests() {
     for row in text.lines().filter(|line| line.starts_with("| CVE-")) {
         let cells: Vec<&str> = row.split('|').map(str::trim).collect();
         let [_, number, .., tests, _] = cells.as_slice() else { panic!("{row}") };
-        let words: Vec<&str> = tests.split('`').skip(1).step_by(2).collect();
-        for test in words.chunks(2) {
+        let tokens: Vec<&str> = tests.split('`').skip(1).step_by(2).collect();
+        for test in tokens.chunks(2) {
             let [file, name] = test else { panic!("{row}") };
             let text = fs::read_to_string(root().join(file)).unwrap_or_default();
             if !text.contains(name) || !text.contains(number) {
                 findings.push(format!("{number}: {file}: {name}"));
             }
         }
-        count += usize::from(!words.is_empty());
+        count += usize::from(!tokens.is_empty());
     }
     assert!(count > 8, "the table was not found");
     report("vulnerabilities without a test", &findings);
@@ -591,7 +591,7 @@ fn tests_that_a_document_names_exist() {
             |path: &PathBuf| fs::read_to_string(path).unwrap().contains(&format!("fn {name}()"));
         files.iter().filter(|path| path.ends_with(&file)).any(has_it)
     };
-    let named: Vec<&str> = table.split('`').filter(|word| word.contains("::")).collect();
+    let named: Vec<&str> = table.split('`').filter(|token| token.contains("::")).collect();
     assert!(named.len() >= 36);
     let missing = named.into_iter().filter(|named| !exists(named));
     let findings: Vec<String> = missing.map(str::to_owned).collect();
@@ -678,8 +678,8 @@ fn is_allowed(licence: &str, allowed: &BTreeSet<&str>) -> bool {
     if let Some(close) = licence.find(')') {
         let open = licence[..close].rfind('(').unwrap();
         let inner = is_allowed(&licence[open + 1..close], allowed);
-        let word = if inner { "ALLOWED" } else { "REFUSED" };
-        let resolved = format!("{}{word}{}", &licence[..open], &licence[close + 1..]);
+        let token = if inner { "ALLOWED" } else { "REFUSED" };
+        let resolved = format!("{}{token}{}", &licence[..open], &licence[close + 1..]);
         return is_allowed(&resolved, allowed);
     }
     licence.split(" OR ").any(|choice| {
@@ -779,8 +779,8 @@ fn impure_uses(sources: &[Source]) -> Vec<String> {
         dependencies.filter_map(|line| Some(line.split_once(" =")?.0.replace('-', "_"))).collect();
     assert!(crates.contains("log"), "the dependencies were not found");
     let is_in = |path: &str, list: &[&str]| {
-        let behind = |start: &&str| path.strip_prefix(*start);
-        list.iter().filter_map(behind).any(|rest| rest.is_empty() || rest.starts_with("::"))
+        let strip = |start: &&str| path.strip_prefix(*start);
+        list.iter().filter_map(strip).any(|rest| rest.is_empty() || rest.starts_with("::"))
     };
     let mut findings = Vec::new();
     for source in sources {

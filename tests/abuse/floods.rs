@@ -7,7 +7,7 @@ use zabkeeper::common::config::{TlsSettings, TlsSide};
 use zabkeeper::compare::launch::port::Port;
 use zabkeeper::tls::context::TlsContext;
 
-use crate::bill::{MIB, SOON, bill};
+use crate::cost::{MIB, SOON, measure_cost};
 use crate::support::TIMEOUT;
 use crate::support::certificates::Certificates;
 use crate::support::server::{Setup, Target, TestServer};
@@ -17,14 +17,14 @@ fn frames_that_are_announced_and_never_sent_cost_nothing() {
     let setup = Setup::new(&["maxClientCnxns=0"], &[]);
     let mut server = TestServer::start(Target::Zabkeeper, &setup);
     let mut silent = Vec::new();
-    let bill = bill(&server, || {
+    let cost = measure_cost(&server, || {
         for _ in 0..500 {
             let mut stream = TcpStream::connect(server.addr()).unwrap();
             stream.write_all(&[0, 0x0f, 0xff, 0xff, 0, 0, 0, 0]).unwrap();
             silent.push(stream);
         }
     });
-    bill.assert_within(40 * MIB, SOON);
+    cost.assert_within(40 * MIB, SOON);
     assert!(server.is_running());
 }
 
@@ -36,14 +36,14 @@ fn first_packets_of_a_megabyte_are_not_kept() {
     let mut packet = vec![7; 1_000_000];
     packet.splice(0..0, 1_000_001u32.to_be_bytes()).for_each(drop);
     let mut silent = Vec::new();
-    let bill = bill(&server, || {
+    let cost = measure_cost(&server, || {
         for _ in 0..200 {
             let mut stream = TcpStream::connect(server.addr()).unwrap();
             let _ = stream.write_all(&packet); // The server may have closed it already.
             silent.push(stream);
         }
     });
-    bill.assert_within(50 * MIB, SOON);
+    cost.assert_within(50 * MIB, SOON);
     assert!(server.is_running());
 }
 
@@ -67,10 +67,10 @@ fn most_of_a_long_hello() -> Vec<u8> {
 }
 
 /// Some owe the answer to the server's first messages, and others the end of their own. docs/SECURITY.md
-/// names the bounds: each stranger's memory, and the time after which it is gone.
+/// names the bounds: each connection's memory, and the time after which it is gone.
 #[test]
 fn handshakes_that_never_end_cost_little_and_end() {
-    const STRANGERS: usize = 100;
+    const UNKNOWN_CLIENTS: usize = 100;
     const MEMORY_OF_ONE: u64 = 160 << 10;
     let certificates = Certificates::new("both");
     let port = Port::claim().unwrap();
@@ -79,7 +79,7 @@ fn handshakes_that_never_end_cost_little_and_end() {
     let setup = Setup::new(&[&secure, &key_store, &trust_store, "maxClientCnxns=0"], &[]);
     let server = TestServer::start(Target::Zabkeeper, &setup);
     let first = [hello(&certificates), most_of_a_long_hello()];
-    let bill = bill(&server, || {
+    let cost = measure_cost(&server, || {
         let connect = |n: usize| {
             let mut stream = TcpStream::connect(port.addr()).unwrap();
             stream.write_all(&first[n % 2]).unwrap();
@@ -87,11 +87,11 @@ fn handshakes_that_never_end_cost_little_and_end() {
             stream.set_read_timeout(Some(3 * TIMEOUT)).unwrap();
             stream
         };
-        let strangers: Vec<TcpStream> = (0..STRANGERS).map(connect).collect();
+        let unknown_clients: Vec<TcpStream> = (0..UNKNOWN_CLIENTS).map(connect).collect();
         let mut answers = 0;
-        for (n, mut stranger) in strangers.into_iter().enumerate() {
+        for (n, mut unknown_client) in unknown_clients.into_iter().enumerate() {
             let mut answer = Vec::new();
-            let end = stranger.read_to_end(&mut answer).map_err(|error| error.kind());
+            let end = unknown_client.read_to_end(&mut answer).map_err(|error| error.kind());
             // A reset, if the server has not read everything.
             assert!(end.is_ok() || end == Err(ErrorKind::ConnectionReset), "{n}: {end:?}");
             answers += usize::from(!answer.is_empty());
@@ -99,5 +99,5 @@ fn handshakes_that_never_end_cost_little_and_end() {
         assert!(answers > 0, "the server has not answered a hello");
     });
     // Some is for the other clients.
-    bill.assert_within(4 * MIB + STRANGERS as u64 * MEMORY_OF_ONE, SOON);
+    cost.assert_within(4 * MIB + UNKNOWN_CLIENTS as u64 * MEMORY_OF_ONE, SOON);
 }

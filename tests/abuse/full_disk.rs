@@ -1,4 +1,4 @@
-//! Clients fill the disk: a server without room for snapshots serves as long as it can write its
+//! Clients fill the disk: a server without space for snapshots serves as long as it can write its
 //! log.
 
 use std::path::Path;
@@ -12,7 +12,7 @@ use crate::support::server::{Setup, Target};
 use crate::support::small_disk::SmallDisk;
 use crate::support::{TIMEOUT, wait_until};
 
-const ROOM: u64 = 32 << 20;
+const DISK_BYTES: u64 = 32 << 20;
 /// The data of each node in these tests.
 const DATA_BYTES: usize = 20_000;
 
@@ -41,12 +41,12 @@ fn await_log(server: &Server, text: &str) {
 }
 
 #[test]
-fn snapshot_that_does_not_fit_is_written_when_there_is_room() {
+fn snapshot_that_does_not_fit_is_written_when_there_is_space() {
     if !SmallDisk::is_possible() {
         return;
     }
     let (disk, directory) =
-        (SmallDisk::new(ROOM), TempDir::with_prefix("zabkeeper-test-").unwrap());
+        (SmallDisk::new(DISK_BYTES), TempDir::with_prefix("zabkeeper-test-").unwrap());
     let conf = [
         format!("dataDir={}", disk.path().join("data").display()),
         format!("dataLogDir={}", directory.path().join("log").display()),
@@ -65,7 +65,7 @@ fn snapshot_that_does_not_fit_is_written_when_there_is_room() {
     for n in written..written + 50 {
         create(&mut client, &format!("/{n}")).unwrap();
     }
-    disk.resize(ROOM);
+    disk.resize(DISK_BYTES);
     let before = server.log().matches("Snapshot taken").count();
     let taken = || (server.log().matches("Snapshot taken").count() > before).then_some(());
     assert!(wait_until(TIMEOUT, taken).is_some(), "{}", server.log_tail());
@@ -73,12 +73,12 @@ fn snapshot_that_does_not_fit_is_written_when_there_is_room() {
 }
 
 #[test]
-fn old_snapshots_make_room_for_the_next_if_they_may_be_purged() {
+fn old_snapshots_free_space_for_the_next_if_they_may_be_purged() {
     if !SmallDisk::is_possible() {
         return;
     }
     let (disk, directory) =
-        (SmallDisk::new(ROOM), TempDir::with_prefix("zabkeeper-test-").unwrap());
+        (SmallDisk::new(DISK_BYTES), TempDir::with_prefix("zabkeeper-test-").unwrap());
     let conf = [
         format!("dataDir={}", disk.path().join("data").display()),
         format!("dataLogDir={}", directory.path().join("log").display()),
@@ -110,7 +110,7 @@ fn restart_on_a_full_disk_serves() {
     if !SmallDisk::is_possible() {
         return;
     }
-    let disk = SmallDisk::new(ROOM);
+    let disk = SmallDisk::new(DISK_BYTES);
     let directory = TempDir::with_prefix("zabkeeper-test-").unwrap();
     let conf = [format!("dataDir={}", disk.path().join("data").display())];
     let properties = ["zookeeper.preAllocSize=64", "zookeeper.snapCount=100000"];
@@ -134,7 +134,7 @@ fn restart_on_a_full_disk_serves() {
     }
     await_log(&server, "Snapshot not written");
     assert!(server.is_running());
-    disk.resize(4 * ROOM);
-    create(&mut client, "/with-room").unwrap();
+    disk.resize(4 * DISK_BYTES);
+    create(&mut client, "/with-space").unwrap();
     await_log(&server, "Snapshot taken");
 }

@@ -6,7 +6,7 @@ use zabkeeper::client::ZooKeeper;
 use zabkeeper::proto::multi::MultiOp;
 use zabkeeper::proto::{Acl, CreateMode, OpCode, Zxid, messages};
 
-use crate::bill::{MIB, SOON, bill};
+use crate::cost::{MIB, SOON, measure_cost};
 use crate::support::peer::{op_create, op_delete, op_set};
 use crate::support::server::{Setup, Target, TestServer};
 
@@ -35,13 +35,13 @@ fn statistics_of_a_quota_are_read_at_no_cost() {
     let mut client = client(&server);
     set_quota(&mut client);
     let keys: String = (0..90_000).rev().map(|key| format!("{key:06x}=1,")).collect();
-    let bill = bill(&server, || {
+    let cost = measure_cost(&server, || {
         for _ in 0..3 {
             client.set("/zookeeper/quota/q/zookeeper_stats", Some(keys.as_bytes()), -1).unwrap();
             client.set("/q", None, -1).unwrap();
         }
     });
-    bill.assert_within(100 * MIB, SOON);
+    cost.assert_within(100 * MIB, SOON);
     assert!(server.is_running());
 }
 
@@ -57,30 +57,30 @@ fn statistics_of_many_quotas_in_one_multi_are_counted_once() {
     let stats = "/zookeeper/quota/q/zookeeper_stats";
     let again = [op_delete(stats, -1), op_create(stats, 0)];
     let ops: Vec<MultiOp> = again.iter().cloned().cycle().take(1000).collect();
-    let bill = bill(&server, || {
+    let cost = measure_cost(&server, || {
         client.multi(ops).unwrap();
     });
-    bill.assert_within(100 * MIB, SOON);
+    cost.assert_within(100 * MIB, SOON);
     let (data, _) = client.get(stats, false).unwrap();
     assert_eq!(data.as_deref(), Some(&b"count=20001,bytes=20000"[..]));
     assert!(server.is_running());
 }
 
 #[test]
-fn readers_get_their_turn_between_pipelined_multis() {
+fn readers_are_served_between_pipelined_multis() {
     let mut server = TestServer::start(Target::Zabkeeper, &Setup::default());
     let mut client = client(&server);
     create(&mut client, "/m", "");
     let ops = vec![op_set("/m", "", -1); 2000];
     let multi = zabkeeper::proto::multi::MultiOperationRecord { ops };
-    let bill = bill(&server, || {
+    let cost = measure_cost(&server, || {
         let xids: Vec<i32> = (0..64).map(|_| client.send(OpCode::Multi, &multi).unwrap()).collect();
         for xid in xids {
             client.receive(xid).unwrap();
         }
     });
-    eprintln!("{bill:?}");
-    assert!(bill.read_wait <= SOON, "{bill:?}");
+    eprintln!("{cost:?}");
+    assert!(cost.read_wait <= SOON, "{cost:?}");
     assert!(server.is_running());
 }
 
@@ -99,7 +99,7 @@ fn the_end_of_a_client_with_many_watches_is_no_event() {
         let wchs = server.word("wchs");
         wchs.trim().rsplit_once(':').and_then(|(_, count)| count.parse::<usize>().ok()).unwrap()
     };
-    let bill = bill(&server, || {
+    let cost = measure_cost(&server, || {
         (0..5).for_each(|group| client.set_watches(&watches(group)).unwrap());
         assert_eq!(count(&server), 450_000);
         drop(client);
@@ -107,7 +107,7 @@ fn the_end_of_a_client_with_many_watches_is_no_event() {
             std::thread::yield_now();
         }
     });
-    bill.assert_within(200 * MIB, SOON);
+    cost.assert_within(200 * MIB, SOON);
     assert!(server.is_running());
 }
 
@@ -117,9 +117,9 @@ fn children_of_a_node_with_much_data_cost_what_others_cost() {
     let mut client = client(&server);
     create(&mut client, "/fat", &"x".repeat(1_000_000));
     let ops: Vec<MultiOp> = (0..2000).map(|node| op_create(&format!("/fat/{node}"), 0)).collect();
-    let bill = bill(&server, || {
+    let cost = measure_cost(&server, || {
         client.multi(ops).unwrap();
     });
-    bill.assert_within(100 * MIB, SOON);
+    cost.assert_within(100 * MIB, SOON);
     assert!(server.is_running());
 }

@@ -41,7 +41,7 @@ fn log_that_nobody_reads_holds_up_nobody() {
     let connect = || ZooKeeper::connect(port.addr(), 20_000, TIMEOUT).unwrap();
     let mut client = connect();
     client.create("/a", None, &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
-    // Each word is a line of some 120 bytes, and a pipe holds 64 KiB.
+    // Each four letter word is a line of some 120 bytes, and a pipe holds 64 KiB.
     for _ in 0..1000 {
         four_letter_word(port.addr(), "srvr").unwrap();
     }
@@ -53,14 +53,14 @@ fn log_that_nobody_reads_holds_up_nobody() {
     process.signal(Signal::TERM).unwrap();
     let status = wait_until(TIMEOUT, || process.ended()).expect("it ends all the same");
     assert_eq!(status.code(), Some(0));
-    // The lines that had room are complete, from the first one on.
+    // The lines that fit are complete, from the first one on.
     let mut log = Vec::new();
     reader.read_to_end(&mut log).unwrap();
     assert!(String::from_utf8_lossy(&log).contains("Processing srvr command"));
 }
 
 #[test]
-fn last_words_are_written_before_the_end() {
+fn last_log_lines_are_written_before_the_exit() {
     let directory = TempDir::with_prefix("zabkeeper-test-").unwrap();
     let (mut process, port, mut reader) = start(&directory);
     let drain = std::thread::spawn(move || {

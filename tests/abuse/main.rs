@@ -5,19 +5,19 @@
 //!
 //! ```ignore
 //! let mut server = TestServer::start(Target::Zabkeeper, &Setup::default());
-//! let bill = bill(&server, || { /* the attack, with `Wire`, `Peer` or `ZooKeeper` */ });
-//! bill.assert_within(100 * MIB, SOON);
+//! let cost = measure_cost(&server, || { /* the attack, with `Wire`, `Peer` or `ZooKeeper` */ });
+//! cost.assert_within(100 * MIB, SOON);
 //! assert!(server.is_running());
 //! ```
 //!
-//! The bounds are far above what a healthy server needs and far below what each case did before it was
-//! mended: a loaded machine must not fail them.
+//! The bounds are far above what a healthy server needs and far below what each case costs without
+//! its guard: a loaded machine must not fail them.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
 #[path = "../support/mod.rs"]
 mod support;
 
-mod bill;
+mod cost;
 mod floods;
 mod full_disk;
 mod limits;

@@ -10,7 +10,7 @@ use zabkeeper::jute::Jute;
 use zabkeeper::proto::multi::MultiOperationRecord;
 use zabkeeper::proto::{Code, OpCode};
 
-use crate::bill::{MIB, SOON, bill};
+use crate::cost::{MIB, SOON, measure_cost};
 use crate::support::peer::{op_children, op_create};
 use crate::support::server::{Setup, Target, TestServer};
 use crate::support::{TIMEOUT, wait_until};
@@ -49,7 +49,7 @@ fn a_multi_read_that_repeats_a_long_listing_is_refused() {
     let mut server = TestServer::start(Target::Zabkeeper, &Setup::default());
     let mut client = connect(&server);
     fatten(&mut client);
-    let bill = bill(&server, || {
+    let cost = measure_cost(&server, || {
         for xid in 10..13 {
             let reply = client.call(xid, OpCode::MultiRead, &list_fat(4000)).unwrap();
             assert_eq!((reply.code(), reply.body.len()), (Some(Code::MarshallingError), 0));
@@ -59,7 +59,7 @@ fn a_multi_read_that_repeats_a_long_listing_is_refused() {
         assert_eq!(reply.code(), Some(Code::Ok));
         assert!(reply.body.len() > 10 * CHILDREN * CHILD_BYTES);
     });
-    bill.assert_within(150 * MIB, 10 * SOON);
+    cost.assert_within(150 * MIB, 10 * SOON);
     assert!(server.is_running());
 }
 
@@ -71,7 +71,7 @@ fn replies_that_nobody_takes_are_bounded_in_total() {
     fatten(&mut client);
     let request = list_fat(18);
     let mut silent = Vec::new();
-    let bill = bill(&server, || {
+    let cost = measure_cost(&server, || {
         // Each reply has 15 MB.
         for _ in 0..100 {
             let mut connection = connect(&server);
@@ -82,7 +82,7 @@ fn replies_that_nobody_takes_are_bounded_in_total() {
             assert_eq!(reply.code(), Some(Code::Ok));
         }
     });
-    bill.assert_within(800 * MIB, 10 * SOON);
+    cost.assert_within(800 * MIB, 10 * SOON);
     assert!(server.is_running());
     let is_said =
         || server.log().contains("clients have left too many replies unread").then_some(());
@@ -127,9 +127,9 @@ fn take_slowly(mut stream: &Wire) {
     }
 }
 
-/// Behind a write reads are answered by the thread that applies it, which does not wait for clients.
+/// After a write reads are answered by the thread that applies it, which does not wait for clients.
 #[test]
-fn listings_behind_a_write_wait_for_the_client_to_take_them() {
+fn listings_after_a_write_wait_for_the_client_to_take_them() {
     let mut server = TestServer::start(Target::Zabkeeper, &Setup::default());
     let mut client = connect(&server);
     fatten(&mut client);
@@ -142,7 +142,7 @@ fn listings_behind_a_write_wait_for_the_client_to_take_them() {
         };
         bytes.extend(zabkeeper::client::request_frame(xid, op.as_i32(), &body));
     }
-    let bill = bill(&server, || {
+    let cost = measure_cost(&server, || {
         silent.send_bytes(&bytes).unwrap();
         // The first of them has come.
         silent.read_reply().unwrap();
@@ -150,6 +150,6 @@ fn listings_behind_a_write_wait_for_the_client_to_take_them() {
             client.call(3, OpCode::MultiRead, &list_fat(1)).unwrap();
         }
     });
-    bill.assert_within(500 * MIB, 10 * SOON);
+    cost.assert_within(500 * MIB, 10 * SOON);
     assert!(server.is_running());
 }

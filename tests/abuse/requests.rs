@@ -6,14 +6,14 @@ use zabkeeper::jute::Jute;
 use zabkeeper::proto::OpCode;
 use zabkeeper::proto::messages::SetDataRequest;
 
-use crate::bill::{Bill, MIB, SOON, bill};
+use crate::cost::{AttackCost, MIB, SOON, measure_cost};
 use crate::support::TIMEOUT;
 use crate::support::peer::create;
 use crate::support::server::{Setup, Target, TestServer};
 
 /// The cost of `connections` that write 1 MB per request, `times` in all, without waiting for
 /// answers.
-fn flood(connections: usize, times: usize, xid: impl Fn(usize) -> i32 + Sync) -> Bill {
+fn flood(connections: usize, times: usize, xid: impl Fn(usize) -> i32 + Sync) -> AttackCost {
     let mut server = TestServer::start(Target::Zabkeeper, &Setup::default());
     let data = Some(vec![7; 1_000_000].into());
     let body = SetDataRequest { path: "/big".into(), data, version: -1 }.to_bytes();
@@ -26,7 +26,7 @@ fn flood(connections: usize, times: usize, xid: impl Fn(usize) -> i32 + Sync) ->
         .collect();
     let acl = zabkeeper::proto::Acl::open_unsafe();
     clients[0].call(1, OpCode::Create, &create("/big", "", acl, 0)).unwrap();
-    let bill = bill(&server, || {
+    let cost = measure_cost(&server, || {
         std::thread::scope(|scope| {
             for client in &mut clients {
                 scope.spawn(|| {
@@ -43,7 +43,7 @@ fn flood(connections: usize, times: usize, xid: impl Fn(usize) -> i32 + Sync) ->
         });
     });
     assert!(server.is_running());
-    bill
+    cost
 }
 
 /// Java counts only requests with a positive xid.

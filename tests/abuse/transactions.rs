@@ -8,7 +8,7 @@ use zabkeeper::proto::messages::{GetDataRequest, SetDataRequest};
 use zabkeeper::proto::multi::{MultiOp, MultiOperationRecord};
 use zabkeeper::proto::{Acl, Code, OpCode};
 
-use crate::bill::{MIB, SOON, bill};
+use crate::cost::{MIB, SOON, measure_cost};
 use crate::support::TIMEOUT;
 use crate::support::peer::create;
 use crate::support::server::{Setup, Target, TestServer};
@@ -54,12 +54,12 @@ fn entries_for_all_identities_of_a_client_do_not_multiply() {
     let mut client = Client::new(&server).with_identities();
     let acl = (0..900).map(|n| Acl::new(31, "auth", &n.to_string())).collect();
     let request = create("/a", "", acl, 0);
-    let bill = bill(&server, || {
+    let cost = measure_cost(&server, || {
         for _ in 0..20 {
             assert_eq!(client.ask(OpCode::Create, &request), Code::InvalidAcl.as_i32());
         }
     });
-    bill.assert_within(40 * MIB, SOON);
+    cost.assert_within(40 * MIB, SOON);
     assert!(server.is_running());
 }
 
@@ -81,12 +81,12 @@ fn a_transaction_that_nobody_could_read_back_is_never_logged() {
     let acl = || vec![Acl::new(31, "auth", "")];
     let op = |n: usize| MultiOp::Create(create(&format!("/n{n}"), "", acl(), 0));
     let ops = MultiOperationRecord { ops: (0..15_000).map(op).collect() };
-    let bill = bill(&server, || {
+    let cost = measure_cost(&server, || {
         for _ in 0..5 {
             assert_eq!(client.ask(OpCode::Multi, &ops), Code::MarshallingError.as_i32());
         }
     });
-    bill.assert_within(100 * MIB, SOON);
+    cost.assert_within(100 * MIB, SOON);
     assert_eq!(
         client.ask(OpCode::Create, &create("/n0", "", acl(), 0)),
         0,
@@ -104,12 +104,12 @@ fn long_acls_are_refused_before_their_entries_are_compared() {
     let mut client = Client::new(&server);
     let acl = (0..40_000).map(|n| Acl::new(31, "digest", &format!("{n}:x"))).collect();
     let request = create("/a", "", acl, 0);
-    let bill = bill(&server, || {
+    let cost = measure_cost(&server, || {
         for _ in 0..10 {
             assert_eq!(client.ask(OpCode::Create, &request), Code::InvalidAcl.as_i32());
         }
     });
-    bill.assert_within(60 * MIB, SOON);
+    cost.assert_within(60 * MIB, SOON);
     assert!(server.is_running());
 }
 
@@ -122,12 +122,12 @@ fn the_longest_acl_of_networks_holds_nobody_up() {
     acl.push(Acl::new(31, "ip", "127.0.0.1"));
     assert_eq!(client.ask(OpCode::Create, &create("/a", "", acl, 0)), 0);
     let get = GetDataRequest { path: "/a".into(), watch: false };
-    let bill = bill(&server, || {
+    let cost = measure_cost(&server, || {
         for _ in 0..1000 {
             assert_eq!(client.ask(OpCode::GetData, &get), 0);
         }
     });
-    bill.assert_within(40 * MIB, SOON);
+    cost.assert_within(40 * MIB, SOON);
     assert!(server.is_running());
 }
 

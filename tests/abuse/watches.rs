@@ -6,7 +6,7 @@ use zabkeeper::proto::messages::SetDataRequest;
 use zabkeeper::proto::multi::MultiOperationRecord;
 use zabkeeper::proto::{Code, EventType, OpCode};
 
-use crate::bill::{MIB, SOON, bill};
+use crate::cost::{MIB, SOON, measure_cost};
 use crate::support::TIMEOUT;
 use crate::support::peer::{op_create, string_and_int, text};
 use crate::support::server::{Setup, Target, TestServer};
@@ -52,7 +52,7 @@ fn the_end_of_a_session_with_many_ephemerals_that_many_watch_holds_nobody_up() {
         create_all(&mut worker, (from..from + 1000).map(|n| format!("/worker-{n:020}")), 1);
     }
     let mut watchers = watchers(&server, 300);
-    let bill = bill(&server, || {
+    let cost = measure_cost(&server, || {
         worker.send_close_session(2).unwrap();
         worker.read_reply().unwrap();
         // A client that reads gets every event, and then the answer to its request.
@@ -67,7 +67,7 @@ fn the_end_of_a_session_with_many_ephemerals_that_many_watch_holds_nobody_up() {
             }
         }
     });
-    bill.assert_within(100 * MIB, 4 * SOON);
+    cost.assert_within(100 * MIB, 4 * SOON);
     assert!(server.is_running());
 }
 
@@ -79,13 +79,13 @@ fn events_of_long_paths_are_kept_once_for_all_watchers() {
     create_all(&mut client, [path.clone()].into_iter(), 0);
     let _silent = watchers(&server, 40);
     let request = SetDataRequest { path: path.as_str().into(), data: text("x"), version: -1 };
-    let bill = bill(&server, || {
+    let cost = measure_cost(&server, || {
         // 24 MB for each. The sockets take some of it.
         for _ in 0..400 {
             client.send_request_bytes(1, OpCode::SetData.as_i32(), &request.to_bytes()).unwrap();
             assert_eq!(client.read_reply().unwrap().code(), Some(Code::Ok));
         }
     });
-    bill.assert_within(150 * MIB, 4 * SOON);
+    cost.assert_within(150 * MIB, 4 * SOON);
     assert!(server.is_running());
 }

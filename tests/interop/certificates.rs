@@ -1,5 +1,5 @@
-//! Certificates as OpenSSL makes them, which `openssl s_client` shows to a running server, with lists of
-//! revoked ones that a web server has. A Java server has judged those with lists in the same way.
+//! Certificates as OpenSSL makes them, which `openssl s_client` shows to a running server, with
+//! CRLs from a web server. A Java server gives the same results for those with CRLs.
 
 use std::fs;
 use std::io::Write;
@@ -50,7 +50,7 @@ fn a_running_server_says_why_it_refuses_somebody() {
         let line = || server.log().lines().find(|line| line.contains(text)).map(str::to_owned);
         wait_until(TIMEOUT, line).unwrap_or_else(|| panic!("{text}: {}", server.log_tail()))
     };
-    // "middle" and "lost" call themselves authorities.
+    // "middle" and "lost" call themselves CAs.
     for name in ["good", "middle", "below"] {
         let output = ask(port.addr(), &store(name));
         assert!(output.contains("imok"), "{name}: {output}\n{}", server.log_tail());

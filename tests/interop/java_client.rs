@@ -1,4 +1,4 @@
-//! The Java client: stories in `java/ClientStories.java`, and one-shots of `zkCli`.
+//! The Java client: scenarios in `java/ClientScenarios.java`, and one-shots of `zkCli`.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -10,7 +10,7 @@ use zabkeeper::compare::launch::class_path;
 use crate::support::server::{java_command, java_home, targets};
 use crate::{LOGIN, SHARED, run, skip};
 
-/// The directory of the compiled stories.
+/// The directory of the compiled scenarios.
 fn classes(home: &Path) -> Option<&'static Path> {
     static CLASSES: OnceLock<Option<PathBuf>> = OnceLock::new();
     let classes = CLASSES
@@ -18,7 +18,7 @@ fn classes(home: &Path) -> Option<&'static Path> {
             let classes = Path::new(env!("CARGO_TARGET_TMPDIR")).join("interop-classes");
             std::fs::create_dir_all(&classes).unwrap();
             let source =
-                Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/interop/java/ClientStories.java");
+                Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/interop/java/ClientScenarios.java");
             if Command::new("javac").arg("-version").output().is_err() {
                 return None;
             }
@@ -30,14 +30,14 @@ fn classes(home: &Path) -> Option<&'static Path> {
         })
         .as_deref();
     if classes.is_none() {
-        skip("the Java client's stories", "there is no javac");
+        skip("the Java client's scenarios", "there is no javac");
     }
     classes
 }
 
 #[test]
-fn stories_of_the_java_client() {
-    let stories = [
+fn scenarios_of_the_java_client() {
+    let scenarios = [
         "asyncPipeline",
         "watches",
         "persistentWatches",
@@ -48,24 +48,24 @@ fn stories_of_the_java_client() {
         "expiredSession",
         "readOnlyCapable",
     ];
-    tell(&stories, &[]);
+    run_scenarios(&scenarios, &[]);
 }
 
 #[test]
 fn java_client_authenticates_by_sasl() {
     // Java's clients use DIGEST-MD5 only without this mode.
-    tell(&["saslDigest"], &[&format!("-D{LOGIN}"), "-Dzookeeper.fips-mode=false"]);
+    run_scenarios(&["saslDigest"], &[&format!("-D{LOGIN}"), "-Dzookeeper.fips-mode=false"]);
 }
 
-fn tell(stories: &[&str], flags: &[&str]) {
+fn run_scenarios(scenarios: &[&str], flags: &[&str]) {
     let Some(client) = JavaClient::find() else { return };
     for &target in targets() {
         eprintln!("with {target}:");
-        client.tell(&SHARED.server(target).connect_string(), stories, flags);
+        client.run_scenarios(&SHARED.server(target).connect_string(), scenarios, flags);
     }
 }
 
-/// The Java client with its stories.
+/// The Java client with its scenarios.
 pub struct JavaClient {
     home: &'static Path,
     classes: &'static Path,
@@ -78,14 +78,14 @@ impl JavaClient {
         Some(JavaClient { home, classes: classes(home)? })
     }
 
-    /// Runs stories with the server at this address. `flags` are for the JVM.
-    pub fn tell(&self, address: &str, stories: &[&str], flags: &[&str]) {
+    /// Runs scenarios with the server at this address. `flags` are for the JVM.
+    pub fn run_scenarios(&self, address: &str, scenarios: &[&str], flags: &[&str]) {
         let mut java = java_command(self.home);
         java.arg("-cp").arg(format!("{}:{}", class_path(self.home), self.classes.display()));
-        java.args(flags).args(["-Dzk.log.level=error", "ClientStories", address]).args(stories);
+        java.args(flags).args(["-Dzk.log.level=error", "ClientScenarios", address]).args(scenarios);
         let (_, output) = run(&mut java, Duration::from_secs(150));
-        for story in stories {
-            assert!(output.contains(&format!("{story}: ok")), "{story}\n{output}");
+        for scenario in scenarios {
+            assert!(output.contains(&format!("{scenario}: ok")), "{scenario}\n{output}");
         }
     }
 }

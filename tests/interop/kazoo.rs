@@ -1,4 +1,4 @@
-//! kazoo, the Python client, with its recipes. The stories are in `python/recipes.py`.
+//! kazoo, the Python client, with its recipes. The scenarios are in `python/recipes.py`.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -31,8 +31,9 @@ pub fn python() -> Option<&'static Path> {
     }
 }
 
-/// Runs a story with the server at this address: with certificates over TLS. Errors: what it printed.
-pub fn tell(address: &str, name: &str, certificates: Option<&Certificates>) -> Result<(), String> {
+/// Runs a scenario with the server at this address: with certificates over TLS. Errors: what it
+/// printed.
+pub fn run_scenario(address: &str, name: &str, certificates: Option<&Certificates>) -> Result<(), String> {
     let Some(python) = python() else { return Ok(()) };
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/interop/python/recipes.py");
     let mut command = Command::new(python);
@@ -44,25 +45,25 @@ pub fn tell(address: &str, name: &str, certificates: Option<&Certificates>) -> R
     if is_done { Ok(()) } else { Err(output) }
 }
 
-fn story(name: &str) {
+fn scenario(name: &str) {
     for &target in targets() {
         let connect_string = SHARED.server(target).connect_string();
-        if let Err(why) = tell(&connect_string, name, None) {
+        if let Err(why) = run_scenario(&connect_string, name, None) {
             panic!("{name} with {target}:\n{why}\n{}", SHARED.server(target).log_tail());
         }
     }
 }
 
-macro_rules! stories {
+macro_rules! scenarios {
     ($($name:ident)*) => {$(
         #[test]
         fn $name() {
-            story(stringify!($name));
+            scenario(stringify!($name));
         }
     )*};
 }
 
-stories! {
+scenarios! {
     lock
     lock_passes_on_when_its_holder_dies
     semaphore

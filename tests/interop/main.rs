@@ -34,7 +34,7 @@ pub const LOGIN: &str = concat!(
 pub const SASL_PROVIDER: &str =
     "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
 
-/// Shared by all foreign clients: each story has a root of its own there.
+/// Shared by all foreign clients: each scenario has a root of its own there.
 pub static SHARED: Flavor = Flavor::bare(
     &[
         "4lw.commands.whitelist=*",

@@ -65,7 +65,7 @@ fn check(recording: &Replay, operations: usize) {
     let replayed = replay_on_both(recording, &left, &right).unwrap();
     assert!(replayed.compared.differences.is_empty(), "{:#?}", replayed.compared.differences);
     assert!(replayed.compared.operations >= operations, "{}", replayed.compared.operations);
-    // Clients that compete are taken in turns, so that a few answers may be others'.
+    // Clients that compete are replayed one after the other, so that a few answers may be others'.
     let (same, all) = (replayed.as_recorded, replayed.recorded);
     assert!(same * 100 >= all * 95, "{same} of {all} answers are as recorded");
 }
@@ -75,7 +75,7 @@ fn kazoo_is_recorded_and_replayed() {
     let Some(python) = python() else { return };
     let script = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/interop/python/recipes.py");
     let recording = record(|connect_string| {
-        for story in [
+        for scenario in [
             "lock",
             "election",
             "counter",
@@ -90,9 +90,9 @@ fn kazoo_is_recorded_and_replayed() {
             "commands",
         ] {
             let mut command = Command::new(python);
-            command.arg(&script).arg(connect_string).arg(story);
+            command.arg(&script).arg(connect_string).arg(scenario);
             let (done, output) = run(&mut command, Duration::from_secs(90));
-            assert!(done, "{story}:\n{output}");
+            assert!(done, "{scenario}:\n{output}");
         }
     });
     check(&recording, 500);

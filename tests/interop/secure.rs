@@ -18,9 +18,9 @@ fn clients_log_in_inside_tls() {
     let setup = Setup::new(&[SASL_PROVIDER, &secure, &key_store, &trust_store], &[LOGIN]);
     let server = TestServer::start(Target::Zabkeeper, &setup);
     let address = port.addr().to_string();
-    for story in ["certificate", "sasl"] {
-        if let Err(why) = kazoo::tell(&address, story, Some(&certificates)) {
-            panic!("{story}: {why}\n{}", server.log_tail());
+    for scenario in ["certificate", "sasl"] {
+        if let Err(why) = kazoo::run_scenario(&address, scenario, Some(&certificates)) {
+            panic!("{scenario}: {why}\n{}", server.log_tail());
         }
     }
     let Some(java) = JavaClient::find() else { return };
@@ -33,7 +33,7 @@ fn clients_log_in_inside_tls() {
         &format!("-Dzookeeper.{key_store}"),
         &format!("-Dzookeeper.{trust_store}"),
     ];
-    java.tell(&address, &["certificate", "saslDigest", "watches"], &flags);
+    java.run_scenarios(&address, &["certificate", "saslDigest", "watches"], &flags);
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn kazoo_gets_each_answer_over_tls_without_a_ping() {
     let conf = [&*secure, &key_store, &trust_store, "maxSessionTimeout=600000"];
     let server = TestServer::start(Target::Zabkeeper, &Setup::new(&conf, &[]));
     let address = port.addr().to_string();
-    if let Err(why) = kazoo::tell(&address, "answers_that_come_together", Some(&certificates)) {
+    if let Err(why) = kazoo::run_scenario(&address, "answers_that_come_together", Some(&certificates)) {
         panic!("{why}\n{}", server.log_tail());
     }
 }

@@ -22,7 +22,7 @@ use crate::{run, skip};
 struct Certificate {
     name: String,
     key_store: PathBuf,
-    /// The certificate of its authority.
+    /// The certificate of its CA.
     trust_store: PathBuf,
 }
 
@@ -31,7 +31,7 @@ impl Certificate {
     fn all(folder: &Path) -> Vec<Certificate> {
         let row = |line: &str| {
             let columns: Vec<&str> = line.split('\t').collect();
-            let [name, key, chain, authority, _] = columns.as_slice() else { panic!("{line}") };
+            let [name, key, chain, ca, _] = columns.as_slice() else { panic!("{line}") };
             let file = |ending: &str, text: String| {
                 let path = folder.join(format!("{name}.{ending}.pem"));
                 fs::write(&path, text).unwrap();
@@ -41,7 +41,7 @@ impl Certificate {
             Certificate {
                 name: (*name).to_owned(),
                 key_store: file("key", pem("PRIVATE KEY", key) + &chain),
-                trust_store: file("trust", pem("CERTIFICATE", authority)),
+                trust_store: file("trust", pem("CERTIFICATE", ca)),
             }
         };
         include_str!("../golden/tls/trust.tsv").lines().map(row).collect()

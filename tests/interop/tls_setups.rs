@@ -330,8 +330,8 @@ impl Java {
         Some(End::Java(name))
     }
 
-    fn send(&mut self, words: &[&str]) {
-        writeln!(self.commands, "{}", words.join("\t")).unwrap();
+    fn send(&mut self, fields: &[&str]) {
+        writeln!(self.commands, "{}", fields.join("\t")).unwrap();
     }
 
     fn answer(&mut self) -> String {

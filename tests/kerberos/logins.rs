@@ -6,8 +6,8 @@ use super::{client, exchange, in_realm, module, server, with_keys};
 use zabkeeper::sasl::gssapi;
 
 #[test]
-fn a_client_with_a_key_table_proves_its_principal() {
-    in_realm("logins::a_client_with_a_key_table_proves_its_principal", "", |realm| {
+fn a_client_with_a_keytab_proves_its_principal() {
+    in_realm("logins::a_client_with_a_keytab_proves_its_principal", "", |realm| {
         let server = server(realm, "zookeeper/a.test");
         for name in ["al", "al/h.test"] {
             let mut client = client(realm, name).client("zookeeper/a.test").unwrap();
@@ -41,7 +41,7 @@ fn new_keys_need_no_restart() {
     in_realm("logins::new_keys_need_no_restart", "", |realm| {
         let principal = "zookeeper/c.test";
         let server = server(realm, principal);
-        realm.key_table("zookeeper-c.test.keytab", &[principal]);
+        realm.keytab("zookeeper-c.test.keytab", &[principal]);
         let mut client = client(realm, "cy").client(principal).unwrap();
         exchange(&mut *server.server().unwrap(), &mut *client).unwrap();
     });

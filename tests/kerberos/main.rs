@@ -35,9 +35,9 @@ fn module(options: &str) -> LoginModule {
     LoginConfiguration::parse(&text, &|_| None).unwrap().section("S").unwrap()[0].clone()
 }
 
-/// The options of a login with a new key table for `principal`.
+/// The options of a login with a new keytab for `principal`.
 fn with_keys(realm: &Realm, principal: &str) -> String {
-    let file = realm.key_table(&format!("{}.keytab", principal.replace('/', "-")), &[principal]);
+    let file = realm.keytab(&format!("{}.keytab", principal.replace('/', "-")), &[principal]);
     let file = file.display();
     format!("useKeyTab=true storeKey=true keyTab=\"{file}\" principal=\"{principal}\"")
 }

@@ -13,7 +13,7 @@ fn replaced_keys_are_named() {
     in_realm("refusals::replaced_keys_are_named", "", |realm| {
         let principal = "zookeeper/e.test";
         let server = server(realm, principal);
-        realm.key_table("elsewhere.keytab", &[principal]);
+        realm.keytab("elsewhere.keytab", &[principal]);
         let mut client = client(realm, "eve").client(principal).unwrap();
         let error = exchange(&mut *server.server().unwrap(), &mut *client).unwrap_err();
         assert!(matches!(&error, SaslError::Refused(text) if text.contains("kvno")), "{error}");

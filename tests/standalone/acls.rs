@@ -3,7 +3,7 @@
 use zabkeeper::proto::{Acl, Code, SessionId, perms};
 
 use crate::PLAIN;
-use crate::support::peer::Story;
+use crate::support::peer::ScenarioRun;
 use crate::support::server::{Setup, Target, TestServer, targets};
 use crate::support::wire::old_session;
 
@@ -15,11 +15,11 @@ fn one(perms: i32, scheme: &str, id: &str) -> Vec<Acl> {
 // because its pending record lacks the ACL. A client's permissions must not depend on the speed of
 // the disk.
 #[test]
-fn requests_behind_a_set_acl_are_checked_against_the_new_one() {
+fn requests_after_a_set_acl_are_checked_against_the_new_one() {
     if !targets().contains(&Target::Zabkeeper) {
         return;
     }
-    PLAIN.tell(Target::Zabkeeper, &|s| {
+    PLAIN.run_scenario(Target::Zabkeeper, &|s| {
         let mut a = s.client("a");
         for _ in 0..20 {
             a.create("/t/n", "", 0);
@@ -41,7 +41,7 @@ fn a_client_cannot_delete_a_node_as_the_server_does() {
     if !targets().contains(&Target::Zabkeeper) {
         return;
     }
-    PLAIN.tell(Target::Zabkeeper, &|s| {
+    PLAIN.run_scenario(Target::Zabkeeper, &|s| {
         let mut alice = s.client("alice");
         alice.auth("digest", "alice:secret");
         alice.create_acl("/t/locked", "", one(perms::ALL, "auth", ""), 0);
@@ -59,7 +59,7 @@ fn a_wrong_password_does_not_cost_the_owner_its_connection() {
     if !targets().contains(&Target::Zabkeeper) {
         return;
     }
-    PLAIN.tell(Target::Zabkeeper, &|s| {
+    PLAIN.run_scenario(Target::Zabkeeper, &|s| {
         let mut alice = s.client("alice");
         assert!(s.connect("eve", &old_session(alice.id, &[7; 16], 10_000)).is_none());
         alice.ping().expect("still connected");
@@ -80,7 +80,7 @@ fn a_session_cannot_be_taken_over_by_who_knows_its_id() {
     let line = format!("session.passwordSecretPath={}", secret.path().display());
     let mut server = TestServer::start(Target::Zabkeeper, &Setup::new(&[&line], &[]));
     let (id, passwd) = {
-        let s = Story::new(&server);
+        let s = ScenarioRun::new(&server);
         let alice = s.client("alice");
         let guess = zabkeeper::session::password::generate(SessionId(alice.id));
         assert!(s.connect("eve", &old_session(alice.id, &guess, 10_000)).is_none());
@@ -88,7 +88,7 @@ fn a_session_cannot_be_taken_over_by_who_knows_its_id() {
     };
     // The next start makes the same.
     server.restart();
-    let s = Story::new(&server);
+    let s = ScenarioRun::new(&server);
     let mut again = s.connect("alice", &old_session(id, &passwd, 10_000)).expect("her session");
     again.close();
 }

@@ -20,25 +20,25 @@ use crate::support::beans;
 use crate::support::both::check_lines;
 use crate::support::certificates::Certificates;
 use crate::support::http::{Answer, get, request, request_over_tls, tls_client, try_request};
-use crate::support::peer::{Story, op_create};
+use crate::support::peer::{ScenarioRun, op_create};
 use crate::support::server::{Setup, Target, TestServer, targets};
 use crate::support::{TIMEOUT, wait_until};
 
 /// A server with its admin server. The port stays reserved as long as this lives.
-struct Administered {
+struct ServerWithAdmin {
     server: TestServer,
     admin: Port,
 }
 
-fn start(target: Target, conf: &[&str]) -> Administered {
+fn start(target: Target, conf: &[&str]) -> ServerWithAdmin {
     let admin = Port::claim().unwrap();
     let port = format!("admin.serverPort={}", admin.number());
     let on = ["admin.enableServer=true", "admin.serverAddress=127.0.0.1", &port];
     let server = TestServer::start(target, &Setup::new(&[&on, conf].concat(), &[]));
-    Administered { server, admin }
+    ServerWithAdmin { server, admin }
 }
 
-impl Administered {
+impl ServerWithAdmin {
     fn get(&self, path: &str) -> Answer {
         get(self.admin.addr(), path)
     }
@@ -49,7 +49,7 @@ impl Administered {
         let first = format!("{request}: {}, {kind}", answer.status);
         let text = answer.text().replace(&self.server.dir().display().to_string(), "DIR");
         let text = text.replace(&self.admin.number().to_string(), "PORT");
-        // A session that has just moved on leaves an empty bucket behind in Java.
+        // A session that has just moved on leaves an empty bucket in Java.
         let lines = text.lines().map(numbers_masked).filter(|line| line.trim() != "\"#\" : [ ],");
         [first].into_iter().chain(lines.map(|line| format!("  {line}"))).collect()
     }
@@ -79,8 +79,8 @@ fn shape(name: &str, value: &Value, lines: &mut Vec<String>) {
 fn admin_commands_have_the_layout_of_java() {
     check_lines("admin_commands_have_the_layout_of_java", &|target| {
         let server = start(target, &[]);
-        let story = Story::new(&server.server);
-        let mut client = story.client("client");
+        let scenario = ScenarioRun::new(&server.server);
+        let mut client = scenario.client("client");
         client.create("/e", "data", 1);
         client.get("/e", true);
         let mut lines = Vec::new();
@@ -125,7 +125,7 @@ fn admin_commands_have_the_layout_of_java() {
             lines.extend(members);
         }
         drop(client);
-        story.finish();
+        scenario.finish();
         lines
     });
 }
@@ -188,8 +188,8 @@ fn probes_tell_their_checks() {
 #[test]
 fn the_beans_of_a_standalone_server_are_those_of_java() {
     let server = start(Target::Zabkeeper, &["admin.jolokia.enabled=true"]);
-    let story = Story::new(&server.server);
-    let client = story.client("client");
+    let scenario = ScenarioRun::new(&server.server);
+    let client = scenario.client("client");
     let list = server.get("/jolokia/list");
     let mut ours = BTreeSet::new();
     beans::lines(&serde_json::from_slice(&list.content).unwrap(), &mut ours);
@@ -239,7 +239,7 @@ fn the_beans_of_a_standalone_server_are_those_of_java() {
 #[test]
 fn a_restored_snapshot_is_there_after_a_restart() {
     let mut server = start(Target::Zabkeeper, &["admin.rateLimiterIntervalInMS=0"]);
-    let restore = |server: &Administered, snapshot: &[u8]| {
+    let restore = |server: &ServerWithAdmin, snapshot: &[u8]| {
         let length = snapshot.len();
         let head = format!(
             "POST /commands/restore HTTP/1.0\r\nAuthorization: ip\r\nContent-Length: {length}\r\n\r\n"
@@ -248,7 +248,7 @@ fn a_restored_snapshot_is_there_after_a_restart() {
         (answer.status, answer.text())
     };
     let connect =
-        |server: &Administered| ZooKeeper::connect(server.server.addr(), 20_000, TIMEOUT).unwrap();
+        |server: &ServerWithAdmin| ZooKeeper::connect(server.server.addr(), 20_000, TIMEOUT).unwrap();
     let mut client = connect(&server);
     client.create("/a", Some(b"old"), &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
     let snapshot = get_as(&server, "/commands/snapshot", "ip").content;
@@ -264,7 +264,7 @@ fn a_restored_snapshot_is_there_after_a_restart() {
 }
 
 /// Sends `GET path` with a header `Authorization`, or without one if it is empty.
-fn get_as(server: &Administered, path: &str, authorization: &str) -> Answer {
+fn get_as(server: &ServerWithAdmin, path: &str, authorization: &str) -> Answer {
     let header = match authorization {
         "" => String::new(),
         given => format!("Authorization: {given}\r\n"),
@@ -278,7 +278,7 @@ fn get_as(server: &Administered, path: &str, authorization: &str) -> Answer {
 fn snapshots_need_all_permissions_on_the_root() {
     check_lines("snapshots_need_all_permissions_on_the_root", &|target| {
         let server = start(target, &["admin.rateLimiterIntervalInMS=0"]);
-        let story = Story::new(&server.server);
+        let scenario = ScenarioRun::new(&server.server);
         let mut lines = Vec::new();
         let mut ask = |authorization: &str| {
             let answer = get_as(&server, "/commands/snap?streaming=false", authorization);
@@ -303,7 +303,7 @@ fn snapshots_need_all_permissions_on_the_root() {
         ] {
             ask(authorization);
         }
-        let mut client = story.client("client");
+        let mut client = scenario.client("client");
         // Together the two entries have all permissions.
         let acl = |perms: i32, user: &str| Acl {
             perms,
@@ -317,7 +317,7 @@ fn snapshots_need_all_permissions_on_the_root() {
             ask(authorization);
         }
         client.close();
-        story.finish();
+        scenario.finish();
         lines
     });
 }
@@ -351,8 +351,8 @@ fn a_snapshot_is_streamed_once_per_interval() {
 #[test]
 fn connections_are_shed_as_the_next_release_of_java_does() {
     let server = start(Target::Zabkeeper, &[]);
-    let story = Story::new(&server.server);
-    let mut client = story.client("client");
+    let scenario = ScenarioRun::new(&server.server);
+    let mut client = scenario.client("client");
     let shed = |authorization: &str, body: &str| {
         let length = body.len();
         let head = format!(
@@ -458,8 +458,8 @@ fn a_server_starts_although_the_default_admin_port_is_taken() {
 #[test]
 fn the_page_shows_nodes_as_far_as_the_reader_may_see_them() {
     let server = start(Target::Zabkeeper, &["admin.page.enabled=true"]);
-    let story = Story::new(&server.server);
-    let mut client = story.client("client");
+    let scenario = ScenarioRun::new(&server.server);
+    let mut client = scenario.client("client");
     client.create("/open", "text", 0);
     client.create("/open/hidden", "word", 0);
     client.auth("digest", "bob:secret");
@@ -495,5 +495,5 @@ fn the_page_shows_nodes_as_far_as_the_reader_may_see_them() {
     assert_eq!(server.get("/page/none").status, 404);
     let post = request(server.admin.addr(), "POST /page/node HTTP/1.0\r\n\r\n", b"");
     assert_eq!(post.status, 405);
-    story.finish();
+    scenario.finish();
 }

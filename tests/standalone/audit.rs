@@ -10,7 +10,7 @@ use zabkeeper::proto::{Acl, OpCode, Zxid};
 
 use crate::support::both::check_lines;
 use crate::support::peer::{
-    Story, op_check, op_create, op_create2, op_delete, op_get, op_set, string_and_int,
+    ScenarioRun, op_check, op_create, op_create2, op_delete, op_get, op_set, string_and_int,
 };
 use crate::support::server::{Setup, Target, TestServer, targets};
 use crate::support::{TIMEOUT, wait_until};
@@ -38,7 +38,7 @@ fn audit_lines(log: &str) -> Vec<String> {
 }
 
 /// One of every kind of request, done and refused.
-fn tell(s: &Story<'_>) {
+fn run_scenario(s: &ScenarioRun<'_>) {
     let mut a = s.client_for("a", 8000);
     for (flags, path) in [(0, "/p"), (1, "/e"), (2, "/ps-"), (3, "/es-"), (4, "/c"), (9, "/x")] {
         a.create(path, "", flags);
@@ -100,9 +100,9 @@ fn audit_log_has_javas_lines() {
     );
     check_lines("audit_log_has_javas_lines", &|target| {
         let mut server = TestServer::start(target, &setup);
-        let story = Story::new(&server);
-        tell(&story);
-        story.finish();
+        let scenario = ScenarioRun::new(&server);
+        run_scenario(&scenario);
+        scenario.finish();
         server.stop();
         let mut lines = audit_lines(&server.log());
         // Java deletes them in the order of a hash.
@@ -134,13 +134,13 @@ fn audit_log_may_have_a_file_of_its_own() {
     kill_process(pid, Signal::HUP).unwrap();
     let is_there = || directory.path().join("audit.log").exists().then_some(());
     assert!(wait_until(TIMEOUT, is_there).is_some());
-    let story = Story::new(&server);
-    let mut a = story.client_for("a", 8000);
+    let scenario = ScenarioRun::new(&server);
+    let mut a = scenario.client_for("a", 8000);
     for n in 0..20 {
         a.create(&format!("/{n}"), "", 0);
     }
     a.close();
-    story.finish();
+    scenario.finish();
     server.stop();
     assert_eq!(read("moved"), begins);
     assert!(read("audit.log").ends_with("operation=serverStop\tresult=invoked\n"));

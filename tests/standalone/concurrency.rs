@@ -16,7 +16,7 @@ use crate::support::server::{TestServer, targets};
 use crate::support::wire::{Packet, Received, Wire, new_session};
 use crate::support::{TIMEOUT, wait_until};
 
-static CROWD: Flavor = Flavor::new(
+static MANY_CLIENTS: Flavor = Flavor::new(
     &["4lw.commands.whitelist=*", "maxClientCnxns=0", "maxSessionTimeout=60000", "snapCount=2000"],
     &[],
 );
@@ -67,9 +67,9 @@ fn get(client: &mut Client, path: &str, watch: bool) -> GetDataResponse {
 }
 
 /// Runs `body` in a thread for each of the clients, on every target.
-fn crowd(body: impl Fn(i32, &TestServer) + Sync, afterwards: impl Fn(&TestServer)) {
+fn run_concurrent_clients(body: impl Fn(i32, &TestServer) + Sync, afterwards: impl Fn(&TestServer)) {
     for &target in targets() {
-        CROWD.tell(target, &|s| {
+        MANY_CLIENTS.run_scenario(target, &|s| {
             let server = s.server;
             let body = &body;
             thread::scope(|scope| {
@@ -87,7 +87,7 @@ fn crowd(body: impl Fn(i32, &TestServer) + Sync, afterwards: impl Fn(&TestServer
 #[test]
 fn conditional_writes_never_lose_an_update() {
     const EACH: i32 = 60;
-    crowd(
+    run_concurrent_clients(
         |_, server| {
             let mut client = Client::open(server);
             let mut done = 0;
@@ -123,12 +123,12 @@ fn conditional_writes_never_lose_an_update() {
 #[test]
 fn sequence_numbers_are_unique_and_without_a_gap() {
     const EACH: i32 = 150;
-    crowd(
+    run_concurrent_clients(
         |_, server| {
             let mut client = Client::open(server);
             let body = create("/t/n-", "", Acl::open_unsafe(), 2).to_bytes();
             let mut last = String::new();
-            // Ten under way at any time.
+            // Ten in flight at any time.
             for xid in 1..=10 {
                 client.wire.send(xid, OpCode::Create.as_i32(), &body);
             }
@@ -161,9 +161,9 @@ fn sequence_numbers_are_unique_and_without_a_gap() {
 
 // A watcher learns of a change before it can see the change.
 #[test]
-fn b23_no_read_shows_a_change_before_its_event() {
+fn no_read_shows_a_change_before_its_event() {
     let ended = AtomicBool::new(false);
-    crowd(
+    run_concurrent_clients(
         |n, server| {
             let mut client = Client::open(server);
             if n == 0 {
@@ -214,7 +214,7 @@ fn mntr(server: &TestServer, name: &str) -> f64 {
 
 #[test]
 fn sessions_come_and_go_without_leaving_anything() {
-    crowd(
+    run_concurrent_clients(
         |_, server| {
             for n in 0..60 {
                 let mut client = Client::open(server);

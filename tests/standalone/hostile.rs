@@ -5,7 +5,7 @@ use zabkeeper::proto::messages::ConnectResponse;
 use zabkeeper::proto::{OpCode, SessionId};
 
 use crate::PLAIN;
-use crate::support::peer::Story;
+use crate::support::peer::ScenarioRun;
 use crate::support::server::{Setup, Target, TestServer, targets};
 use crate::support::wire::{Received, new_session, request_frame};
 
@@ -16,11 +16,11 @@ fn framed(bytes: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn b18_an_undecodable_write_leaves_the_server_working() {
+fn an_undecodable_write_leaves_the_server_working() {
     if !targets().contains(&Target::Zabkeeper) {
         return;
     }
-    PLAIN.tell(Target::Zabkeeper, &|s| {
+    PLAIN.run_scenario(Target::Zabkeeper, &|s| {
         let mut a = s.client("a");
         for op in [OpCode::Create, OpCode::Delete, OpCode::SetData, OpCode::SetAcl] {
             let before = a.ping().unwrap().header.zxid;
@@ -41,7 +41,7 @@ fn create_session_by_a_client_is_refused() {
     if !targets().contains(&Target::Zabkeeper) {
         return;
     }
-    PLAIN.tell(Target::Zabkeeper, &|s| {
+    PLAIN.run_scenario(Target::Zabkeeper, &|s| {
         let mut a = s.client("a");
         let reply = a.call_raw(OpCode::CreateSession.as_i32(), &[0, 0, 0x10, 0], "createSession");
         assert_eq!(reply.unwrap().header.err, -6);
@@ -55,7 +55,7 @@ fn create_ttl_without_a_ttl_flag_is_refused() {
     if !targets().contains(&Target::Zabkeeper) {
         return;
     }
-    PLAIN.tell(Target::Zabkeeper, &|s| {
+    PLAIN.run_scenario(Target::Zabkeeper, &|s| {
         let mut a = s.client("a");
         for flags in 0..=4 {
             let reply = a.create_ttl("/t/n", flags, -1).unwrap();
@@ -71,7 +71,7 @@ fn a_client_gets_its_session_before_a_bad_frame_ends_the_connection() {
     if !targets().contains(&Target::Zabkeeper) {
         return;
     }
-    PLAIN.tell(Target::Zabkeeper, &|s| {
+    PLAIN.run_scenario(Target::Zabkeeper, &|s| {
         for length in [-1_i32, 2 << 20] {
             let mut wire = s.raw();
             let hello = framed(&new_session(10_000).to_bytes());
@@ -99,7 +99,7 @@ fn a_client_that_closes_its_session_and_takes_no_reply_holds_nothing_up() {
         .collect();
     let close = framed(&request_frame(99, OpCode::CloseSession.as_i32(), &[]));
     let big = Some(vec![7; 1_000_000].into());
-    // Behind a write all reads are answered with it. Without one the unsent bytes stop them.
+    // After a write all reads are answered with it. Without one the unsent bytes stop them.
     for first in [framed(&request_frame(1, OpCode::Sync.as_i32(), &[0; 4])), {
         let (path, data, version) = ("/big".to_owned(), big.clone(), -1);
         let request =
@@ -107,14 +107,14 @@ fn a_client_that_closes_its_session_and_takes_no_reply_holds_nothing_up() {
         framed(&request_frame(1, OpCode::SetData.as_i32(), &request.to_bytes()))
     }] {
         let mut server = TestServer::start(Target::Zabkeeper, &Setup::default());
-        let story = Story::new(&server);
-        assert_eq!(story.client("a").create_buffer("/big", big.clone()).unwrap().header.err, 0);
-        let mut silent = story.raw();
+        let scenario = ScenarioRun::new(&server);
+        assert_eq!(scenario.client("a").create_buffer("/big", big.clone()).unwrap().header.err, 0);
+        let mut silent = scenario.raw();
         assert!(silent.handshake(&new_session(30_000)).is_some());
         silent.send_raw(&[&*first, &reads, &close].concat());
-        // It is under way once the first reply has come.
+        // It is in progress once the first reply has come.
         silent.packet();
-        drop(story);
+        drop(scenario);
         assert!(server.stop().success());
         assert!(server.log().contains("Exiting normally"));
     }

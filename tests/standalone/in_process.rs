@@ -114,7 +114,7 @@ fn path_statistics_are_off_by_default() {
 
 /// Java does not read from a connection before its session is there.
 #[test]
-fn an_auth_packet_behind_the_connect_request_does_not_overtake_its_answer() {
+fn an_auth_packet_after_the_connect_request_does_not_overtake_its_answer() {
     let process = InProcess::start(|_| {});
     let address = process.address();
     for _ in 0..20 {

@@ -5,11 +5,11 @@ use zabkeeper::proto::messages::CreateRequest;
 use zabkeeper::proto::{Acl, OpCode, Zxid};
 
 use crate::support::both::{Flavor, check_lines};
-use crate::support::peer::{Story, text};
+use crate::support::peer::{ScenarioRun, text};
 use crate::support::server::TestServer;
 use crate::support::wire::{Received, Wire, new_session, request_frame};
 use crate::support::{TIMEOUT, wait_until};
-use crate::{PLAIN, story};
+use crate::{PLAIN, scenario};
 
 static FEW_PER_ADDRESS: Flavor = Flavor::bare(&["maxClientCnxns=3"], &[]);
 static FEW: Flavor = Flavor::bare(
@@ -37,7 +37,7 @@ fn try_session(server: &TestServer) -> Option<Wire> {
     wire.handshake(&new_session(10_000)).map(|_| wire)
 }
 
-fn limit_of(s: &Story<'_>, limit: usize) {
+fn limit_of(s: &ScenarioRun<'_>, limit: usize) {
     // The connections of the harness and of the wait for the start may not have ended yet.
     let mut open = Vec::new();
     let reached = wait_until(TIMEOUT, || {
@@ -64,11 +64,11 @@ fn limit_of(s: &Story<'_>, limit: usize) {
     s.note(format!("limit {limit} holds"));
 }
 
-story!(max_client_cnxns_counts_per_address on FEW_PER_ADDRESS, |s| {
+scenario!(max_client_cnxns_counts_per_address on FEW_PER_ADDRESS, |s| {
     limit_of(s, 3);
 });
 
-story!(max_cnxns_counts_all on FEW, |s| {
+scenario!(max_cnxns_counts_all on FEW, |s| {
     limit_of(s, 4);
 });
 
@@ -78,7 +78,7 @@ fn data_request(path: &str) -> Vec<u8> {
     body
 }
 
-story!(a_pipeline_beyond_the_outstanding_limit_is_answered_in_order on FEW, |s| {
+scenario!(a_pipeline_beyond_the_outstanding_limit_is_answered_in_order on FEW, |s| {
     let mut wire = wait_until(TIMEOUT, || try_session(s.server)).expect("a place");
     let body = CreateRequest {
         path: "/limit-".into(),
@@ -101,7 +101,7 @@ story!(a_pipeline_beyond_the_outstanding_limit_is_answered_in_order on FEW, |s| 
     s.note("2000 answers");
 });
 
-story!(large_requests_beyond_their_sum_end_the_connection on FEW, |s| {
+scenario!(large_requests_beyond_their_sum_end_the_connection on FEW, |s| {
     for bytes in [49_000, 60_000, 99_000, 101_000] {
         let mut wire = wait_until(TIMEOUT, || try_session(s.server)).expect("a place");
         let data = "x".repeat(bytes);
@@ -123,7 +123,8 @@ story!(large_requests_beyond_their_sum_end_the_connection on FEW, |s| {
     }
 });
 
-// The throttle is never refilled within the story, so the story must be the server's only one.
+// The throttle is never refilled within the scenario, so the scenario must be the server's only
+// one.
 #[test]
 fn connection_throttle_closes_without_an_answer() {
     check_lines("connection_throttle_closes_without_an_answer", &|target| {
@@ -139,7 +140,7 @@ fn connection_throttle_closes_without_an_answer() {
     });
 }
 
-story!(a_client_that_does_not_read_holds_up_nobody on PLAIN, |s| {
+scenario!(a_client_that_does_not_read_holds_up_nobody on PLAIN, |s| {
     let mut a = s.client("a");
     let big = "x".repeat(500_000);
     let body = CreateRequest {
@@ -176,7 +177,7 @@ story!(a_client_that_does_not_read_holds_up_nobody on PLAIN, |s| {
     s.note("all answers came in order");
 });
 
-story!(events_to_a_client_that_does_not_read_hold_up_nobody on PLAIN, |s| {
+scenario!(events_to_a_client_that_does_not_read_hold_up_nobody on PLAIN, |s| {
     let mut slow = s.client("slow");
     let mut a = s.client("a");
     slow.add_watch("/t", 1);

@@ -7,17 +7,17 @@ use zabkeeper::proto::{Acl, OpCode, Txn};
 
 use crate::support::both::check_lines;
 use crate::support::peer::{
-    Peer, Story, create, op_check, op_create, op_create2, op_delete, op_set,
+    Peer, ScenarioRun, create, op_check, op_create, op_create2, op_delete, op_set,
 };
 use crate::support::server::{Setup, TestServer};
 use crate::support::wire::request_frame;
 
-fn log_of(setup: &Setup, name: &str, act: fn(&Story<'_>)) {
+fn log_of(setup: &Setup, name: &str, act: fn(&ScenarioRun<'_>)) {
     check_lines(name, &|target| {
         let mut server = TestServer::start(target, setup);
-        let story = Story::new(&server);
-        act(&story);
-        let mut lines = story.finish();
+        let scenario = ScenarioRun::new(&server);
+        act(&scenario);
+        let mut lines = scenario.finish();
         server.stop();
         let records = log_records(&server.version_dir()).unwrap();
         lines.extend(record_lines(records).into_iter().map(|line| format!("log: {line}")));
@@ -25,7 +25,7 @@ fn log_of(setup: &Setup, name: &str, act: fn(&Story<'_>)) {
     });
 }
 
-fn everything(s: &Story<'_>) {
+fn everything(s: &ScenarioRun<'_>) {
     let mut a = s.client("a");
     let open = Acl::open_unsafe;
     a.create("/n", "data", 0);
@@ -72,21 +72,21 @@ fn everything(s: &Story<'_>) {
 }
 
 #[test]
-fn b16_log_records_are_those_of_java() {
+fn log_records_are_those_of_java() {
     let setup = Setup::new(&["extendedTypesEnabled=true"], &[]);
-    log_of(&setup, "b16_log_records_are_those_of_java", everything);
+    log_of(&setup, "log_records_are_those_of_java", everything);
 }
 
 #[test]
-fn b16_log_records_without_digests() {
+fn log_records_without_digests() {
     let setup = Setup::new(
         &["extendedTypesEnabled=true", "closeSessionTxn.enabled=false"],
         &["zookeeper.digest.enabled=false"],
     );
-    log_of(&setup, "b16_log_records_without_digests", everything);
+    log_of(&setup, "log_records_without_digests", everything);
 }
 
-fn close_behind_creates(s: &Story<'_>) {
+fn close_after_creates(s: &ScenarioRun<'_>) {
     let mut a: Peer = s.client("a");
     let mut bytes = Vec::new();
     for n in 1..=3 {
@@ -102,7 +102,7 @@ fn close_behind_creates(s: &Story<'_>) {
     a.expect_closed();
 }
 
-fn one_ephemeral(s: &Story<'_>) {
+fn one_ephemeral(s: &ScenarioRun<'_>) {
     let mut a = s.client("a");
     a.create("/e", "", 1);
     a.create("/gone", "", 1);
@@ -111,17 +111,17 @@ fn one_ephemeral(s: &Story<'_>) {
 }
 
 #[test]
-fn b19_close_session_lists_its_ephemerals() {
-    log_of(&Setup::default(), "b19_close_session_lists_its_ephemerals", one_ephemeral);
+fn close_session_lists_its_ephemerals() {
+    log_of(&Setup::default(), "close_session_lists_its_ephemerals", one_ephemeral);
 }
 
 #[test]
-fn b19_close_session_lists_ephemerals_on_their_way() {
+fn close_session_lists_ephemerals_on_their_way() {
     for &target in crate::support::server::targets() {
         let mut server = TestServer::start(target, &Setup::default());
-        let story = Story::new(&server);
-        close_behind_creates(&story);
-        story.finish();
+        let scenario = ScenarioRun::new(&server);
+        close_after_creates(&scenario);
+        scenario.finish();
         server.stop();
         let records = log_records(&server.version_dir()).unwrap();
         let mut txns = records.iter().map(|record| &record.entry.txn);

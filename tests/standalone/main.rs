@@ -1,6 +1,5 @@
-//! A standalone server, as its clients see it. Nearly every test is a story that runs on Java's
-//! server and on zabkeeper; `support` explains how. The numbers in some names (`b11_…`) belong to a
-//! list that is not in the tree.
+//! A standalone server, as its clients see it. Nearly every test is a scenario that runs on Java's
+//! server and on zabkeeper; `support` explains how.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
 #[path = "../support/mod.rs"]

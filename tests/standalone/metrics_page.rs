@@ -7,7 +7,7 @@ use crate::support::http::{request_over_tls, tls_client, try_request};
 use crate::support::metrics_page::{
     PROMETHEUS, check_own_families, check_shape, java_has_provider, request, shape, value,
 };
-use crate::support::peer::{Story, op_check, op_create};
+use crate::support::peer::{ScenarioRun, op_check, op_create};
 use crate::support::server::{Setup, Target, TestServer, targets};
 use crate::support::{TIMEOUT, wait_until};
 
@@ -19,13 +19,13 @@ fn start(target: Target, more: &[&str]) -> (TestServer, Port) {
     let mut conf = vec![&*class, &*http_port, "4lw.commands.whitelist=*"];
     conf.extend(more);
     let server = TestServer::start(target, &Setup::new(&conf, &[]));
-    let story = Story::new(&server);
-    let mut client = story.client_for("a", 8000);
+    let scenario = ScenarioRun::new(&server);
+    let mut client = scenario.client_for("a", 8000);
     client.create("/a", "", 0);
     client.create("/a/b", "", 0);
     client.get("/a", false);
     client.close();
-    story.finish();
+    scenario.finish();
     (server, port)
 }
 
@@ -117,8 +117,8 @@ fn taken_port_stops_the_start() {
 fn operations_and_ttl_nodes_are_counted() {
     // The start has had a session with two creates and a getData.
     let (server, port) = start(Target::Zabkeeper, &["extendedTypesEnabled=true"]);
-    let story = Story::new(&server);
-    let mut client = story.client_for("a", 8000);
+    let scenario = ScenarioRun::new(&server);
+    let mut client = scenario.client_for("a", 8000);
     client.create_ttl("/t", 5, 600_000);
     client.create_ttl("/u", 5, 600_000);
     client.create("/t", "exists already", 0);

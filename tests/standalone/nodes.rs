@@ -5,10 +5,10 @@ use zabkeeper::proto::messages::CreateRequest;
 use zabkeeper::proto::{Acl, OpCode};
 
 use crate::support::peer::{string_and_int, text};
-use crate::{PLAIN, story};
+use crate::{PLAIN, scenario};
 
 // The stat of the root depends on what ran before: only the code is compared.
-story!(the_empty_path_is_the_root_for_reads on PLAIN, |s| {
+scenario!(the_empty_path_is_the_root_for_reads on PLAIN, |s| {
     let mut a = s.client("a");
     for op in [OpCode::Exists, OpCode::GetData, OpCode::GetChildren] {
         let mut body = Vec::new();
@@ -25,7 +25,7 @@ story!(the_empty_path_is_the_root_for_reads on PLAIN, |s| {
     a.ephemerals("");
 });
 
-story!(large_data_up_to_the_limit on PLAIN, |s| {
+scenario!(large_data_up_to_the_limit on PLAIN, |s| {
     let mut a = s.client("a");
     let bytes = "x".repeat(1_000_000);
     let body = CreateRequest {

@@ -81,7 +81,7 @@ fn a_parked_session_expires_unless_it_pings() {
 }
 
 #[test]
-fn many_clients_with_several_requests_under_way_are_answered_in_order() {
+fn many_clients_with_several_requests_in_flight_are_answered_in_order() {
     for limit in ["globalOutstandingLimit=10000", "globalOutstandingLimit=20"] {
         let setup = Setup::new(&["maxClientCnxns=0", limit], &[]);
         let server = TestServer::start(Target::Zabkeeper, &setup);

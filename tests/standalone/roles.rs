@@ -142,9 +142,9 @@ impl Process {
 }
 
 /// A leader whose quorum is itself.
-struct Alone;
+struct SingleVoterLeader;
 
-impl ServerRole for Alone {
+impl ServerRole for SingleVoterLeader {
     fn state(&self) -> &'static str {
         "leader"
     }
@@ -209,7 +209,7 @@ fn start_chain(server: &Arc<ZooKeeperServer>, log: &LogHolder) -> io::Result<Sta
 
 fn lead(process: &mut Process) -> RunningServer<Stage> {
     let log = process.snap_log.take();
-    RunningServer::start(process.parts(Alone), log, start_chain).ok().unwrap()
+    RunningServer::start(process.parts(SingleVoterLeader), log, start_chain).ok().unwrap()
 }
 
 fn check_closed(address: SocketAddr) {
@@ -281,7 +281,7 @@ fn roles_follow_each_other_over_one_database() {
     process.factory.shutdown();
 }
 
-/// A role and its chain, which record all questions.
+/// A role and its chain, which record all calls.
 struct Traced {
     trace: Arc<Mutex<Vec<&'static str>>>,
     slot: Arc<ServerSlot>,
@@ -357,7 +357,7 @@ fn a_start_that_fails_ends_what_was_started_and_gives_the_log_back() {
     let starts: [(StartChain, &str); 2] =
         [(refused, "no thread is left"), (start_chain, "Non-positive period.")];
     for (start, why) in starts {
-        let Err(failed) = RunningServer::start(process.parts(Alone), log, start) else {
+        let Err(failed) = RunningServer::start(process.parts(SingleVoterLeader), log, start) else {
             panic!("{why}");
         };
         assert_eq!(failed.error.to_string(), why);
@@ -659,9 +659,9 @@ fn a_read_only_server_refuses_other_clients_and_may_answer_late() {
 }
 
 /// Hears of failures instead of failing the test.
-struct Told(crossbeam_channel::Sender<(String, ExitCode)>);
+struct FailureListener(crossbeam_channel::Sender<(String, ExitCode)>);
 
-impl ServerListener for Told {
+impl ServerListener for FailureListener {
     fn notify_stopping(&self, thread: &str, code: ExitCode, _: &str) {
         let _ = self.0.send((thread.to_owned(), code)); // The test has ended.
     }
@@ -672,8 +672,8 @@ impl ServerListener for Told {
 fn a_log_that_goes_backwards_ends_the_process() {
     let mut process = Process::start(|_| {});
     let (tell, told) = unbounded();
-    let listener = Arc::new(Told(tell));
-    let server = ZooKeeperServer::new(Parts { listener, ..process.parts(Alone) });
+    let listener = Arc::new(FailureListener(tell));
+    let server = ZooKeeperServer::new(Parts { listener, ..process.parts(SingleVoterLeader) });
     let holder = LogHolder::new(process.snap_log.take());
     let (sync, synced) = unbounded();
     let logger = TxnLogger::start(&server, &holder, Arc::new(|| Ok(())), move |txns| {
@@ -702,7 +702,7 @@ fn a_log_that_goes_backwards_ends_the_process() {
 #[test]
 fn a_sync_covers_no_more_transactions_than_allowed() {
     let mut process = Process::start(|_| {});
-    let server = process.server(Alone);
+    let server = process.server(SingleVoterLeader);
     let holder = LogHolder::new(process.snap_log.take());
     let (sync, synced) = unbounded();
     let logger = TxnLogger::start(&server, &holder, Arc::new(|| Ok(())), move |txns| {
@@ -750,7 +750,7 @@ fn forwarded_requests_are_read_as_the_leader_does() {
     assert!(request.is_of_learner() && request.needs_commit());
     let request = read(&packet(OpCode::CloseSession.as_i32(), &[]));
     assert_eq!(request.body, RequestBody::CloseSession);
-    // Poison is refused in its turn, not here.
+    // Poison is refused when its place in the order is reached, not here.
     let request = read(&packet(OpCode::SetData.as_i32(), &[1, 2, 3]));
     assert_eq!(request.body, RequestBody::Malformed(OpCode::SetData));
     let request = read(&packet(OpCode::CreateSession.as_i32(), &[1]));

@@ -8,11 +8,11 @@ use zabkeeper::proto::messages::{GetSaslRequest, SetSaslResponse};
 use zabkeeper::proto::{Acl, OpCode, perms};
 
 use crate::support::both::Flavor;
-use crate::support::peer::{Peer, Story};
+use crate::support::peer::{Peer, ScenarioRun};
 use crate::support::server::{Target, targets};
 use crate::support::wire::{Received, parse_packet};
 use crate::support::{TIMEOUT, wait_until};
-use crate::{PLAIN, story};
+use crate::{PLAIN, scenario};
 
 const LOGIN: &str = concat!(
     "java.security.auth.login.config=",
@@ -72,7 +72,7 @@ impl Response<'_> {
 }
 
 /// Sends a token, and notes the answer without its random parts.
-fn step(s: &Story<'_>, peer: &mut Peer, token: Option<&[u8]>) -> Option<String> {
+fn step(s: &ScenarioRun<'_>, peer: &mut Peer, token: Option<&[u8]>) -> Option<String> {
     let request = GetSaslRequest { token: token.map(Into::into) };
     peer.wire.send(77, OpCode::Sasl.as_i32(), &request.to_bytes());
     let frame = match peer.wire.receive() {
@@ -101,12 +101,12 @@ fn nonce(challenge: &str) -> Option<&str> {
 }
 
 /// A whole exchange.
-fn log_in(s: &Story<'_>, peer: &mut Peer, response: &Response<'_>) {
+fn log_in(s: &ScenarioRun<'_>, peer: &mut Peer, response: &Response<'_>) {
     let challenge = step(s, peer, Some(b"")).unwrap();
     step(s, peer, Some(response.text(nonce(&challenge).unwrap()).as_bytes()));
 }
 
-story!(sasl_responses_are_judged on SASL, |s| {
+scenario!(sasl_responses_are_judged on SASL, |s| {
     let long = "x".repeat(4096);
     let cases = [
         ("right", BOB),
@@ -146,7 +146,7 @@ story!(sasl_responses_are_judged on SASL, |s| {
     }
 });
 
-story!(sasl_exchange_has_no_second_try on SASL, |s| {
+scenario!(sasl_exchange_has_no_second_try on SASL, |s| {
     for response in [BOB, Response { password: b"wrong", ..BOB }] {
         let mut a = s.client("a");
         s.note("a first token has no meaning");
@@ -158,7 +158,7 @@ story!(sasl_exchange_has_no_second_try on SASL, |s| {
     }
 });
 
-story!(sasl_ids_open_nodes on SASL, |s| {
+scenario!(sasl_ids_open_nodes on SASL, |s| {
     let mut bob = s.client("bob");
     log_in(s, &mut bob, &BOB);
     let all = |id| vec![Acl::new(perms::ALL, "sasl", id)];
@@ -180,7 +180,7 @@ story!(sasl_ids_open_nodes on SASL, |s| {
     }
 });
 
-story!(sasl_failures_may_be_kept on KEEPS_FAILED, |s| {
+scenario!(sasl_failures_may_be_kept on KEEPS_FAILED, |s| {
     let mut a = s.client("a");
     log_in(s, &mut a, &Response { password: b"wrong", ..BOB });
     step(s, &mut a, Some(b""));
@@ -190,7 +190,7 @@ story!(sasl_failures_may_be_kept on KEEPS_FAILED, |s| {
     b.who_am_i();
 });
 
-story!(sasl_may_be_required on ENFORCED, |s| {
+scenario!(sasl_may_be_required on ENFORCED, |s| {
     s.hide_zxids();
     let mut a = s.client("a");
     a.exists("/", false);
@@ -203,7 +203,7 @@ story!(sasl_may_be_required on ENFORCED, |s| {
     c.exists("/", false);
 });
 
-story!(sasl_without_a_login_is_answered on PLAIN, |s| {
+scenario!(sasl_without_a_login_is_answered on PLAIN, |s| {
     let mut a = s.client("a");
     step(s, &mut a, Some(b""));
     step(s, &mut a, Some(b"x"));
@@ -216,7 +216,7 @@ fn sasl_refuses_odd_tokens_and_names_without_a_rule() {
     if !targets().contains(&Target::Zabkeeper) {
         return;
     }
-    let lines = SASL.tell(Target::Zabkeeper, &|s| {
+    let lines = SASL.run_scenario(Target::Zabkeeper, &|s| {
         let mut a = s.client("a");
         step(s, &mut a, None);
         a.expect_closed();

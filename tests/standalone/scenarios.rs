@@ -22,7 +22,7 @@ fn check(group: &str) {
     let mut count = 0;
     for scenario in scenarios::all().unwrap() {
         let path = scenario.path();
-        // Zxids behind undecodable writes differ on purpose; the others are the same without them.
+        // Zxids after undecodable writes differ on purpose; the others are the same without them.
         let hides_zxids = group == "malformed";
         let is_different = deliberate::TABLE
             .iter()

@@ -10,7 +10,7 @@ use zabkeeper::proto::{Acl, OpCode, Zxid};
 use crate::support::peer::create;
 use crate::support::wire::{Received, new_session, old_session, request_frame};
 use crate::support::{TIMEOUT, wait_until};
-use crate::{PLAIN, QUICK, story};
+use crate::{PLAIN, QUICK, scenario};
 
 /// `java.util.Random(id ^ 0xB3415C00).nextBytes(16)`, written out once more.
 fn java_random_bytes(id: i64) -> [u8; 16] {
@@ -25,7 +25,7 @@ fn java_random_bytes(id: i64) -> [u8; 16] {
     bytes
 }
 
-story!(b11_session_password_is_java_random on PLAIN, |s| {
+scenario!(session_password_is_java_random on PLAIN, |s| {
     let a = s.client("a");
     let b = s.client("b");
     for peer in [&a, &b] {
@@ -37,7 +37,7 @@ story!(b11_session_password_is_java_random on PLAIN, |s| {
     s.note(format!("the counter's low bits are {} free", if clock > 0 { "not" } else { "quite" }));
 });
 
-story!(b29_connect_request_with_and_without_the_read_only_byte on PLAIN, |s| {
+scenario!(connect_request_with_and_without_the_read_only_byte on PLAIN, |s| {
     for read_only in [None, Some(false), Some(true)] {
         let mut wire = s.raw();
         let request = ConnectRequest { read_only, ..new_session(5000) };
@@ -50,7 +50,7 @@ story!(b29_connect_request_with_and_without_the_read_only_byte on PLAIN, |s| {
     }
 });
 
-story!(connect_request_variants on PLAIN, |s| {
+scenario!(connect_request_variants on PLAIN, |s| {
     let variants = [
         ("protocol 7", ConnectRequest { protocol_version: 7, ..new_session(5000) }),
         ("protocol -1", ConnectRequest { protocol_version: -1, ..new_session(5000) }),
@@ -77,7 +77,7 @@ story!(connect_request_variants on PLAIN, |s| {
     wire.packet();
 });
 
-story!(b24_replies_come_in_order_of_requests on PLAIN, |s| {
+scenario!(replies_come_in_order_of_requests on PLAIN, |s| {
     let mut a = s.client("a");
     a.create("/t/n", "", 0);
     let mut bytes = Vec::new();
@@ -101,7 +101,7 @@ story!(b24_replies_come_in_order_of_requests on PLAIN, |s| {
         assert_eq!(packet.header.xid, 1000 + n);
         assert_eq!(packet.header.err, 0);
         if n % 3 != 0 {
-            // A read sees the last write before it, and none behind.
+            // A read sees the last write before it, and none after.
             let wanted = (n - n % 3).to_string();
             assert_eq!(&packet.body[4..4 + wanted.len()], wanted.as_bytes(), "read {n}");
         }
@@ -109,7 +109,7 @@ story!(b24_replies_come_in_order_of_requests on PLAIN, |s| {
     a.get("/t/n", false);
 });
 
-story!(reads_of_other_sessions_do_not_wait_for_a_pipeline on PLAIN, |s| {
+scenario!(reads_of_other_sessions_do_not_wait_for_a_pipeline on PLAIN, |s| {
     let mut a = s.client("a");
     let mut b = s.client("b");
     a.create("/t/n", "", 0);
@@ -131,7 +131,7 @@ story!(reads_of_other_sessions_do_not_wait_for_a_pipeline on PLAIN, |s| {
     a.all_children_number("/t/n");
 });
 
-story!(b19_close_takes_ephemerals_that_are_still_on_their_way on PLAIN, |s| {
+scenario!(close_takes_ephemerals_that_are_still_on_their_way on PLAIN, |s| {
     let mut a = s.client("a");
     let mut b = s.client("b");
     let create_e = |path: &str| create(path, "", Acl::open_unsafe(), 1).to_bytes();
@@ -152,7 +152,7 @@ story!(b19_close_takes_ephemerals_that_are_still_on_their_way on PLAIN, |s| {
 });
 
 // Whether a late request is still answered, with -112, is a matter of chance in Java.
-story!(requests_behind_a_close_have_no_effect on PLAIN, |s| {
+scenario!(requests_after_a_close_have_no_effect on PLAIN, |s| {
     let mut a = s.client("a");
     let mut bytes = Vec::new();
     bytes.put_bytes(Some(&request_frame(1, OpCode::CloseSession.as_i32(), &[])));
@@ -173,7 +173,7 @@ story!(requests_behind_a_close_have_no_effect on PLAIN, |s| {
 });
 
 /// The time until the server ends a silent session, seen by another client.
-fn time_to_expiry(s: &crate::support::peer::Story<'_>, timeout: i32) -> Duration {
+fn time_to_expiry(s: &crate::support::peer::ScenarioRun<'_>, timeout: i32) -> Duration {
     let mut watcher = s.client("watcher");
     let mut a = s.client_for("a", timeout);
     // Before the server hears of the session for the last time.
@@ -203,7 +203,7 @@ fn time_to_expiry(s: &crate::support::peer::Story<'_>, timeout: i32) -> Duration
     took
 }
 
-story!(b38_sessions_expire_at_the_next_tick_after_their_timeout on QUICK, |s| {
+scenario!(sessions_expire_at_the_next_tick_after_their_timeout on QUICK, |s| {
     for timeout in [3000, 5000] {
         let took = time_to_expiry(s, timeout);
         let at_least = Duration::from_millis(timeout as u64);
@@ -211,7 +211,7 @@ story!(b38_sessions_expire_at_the_next_tick_after_their_timeout on QUICK, |s| {
     }
 });
 
-story!(b38_any_request_keeps_a_session_alive on QUICK, |s| {
+scenario!(any_request_keeps_a_session_alive on QUICK, |s| {
     let mut pinging = s.client_for("pinging", 4000);
     let mut reading = s.client_for("reading", 4000);
     // The youngest, so that the others would have ended before it.
@@ -233,7 +233,7 @@ story!(b38_any_request_keeps_a_session_alive on QUICK, |s| {
     reading.close();
 });
 
-story!(a_connection_that_never_says_hello_is_dropped on QUICK, |s| {
+scenario!(a_connection_that_never_says_hello_is_dropped on QUICK, |s| {
     let begin = Instant::now();
     let mut silent = s.raw();
     let mut slow = s.raw();

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 use zabkeeper::jute::Jute;
 use zabkeeper::proto::{Acl, OpCode};
 
-use crate::story;
+use crate::scenario;
 use crate::support::both::{Flavor, check_lines};
-use crate::support::peer::{Story, create};
+use crate::support::peer::{ScenarioRun, create};
 use crate::support::server::{Setup, Target, TestServer, targets};
 use crate::support::wire::{Wire, new_session, old_session, request_frame};
 use crate::support::{TIMEOUT, wait_until};
@@ -21,7 +21,7 @@ static SHA_256: Flavor = Flavor::bare(
     &["zookeeper.DigestAuthenticationProvider.digestAlg=SHA-256", "zookeeper.digest.enabled=false"],
 );
 
-story!(enforced_authentication on ENFORCED_AUTH, |s| {
+scenario!(enforced_authentication on ENFORCED_AUTH, |s| {
     s.hide_zxids();
     let mut a = s.client_for("a", 8000);
     // Everything but auth ends the connection.
@@ -56,7 +56,7 @@ story!(enforced_authentication on ENFORCED_AUTH, |s| {
     }
 });
 
-story!(b39_the_whitelist_names_words on SKIP_ACL, |s| {
+scenario!(the_whitelist_names_words on SKIP_ACL, |s| {
     for word in ["ruok", "isro", "srvr", "stat", "conf", "mntr"] {
         let answer = s.server.word(word);
         let first = answer.lines().next().unwrap_or_default();
@@ -64,7 +64,7 @@ story!(b39_the_whitelist_names_words on SKIP_ACL, |s| {
     }
 });
 
-story!(another_digest_algorithm on SHA_256, |s| {
+scenario!(another_digest_algorithm on SHA_256, |s| {
     let mut a = s.client_for("a", 8000);
     a.auth("digest", "user:password");
     a.who_am_i();
@@ -117,7 +117,7 @@ fn single_settings_of_connections_and_writes() {
     );
     check_lines("single_settings_of_connections_and_writes", &|target| {
         let server = TestServer::start(target, &setup);
-        let s = Story::new(&server);
+        let s = ScenarioRun::new(&server);
         s.hide_zxids();
         let mut a = s.client("a");
         s.note(format!("keepalive: {}", is_kept_alive(&a.wire)));

@@ -69,7 +69,7 @@ fn short_form_and_flags_of_the_environment() {
         };
         let mut lines: Vec<String> = conf.lines().filter(is_told).map(str::to_owned).collect();
         lines.push(format!("stat: {:?}", four_letter_word(address, "stat").unwrap()));
-        // The connections of the words may not have ended yet.
+        // The connections of the four letter words may not have ended yet.
         let session = |timeout_ms| {
             let mut wire = Wire::try_open(address).ok()?;
             let response = wire.handshake(&new_session(timeout_ms))?;
@@ -139,7 +139,7 @@ fn wrong_settings_end_the_start_with_the_code_of_java() {
             if target == Target::Zabkeeper {
                 for name in *names {
                     let name = name.replace("BUSY", &busy);
-                    assert!(log.contains(&name), "{conf:?}: no word of {name:?} in\n{log}");
+                    assert!(log.contains(&name), "{conf:?}: no mention of {name:?} in\n{log}");
                 }
             }
             format!("{}: {code:?}", conf.replace('\n', ", "))
@@ -225,7 +225,7 @@ fn a_server_whose_open_log_is_truncated_ends_with_a_line_that_says_so() {
     };
     create("/before").unwrap();
     fs::write(directory.path().join("data/version-2/log.1"), b"").unwrap();
-    assert!(create("/behind").is_err(), "nothing is acknowledged that is not on the disk");
+    assert!(create("/after").is_err(), "nothing is acknowledged that is not on the disk");
     assert_eq!(wait(&mut server).and_then(|status| status.code()), Some(1));
     let log = fs::read_to_string(directory.path().join("log")).unwrap();
     assert!(log.contains("log.1: write: the open transaction log was cut from outside"), "{log}");

@@ -159,7 +159,7 @@ fn snapshots_and_logs_are_as_configured() {
             (is_kept && now.len() <= 4).then_some(())
         };
         lines.push(format!("purged: {}", wait_until(LONG, is_purged).is_some()));
-        // Java removes them one by one, behind the snapshots or before.
+        // Java removes them one by one, after the snapshots or before.
         let has_fewer_logs = || (files(&logs, "log").len() < logs_before).then_some(());
         lines.push(format!("logs purged: {}", wait_until(LONG, has_fewer_logs).is_some()));
         lines.push(format!("nodes are there: {}", nodes == metric(server, "zk_znode_count")));

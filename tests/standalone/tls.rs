@@ -23,19 +23,19 @@ use crate::support::{TIMEOUT, wait_until};
 const NETTY: &str = "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory";
 
 /// A server with a port for TLS beside the plain one.
-struct Secure {
+struct TlsServer {
     server: TestServer,
     port: Port,
 }
 
-impl Secure {
-    fn start(target: Target, certificates: &Certificates, lines: &[&str]) -> Secure {
+impl TlsServer {
+    fn start(target: Target, certificates: &Certificates, lines: &[&str]) -> TlsServer {
         let port = Port::claim().unwrap();
         let secure = format!("secureClientPort={}", port.number());
         let [key_store, trust_store] = certificates.conf("ssl.");
         let mut conf = vec![NETTY, &secure, &key_store, &trust_store, "4lw.commands.whitelist=*"];
         conf.extend(lines);
-        Secure { server: TestServer::start(target, &Setup::new(&conf, &[])), port }
+        TlsServer { server: TestServer::start(target, &Setup::new(&conf, &[])), port }
     }
 
     /// A connection after its handshake; the error's text if it fails.
@@ -47,7 +47,7 @@ impl Secure {
     }
 
     /// Waits until `mntr` has these values: of failed handshakes, of those that were too many, of
-    /// those under way, and of clients that were not authenticated.
+    /// those in flight, and of clients that were not authenticated.
     fn await_handshakes(&self, expected: [u32; 4]) {
         let names = [
             "unsuccessful_handshake",
@@ -127,7 +127,7 @@ fn clients_are_known_by_their_certificates() {
             unknown_scheme,
         ] {
             let name = extra.lines().next().unwrap();
-            let secure = Secure::start(target, &certificates, &[extra]);
+            let secure = TlsServer::start(target, &certificates, &[extra]);
             lines.push(format!(
                 "{name}: {}",
                 ids_of(secure.connect(&client(Some(&certificates), |_| {})))
@@ -140,10 +140,10 @@ fn clients_are_known_by_their_certificates() {
 }
 
 #[test]
-fn words_and_strangers_on_a_port_for_tls() {
+fn words_and_unknown_clients_on_a_port_for_tls() {
     let certificates = Certificates::new("both");
-    check_lines("words_and_strangers_on_a_port_for_tls", &|target| {
-        let secure = Secure::start(target, &certificates, &["ssl.protocol=TLSv1.3"]);
+    check_lines("words_and_unknown_clients_on_a_port_for_tls", &|target| {
+        let secure = TlsServer::start(target, &certificates, &["ssl.protocol=TLSv1.3"]);
         let known = client(Some(&certificates), |_| {});
         let mut lines = Vec::new();
         let mut wire = secure.connect(&known).unwrap();
@@ -174,7 +174,7 @@ fn words_and_strangers_on_a_port_for_tls() {
 #[test]
 fn tls_1_2_is_accepted_by_default() {
     let certificates = Certificates::new("both");
-    let secure = Secure::start(Target::Zabkeeper, &certificates, &[]);
+    let secure = TlsServer::start(Target::Zabkeeper, &certificates, &[]);
     let old = client(Some(&certificates), |s| s.enabled_protocols = Some("TLSv1.2".to_owned()));
     assert!(ids_of(secure.connect(&old)).contains("CN=both,O=Example"));
 }
@@ -182,7 +182,7 @@ fn tls_1_2_is_accepted_by_default() {
 #[test]
 fn a_certificate_without_a_subject_lets_in_and_gives_no_id() {
     let certificates = Certificates::generated("P-256", "/");
-    let secure = Secure::start(Target::Zabkeeper, &certificates, &[]);
+    let secure = TlsServer::start(Target::Zabkeeper, &certificates, &[]);
     let ids = ids_of(secure.connect(&client(Some(&certificates), |_| {})));
     assert!(ids.contains("127.0.0.1") && !ids.contains("x509"), "{ids}");
 }
@@ -190,7 +190,7 @@ fn a_certificate_without_a_subject_lets_in_and_gives_no_id() {
 #[test]
 fn a_silent_client_with_tls_costs_no_thread() {
     let certificates = Certificates::new("both");
-    let secure = Secure::start(Target::Zabkeeper, &certificates, &["idleConnectionParkMs=20"]);
+    let secure = TlsServer::start(Target::Zabkeeper, &certificates, &["idleConnectionParkMs=20"]);
     let mut wire = secure.connect(&client(Some(&certificates), |_| {})).unwrap();
     wire.send_frame(&new_session(10_000).to_bytes());
     next_frame(&wire).unwrap();
@@ -248,7 +248,7 @@ fn let_in<T, E: Debug>(connect: impl Fn() -> Result<T, E>) -> T {
 #[test]
 fn new_key_stores_serve_new_connections_and_old_ones_go_on() {
     let (served, known) = (Certificates::new("both"), Certificates::new("both"));
-    let secure = Secure::start(Target::Zabkeeper, &served, &[]);
+    let secure = TlsServer::start(Target::Zabkeeper, &served, &[]);
     let settings = settings(Some(&known), |_| {});
     let server = Endpoint::from(secure.port.addr()).with(&Security::tls(&settings).unwrap());
     let connect = || let_in(|| ZooKeeper::connect(&server, 20_000, TIMEOUT));
@@ -300,7 +300,7 @@ fn new_key_stores_serve_new_connections_and_old_ones_go_on() {
 fn handshakes_that_never_end_lock_nobody_out() {
     let certificates = Certificates::new("both");
     let line = "netty.server.outstandingHandshake.limit=2";
-    let secure = Secure::start(Target::Zabkeeper, &certificates, &[line]);
+    let secure = TlsServer::start(Target::Zabkeeper, &certificates, &[line]);
     let known = client(Some(&certificates), |_| {});
     // Silent connections are no handshakes yet.
     let silent: Vec<Wire> = (0..5).map(|_| Wire::open(secure.port.addr())).collect();
@@ -325,7 +325,7 @@ fn handshakes_that_never_end_lock_nobody_out() {
 #[test]
 fn parts_of_records_buy_no_time() {
     let certificates = Certificates::new("both");
-    let secure = Secure::start(
+    let secure = TlsServer::start(
         Target::Zabkeeper,
         &certificates,
         &["nio.sessionlessCnxnTimeout=500", "maxClientCnxns=2"],

@@ -10,10 +10,10 @@ use zabkeeper::jute::Jute;
 use zabkeeper::proto::{Acl, OpCode};
 
 use crate::support::both::check_lines;
-use crate::support::peer::{Story, create, op_children, op_create, op_delete, op_get, op_set};
+use crate::support::peer::{ScenarioRun, create, op_children, op_create, op_delete, op_get, op_set};
 use crate::support::server::{Setup, Target, TestServer, targets};
 use crate::support::wait_until;
-use crate::{DEFAULTS, PLAIN, story};
+use crate::{DEFAULTS, PLAIN, scenario};
 
 /// `#` for decimal numbers (with or without a fraction, negative too), `0x#` for hexadecimal ones,
 /// `DIR` for the server's directory, `DATE` for dates; the build of the version line is dropped.
@@ -33,7 +33,7 @@ fn mask(server: &TestServer, text: &str) -> String {
     lines.join("\n")
 }
 
-fn note_word(s: &Story<'_>, word: &str) {
+fn note_word(s: &ScenarioRun<'_>, word: &str) {
     let answer = s.server.word(word);
     for line in mask(s.server, &answer).split('\n') {
         s.note(format!("{word}: {line}"));
@@ -41,7 +41,7 @@ fn note_word(s: &Story<'_>, word: &str) {
 }
 
 /// As [`note_word`], for answers whose lines have no fixed order.
-fn note_word_sorted(s: &Story<'_>, word: &str) {
+fn note_word_sorted(s: &ScenarioRun<'_>, word: &str) {
     let answer = mask(s.server, &s.server.word(word));
     let mut lines: Vec<&str> = answer.split('\n').collect();
     lines.sort_unstable();
@@ -51,7 +51,7 @@ fn note_word_sorted(s: &Story<'_>, word: &str) {
 }
 
 // CVE-2017-5637: anybody could ask again and again for words that take long.
-story!(b39_only_srvr_is_on_by_default on DEFAULTS, |s| {
+scenario!(only_srvr_is_on_by_default on DEFAULTS, |s| {
     for word in [
         "conf", "cons", "crst", "dirs", "dump", "envi", "gtmk", "hash", "isro", "mntr", "ruok",
         "srst", "srvr", "stat", "stmk", "wchc", "wchp", "wchs",
@@ -67,7 +67,7 @@ story!(b39_only_srvr_is_on_by_default on DEFAULTS, |s| {
     s.note(format!("telnet: {:?}", String::from_utf8_lossy(&answer)));
 });
 
-story!(b39_unknown_words_close_the_connection on PLAIN, |s| {
+scenario!(unknown_words_close_the_connection on PLAIN, |s| {
     for word in ["abcd", "SRVR", "quit", "help", "zzzz", "ruo\n"] {
         let mut stream = TcpStream::connect(s.server.addr()).unwrap();
         stream.write_all(word.as_bytes()).unwrap();
@@ -78,18 +78,18 @@ story!(b39_unknown_words_close_the_connection on PLAIN, |s| {
     }
 });
 
-story!(b39_words_with_a_newline_or_more_behind_them on PLAIN, |s| {
+scenario!(words_followed_by_a_newline_or_more on PLAIN, |s| {
     for words in ["ruok\n", "ruok\r\n", "ruokruok", "isro and more"] {
         let mut stream = TcpStream::connect(s.server.addr()).unwrap();
         stream.write_all(words.as_bytes()).unwrap();
         let mut answer = Vec::new();
-        // The unread rest may turn the close into a reset, behind the answer.
+        // The unread rest may turn the close into a reset, after the answer.
         let _ = stream.read_to_end(&mut answer);
         s.note(format!("{words:?}: {:?}", String::from_utf8_lossy(&answer)));
     }
 });
 
-story!(a_word_in_pieces on PLAIN, |s| {
+scenario!(a_word_in_pieces on PLAIN, |s| {
     let mut stream = TcpStream::connect(s.server.addr()).unwrap();
     stream.set_nodelay(true).unwrap();
     for byte in b"ruok" {
@@ -101,7 +101,7 @@ story!(a_word_in_pieces on PLAIN, |s| {
     s.note(answer);
 });
 
-story!(short_words on PLAIN, |s| {
+scenario!(short_words on PLAIN, |s| {
     for word in ["ruok", "isro", "gtmk", "srst", "crst", "dirs", "conf"] {
         note_word(s, word);
     }
@@ -113,7 +113,7 @@ story!(short_words on PLAIN, |s| {
     }
 });
 
-story!(b16_hash_lists_a_digest_every_128_zxids on PLAIN, |s| {
+scenario!(hash_lists_a_digest_every_128_zxids on PLAIN, |s| {
     let mut a = s.client("a");
     for xid in 0..260 {
         let body = create("/t/n-", "", Acl::open_unsafe(), 2).to_bytes();
@@ -129,7 +129,7 @@ story!(b16_hash_lists_a_digest_every_128_zxids on PLAIN, |s| {
             i64::from_str_radix(zxid, 16).unwrap()
         })
         .collect();
-    // Behaviour 18: an undecodable write of an earlier story uses a zxid twice in Java.
+    // Behaviour 18: an undecodable write of an earlier scenario uses a zxid twice in Java.
     zxids.dedup();
     assert!(zxids.len() >= 2, "{hash}");
     assert!(zxids.iter().all(|zxid| zxid % 128 == 0), "{hash}");
@@ -137,7 +137,7 @@ story!(b16_hash_lists_a_digest_every_128_zxids on PLAIN, |s| {
     s.note("every 128 zxids");
 });
 
-story!(stmk_sets_the_trace_mask on PLAIN, |s| {
+scenario!(stmk_sets_the_trace_mask on PLAIN, |s| {
     for mask in [0x3ffi64, 306] {
         let mut stream = TcpStream::connect(s.server.addr()).unwrap();
         let mut bytes = b"stmk".to_vec();
@@ -154,7 +154,7 @@ story!(stmk_sets_the_trace_mask on PLAIN, |s| {
     }
 });
 
-story!(srvr_and_stat on PLAIN, |s| {
+scenario!(srvr_and_stat on PLAIN, |s| {
     wait_for_quiet(s);
     note_word(s, "srvr");
     let mut a = s.client("a");
@@ -164,8 +164,8 @@ story!(srvr_and_stat on PLAIN, |s| {
     a.close();
 });
 
-/// Connections of earlier stories may still be on their way out.
-fn wait_for_quiet(s: &Story<'_>) {
+/// Connections of earlier scenarios may still be on their way out.
+fn wait_for_quiet(s: &ScenarioRun<'_>) {
     let quiet = wait_until(super::support::TIMEOUT, || {
         // The asking connection itself is not counted in Java: it has ended by then, or not.
         let srvr = s.server.word("srvr");
@@ -176,7 +176,7 @@ fn wait_for_quiet(s: &Story<'_>) {
     assert!(quiet.is_some(), "connections stay open");
 }
 
-story!(srvr_counts_nodes_and_connections on DEFAULTS, |s| {
+scenario!(srvr_counts_nodes_and_connections on DEFAULTS, |s| {
     wait_for_quiet(s);
     let field = |name: &str| {
         let srvr = s.server.word("srvr");
@@ -196,7 +196,7 @@ story!(srvr_counts_nodes_and_connections on DEFAULTS, |s| {
     drop(b);
 });
 
-story!(cons_shows_each_connection on PLAIN, |s| {
+scenario!(cons_shows_each_connection on PLAIN, |s| {
     wait_for_quiet(s);
     let mut a = s.client("a");
     note_word_sorted(s, "cons");
@@ -220,7 +220,7 @@ story!(cons_shows_each_connection on PLAIN, |s| {
     }
 });
 
-story!(crst_and_srst_reset_the_counters on PLAIN, |s| {
+scenario!(crst_and_srst_reset_the_counters on PLAIN, |s| {
     let mut a = s.client("a");
     for _ in 0..20 {
         a.ping();
@@ -236,7 +236,7 @@ story!(crst_and_srst_reset_the_counters on PLAIN, |s| {
     assert!(count("Sent: ") < 10);
 });
 
-story!(packets_are_counted_as_java_counts_them on PLAIN, |s| {
+scenario!(packets_are_counted_as_java_counts_them on PLAIN, |s| {
     wait_for_quiet(s);
     let mut a = s.client("a");
     let mut b = s.client("b");
@@ -288,7 +288,7 @@ story!(packets_are_counted_as_java_counts_them on PLAIN, |s| {
     counts("and a close");
 });
 
-story!(watch_words on PLAIN, |s| {
+scenario!(watch_words on PLAIN, |s| {
     wait_for_quiet(s);
     note_word(s, "wchs");
     note_word(s, "wchc");
@@ -309,7 +309,7 @@ story!(watch_words on PLAIN, |s| {
     note_word_sorted(s, "wchp");
 });
 
-story!(dump_shows_sessions_and_ephemerals on PLAIN, |s| {
+scenario!(dump_shows_sessions_and_ephemerals on PLAIN, |s| {
     let mut a = s.client_for("a", 30_000);
     a.create("/t/e1", "", 1);
     a.create("/t/e2", "", 1);
@@ -323,7 +323,7 @@ story!(dump_shows_sessions_and_ephemerals on PLAIN, |s| {
     assert!(dump.contains(&format!("{:#x}:\n\t/t/e", a.id)), "{dump}");
 });
 
-story!(envi_lists_the_environment on PLAIN, |s| {
+scenario!(envi_lists_the_environment on PLAIN, |s| {
     let envi = s.server.word("envi");
     for line in envi.lines() {
         let key = line.split('=').next().unwrap_or_default();
@@ -344,7 +344,7 @@ fn mntr(server: &TestServer) -> Vec<(String, String)> {
 }
 
 #[test]
-fn b39_mntr_has_every_name_that_java_has() {
+fn mntr_has_every_name_that_java_has() {
     let mut java = BTreeSet::new();
     for &target in targets() {
         let server = PLAIN.server(target);
@@ -387,7 +387,7 @@ fn b39_mntr_has_every_name_that_java_has() {
 #[test]
 fn mntr_values_follow_what_happens() {
     for &target in targets() {
-        PLAIN.tell(target, &|s| {
+        PLAIN.run_scenario(target, &|s| {
             let value = |name: &str| -> f64 {
                 let lines = mntr(s.server);
                 let line = lines.iter().find(|(key, _)| key == name);
@@ -425,7 +425,7 @@ fn bytes_are_counted_by_namespace() {
             lines.extend(counts.into_iter().map(|(key, value)| format!("{key} {value}")));
         };
         {
-            let s = Story::new(&server);
+            let s = ScenarioRun::new(&server);
             let mut a = s.client("a");
             a.create("/a", "0123456789", 0);
             a.create("/a/b", "01234", 0);

@@ -12,14 +12,14 @@ use zabkeeper::compare::drive::driver::Driver;
 use zabkeeper::compare::drive::stage::Stage;
 use zabkeeper::compare::script::Script;
 
-use super::peer::Story;
+use super::peer::ScenarioRun;
 use super::server::{Setup, Target, TestServer, targets};
 
 /// The super user: in the configuration of every flavour.
 pub use zabkeeper::compare::launch::SUPER_DIGEST;
 
-/// A configuration whose servers are started at the first use and shared by all its stories, which
-/// take turns.
+/// A configuration whose servers are started at the first use and shared by all its scenarios,
+/// which run one at a time.
 pub struct Flavor {
     /// One of those of `zabkeeper compare`.
     named: Option<&'static str>,
@@ -32,7 +32,7 @@ pub struct Flavor {
 }
 
 impl Flavor {
-    /// Every story begins with an empty node `/t`, and leaves nothing behind.
+    /// Every scenario begins with an empty node `/t`, and cleans up after itself.
     pub const fn new(conf: &'static [&'static str], properties: &'static [&'static str]) -> Flavor {
         Flavor {
             named: None,
@@ -111,17 +111,17 @@ impl Flavor {
     }
 
     /// The transcript of one run.
-    pub fn tell(&self, target: Target, scenario: &dyn Fn(&Story<'_>)) -> Vec<String> {
+    pub fn run_scenario(&self, target: Target, body: &dyn Fn(&ScenarioRun<'_>)) -> Vec<String> {
         let server = self.server(target);
         if self.stage {
             set_stage(&server);
         }
-        let story = Story::new(&server);
-        let result = catch_unwind(AssertUnwindSafe(|| scenario(&story)));
-        // Also after a failure: its sessions must not expire into the next story.
-        let lines = story.finish();
+        let run = ScenarioRun::new(&server);
+        let result = catch_unwind(AssertUnwindSafe(|| body(&run)));
+        // Also after a failure: its sessions must not expire into the next scenario.
+        let lines = run.finish();
         if let Err(panic) = result {
-            eprintln!("the story with {target} so far:\n  {}", lines.join("\n  "));
+            eprintln!("the scenario with {target} so far:\n  {}", lines.join("\n  "));
             resume_unwind(panic);
         }
         lines
@@ -130,23 +130,23 @@ impl Flavor {
 
 /// Declares a test that compares transcripts.
 #[macro_export]
-macro_rules! story {
-    ($(#[$meta:meta])* $name:ident on $flavor:ident, |$story:ident| $body:block) => {
+macro_rules! scenario {
+    ($(#[$meta:meta])* $name:ident on $flavor:ident, |$run:ident| $body:block) => {
         $(#[$meta])*
         #[test]
         fn $name() {
             $crate::support::both::check_both(
                 &$flavor,
                 stringify!($name),
-                &|$story: &$crate::support::peer::Story<'_>| $body,
+                &|$run: &$crate::support::peer::ScenarioRun<'_>| $body,
             );
         }
     };
 }
 
 /// Runs the scenario on every target and compares with Java's kept transcript.
-pub fn check_both(flavor: &Flavor, name: &str, scenario: &dyn Fn(&Story<'_>)) {
-    check_lines(name, &|target| flavor.tell(target, scenario));
+pub fn check_both(flavor: &Flavor, name: &str, body: &dyn Fn(&ScenarioRun<'_>)) {
+    check_lines(name, &|target| flavor.run_scenario(target, body));
 }
 
 /// As [`check_both`], for lines of any origin.
@@ -173,7 +173,7 @@ pub fn check_lines(name: &str, lines_of: &dyn Fn(Target) -> Vec<String>) {
 
 /// Lines of `-` expected and `+` seen, in their context.
 pub fn diff(expected: &[&str], seen: &[String]) -> String {
-    // Longest common subsequence; stories have some hundred lines at most.
+    // Longest common subsequence; scenarios have some hundred lines at most.
     let (rows, columns) = (expected.len(), seen.len());
     let mut longest = vec![vec![0usize; columns + 1]; rows + 1];
     for i in (0..rows).rev() {

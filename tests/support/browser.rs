@@ -1,4 +1,4 @@
-//! A real browser: Chromium without a window, spoken to over WebDriver.
+//! A real browser: Chromium without a window, controlled over WebDriver.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
@@ -104,7 +104,7 @@ impl Browser {
     }
 
     /// A window of this size, with a light or a dark system.
-    pub fn look(&self, width: u32, height: u32, is_dark: bool) {
+    pub fn set_viewport(&self, width: u32, height: u32, is_dark: bool) {
         let scheme = if is_dark { "dark" } else { "light" };
         let features = json!([{"name": "prefers-color-scheme", "value": scheme}]);
         self.control("Emulation.setEmulatedMedia", &json!({"features": features}));
@@ -138,7 +138,7 @@ impl Browser {
 
 impl Drop for Browser {
     fn drop(&mut self) {
-        // Ends Chromium, which the driver would leave behind.
+        // Ends Chromium, which the driver would leave running.
         let path = format!("/session/{}", self.session);
         let _ = try_call(self.driver, "DELETE", &path, &Value::Null);
     }

@@ -1,5 +1,5 @@
 //! Key and trust stores for servers and clients under test, from `tests/golden/tls/trust.tsv`, and those
-//! of authorities that revoke certificates.
+//! of CAs that revoke certificates.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -16,7 +16,7 @@ use tempfile::TempDir;
 pub struct Certificates(TempDir);
 
 impl Certificates {
-    /// The certificate of this name in the golden file, and a trust store with its authority.
+    /// The certificate of this name in the golden file, and a trust store with its CA.
     /// `both` is fit for clients and servers.
     pub fn new(name: &str) -> Certificates {
         let rows = include_str!("../golden/tls/trust.tsv").lines();
@@ -64,8 +64,8 @@ impl Certificates {
     }
 }
 
-/// A folder with certificates of OpenSSL, see `certificates.sh`. A web server has the lists of revoked
-/// ones, for as long as the process lives.
+/// A folder with certificates of OpenSSL, see `certificates.sh`. A web server has the CRLs,
+/// for as long as the process lives.
 pub struct RevocableCertificates(TempDir);
 
 impl RevocableCertificates {

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Makes certificates whose lists of revoked ones are at http://127.0.0.1:PORT/, and these lists.
+# Makes certificates whose CRLs are at http://127.0.0.1:PORT/, and these CRLs.
 # Arguments: a folder, the port. A Java server with ssl.crl=true accepts "good", "middle", "below" and
-# "elsewhere" only. "middle" and "lost" call themselves authorities. "elsewhere" is for another host.
+# "elsewhere" only. "middle" and "lost" call themselves CAs. "elsewhere" is for another host.
 set -euo pipefail
 cd "$1"
 url=http://127.0.0.1:$2
@@ -18,22 +18,22 @@ issue() { # name, issuer, extensions
     # A key store of PEM.
     cat "$1.key" "$1.pem" "$2.pem" >"$1.store.pem"
 }
-authority() { # name, extensions of its lists
+init_ca() { # name, extensions of its CRLs
     printf '[ca]\ndefault_ca=a\n[a]\ndatabase=%s.index\ndefault_md=sha256\n[e]\n%s\n' "$1" \
         'authorityKeyIdentifier=keyid' >"$1.conf"
     : >"$1.index"
 }
-list() { # authority, file, options
+list() { # CA, file, options
     openssl ca -config "$1.conf" -keyfile "$1.key" -cert "$1.pem" -gencrl -crldays 10 "${@:3}" |
         openssl crl -outform DER -out "$2"
 }
-revoke() { # authority, name
+revoke() { # CA, name
     openssl ca -config "$1.conf" -keyfile "$1.key" -cert "$1.pem" -revoke "$2.pem"
 }
 
 new_key root
 openssl req -x509 -key root.key -days 10 -subj /CN=root -out root.pem
-authority root
+init_ca root
 at="crlDistributionPoints=URI:$url"
 for name in good revoked; do issue $name root "$at/root.crl"; done
 issue away root "crlDistributionPoints=URI:http://127.0.0.1:1/root.crl"
@@ -42,7 +42,7 @@ issue silent root ""
 issue foreign root "$at/middle.crl"
 for name in middle lost; do
     issue $name root "basicConstraints=CA:TRUE\n$at/root.crl"
-    authority $name
+    init_ca $name
 done
 issue below middle "$at/middle.crl"
 issue below_revoked lost "$at/lost.crl"

@@ -5,12 +5,12 @@ use std::process::Command;
 /// In seconds. Some commands wait for a server, and would do so for ever if it does not start.
 const LIMIT: &str = "120";
 
-/// The commands behind `<!-- tested: NAME -->` in the text of a document.
+/// The commands after `<!-- tested: NAME -->` in the text of a document.
 pub fn commands(document: &str, name: &str) -> String {
     let mark = format!("<!-- tested: {name} -->\n```sh\n");
-    let (_, behind) =
+    let (_, rest) =
         document.split_once(&mark).unwrap_or_else(|| panic!("no {name} in the guide"));
-    behind.split_once("```").unwrap().0.to_owned()
+    rest.split_once("```").unwrap().0.to_owned()
 }
 
 /// A shell for such commands. It stops at the first that fails, and is ended after two minutes.

@@ -15,7 +15,7 @@ use super::certificates::Certificates;
 #[derive(Debug)]
 pub struct Answer {
     pub status: u16,
-    /// The lines behind the first one.
+    /// The lines after the first one.
     pub headers: Vec<String>,
     pub content: Vec<u8>,
 }

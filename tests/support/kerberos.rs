@@ -108,15 +108,15 @@ impl Realm {
             .env("KRB5CCNAME", format!("FILE:{}", self.dir.join("no-tickets").display()))
     }
 
-    /// Makes new keys for the principals, and a key table with only them. Returns the file.
-    pub fn key_table(&self, file: &str, principals: &[&str]) -> PathBuf {
+    /// Makes new keys for the principals, and a keytab with only them. Returns the file.
+    pub fn keytab(&self, file: &str, principals: &[&str]) -> PathBuf {
         let path = self.dir.join(file);
         let _ = fs::remove_file(&path); // There may be none yet.
         for principal in principals {
             self.kadmin(&format!("addprinc -randkey {principal}")); // It may exist.
             self.kadmin(&format!("ktadd -k {} {principal}", path.display()));
         }
-        assert!(path.exists(), "no key table for {principals:?}");
+        assert!(path.exists(), "no keytab for {principals:?}");
         path
     }
 

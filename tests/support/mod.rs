@@ -1,4 +1,4 @@
-//! Helpers for the integration tests: servers to start (zabkeeper and Java's), a client that speaks
+//! Helpers for the integration tests: servers to start (zabkeeper and Java's), a client that writes
 //! the protocol byte by byte, and transcripts for comparing the two servers.
 //!
 //! Environment:

@@ -1,4 +1,4 @@
-//! The clients of a story. Every request and every received packet becomes a line.
+//! The clients of a scenario. Every request and every received packet becomes a line.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -19,7 +19,7 @@ use zabkeeper::proto::{Acl, OpCode, SessionId, Zxid};
 use super::server::TestServer;
 use super::wire::{Packet, Received, Wire, new_session, old_session, parse_packet, request_frame};
 
-/// The lines of a story, and the data for writing them.
+/// The lines of a scenario, and the data for writing them.
 #[derive(Default)]
 pub struct Log {
     lines: RefCell<Vec<String>>,
@@ -34,16 +34,16 @@ impl Log {
 }
 
 /// One run of a scenario against one server.
-pub struct Story<'a> {
+pub struct ScenarioRun<'a> {
     /// The server.
     pub server: &'a TestServer,
     log: Rc<Log>,
 }
 
-impl<'a> Story<'a> {
+impl<'a> ScenarioRun<'a> {
     /// Begins.
-    pub fn new(server: &'a TestServer) -> Story<'a> {
-        Story { server, log: Rc::default() }
+    pub fn new(server: &'a TestServer) -> ScenarioRun<'a> {
+        ScenarioRun { server, log: Rc::default() }
     }
 
     /// A client with a new session of 20 s.
@@ -127,19 +127,19 @@ impl<'a> Story<'a> {
         self.note(line);
     }
 
-    /// From here on zxids are masked; at the beginning of a story it also saves the ping that asks
-    /// for the first one.
+    /// From here on zxids are masked; at the beginning of a scenario it also saves the ping that
+    /// asks for the first one.
     pub fn hide_zxids(&self) {
         self.log.names.borrow_mut().hides_zxids = true;
     }
 
-    /// The way to print zxids in this story.
+    /// The way to print zxids in this scenario.
     pub fn zxid(&self, zxid: i64) -> String {
         self.log.names.borrow().zxid(zxid)
     }
 
     /// The lines. Closes the sessions that are still open, so that none of them expires into the
-    /// next story.
+    /// next scenario.
     pub fn finish(self) -> Vec<String> {
         for (id, passwd) in self.log.opened.take() {
             let mut wire = Wire::open(self.server.addr());
@@ -155,7 +155,7 @@ impl<'a> Story<'a> {
     }
 }
 
-/// A client of a story.
+/// A client of a scenario.
 pub struct Peer {
     name: String,
     /// The connection, for everything that this type does not offer.

@@ -1,5 +1,5 @@
-//! Clients that each have several requests under way, of all kinds. They expect their answers in order,
-//! and to read what they have written.
+//! Clients that each have several requests in flight, of all kinds. They expect their answers in
+//! order, and to read what they have written.
 
 use std::net::SocketAddr;
 
@@ -31,7 +31,7 @@ pub fn check_pipelines(server: SocketAddr) {
 }
 
 /// A request that waits for its answer.
-struct Asked {
+struct PendingRequest {
     xid: i32,
     op: OpCode,
     /// The number of times that the client has set its node by then.
@@ -80,7 +80,7 @@ fn converse(server: SocketAddr, number: usize) {
             xid += 1;
             let sent = if op == OpCode::Ping { PING_XID } else { xid };
             bytes.extend(request_frame(sent, op.as_i32(), &body));
-            asked.push(Asked { xid: sent, op, version });
+            asked.push(PendingRequest { xid: sent, op, version });
         }
         client.raw().send_bytes(&bytes).unwrap();
         for asked in asked {
@@ -94,7 +94,7 @@ fn converse(server: SocketAddr, number: usize) {
     client.close().unwrap();
 }
 
-fn check(reply: &Reply, asked: &Asked, place: &str) {
+fn check(reply: &Reply, asked: &PendingRequest, place: &str) {
     assert_eq!((reply.header.xid, reply.header.err), (asked.xid, 0), "{place}");
     match asked.op {
         OpCode::GetData => {

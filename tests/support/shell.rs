@@ -20,7 +20,7 @@ pub struct Shell {
 }
 
 impl Shell {
-    /// Through pipes. `servers` as behind `-server`.
+    /// Through pipes. `servers` is the argument of `-server`.
     pub fn start(servers: &str) -> Shell {
         let mut shell = Command::new(BINARY);
         shell.args(["cli", "-timeout", SESSION_TIMEOUT_MS, "-server", servers]);
@@ -62,7 +62,7 @@ impl Shell {
         self.child.stdin.as_mut().unwrap().write_all(keys.as_bytes()).unwrap();
     }
 
-    /// Waits until it has printed this text, behind what was waited for before.
+    /// Waits until it has printed this text, after what was waited for before.
     pub fn wait_for(&mut self, text: &str) {
         let mut from = self.at;
         loop {
@@ -75,7 +75,7 @@ impl Shell {
             from = self.seen.floor_char_boundary(searched);
             match self.output.recv_timeout(TIMEOUT) {
                 Ok(piece) => self.seen.push_str(&piece),
-                Err(_) => panic!("no {text:?} behind {:?}", self.seen.split_at(self.at)),
+                Err(_) => panic!("no {text:?} after {:?}", self.seen.split_at(self.at)),
             }
         }
     }
@@ -83,7 +83,7 @@ impl Shell {
     /// Waits for its end. The exit code.
     pub fn wait(&mut self) -> Option<i32> {
         let status = wait_until(TIMEOUT, || self.child.try_wait().unwrap());
-        status.unwrap_or_else(|| panic!("the shell goes on behind {:?}", self.seen)).code()
+        status.unwrap_or_else(|| panic!("the shell goes on after {:?}", self.seen)).code()
     }
 }
 

@@ -94,7 +94,7 @@ impl SmallDisk {
         self.mount(&format!("rw,size={bytes}")).unwrap_or_else(|error| panic!("{error}"));
     }
 
-    /// Leaves room for this many bytes, while others may be writing.
+    /// Leaves this many bytes free, while others may be writing.
     pub fn leave(&self, bytes: u64) {
         retry("shrinks", || {
             let stat = statvfs(&self.path).map_err(|error| error.to_string())?;

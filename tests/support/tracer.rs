@@ -43,7 +43,7 @@ impl Tracer {
         Tracer::attach(pid, &["-e", &inject]).unwrap_or_else(|why| panic!("{why}"))
     }
 
-    /// From now on the process meets this fault, in the words of strace's `-e inject=`.
+    /// From now on the process meets this fault, in the syntax of strace's `-e inject=`.
     pub fn inject(pid: u32, fault: &str) -> Tracer {
         Tracer::attach(pid, &["-e", &format!("inject={fault}")])
             .unwrap_or_else(|why| panic!("{why}"))
@@ -63,7 +63,7 @@ impl Tracer {
         Tracer::attach(pid, &["-P", path, "-e", &inject]).unwrap_or_else(|why| panic!("{why}"))
     }
 
-    /// Keeps the process from syncing `log`, so that it appends nothing more behind what it is
+    /// Keeps the process from syncing `log`, so that it appends nothing more after what it is
     /// syncing. Kills it before it syncs `directory`, which follows the renaming of a file there. It
     /// does not end before the tracer is dropped, because one of its threads is held.
     pub fn hold_log_and_kill(pid: u32, log: &Path, directory: &Path) -> Tracer {

@@ -30,7 +30,7 @@ pub struct Wire {
     raw: wire::ScriptedClient,
 }
 
-/// A reply or event: header and the bytes behind it.
+/// A reply or event: header and the bytes after it.
 pub type Packet = Reply;
 
 /// A request's frame without its length.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
-use super::{Source, is_name, lines_with_word, report, rust_files};
+use super::{Source, is_name, lines_with_token, report, rust_files};
 
 /// The layers with floors, the lowest first. Each module sees its own floor and those below it.
 const FLOORS: &[(&str, &[&[&str]])] = &[("server", SERVER_FLOORS), ("compare", COMPARE_FLOORS)];
@@ -75,7 +75,7 @@ fn modules(sources: &[Source]) -> Modules<'_> {
         }
         let own_lines = own_code.lines().filter(|line| !line.contains("mod "));
         let own_lines: Vec<(usize, String)> = own_lines.map(|line| (0, line.to_owned())).collect();
-        let is_used = |name: &String| !lines_with_word(own_lines.iter().cloned(), name).is_empty();
+        let is_used = |name: &String| !lines_with_token(own_lines.iter().cloned(), name).is_empty();
         for (statement, names) in reexports {
             if !names.iter().any(is_used) {
                 blank(&mut code, statement);
@@ -115,13 +115,13 @@ fn path_tree<'a>(mut code: &'a str, prefix: &[&'a str], found: &mut Vec<Vec<&'a 
                 group = group.strip_prefix(',').unwrap_or(group);
             }
         }
-        let (name, behind) = code.split_at(code.find(|c| !is_name(c)).unwrap_or(code.len()));
+        let (name, after) = code.split_at(code.find(|c| !is_name(c)).unwrap_or(code.len()));
         if name.is_empty() {
             break;
         }
         path.push(name);
-        code = behind;
-        match behind.strip_prefix("::") {
+        code = after;
+        match after.strip_prefix("::") {
             Some(next) => code = next,
             None => break,
         }
@@ -164,8 +164,8 @@ fn absolute(module: &str, path: &[&str]) -> Vec<String> {
 fn home(modules: &Modules<'_>, path: &[String], steps: usize) -> Option<String> {
     let length = (1..=path.len()).rev().find(|n| modules.contains_key(&path[..*n].join("::")))?;
     let name = path[..length].join("::");
-    let behind = path.get(length).and_then(|next| modules[&name].imported.get(next));
-    match behind {
+    let reexport = path.get(length).and_then(|next| modules[&name].imported.get(next));
+    match reexport {
         Some(path) if steps > 0 => home(modules, path, steps - 1).or(Some(name)),
         _ => Some(name),
     }

@@ -20,7 +20,7 @@ fn victims() -> (Network, String, [Node; 2]) {
 }
 
 fn check_they_elect(nodes: &[Node; 2]) {
-    let outcomes = [nodes[0].look(), nodes[1].look()];
+    let outcomes = [nodes[0].start_election(), nodes[1].start_election()];
     assert_eq!([outcomes[0].leader(), outcomes[1].leader()], [2, 2]);
 }
 
@@ -165,7 +165,7 @@ fn unknown_servers_are_few_and_forgotten() {
         let count = |name: &str| name.starts_with("RecvWorker:70000");
         thread::running().iter().filter(|thread| count(&thread.name)).count()
     };
-    let strangers: Vec<TcpStream> = (0..200)
+    let unknown_peers: Vec<TcpStream> = (0..200)
         .map(|n| {
             let stream = connect(network, 1);
             write(&stream, &hello(V1, 70_000_000 + n, "h:1"));
@@ -173,12 +173,12 @@ fn unknown_servers_are_few_and_forgotten() {
         })
         .collect();
     // The first are served, as servers that are about to join must be.
-    write(&strangers[0], &notification(0, [3, 0, 1, 0], &config));
-    assert_eq!(read_notification(&strangers[0]).1[0], 1);
-    assert!(is_closed(strangers.last().unwrap(), TIMEOUT));
+    write(&unknown_peers[0], &notification(0, [3, 0, 1, 0], &config));
+    assert_eq!(read_notification(&unknown_peers[0]).1[0], 1);
+    assert!(is_closed(unknown_peers.last().unwrap(), TIMEOUT));
     assert!((1..=32).contains(&workers()), "{}", workers());
     check_they_elect(&nodes);
-    drop(strangers);
+    drop(unknown_peers);
     assert!(wait_until(TIMEOUT, || (workers() == 0).then_some(())).is_some());
 }
 
@@ -195,9 +195,9 @@ fn a_flood_of_notifications_is_survived() {
     check_they_elect(&nodes);
 }
 
-/// Strangers ask to be connected to where nobody answers.
+/// Unknown peers ask for connections to addresses where nobody answers.
 #[test]
-fn attempts_to_reach_strangers_leave_room_for_members() {
+fn attempts_to_reach_unknown_peers_leave_capacity_for_members() {
     let network = Network::new();
     let config = network.config(&[1, 2], &[]);
     let _nobody = listen_to_nobody(network, 9);
@@ -221,7 +221,7 @@ fn a_false_hello_does_not_break_a_connection() {
     let config = network.config(&[1, 2, 3], &[]);
     let one = listen(network, 1);
     let node = Node::start(TestPeer::new(2, &config));
-    let _outcome = node.look();
+    let _outcome = node.start_election();
     let kept = accept(&one);
     read_hello(&kept);
     read_notification(&kept);

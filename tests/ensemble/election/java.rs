@@ -1,6 +1,6 @@
 //! Our elections among Java's servers: all choose the same leader, whichever has the larger id.
 //!
-//! Our server has no roles behind its elections here. So an ensemble works only as long as Java's
+//! Our server takes no role after its elections here. So an ensemble works only as long as Java's
 //! servers are a quorum by themselves.
 
 use std::fs::{self, File};
@@ -124,12 +124,12 @@ fn ours_with_the_largest_id_joins_javas_ensemble() {
     members[1].wait_for_mode("leader");
     members[0].wait_for_mode("follower");
     let ours = Node::start(TestPeer::new(3, &config));
-    assert_eq!(leader_of(&ours.look()), 2);
+    assert_eq!(leader_of(&ours.start_election()), 2);
     assert_eq!(ours.state(), ServerState::Following);
-    // A follower is killed. The leader steps down, all look, and find one when it is back.
+    // A follower is killed. The leader steps down, all look for one, and find it when it is back.
     members[0].kill();
     members[1].wait_for_log("PeerState set to LOOKING");
-    let outcome = ours.look();
+    let outcome = ours.start_election();
     members[0].spawn();
     // Java has logged more since, which makes its candidates better than ours.
     assert_eq!(leader_of(&outcome), 2);
@@ -143,7 +143,7 @@ fn ours_with_the_smallest_id_elects_together_with_java() {
     let network = Network::new();
     let config = network.config(&[1, 2, 3], &[]);
     let ours = Node::start(TestPeer::new(1, &config));
-    let outcome = ours.look();
+    let outcome = ours.start_election();
     let Some(members) = java(network, &[2, 3], &config, "") else { return };
     let leader = leader_of(&outcome);
     assert_eq!(ours.state(), ServerState::Following);
@@ -152,7 +152,7 @@ fn ours_with_the_smallest_id_elects_together_with_java() {
     // A new one of ours finds the ensemble at work.
     ours.election.shutdown();
     let ours = Node::start(TestPeer::new(1, &config));
-    assert_eq!(leader_of(&ours.look()), leader);
+    assert_eq!(leader_of(&ours.start_election()), leader);
 }
 
 /// Between the two: one connection is made by each side. And Java elects ours, if it knows most.
@@ -161,7 +161,7 @@ fn java_elects_ours_when_it_has_the_best_history() {
     let network = Network::new();
     let config = network.config(&[1, 2, 3], &[]);
     let ours = Node::start(TestPeer::new(2, &config).with(0x7_0000_0001, 7));
-    let outcome = ours.look();
+    let outcome = ours.start_election();
     let Some(members) = java(network, &[1, 3], &config, "") else { return };
     assert_eq!(leader_of(&outcome), 2);
     assert_eq!(ours.state(), ServerState::Leading);
@@ -191,9 +191,9 @@ fn observers_of_either_kind_learn_from_voters_of_the_other() {
     members[1].wait_for_mode("leader");
     // Ours votes with id 4, and observes with id 3.
     let voter = Node::start(TestPeer::new(4, &config));
-    assert_eq!(leader_of(&voter.look()), 2);
+    assert_eq!(leader_of(&voter.start_election()), 2);
     let observer = Node::start(TestPeer::new(3, &config));
-    assert_eq!(leader_of(&observer.look()), 2);
+    assert_eq!(leader_of(&observer.start_election()), 2);
     assert_eq!(observer.state(), ServerState::Observing);
     let java_observer = java(network, &[5], &config, "peerType=observer").unwrap();
     java_observer[0].wait_for_mode("observer");
@@ -214,7 +214,7 @@ fn ours_and_java_find_each_other_by_several_addresses() {
     let mut peer = TestPeer::new(1, &config);
     peer.settings.multi_address_enabled = true;
     let ours = Node::start(peer);
-    let outcome = ours.look();
+    let outcome = ours.start_election();
     let extra = "multiAddress.enabled=true\nmultiAddress.reachabilityCheckEnabled=false";
     let Some(members) = java(network, &[2, 3], &config, extra) else { return };
     let leader = leader_of(&outcome);
@@ -232,7 +232,7 @@ fn a_hierarchy_with_java_elects_by_weight() {
     // Java's two are the only ones that count; ours has the best history and no weight.
     let config = format!("{servers}group.1=1:2:3\nweight.1=1\nweight.2=1\nweight.3=0\n");
     let ours = Node::start(TestPeer::new(3, &config).with(0x7_0000_0001, 7));
-    let outcome = ours.look();
+    let outcome = ours.start_election();
     let Some(members) = java(network, &[1, 2], &config, "") else { return };
     assert_eq!(leader_of(&outcome), 2);
     members[1].wait_for_mode("leader");

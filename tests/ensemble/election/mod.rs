@@ -1,5 +1,5 @@
 //! Elections over real sockets: several of our servers in this process, our own and Java's servers,
-//! and malicious connections. There are no roles behind the elections here: the elected server only
+//! and malicious connections. There are no roles after the elections here: the elected server only
 //! answers notifications.
 
 mod hostile;
@@ -73,7 +73,7 @@ pub struct TestPeer {
     my_id: ServerId,
     settings: ElectionSettings,
     membership: Mutex<Arc<Membership>>,
-    /// The name service.
+    /// Stands in for DNS.
     resolver: Resolver,
     auth: Option<QuorumAuth>,
     state: Mutex<ServerState>,
@@ -86,15 +86,15 @@ pub struct TestPeer {
     configs: Mutex<Vec<Zxid>>,
     looking: Mutex<Vec<ServerId>>,
     link_security: LinkSecurity,
-    /// The same as `deaths`, as the election wants it.
+    /// The same as `critical_errors`, as the election wants it.
     listener: Arc<dyn ServerListener>,
-    deaths: Arc<Deaths>,
+    critical_errors: Arc<CriticalErrors>,
 }
 
 #[derive(Default)]
-pub struct Deaths(pub Mutex<Vec<(String, ExitCode)>>);
+pub struct CriticalErrors(pub Mutex<Vec<(String, ExitCode)>>);
 
-impl ServerListener for Deaths {
+impl ServerListener for CriticalErrors {
     fn notify_stopping(&self, thread: &str, code: ExitCode, _: &str) {
         self.0.lock().push((thread.to_owned(), code));
     }
@@ -103,7 +103,7 @@ impl ServerListener for Deaths {
 impl TestPeer {
     pub fn new(sid: i64, config: &str) -> TestPeer {
         let my_id = ServerId(sid);
-        let deaths = Arc::new(Deaths::default());
+        let critical_errors = Arc::new(CriticalErrors::default());
         let settings = QuorumSettings { sync_limit: 5, ..QuorumSettings::default() };
         TestPeer {
             my_id,
@@ -121,8 +121,8 @@ impl TestPeer {
             configs: Mutex::new(Vec::new()),
             looking: Mutex::new(Vec::new()),
             link_security: LinkSecurity::default(),
-            listener: deaths.clone(),
-            deaths,
+            listener: critical_errors.clone(),
+            critical_errors,
         }
     }
 
@@ -211,7 +211,7 @@ impl Node {
     }
 
     /// Begins to look for a leader, on a thread of its own as in a server.
-    pub fn look(&self) -> Outcome {
+    pub fn start_election(&self) -> Outcome {
         self.peer.set_server_state(ServerState::Looking);
         let (sender, receiver) = channel();
         let election = Arc::clone(&self.election);

@@ -13,7 +13,7 @@ use crate::support::wait_until;
 /// All vote, and so talk to each other.
 fn elect(nodes: &[Node]) {
     nodes.iter().for_each(|node| node.peer.set_server_state(ServerState::Looking));
-    let outcomes: Vec<Outcome> = nodes.iter().map(Node::look).collect();
+    let outcomes: Vec<Outcome> = nodes.iter().map(Node::start_election).collect();
     for outcome in outcomes {
         outcome.leader();
     }
@@ -77,7 +77,7 @@ fn the_wildcard_takes_over_from_an_address_with_the_same_port() {
     // Nobody can listen there, so the server keeps the address that it has.
     adopt(&node, &config("203.0.113.1"));
     assert!(listens(2).is_some());
-    assert!(node.peer.deaths.0.lock().is_empty());
+    assert!(node.peer.critical_errors.0.lock().is_empty());
 }
 
 /// The id of the server that listens there. It connects back to one with a smaller id, and says who
@@ -110,7 +110,7 @@ fn two_servers_exchange_their_addresses() {
         let is_there = || id_at(network, host, 1, &own).filter(|id| *id == sid);
         wait_until(TIMEOUT, is_there).expect("the new server");
     }
-    assert!(nodes.iter().all(|node| node.peer.deaths.0.lock().is_empty()));
+    assert!(nodes.iter().all(|node| node.peer.critical_errors.0.lock().is_empty()));
 }
 
 /// A Java server reports a newer configuration, which proves little. So its voters are asked.
@@ -118,7 +118,7 @@ fn two_servers_exchange_their_addresses() {
 fn voters_that_only_another_configuration_names_are_asked_about_it() {
     let network = Network::new();
     let node = Node::start(TestPeer::new(2, &network.config(&[1, 2, 3], &[])));
-    let _outcome = node.look();
+    let _outcome = node.start_election();
     // Server 1 has moved, and 4 is new.
     let (one, four) = (raw::listen(network, 9), raw::listen(network, 4));
     let config = network.config(&[1, 4], &[]).replace(&network.host(1), &network.host(9));
@@ -170,7 +170,7 @@ fn a_joiner_that_no_configuration_names_gets_its_authenticated_connection() {
     // These ids are this test's alone.
     let _member = start(52, &network.config(&[52], &[]));
     let joiner = start(51, &network.config(&[51, 52], &[]));
-    let _outcome = joiner.look();
+    let _outcome = joiner.start_election();
     let connected = || (receivers(51).len() == 1 && receivers(52).len() == 1).then_some(());
     wait_until(TIMEOUT, connected).expect("a connection");
 }
@@ -197,10 +197,10 @@ fn servers_whose_names_move_are_found_again() {
         Node::start(peer)
     };
     for round in 0..2 {
-        // All have new addresses, and the name service learns them late.
+        // All have new addresses, and DNS learns them late.
         names.lock().clear();
         let nodes = [1, 2, 3].map(start);
-        let outcomes = nodes.each_ref().map(Node::look);
+        let outcomes = nodes.each_ref().map(Node::start_election);
         for sid in 1..=3 {
             names.lock().insert(format!("pod-{sid}"), address(10 * round + sid));
         }

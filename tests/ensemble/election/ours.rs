@@ -30,7 +30,7 @@ fn leaders(nodes: &[Node]) -> Vec<i64> {
 /// another one by now, and then looks again.
 fn leader_of(node: &Node, nodes: &[Node]) -> i64 {
     loop {
-        let leader = node.look().leader();
+        let leader = node.start_election().leader();
         let elected = nodes.iter().find(|other| other.peer.my_id().0 == leader);
         let leads = |elected: &Node| (elected.state() == ServerState::Leading).then_some(());
         if elected.is_none_or(|elected| wait_until(FINDS_NOBODY, || leads(elected)).is_some()) {
@@ -96,7 +96,7 @@ fn a_restarted_server_is_found_again() {
             assert_eq!(leaders(&nodes[..2]), [2, 2]);
         }
         nodes[restarted] = Node::start(TestPeer::new(sid, &config));
-        assert_eq!(nodes[restarted].look().leader(), 2);
+        assert_eq!(nodes[restarted].start_election().leader(), 2);
     }
 }
 
@@ -104,7 +104,7 @@ fn a_restarted_server_is_found_again() {
 fn nobody_is_elected_without_a_quorum() {
     let config = Network::new().config(&[1, 2, 3], &[]);
     let node = Node::start(TestPeer::new(3, &config));
-    let outcome = node.look();
+    let outcome = node.start_election();
     assert!(outcome.wait_for(Duration::from_millis(700)).is_none());
     node.election.shutdown();
     assert_eq!(outcome.wait(), None);
@@ -165,8 +165,8 @@ fn a_server_that_cannot_bind_its_port_says_so_with_javas_code() {
     let mut peer = TestPeer::new(1, &network.config(&[1, 2], &[]));
     peer.settings.election_port_bind_retry = 1;
     let node = Node::start(peer);
-    let deaths = Arc::clone(&node.peer.deaths);
-    let death = wait_until(TIMEOUT, || deaths.0.lock().first().cloned()).unwrap();
+    let critical_errors = Arc::clone(&node.peer.critical_errors);
+    let death = wait_until(TIMEOUT, || critical_errors.0.lock().first().cloned()).unwrap();
     assert_eq!(death.1, ExitCode::UnableToBindQuorumPort);
     drop(taken);
 }
@@ -184,7 +184,7 @@ fn a_port_that_becomes_free_is_taken() {
 }
 
 #[test]
-fn a_shutdown_leaves_no_thread_behind() {
+fn a_shutdown_leaks_no_thread() {
     // These ids are this test's alone.
     let config = Network::new().config(&[91, 92, 93], &[]);
     let names = || -> Vec<String> {
@@ -200,7 +200,7 @@ fn a_shutdown_leaves_no_thread_behind() {
     let nodes = ensemble(&config, &[91, 92]);
     assert_eq!(leaders(&nodes), [92, 92]);
     assert!(names().len() >= 6, "{:?}", names());
-    let outcome = nodes[0].look();
+    let outcome = nodes[0].start_election();
     nodes.iter().for_each(|node| node.election.shutdown());
     assert_eq!(names(), Vec::<String>::new());
     outcome.wait();
@@ -215,9 +215,9 @@ fn a_newer_configuration_is_offered_and_may_end_the_election() {
     let mut peer = TestPeer::new(1, &config);
     peer.adopts_configs = true;
     let node = Node::start(peer);
-    let outcome = node.look();
+    let outcome = node.start_election();
     let other = Node::start(TestPeer::new(2, &newer));
-    let others = other.look();
+    let others = other.start_election();
     assert_eq!(outcome.wait(), None);
     assert_eq!(node.peer.configs.lock().first(), Some(&Zxid(5)));
     other.election.shutdown();

@@ -7,7 +7,7 @@ use crate::support::server::Target::{Java as J, Zabkeeper as Z};
 /// The log line of a leader that had no quorum for `initLimit`.
 const IN_VAIN: &str = "Timeout while waiting for epoch from quorum";
 /// The log line of a server that starts to look for a leader.
-const LOOKS: &str = "New election. My id =";
+const ELECTION_STARTED: &str = "New election. My id =";
 
 /// Java's server waits for a better vote when the fourth one starts, and changes over to it. Nobody
 /// may lead already.
@@ -21,7 +21,7 @@ fn a_late_server_does_not_split_a_first_start_with_java() {
     let mut cluster = Cluster::prepare(&setup);
     for id in [1, 2] {
         cluster.spawn(id);
-        cluster.node(id).await_log(LOOKS);
+        cluster.node(id).await_log(ELECTION_STARTED);
     }
     cluster.node(1).await_log("n.sid:2, n.state:LOOKING, n.leader:2");
     cluster.spawn(3);
@@ -43,7 +43,7 @@ fn a_late_servers_data_survives_a_first_start() {
         let config = network.config(&[1, 2, 3], &[]);
         let place = raw::listen(network, 1);
         let empty = [2, 3].map(|sid| Node::start(TestPeer::new(sid, &config)));
-        let outcomes = empty.each_ref().map(Node::look);
+        let outcomes = empty.each_ref().map(Node::start_election);
         let told = [(); 2].map(|()| {
             let stream = raw::accept(&place);
             raw::read_hello(&stream);
@@ -53,7 +53,7 @@ fn a_late_servers_data_survives_a_first_start() {
         // Both vote for server 3 now.
         drop((told, place));
         let late = Node::start(TestPeer::new(1, &config).with(0x1_0000_0009, 1));
-        late.look().leader() == 1 && outcomes.each_ref().map(Outcome::leader) == [1, 1]
+        late.start_election().leader() == 1 && outcomes.each_ref().map(Outcome::leader) == [1, 1]
     });
     assert!(kept, "two empty servers have won each time");
 }

@@ -5,7 +5,7 @@ use super::*;
 
 fn started(sid: i64, config: &str) -> (Node, Outcome) {
     let node = Node::start(TestPeer::new(sid, config).with(0x1_0000_0002, 1));
-    let outcome = node.look();
+    let outcome = node.start_election();
     (node, outcome)
 }
 
@@ -52,7 +52,7 @@ fn the_server_with_the_larger_id_keeps_the_connection() {
 
 /// A server asks to be connected to while we still try an address where it does not answer.
 #[test]
-fn a_server_that_asks_is_connected_to_after_the_attempt_under_way() {
+fn a_server_that_asks_is_connected_to_after_the_attempt_in_progress() {
     let network = Network::new();
     let config = network.config(&[1, 2, 3], &[]);
     let _dead = listen_to_nobody(network, 1);
@@ -61,7 +61,7 @@ fn a_server_that_asks_is_connected_to_after_the_attempt_under_way() {
     // No other notification makes it try again.
     peer.settings.min_notification_interval_ms = 60_000;
     let node = Node::start(peer);
-    let _outcome = node.look();
+    let _outcome = node.start_election();
     let elsewhere = listen(network, 8);
     let asked = connect(network, 2);
     write(&asked, &hello(V1, 1, &format!("{}:{ELECTION_PORT}", network.host(8))));
@@ -80,7 +80,7 @@ fn a_server_that_is_being_killed_is_tried_again_until_it_has_gone() {
         // No other notification makes it try again.
         peer.settings.min_notification_interval_ms = 60_000;
         let node = Node::start(peer);
-        let _outcome = node.look();
+        let _outcome = node.start_election();
         for _ in 0..3 {
             let taken = accept(&listener);
             socket2::SockRef::from(&taken).set_linger(Some(Duration::ZERO)).unwrap();
@@ -101,7 +101,7 @@ fn hello_names_all_addresses_if_that_is_enabled() {
     let mut peer = TestPeer::new(2, &config);
     peer.settings.multi_address_enabled = true;
     let node = Node::start(peer);
-    let _outcome = node.look();
+    let _outcome = node.start_election();
     let both = format!("{}:{ELECTION_PORT}|{}:{ELECTION_PORT}", network.host(2), network.host(4));
     assert_eq!(read_hello(&accept(&one)), (V2, 2, both));
     // And it listens on both.
@@ -161,11 +161,11 @@ fn votes_of_all_versions_count() {
 }
 
 #[test]
-fn who_has_decided_answers_the_looking_and_the_strangers() {
+fn a_decided_server_answers_looking_and_unknown_peers() {
     let network = Network::new();
     let config = network.config(&[1, 2, 3], &[5]);
     let nodes = [Node::start(TestPeer::new(1, &config)), Node::start(TestPeer::new(2, &config))];
-    let outcomes = [nodes[0].look(), nodes[1].look()];
+    let outcomes = [nodes[0].start_election(), nodes[1].start_election()];
     assert_eq!([outcomes[0].leader(), outcomes[1].leader()], [2, 2]);
     let round = nodes[0].peer.current_vote().election_epoch;
     // The synchronisation changes the vote in this way.

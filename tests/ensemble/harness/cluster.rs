@@ -60,7 +60,7 @@ impl ClusterSetup {
         ClusterSetup { voters: voters.to_vec(), tick_ms: 500, ..ClusterSetup::default() }
     }
 
-    /// Observers behind the voters.
+    /// Observers, whose ids follow those of the voters.
     pub fn observers(mut self, observers: &[Target]) -> ClusterSetup {
         self.observers = observers.to_vec();
         self
@@ -743,9 +743,9 @@ impl Node {
     pub fn log_tail(&self, count: usize) -> String {
         let log = self.log();
         // A test that waits in vain has asked hundreds of times.
-        let is_question =
+        let is_four_letter_word =
             |line: &str| line.contains("Processing ") && line.contains(" command from ");
-        let lines: Vec<&str> = log.lines().filter(|line| !is_question(line)).collect();
+        let lines: Vec<&str> = log.lines().filter(|line| !is_four_letter_word(line)).collect();
         lines[lines.len().saturating_sub(count)..].join("\n")
     }
 

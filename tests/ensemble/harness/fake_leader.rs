@@ -142,18 +142,19 @@ impl Learner {
         })
     }
 
-    /// Plays the leader until `story` ends, which closes the connection; the learner's last zxid.
-    pub fn play(&self, story: impl FnOnce(&mut Leader)) -> Zxid {
+    /// Plays the leader until `scenario` ends, which closes the connection; the learner's last
+    /// zxid.
+    pub fn play(&self, scenario: impl FnOnce(&mut Leader)) -> Zxid {
         let learner = self.start(1);
-        story(&mut Leader::accept(&self.port));
+        scenario(&mut Leader::accept(&self.port));
         learner.join().unwrap().unwrap()
     }
 
     /// Plays one leader after the other for the same process.
-    fn play_in_a_row(&self, stories: &[&dyn Fn(&mut Leader)]) -> Zxid {
-        let learner = self.start(stories.len());
-        for story in stories {
-            story(&mut Leader::accept(&self.port));
+    fn play_in_a_row(&self, scenarios: &[&dyn Fn(&mut Leader)]) -> Zxid {
+        let learner = self.start(scenarios.len());
+        for scenario in scenarios {
+            scenario(&mut Leader::accept(&self.port));
         }
         learner.join().unwrap().unwrap()
     }
@@ -454,8 +455,8 @@ fn streams_that_are_no_snapshot_end_the_connection() {
 #[test]
 fn a_leader_that_breaks_the_protocol_is_left() {
     let learner = Learner::new();
-    type Story = fn(&mut Leader);
-    let during_discovery: [Story; 6] = [
+    type Scenario = fn(&mut Leader);
+    let during_discovery: [Scenario; 6] = [
         |leader| leader.send(PacketType::Diff, 1, 1),
         |leader| leader.send(PacketType::NewLeader, 1, 0),
         |leader| leader.send(PacketType::LeaderInfo, 1, 0),
@@ -476,15 +477,15 @@ fn a_leader_that_breaks_the_protocol_is_left() {
             leader.raw(&bytes);
         },
     ];
-    for story in during_discovery {
+    for scenario in during_discovery {
         let zxid = learner.play(|leader| {
             leader.receive();
-            story(leader);
+            scenario(leader);
             leader.await_end();
         });
         assert_eq!(zxid, Zxid(0));
     }
-    let after_discovery: [Story; 8] = [
+    let after_discovery: [Scenario; 8] = [
         |leader| leader.send(PacketType::UpToDate, -1, 0),
         |leader| leader.propose(PacketType::Proposal, 1, 1),
         |leader| {
@@ -514,15 +515,15 @@ fn a_leader_that_breaks_the_protocol_is_left() {
             leader.send(PacketType::Snap, 1, 2);
         },
     ];
-    for story in after_discovery {
+    for scenario in after_discovery {
         let zxid = learner.play(|leader| {
             leader.discover(2);
-            story(leader);
+            scenario(leader);
             leader.await_end();
         });
         assert_eq!(zxid, Zxid(0));
     }
-    let while_serving: [Story; 5] = [
+    let while_serving: [Scenario; 5] = [
         |leader| leader.propose(PacketType::Proposal, 2, 2),
         |leader| leader.send(PacketType::Commit, 2, 1),
         |leader| leader.propose(PacketType::Proposal, 3, 1),
@@ -532,10 +533,10 @@ fn a_leader_that_breaks_the_protocol_is_left() {
             leader.writer.flush().unwrap();
         },
     ];
-    for story in while_serving {
+    for scenario in while_serving {
         let zxid = learner.play(|leader| {
             leader.serve(2);
-            story(leader);
+            scenario(leader);
             leader.await_end();
         });
         assert_eq!(zxid, Zxid(0));
@@ -582,7 +583,7 @@ fn send_snapshot(leader: &mut Leader, learner: &Learner, is_complete: bool) {
 #[test]
 fn a_log_that_cannot_be_cut_so_far_stays_until_there_is_a_snapshot() {
     let learner = Learner::new();
-    // A snapshot and a log behind it.
+    // A snapshot and a log after it.
     learner.play(|leader| {
         leader.discover(10);
         leader.send(PacketType::Snap, 4, 2);
@@ -643,7 +644,7 @@ fn a_cut_before_a_hole_in_the_leaders_log_loses_nothing() {
 #[test]
 fn a_silent_leader_is_left() {
     let learner = Learner { conf: "initLimit=2\nsyncLimit=2".to_owned(), ..Learner::new() };
-    // Not a word, a word without end, nothing after it has begun to serve.
+    // Silence, a packet without end, and silence after it has begun to serve.
     learner.play(|leader| leader.await_end());
     learner.play(|leader| {
         leader.receive();

@@ -26,8 +26,8 @@ pub struct FakeLearner {
 }
 
 impl FakeLearner {
-    /// Connects, and sends the first packet (`kind`). The learner claims to have a configuration of
-    /// this version in force.
+    /// Connects, and sends the first packet (`kind`). The learner claims that its active
+    /// configuration has this version.
     pub fn introduce(to: SocketAddr, kind: PacketType, sid: i64, config: i64) -> FakeLearner {
         let connect = || TcpStream::connect(to).ok();
         let stream = wait_until(TIMEOUT, connect).expect("the server listens for learners");
@@ -52,7 +52,7 @@ impl FakeLearner {
         learner
     }
 
-    /// Continues up to UPTODATE behind an empty DIFF.
+    /// Continues up to UPTODATE after an empty DIFF.
     pub fn follow(mut self) -> FakeLearner {
         self.next(PacketType::Diff);
         self.finish_sync()
@@ -123,7 +123,7 @@ impl FakeLearner {
     /// by then. Ends early if the connection does.
     pub fn await_reactions(&mut self) -> Vec<QuorumPacket> {
         let mut seen = Vec::new();
-        // A leader may answer a question before it counts the acknowledgements that came with it.
+        // A leader may answer a request before it counts the acknowledgements that came with it.
         for _ in 0..2 {
             self.revalidate(NOBODY);
             loop {

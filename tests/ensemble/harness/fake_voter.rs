@@ -73,7 +73,7 @@ impl FakeVoter {
         *self.shared.answer.lock().unwrap() = answer.into();
     }
 
-    /// Looks for a leader, with this configuration in force.
+    /// Looks for a leader, with this as its active configuration.
     pub fn ask(&self, config: &str) {
         let vote = [self.shared.id, 0, 1, 0];
         self.shared.connect(Some(&notification(LOOKING, vote, config)));

@@ -29,7 +29,7 @@ const WORTH_A_NOTE: Duration = Duration::from_secs(2);
 const NOTES_MAX: usize = 100;
 
 /// The state that all clients share.
-struct Board {
+struct SharedState {
     servers: Mutex<Vec<SocketAddr>>,
     is_over: AtomicBool,
     /// By writer: the greatest number that was acknowledged.
@@ -45,7 +45,7 @@ struct Board {
 
 /// Running clients.
 pub struct Load {
-    board: Arc<Board>,
+    shared: Arc<SharedState>,
     threads: Vec<JoinHandle<()>>,
 }
 
@@ -63,7 +63,7 @@ pub struct Outcome {
 impl Load {
     /// Starts `writers` clients, spread over the servers of `cluster`.
     pub fn start(cluster: &Cluster, writers: usize, is_sync_exact: bool) -> Load {
-        let board = Arc::new(Board {
+        let shared = Arc::new(SharedState {
             servers: Mutex::new(cluster.ids().map(|id| cluster.node(id).addr()).collect()),
             is_over: AtomicBool::new(false),
             acknowledged: (0..writers).map(|_| AtomicU64::new(0)).collect(),
@@ -73,22 +73,22 @@ impl Load {
         });
         let threads = (0..writers)
             .map(|index| {
-                let board = Arc::clone(&board);
-                thread::spawn(move || Writer::new(&board, index).run())
+                let shared = Arc::clone(&shared);
+                thread::spawn(move || Writer::new(&shared, index).run())
             })
             .collect();
-        Load { board, threads }
+        Load { shared, threads }
     }
 
     /// Tells the clients where the servers are now, or will be soon. Open connections stay.
     pub fn follow(&self, servers: Vec<SocketAddr>) {
-        *self.board.servers.lock().unwrap() = servers;
+        *self.shared.servers.lock().unwrap() = servers;
     }
 
     /// Waits until every writer has been acknowledged this many further writes.
     pub fn await_progress(&self, cluster: &Cluster, writes: u64) {
         let read = || -> Vec<u64> {
-            self.board.acknowledged.iter().map(|count| count.load(Ordering::SeqCst)).collect()
+            self.shared.acknowledged.iter().map(|count| count.load(Ordering::SeqCst)).collect()
         };
         let before = read();
         cluster.await_that("all writers make progress", || {
@@ -100,7 +100,7 @@ impl Load {
 
     /// Ends the clients, and reads everything through every server.
     pub fn finish(self, cluster: &Cluster) -> Outcome {
-        self.board.is_over.store(true, Ordering::SeqCst);
+        self.shared.is_over.store(true, Ordering::SeqCst);
         for thread in self.threads {
             if let Err(panic) = thread.join() {
                 eprintln!("{}", cluster.report());
@@ -110,7 +110,7 @@ impl Load {
         for id in cluster.ids() {
             let mut client = cluster.node(id).client(20_000);
             client.sync("/").unwrap();
-            for (index, count) in self.board.acknowledged.iter().enumerate() {
+            for (index, count) in self.shared.acknowledged.iter().enumerate() {
                 let wanted = count.load(Ordering::SeqCst);
                 let found = number(&mut client, index).unwrap();
                 assert!(
@@ -120,11 +120,11 @@ impl Load {
                 );
             }
         }
-        let counts = self.board.acknowledged.iter().map(|count| count.load(Ordering::SeqCst));
+        let counts = self.shared.acknowledged.iter().map(|count| count.load(Ordering::SeqCst));
         Outcome {
             writes: counts.sum(),
-            outage: Duration::from_millis(self.board.outage_ms.load(Ordering::SeqCst)),
-            expired: self.board.expired.load(Ordering::SeqCst),
+            outage: Duration::from_millis(self.shared.outage_ms.load(Ordering::SeqCst)),
+            expired: self.shared.expired.load(Ordering::SeqCst),
         }
     }
 }
@@ -147,9 +147,9 @@ fn number(client: &mut ZooKeeper, index: usize) -> Result<u64, ClientError> {
 }
 
 struct Writer<'a> {
-    board: &'a Board,
+    shared: &'a SharedState,
     index: usize,
-    turn: usize,
+    attempt: usize,
     session: Option<SessionCredentials>,
     last_zxid: Zxid,
     /// The greatest number that was sent.
@@ -160,11 +160,11 @@ struct Writer<'a> {
 }
 
 impl<'a> Writer<'a> {
-    fn new(board: &'a Board, index: usize) -> Writer<'a> {
+    fn new(shared: &'a SharedState, index: usize) -> Writer<'a> {
         Writer {
-            board,
+            shared,
             index,
-            turn: index,
+            attempt: index,
             session: None,
             last_zxid: Zxid(0),
             sent: 0,
@@ -174,7 +174,7 @@ impl<'a> Writer<'a> {
     }
 
     fn run(mut self) {
-        while !self.board.is_over.load(Ordering::SeqCst) {
+        while !self.shared.is_over.load(Ordering::SeqCst) {
             assert!(
                 self.last_success.elapsed() < ELECTION_TIMEOUT * 2,
                 "writer {}: no server takes a write any more",
@@ -193,7 +193,7 @@ impl<'a> Writer<'a> {
                     }
                 }
                 Err(ClientError::SessionExpired) => {
-                    self.board.expired.fetch_add(1, Ordering::SeqCst);
+                    self.shared.expired.fetch_add(1, Ordering::SeqCst);
                     self.session = None;
                 }
                 Err(error) => {
@@ -201,13 +201,13 @@ impl<'a> Writer<'a> {
                     thread::park_timeout(Duration::from_millis(20));
                 }
             }
-            self.turn += 1;
+            self.attempt += 1;
         }
     }
 
     fn server(&self) -> SocketAddr {
-        let servers = self.board.servers.lock().unwrap();
-        servers[self.turn % servers.len()]
+        let servers = self.shared.servers.lock().unwrap();
+        servers[self.attempt % servers.len()]
     }
 
     fn note(&mut self, what: &str, error: &ClientError) {
@@ -232,17 +232,17 @@ impl<'a> Writer<'a> {
             );
         }
         self.notes.clear();
-        self.board.outage_ms.fetch_max(waited.as_millis() as u64, Ordering::SeqCst);
+        self.shared.outage_ms.fetch_max(waited.as_millis() as u64, Ordering::SeqCst);
         self.last_success = Instant::now();
     }
 
     fn connect(&mut self) -> Result<ZooKeeper, ClientError> {
         let addr = self.server();
-        let patience = Duration::from_secs(10);
+        let timeout = Duration::from_secs(10);
         let client = match &self.session {
-            None => ZooKeeper::connect(addr, SESSION_MS, patience)?,
+            None => ZooKeeper::connect(addr, SESSION_MS, timeout)?,
             Some(session) => {
-                ZooKeeper::reattach(addr, SESSION_MS, session, self.last_zxid, patience)?
+                ZooKeeper::reattach(addr, SESSION_MS, session, self.last_zxid, timeout)?
             }
         };
         self.session = Some(client.credentials());
@@ -251,7 +251,7 @@ impl<'a> Writer<'a> {
 
     /// Writes and reads until it is over, or the connection is.
     fn work(&mut self, client: &mut ZooKeeper) -> Result<(), ClientError> {
-        let own = &self.board.acknowledged[self.index];
+        let own = &self.shared.acknowledged[self.index];
         // Now it is clear whether the last write of the previous connection took effect.
         client.sync("/")?;
         let found = number(client, self.index)?;
@@ -263,7 +263,7 @@ impl<'a> Writer<'a> {
             self.sent
         );
         own.fetch_max(found, Ordering::SeqCst);
-        while !self.board.is_over.load(Ordering::SeqCst) {
+        while !self.shared.is_over.load(Ordering::SeqCst) {
             self.sent += 1;
             let text = self.sent.to_string();
             match client.set(&path(self.index), Some(text.as_bytes()), -1) {
@@ -280,12 +280,12 @@ impl<'a> Writer<'a> {
             // Own writes are read, and others' that were acknowledged before a sync.
             assert_eq!(number(client, self.index)?, self.sent, "writer {}", self.index);
             if self.sent.is_multiple_of(8) {
-                let other = (self.index + 1) % self.board.acknowledged.len();
-                let wanted = self.board.acknowledged[other].load(Ordering::SeqCst);
+                let other = (self.index + 1) % self.shared.acknowledged.len();
+                let wanted = self.shared.acknowledged[other].load(Ordering::SeqCst);
                 client.sync("/")?;
                 let found = number(client, other)?;
                 assert!(
-                    found >= wanted || !self.board.is_sync_exact,
+                    found >= wanted || !self.shared.is_sync_exact,
                     "stale: {found} of writer {other} after {wanted}, at {}",
                     self.server()
                 );

@@ -22,7 +22,7 @@ pub enum LinkState {
     Cut,
     /// Nothing arrives until the link is open again, but connections stay open.
     Frozen,
-    /// Like frozen, but answers of the server behind the link do arrive.
+    /// Like frozen, but answers of the server at the far end do arrive.
     FrozenThere,
     /// Like frozen, but bytes sent through the link do arrive.
     FrozenBack,
@@ -30,7 +30,7 @@ pub enum LinkState {
 
 /// The way of bytes over a link's connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Way {
+enum Direction {
     There,
     Back,
     /// A new connection needs both.
@@ -38,12 +38,12 @@ enum Way {
 }
 
 impl LinkState {
-    fn holds(self, way: Way) -> bool {
+    fn holds(self, direction: Direction) -> bool {
         match self {
             LinkState::Open | LinkState::Cut => false,
             LinkState::Frozen => true,
-            LinkState::FrozenThere => way != Way::Back,
-            LinkState::FrozenBack => way != Way::There,
+            LinkState::FrozenThere => direction != Direction::Back,
+            LinkState::FrozenBack => direction != Direction::There,
         }
     }
 }
@@ -138,22 +138,22 @@ fn accept(shared: &Arc<Shared>, listener: &TcpListener) {
 }
 
 /// Waits until bytes may pass; false when the connection is to end.
-fn may_pass(shared: &Shared, way: Way) -> bool {
+fn may_pass(shared: &Shared, direction: Direction) -> bool {
     let mut state = shared.state.lock().unwrap();
-    while state.link.holds(way) && !state.is_over {
+    while state.link.holds(direction) && !state.is_over {
         state = shared.changed.wait(state).unwrap();
     }
     state.link != LinkState::Cut && !state.is_over
 }
 
 fn serve(shared: &Arc<Shared>, near: TcpStream) {
-    if !may_pass(shared, Way::Both) {
+    if !may_pass(shared, Direction::Both) {
         return;
     }
     // A connection that was accepted cannot be refused any more: without a proxy the server would
     // have tried again until the other one listens.
-    let patience = Duration::from_secs(2);
-    let Some(far) = wait_until(patience, || TcpStream::connect(shared.target).ok()) else {
+    let timeout = Duration::from_secs(2);
+    let Some(far) = wait_until(timeout, || TcpStream::connect(shared.target).ok()) else {
         return;
     };
     for stream in [&near, &far] {
@@ -170,7 +170,7 @@ fn serve(shared: &Arc<Shared>, near: TcpStream) {
     let (back_in, back_out) = (far.try_clone().unwrap(), near.try_clone().unwrap());
     let back = {
         let shared = Arc::clone(shared);
-        thread::spawn(move || pump(&shared, Way::Back, back_in, back_out))
+        thread::spawn(move || pump(&shared, Direction::Back, back_in, back_out))
     };
     forward(shared, near, far);
     let _ = back.join();
@@ -184,7 +184,7 @@ fn forward(shared: &Shared, mut near: TcpStream, mut far: TcpStream) {
         let _ = far.shutdown(Shutdown::Both);
         return;
     }
-    pump(shared, Way::There, near, far);
+    pump(shared, Direction::There, near, far);
 }
 
 /// `long version, long sid, int length, "host:port"`, with the port replaced.
@@ -201,13 +201,13 @@ fn pass_hello(near: &mut TcpStream, far: &mut TcpStream, port: u16) -> io::Resul
     far.write_all(&hello)
 }
 
-fn pump(shared: &Shared, way: Way, mut from: TcpStream, mut to: TcpStream) {
+fn pump(shared: &Shared, direction: Direction, mut from: TcpStream, mut to: TcpStream) {
     let mut buffer = [0; 16 << 10];
     loop {
         match from.read(&mut buffer) {
             Ok(0) | Err(_) => break,
             Ok(count) => {
-                if !may_pass(shared, way) || to.write_all(&buffer[..count]).is_err() {
+                if !may_pass(shared, direction) || to.write_all(&buffer[..count]).is_err() {
                     break;
                 }
             }

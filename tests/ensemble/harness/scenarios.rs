@@ -52,7 +52,7 @@ pub fn start_with_leader_3(cluster: &mut Cluster) {
 
 /// Leaves a transaction in the log of the leader 3 that nobody else has: 1 and 2 are paused while
 /// it is sent, and killed before they can read it. 3 is killed as well; 1 and 2 run again.
-pub fn leave_behind_in_3(cluster: &mut Cluster, path: &str) {
+pub fn leave_uncommitted_txn_in_3(cluster: &mut Cluster, path: &str) {
     let mut client = cluster.node(3).client(20_000);
     let before = cluster.await_same_zxid(&[1, 2, 3]);
     for id in [1, 2] {
@@ -113,8 +113,8 @@ pub fn lines(cluster: &Cluster, voters: &[usize]) -> String {
     cluster.ids().map(|id| cluster.node(id).line(role(id))).collect::<Vec<_>>().join(",")
 }
 
-/// The text of the configuration that this server has in force.
-fn in_force(node: &Node) -> Option<String> {
+/// The text of the server's active configuration.
+fn active_config(node: &Node) -> Option<String> {
     let conf = node.word("conf")?;
     Some(conf.split_once("membership: \n")?.1.to_owned())
 }
@@ -124,11 +124,11 @@ pub fn version(config: &str) -> Option<Zxid> {
     Zxid::from_hex(config.trim_end().rsplit_once("version=")?.1)
 }
 
-/// Waits until all servers have the same configuration in force.
+/// Waits until all servers have the same active configuration.
 pub fn await_same_members(cluster: &Cluster) -> String {
     cluster.await_that("the same members everywhere", || {
         let configs: Option<Vec<String>> =
-            cluster.ids().map(|id| in_force(cluster.node(id))).collect();
+            cluster.ids().map(|id| active_config(cluster.node(id))).collect();
         let configs = configs?;
         let first = version(&configs[0])?;
         configs.iter().all(|one| version(one) == Some(first)).then(|| configs[0].clone())
@@ -136,12 +136,12 @@ pub fn await_same_members(cluster: &Cluster) -> String {
 }
 
 /// As [`reconfigure`], for a moment in which a Java server may be synchronising. That server overlooks a
-/// reconfiguration that is committed behind another transaction between NEWLEADER and UPTODATE: it
+/// reconfiguration that is committed after another transaction between NEWLEADER and UPTODATE: it
 /// applies it to its tree, and keeps its old members (`Learner.syncWithLeader` looks only at the first
 /// transaction that it has not logged). So this asks again if that has happened.
 pub fn reconfigure_beside_java(cluster: &Cluster, through: &[usize], lines: &str) {
     reconfigure(cluster, through, lines);
-    let version_of = |id| version(&in_force(cluster.node(id))?);
+    let version_of = |id| version(&active_config(cluster.node(id))?);
     cluster.await_that("Java's servers have the new members", || {
         let versions: Option<Vec<Zxid>> = cluster.ids().map(version_of).collect();
         let newest = versions?.into_iter().max()?;
@@ -179,10 +179,10 @@ pub fn newest_log(node: &Node) -> PathBuf {
 /// the answer comes, and a server may need a moment until it counts as synchronised.
 pub fn reconfigure(cluster: &Cluster, through: &[usize], lines: &str) {
     let request = new_members(lines);
-    let mut turn = 0;
+    let mut attempt = 0;
     cluster.await_that(&format!("the members are {lines}"), || {
-        turn += 1;
-        let mut client = cluster.node(through[turn % through.len()]).try_client(20_000).ok()?;
+        attempt += 1;
+        let mut client = cluster.node(through[attempt % through.len()]).try_client(20_000).ok()?;
         match client.reconfigure(&request) {
             Ok(_) => Some(()),
             Err(ClientError::Code(code)) => {
@@ -201,10 +201,10 @@ pub fn retry<T>(
     ids: &[usize],
     mut request: impl FnMut(&mut ZooKeeper) -> Result<T, ClientError>,
 ) -> T {
-    let mut turn = 0;
+    let mut attempt = 0;
     cluster.await_that("a server takes the request", || {
-        turn += 1;
-        let mut client = cluster.node(ids[turn % ids.len()]).try_client(20_000).ok()?;
+        attempt += 1;
+        let mut client = cluster.node(ids[attempt % ids.len()]).try_client(20_000).ok()?;
         request(&mut client).ok()
     })
 }

@@ -34,7 +34,7 @@ fn java_ensemble_elects_replicates_and_survives_its_leader() {
 }
 
 #[test]
-fn java_leader_behind_a_cut_steps_down_and_comes_back() {
+fn partitioned_java_leader_steps_down_and_comes_back() {
     let setup = ClusterSetup::new(&[Java, Java, Java]).links();
     if !setup.is_possible() {
         return;

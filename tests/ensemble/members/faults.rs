@@ -35,12 +35,12 @@ const WRITES: u64 = 5;
 type Step = fn(&mut Cluster);
 
 #[test]
-fn members_change_behind_our_leader_whatever_happens() {
+fn members_change_under_our_leader_whatever_happens() {
     check(&[J, Z, Z, Z]);
 }
 
 #[test]
-fn members_change_behind_javas_leader_whatever_happens() {
+fn members_change_under_javas_leader_whatever_happens() {
     check(&[Z, J, J, Z]);
 }
 

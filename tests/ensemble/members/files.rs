@@ -80,7 +80,7 @@ fn both_start_from_each_others_files() {
     assert_eq!(setting(&cluster, "clientPortListenBacklog").as_deref(), Some("77"));
     assert_eq!(setting(&cluster, "note").as_deref(), Some("a\\\\b"));
 
-    // A file that is older than the members in force. Java proposes it again, and refuses others.
+    // A file that is older than the active members. Java proposes it again, and refuses others.
     let next = file(&cluster, 1, ".dynamic.next");
     let stale = "server.1=127.0.0.1:1:2:participant;3\nversion=1";
     cluster.stop_all();
@@ -122,7 +122,7 @@ fn members_that_could_not_be_written_survive_in_the_log() {
     }
 }
 
-/// Server 1 is the only member in force. A file proposes server 2 as well.
+/// Server 1 is the only active member. A file proposes server 2 as well.
 fn with_proposal(target: Target) -> Cluster {
     let cluster = Cluster::prepare(&setup(&[target, Z]));
     let text = fs::read_to_string(cluster.node(1).conf_path()).unwrap();
@@ -142,7 +142,7 @@ fn with_proposal(target: Target) -> Cluster {
 }
 
 /// Starts server 1 and waits until it has looked for others in vain. Then kills it.
-fn look_in_vain(cluster: &mut Cluster) {
+fn run_failing_election(cluster: &mut Cluster) {
     let count = |cluster: &Cluster| cluster.node(1).log().matches(ALONE).count();
     let before = count(cluster);
     cluster.spawn(1);
@@ -154,14 +154,14 @@ fn look_in_vain(cluster: &mut Cluster) {
 fn a_proposal_is_pending_after_any_number_of_crashes() {
     if setup(&[J]).is_possible() {
         let mut cluster = with_proposal(J);
-        look_in_vain(&mut cluster);
+        run_failing_election(&mut cluster);
         // It has forgotten the proposal.
         cluster.start_node(1);
         assert_eq!(version(&cluster), Zxid(1));
     }
     let mut cluster = with_proposal(Z);
     for _ in 0..3 {
-        look_in_vain(&mut cluster);
+        run_failing_election(&mut cluster);
     }
     cluster.spawn(1);
     cluster

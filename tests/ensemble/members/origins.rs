@@ -24,10 +24,10 @@ fn setup(voters: &[Target]) -> ClusterSetup {
         .conf("skipACL=yes")
 }
 
-fn zabkeeper(words: &[&str]) -> String {
-    let output = Command::new(env!("CARGO_BIN_EXE_zabkeeper")).args(words).output().unwrap();
+fn zabkeeper(args: &[&str]) -> String {
+    let output = Command::new(env!("CARGO_BIN_EXE_zabkeeper")).args(args).output().unwrap();
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    assert!(output.status.success(), "{words:?}: {text}");
+    assert!(output.status.success(), "{args:?}: {text}");
     text
 }
 
@@ -131,7 +131,7 @@ fn another_spelling_of_the_hosts_lets_no_minority_serve() {
 
 /// The log has only the newest configuration, which is pending. The quorum of the one before counts too.
 #[test]
-fn members_in_force_survive_a_generated_configuration_beside_pending_ones() {
+fn active_members_survive_a_generated_configuration_beside_pending_ones() {
     let mut cluster = three_of_five();
     reconfigure(&cluster, &[3], &voters(&cluster, &[1, 2, 3, 4, 5]));
     await_members(&cluster, &[1, 2, 3, 4, 5], &[1, 2, 3, 4, 5]);

@@ -1,5 +1,6 @@
 //! Changes of the members, packet by packet. One server is real, Java's or ours, and both have to do
-//! the same. The other members exist only as packets, so a story decides who has acknowledged what.
+//! the same. The other members exist only as packets, so a scenario decides who has acknowledged
+//! what.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -24,12 +25,13 @@ use crate::support::server::Target::{self, Java};
 use crate::support::server::targets;
 use crate::support::wait_until;
 
-/// The real server is 1, and leads. `members` puts these voters into force. Then each `propose` and
-/// `reconfig` makes the next proposal, numbered from 1; `1o` has no vote. `ack` has servers and the
-/// numbers that they have logged, then the commits that follow. `2>5` means that 5 leads behind
-/// proposal 2. The real server acknowledges by itself, some time, and no line depends on that.
-const STORIES: &str = "
-# Behind a pending reconfiguration everything needs both quorums, and goes on needing them when that is
+/// The real server is 1, and leads. `members` makes these voters the active ones. Then each
+/// `propose` and `reconfig` makes the next proposal, numbered from 1; `1o` has no vote. `ack` has
+/// servers and the numbers that they have logged, then the commits that follow. `2>5` means that 5
+/// leads after proposal 2. The real server acknowledges by itself, some time, and no line depends
+/// on that.
+const SCENARIOS: &str = "
+# After a pending reconfiguration everything needs both quorums, and goes on needing them when that is
 # committed. What a server has acknowledged before it had a vote does not count.
 members 1 2 3
     propose
@@ -41,7 +43,7 @@ members 1 2 3
     ack 4 3, 5 3           ->
     ack 2 3, 3 3           -> 3
 
-# The leadership moves to the server that has acknowledged most of what follows. Nothing commits behind
+# The leadership moves to the server that has acknowledged most of what follows. Nothing commits after
 # that, although there are quorums.
 members 1 4 5
     reconfig 1o 4 5
@@ -76,8 +78,8 @@ pub fn learners_port(node: &Node) -> SocketAddr {
     (Ipv4Addr::LOCALHOST, node.quorum_port()).into()
 }
 
-/// The version of the configuration that the real server has in force.
-pub fn version_in_force(node: &Node) -> Zxid {
+/// The version of the real server's active configuration.
+pub fn active_config_version(node: &Node) -> Zxid {
     let conf = node.word("conf").unwrap();
     let version = conf.lines().find_map(|line| line.strip_prefix("version=")).unwrap();
     Zxid::from_hex(version).unwrap()
@@ -103,7 +105,7 @@ struct Ensemble {
     client: ZooKeeper,
     /// The last proposal.
     last: Zxid,
-    /// The one before the first of the story.
+    /// The one before the first of the scenario.
     start: Zxid,
 }
 
@@ -201,8 +203,8 @@ impl Ensemble {
     }
 }
 
-fn tell(ensemble: &mut Ensemble, stories: &str) {
-    for line in stories.lines().map(str::trim) {
+fn run_scenarios(ensemble: &mut Ensemble, scenarios: &str) {
+    for line in scenarios.lines().map(str::trim) {
         let (command, rest) = line.split_once(' ').unwrap_or((line, ""));
         match command {
             "" | "#" => {}
@@ -228,10 +230,10 @@ fn tell(ensemble: &mut Ensemble, stories: &str) {
 fn a_leader_counts_and_hands_over_as_in_java() {
     for target in targets() {
         let mut ensemble = Ensemble::start(*target, "");
-        let (first, last) = STORIES.split_once("\n\n").unwrap();
-        tell(&mut ensemble, first);
+        let (first, last) = SCENARIOS.split_once("\n\n").unwrap();
+        run_scenarios(&mut ensemble, first);
         check_late_learners(&mut ensemble, *target);
-        tell(&mut ensemble, last);
+        run_scenarios(&mut ensemble, last);
         check_old_leader(ensemble);
     }
 }
@@ -244,8 +246,8 @@ fn check_late_learners(ensemble: &mut Ensemble, target: Target) {
     ensemble.propose(Some("1 2 4"));
     let pending = ensemble.last.0;
 
-    // A learner that has a newer configuration in force is refused. Java also refuses one that has the
-    // pending one, and so knows that it is committed.
+    // A learner that has a newer active configuration is refused. Java also refuses one that has
+    // the pending one, and so knows that it is committed.
     introduce(pending + 1).expect_end();
     let mut ahead = introduce(pending);
     if target == Java {
@@ -255,7 +257,7 @@ fn check_late_learners(ensemble: &mut Ensemble, target: Target) {
     }
 
     // Java sends it the pending configuration, which Java's learners put into force. Our leader sends the
-    // one in force, and then the proposal.
+    // active one, and then the proposal.
     let mut late = FakeLearner::connect(port, PacketType::FollowerInfo, 8, before);
     let mut history = late.take_history();
     let named = version_of(&history.pop().unwrap().data.unwrap());
@@ -263,7 +265,7 @@ fn check_late_learners(ensemble: &mut Ensemble, target: Target) {
     if target == Java {
         assert_eq!((named, is_proposed), (Zxid(pending), true));
     } else {
-        assert_eq!((named, is_proposed), (version_in_force(ensemble.cluster.node(1)), false));
+        assert_eq!((named, is_proposed), (active_config_version(ensemble.cluster.node(1)), false));
         assert_eq!(late.next(PacketType::Proposal).zxid.0, pending);
         let text = "so every write needs quorums of both [1, 4, 5] and [1, 2, 4]. Found: [1],[1].";
         ensemble.cluster.node(1).await_log(text);
@@ -300,26 +302,26 @@ fn check_old_leader(ensemble: Ensemble) {
     assert_eq!(has_looked(&voters), 0, "{}", cluster.report());
 }
 
-/// The counter of the epoch ends behind a pending reconfiguration. The next epoch completes that.
+/// The counter of the epoch ends after a pending reconfiguration. The next epoch completes that.
 #[test]
 fn a_reconfiguration_survives_the_end_of_the_counter() {
     for target in targets() {
         // A session, two reconfigurations, and one transaction too many.
         let conf = format!("testingonly.initialZxid={}", u32::MAX - 4);
         let mut ensemble = Ensemble::start(*target, &conf);
-        tell(&mut ensemble, "members 1 2 3\nreconfig 1 4 5");
+        run_scenarios(&mut ensemble, "members 1 2 3\nreconfig 1 4 5");
         let pending = ensemble.last;
         assert_eq!(pending, Zxid::new(Epoch(1), i64::from(u32::MAX - 1)));
-        let in_force = ensemble.lines("1 2 3").replace(',', "\n");
-        let in_force = format!("{in_force}\nversion={:x}", ensemble.start.0);
+        let active_config = ensemble.lines("1 2 3").replace(',', "\n");
+        let active_config = format!("{active_config}\nversion={:x}", ensemble.start.0);
         let voters: Vec<&FakeVoter> = ensemble.voters.values().collect();
-        voters.iter().for_each(|voter| voter.says(Answer::Agrees(in_force.clone())));
+        voters.iter().for_each(|voter| voter.says(Answer::Agrees(active_config.clone())));
         let looked = has_looked(&voters);
 
         let request = SetDataRequest { path: "/".into(), data: None, version: -1 };
         ensemble.client.send(OpCode::SetData, &request).unwrap();
         ensemble.cluster.node(1).await_log("zxid lower 32 bits have rolled over");
-        // Our leader gives them a moment to acknowledge what is under way. They do not.
+        // Our leader gives them a moment to acknowledge what is in flight. They do not.
         ensemble.witness.expect_end();
         ensemble.followers.clear();
         let cluster = &ensemble.cluster;
@@ -341,7 +343,7 @@ fn a_reconfiguration_survives_the_end_of_the_counter() {
         });
         assert_eq!(followers.map(|follower| follower.epoch), [Epoch(2); 2]);
         cluster.await_leader(&[1]);
-        assert_eq!(version_in_force(cluster.node(1)), pending, "{target}");
+        assert_eq!(active_config_version(cluster.node(1)), pending, "{target}");
     }
 }
 
@@ -369,7 +371,7 @@ fn add_lines(node: &Node, voters: &[FakeVoter]) {
 }
 
 /// A real server that follows voter 5.
-pub struct Led {
+pub struct FollowerOfFakeLeader {
     pub cluster: Cluster,
     /// 4 and 5.
     pub voters: [FakeVoter; 2],
@@ -378,10 +380,10 @@ pub struct Led {
     pub leader: Leader,
 }
 
-impl Led {
+impl FollowerOfFakeLeader {
     /// Starts it, with lines of its configuration file. The others say that their own lines have
     /// `ending`, in a configuration of this version.
-    pub fn start(target: Target, conf: &str, ending: &str, version: Zxid) -> Led {
+    pub fn start(target: Target, conf: &str, ending: &str, version: Zxid) -> FollowerOfFakeLeader {
         let (mut cluster, voters) = prepare(target, conf, [4, 5]);
         add_lines(cluster.node(1), &voters);
         let mut lines = vec![cluster.node(1).line("participant")];
@@ -389,7 +391,7 @@ impl Led {
         follow_five(&voters, Epoch(1), version, &lines);
         cluster.spawn(1);
         let leader = Leader::accept(&voters[1].learners);
-        Led { cluster, voters, lines, leader }
+        FollowerOfFakeLeader { cluster, voters, lines, leader }
     }
 }
 
@@ -438,17 +440,17 @@ fn a_follower_takes_the_lines_of_java_3_10() {
 
 fn follow_java_3_10(target: Target) {
     let (ending, first) = (";;0.0.0.0:2281", Zxid::new(Epoch(1), 0));
-    let Led { mut cluster, voters, lines, mut leader } = Led::start(target, ENABLED, ending, first);
+    let FollowerOfFakeLeader { mut cluster, voters, lines, mut leader } = FollowerOfFakeLeader::start(target, ENABLED, ending, first);
     let check = |cluster: &Cluster, version: Zxid| {
         let conf = cluster.node(1).word("conf").unwrap();
         assert_eq!(conf.matches(ending).count(), 2, "{conf}");
-        assert_eq!(version_in_force(cluster.node(1)), version);
+        assert_eq!(active_config_version(cluster.node(1)), version);
     };
     // From others' notifications.
     leader.serve(2);
     cluster.await_serving(&[1]);
     if target == Java {
-        assert_eq!(version_in_force(cluster.node(1)), Zxid(0));
+        assert_eq!(active_config_version(cluster.node(1)), Zxid(0));
     } else {
         check(&cluster, first);
     }
@@ -480,8 +482,8 @@ fn follow_java_3_10(target: Target) {
 #[test]
 fn a_learner_follows_and_leads_as_reconfigurations_say() {
     for target in targets() {
-        let Led { mut cluster, voters, mut lines, mut leader } =
-            Led::start(*target, ENABLED, "", Zxid(0));
+        let FollowerOfFakeLeader { mut cluster, voters, mut lines, mut leader } =
+            FollowerOfFakeLeader::start(*target, ENABLED, "", Zxid(0));
         let [four, five] = &voters;
         check_late_learner(&mut cluster, &mut leader, &lines);
 
@@ -519,7 +521,7 @@ fn a_learner_follows_and_leads_as_reconfigurations_say() {
             let is_heard = || four.heard().iter().any(is_it).then_some(());
             wait_until(Duration::from_secs(1), is_heard)
         });
-        assert_eq!(version_in_force(cluster.node(1)), removal, "{target}");
+        assert_eq!(active_config_version(cluster.node(1)), removal, "{target}");
     }
 }
 
@@ -542,16 +544,17 @@ fn check_late_learner(cluster: &mut Cluster, leader: &mut Leader, lines: &[Strin
     // Java puts the pending one into force, and tells others.
     let node = cluster.node(1);
     let expected = if node.target() == Java { pending } else { committed };
-    assert_eq!(version_in_force(node), expected, "{}", node.target());
+    assert_eq!(active_config_version(node), expected, "{}", node.target());
     leader.send_data(PacketType::CommitAndActivate, pending, &5i64.to_be_bytes());
     leader.send(PacketType::Ping, 2, 1);
     leader.expect(PacketType::Ping, 2, 1);
-    assert_eq!(version_in_force(node), pending, "{}", node.target());
+    assert_eq!(active_config_version(node), pending, "{}", node.target());
 }
 
-/// Anybody can connect to a server that looks for a leader, and claim that other members are in force.
+/// Anybody can connect to a server that looks for a leader, and claim that other members are
+/// active.
 #[test]
-fn a_stranger_replaces_no_members() {
+fn an_unauthenticated_peer_replaces_no_members() {
     let (mut cluster, [four, nine]) = prepare(Target::Zabkeeper, ENABLED, [4, 9]);
     add_lines(cluster.node(1), &[four]);
     cluster.spawn(1);
@@ -562,7 +565,7 @@ fn a_stranger_replaces_no_members() {
         // It is asked for more, and answers that it leads.
         for _ in 0..2 {
             let before = nine.heard().len();
-            cluster.await_that("a question", || {
+            cluster.await_that("a notification", || {
                 nine.ask(&config);
                 let is_asked = || (nine.heard().len() > before).then_some(());
                 wait_until(Duration::from_secs(1), is_asked)
@@ -604,7 +607,7 @@ fn a_member_without_reconfiguration_works_among_others() {
         let mut leader = Leader::accept(&five.learners);
         leader.serve(2);
         cluster.await_serving(&[1]);
-        assert_eq!(version_in_force(cluster.node(1)), Zxid(0));
+        assert_eq!(active_config_version(cluster.node(1)), Zxid(0));
 
         // It can also lead them.
         voters.iter().for_each(|voter| voter.says(Answer::Agrees(config.clone())));

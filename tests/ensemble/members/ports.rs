@@ -90,8 +90,8 @@ pub fn reconfigure(cluster: &Cluster, old: &[SocketAddr]) {
     let entries = [addresses(cluster), old.to_vec()].concat();
     let mut next = entries.iter().cycle();
     cluster.await_that("the reconfiguration", || {
-        let patience = Duration::from_secs(10);
-        let mut client = ZooKeeper::connect(*next.next()?, 10_000, patience).ok()?;
+        let timeout = Duration::from_secs(10);
+        let mut client = ZooKeeper::connect(*next.next()?, 10_000, timeout).ok()?;
         client.reconfigure(&request).ok()
     });
 }

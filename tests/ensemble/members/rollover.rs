@@ -1,7 +1,7 @@
 //! The zxids of an epoch run out while members change and clients write.
 //!
 //! `testingonly.initialZxid` leaves out most of the zxids. Learners refuse such a hole, but not a
-//! snapshot of what is behind it. So one server leads alone at first, and the others join it.
+//! snapshot of what comes after it. So one server leads alone at first, and the others join it.
 
 use std::fs;
 
@@ -47,7 +47,7 @@ fn check(targets: &[Target; 3], voters: &[usize]) {
     let mut cluster = Cluster::prepare(&setup);
     IDS.iter().for_each(|id| join_the_first(cluster.node(*id)));
     cluster.node(1).set_conf("testingonly.initialZxid", &(END - ENOUGH).to_string());
-    // Its log needs a snapshot behind the hole, too.
+    // Its log needs a snapshot after the hole, too.
     cluster.node(1).set_conf("snapCount", &(ENOUGH / 4).to_string());
     cluster.start_node(1);
     create(&mut cluster.node(1).client(20_000), "/first", b"x");
@@ -89,8 +89,8 @@ fn check(targets: &[Target; 3], voters: &[usize]) {
     let line = format!("The configuration {:x} is in force", proposed.0);
     cluster.node(1).await_log(&line);
     let log = cluster.node(1).log();
-    let in_force = log.find(&line).unwrap();
-    assert!(log.find(ROLLED_OVER).unwrap() < in_force, "{}", cluster.report());
+    let activated_at = log.find(&line).unwrap();
+    assert!(log.find(ROLLED_OVER).unwrap() < activated_at, "{}", cluster.report());
 
     let outcome = load.finish(&cluster);
     eprintln!("{outcome:?}");

@@ -21,17 +21,17 @@ use crate::support::server::Target::{Java, Zabkeeper as Z};
 const IDS: [usize; 3] = [1, 2, 3];
 
 /// Runs `zabkeeper`.
-fn zabkeeper(words: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_zabkeeper")).args(words).output().unwrap()
+fn zabkeeper(args: &[&str]) -> Output {
+    Command::new(env!("CARGO_BIN_EXE_zabkeeper")).args(args).output().unwrap()
 }
 
 /// Asks about these members.
 fn ask(cluster: &Cluster, ids: &[usize], options: &[&str]) -> Value {
     let confs: Vec<PathBuf> = ids.iter().map(|id| cluster.node(*id).conf_path()).collect();
     let confs = confs.iter().map(|conf| conf.to_str().unwrap());
-    let words: Vec<&str> =
+    let args: Vec<&str> =
         ["doctor", "--json"].into_iter().chain(options.iter().copied()).chain(confs).collect();
-    let output = zabkeeper(&words);
+    let output = zabkeeper(&args);
     let text = String::from_utf8_lossy(&output.stderr);
     serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {text}"))
 }
@@ -113,7 +113,7 @@ const DAMAGES: [Damage; 10] = [
 fn a_repaired_member_serves_again_with_everything() {
     let mut cluster = Cluster::start(&ClusterSetup::new(&[Z, Z, Z]));
     let leader = cluster.await_leader(&IDS);
-    let patient = IDS.into_iter().find(|id| *id != leader).unwrap();
+    let damaged_id = IDS.into_iter().find(|id| *id != leader).unwrap();
     for (round, damage) in DAMAGES.iter().enumerate() {
         for number in 0..3 {
             let path = format!("/{round}-{number}");
@@ -127,24 +127,24 @@ fn a_repaired_member_serves_again_with_everything() {
             });
         }
         cluster.await_same_zxid(&IDS);
-        cluster.node_mut(patient).stop();
-        let dir = cluster.node(patient).version_dir();
+        cluster.node_mut(damaged_id).stop();
+        let dir = cluster.node(damaged_id).version_dir();
         let expected = damage(&dir);
         let found = ask(&cluster, &IDS, &[]);
-        let server = &found["servers"][patient - 1];
+        let server = &found["servers"][damaged_id - 1];
         assert_eq!(server["repairs"][0]["action"], expected, "round {round}: {server:#}");
         match expected {
             "correct-epoch" => fs::remove_file(dir.join("currentEpoch")).unwrap(),
-            "write-myid" => fs::write(dir.with_file_name("myid"), patient.to_string()).unwrap(),
+            "write-myid" => fs::write(dir.with_file_name("myid"), damaged_id.to_string()).unwrap(),
             _ => {}
         }
         // The others are running, so the doctor need not see them.
         let after = match round % 2 {
             0 => ask(&cluster, &IDS, &["--set-aside", "--yes"]),
-            _ => ask(&cluster, &[patient], &["--set-aside", "--yes", "--others-serve"]),
+            _ => ask(&cluster, &[damaged_id], &["--set-aside", "--yes", "--others-serve"]),
         };
         assert_eq!(after["healthy"], true, "round {round}: {after:#}");
-        cluster.start_node(patient);
+        cluster.start_node(damaged_id);
     }
     stop_and_compare(&mut cluster);
     for id in IDS {
@@ -385,8 +385,8 @@ fn members_restored_to_a_time_elect_and_serve() {
     set_aside(1, "damaged");
     let restore = |id: usize, from: &str, more: &[&str]| {
         let to = cluster.node(id).data_dir();
-        let words = ["restore", "--from", from, "--to-data-dir", to.to_str().unwrap()];
-        zabkeeper(&[&words[..], more].concat())
+        let args = ["restore", "--from", from, "--to-data-dir", to.to_str().unwrap()];
+        zabkeeper(&[&args[..], more].concat())
     };
     let failed = restore(1, &damaged, &[]);
     assert!(!failed.status.success(), "{failed:?}");

@@ -48,7 +48,7 @@ fn page_shows_the_ensemble_and_the_tree_to_people() {
     }
 
     let page = format!("http://{}/", admin.addr());
-    browser.look(1200, 1000, false);
+    browser.set_viewport(1200, 1000, false);
     browser.open(&page);
     // The ensemble, figures, charts.
     browser.await_that("document.title === 'Server 3, leader'");
@@ -110,7 +110,7 @@ fn page_shows_the_ensemble_and_the_tree_to_people() {
     assert!(others.clone().next().is_none(), "{:?}", others.collect::<Vec<_>>());
 
     // A phone has no sideways scrolling.
-    browser.look(390, 844, true);
+    browser.set_viewport(390, 844, true);
     for view in ["", "clients", "tree/shop"] {
         browser.open(&format!("{page}#/{view}"));
         browser.await_that("document.querySelector('#connection').innerText === 'Live'");
@@ -123,7 +123,7 @@ fn page_shows_the_ensemble_and_the_tree_to_people() {
     browser.press(ENTER);
     browser.await_that("document.querySelector('#node-body').innerText.includes('paid')");
     browser.await_that(NODE_IN_VIEW);
-    browser.look(1200, 620, true);
+    browser.set_viewport(1200, 620, true);
     browser.open(&format!("{page}#/tree/shop/config"));
     browser.await_that("document.querySelector('.data')");
     take(&browser, "page-tree");

@@ -55,7 +55,7 @@ impl Operator {
         shell
     }
 
-    /// Runs the commands behind `<!-- tested: NAME -->`. Returns the exit code and both streams.
+    /// Runs the commands after `<!-- tested: NAME -->`. Returns the exit code and both streams.
     fn follow(&self, name: &str) -> (i32, String) {
         let output = self.shell(&commands(name)).output().unwrap();
         (output.status.code().unwrap(), text(&output))
@@ -114,8 +114,8 @@ fn rehearse_with_a_recording(operator: &Operator) {
 /// The leader's own view: all of its voters are in step.
 fn await_all_synced(operators: &[Operator]) {
     let synced = wait_until(Duration::from_secs(60), || {
-        let looks = operators.iter().map(|operator| operator.follow("look").1);
-        looks.into_iter().find(|text| text.contains("zk_synced_followers\t2"))
+        let reports = operators.iter().map(|operator| operator.follow("look").1);
+        reports.into_iter().find(|text| text.contains("zk_synced_followers\t2"))
     });
     assert!(synced.is_some(), "no leader with two followers");
 }

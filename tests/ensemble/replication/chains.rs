@@ -1,6 +1,6 @@
 //! Guarantees for clients of any server in an ensemble: the order of their own requests, events
-//! before replies, sessions that move and end. Every story runs on ensembles of zabkeeper, of Java
-//! and of both, and on each of their servers.
+//! before replies, sessions that move and end. Every scenario runs on ensembles of zabkeeper, of
+//! Java and of both, and on each of their servers.
 
 use std::time::Duration;
 
@@ -20,8 +20,8 @@ const TIMEOUT_MS: i32 = 10_000;
 /// Expires soon, but not between two requests on a busy machine.
 const SHORT_MS: i32 = 5_000;
 
-/// Tells all stories to an ensemble of these voters and an observer like the second.
-fn tell(voters: &[Target]) {
+/// Runs all scenarios on an ensemble of these voters and an observer like the second.
+fn run_scenarios(voters: &[Target]) {
     let setup = ClusterSetup::new(voters).observers(&voters[1..2]);
     if !setup.is_possible() {
         return;
@@ -30,34 +30,34 @@ fn tell(voters: &[Target]) {
     a_session_reads_its_own_writes_on_every_server(&cluster);
     sync_shows_what_was_acknowledged_elsewhere(&cluster);
     watches_fire_before_the_change_is_seen(&cluster);
-    a_session_moves_and_leaves_nothing_behind(&cluster);
+    a_session_moves_and_leaks_nothing(&cluster);
     silent_sessions_expire_and_pinging_ones_do_not(&cluster);
 }
 
 #[test]
 fn clients_of_zabkeeper_are_served_in_order() {
-    tell(&[Zabkeeper, Zabkeeper, Zabkeeper]);
+    run_scenarios(&[Zabkeeper, Zabkeeper, Zabkeeper]);
 }
 
 #[test]
 fn clients_with_one_java_follower_are_served_in_order() {
-    tell(&[Java, Zabkeeper, Zabkeeper]);
+    run_scenarios(&[Java, Zabkeeper, Zabkeeper]);
 }
 
 /// The greatest id is elected.
 #[test]
 fn clients_of_a_java_leader_are_served_in_order() {
-    tell(&[Zabkeeper, Zabkeeper, Java]);
+    run_scenarios(&[Zabkeeper, Zabkeeper, Java]);
 }
 
 #[test]
 fn clients_of_a_java_majority_are_served_in_order() {
-    tell(&[Java, Java, Zabkeeper]);
+    run_scenarios(&[Java, Java, Zabkeeper]);
 }
 
 #[test]
 fn clients_of_java_are_served_in_order() {
-    tell(&[Java, Java, Java]);
+    run_scenarios(&[Java, Java, Java]);
 }
 
 fn create(path: &str) -> CreateRequest {
@@ -84,7 +84,7 @@ fn data(reply: &Reply) -> String {
     String::from_utf8(response.data.as_deref().unwrap_or_default().into()).unwrap()
 }
 
-/// Reads see the session's writes before them, and errors take their turn too.
+/// Reads see the session's writes before them, and errors keep their order too.
 fn a_session_reads_its_own_writes_on_every_server(cluster: &Cluster) {
     for id in cluster.ids() {
         let (mut client, _) =
@@ -173,7 +173,7 @@ fn watches_fire_before_the_change_is_seen(cluster: &Cluster) {
 
 /// The client has moved to another server. Further requests on the old connection have no effect,
 /// and end that connection without an answer (ZOOKEEPER-710).
-fn a_session_moves_and_leaves_nothing_behind(cluster: &Cluster) {
+fn a_session_moves_and_leaks_nothing(cluster: &Cluster) {
     for from in cluster.ids() {
         for to in cluster.ids().filter(|to| *to != from) {
             let mut client = cluster.node(from).client(TIMEOUT_MS);

@@ -29,8 +29,8 @@ pub fn check_unnoticed(setup: ClusterSetup, hurt: impl FnOnce(&mut Cluster, &Loa
     check_with(WRITERS, false, setup, hurt);
 }
 
-/// All servers restart in turn, once for each of `rounds`, with these lines in their `zoo.cfg`. Then
-/// comes `test`. Fewer clients write, because Java's servers have to start beside them.
+/// All servers restart one by one, once for each of `rounds`, with these lines in their `zoo.cfg`.
+/// Then comes `test`. Fewer clients write, because Java's servers have to start beside them.
 pub fn check_rounds(
     setup: ClusterSetup,
     rounds: &[&[&str]],
@@ -75,7 +75,7 @@ fn check_with(
 /// Every node of Java's is replaced by zabkeeper, and back. The first round also lets members change,
 /// which the operator switches on at one server after the other, and one of them stays Java's. Later
 /// each starts from the file of members that the other kind has written.
-fn replace_in_turn(cluster: &mut Cluster, load: &Load) {
+fn replace_one_by_one(cluster: &mut Cluster, load: &Load) {
     for (round, targets) in [[Z, J, Z], [Z, Z, Z], [J, J, J]].into_iter().enumerate() {
         if round > 0 {
             renew_member_files(cluster);
@@ -114,7 +114,7 @@ fn renew_member_files(cluster: &Cluster) {
 #[test]
 fn rolling_replacement_is_noticed_by_no_client() {
     let setup = ClusterSetup::new(&[J, J, J]).conf("reconfigEnabled=false").conf("skipACL=yes");
-    check(setup, replace_in_turn);
+    check(setup, replace_one_by_one);
 }
 
 #[test]
@@ -319,8 +319,8 @@ impl Random {
     }
 }
 
-/// Kills, pauses and partitions in an order that the seed gives, and mends everything in the end. In
-/// an ensemble of both kinds a killed server may come back as one of the other kind.
+/// Kills, pauses and partitions in an order that the seed gives, and repairs everything in the end.
+/// In an ensemble of both kinds a killed server may come back as one of the other kind.
 /// `ZABKEEPER_CHAOS_SECONDS` makes it longer, `ZABKEEPER_CHAOS_SEED` repeats an order.
 fn chaos(voters: &[Target], observers: &[Target]) {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());

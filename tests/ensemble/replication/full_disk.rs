@@ -1,5 +1,5 @@
 //! Full and unwritable disks. Without its log a server ends and names the file. The others go on,
-//! no acknowledged write is lost, and the server catches up when it has room again. Without room
+//! no acknowledged write is lost, and the server catches up when it has space again. Without space
 //! for snapshots a server goes on.
 
 use std::fs;
@@ -17,7 +17,7 @@ use crate::support::wait_until;
 
 const IDS: [usize; 3] = [1, 2, 3];
 /// More than any test here needs.
-const ROOM: u64 = 64 << 20;
+const DISK_BYTES: u64 = 64 << 20;
 const FULL: &str = "No space left on device";
 const READ_ONLY: &str = "Read-only file system";
 
@@ -33,14 +33,14 @@ fn find(cluster: &Cluster, role: &str) -> usize {
     })
 }
 
-/// The server ends by itself, with this code, and its log has a line with all of `words`.
-fn await_end(cluster: &mut Cluster, id: usize, code: i32, words: &[&str]) {
+/// The server ends by itself, with this code, and its log has a line with all of `fragments`.
+fn await_end(cluster: &mut Cluster, id: usize, code: i32, fragments: &[&str]) {
     let status = cluster.node_mut(id).await_end();
     let log = cluster.node(id).log();
     assert_eq!(status.and_then(|status| status.code()), Some(code), "{}", cluster.report());
     let is_told =
-        |line: &str| line.contains("ERROR") && words.iter().all(|word| line.contains(word));
-    assert!(log.lines().any(is_told), "{words:?}: {}", cluster.report());
+        |line: &str| line.contains("ERROR") && fragments.iter().all(|fragment| line.contains(fragment));
+    assert!(log.lines().any(is_told), "{fragments:?}: {}", cluster.report());
 }
 
 /// The disk is still as full as it was at the server's last end. What it has reserved may last for a
@@ -64,7 +64,7 @@ fn others_go_on(cluster: &Cluster, load: &Load, id: usize) {
 
 #[test]
 fn full_disks_under_load_lose_nothing_and_are_told() {
-    let setup = ClusterSetup::new(&[Z, Z, Z]).observers(&[Z]).disks(ROOM);
+    let setup = ClusterSetup::new(&[Z, Z, Z]).observers(&[Z]).disks(DISK_BYTES);
     check(setup, |cluster, load| {
         for role in ["follower", "leader", "observer"] {
             let id = find(cluster, role);
@@ -74,7 +74,7 @@ fn full_disks_under_load_lose_nothing_and_are_told() {
             cluster.spawn(id);
             await_end_or_refusal(cluster, id);
             others_go_on(cluster, load, id);
-            cluster.disk(id).resize(ROOM);
+            cluster.disk(id).resize(DISK_BYTES);
             cluster.start_node(id);
             load.await_progress(cluster, WRITES);
         }
@@ -88,7 +88,7 @@ fn full_disks_under_load_lose_nothing_and_are_told() {
         });
         assert!(quorum_has_ended.is_some(), "{}", cluster.report());
         for id in cluster.ids() {
-            cluster.disk(id).resize(ROOM);
+            cluster.disk(id).resize(DISK_BYTES);
         }
         cluster.start_all();
     });
@@ -97,7 +97,7 @@ fn full_disks_under_load_lose_nothing_and_are_told() {
 #[test]
 fn snapshots_that_cannot_be_written_end_no_server() {
     let setup = ClusterSetup::new(&[Z, Z, Z])
-        .disks(ROOM)
+        .disks(DISK_BYTES)
         .log_elsewhere()
         .property("zookeeper.snapCount=400");
     check(setup, |cluster, load| {
@@ -122,7 +122,7 @@ fn snapshots_that_cannot_be_written_end_no_server() {
             load.await_progress(cluster, WRITES);
             assert_eq!(cluster.node(id).mode().as_deref(), Some(role), "{}", cluster.report());
             let taken_before = count(cluster, taken);
-            cluster.disk(id).resize(ROOM);
+            cluster.disk(id).resize(DISK_BYTES);
             cluster.await_that("a snapshot at last", || {
                 (count(cluster, taken) > taken_before).then_some(())
             });
@@ -155,7 +155,7 @@ fn create(client: &mut ZooKeeper, names: impl Iterator<Item = String>, data: &[u
 #[test]
 fn snapshot_of_the_leader_that_does_not_fit_replaces_nothing() {
     let setup =
-        ClusterSetup::new(&[Z, Z, Z]).disks(ROOM).property("zookeeper.forceSnapshotSync=true");
+        ClusterSetup::new(&[Z, Z, Z]).disks(DISK_BYTES).property("zookeeper.forceSnapshotSync=true");
     if !setup.is_possible() {
         return;
     }
@@ -187,7 +187,7 @@ fn snapshot_of_the_leader_that_does_not_fit_replaces_nothing() {
     let before = refusals(&cluster);
     cluster.spawn(id);
     cluster.await_that("another try", || (refusals(&cluster) > before).then_some(()));
-    cluster.disk(id).resize(ROOM);
+    cluster.disk(id).resize(DISK_BYTES);
     client.close().unwrap();
     cluster.await_same_zxid(&IDS);
     cluster.node_mut(id).kill();
@@ -208,7 +208,7 @@ enum Epochs {
 /// A server that cannot write its epoch ends, as a leader and as a follower. Otherwise it would
 /// forget its promises.
 fn epochs_cannot_be_written(how: Epochs) {
-    let setup = ClusterSetup::new(&[Z, Z, Z]).disks(ROOM).log_elsewhere();
+    let setup = ClusterSetup::new(&[Z, Z, Z]).disks(DISK_BYTES).log_elsewhere();
     if !setup.is_possible() {
         return;
     }
@@ -241,7 +241,7 @@ fn epochs_cannot_be_written(how: Epochs) {
         cluster.await_leader(&[old, other]);
         match how {
             Epochs::NoCurrentEpoch => fs::remove_dir(&tmp).unwrap(),
-            _ => cluster.disk(id).resize(ROOM),
+            _ => cluster.disk(id).resize(DISK_BYTES),
         }
         cluster.start_node(id);
     }

@@ -506,7 +506,7 @@ fn write_log(data_dir: &Path, tree: &mut DataTree, zxids: impl IntoIterator<Item
 }
 
 /// Java keeps its older logs beside a leader's snapshot, and sends their content as if nothing were
-/// missing behind them.
+/// missing after them.
 #[test]
 fn a_history_with_a_hole_is_refused_and_a_snapshot_asked_for() {
     let setup = ClusterSetup::new(&[Zabkeeper, Java, Java]);

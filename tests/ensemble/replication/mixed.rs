@@ -122,7 +122,7 @@ fn a_learner_in_a_hole_of_javas_log_takes_a_snapshot() {
     cluster.await_same_zxid(&[1, 2, 3, 4]);
     cluster.node_mut(2).kill();
     create(&mut client, "/observed", b"");
-    let behind = cluster.await_same_zxid(&[1, 3, 4]);
+    let common_zxid = cluster.await_same_zxid(&[1, 3, 4]);
     cluster.node_mut(4).stop();
     // Java looks into its logs only if they are much shorter than its snapshot.
     create(&mut client, "/missed", &[0; 900_000]);
@@ -133,7 +133,7 @@ fn a_learner_in_a_hole_of_javas_log_takes_a_snapshot() {
     cluster.node_mut(3).kill();
     assert_eq!(cluster.await_leader(&[1, 2]), 2);
 
-    assert_eq!(cluster.node(4).restored().zxid, behind);
+    assert_eq!(cluster.node(4).restored().zxid, common_zxid);
     cluster.start_node(4);
     cluster.node(2).await_log("Sending TRUNC");
     let log = cluster.node(4).log();
@@ -142,7 +142,7 @@ fn a_learner_in_a_hole_of_javas_log_takes_a_snapshot() {
     stop_and_compare(&mut cluster);
 }
 
-/// Whether this machine speaks IPv6; says so if not.
+/// Whether this machine supports IPv6; says so if not.
 fn has_ipv6() -> bool {
     let has_it = TcpListener::bind((Ipv6Addr::LOCALHOST, 0)).is_ok();
     if !has_it {

@@ -107,7 +107,7 @@ fn check_names(test: &str, targets: &[Target]) {
     });
 }
 
-/// Changes the lines `server.N` of all. `line` gets N and the text behind the address.
+/// Changes the lines `server.N` of all. `line` gets N and the text after the address.
 fn change_lines(cluster: &Cluster, line: impl Fn(usize, &str) -> String) {
     let change = |text: &str| {
         let server = text.strip_prefix("server.").and_then(|rest| rest.split_once('='));

@@ -15,13 +15,13 @@ use crate::harness::fake_voter::Answer;
 use crate::harness::load::Load;
 use crate::harness::scenarios::{start_with_leader_3, stop_and_compare};
 use crate::members::packets::{
-    ENABLED, Led, learners_port, reconfig, version_in_force, version_of,
+    ENABLED, FollowerOfFakeLeader, learners_port, reconfig, active_config_version, version_of,
 };
 use crate::support::http;
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
 use crate::support::server::targets;
 
-/// The epoch of the leader in these stories.
+/// The epoch of the leader in these scenarios.
 const EPOCH: i64 = 5;
 
 /// A follower that serves observers, and the port for them.
@@ -141,7 +141,7 @@ fn sync_through(leader: &mut Leader, [one, two]: &mut [FakeLearner; 2], next: i6
     assert_eq!(forwarded.data.unwrap()[..], request);
     two.request(OpCode::Sync);
     leader.receive();
-    // The first is answered behind the commits before its answer.
+    // The first is answered after the commits before its answer.
     commit(leader, next..=next);
     leader.send(PacketType::Sync, 0, 0);
     commit(leader, next + 1..=next + 1);
@@ -186,7 +186,7 @@ fn observers_of_a_follower_are_told_as_in_java() {
     for target in targets() {
         let port = Port::claim().unwrap();
         let conf = format!("{ENABLED}\nobserverMasterPort={}", port.number());
-        let mut led = Led::start(*target, &conf, "", Zxid(0));
+        let mut led = FollowerOfFakeLeader::start(*target, &conf, "", Zxid(0));
         let leader = &mut led.leader;
         synchronise_with_proposals(leader);
         let mut observers = [8, 9].map(|sid| observe(&port, sid, Zxid(0)).follow());
@@ -210,8 +210,8 @@ fn observers_of_a_follower_are_told_as_in_java() {
 }
 
 /// The members change between an observer's NEWLEADER and its UPTODATE.
-fn change_while_an_observer_joins(led: &mut Led, port: &Port, observers: &mut [FakeLearner; 2]) {
-    let Led { cluster, lines, leader, .. } = led;
+fn change_while_an_observer_joins(led: &mut FollowerOfFakeLeader, port: &Port, observers: &mut [FakeLearner; 2]) {
+    let FollowerOfFakeLeader { cluster, lines, leader, .. } = led;
     cluster.await_that("the follower is up to date", || {
         (cluster.node(1).zxid()? == zxid(5)).then_some(())
     });
@@ -233,8 +233,8 @@ fn change_while_an_observer_joins(led: &mut Led, port: &Port, observers: &mut [F
 
 /// The leader proposes to leave, and is cut off before it can commit that. The follower has the
 /// proposal, leads next, and commits it.
-fn complete_what_the_leader_began(led: Led) {
-    let Led { cluster, voters: [four, five], lines, mut leader } = led;
+fn complete_what_the_leader_began(led: FollowerOfFakeLeader) {
+    let FollowerOfFakeLeader { cluster, voters: [four, five], lines, mut leader } = led;
     let removal = zxid(7);
     leader.send_data(PacketType::Proposal, removal, reconfig(removal, &lines[..2]).1.bytes());
     leader.expect(PacketType::Ack, EPOCH, 7);
@@ -246,7 +246,7 @@ fn complete_what_the_leader_began(led: Led) {
     follower.take_history();
     let _follower = follower.accept_leader();
     cluster.await_leader(&[1]);
-    assert_eq!(version_in_force(cluster.node(1)), removal, "{}", cluster.report());
+    assert_eq!(active_config_version(cluster.node(1)), removal, "{}", cluster.report());
     // The old leader hears of it when it is back.
     let mut old = FakeLearner::connect(port, PacketType::FollowerInfo, 5, removal);
     let new_leader = old.take_history().pop().unwrap();
@@ -382,7 +382,7 @@ fn check(voters: &[Target; 3], observer: Target) {
     let (config, _) = cluster.node(4).client(20_000).reconfigure(&same_members).unwrap();
     let config = String::from_utf8(config.unwrap().to_vec()).unwrap();
     let (_, version) = config.rsplit_once("version=").unwrap();
-    cluster.await_that("all have the new configuration in force", || {
+    cluster.await_that("the new configuration is active on all", || {
         let has_it = |id: usize| {
             let conf = cluster.node(id).word("conf").unwrap_or_default();
             conf.contains(&format!("version={version}"))

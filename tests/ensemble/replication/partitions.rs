@@ -27,7 +27,7 @@ fn await_not_leading(cluster: &Cluster, id: usize) {
     });
 }
 
-/// The others have a leader and serve; then everything is mended, and all serve.
+/// The others have a leader and serve; then the partition heals, and all serve.
 fn others_go_on(cluster: &mut Cluster, load: &Load, cut_off: usize) {
     cluster.await_leader(&all_but(cut_off));
     await_not_leading(cluster, cut_off);

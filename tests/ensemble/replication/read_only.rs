@@ -59,8 +59,8 @@ fn call(wire: &mut Wire, xid: i32, op: OpCode, body: &[u8]) -> String {
     }
 }
 
-/// The story of one kind of server, which is left alone with its data.
-fn story(target: Target, conf: &str) -> Vec<String> {
+/// The scenario of one kind of server, which is left alone with its data.
+fn scenario(target: Target, conf: &str) -> Vec<String> {
     let setup = ClusterSetup::new(&[target; 3]).conf(conf).property("readonlymode.enabled=true");
     let mut cluster = Cluster::prepare(&setup);
     let admin = Port::claim().unwrap();
@@ -131,9 +131,9 @@ fn check_beans(admin: &Port) {
 }
 
 fn check(conf: &str, expected: &[&str]) {
-    assert_eq!(story(Zabkeeper, conf), expected, "zabkeeper");
+    assert_eq!(scenario(Zabkeeper, conf), expected, "zabkeeper");
     if java_home().is_some() {
-        assert_eq!(story(Java, conf), expected, "Java");
+        assert_eq!(scenario(Java, conf), expected, "Java");
     }
 }
 

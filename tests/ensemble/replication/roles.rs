@@ -13,7 +13,7 @@ use zabkeeper::proto::{Epoch, OpCode, Zxid};
 
 use crate::harness::cluster::{Cluster, ClusterSetup, ELECTION_TIMEOUT, Node};
 use crate::harness::scenarios::{
-    create, create_ephemeral, leave_behind_in_3, read, retry, start_with_leader_3,
+    create, create_ephemeral, leave_uncommitted_txn_in_3, read, retry, start_with_leader_3,
     stop_and_compare, try_create,
 };
 use crate::security::tls::greet;
@@ -26,8 +26,8 @@ fn reattach(
     session: &SessionCredentials,
     timeout_ms: i32,
 ) -> Result<ZooKeeper, ClientError> {
-    let patience = Duration::from_secs(15);
-    ZooKeeper::reattach(node.addr(), timeout_ms, session, Zxid(0), patience)
+    let timeout = Duration::from_secs(15);
+    ZooKeeper::reattach(node.addr(), timeout_ms, session, Zxid(0), timeout)
 }
 
 fn three() -> ClusterSetup {
@@ -36,7 +36,7 @@ fn three() -> ClusterSetup {
 
 /// A client that has lost its connection asks the leader for the outcome of its writes.
 #[test]
-fn a_sync_shows_the_writes_that_a_session_had_under_way_elsewhere() {
+fn a_sync_shows_the_writes_that_a_session_had_in_flight_elsewhere() {
     const WRITES: i32 = 20;
     let cluster = Cluster::start(&three());
     let leader = cluster.await_leader(&[1, 2, 3]);
@@ -226,7 +226,7 @@ fn paused_leader_is_replaced_and_follows_when_it_wakes() {
 }
 
 #[test]
-fn leader_behind_a_cut_steps_down_and_loses_what_it_could_not_commit() {
+fn partitioned_leader_steps_down_and_loses_what_it_could_not_commit() {
     let mut cluster = Cluster::start(&three().links());
     let leader = cluster.await_leader(&[1, 2, 3]);
     let others: Vec<usize> = [1, 2, 3].into_iter().filter(|id| *id != leader).collect();
@@ -280,7 +280,7 @@ pub fn sync_in_every_way(cluster: &mut Cluster) {
     client.close().unwrap();
 
     // TRUNC alone.
-    leave_behind_in_3(cluster, "/lost");
+    leave_uncommitted_txn_in_3(cluster, "/lost");
     cluster.await_leader(&[1, 2]);
     cluster.await_serving(&[1, 2]);
     cluster.start_node(3);
@@ -296,7 +296,7 @@ pub fn sync_in_every_way(cluster: &mut Cluster) {
     // TRUNC does not cross epochs, so a SNAP replaces the files.
     start_with_leader_3(cluster);
     retry(cluster, &[2], |client| try_create(client, "/same-epoch", b"1"));
-    leave_behind_in_3(cluster, "/lost-too");
+    leave_uncommitted_txn_in_3(cluster, "/lost-too");
     let next = cluster.await_leader(&[1, 2]);
     retry(cluster, &[next], |client| try_create(client, "/meanwhile", b"1"));
     let snapshots =
@@ -529,7 +529,7 @@ fn leader_is_left_before_its_epoch(setup: ClusterSetup) {
 
 #[test]
 fn a_leader_that_is_left_before_its_epoch_begins_gives_up_at_once() {
-    // `initLimit` is longer than this test is patient.
+    // `initLimit` is longer than this test's timeout.
     leader_is_left_before_its_epoch(three().links().tick(4_000));
 }
 

@@ -16,7 +16,7 @@ const SERVER: &str = "zkquorum/127.0.0.1";
 /// Servers that insist on Kerberos. They connect as `learner`.
 fn with_kerberos(realm: &Realm, learner: &str, voters: &[Target]) -> ClusterSetup {
     let keys =
-        realm.key_table(&format!("{}.keytab", learner.replace('/', "-")), &[learner, SERVER]);
+        realm.keytab(&format!("{}.keytab", learner.replace('/', "-")), &[learner, SERVER]);
     let section = |name: &str, principal: &str| {
         format!(
             "{name} {{ com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true \
@@ -60,7 +60,7 @@ fn a_principal_without_the_host_of_a_server_is_refused() {
             let mut cluster = Cluster::prepare(&with_kerberos(realm, learner, &[Z, Z]));
             cluster.spawn(1);
             cluster.spawn(2);
-            cluster.await_that("the stranger is refused", || {
+            cluster.await_that("the unknown peer is refused", || {
                 let log = cluster.node(1).log() + &cluster.node(2).log();
                 log.contains(&format!("{learner}@ZAB.TEST is not authorized to connect"))
                     .then_some(())

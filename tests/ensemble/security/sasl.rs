@@ -1,5 +1,5 @@
 //! Servers that authenticate to each other with DIGEST-MD5: the change-over of a running ensemble,
-//! and strangers. `secured` has both implementations in every role.
+//! and unauthenticated peers. `secured` has both implementations in every role.
 
 use std::io::Write;
 use std::net::TcpStream;
@@ -42,14 +42,14 @@ fn a_running_ensemble_begins_to_authenticate() {
 #[test]
 fn a_server_with_a_wrong_password_stays_outside() {
     let mut cluster = Cluster::prepare(&with_sasl(ClusterSetup::new(&[Z, Z, Z])));
-    cluster.node(3).set_conf("quorum.auth.learner.saslLoginContext", "Stranger");
+    cluster.node(3).set_conf("quorum.auth.learner.saslLoginContext", "UnknownPeer");
     for id in [3, 1, 2] {
         cluster.spawn(id);
     }
     cluster.await_leader(&[1, 2]);
     cluster.await_serving(&[1, 2]);
     create(&mut cluster.node(1).client(20_000), "/a", b"");
-    cluster.await_that("the stranger is refused", || {
+    cluster.await_that("the unknown peer is refused", || {
         let log = cluster.node(1).log() + &cluster.node(2).log();
         log.contains("Failed to authenticate using SASL").then_some(())
     });
@@ -58,18 +58,18 @@ fn a_server_with_a_wrong_password_stays_outside() {
 
 /// They claim to be server 2, and say nothing more.
 #[test]
-fn strangers_who_never_authenticate_delay_nobody() {
+fn peers_that_never_authenticate_delay_nobody() {
     let mut cluster = Cluster::start(&with_sasl(ClusterSetup::new(&[Z, Z, Z])));
     let leader = cluster.await_leader(&[1, 2, 3]);
-    let mut strangers = Vec::new();
+    let mut silent_peers = Vec::new();
     for id in [1, 3] {
         for _ in 0..200 {
             let port = cluster.node(id).election_port();
-            let mut stranger = TcpStream::connect(("127.0.0.1", port)).unwrap();
-            stranger
+            let mut silent_peer = TcpStream::connect(("127.0.0.1", port)).unwrap();
+            silent_peer
                 .write_all(b"\xff\xff\xff\xff\xff\xff\0\0\0\0\0\0\0\0\0\x02\0\0\0\x03h:1")
                 .unwrap();
-            strangers.push(stranger);
+            silent_peers.push(silent_peer);
         }
     }
     cluster.restart(2);

@@ -24,12 +24,12 @@ pub fn with_certificates(setup: ClusterSetup, certificates: &Certificates) -> Cl
     certificates.conf("ssl.quorum.").iter().fold(setup, |setup, line| setup.conf(line))
 }
 
-/// Servers that speak nothing but TLS to each other.
+/// Servers that use nothing but TLS with each other.
 pub fn with_tls(setup: ClusterSetup, certificates: &Certificates) -> ClusterSetup {
     with_certificates(setup, certificates).conf("sslQuorum=true")
 }
 
-/// The new certificate is from another authority. In the end no server trusts the old one, so new
+/// The new certificate is from another CA. In the end no server trusts the old one, so new
 /// links need the new one on both sides.
 #[test]
 fn certificates_are_replaced_while_clients_write() {
@@ -124,7 +124,7 @@ fn a_server_with_a_wrong_certificate_is_kept_out_and_the_others_say_why() {
     }
 }
 
-/// One of the others calls itself an authority, which Java accepts with its issuer's list too.
+/// One of the others calls itself a CA, which Java accepts with its issuer's list too.
 #[test]
 fn a_server_whose_certificate_was_revoked_is_kept_out() {
     let Some(certificates) = RevocableCertificates::new() else {

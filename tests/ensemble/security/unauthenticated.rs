@@ -1,4 +1,5 @@
-//! Strangers at the port for learners, which is open to everybody without TLS or SASL between servers.
+//! Unauthenticated peers at the port for learners, which is open to everybody without TLS or SASL
+//! between servers.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -12,10 +13,10 @@ use crate::members::packets::learners_port;
 use crate::support::server::Target::Zabkeeper;
 
 /// Each introduces itself, gets the beginning of the history, and leaves.
-const STRANGERS: usize = 500;
+const UNAUTHENTICATED_PEERS: usize = 500;
 
 #[test]
-fn strangers_with_the_ids_of_followers_neither_stop_writes_nor_fill_the_log() {
+fn unauthenticated_peers_with_follower_ids_neither_stop_writes_nor_fill_the_log() {
     // The followers get a tick for their answers, and the machine may be slow.
     let cluster = Cluster::start(&ClusterSetup::new(&[Zabkeeper; 3]).tick(2000));
     let leader = cluster.leader().unwrap();
@@ -23,10 +24,10 @@ fn strangers_with_the_ids_of_followers_neither_stop_writes_nor_fill_the_log() {
     let followers: Vec<usize> = cluster.ids().filter(|id| *id != leader).collect();
     let mut client = cluster.node(leader).client(20_000);
     let (started, before) = (Instant::now(), cluster.node(leader).log().len());
-    for n in 0..STRANGERS {
+    for n in 0..UNAUTHENTICATED_PEERS {
         let sid = followers[n % 2] as i64;
-        let mut stranger = FakeLearner::connect(port, PacketType::FollowerInfo, sid, Zxid(0));
-        stranger.receive().unwrap();
+        let mut impostor = FakeLearner::connect(port, PacketType::FollowerInfo, sid, Zxid(0));
+        impostor.receive().unwrap();
         if n % 10 == 0 {
             let (path, acl) = (format!("/{n}"), Acl::open_unsafe());
             client.create(&path, None, &acl, CreateMode::Persistent).unwrap();

@@ -11,7 +11,7 @@ rm -f ./*.pem ./*.jks ./*.p12 ./*.crl
 password=pass:changeit
 days=36500
 
-# Two authorities with the same name, as while one replaces the other.
+# Two CAs with the same name, as while one replaces the other.
 for ca in ca ca2; do
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days $days \
         -subj "/O=Test/CN=Authority" -keyout "$work/$ca.key" -out "$work/$ca.pem" 2>/dev/null

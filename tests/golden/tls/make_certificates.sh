@@ -81,11 +81,11 @@ simple() { # name extensions...
     row "$1" root
 }
 
-authority='basicConstraints=critical,CA:TRUE\nkeyUsage=keyCertSign,cRLSign'
+ca_extensions='basicConstraints=critical,CA:TRUE\nkeyUsage=keyCertSign,cRLSign'
 leaf='basicConstraints=CA:FALSE\nsubjectAltName=DNS:localhost,IP:127.0.0.1'
 
 if [ "$what" = trust ]; then
-    certificate root root "$authority"
+    certificate root root "$ca_extensions"
     simple plain "$leaf"
     simple both "$leaf\nkeyUsage=digitalSignature\nextendedKeyUsage=serverAuth,clientAuth"
     simple any_usage "$leaf\nextendedKeyUsage=anyExtendedKeyUsage"
@@ -94,7 +94,7 @@ if [ "$what" = trust ]; then
     simple email_only "$leaf\nextendedKeyUsage=emailProtection"
     simple key_encipherment "$leaf\nkeyUsage=keyEncipherment"
     simple netscape_server "$leaf\nnsCertType=server"
-    simple authority "$authority,digitalSignature"
+    simple authority "$ca_extensions,digitalSignature"
     simple authority_without_usage 'basicConstraints=CA:TRUE'
     simple critical_extension "$leaf\n1.2.3.4=critical,ASN1:NULL"
     simple expired "$leaf" '' 20200101000000Z 20210101000000Z
@@ -109,21 +109,21 @@ if [ "$what" = trust ]; then
 
     certificate self_signed self_signed "$leaf"
     row self_signed root
-    certificate namesake namesake "$authority" /O=Example/CN=root
+    certificate namesake namesake "$ca_extensions" /O=Example/CN=root
     row namesake namesake
     certificate of_namesake namesake "$leaf"
     row of_namesake root
 
-    certificate middle root "$authority"
+    certificate middle root "$ca_extensions"
     certificate below_middle middle "$leaf"
     row below_middle root middle
     certificate middle_missing middle "$leaf"
     row middle_missing root
     certificate middle_trusted middle "$leaf"
     row middle_trusted middle middle
-    certificate authority_below_middle middle "$authority,digitalSignature"
+    certificate authority_below_middle middle "$ca_extensions,digitalSignature"
     row authority_below_middle root middle
-    certificate middle_email root "$authority\nextendedKeyUsage=emailProtection"
+    certificate middle_email root "$ca_extensions\nextendedKeyUsage=emailProtection"
     certificate below_email middle_email "$leaf"
     row below_email root middle_email
     certificate middle_usage root 'basicConstraints=CA:TRUE\nkeyUsage=digitalSignature'
@@ -132,14 +132,14 @@ if [ "$what" = trust ]; then
     certificate middle_leaf root "$leaf"
     certificate below_leaf middle_leaf "$leaf"
     row below_leaf root middle_leaf
-    certificate middle_expired root "$authority" '' 20200101000000Z 20210101000000Z
+    certificate middle_expired root "$ca_extensions" '' 20200101000000Z 20210101000000Z
     certificate below_expired middle_expired "$leaf"
     row below_expired root middle_expired
     certificate middle_version_1 root ''
     certificate below_version_1 middle_version_1 "$leaf"
     row below_version_1 root middle_version_1
 
-    certificate old_root old_root "$authority" '' 20200101000000Z 20210101000000Z
+    certificate old_root old_root "$ca_extensions" '' 20200101000000Z 20210101000000Z
     certificate of_old_root old_root "$leaf"
     row of_old_root old_root
     certificate leaf_root leaf_root "$leaf"

@@ -17,7 +17,7 @@ import org.apache.zookeeper.common.ZKConfig;
 
 /**
  * The TLS of Java's servers among themselves, without the servers. Reads commands from standard input,
- * with tabs between their words:
+ * with tabs between their fields:
  *
  * load NAME OPTION=VALUE... (makes a context with these options of `ssl.quorum.`)
  * connect NAME VERSION PORT
@@ -30,10 +30,10 @@ public class TlsPeer {
     static final InetAddress LOOPBACK = InetAddress.getLoopbackAddress();
     static final int TIMEOUT_MS = 60_000;
 
-    static SSLContextAndOptions load(String[] words) throws Exception {
+    static SSLContextAndOptions load(String[] fields) throws Exception {
         ZKConfig config = new ZKConfig();
-        for (int i = 2; i < words.length; i++) {
-            String[] option = words[i].split("=", 2);
+        for (int i = 2; i < fields.length; i++) {
+            String[] option = fields[i].split("=", 2);
             config.setProperty("zookeeper.ssl.quorum." + option[0], option[1]);
         }
         try (QuorumX509Util util = new QuorumX509Util()) {
@@ -69,23 +69,23 @@ public class TlsPeer {
         ExecutorService threads = Executors.newCachedThreadPool();
         BufferedReader in = new BufferedReader(new InputStreamReader(System.in));
         for (String line = in.readLine(); line != null; line = in.readLine()) {
-            String[] words = line.split("\t");
-            SSLContextAndOptions context = contexts.get(words[1]);
-            if (words[0].equals("load")) {
+            String[] fields = line.split("\t");
+            SSLContextAndOptions context = contexts.get(fields[1]);
+            if (fields[0].equals("load")) {
                 // ZooKeeper sets this for the whole JVM, and never unsets it.
                 Security.setProperty("ocsp.enable", "false");
-                report(() -> contexts.put(words[1], load(words)));
-            } else if (words[0].equals("connect")) {
+                report(() -> contexts.put(fields[1], load(fields)));
+            } else if (fields[0].equals("connect")) {
                 SSLSocket socket = context.createSSLSocket();
-                socket.connect(new InetSocketAddress(LOOPBACK, Integer.parseInt(words[3])));
-                threads.execute(() -> report(() -> exchange(socket, words[2])));
+                socket.connect(new InetSocketAddress(LOOPBACK, Integer.parseInt(fields[3])));
+                threads.execute(() -> report(() -> exchange(socket, fields[2])));
             } else {
                 SSLServerSocket listener = context.createSSLServerSocket();
                 listener.bind(new InetSocketAddress(LOOPBACK, 0));
                 System.out.println("port " + listener.getLocalPort());
                 threads.execute(() -> report(() -> {
                     try (listener) {
-                        return exchange((SSLSocket) listener.accept(), words[2]);
+                        return exchange((SSLSocket) listener.accept(), fields[2]);
                     }
                 }));
             }

@@ -1,7 +1,7 @@
-"""Stories with kazoo, the Python client: recipes.py HOST:PORT STORY [KEY_STORE TRUST_STORE]
+"""Scenarios with kazoo, the Python client: recipes.py HOST:PORT SCENARIO [KEY_STORE TRUST_STORE]
 
-With the files, which are PEM, the client speaks TLS.
-Every story works under a root of its own, waits only with limits, and fails by an exception.
+With the files, which are PEM, the client uses TLS.
+Every scenario works under a root of its own, waits only with limits, and fails by an exception.
 """
 
 import logging
@@ -34,7 +34,7 @@ clients = []
 
 
 def client(**options):
-    """A connected client that ends with the story."""
+    """A connected client that ends with the scenario."""
     options.setdefault("timeout", 8.0)
     new = KazooClient(hosts=HOSTS, **TLS, **options)
     new.start(timeout=LIMIT)
@@ -392,7 +392,7 @@ def sasl():
     bob.restart()
     bob.delete(ROOT + "/mine")
     eve = KazooClient(hosts=HOSTS, sasl_options=login("a guess"), **TLS)
-    # Not start(): it reports a timeout if the refusal comes right behind the connection.
+    # Not start(): it reports a timeout if the refusal comes right after the connection.
     states = []
     eve.add_listener(lambda _: states.append(eve.client_state))
     eve.start_async()
@@ -450,7 +450,7 @@ def reconnect_keeps_session_and_watches():
     until(lambda: states[-1] == KazooState.CONNECTED, "the reconnection")
     assert a.client_id[0] == session
     assert a.exists(ROOT + "/e")
-    # kazoo does not set its watches again: it tells them by a state, and users read anew.
+    # kazoo does not set its watches again: it tells them by a state, and users read again.
     b.create(ROOT + "/later", b"")
     a.get(ROOT + "/e", watch=events.append)
     b.set(ROOT + "/e", b"x")
@@ -516,16 +516,16 @@ def answers_that_come_together():
 
 def main():
     global HOSTS, ROOT
-    HOSTS, story, *stores = sys.argv[1:]
+    HOSTS, scenario, *stores = sys.argv[1:]
     if stores:
         key_store, trust_store = stores
         TLS.update(use_ssl=True, certfile=key_store, keyfile=key_store, ca=trust_store)
     logging.basicConfig(level=logging.ERROR)
-    ROOT = "/%s-%s" % (story, uuid.uuid4().hex[:8])
+    ROOT = "/%s-%s" % (scenario, uuid.uuid4().hex[:8])
     setup = client()
     setup.create(ROOT, b"")
     try:
-        globals()[story]()
+        globals()[scenario]()
     finally:
         for each in clients[1:]:
             each.stop()

@@ -11,7 +11,7 @@ use zabkeeper::compare::launch::process::Process;
 use zabkeeper::compare::launch::{SUPER_DIGEST, SUPER_TOKEN};
 use zabkeeper::proto::Acl;
 
-use super::{Administered, get_as, start};
+use super::{ServerWithAdmin, get_as, start};
 use crate::support::certificates::Certificates;
 use crate::support::http::{Answer, request, request_over_tls, tls_client, try_request};
 use crate::support::server::{Target, targets};
@@ -42,7 +42,7 @@ fn is_admitted(authorization: &str, send: impl Fn(&str, &[u8]) -> Answer) -> boo
     is_changed
 }
 
-fn over_http(server: &Administered) -> impl Fn(&str, &[u8]) -> Answer {
+fn over_http(server: &ServerWithAdmin) -> impl Fn(&str, &[u8]) -> Answer {
     |head, body| request(server.admin.addr(), head, body)
 }
 
@@ -148,7 +148,7 @@ fn a_client_cannot_choose_its_address_through_a_proxy() {
 #[test]
 fn a_start_warns_while_any_caller_may_take_or_replace_the_data() {
     /// The warning of the last start, which ends before the line about the audit log.
-    fn warning(server: &Administered, starts: usize) -> Option<String> {
+    fn warning(server: &ServerWithAdmin, starts: usize) -> Option<String> {
         let has_started = |log: &String| log.matches("ZooKeeper audit is").count() == starts;
         let log = wait_until(TIMEOUT, || Some(server.server.log()).filter(has_started)).unwrap();
         let last_start = log.rsplit("ZooKeeper audit is").nth(1).unwrap();

@@ -9,7 +9,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use zabkeeper::client::ZooKeeper;
 use zabkeeper::proto::{Acl, CreateMode};
 
-use super::{Administered, get_as, start};
+use super::{ServerWithAdmin, get_as, start};
 use crate::support::certificates::Certificates;
 use crate::support::http::{read_answer, request, request_over_tls, tls_client};
 use crate::support::server::{Target, targets};
@@ -18,12 +18,12 @@ use crate::support::{TIMEOUT, wait_until};
 const NO_RATE_LIMIT: &str = "admin.rateLimiterIntervalInMS=0";
 static DATA: [u8; 200_000] = [7; 200_000];
 
-fn connect(server: &Administered) -> ZooKeeper {
+fn connect(server: &ServerWithAdmin) -> ZooKeeper {
     ZooKeeper::connect(server.server.addr(), 20_000, TIMEOUT).unwrap()
 }
 
 /// A snapshot with the node `/a`, which the server then no longer has.
-fn snapshot(server: &Administered) -> Vec<u8> {
+fn snapshot(server: &ServerWithAdmin) -> Vec<u8> {
     let mut client = connect(server);
     client.create("/a", Some(&DATA), &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
     let answer = get_as(server, "/commands/snapshot", "ip");
@@ -33,7 +33,7 @@ fn snapshot(server: &Administered) -> Vec<u8> {
 }
 
 #[track_caller]
-fn assert_restored(server: &Administered) {
+fn assert_restored(server: &ServerWithAdmin) {
     assert!(connect(server).get("/a", false).unwrap().0.as_deref() == Some(&DATA[..]));
 }
 
@@ -46,7 +46,7 @@ fn restore_head(snapshot: &[u8], more: &str) -> String {
 }
 
 /// Sends half of a snapshot, once the server reads the body. Returns the rest too.
-fn begin_restore<'a>(server: &Administered, snapshot: &'a [u8]) -> (TcpStream, &'a [u8]) {
+fn begin_restore<'a>(server: &ServerWithAdmin, snapshot: &'a [u8]) -> (TcpStream, &'a [u8]) {
     let mut socket = TcpStream::connect(server.admin.addr()).unwrap();
     socket.set_read_timeout(Some(TIMEOUT)).unwrap();
     socket.write_all(restore_head(snapshot, "Expect: 100-continue\r\n").as_bytes()).unwrap();

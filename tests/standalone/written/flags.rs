@@ -98,14 +98,14 @@ fn files_of_flags_count_on_the_command_line() {
     let home = Home::new();
     home.configure("dataDir=./data");
     home.write("flags", "-Xmx1g -Dzookeeper.enforce.auth.enabled=yes\n");
-    for word in ["@flags", "-XX:VMOptionsFile=flags"] {
-        let out = home.run(&["check-config", "./zoo.cfg", word]).out;
-        assert!(out.contains("enforce.auth.enabled: `yes` would count as false"), "{word}: {out}");
+    for arg in ["@flags", "-XX:VMOptionsFile=flags"] {
+        let out = home.run(&["check-config", "./zoo.cfg", arg]).out;
+        assert!(out.contains("enforce.auth.enabled: `yes` would count as false"), "{arg}: {out}");
     }
 }
 
 #[test]
-fn no_ignored_word_hides_a_protection() {
+fn no_ignored_argument_hides_a_protection() {
     for flags in [
         "\"-DNAME=true -Dx=y\"",
         "\u{2013}DNAME=true",
@@ -124,7 +124,7 @@ fn no_ignored_word_hides_a_protection() {
 }
 
 #[test]
-fn stray_words_are_reported_but_not_shown() {
+fn stray_arguments_are_reported_but_not_shown() {
     for (flags, part) in [
         ("xyzzy -cp a xyzzy", "word 1 is no flag"),
         ("xyzzy -cp a xyzzy", "word 4 is no flag"),

@@ -25,8 +25,8 @@ import org.apache.zookeeper.data.ClientInfo;
 import org.apache.zookeeper.data.Id;
 import org.apache.zookeeper.data.Stat;
 
-/** Stories with the Java client: ClientStories HOST:PORT STORY. Ends with 0 and "ok", or throws. */
-public class ClientStories {
+/** Scenarios with the Java client: ClientScenarios HOST:PORT SCENARIO. Ends with 0 and "ok", or throws. */
+public class ClientScenarios {
     static final int LIMIT_S = 20;
     static String hosts;
     static String root;
@@ -394,14 +394,14 @@ public class ClientStories {
 
     public static void main(String[] args) throws Exception {
         hosts = args[0];
-        // One JVM for all stories: its start costs more than they do.
+        // One JVM for all scenarios: its start costs more than they do.
         for (int n = 1; n < args.length; n++) {
             root = "/" + args[n] + "-" + System.nanoTime();
             try (Client setup = new Client()) {
                 setup.zk.create(root, null, ZooDefs.Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT);
             }
             try {
-                ClientStories.class.getDeclaredMethod(args[n]).invoke(null);
+                ClientScenarios.class.getDeclaredMethod(args[n]).invoke(null);
                 System.out.println(args[n] + ": ok");
             } catch (java.lang.reflect.InvocationTargetException e) {
                 System.out.println(args[n] + ": failed");

@@ -18,12 +18,12 @@ pub const SOON: Duration = Duration::from_millis(1500);
 
 /// The interval of reading the memory, and the pause of a client between its rounds.
 const INTERVAL: Duration = Duration::from_millis(5);
-/// The witness gives up on an answer after this long, and fails the test.
-const WITNESS_TIMEOUT: Duration = Duration::from_secs(60);
+/// The probing client gives up on an answer after this long, and fails the test.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The cost of an attack.
 #[derive(Debug, Clone, Copy)]
-pub struct Bill {
+pub struct AttackCost {
     /// By how many bytes the server's own memory (without mapped files) grew at its highest.
     pub memory_bytes: u64,
     /// The longest wait for a ping or a getData of another client.
@@ -32,7 +32,7 @@ pub struct Bill {
     pub write_wait: Duration,
 }
 
-impl Bill {
+impl AttackCost {
     /// Fails the test when the attack cost more than `memory_bytes`, or anybody waited longer than `wait`.
     #[track_caller]
     pub fn assert_within(&self, memory_bytes: u64, wait: Duration) {
@@ -44,7 +44,7 @@ impl Bill {
 }
 
 /// Runs `attack` while another client pings, reads and writes a small node of its own.
-pub fn bill(server: &TestServer, attack: impl FnOnce()) -> Bill {
+pub fn measure_cost(server: &TestServer, attack: impl FnOnce()) -> AttackCost {
     let pid = server.pid().expect("the server runs");
     let before = anonymous_bytes(pid);
     let is_over = AtomicBool::new(false);
@@ -57,14 +57,14 @@ pub fn bill(server: &TestServer, attack: impl FnOnce()) -> Bill {
             }
             highest - before
         });
-        let witnesses = [Witness::read as Look, Witness::write].map(|look| {
-            let (mut witness, is_over) = (Witness::new(server), &is_over);
+        let clients = [ProbingClient::read as Probe, ProbingClient::write].map(|probe| {
+            let (mut client, is_over) = (ProbingClient::new(server), &is_over);
             scope.spawn(move || {
                 let mut longest = Duration::ZERO;
-                // At least one round behind the attack: its last request may still be under way.
+                // At least one round after the attack: its last request may still be in flight.
                 loop {
                     let is_last = is_over.load(Ordering::Relaxed);
-                    longest = longest.max(look(&mut witness));
+                    longest = longest.max(probe(&mut client));
                     if is_last {
                         return longest;
                     }
@@ -76,12 +76,12 @@ pub fn bill(server: &TestServer, attack: impl FnOnce()) -> Bill {
         let attacked = std::panic::catch_unwind(std::panic::AssertUnwindSafe(attack));
         is_over.store(true, Ordering::Relaxed);
         let [read_wait, write_wait] =
-            witnesses.map(|witness| witness.join().expect("the witness was served"));
+            clients.map(|client| client.join().expect("the probing client was served"));
         let memory_bytes = memory.join().expect("the memory was read");
         if let Err(failure) = attacked {
             std::panic::resume_unwind(failure);
         }
-        Bill { memory_bytes, read_wait, write_wait }
+        AttackCost { memory_bytes, read_wait, write_wait }
     })
 }
 
@@ -93,34 +93,34 @@ fn anonymous_bytes(pid: u32) -> u64 {
     kib.unwrap_or(0) * 1024
 }
 
-type Look = fn(&mut Witness) -> Duration;
+type Probe = fn(&mut ProbingClient) -> Duration;
 
-struct Witness {
+struct ProbingClient {
     connection: RawConnection,
     path: String,
     xid: i32,
 }
 
-impl Witness {
-    fn new(server: &TestServer) -> Witness {
-        let mut connection = RawConnection::connect(server.addr(), WITNESS_TIMEOUT).unwrap();
+impl ProbingClient {
+    fn new(server: &TestServer) -> ProbingClient {
+        let mut connection = RawConnection::connect(server.addr(), PROBE_TIMEOUT).unwrap();
         let session = connection.handshake(&new_session_request(40_000)).unwrap();
-        let path = format!("/witness-{:x}", session.session_id.0);
-        let mut witness = Witness { connection, path, xid: 0 };
+        let path = format!("/probing-{:x}", session.session_id.0);
+        let mut client = ProbingClient { connection, path, xid: 0 };
         let create = crate::support::peer::create(
-            &witness.path,
+            &client.path,
             "",
             zabkeeper::proto::Acl::open_unsafe(),
             0,
         );
-        witness.ask(OpCode::Create, &create);
-        witness
+        client.ask(OpCode::Create, &create);
+        client
     }
 
     fn ask(&mut self, op: OpCode, body: &impl Jute) -> Duration {
         self.xid += 1;
         let start = Instant::now();
-        let reply = self.connection.call(self.xid, op, body).expect("the witness is served");
+        let reply = self.connection.call(self.xid, op, body).expect("the probing client is served");
         assert_eq!(reply.header.err, 0);
         start.elapsed()
     }
@@ -129,7 +129,7 @@ impl Witness {
     fn read(&mut self) -> Duration {
         let start = Instant::now();
         self.connection.send_ping().unwrap();
-        self.connection.read_reply().expect("the witness's ping is answered");
+        self.connection.read_reply().expect("the probing client's ping is answered");
         let ping = start.elapsed();
         let path = self.path.clone();
         ping.max(self.ask(OpCode::GetData, &GetDataRequest { path, watch: false }))
