@@ -1,8 +1,8 @@
 //! The file `activatedConfig` beside the snapshots, which Java ignores: the newest configuration that
 //! this server knows to be committed. The first line has its version, and the others its members.
 //!
-//! So the members in force survive a `zoo.cfg` that is read-only or generated at each start, and other
-//! servers can rely on what this one says (see [`config_gossip`](super::zab::config_gossip)).
+//! So the active members survive a `zoo.cfg` that is read-only or generated at each start, and
+//! other servers can rely on what this one says (see [`config_gossip`](super::zab::config_gossip)).
 
 use std::io;
 use std::path::{Path, PathBuf};

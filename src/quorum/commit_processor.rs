@@ -7,9 +7,9 @@
 //! one hold of the tree's guard. Requests that only wait for their commits do not wake the thread.
 //!
 //! Differences from Java:
-//! - If nothing of its session is under way, a read is answered on its connection's thread and does
-//!   not come here. The other reads run on this thread, between the commits, in the order of their
-//!   arrival. So there are no workers to wait for, and no batch sizes to balance.
+//! - If nothing of its session is in progress, a read is answered on its connection's thread and
+//!   does not come here. The other reads run on this thread, between the commits, in the order of
+//!   their arrival. So there are no workers to wait for, and no batch sizes to balance.
 //! - Java knows a write's commit by session and cxid alone. But a client that moves to another server
 //!   may count its requests from the beginning again, and then the late commit of an earlier write
 //!   answers a new one, which may still be lost. See `Pending::is_committed_by`.
@@ -50,7 +50,7 @@ pub enum Commit {
     },
 }
 
-/// The stages behind this one.
+/// The stages after this one.
 pub trait Applier: Send + Sync {
     /// Applies and answers everything before it returns. Empties `work`.
     fn apply(&self, work: &mut Vec<ToApply>);
@@ -109,7 +109,7 @@ impl CommitProcessor {
             to_run: Vec::new(),
             released: Vec::new(),
             started_ms: time::elapsed_ms(),
-            waits: Waits::default(),
+            waits: WaitTimes::default(),
             counts: Counts::default(),
         };
         let name = format!("CommitProcessor:{}", server.role().server_id());
@@ -148,8 +148,8 @@ impl CommitProcessor {
         }
     }
 
-    /// Called by a learner with each proposal, before it handles the packets behind it. The writes that
-    /// come here from now on get higher zxids.
+    /// Called by a learner with each proposal, before it handles the packets after it. The writes
+    /// that come here from now on get higher zxids.
     pub fn saw_proposal(&self, zxid: Zxid) {
         self.last_proposal.store(zxid.0, Ordering::Release);
     }
@@ -258,13 +258,13 @@ struct Worker {
     released: Vec<Pending>,
     /// When the current batch began.
     started_ms: ElapsedMs,
-    waits: Waits,
+    waits: WaitTimes,
     counts: Counts,
 }
 
 /// How long the transactions of a batch have waited, in ms. They are added to the metrics together.
 #[derive(Default)]
-struct Waits {
+struct WaitTimes {
     /// This server's own writes, since they came here.
     own_writes: Vec<i64>,
     /// The same, since their commits came.
@@ -424,7 +424,7 @@ impl Worker {
     fn count_batch(&mut self, decided_ms: ElapsedMs) {
         let metrics = self.server.metrics();
         let counts = mem::take(&mut self.counts);
-        let Waits { own_writes, own_commits, other_commits } = &mut self.waits;
+        let WaitTimes { own_writes, own_commits, other_commits } = &mut self.waits;
         metrics.write_commitproc_time_ms.add_all(own_writes.drain(..));
         metrics.local_write_committed_time_ms.add_all(own_commits.drain(..));
         metrics.server_write_committed_time_ms.add_all(other_commits.drain(..));

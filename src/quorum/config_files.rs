@@ -4,7 +4,7 @@
 //! | name | content |
 //! | --- | --- |
 //! | `zoo.cfg` | names the next file in `dynamicConfigFile` |
-//! | `zoo.cfg.dynamic.`*version* | the members in force; *version* is hexadecimal |
+//! | `zoo.cfg.dynamic.`*version* | the active members; *version* is hexadecimal |
 //! | `zoo.cfg.dynamic.next` | the proposed members, with their version |
 //! | `zoo.cfg.bak` | `zoo.cfg` from the time when it listed the members itself |
 //!
@@ -105,7 +105,7 @@ impl ConfigFiles {
         self.write_next(pending)
     }
 
-    /// Writes the members in force into a file of their own, and makes `zoo.cfg` name that file.
+    /// Writes the active members into a file of their own, and makes `zoo.cfg` name that file.
     /// Then removes `.dynamic.next` unless it is newer. If `me` has an address for clients among the
     /// members, `zoo.cfg` loses `clientPort`, because the two could contradict each other later.
     pub fn write_committed(&self, committed: &QuorumVerifier, me: ServerId) -> io::Result<()> {
@@ -189,7 +189,7 @@ fn is_replaced(key: &str, ports: &[&str]) -> bool {
 }
 
 /// Java's content of a dynamic file: the lines in the order of their characters, without a newline
-/// at the end. The version of members in force is in the name of their file.
+/// at the end. The version of members in effect is in the name of their file.
 fn dynamic_file(config: &QuorumVerifier, with_version: bool) -> io::Result<Vec<u8>> {
     let entries = properties::load_text(&config.to_string()).map_err(malformed)?;
     let entries = entries.iter().filter(|(key, _)| with_version || *key != "version");
@@ -289,7 +289,7 @@ mod tests {
         }
     }
 
-    /// The versions in force and proposed that a server finds when it starts.
+    /// The versions that are active and proposed that a server finds when it starts.
     fn start(disk: &SimDisk) -> (i64, i64) {
         let bytes = disk.read(Path::new(CONFIG)).unwrap();
         let started =
@@ -402,7 +402,7 @@ mod tests {
 
     #[test]
     fn a_crash_at_any_call_loses_nothing_that_was_written() {
-        // The versions in force and proposed after each completed step.
+        // The versions that are active and proposed after each completed step.
         let steps = [(0, 0), (5, 5), (5, 6), (6, 6), (6, 7), (6, 8), (8, 8)];
         let run = |disk: &SimDisk| -> usize {
             let files = files(disk);

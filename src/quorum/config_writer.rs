@@ -43,7 +43,7 @@ impl ConfigWriter {
 
     /// Has the files brought to the present membership. Never waits.
     pub(super) fn write_members(&self) {
-        let _ = self.wake.try_send(()); // Full: the thread has yet to look.
+        let _ = self.wake.try_send(()); // Full: the thread has yet to wake up.
     }
 
     /// Has `copiedTree` removed. Never waits.

@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn epochs_behind_the_log_are_raised_and_the_start_goes_on() {
+    fn epochs_older_than_the_log_are_raised_and_the_start_goes_on() {
         check([Some("3"), None, Some("5")], 5, Some((5, 5)));
         check([Some("3"), None, Some("3")], 5, Some((5, 5)));
         check([Some("3"), Some("6"), Some("6")], 5, Some((6, 6)));

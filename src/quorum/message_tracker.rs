@@ -3,7 +3,7 @@
 //!
 //! Deliberate differences: `messageTracker.BufferSize` also counts on learners, where Java always
 //! keeps ten. A batch of packets has one time, that of its sending. Connections that end one after
-//! the other, as strangers can make them, are left out beyond some.
+//! the other, as unauthenticated peers can make them, are left out beyond some.
 
 use std::collections::VecDeque;
 use std::fmt::Display;

@@ -221,7 +221,7 @@ pub fn packet_types(bytes: &[u8]) -> impl Iterator<Item = i32> {
 /// Hears of the type of each packet.
 type PacketNote = Box<dyn Fn(i32) + Send>;
 
-/// Reads packets, and the raw stream behind a SNAP packet.
+/// Reads packets, and the raw stream after a SNAP packet.
 pub struct PacketReader<R> {
     inner: R,
     /// Its bytes beyond `end` are left over, so that a read needs no new zeros.
@@ -342,14 +342,14 @@ impl<R: Read> PacketReader<R> {
             (self.start, self.end) = (0, self.end - self.start);
         }
         // Grows with the bytes that have arrived, so that a large packet needs few reads.
-        let room = self.end.clamp(READ_BYTES, READ_BYTES_MAX);
-        let wanted = self.end.saturating_add(room);
+        let growth = self.end.clamp(READ_BYTES, READ_BYTES_MAX);
+        let wanted = self.end.saturating_add(growth);
         if self.buffer.len() < wanted {
             self.buffer.resize(wanted, 0);
         }
-        let room = self.buffer.get_mut(self.end..).unwrap_or_default();
+        let spare = self.buffer.get_mut(self.end..).unwrap_or_default();
         let result = loop {
-            match read(&mut self.inner, room) {
+            match read(&mut self.inner, spare) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 other => break other,
             }
@@ -363,7 +363,7 @@ impl PacketReader<Wire> {
     /// As [`read_packet`](PacketReader::read_packet), until `deadline`, however slowly the bytes
     /// come. Leaves a timeout for later reads.
     pub fn read_packet_until(&mut self, deadline: Instant) -> io::Result<QuorumPacket> {
-        self.read_packet_by(|wire, room| wire.until(deadline).read(room))
+        self.read_packet_by(|wire, spare| wire.until(deadline).read(spare))
     }
 }
 
@@ -444,7 +444,7 @@ impl<W: Write> PacketWriter<W> {
         self.flush_full()
     }
 
-    /// The buffer, for appending raw bytes: the stream behind a SNAP packet. Call
+    /// The buffer, for appending raw bytes: the stream after a SNAP packet. Call
     /// [`flush_full`](PacketWriter::flush_full) afterwards.
     pub fn buffer(&mut self) -> &mut Vec<u8> {
         &mut self.buffer
@@ -469,9 +469,9 @@ mod tests {
     use super::*;
 
     /// Returns its bytes in pieces of the given size.
-    struct Trickle<'a>(&'a [u8], usize);
+    struct ChunkedReader<'a>(&'a [u8], usize);
 
-    impl Read for Trickle<'_> {
+    impl Read for ChunkedReader<'_> {
         fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
             let count = self.1.min(out.len()).min(self.0.len());
             let (head, tail) = self.0.split_at(count);
@@ -500,7 +500,7 @@ mod tests {
         }
         writer.flush().unwrap();
         for piece in [1000, 4096, usize::MAX] {
-            let mut reader = PacketReader::new(Trickle(writer.get_ref(), piece), Limits::default());
+            let mut reader = PacketReader::new(ChunkedReader(writer.get_ref(), piece), Limits::default());
             for packet in packets() {
                 assert_eq!(reader.read_packet().unwrap(), packet);
             }
@@ -517,7 +517,7 @@ mod tests {
         assert_eq!(found.len(), packets().len());
         assert!(matches!(found.last(), Some(Err(JuteError::Eof { .. }))));
         for piece in [1000, usize::MAX] {
-            let mut reader = PacketReader::new(Trickle(writer.get_ref(), piece), Limits::default());
+            let mut reader = PacketReader::new(ChunkedReader(writer.get_ref(), piece), Limits::default());
             let mut found = Vec::new();
             let end = loop {
                 match reader.read_arrived(|packet| {

@@ -274,7 +274,7 @@ mod tests {
     use crate::proto::Zxid;
 
     #[test]
-    fn detailed_state_has_javas_words() {
+    fn detailed_state_has_javas_names() {
         let metrics = ServerMetrics::default();
         let state = PeerState::new(Vote::looking(ServerId(1), Zxid(0), 0, Epoch(0)));
         assert_eq!(state.detailed(), "looking");

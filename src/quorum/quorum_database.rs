@@ -8,7 +8,7 @@
 //! The log is also the durable place of a reconfiguration that was proposed and perhaps committed.
 //! Between the roles `/zookeeper/config` holds the newest one, as the log or a snapshot has it, and
 //! [`logged_config`](QuorumDatabase::logged_config) returns it. While a role serves, the node shows
-//! the configuration in force; a pending one then stands in the log behind every snapshot.
+//! the active configuration; a pending one then stands in the log after every snapshot.
 //!
 //! Deliberate differences:
 //! - Truncating sets snapshots aside that are newer than the cut, see `persistence::replaced`. Java
@@ -40,7 +40,7 @@ use crate::server::state::snapshot_taker::take_snapshot;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::tree::DataTree;
 
-/// The signature behind a snapshot in the stream from the leader.
+/// The signature after a snapshot in the stream from the leader.
 const SIGNATURE: &[u8] = b"BenWasHere";
 
 /// The reason why a database cannot be used or changed.
@@ -110,7 +110,7 @@ impl QuorumDatabase {
         })
     }
 
-    /// The newest configuration in the log or the snapshot, if it is newer than the one in force:
+    /// The newest configuration in the log or the snapshot, if it is newer than the active one:
     /// the ensemble may have committed it. Ask after a load, a cut and at the end of a role. `None`
     /// also if reconfiguration is off, or if it cannot be read, which is logged.
     pub fn logged_config(&self, options: &VerifierOptions) -> Option<QuorumVerifier> {
@@ -132,7 +132,7 @@ impl QuorumDatabase {
         }
     }
 
-    /// Shows the configuration in force in `/zookeeper/config`. Call it before a role serves, when
+    /// Shows the active configuration in `/zookeeper/config`. Call it before a role serves, when
     /// there are no clients, so no watch fires. Java writes the node when the role already serves,
     /// and fires each watch twice.
     pub fn show_config(&self) {
@@ -302,7 +302,7 @@ impl QuorumDatabase {
     }
 }
 
-/// Puts the configuration in force into its node, unless that has a newer one.
+/// Puts the active configuration into its node, unless that has a newer one.
 fn settle_config_node(
     tree: &mut DataTree,
     membership: &Membership,

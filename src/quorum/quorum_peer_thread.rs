@@ -121,7 +121,7 @@ fn run(
         log::info!("{state}");
         database = match state {
             ServerState::Looking => {
-                look(peer, &database, roles)?;
+                run_election(peer, &database, roles)?;
                 continue;
             }
             ServerState::Following => roles.follow(peer, database)?,
@@ -184,7 +184,7 @@ impl Retries {
     }
 }
 
-fn look(
+fn run_election(
     peer: &Arc<QuorumPeer>,
     database: &QuorumDatabase,
     roles: &Arc<dyn Roles>,
@@ -279,9 +279,9 @@ mod tests {
     use crate::quorum::quorum_peer::QuorumPeerParts;
     use crate::server::server_cnxn_factory::ServerCnxnFactory;
 
-    struct Deaf;
+    struct NoopListener;
 
-    impl ServerListener for Deaf {
+    impl ServerListener for NoopListener {
         fn notify_stopping(&self, _: &str, _: ExitCode, why: &str) {
             panic!("{why}");
         }
@@ -372,7 +372,7 @@ mod tests {
             membership,
             epochs,
             last_logged_zxid,
-            listener: Arc::new(Deaf),
+            listener: Arc::new(NoopListener),
             server_slot: Arc::clone(factory.slot()),
             client_ports: factory.client_ports(),
             current_server: Arc::default(),

@@ -26,7 +26,7 @@ use crate::common::sync::{Mutex, Rank};
 use crate::proto::{Epoch, ServerId, Zxid};
 use crate::server::cnxn::client_ports::ClientPorts;
 
-/// Hears that the configuration in force has changed.
+/// Hears that the active configuration has changed.
 pub type OnReconfigured = Box<dyn Fn() + Send + Sync>;
 
 /// Takes over configurations.
@@ -42,7 +42,7 @@ pub struct Reconfiguration {
     secure_address: Option<HostPort>,
     /// The election, which has ports and connections of its own.
     on_reconfigured: OnceLock<OnReconfigured>,
-    settled: Mutex<Settled>,
+    settled: Mutex<WrittenVersions>,
     /// The version that the ports are at. Only the member's own thread uses it.
     ports_version: AtomicI64,
     /// The version of the last proposal of the present role; 0 if there was none.
@@ -51,17 +51,17 @@ pub struct Reconfiguration {
 
 /// The versions that the files are at.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Settled {
+struct WrittenVersions {
     committed: Zxid,
     /// The version in `.dynamic.next`.
     next: Option<Zxid>,
 }
 
-impl Settled {
-    fn of(membership: &Membership) -> Settled {
+impl WrittenVersions {
+    fn of(membership: &Membership) -> WrittenVersions {
         let (committed, last_seen) = (membership.committed().version(), membership.last_seen());
         let next = Some(last_seen.version()).filter(|version| *version > committed);
-        Settled { committed, next }
+        WrittenVersions { committed, next }
     }
 }
 
@@ -101,7 +101,7 @@ impl Reconfiguration {
             client_ports,
             secure_address: now.me().and_then(|me| me.secure_client_addr.clone()),
             on_reconfigured: OnceLock::new(),
-            settled: Mutex::new(Rank::Leaf, Settled::of(&now)),
+            settled: Mutex::new(Rank::Leaf, WrittenVersions::of(&now)),
             ports_version: AtomicI64::new(now.committed().version().0),
             proposed: AtomicI64::new(0),
         }
@@ -127,10 +127,10 @@ impl Reconfiguration {
         self.is_enabled
     }
 
-    /// Whether a learner with a configuration of this version in force may follow this server, although
-    /// that is newer than ours. With `reconfigEnabled=false` ours never gets a version. The counter 0
-    /// says that the learner's members are those of the configuration files, as here. Operators who
-    /// switch reconfiguration on restart one server after the other.
+    /// Whether a learner with a configuration of this version in effect may follow this server,
+    /// although that is newer than ours. With `reconfigEnabled=false` ours never gets a version.
+    /// The counter 0 says that the learner's members are those of the configuration files, as here.
+    /// Operators who switch reconfiguration on restart one server after the other.
     pub fn disregards(&self, version: Zxid) -> bool {
         !self.is_enabled && version.counter() == 0
     }
@@ -140,7 +140,7 @@ impl Reconfiguration {
         &self.options
     }
 
-    /// Sets the callback for a new configuration in force. The first call counts.
+    /// Sets the callback for a new active configuration. The first call counts.
     pub fn set_on_reconfigured(&self, hook: OnReconfigured) {
         let _ = self.on_reconfigured.set(hook); // Only the process's root calls it.
     }
@@ -196,10 +196,10 @@ impl Reconfiguration {
         self.membership.update(|membership| Some(membership.saw_logged(Arc::clone(&config))));
     }
 
-    /// Called when a leader has cut the log behind `last`. Forgets a pending configuration that was
+    /// Called when a leader has cut the log after `last`. Forgets a pending configuration that was
     /// there.
     pub fn log_cut(&self, last: Zxid) {
-        self.membership.update(|membership| Some(membership.cut_behind(last)));
+        self.membership.update(|membership| Some(membership.cut_after(last)));
     }
 
     /// Called between two roles. Forgets a proposal of this leadership that did not reach the log
@@ -234,7 +234,7 @@ impl Reconfiguration {
             self.membership.update(|membership| membership.activated(Arc::clone(config)))?;
         crate::client_line!(
             Info,
-            "The configuration {:x} is in force in place of {:x}",
+            "The configuration {:x} is active in place of {:x}",
             after.committed().version(),
             before.committed().version()
         );
@@ -250,7 +250,7 @@ impl Reconfiguration {
 
     /// Whether [`settle_files`](Self::settle_files) has anything to do.
     pub fn are_files_outdated(&self) -> bool {
-        self.is_enabled && *self.settled.lock() != Settled::of(&self.membership.load())
+        self.is_enabled && *self.settled.lock() != WrittenVersions::of(&self.membership.load())
     }
 
     /// Brings the files to the present membership. Errors are logged; see the module's head.
@@ -259,7 +259,7 @@ impl Reconfiguration {
             return;
         }
         let membership = self.membership.load();
-        let (settled, now) = (*self.settled.lock(), Settled::of(&membership));
+        let (settled, now) = (*self.settled.lock(), WrittenVersions::of(&membership));
         if let Err(error) = self.write(&membership, settled, now) {
             crate::client_line!(
                 Error,
@@ -295,7 +295,7 @@ impl Reconfiguration {
         }
     }
 
-    fn write(&self, membership: &Membership, settled: Settled, now: Settled) -> io::Result<()> {
+    fn write(&self, membership: &Membership, settled: WrittenVersions, now: WrittenVersions) -> io::Result<()> {
         if settled.committed != now.committed {
             // It removes `.dynamic.next` if that is not newer.
             self.files.write_committed(membership.committed(), self.my_id)?;

@@ -59,7 +59,7 @@ impl ToLog for TxnBatch {
         self.txns.len()
     }
 
-    fn leave_queue(&self, _behind: usize) -> usize {
+    fn leave_queue(&self, _remaining: usize) -> usize {
         self.queued.fetch_sub(self.txns.len(), Ordering::Relaxed)
     }
 
@@ -108,7 +108,7 @@ impl TxnLogger {
         })
     }
 
-    /// Logs proposals behind all earlier ones. Only one thread at a time may call this. Never waits.
+    /// Logs proposals after all earlier ones. Only one thread at a time may call this. Never waits.
     pub fn log(&self, entries: &[Arc<TxnLogEntry>]) {
         // No flush may have more than these. 0 means no limit.
         let limit = match FlushPolicy::of(self.server.live_settings()).max_batch_size {

@@ -40,7 +40,7 @@ impl fmt::Display for Violation {
     }
 }
 
-struct Known {
+struct KnownTxn {
     entry: Arc<TxnLogEntry>,
     /// The transaction before it in its leader's history; 0 when there is none.
     previous: Zxid,
@@ -69,9 +69,9 @@ struct View {
     fuzzy_on_disk: Zxid,
     /// It has followed or led, so others may count on its disk.
     has_participated: bool,
-    /// The version of the configuration that it has in force.
+    /// The version of the configuration that it has in effect.
     config: Zxid,
-    /// A leader has cut its log behind this point, and has named no configuration since.
+    /// A leader has cut its log after this point, and has named no configuration since.
     cut: Option<Zxid>,
 }
 
@@ -94,7 +94,7 @@ pub struct Counts {
 }
 
 pub struct Checker {
-    known: BTreeMap<Zxid, Known>,
+    known: BTreeMap<Zxid, KnownTxn>,
     leaders: BTreeMap<Epoch, NodeIx>,
     /// The history of an epoch's leader before the epoch's first transaction. Its zxid with counter
     /// 0 is not a transaction, but stands for this.
@@ -212,7 +212,7 @@ impl Checker {
     /// A committed transaction must be on the disks of all quorums of the rule: those servers have
     /// acknowledged it, and were not told to cut it off since.
     /// A later configuration that is committed may take the place of the rule, with servers that have
-    /// it in force.
+    /// it in effect.
     fn require_quorum(&mut self, node: NodeIx, zxid: Zxid, rule: &JointQuorum) {
         let holds = |place: &NodeIx| self.has_in_history(self.views[*place].acknowledged, zxid);
         let sids: BTreeSet<ServerId> =
@@ -240,7 +240,7 @@ impl Checker {
         self.configs.insert(config.version(), Arc::clone(config));
     }
 
-    /// A leader makes a transaction behind `previous`. `rule` has its membership at this time.
+    /// A leader makes a transaction after `previous`. `rule` has its membership at this time.
     pub fn proposed(
         &mut self,
         node: NodeIx,
@@ -257,7 +257,7 @@ impl Checker {
         let is_reconfig = matches!(entry.txn, Txn::Reconfig(_));
         let last_reconfig = if is_reconfig { zxid } else { self.last_reconfig(previous) };
         let rule = Arc::clone(rule);
-        let known = Known { entry: Arc::clone(entry), previous, digest, rule, last_reconfig };
+        let known = KnownTxn { entry: Arc::clone(entry), previous, digest, rule, last_reconfig };
         if self.known.insert(zxid, known).is_some() {
             self.fail(node, format!("zxid {zxid} is used for a second transaction"));
         }
@@ -335,7 +335,7 @@ impl Checker {
             }
             Some(known) if known.previous != last => {
                 let previous = known.previous;
-                let what = format!("logs {zxid} behind {last}, it belongs behind {previous}");
+                let what = format!("logs {zxid} after {last}, it belongs after {previous}");
                 return self.fail(node, what);
             }
             Some(_) => {}
@@ -371,7 +371,7 @@ impl Checker {
         let last = self.views[node].applied;
         self.views[node].applied = zxid;
         let follows = self.previous(zxid) == Some(last);
-        self.require(follows, node, || format!("applies {zxid} behind {last}"));
+        self.require(follows, node, || format!("applies {zxid} after {last}"));
         self.digest(node, zxid, digest);
     }
 
@@ -398,7 +398,7 @@ impl Checker {
         self.views[node].acknowledged = at;
     }
 
-    /// Everything behind `zxid` is forgotten.
+    /// Everything after `zxid` is forgotten.
     pub fn truncated(&mut self, node: NodeIx, zxid: Zxid, digest: u64) {
         self.counts.truncations += 1;
         self.views[node].cut = Some(zxid);
@@ -481,12 +481,12 @@ impl Checker {
         let version = config.version();
         let last = std::mem::replace(&mut self.views[node].config, version);
         self.require(last < version, node, || format!("activates {version} after {last}"));
-        self.in_force(node, config);
+        self.check_active_config(node, config);
     }
 
-    /// It has a configuration in force. A version with counter 0 belongs to the first members, who
+    /// It has a configuration in effect. A version with counter 0 belongs to the first members, who
     /// have begun this epoch or a later one.
-    fn in_force(&mut self, node: NodeIx, config: &QuorumVerifier) {
+    fn check_active_config(&mut self, node: NodeIx, config: &QuorumVerifier) {
         let version = config.version();
         let (is_committed, known) = match version.counter() {
             0 => {
@@ -508,14 +508,14 @@ impl Checker {
         self.views[node].cut = None;
     }
 
-    /// Its membership at a start or between two roles: what is in force, and the last version that it
-    /// knows. That must be the one in its log, which may be committed, or a newer one. But none that
-    /// a leader has cut off.
+    /// Its membership at a start or between two roles: what is in effect, and the last version that
+    /// it knows. That must be the one in its log, which may be committed, or a newer one. But none
+    /// that a leader has cut off.
     pub fn recovered_config(&mut self, node: NodeIx, config: &QuorumVerifier, newest: Zxid) {
         let committed = config.version();
         self.views[node].config = committed;
         if committed != Zxid(0) {
-            self.in_force(node, config);
+            self.check_active_config(node, config);
         }
         let logged = self.last_reconfig(self.views[node].logged);
         let is_known = newest >= logged || self.is_global_only;
@@ -529,7 +529,7 @@ impl Checker {
         });
     }
 
-    /// It serves in a role that the configuration in force does not give it.
+    /// It serves in a role that the active configuration does not give it.
     pub fn has_wrong_role(&mut self, node: NodeIx) {
         let version = self.views[node].config;
         self.fail(node, format!("goes on in a role that it does not have in {version}"));

@@ -1,4 +1,4 @@
-//! Clients. Each writes through one server at a time, keeps a few requests under way, moves to
+//! Clients. Each writes through one server at a time, keeps a few requests in flight, moves to
 //! another server when its own is gone, and remembers all answers.
 
 use std::collections::BTreeSet;
@@ -57,7 +57,7 @@ impl Client {
         self.session
     }
 
-    /// Requests that were under way may be done or not.
+    /// Requests that were in flight may be done or not.
     pub fn disconnected(&mut self) {
         self.connection = None;
         self.outstanding.clear();
@@ -83,7 +83,7 @@ impl Client {
         }
     }
 
-    /// The next request, if another may be under way.
+    /// The next request, if another may be in flight.
     pub fn next_request(&mut self, rng: &mut Rng) -> Option<ClientRequest> {
         // Nothing is sent in a session before there is one.
         let window = if self.has_session { self.window } else { 1 };

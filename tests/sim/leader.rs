@@ -57,9 +57,9 @@ enum Phase {
 /// The packets to send when the synchronisation starts.
 enum Outgoing {
     Packet(LeaderPacket),
-    /// The walk has begun; the tree goes on until its turn comes.
+    /// The walk has begun; the tree goes on until the walk is sent.
     Snapshot(SnapshotWalk),
-    /// Looks up the proposals and commits behind this point later, when it is their turn. The lock
+    /// Looks up the proposals and commits after this point later, when they are due. The lock
     /// is released in between (ZOOKEEPER-3104).
     LateForwarding(Zxid),
 }
@@ -122,7 +122,7 @@ pub struct Leading {
     /// A better leader was heard of: a quorum has to be connected by then.
     quorum_deadline: Option<u64>,
     /// Voters have gone, and the connected ones are no quorum since then.
-    deserted_since: Option<u64>,
+    without_quorum_since: Option<u64>,
 }
 
 impl Leading {
@@ -144,7 +144,7 @@ impl Leading {
             half_ticks: 0,
             stuck_ticks: 0,
             quorum_deadline: None,
-            deserted_since: None,
+            without_quorum_since: None,
         };
         sh.timer(core.me, sh.settings.tick_ms / 2, Timer::Tick(generation));
         let accepted_epoch = core.db.accepted_epoch;
@@ -157,7 +157,7 @@ impl Leading {
         if voter.has_left && !self.negotiation.voter_left(voter.sid) {
             return role_over("too many voters look for another leader");
         }
-        self.negotiation.voter_looks(voter.sid);
+        self.negotiation.voter_is_looking(voter.sid);
         if sh.is_mutant(Mutant::FirstStartAsFailOver) {
             return Ok(());
         }
@@ -235,7 +235,7 @@ impl Leading {
                 LearnerPacket::Info { accepted_epoch, is_follower, config_version },
             ) => {
                 if !core.membership().may_lead(config_version) {
-                    self.drop_handler(sh, core, conn, "has a later configuration in force");
+                    self.drop_handler(sh, core, conn, "has a later configuration in effect");
                     return Ok(());
                 }
                 let learner_type = match is_follower {
@@ -413,7 +413,7 @@ impl Leading {
         }
         handler.queue = Some(queue);
         handler.phase = Phase::WaitNewLeaderAck;
-        let what = format_args!("sync of {} from {peer}: forwards behind {last}", handler.sid);
+        let what = format_args!("sync of {} from {peer}: forwards after {last}", handler.sid);
         sh.trace(core.me.node, what);
         let delay = sh.stage_delay();
         sh.timer(core.me, delay, Timer::StreamSync(conn));
@@ -772,10 +772,10 @@ impl Leading {
             let waits = settings.java >> core.me.node & 1 == 1
                 || sh.is_mutant(Mutant::FirstStartAsFailOver);
             if waits || !self.negotiation.cannot_reach_quorum() {
-                self.deserted_since = None;
+                self.without_quorum_since = None;
                 return Ok(());
             }
-            let since = *self.deserted_since.get_or_insert(sh.now);
+            let since = *self.without_quorum_since.get_or_insert(sh.now);
             if sh.now - since >= followers_timeout_ms(core.given_up_leading) {
                 core.given_up_leading += 1;
                 return role_over("voters have gone, and too few others connect");
@@ -826,7 +826,7 @@ fn send(sh: &mut Shared, core: &Core, conn: ConnId, packet: LeaderPacket) {
     sh.send(core.me.node, conn, Msg::ToLearner(packet, None));
 }
 
-/// Queues the outstanding transactions behind `last`.
+/// Queues the outstanding transactions after `last`.
 fn forward(
     proposals: &mut Proposals<()>,
     to: AckSource,

@@ -300,7 +300,7 @@ impl Learning {
                 core.act(sh, format_args!("load snapshot {zxid}"))?;
                 sh.check.told_to_forget(node, zxid);
                 self.must_reload = true;
-                let Some(stream) = stream else { return role_over("no snapshot behind SNAP") };
+                let Some(stream) = stream else { return role_over("no snapshot after SNAP") };
                 core.db.load_stream(&stream.bytes, zxid)?;
                 sh.check.snapshot_loaded(node, zxid, stream.until, core.db.digest());
             }

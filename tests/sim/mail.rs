@@ -12,36 +12,36 @@ use crate::shared::{Event, Msg, Shared};
 
 /// A notification.
 #[derive(Debug, Clone)]
-pub struct Letter {
+pub struct VoteMessage {
     pub vote: Vote,
-    /// The sender's configuration in force, and whether it has the mark of our servers.
+    /// The sender's active configuration, and whether it has the mark of our servers.
     pub config: Arc<QuorumVerifier>,
     pub is_vouched: bool,
 }
 
 #[derive(Default)]
-struct Letterbox {
+struct Outbox {
     conn: Option<ConnId>,
     was_connected: bool,
     is_dialling: bool,
     /// Not sent yet; a newer one takes its place.
-    waiting: Option<Letter>,
-    last: Option<Letter>,
+    waiting: Option<VoteMessage>,
+    last: Option<VoteMessage>,
 }
 
 #[derive(Default)]
-pub struct Mail {
-    boxes: BTreeMap<NodeIx, Letterbox>,
+pub struct VoteTransport {
+    boxes: BTreeMap<NodeIx, Outbox>,
 }
 
-impl Mail {
-    pub fn send(&mut self, sh: &mut Shared, me: Process, to: NodeIx, letter: Letter) {
+impl VoteTransport {
+    pub fn send(&mut self, sh: &mut Shared, me: Process, to: NodeIx, vote_message: VoteMessage) {
         let slot = self.boxes.entry(to).or_default();
-        slot.last = Some(letter.clone());
+        slot.last = Some(vote_message.clone());
         match slot.conn {
-            Some(conn) => sh.send(me.node, conn, Msg::Vote(letter)),
+            Some(conn) => sh.send(me.node, conn, Msg::Vote(vote_message)),
             None => {
-                slot.waiting = Some(letter);
+                slot.waiting = Some(vote_message);
                 dial(slot, sh, me, to);
             }
         }
@@ -75,8 +75,8 @@ impl Mail {
         if let Some(old) = slot.conn.replace(conn) {
             sh.close(me.node, old);
         }
-        if let Some(letter) = slot.waiting.take().or_else(|| slot.last.clone()) {
-            sh.send(me.node, conn, Msg::Vote(letter));
+        if let Some(vote_message) = slot.waiting.take().or_else(|| slot.last.clone()) {
+            sh.send(me.node, conn, Msg::Vote(vote_message));
         }
     }
 
@@ -97,7 +97,7 @@ impl Mail {
     }
 }
 
-fn dial(slot: &mut Letterbox, sh: &mut Shared, me: Process, to: NodeIx) {
+fn dial(slot: &mut Outbox, sh: &mut Shared, me: Process, to: NodeIx) {
     if !slot.is_dialling {
         slot.is_dialling = true;
         let delay = sh.stage_delay();

@@ -45,10 +45,10 @@ fn report(seed: u64, outcome: &Outcome) {
 }
 
 /// Runs the seeds, some in each of `jobs` threads. `Err`: the first that has failed.
-fn check_seeds(seeds: Range<u64>, jobs: u64, options: Options) -> Result<Sum, u64> {
+fn check_seeds(seeds: Range<u64>, jobs: u64, options: Options) -> Result<RunTotals, u64> {
     let failed = AtomicU64::new(u64::MAX);
     let check_part = |job: u64| {
-        let mut sum = Sum::default();
+        let mut sum = RunTotals::default();
         for seed in seeds.clone().skip(job as usize).step_by(jobs as usize) {
             if failed.load(Relaxed) < seed {
                 break;
@@ -62,20 +62,20 @@ fn check_seeds(seeds: Range<u64>, jobs: u64, options: Options) -> Result<Sum, u6
         }
         sum
     };
-    let sums: Vec<Sum> = thread::scope(|scope| {
+    let sums: Vec<RunTotals> = thread::scope(|scope| {
         let check_part = &check_part;
         let threads: Vec<_> = (0..jobs).map(|job| scope.spawn(move || check_part(job))).collect();
         threads.into_iter().map(|thread| thread.join().unwrap()).collect()
     });
     match failed.load(Relaxed) {
-        u64::MAX => Ok(sums.into_iter().fold(Sum::default(), Sum::plus)),
+        u64::MAX => Ok(sums.into_iter().fold(RunTotals::default(), RunTotals::plus)),
         seed => Err(seed),
     }
 }
 
 /// The statistics of many runs.
 #[derive(Debug, Default)]
-struct Sum {
+struct RunTotals {
     seeds: u64,
     actions: u64,
     crashes: u64,
@@ -91,10 +91,10 @@ struct Sum {
     forced: u64,
 }
 
-impl Sum {
+impl RunTotals {
     fn add(&mut self, outcome: &Outcome) {
         let counts = &outcome.counts;
-        *self = std::mem::take(self).plus(Sum {
+        *self = std::mem::take(self).plus(RunTotals {
             seeds: 1,
             actions: outcome.actions,
             crashes: outcome.crashes,
@@ -111,8 +111,8 @@ impl Sum {
         });
     }
 
-    fn plus(self, other: Sum) -> Sum {
-        Sum {
+    fn plus(self, other: RunTotals) -> RunTotals {
+        RunTotals {
             seeds: self.seeds + other.seeds,
             actions: self.actions + other.actions,
             crashes: self.crashes + other.crashes,

@@ -76,7 +76,7 @@ impl MemberFiles {
         })
     }
 
-    /// The versions in force and proposed.
+    /// The versions that are active and proposed.
     pub fn versions(&self) -> [Zxid; 2] {
         [&self.committed, self.next.as_ref().unwrap_or(&self.committed)].map(|one| one.version())
     }
@@ -106,7 +106,7 @@ impl Core {
         self.members.load()
     }
 
-    /// The versions in force and seen last.
+    /// The versions that are active and seen last.
     pub fn config_versions(&self) -> [Zxid; 2] {
         self.membership().configurations().map(|one| one.version())
     }
@@ -155,7 +155,7 @@ impl Core {
         sh.trace(self.me.node, format_args!("sees {:x}", config.version()));
     }
 
-    /// A leader has cut the log behind `last`.
+    /// A leader has cut the log after `last`.
     pub fn log_cut(&mut self, sh: &Shared, last: Zxid) {
         if !sh.is_mutant(Mutant::LostLsOnTruncKept) {
             self.reconfiguration.log_cut(last);
@@ -192,7 +192,7 @@ impl Core {
         Ok(has_new_leader || has_new_type)
     }
 
-    /// Notes durably that the configuration in force is committed.
+    /// Notes durably that the active configuration is committed.
     pub fn note_activated(&mut self, sh: &mut Shared) -> Step {
         let [version, _] = self.config_versions();
         if version <= self.db.activated_config {
@@ -288,8 +288,8 @@ impl Core {
         }
     }
 
-    /// Whether this server, which `plays` a role, has another one in the configuration in force.
-    /// Strangers may play any, and a pending configuration may ask for more.
+    /// Whether this server, which `plays` a role, has another one in the active configuration.
+    /// Non-members may play any, and a pending configuration may ask for more.
     pub fn has_wrong_role(&self, plays: LearnerType) -> bool {
         let membership = self.membership();
         let is_pending = membership.last_seen().version() > membership.committed().version();
@@ -297,7 +297,7 @@ impl Core {
         !is_pending && me.is_some_and(|server| server.learner_type != plays)
     }
 
-    /// Whether the configuration in force makes this server a follower, with or without a vote.
+    /// Whether the active configuration makes this server a follower, with or without a vote.
     pub fn is_follower(&self) -> bool {
         self.membership().learner_type() == LearnerType::Participant
     }

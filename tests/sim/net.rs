@@ -1,5 +1,5 @@
 //! Links between servers: ordered connections with delays, cuts of one or both directions, and
-//! resets that lose the packets under way.
+//! resets that lose the packets in flight.
 //!
 //! A cut holds packets up, as TCP does. They arrive when the link is restored, unless one end has
 //! closed the connection by then. The order changes only between connections.
@@ -55,7 +55,7 @@ struct Conn<M> {
     towards: [Direction<M>; 2],
 }
 
-/// A message is to be looked for at this time at that end.
+/// A message is due at this time at that end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Arrival {
     pub conn: ConnId,
@@ -129,12 +129,12 @@ impl<M> Net<M> {
         }
     }
 
-    pub fn connect(&mut self, port: Port, dialler: Process, acceptor: Process) -> ConnId {
+    pub fn connect(&mut self, port: Port, initiator: Process, acceptor: Process) -> ConnId {
         self.next_conn += 1;
         let id = ConnId(self.next_conn);
         let direction = || Direction { queue: VecDeque::new(), last_arrival: 0, is_read: true };
         let towards = [direction(), direction()];
-        self.conns.insert(id, Conn { port, ends: [dialler, acceptor], towards });
+        self.conns.insert(id, Conn { port, ends: [initiator, acceptor], towards });
         id
     }
 
@@ -143,7 +143,7 @@ impl<M> Net<M> {
         self.conns.get(&conn)?.ends.iter().position(|end| end.node == node)
     }
 
-    /// Puts a message behind all that was sent before. Into a closed connection it is lost.
+    /// Puts a message after all that was sent before. Into a closed connection it is lost.
     pub fn send(&mut self, now: u64, rng: &mut Rng, from: NodeIx, conn: ConnId, message: M) {
         self.push(now, rng, from, conn, Item::Message(message));
     }
@@ -177,7 +177,7 @@ impl<M> Net<M> {
         self.drop_if_over(conn);
     }
 
-    /// Resets the connection: both ends notice, and packets under way are lost.
+    /// Resets the connection: both ends notice, and packets in flight are lost.
     pub fn reset(&mut self, now: u64, rng: &mut Rng, conn: ConnId) {
         let Some(state) = self.conns.get_mut(&conn) else { return };
         let ends = [state.ends[0].node, state.ends[1].node];

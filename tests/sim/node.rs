@@ -15,19 +15,19 @@ use zabkeeper::quorum::zab::config_gossip::{ConfigGossip, Gossip};
 use zabkeeper::quorum::zab::election::{
     ElectionAction, ElectionCore, ElectionEvent, ElectionView, Notification, OwnHistory,
 };
-use zabkeeper::quorum::zab::election_replies::{Reaction, Standing, react};
+use zabkeeper::quorum::zab::election_replies::{Reaction, OwnElectionState, react};
 use zabkeeper::quorum::zab::learner_masters::LearnerMasters;
 use zabkeeper::quorum::zab::{ServerState, Vote};
 
 use crate::chain::{Chain, Local};
 use crate::leader::Leading;
 use crate::learner::{Learning, node_of};
-use crate::mail::{Letter, Mail};
+use crate::mail::{VoteMessage, VoteTransport};
 use crate::members::{MemberFiles, reconfiguration};
 use crate::mutants::Mutant;
 use crate::net::{ConnId, Item, NodeIx, Port, Process};
 use crate::shared::{
-    ClientRequest, CrashKind, Dialled, Msg, Reply, Shared, Step, Stop, Timer, role_over,
+    ClientRequest, CrashKind, ConnectOutcome, Msg, Reply, Shared, Step, Stop, Timer, role_over,
 };
 use crate::store::Store;
 
@@ -38,7 +38,7 @@ pub struct Core {
     /// The database has the same pointer.
     pub members: CurrentMembership,
     pub reconfiguration: Reconfiguration,
-    /// The versions that the files of the members were last brought to: in force, and seen last.
+    /// The versions that the files of the members were last brought to: in effect, and seen last.
     pub written: [Zxid; 2],
     /// The call from which on the disk fails, if it is to.
     disk_ends_at: Option<u64>,
@@ -141,7 +141,7 @@ impl Core {
     }
 }
 
-/// The pause between two questions about a configuration.
+/// The pause between two queries about a configuration.
 const ASK_PAUSE_MS: u64 = 1000;
 
 enum Role {
@@ -154,11 +154,11 @@ enum Role {
 pub struct Peer {
     core: Core,
     gossip: ConfigGossip,
-    /// When it last asked the voters of a configuration that others have in force.
+    /// When it last asked the voters of a configuration that others have in effect.
     asked_at: u64,
     election: ElectionCore,
     is_java: bool,
-    mail: Mail,
+    mail: VoteTransport,
     role: Role,
     /// The number of the role. Timers of earlier roles are void.
     generation: u32,
@@ -203,7 +203,7 @@ impl Peer {
             asked_at: 0,
             election: if is_java { election.like_java() } else { election },
             is_java,
-            mail: Mail::default(),
+            mail: VoteTransport::default(),
             role: Role::Looking,
             generation: 0,
             election_timer: 0,
@@ -348,8 +348,8 @@ impl Peer {
     fn send_vote(&mut self, sh: &mut Shared, to: NodeIx, vote: Vote) {
         let config = Arc::clone(self.core.membership().committed());
         let is_vouched = !self.is_java && config.version() <= self.core.db.activated_config;
-        let letter = Letter { vote, config, is_vouched };
-        self.mail.send(sh, self.core.me, to, letter);
+        let vote_message = VoteMessage { vote, config, is_vouched };
+        self.mail.send(sh, self.core.me, to, vote_message);
     }
 
     fn decided(
@@ -399,11 +399,11 @@ impl Peer {
 
     /// Handles the configuration in a notification. Returns true if the election has started again
     /// because of it.
-    fn hear_config(&mut self, sh: &mut Shared, from: NodeIx, letter: &Letter) -> Step<bool> {
+    fn hear_config(&mut self, sh: &mut Shared, from: NodeIx, vote_message: &VoteMessage) -> Step<bool> {
         if !sh.settings.has_reconfig {
             return Ok(false);
         }
-        let Letter { vote, config, is_vouched } = letter;
+        let VoteMessage { vote, config, is_vouched } = vote_message;
         let membership = self.core.membership();
         let is_newer = config.version() > membership.committed().version();
         let sid = ServerId(from as i64 + 1);
@@ -451,12 +451,12 @@ impl Peer {
         Vote::looking(proposal.id, proposal.zxid, round, proposal.peer_epoch)
     }
 
-    fn on_vote(&mut self, sh: &mut Shared, from: NodeIx, letter: &Letter) -> Step {
-        if self.hear_config(sh, from, letter)? {
+    fn on_vote(&mut self, sh: &mut Shared, from: NodeIx, vote_message: &VoteMessage) -> Step {
+        if self.hear_config(sh, from, vote_message)? {
             return Ok(());
         }
-        let vote = letter.vote;
-        let own = Standing {
+        let vote = vote_message.vote;
+        let own = OwnElectionState {
             state: self.state(),
             current_vote: self.core.vote,
             clock: self.election.clock(),
@@ -464,7 +464,7 @@ impl Peer {
         };
         let sid = ServerId(from as i64 + 1);
         let Reaction { report_looking, deliver, answer } =
-            react(&self.core.membership(), &own, sid, Some(vote.state), vote, Some(&letter.config));
+            react(&self.core.membership(), &own, sid, Some(vote.state), vote, Some(&vote_message.config));
         if let Some(Notification { sid, vote }) = deliver {
             self.elect(sh, ElectionEvent::Notification(Notification { sid, vote }))?;
         }
@@ -489,7 +489,7 @@ impl Peer {
         item: Item<Msg>,
     ) -> Step {
         let step = match item {
-            Item::Message(Msg::Vote(letter)) => self.on_vote(sh, from, &letter),
+            Item::Message(Msg::Vote(vote_message)) => self.on_vote(sh, from, &vote_message),
             Item::Message(Msg::ToLearner(packet, stream)) => match &mut self.role {
                 Role::Learning(learning) if learning.has_conn(conn) => {
                     learning.on_packet(sh, &mut self.core, packet, stream.as_ref())
@@ -541,18 +541,18 @@ impl Peer {
         sh: &mut Shared,
         to: NodeIx,
         port: Port,
-        dialled: Dialled,
+        dialled: ConnectOutcome,
     ) -> Step {
         let conn = match dialled {
-            Dialled::Connected(conn) => Some(conn),
-            Dialled::Refused | Dialled::Failed => None,
+            ConnectOutcome::Connected(conn) => Some(conn),
+            ConnectOutcome::Refused | ConnectOutcome::Failed => None,
         };
         let step = match (port, &mut self.role) {
             (Port::Election, _) => {
                 self.mail.on_dialled(sh, self.core.me, to, conn);
                 let was_there =
                     self.mail.was_connected(to) || sh.is_mutant(Mutant::FirstStartAsFailOver);
-                if dialled == Dialled::Refused && was_there {
+                if dialled == ConnectOutcome::Refused && was_there {
                     self.elect(sh, ElectionEvent::Lost(ServerId(to as i64 + 1)))
                 } else {
                     Ok(())
@@ -753,12 +753,12 @@ impl Peer {
 
     // Called by the checks.
 
-    /// The configuration in force.
+    /// The active configuration.
     pub fn committed(&self) -> Arc<QuorumVerifier> {
         Arc::clone(self.core.membership().committed())
     }
 
-    /// The versions in force and seen last: in memory, then in the files.
+    /// The versions that are active and seen last: in memory, then in the files.
     pub fn config_versions(&self, sh: &Shared) -> [[Zxid; 2]; 2] {
         let files = MemberFiles::read(&self.core.db.disk, &sh.verifier);
         [self.core.config_versions(), files.map_or([Zxid::NONE; 2], |files| files.versions())]

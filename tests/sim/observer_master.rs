@@ -114,8 +114,8 @@ impl ObserverMaster {
                 let is_of_epoch =
                     last_zxid.epoch() == core.db.current_epoch && last_zxid.counter() != 0;
                 // A former voter may have more than was ever committed.
-                let patience = sh.settings.sync_limit * sh.settings.tick_ms;
-                let until = if is_of_epoch { sh.now + patience } else { 0 };
+                let timeout = sh.settings.sync_limit * sh.settings.tick_ms;
+                let until = if is_of_epoch { sh.now + timeout } else { 0 };
                 observer.phase = Phase::WaitCommit(last_zxid, until);
                 self.begin_syncs(sh, core);
             }
@@ -152,7 +152,7 @@ impl ObserverMaster {
         }
     }
 
-    /// Sends the history, the commits behind it, and the configuration in force.
+    /// Sends the history, the commits after it, and the active configuration.
     fn sync(&mut self, sh: &mut Shared, core: &Core, conn: ConnId, peer: Zxid) {
         let node = core.me.node;
         let committed = core.db.db().committed_log().read();
@@ -176,11 +176,11 @@ impl ObserverMaster {
             }
         };
         sh.trace(node, format_args!("sync of the observer at {conn:?}: from {peer} to {last}"));
-        let Some(behind) = self.informs.behind(last) else {
-            let what = format!("has no commit behind {last} for an observer");
+        let Some(later) = self.informs.after(last) else {
+            let what = format!("has no commit after {last} for an observer");
             return sh.check.fail(node, what);
         };
-        for entry in behind {
+        for entry in later {
             send(sh, node, conn, LeaderPacket::Inform(Arc::clone(entry)), None);
         }
         let config = core.membership().committed().to_string().into_bytes();
@@ -192,7 +192,7 @@ impl ObserverMaster {
         }
     }
 
-    /// The configuration of a reconfiguration is in force here, and its commit follows.
+    /// The configuration of a reconfiguration is in effect here, and its commit follows.
     pub fn config_activated(&mut self, zxid: Zxid, designated_leader: ServerId) {
         self.activations.insert(zxid, designated_leader);
     }
@@ -228,8 +228,8 @@ impl ObserverMaster {
     pub fn ping(&mut self, sh: &mut Shared, core: &Core) {
         self.begin_syncs(sh, core);
         let settings = sh.settings;
-        let patience = settings.init_limit.max(settings.sync_limit) * settings.tick_ms;
-        let is_silent = |observer: &Observer| sh.now - observer.last_heard > patience;
+        let timeout = settings.init_limit.max(settings.sync_limit) * settings.tick_ms;
+        let is_silent = |observer: &Observer| sh.now - observer.last_heard > timeout;
         let silent = self.observers.iter().filter(|(_, observer)| is_silent(observer));
         for conn in silent.map(|(conn, _)| *conn).collect::<Vec<_>>() {
             self.drop_observer(sh, core.me.node, conn, "silent");

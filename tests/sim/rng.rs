@@ -1,6 +1,6 @@
 //! Random numbers, all from one seed.
 
-/// SplitMix64: the same story for the same seed, everywhere.
+/// SplitMix64: the same sequence for the same seed, everywhere.
 #[derive(Debug, Clone)]
 pub struct Rng(u64);
 

@@ -14,7 +14,7 @@ use zabkeeper::quorum::zab::learner_sync::LeaderPacket;
 use zabkeeper::server::request_body::RequestBody;
 
 use crate::check::Checker;
-use crate::mail::Letter;
+use crate::mail::VoteMessage;
 use crate::mutants::Mutant;
 use crate::net::{Arrival, ConnId, Net, NodeIx, Port, Process};
 use crate::rng::Rng;
@@ -24,8 +24,8 @@ use crate::trace::Trace;
 #[derive(Debug)]
 pub enum Msg {
     /// A notification of the election.
-    Vote(Letter),
-    /// From a leader; behind a SNAP comes the snapshot.
+    Vote(VoteMessage),
+    /// From a leader; after a SNAP comes the snapshot.
     ToLearner(LeaderPacket, Option<Stream>),
     /// From a learner.
     ToLeader(LearnerPacket),
@@ -98,7 +98,7 @@ pub enum Timer {
 
 /// The outcome of an attempt to connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Dialled {
+pub enum ConnectOutcome {
     Connected(ConnId),
     /// There is a machine, and nobody listens.
     Refused,

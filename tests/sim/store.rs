@@ -30,7 +30,7 @@ const EPOCH_DIR: &str = "/data/version-2";
 const ACCEPTED_EPOCH: &str = "acceptedEpoch";
 const CURRENT_EPOCH: &str = "currentEpoch";
 const ACTIVATED_CONFIG: &str = "activatedConfig";
-/// The signature behind a snapshot in the stream to a learner.
+/// The signature after a snapshot in the stream to a learner.
 const SIGNATURE: &[u8] = b"BenWasHere";
 
 /// An error of the disk is the end of the process, as in production. What failed is in the trace:
@@ -93,7 +93,7 @@ impl Store {
     }
 
     /// Flips a bit in an older log, mostly near its end. Returns the file and the byte, if there is
-    /// such a log. `is_hidden`: only a log that the next start reads, and behind which another epoch
+    /// such a log. `is_hidden`: only a log that the next start reads, and after which another epoch
     /// begins. The zxids alone do not show then that something is missing.
     pub fn rot(disk: &SimDisk, rng: &mut Rng, is_hidden: bool) -> Option<String> {
         let dir = Path::new(EPOCH_DIR);
@@ -131,7 +131,7 @@ impl Store {
         self.files.db.tree().tree_digest()
     }
 
-    /// As `QuorumPeer.loadDataBase`: epochs behind the log are raised (ZOOKEEPER-1653).
+    /// As `QuorumPeer.loadDataBase`: epochs older than the log are raised (ZOOKEEPER-1653).
     fn load_epochs(&mut self) -> Result<(), String> {
         let of_log = self.logged.epoch();
         let current = self.read_number(CURRENT_EPOCH)?.map(Epoch);
@@ -229,7 +229,7 @@ impl Store {
     }
 
     /// The configuration that the last reconfiguration in the log proposes, if it is newer than the
-    /// one in force.
+    /// active one.
     pub fn logged_config(&self) -> Option<QuorumVerifier> {
         self.files.logged_config(&VerifierOptions::default())
     }
@@ -239,7 +239,7 @@ impl Store {
         self.files.keep_config(config);
     }
 
-    /// Shows the configuration in force to clients.
+    /// Shows the active configuration to clients.
     pub fn show_config(&self) {
         self.files.show_config();
     }
@@ -271,7 +271,7 @@ impl Store {
         self.files.start_from_nothing().map_err(crash)
     }
 
-    /// Forgets everything behind `zxid`. The role ends when the files do not reach so far back.
+    /// Forgets everything after `zxid`. The role ends when the files do not reach so far back.
     pub fn truncate(&mut self, zxid: Zxid) -> Step {
         match self.files.truncate_log(zxid) {
             Ok(()) => {}

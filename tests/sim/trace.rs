@@ -1,4 +1,4 @@
-//! The story of a run as text, and its fingerprint. Two runs with one seed must have the same.
+//! The events of a run as text, and its fingerprint. Two runs with one seed must have the same.
 
 use std::fmt;
 use std::hash::{DefaultHasher, Hasher};

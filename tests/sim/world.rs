@@ -26,7 +26,7 @@ use crate::names::Names;
 use crate::net::{ConnId, Net, NodeIx, Port, Process};
 use crate::node::Peer;
 use crate::rng::Rng;
-use crate::shared::{CrashKind, Dialled, Event, Settings, Shared, Step, Stop, Timer};
+use crate::shared::{CrashKind, ConnectOutcome, Event, Settings, Shared, Step, Stop, Timer};
 use crate::store::Store;
 use crate::trace::Trace;
 use crate::world::starts::Starts;
@@ -88,7 +88,7 @@ pub struct World {
     reconfigurations: u64,
     /// Longest pause of a client between two requests.
     client_pause_ms: u64,
-    /// For disks that forget or are slow: the rest of the story begins the same without.
+    /// For disks that forget or are slow: the rest of the run begins the same without.
     disks: Rng,
     is_over: bool,
 }
@@ -363,18 +363,18 @@ impl World {
             return;
         }
         let target = self.process(to);
-        let dialler = self.nodes[from.node].peer.as_ref();
-        let address = dialler.and_then(|peer| peer.address_of(to));
+        let initiator = self.nodes[from.node].peer.as_ref();
+        let address = initiator.and_then(|peer| peer.address_of(to));
         let listener = self.nodes[to].peer.as_mut();
         let accepts = listener.is_some_and(|peer| peer.accepts(port, address.as_ref()));
         let is_reached = self.sh.net.can_connect(from.node, to)
             && self.names.is_known(self.sh.now, from.node, to);
         let dialled = match (is_reached, accepts) {
-            (true, true) => Dialled::Connected(self.sh.net.connect(port, from, target)),
-            (true, false) => Dialled::Refused,
-            (false, _) => Dialled::Failed,
+            (true, true) => ConnectOutcome::Connected(self.sh.net.connect(port, from, target)),
+            (true, false) => ConnectOutcome::Refused,
+            (false, _) => ConnectOutcome::Failed,
         };
-        if let Dialled::Connected(conn) = dialled {
+        if let ConnectOutcome::Connected(conn) = dialled {
             self.with_peer(target, |peer, sh| {
                 peer.on_accepted(sh, from.node, port, conn);
                 Ok(())
@@ -394,7 +394,7 @@ impl World {
             if node.incarnation != process.incarnation || serving != Some(generation) {
                 self.clients[index].disconnected();
             } else if self.sh.rng.is_one_in(200) {
-                // It goes elsewhere with requests under way.
+                // It goes elsewhere with requests in flight.
                 self.clients[index].disconnected();
             }
         }
@@ -657,9 +657,9 @@ impl World {
         }
     }
 
-    /// Gap: only Java's servers may have a configuration in force that others have in their logs. Their
-    /// word proves nothing, and without them there may be no quorum of both configurations. Then an
-    /// operator has to decide (`zabkeeper membership force`).
+    /// Gap: only Java's servers may have a configuration in effect that others have in their logs.
+    /// Their claim proves nothing, and without them there may be no quorum of both configurations.
+    /// Then an operator has to decide (`zabkeeper membership force`).
     fn force_members(&mut self) {
         let peers = || self.nodes.iter().filter_map(|node| node.peer.as_ref());
         let newest = peers().map(|peer| peer.committed()).max_by_key(|config| config.version());
@@ -725,7 +725,7 @@ impl World {
             .collect()
     }
 
-    /// One configuration is in force everywhere, nothing is pending, and the files agree.
+    /// One configuration is in effect everywhere, nothing is pending, and the files agree.
     fn have_same_config(&self) -> bool {
         let peers = self.nodes.iter().filter_map(|node| node.peer.as_ref());
         let versions = peers.flat_map(|peer| peer.config_versions(&self.sh));
@@ -733,7 +733,7 @@ impl World {
         versions.len() <= 1
     }
 
-    /// Nothing is under way, and all have the same.
+    /// Nothing is in progress, and all have the same.
     fn is_quiet(&mut self) -> bool {
         let are_idle =
             self.nodes.iter_mut().all(|node| node.peer.as_mut().is_some_and(|peer| peer.is_idle()));

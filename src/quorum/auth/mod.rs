@@ -1,6 +1,6 @@
 //! SASL between servers (`QuorumAuth`, `SaslQuorumAuthServer`, `SaslQuorumAuthLearner`): on a new
 //! connection the server that connects proves who it is, before it says anything else to a leader,
-//! and behind its first message for elections.
+//! and after its first message for elections.
 //!
 //! A running ensemble begins with it in three rounds of restarts: all servers understand it
 //! (`enableSasl`), all use it (`learnerRequireSasl`), all insist on it (`serverRequireSasl`).
@@ -41,7 +41,7 @@ pub struct QuorumAuth {
     connecting: Arc<dyn ClientLogin>,
     /// Names are Kerberos principals, which have hosts.
     has_hosts: bool,
-    /// The names that the name service has for hosts of the configuration, if they count
+    /// The names that DNS has for hosts of the configuration, if they count
     /// (`kerberos.canonicalizeHostNames`).
     canonical: Option<Mutex<BTreeMap<String, String>>>,
 }
@@ -85,7 +85,7 @@ impl QuorumAuth {
     }
 
     /// Lets the other side of an accepted connection prove its identity, and changes the timeouts
-    /// of the connection. Call it behind the first message for elections, or before the first
+    /// of the connection. Call it after the first message for elections, or before the first
     /// packet of a learner.
     ///
     /// Errors: the connection must end. If authentication is not required, a connection without it
@@ -130,7 +130,7 @@ impl QuorumAuth {
         !self.has_hosts || members.any(|member| self.host(&member.hostname) == *host)
     }
 
-    /// The host of a server's line, as Kerberos knows it. May ask the name service.
+    /// The host of a server's line, as Kerberos knows it. May ask DNS.
     fn host(&self, written: &str) -> String {
         let Some(canonical) = &self.canonical else { return written.to_owned() };
         if let Some(name) = canonical.lock().get(written) {
@@ -138,7 +138,7 @@ impl QuorumAuth {
         }
         let address = InetAddress::by_name(written).ok();
         let Some(name) = address.and_then(|address| host_name(address.ip)) else {
-            return written.to_owned(); // Perhaps the name service knows it the next time.
+            return written.to_owned(); // Perhaps DNS knows it the next time.
         };
         crate::client_line!(
             Info,

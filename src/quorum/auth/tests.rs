@@ -14,7 +14,7 @@ use crate::sasl::{SaslServer, ServerStep};
 const JAAS: &str = "
     QuorumServer { org.apache.zookeeper.server.auth.DigestLoginModule required user_al=right; };
     QuorumLearner { org.apache.zookeeper.server.auth.DigestLoginModule required username=al password=right; };
-    Stranger { org.apache.zookeeper.server.auth.DigestLoginModule required username=al password=wrong; };";
+    WrongPassword { org.apache.zookeeper.server.auth.DigestLoginModule required username=al password=wrong; };";
 
 const LONG: Duration = Duration::from_secs(20);
 
@@ -85,10 +85,10 @@ fn an_ensemble_can_change_over_in_three_rounds() {
 
 #[test]
 fn a_wrong_password_ends_the_connection_if_one_is_required() {
-    let stranger =
-        QuorumAuthSettings { learner_login_section: "Stranger".to_owned(), ..settings(true, true) };
-    check(&stranger, &settings(true, true), [false, false]);
-    check(&stranger, &settings(true, false), [false, true]);
+    let wrong_password =
+        QuorumAuthSettings { learner_login_section: "WrongPassword".to_owned(), ..settings(true, true) };
+    check(&wrong_password, &settings(true, true), [false, false]);
+    check(&wrong_password, &settings(true, false), [false, true]);
 }
 
 #[test]
@@ -129,15 +129,15 @@ fn a_learner_begins_with_an_empty_token_and_is_told_of_its_failure() {
 
 /// A mechanism that always wants another token.
 #[derive(Debug)]
-struct Endless;
+struct EndlessMechanism;
 
-impl ServerLogin for Endless {
+impl ServerLogin for EndlessMechanism {
     fn server(&self) -> Result<Box<dyn SaslServer>, SaslError> {
-        Ok(Box::new(Endless))
+        Ok(Box::new(EndlessMechanism))
     }
 }
 
-impl SaslServer for Endless {
+impl SaslServer for EndlessMechanism {
     fn evaluate(&mut self, _: &[u8]) -> Result<ServerStep, SaslError> {
         Ok(ServerStep { reply: Some(b"more".to_vec()), authorized: None })
     }
@@ -147,7 +147,7 @@ impl SaslServer for Endless {
 #[test]
 fn an_exchange_without_an_end_is_a_failure() {
     let mut auth = load(&settings(true, true)).unwrap().unwrap();
-    auth.accepting = Arc::new(Endless);
+    auth.accepting = Arc::new(EndlessMechanism);
     let (accepted, connected) = pair();
     let learner = thread::spawn(move || {
         let wire = Wire::from(connected);
@@ -187,7 +187,7 @@ fn a_principal_needs_the_host_of_a_member() {
 
 /// `kerberos.canonicalizeHostNames`
 #[test]
-fn hosts_may_count_by_the_name_that_the_name_service_has() {
+fn hosts_may_count_by_their_names_in_dns() {
     let mut auth = load(&settings(true, true)).unwrap().unwrap();
     assert_eq!(auth.host("127.0.0.1"), "127.0.0.1");
     auth.canonical = Some(Mutex::new(Rank::Leaf, BTreeMap::new()));

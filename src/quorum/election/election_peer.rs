@@ -69,7 +69,7 @@ pub trait ElectionPeer: Send + Sync {
     fn verifier_options(&self) -> VerifierOptions;
     /// The current membership of the ensemble.
     fn membership(&self) -> Arc<Membership>;
-    /// The name service for the addresses of servers.
+    /// The DNS resolver for the addresses of servers.
     fn resolver(&self) -> &Resolver {
         Resolver::system()
     }
@@ -109,7 +109,7 @@ pub trait ElectionPeer: Send + Sync {
         let _ = config;
         false
     }
-    /// Called during an election when other servers have a newer configuration that is in force.
+    /// Called during an election when other servers have a newer configuration that is in effect.
     /// Returns true if it was adopted and has other members. Then the running `look_for_leader`
     /// returns `None`, and the peer starts a new election.
     fn on_config(&self, config: &Arc<QuorumVerifier>) -> bool {

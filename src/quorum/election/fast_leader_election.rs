@@ -23,14 +23,14 @@ use crate::quorum::zab::config_gossip::{ConfigGossip, Gossip};
 use crate::quorum::zab::election::{
     ElectionAction, ElectionCore, ElectionEvent, ElectionView, Notification, OwnHistory,
 };
-use crate::quorum::zab::election_replies::{Standing, react};
+use crate::quorum::zab::election_replies::{OwnElectionState, react};
 use crate::quorum::zab::{Candidate, Membership, ServerState, Vote};
 
 /// The number of notifications that may wait for the electing thread. The oldest are dropped.
 const INBOX_CAPACITY: usize = 1000;
 /// The pause between two answers to a server that no configuration names.
 const ANSWER_PAUSE: Duration = Duration::from_millis(20);
-/// The pause between two questions to the voters of a configuration that others have reported.
+/// The pause between two queries to the voters of a configuration that others have reported.
 const ASK_PAUSE: Duration = Duration::from_secs(1);
 /// The pause between two log lines about the quorums that a pending configuration demands.
 const PENDING_REPORT: Duration = Duration::from_secs(1);
@@ -60,8 +60,8 @@ struct Shared {
     gossip: Mutex<ConfigGossip>,
     /// Answers to servers that no configuration names.
     answers: Mutex<Pacer<ServerId>>,
-    /// Questions about configurations, by version.
-    questions: Mutex<Pacer<Zxid>>,
+    /// Queries about configurations, by version.
+    config_queries: Mutex<Pacer<Zxid>>,
 }
 
 enum Inbox {
@@ -98,7 +98,7 @@ impl FastLeaderElection {
             published: Mutex::new(Rank::Inbox, published),
             gossip: Mutex::new(Rank::Leaf, gossip),
             answers: Mutex::new(Rank::Leaf, Pacer::new(ANSWER_PAUSE)),
-            questions: Mutex::new(Rank::Leaf, Pacer::new(ASK_PAUSE)),
+            config_queries: Mutex::new(Rank::Leaf, Pacer::new(ASK_PAUSE)),
         });
         let election =
             Self { threads: Mutex::new(Rank::Leaf, Vec::new()), shared: Arc::clone(&shared) };
@@ -125,7 +125,7 @@ impl FastLeaderElection {
         vote
     }
 
-    /// Called when another configuration is in force: moves the election port, and connections to
+    /// Called when another configuration is in effect: moves the election port, and connections to
     /// servers with new addresses. All others stay. Servers that connect later hear of the present
     /// vote.
     pub fn membership_changed(&self) {
@@ -432,9 +432,9 @@ impl Shared {
     }
 
     /// Tells the voters of a configuration our vote, so that they answer, and say what they have in
-    /// force. Each answer may lead here again, so this waits a while before it asks again.
+    /// effect. Each answer may lead here again, so this waits a while before it asks again.
     fn ask_voters_of(&self, config: &QuorumVerifier) {
-        if !self.questions.lock().allows(config.version(), Instant::now()) {
+        if !self.config_queries.lock().allows(config.version(), Instant::now()) {
             return;
         }
         let published = self.published.lock();
@@ -479,7 +479,7 @@ impl Shared {
         let published = self.published.lock();
         let (clock, proposal) = *published;
         let state = self.peer.server_state();
-        let own = Standing { state, current_vote: self.peer.current_vote(), clock, proposal };
+        let own = OwnElectionState { state, current_vote: self.peer.current_vote(), clock, proposal };
         let reaction = react(membership, &own, sid, received.state, *vote, config);
         // Servers that do not know each other would answer each other's answers for ever.
         let may_answer = || {

@@ -13,7 +13,7 @@ use crate::common::sync::{Mutex, Rank};
 /// there are more.
 const ACCEPTED_MAX: usize = 64;
 
-/// All handshakes under way.
+/// All handshakes in progress.
 pub(super) struct Handshakes(Mutex<State>);
 
 #[derive(Default)]

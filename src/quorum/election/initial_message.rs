@@ -67,7 +67,7 @@ impl InitialMessage {
         out
     }
 
-    /// Reads a message, and nothing behind it. Waits as long as `source` does.
+    /// Reads a message, and nothing after it. Waits as long as `source` does.
     pub(super) fn read(source: &mut impl Read) -> io::Result<InitialMessage> {
         let mut bytes = Vec::new();
         loop {
@@ -82,7 +82,7 @@ impl InitialMessage {
         }
     }
 
-    /// Parses the bytes so far. Never pass more bytes than requested: those behind the message
+    /// Parses the bytes so far. Never pass more bytes than requested: those after the message
     /// belong to the next one.
     pub(super) fn parse(bytes: &[u8]) -> Result<Progress, InitialMessageError> {
         let missing = |length: usize| Ok(Progress::Missing(length.saturating_sub(bytes.len())));

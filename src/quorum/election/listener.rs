@@ -191,7 +191,7 @@ enum Reading {
 }
 
 impl Pending {
-    /// Reads the available bytes, but none behind the message.
+    /// Reads the available bytes, but none after the message.
     fn read(mut self) -> io::Result<Reading> {
         loop {
             match InitialMessage::parse(&self.bytes).map_err(io::Error::other)? {

@@ -23,7 +23,7 @@ use crate::common::thread::{self, OwnedThread};
 const BIND_PAUSE: Duration = Duration::from_secs(1);
 /// The same after `electionPortBindRetry` attempts, if this server has listened before.
 const LONG_PAUSE: Duration = Duration::from_secs(10);
-/// How long an attempt to bind waits for the name service.
+/// How long an attempt to bind waits for DNS.
 const RESOLVES_WITHIN: Duration = Duration::from_secs(5);
 
 /// The listeners of one server. Clones share them.

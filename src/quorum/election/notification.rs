@@ -22,11 +22,12 @@ use crate::quorum::zab::{ServerState, Vote};
 pub const CURRENT_VERSION: i32 = 2;
 
 /// Our servers add this line to a configuration that a reconfiguration has made, if they know that it
-/// was committed. Java's servers may have put one into force that was not, so their word alone is not
-/// enough (see [`config_gossip`](crate::quorum::zab::config_gossip)). For them this line is a comment.
+/// was committed. Java's servers may have put one into effect that was not, so their claim alone is
+/// not enough (see [`config_gossip`](crate::quorum::zab::config_gossip)). For them this line is a
+/// comment.
 const VOUCH: &str = "\n# committed by a quorum";
 
-/// The text of the configuration in force, for other servers.
+/// The text of the active configuration, for other servers.
 #[must_use]
 pub fn config_text(config: &QuorumVerifier, is_vouched: bool) -> String {
     let mut text = config.to_string();

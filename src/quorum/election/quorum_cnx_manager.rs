@@ -18,7 +18,7 @@
 //! - When the configuration changes, only connections to servers with other addresses end.
 //! - A connection ends if the other side does not confirm a message for `cnxTimeout`, at the latest.
 //!   Java sends pings, and ends good connections where a firewall forbids them.
-//! - Attempts to connect to servers outside the configuration take no room from the others.
+//! - Attempts to connect to servers outside the configuration take no slots from the others.
 //! - The id of observers of releases before 3.3 is refused, our own as well, and both are closed.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,7 +48,7 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 use crate::proto::ServerId;
 use crate::quorum::auth::QuorumAuth;
-use crate::quorum::dialler::Dialler;
+use crate::quorum::connector::Connector;
 use crate::quorum::link_security::after;
 use crate::quorum::verifier::QuorumVerifier;
 use crate::quorum::zab::ServerState;
@@ -57,7 +57,7 @@ use crate::quorum::zab::ServerState;
 const OBSERVER_ID: ServerId = ServerId(i64::MAX);
 /// The maximal number of connections from servers outside the configuration.
 const UNKNOWN_MAX: usize = 32;
-/// The number of addresses that a server may name for itself. A first message has room for
+/// The number of addresses that a server may name for itself. A first message has space for
 /// hundreds, and each costs a wait of `cnxTimeout` if nobody answers.
 const ADDRESSES_SAID_MAX: usize = 8;
 /// If a connection that has lasted this long breaks during an election, a new one is made at once.
@@ -96,11 +96,11 @@ struct State {
     /// The number of the latest attempt to connect, and of accepted connections that have to prove
     /// something.
     attempts: u64,
-    /// The addresses of all servers in the configuration that was in force at the last look.
+    /// The addresses of all servers in the configuration that was in effect at the last check.
     configured: BTreeMap<ServerId, MultipleAddresses>,
     /// Our vote, for servers that no configuration names. If they have a larger id they connect to
     /// us, and nothing waits for them until then.
-    question: Option<Frame>,
+    query: Option<Frame>,
     is_halted: bool,
 }
 
@@ -229,7 +229,7 @@ impl QuorumCnxManager {
     /// Queues our `vote` for the voters of a configuration that another server has reported, so that
     /// they answer. Works in memory only. [`dial`](Self::dial) connects to them.
     pub(super) fn ask(&self, config: &QuorumVerifier, vote: &[u8]) {
-        self.state.lock().question = Some(send_worker::frame(vote));
+        self.state.lock().query = Some(send_worker::frame(vote));
         let voters = config.voting_members().keys().copied().filter(|sid| *sid != self.my_id);
         let _ = self.queue(&voters.collect::<Vec<_>>(), vote);
     }
@@ -288,7 +288,7 @@ impl QuorumCnxManager {
         let frame = send_worker::frame(message);
         let queues: Vec<_> = {
             let mut state = self.state.lock();
-            state.question = None;
+            state.query = None;
             state.links.values().map(|link| Arc::clone(&link.queue)).collect()
         };
         queues.iter().for_each(|queue| queue.supersede(Arc::clone(&frame)));
@@ -333,7 +333,7 @@ impl QuorumCnxManager {
         let attempt = {
             let mut state = self.state.lock();
             // Attempts to connect to unknown servers, whose addresses may lead nowhere, take no
-            // room from those to members.
+            // slots from those to members.
             let counts = |(sid, link): &(&ServerId, &Link)| {
                 link.is_connecting && self.is_known(**sid) == is_known
             };
@@ -442,17 +442,17 @@ impl QuorumCnxManager {
         let (mut is_refused, mut is_broken) = (true, false);
         for (origin, addresses) in addresses {
             let names = (self.peer.resolver(), *origin);
-            let mut dialler = Dialler::new(addresses, names, timeout, &is_wanted);
-            while let Some((wire, address)) = dialler.connect() {
+            let mut connector = Connector::new(addresses, names, timeout, &is_wanted);
+            while let Some((wire, address)) = connector.connect() {
                 match self.secure(wire, &address.host) {
                     Ok(wire) => return self.start_connection(wire, sid, &address.host),
-                    Err(error) => dialler.refuse(address, error),
+                    Err(error) => connector.refuse(address, error),
                 }
             }
             if self.stop.is_stopped() {
                 return Attempt::Over;
             }
-            for (address, error) in dialler.failures() {
+            for (address, error) in connector.failures() {
                 let (name, text) = (address.to_string(), error.to_string());
                 let (address, why) = (Shown(&name), Shown(&text));
                 crate::client_line!(
@@ -555,7 +555,7 @@ impl QuorumCnxManager {
     fn is_reset(&self, wire: &Wire) -> bool {
         let is_reset = |error: io::Error| error.kind() == io::ErrorKind::ConnectionReset;
         if wire.is_tls() {
-            // Java's servers send tickets behind the handshake. If we closed with these unread, the
+            // Java's servers send tickets after the handshake. If we closed with these unread, the
             // system would send a reset, and our message could be lost.
             let _ = wire.set_read_timeout(Some(CLOSES_WITHIN)); // Fails only on a closed socket.
             let deadline = Instant::now() + CLOSES_WITHIN;
@@ -705,26 +705,26 @@ impl QuorumCnxManager {
     /// Makes this the connection to `sid`.
     fn start_workers(self: &Arc<Self>, wire: Wire, sid: ServerId) {
         let (is_known, local) = (self.is_known(sid), wire.local_addr().ok());
-        let (number, queue, replaced, question) = {
+        let (number, queue, replaced, query) = {
             let mut state = self.state.lock();
             if state.is_halted {
                 return;
             }
             state.connections += 1;
             let number = state.connections;
-            let question = state.question.clone().filter(|_| !is_known);
+            let query = state.query.clone().filter(|_| !is_known);
             let link = state.links.entry(sid).or_default();
             let (since, wire) = (Instant::now(), wire.clone());
             let connection = Connection { number, since, wire, local };
             link.was_connected = true;
-            (number, Arc::clone(&link.queue), link.connection.replace(connection), question)
+            (number, Arc::clone(&link.queue), link.connection.replace(connection), query)
         };
         if let Some(replaced) = replaced {
             close(&replaced.wire);
         }
         queue.begin(number);
-        if let Some(question) = question.filter(|_| queue.is_empty()) {
-            queue.offer(question);
+        if let Some(query) = query.filter(|_| queue.is_empty()) {
+            queue.offer(query);
         }
         let worker = |name: String, body: Box<dyn FnOnce(&Self) + Send>| {
             let manager = Arc::clone(self);

@@ -23,7 +23,7 @@ use crate::quorum::reconfiguration::Activated;
 use crate::quorum::verifier::OracleSays;
 use crate::quorum::zab::JointQuorum;
 use crate::quorum::zab::proposals::{AckSource, Forward, ProposalAction, Proposals, ProposeError};
-use crate::quorum::zab::speakers::Voice;
+use crate::quorum::zab::ack_connections::AckStatus;
 use crate::quorum::zab::sync_plan::LeaderHistory;
 use crate::server::state::committed_log::CommittedLog;
 use crate::server::state::server_stats::BufferStats;
@@ -43,7 +43,7 @@ pub enum LeaderEvent {
     },
     /// The role has to end, for this reason.
     End(String),
-    /// The counter is exhausted, and proposals are still under way. Comes with each refused one.
+    /// The counter is exhausted, and proposals are still in flight. Comes with each refused one.
     RolledOver,
     /// The counter is exhausted, and all proposals are committed.
     HandOver,
@@ -137,7 +137,7 @@ impl Broadcast {
             Some(proposals.with_leader(self.peer.my_id(), me.unwrap_or_default()));
     }
 
-    /// Continues the proposals behind this zxid (`zookeeper.testingonly.initialZxid`).
+    /// Continues the proposals after this zxid (`zookeeper.testingonly.initialZxid`).
     pub fn skip_to(&self, zxid: Zxid) {
         if let Some(proposals) = &mut self.state.lock().proposals {
             proposals.skip_to(zxid);
@@ -210,7 +210,7 @@ impl Broadcast {
     /// Returns the number of proposed transactions. Only these may be logged.
     pub fn propose(&self, entries: &[Arc<TxnLogEntry>]) -> usize {
         let mut proposed = 0;
-        // A reconfiguration and everything behind it need the quorums of both configurations.
+        // A reconfiguration and everything after it need the quorums of both configurations.
         for part in entries.chunk_by(|_, next| !is_reconfig(next)) {
             if let Some(Txn::Reconfig(txn)) = part.first().map(|entry| &entry.txn) {
                 let data = txn.data.as_deref().unwrap_or_default();
@@ -292,7 +292,7 @@ impl Broadcast {
         let oracle = self.peer.oracle().says();
         let mut actions = Vec::new();
         let mut state = self.state.lock();
-        // The oracle replaces a missing follower, so it has no say while there is one.
+        // The oracle replaces a missing follower, so it is ignored while there is one.
         let oracle = if state.forwarding.is_empty() { oracle } else { OracleSays::Nothing };
         let Some(proposals) = &mut state.proposals else { return 0 };
         let every = i64::from(self.peer.settings().leader.ack_logging_frequency);
@@ -321,7 +321,7 @@ impl Broadcast {
         self.carry_out(state, actions);
     }
 
-    /// Looks again for quorums, with the help of the oracle.
+    /// Checks again for quorums, with the help of the oracle.
     pub fn revalidate_outstanding(&self, oracle: OracleSays) {
         let mut actions = Vec::new();
         let mut state = self.state.lock();
@@ -453,48 +453,48 @@ impl Broadcast {
         Forwarding { db: &self.db, receivers: &self.state }
     }
 
-    /// The connection that speaks for the server of `link`, unless somebody has answered there since
+    /// The ACK connection of the server of `link`, unless somebody has answered there since
     /// `link` came. Waits for that until `deadline`.
     pub fn await_answer(&self, link: &LearnerLink, deadline: Instant) -> Option<u64> {
         let mut state = self.state.lock();
         loop {
-            let speakers = state.proposals.as_mut()?.speakers();
-            let speaker = speakers.to_ask(link.sid(), link.id())?;
+            let ack_connections = state.proposals.as_mut()?.ack_connections();
+            let acking = ack_connections.to_probe(link.sid(), link.id())?;
             if Instant::now() >= deadline {
-                return Some(speaker);
+                return Some(acking);
             }
             self.has_answered.wait_until(&mut state, deadline);
         }
     }
 
-    /// The connection that speaks for the server of `link`, if somebody has answered there since `link`
+    /// The ACK connection of the server of `link`, if somebody has answered there since `link`
     /// came.
-    pub fn other_speaker(&self, link: &LearnerLink) -> Option<u64> {
-        self.state.lock().proposals.as_mut()?.speakers().other(link.sid(), link.id())
+    pub fn other_ack_connection(&self, link: &LearnerLink) -> Option<u64> {
+        self.state.lock().proposals.as_mut()?.ack_connections().other(link.sid(), link.id())
     }
 
-    /// Called when a learner has answered a question.
+    /// Called when a learner has answered a probe.
     pub fn answered(&self, link: &LearnerLink) {
         if let Some(proposals) = &mut self.state.lock().proposals {
-            let answered = link.rivalry().answered();
-            proposals.speakers().answered(link.sid(), link.id(), answered);
+            let answered = link.sid_probe().answered();
+            proposals.ack_connections().answered(link.sid(), link.id(), answered);
         }
         self.has_answered.notify_all();
     }
 
     /// Called when a voter has all of its history, and has acknowledged `last_ack`. Returns whether its
     /// acknowledgements count.
-    pub fn follows(&self, link: &LearnerLink, last_ack: Option<Zxid>) -> Voice {
+    pub fn follows(&self, link: &LearnerLink, last_ack: Option<Zxid>) -> AckStatus {
         let mut state = self.state.lock();
-        let Some(proposals) = &mut state.proposals else { return Voice::Counts };
-        let (answered, rival) = (link.rivalry().answered(), link.rivalry().newest());
-        let voice = proposals.follows(link.ack_source(), answered, rival, last_ack);
-        match voice {
-            Voice::Counts => link.rivalry().set_extra(false),
-            Voice::Extra => link.rivalry().set_extra(true),
-            Voice::Silent | Voice::Unproven => {}
+        let Some(proposals) = &mut state.proposals else { return AckStatus::Counts };
+        let (answered, duplicate) = (link.sid_probe().answered(), link.sid_probe().newest());
+        let status = proposals.follows(link.ack_source(), answered, duplicate, last_ack);
+        match status {
+            AckStatus::Counts => link.sid_probe().set_extra(false),
+            AckStatus::Extra => link.sid_probe().set_extra(true),
+            AckStatus::Silent | AckStatus::Unproven => {}
         }
-        voice
+        status
     }
 
     /// Stops sending to the learner, and ignores later acknowledgements from it.
@@ -527,8 +527,8 @@ impl Receivers for State {
         let State { proposals: Some(proposals), forwarding, observing, .. } = self else { return };
         let before =
             proposals.start_forwarding(link.ack_source(), last_seen, link.is_participant());
-        if !proposals.speakers().is_speaker(link.sid(), link.id()) {
-            link.rivalry().set_extra(true);
+        if !proposals.ack_connections().is_ack_connection(link.sid(), link.id()) {
+            link.sid_probe().set_extra(true);
         }
         // The link's own thread, which starts later, will send them.
         link.queue(before.into_iter().map(|forward| match forward {

@@ -21,7 +21,7 @@ use crate::quorum::zab::epoch::{
 };
 
 /// The state that the threads wait for.
-struct Beginning {
+struct GateState {
     core: EpochNegotiation,
     /// The new epoch, for the leader's own thread to write.
     to_write: Option<Epoch>,
@@ -38,9 +38,9 @@ struct Beginning {
 /// Lets threads wait for the steps of a new epoch.
 pub struct EpochGate {
     peer: Arc<QuorumPeer>,
-    beginning: Mutex<Beginning>,
+    beginning: Mutex<GateState>,
     has_changed: Condvar,
-    followers_patience: Duration,
+    followers_timeout: Duration,
     /// When the wait for the epoch began; -1 before and after the wait.
     waiting_since_ms: AtomicI64,
 }
@@ -53,7 +53,7 @@ impl EpochGate {
             beginning: Mutex::new(
                 // Waiting threads check under this lock whether the peer should stop.
                 Rank::Inbox,
-                Beginning {
+                GateState {
                     core: EpochNegotiation::new(peer.my_id(), summary, quorum)
                         .with_restored(peer.epochs().is_just_restored()),
                     to_write: None,
@@ -64,7 +64,7 @@ impl EpochGate {
                 },
             ),
             has_changed: Condvar::new(),
-            followers_patience: Duration::from_millis(followers_timeout_ms(
+            followers_timeout: Duration::from_millis(followers_timeout_ms(
                 peer.state().given_up_leading(),
             )),
             waiting_since_ms: AtomicI64::new(-1),
@@ -150,11 +150,11 @@ impl EpochGate {
             return;
         }
         let mut beginning = self.beginning.lock();
-        beginning.core.voter_looks(sid);
+        beginning.core.voter_is_looking(sid);
         let cannot_reach_quorum = self.count_followers(&mut beginning);
         drop(beginning);
         if cannot_reach_quorum {
-            self.log_desertion(sid, "looks for a leader");
+            self.log_lost_voter(sid, "looks for a leader");
         }
         if knows_better && self.needs_quorum_soon() {
             crate::client_line!(
@@ -182,12 +182,12 @@ impl EpochGate {
         let cannot_reach_quorum = self.count_followers(&mut beginning);
         drop(beginning);
         if cannot_reach_quorum {
-            self.log_desertion(sid, "has gone");
+            self.log_lost_voter(sid, "has gone");
         }
     }
 
     /// Sets or lifts the deadline for followers. Returns true if the time begins to run.
-    fn count_followers(&self, beginning: &mut Beginning) -> bool {
+    fn count_followers(&self, beginning: &mut GateState) -> bool {
         if beginning.is_over || !beginning.core.cannot_reach_quorum() {
             beginning.followers_deadline = None;
             return false;
@@ -195,17 +195,17 @@ impl EpochGate {
         if beginning.followers_deadline.is_some() {
             return false;
         }
-        beginning.followers_deadline = Instant::now().checked_add(self.followers_patience);
+        beginning.followers_deadline = Instant::now().checked_add(self.followers_timeout);
         self.has_changed.notify_all();
         true
     }
 
-    fn log_desertion(&self, sid: ServerId, what: &str) {
+    fn log_lost_voter(&self, sid: ServerId, what: &str) {
         crate::client_line!(
             Info,
             "Server {sid} {what}, and too few others are connected: looking again unless enough \
              connect within {} ms",
-            self.followers_patience.as_millis()
+            self.followers_timeout.as_millis()
         );
     }
 
@@ -226,7 +226,7 @@ impl EpochGate {
         &self,
         sid: ServerId,
         accepted_epoch: Epoch,
-    ) -> Result<MutexGuard<'_, Beginning>, LearnerError> {
+    ) -> Result<MutexGuard<'_, GateState>, LearnerError> {
         let oracle = self.peer.oracle().says();
         let mut beginning = self.beginning.lock();
         let progress = beginning.core.follower_info(sid, accepted_epoch, oracle)?;
@@ -239,7 +239,7 @@ impl EpochGate {
 
     fn wait(
         &self,
-        beginning: &mut MutexGuard<'_, Beginning>,
+        beginning: &mut MutexGuard<'_, GateState>,
         deadline: Instant,
         what: &'static str,
     ) -> Result<(), LearnerError> {

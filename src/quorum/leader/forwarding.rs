@@ -1,7 +1,7 @@
 //! The start of a learner's synchronisation, by a leader or by a follower that serves observers
 //! (`LearnerHandler.syncFollower` with `startForwarding`).
 //!
-//! Deliberate difference: the choice of the history, and the point behind which the learner receives
+//! Deliberate difference: the choice of the history, and the point after which the learner receives
 //! everything, are one step under the lock that also guards new proposals and commits. In Java
 //! something may happen in between, which the learner then never gets (ZOOKEEPER-3104).
 
@@ -28,7 +28,7 @@ pub(crate) trait Receivers {
         last_processed: Zxid,
     ) -> Option<LeaderHistory<'a>>;
 
-    /// Makes the learner a receiver of everything behind `last_seen`.
+    /// Makes the learner a receiver of everything after `last_seen`.
     fn start_forwarding(&mut self, link: &Arc<LearnerLink>, last_seen: Zxid);
 }
 

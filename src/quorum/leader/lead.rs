@@ -184,7 +184,7 @@ fn tick(
     let mut pending = PendingReports::new();
     settle(leader, acceptor, writer);
     loop {
-        pending.look(leader);
+        pending.poll(leader);
         let wake = next.min(pending.next);
         let event = match last_moment {
             Some(last) if last <= Instant::now() => Ok(LeaderEvent::HandOver),
@@ -235,7 +235,7 @@ fn tick(
                 return "proposals wait for servers that a reconfiguration has removed".to_owned();
             }
         }
-        if !is_half && let Err(synced) = look_for_quorum(leader) {
+        if !is_half && let Err(synced) = check_quorum(leader) {
             return format!("Not sufficient followers synced, only synced with sids: [ {synced} ]");
         }
         is_half = !is_half;
@@ -246,7 +246,7 @@ fn tick(
 /// Says once a second which quorum a pending reconfiguration lacks, because all writes wait for it.
 struct PendingReports {
     next: Instant,
-    /// The version that was pending at the last look; 0 if there was none.
+    /// The version that was pending at the last poll; 0 if there was none.
     version: Zxid,
 }
 
@@ -255,7 +255,7 @@ impl PendingReports {
         PendingReports { next: Instant::now() + PENDING_REPORT, version: Zxid(0) }
     }
 
-    fn look(&mut self, leader: &Leader) {
+    fn poll(&mut self, leader: &Leader) {
         if Instant::now() < self.next {
             return;
         }
@@ -271,7 +271,7 @@ impl PendingReports {
     }
 }
 
-/// Brings files and all ports to the configuration in force.
+/// Brings files and all ports to the active configuration.
 fn settle(leader: &Leader, acceptor: &mut LearnerCnxAcceptor, writer: &ConfigWriter) {
     writer.write_members();
     leader.peer().reconfiguration().settle_ports();
@@ -306,7 +306,7 @@ fn hand_over(leader: &Leader) {
 
 /// Checks that the servers that answer in time are a quorum, or that the oracle lets one of two
 /// voters go on alone. `Err` lists the servers that answer.
-fn look_for_quorum(leader: &Leader) -> Result<(), String> {
+fn check_quorum(leader: &Leader) -> Result<(), String> {
     let peer = leader.peer();
     let membership = peer.membership();
     let learners = leader.learners.all();

@@ -12,14 +12,14 @@ use crossbeam_channel::Sender;
 
 use super::broadcast::{Broadcast, LeaderEvent};
 use super::epoch_gate::EpochGate;
-use super::learner_link::{BEHIND_BYTES_MAX, LearnerLink};
+use super::learner_link::{LAG_BYTES_MAX, LearnerLink};
 use super::learner_master::{
     EpochMaster, LearnerError, LearnerMaster, SessionMaster, SyncBegin, SyncMaster,
 };
 use super::learner_sessions::LearnerSessions;
 use super::learner_sync_throttler::{LearnerSyncThrottler, SyncType};
 use super::learners::Learners;
-use super::rivals;
+use super::duplicate_sids;
 use super::tree_poll::TreePoll;
 use super::txn_log_source::TxnLogSource;
 use crate::client_line;
@@ -32,14 +32,14 @@ use crate::quorum::quorum_peer::QuorumPeer;
 use crate::quorum::session::leader_session_tracker::LeaderSessionTracker;
 use crate::quorum::zab::divergence::{TreeDigest, TreeVote};
 use crate::quorum::zab::epoch::StateSummary;
-use crate::quorum::zab::speakers::Voice;
+use crate::quorum::zab::ack_connections::AckStatus;
 use crate::quorum::zab::sync_plan::{SyncOptions, SyncPacket};
 use crate::server::state::zk_database::ZkDatabase;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::tree::SnapshotWalk;
 
 /// The reason to leave a learner that acknowledges what it cannot have. Nothing that it says is worth
-/// more, and its server may be waiting to speak over another connection.
+/// more, and its server may be waiting for another connection to take over.
 fn never_proposed(zxid: Zxid) -> LearnerError {
     LearnerError::Protocol(format!("it acknowledges {zxid}, which was never proposed"))
 }
@@ -122,16 +122,16 @@ impl Leader {
         let oldest = self.broadcast.oldest_outstanding();
         for link in self.learners.all() {
             // What comes over an extra connection does not count, so nothing can be missing there.
-            let has_to_ack = link.is_participant() && !link.rivalry().is_extra();
+            let has_to_ack = link.is_participant() && !link.sid_probe().is_extra();
             let missing = oldest.as_ref().filter(|(_, acks)| !acks.contains(&link.sid()));
             link.misses(missing.filter(|_| has_to_ack).map(|(zxid, _)| *zxid), now_ms);
-            if link.has_fallen_behind() {
+            if link.lags_too_much() {
                 client_line!(
                     Warn,
                     "Closing the connection to server {}, which reads too slowly: more than {} MiB wait \
                      for it. It may come back for its history",
                     link.sid(),
-                    BEHIND_BYTES_MAX >> 20
+                    LAG_BYTES_MAX >> 20
                 );
                 link.close();
             } else {
@@ -220,19 +220,19 @@ impl LearnerMaster for Leader {
             // It is in time, whether this counts or not.
             link.update_ack(last);
         }
-        let was_extra = link.rivalry().is_extra();
+        let was_extra = link.sid_probe().is_extra();
         match self.broadcast.follows(link, last) {
-            Voice::Counts => {
+            AckStatus::Counts => {
                 if was_extra {
                     // That is what the other connection said.
                     self.tree_poll.forget(link.sid());
                 }
                 return Ok(true);
             }
-            Voice::Unproven if link.rivalry().needs_question() => {
+            AckStatus::Unproven if link.sid_probe().needs_probe() => {
                 link.ask(self.learners.next_link_id(), self.peer.metrics());
             }
-            Voice::Unproven | Voice::Extra | Voice::Silent => {}
+            AckStatus::Unproven | AckStatus::Extra | AckStatus::Silent => {}
         }
         // Proposals that others have committed need nothing more. The rest may count later.
         let committed = self.broadcast.last_committed();
@@ -274,7 +274,7 @@ impl SyncMaster for Leader {
             force_snapshot: self.peer.settings().leader.force_snapshot_sync || is_required,
             is_txn_log_sync_enabled: self.txn_log_source.is_enabled(),
         };
-        if rivals::meet(&self.peer, &self.broadcast, &self.learners, link)? {
+        if duplicate_sids::resolve(&self.peer, &self.broadcast, &self.learners, link)? {
             self.tree_poll.forget(link.sid());
         }
         self.broadcast.to_learners().begin_sync(link, peer, options, || self.tree_poll.digest())

@@ -68,7 +68,7 @@ impl ServerRole for LeaderRole {
         self.peer().my_id()
     }
 
-    /// A sync waits for its turn among the proposals.
+    /// A sync is ordered among the proposals.
     fn forwards_sync(&self) -> bool {
         true
     }

@@ -27,14 +27,14 @@ use crate::quorum::quorum_peer::QuorumPeer;
 
 /// The maximal number of learners and connections without an introduction.
 const HANDLERS_MAX: usize = 512;
-/// How long binding an address may wait for the name service.
+/// How long binding an address may wait for DNS.
 const RESOLVES_WITHIN: Duration = Duration::from_secs(5);
 /// How long binding waits for a port that is in use. If a reconfiguration has made this server the
 /// leader, and has given it the old leader's port, that one may still be leaving.
 const FREE_WITHIN: Duration = Duration::from_secs(1);
 /// The pause between two attempts in that time.
 const BIND_PAUSE: Duration = Duration::from_millis(10);
-/// How long the name service may take for a leader that goes on at another address.
+/// How long DNS may take for a leader that goes on at another address.
 const MOVES_WITHIN: Duration = Duration::from_millis(500);
 /// The pause after an error that will last, such as too many open files.
 const ERROR_WAIT: Duration = Duration::from_millis(100);
@@ -163,9 +163,9 @@ impl LearnerCnxAcceptor {
         Ok(())
     }
 
-    /// Called with this server's addresses for learners in the configuration in force, every tick. They
-    /// change if it leads on because nobody else can. Connected learners stay. If no new address can
-    /// be bound, the old ones stay.
+    /// Called with this server's addresses for learners in the active configuration, every tick.
+    /// They change if it leads on because nobody else can. Connected learners stay. If no new
+    /// address can be bound, the old ones stay.
     pub(crate) fn move_to(&mut self, own: &MultipleAddresses) {
         if *own == self.own {
             return;
@@ -265,18 +265,18 @@ impl Shared {
         if learners.len() >= HANDLERS_MAX {
             // A flood of connections must not keep learners out. So drop the oldest connection
             // without an introduction, or else the oldest one from outside the configuration, or one
-            // in the name of a server that another one may speak for.
+            // with the id of a server that may have another ACK connection.
             let open = || learners.iter().filter(|link| !link.is_closed());
             let silent = open().find(|link| link.sid() == ServerId::NONE);
             let membership = peer.membership();
-            let is_stranger = |link: &&Arc<LearnerLink>| membership.server(link.sid()).is_none();
-            let is_extra = |link: &&Arc<LearnerLink>| link.rivalry().is_extra();
+            let is_unknown = |link: &&Arc<LearnerLink>| membership.server(link.sid()).is_none();
+            let is_extra = |link: &&Arc<LearnerLink>| link.sid_probe().is_extra();
             let is_spare = |link: &&Arc<LearnerLink>| {
                 !link.has_history()
                     && open().filter(|other| other.sid() == link.sid()).nth(1).is_some()
             };
             let dropped = silent
-                .or_else(|| open().find(is_stranger))
+                .or_else(|| open().find(is_unknown))
                 .or_else(|| open().find(is_extra))
                 .or_else(|| open().find(is_spare));
             match dropped {

@@ -121,7 +121,8 @@ impl LearnerHandler {
     fn serve(&mut self) -> Result<(), LearnerError> {
         let peer = self.master.peer();
         let timeout = Duration::from_millis(peer.init_timeout_ms().max(1));
-        // Each step has a deadline, so strangers keep their connection for a few timeouts at most.
+        // Each step has a deadline, so unauthenticated peers keep their connection for a few
+        // timeouts at most.
         peer.link_security().secure_accepted(&self.wire, after(timeout))?;
         self.authenticate(timeout)?;
         let mut reader = PacketReader::new(self.wire.clone(), INTRODUCTION_LIMITS);
@@ -245,8 +246,8 @@ impl LearnerHandler {
         Ok(learner)
     }
 
-    /// Called for a voter with newer members in force. With `reconfigEnabled=false` this server never
-    /// hears of them, so it would win and refuse its voters again and again.
+    /// Called for a voter with newer members in effect. With `reconfigEnabled=false` this server
+    /// never hears of them, so it would win and refuse its voters again and again.
     fn let_others_lead(&self, voter: ServerId) {
         let peer = self.master.peer();
         let has_quorum = peer.state().zab_state() == ZabState::Broadcast;
@@ -309,7 +310,7 @@ impl LearnerHandler {
             // for the last proposed one, and refuse all reconfigurations as soon as it leads.
             self.link.queue([OutPacket::Other(PacketType::NewLeader.packet(zxid, None))]);
         } else {
-            // It goes behind the transactions that were forwarded meanwhile, as Java's learners
+            // It goes after the transactions that were forwarded meanwhile, as Java's learners
             // expect.
             self.master.queue_new_leader(&self.link, zxid);
         }
@@ -399,7 +400,7 @@ impl LearnerHandler {
         early: Vec<Zxid>,
         reader: &mut PacketReader<Wire>,
     ) -> Result<(), LearnerError> {
-        let mut taken = Taken { acks: early, requests: Vec::new(), request_count: 0 };
+        let mut taken = ReceivedPackets { acks: early, requests: Vec::new(), request_count: 0 };
         let mut follows = false;
         self.link.expect_packets(time::elapsed_ms());
         loop {
@@ -427,7 +428,7 @@ impl LearnerHandler {
         }
     }
 
-    fn take(&self, packet: PacketRef<'_>, taken: &mut Taken) -> Result<(), LearnerError> {
+    fn take(&self, packet: PacketRef<'_>, taken: &mut ReceivedPackets) -> Result<(), LearnerError> {
         let kind = PacketType::from_i32(packet.packet_type);
         if kind == Some(PacketType::Ack) {
             taken.acks.push(packet.zxid);
@@ -436,7 +437,7 @@ impl LearnerHandler {
         let data = packet.data.unwrap_or_default();
         match kind {
             Some(PacketType::Ping) => {
-                if self.link.rivalry().answer(packet.zxid) {
+                if self.link.sid_probe().answer(packet.zxid) {
                     self.master.answered(&self.link);
                 }
                 let mut input = Input::unbounded(data);
@@ -470,9 +471,9 @@ impl LearnerHandler {
 }
 
 /// The packets that a learner has sent together, by kind. The order of the kinds does not matter.
-struct Taken {
+struct ReceivedPackets {
     acks: Vec<Zxid>,
-    /// The REQUEST packets as they came, one behind the other.
+    /// The REQUEST packets as they came, one after the other.
     requests: Vec<u8>,
     request_count: usize,
 }

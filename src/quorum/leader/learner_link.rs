@@ -8,7 +8,7 @@
 //! leave with one write.
 //!
 //! The leader drops a learner that does not acknowledge in time, together with its queue, and one for
-//! which `BEHIND_BYTES_MAX` more wait than at the best moment since it got its history. Before that
+//! which `LAG_BYTES_MAX` more wait than at the best moment since it got its history. Before that
 //! moment there is no limit: the queue has to hold what is written during a long snapshot, and another
 //! attempt would need the same snapshot and as large a queue. So the learner may also keep that much
 //! until it has caught up.
@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 
 use super::out_packet::OutPacket;
-use super::rivalry::Rivalry;
+use super::duplicate_sid_probe::DuplicateSidProbe;
 use crate::client_line;
 use crate::common::config::LearnerType;
 use crate::common::millis::{ElapsedMs, WallMs};
@@ -47,7 +47,7 @@ const OWN_BYTES_MAX: usize = 256 << 10;
 
 /// A learner may fall behind by this much. That is some seconds of the fastest writes. A learner that
 /// needs longer is faster with the history from the leader's log.
-pub(super) const BEHIND_BYTES_MAX: usize = 256 << 20;
+pub(super) const LAG_BYTES_MAX: usize = 256 << 20;
 
 /// The approximate memory for an entry of the queue, beside its bytes.
 const ENTRY_BYTES: usize = 256;
@@ -69,7 +69,7 @@ struct Packets {
     unsent: Vec<u8>,
     /// The number of packets so far.
     added: usize,
-    /// Answers about sessions leave in the order of the questions.
+    /// Answers about sessions leave in the order of the requests.
     answers: AnswersInOrder<OutPacket>,
 }
 
@@ -151,7 +151,7 @@ pub struct LearnerLink {
     sync_limit_check: Mutex<SyncLimitCheck>,
     /// The least that has waited for the learner since it has its history; `usize::MAX` before.
     least_unsent: AtomicUsize,
-    rivalry: Rivalry,
+    sid_probe: DuplicateSidProbe,
     established_ms: WallMs,
     counts: Counts,
     messages: Option<Arc<MessageTracker>>,
@@ -188,7 +188,7 @@ impl LearnerLink {
             last_heard_ms: AtomicI64::new(time::elapsed_ms().0),
             sync_limit_check: Mutex::new(Rank::Leaf, SyncLimitCheck::default()),
             least_unsent: AtomicUsize::new(usize::MAX),
-            rivalry: Rivalry::default(),
+            sid_probe: DuplicateSidProbe::default(),
             established_ms: time::wall_ms(),
             counts: Counts::default(),
             messages,
@@ -227,14 +227,14 @@ impl LearnerLink {
     }
 
     /// Its relation to other connections in the name of the same server.
-    pub fn rivalry(&self) -> &Rivalry {
-        &self.rivalry
+    pub fn sid_probe(&self) -> &DuplicateSidProbe {
+        &self.sid_probe
     }
 
     /// Asks whether the server is still there. Call it only after UPTODATE, because learners ignore
     /// earlier pings.
-    pub fn ask(&self, question: u64, metrics: &ServerMetrics) {
-        let zxid = self.rivalry.ask(question);
+    pub fn ask(&self, probe: u64, metrics: &ServerMetrics) {
+        let zxid = self.sid_probe.ask(probe);
         self.send(OutPacket::Other(PacketType::Ping.packet(zxid, None)), metrics);
     }
 
@@ -286,18 +286,18 @@ impl LearnerLink {
         self.flush(metrics);
     }
 
-    /// Notes a question about a session, and returns its number for [`Self::answer`].
+    /// Notes a request about a session, and returns its number for [`Self::answer`].
     pub fn asked(&self) -> u64 {
         self.packets.lock().answers.asked()
     }
 
-    /// Sends the answer to a question, after those to all earlier ones.
-    pub fn answer(&self, question: u64, packet: OutPacket, metrics: &ServerMetrics) {
+    /// Sends the answer to a request, after those to all earlier ones.
+    pub fn answer(&self, request: u64, packet: OutPacket, metrics: &ServerMetrics) {
         if self.is_closed() {
             return;
         }
         let mut queue = self.packets.lock();
-        queue.answers.answered(question, packet);
+        queue.answers.answered(request, packet);
         while !queue.is_last()
             && let Some(due) = queue.answers.next_due()
         {
@@ -312,15 +312,15 @@ impl LearnerLink {
         self.packets.lock().bytes
     }
 
-    /// Whether the learner has its history, and has fallen behind by more than `BEHIND_BYTES_MAX` since.
-    /// Call it regularly.
-    pub fn has_fallen_behind(&self) -> bool {
+    /// Whether the learner has its history, and has fallen behind by more than `LAG_BYTES_MAX`
+    /// since. Call it regularly.
+    pub fn lags_too_much(&self) -> bool {
         if !self.has_history() {
             return false;
         }
         let unsent = self.packets.lock().unsent_bytes();
         let least = self.least_unsent.fetch_min(unsent, Ordering::Relaxed);
-        unsent.saturating_sub(least) > BEHIND_BYTES_MAX
+        unsent.saturating_sub(least) > LAG_BYTES_MAX
     }
 
     /// Whether the learner has received its history, and packets leave as they come.
@@ -616,7 +616,7 @@ mod tests {
     }
 
     #[test]
-    fn a_learner_may_fall_behind_by_so_much_and_no_more() {
+    fn a_learner_may_lag_by_so_much_and_no_more() {
         let (link, _learner) = pair();
         let header = TxnHeader {
             client_id: SessionId(1),
@@ -631,22 +631,22 @@ mod tests {
         let entry = Arc::new(TxnLogEntry::new(header, txn, None));
         let add = |count| link.queue((0..count).map(|_| OutPacket::Inform(Arc::clone(&entry))));
         add(300);
-        assert!(!link.has_fallen_behind(), "it still gets its history");
+        assert!(!link.lags_too_much(), "it still gets its history");
         link.start_sync_limit_check();
-        assert!(!link.has_fallen_behind(), "that was written meanwhile");
+        assert!(!link.lags_too_much(), "that was written meanwhile");
         add(250);
-        assert!(!link.has_fallen_behind());
+        assert!(!link.lags_too_much());
         add(10);
-        assert!(link.has_fallen_behind());
+        assert!(link.lags_too_much());
         // A thread has begun to send everything, and the learner does not read.
         let batch = link.packets.lock().take().unwrap();
-        assert!(link.has_fallen_behind());
+        assert!(link.lags_too_much());
         link.packets.lock().sent(batch);
-        assert!(!link.has_fallen_behind());
+        assert!(!link.lags_too_much());
         add(250);
-        assert!(!link.has_fallen_behind());
+        assert!(!link.lags_too_much());
         add(10);
-        assert!(link.has_fallen_behind(), "it had caught up");
+        assert!(link.lags_too_much(), "it had caught up");
     }
 
     #[test]

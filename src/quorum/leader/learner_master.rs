@@ -30,7 +30,7 @@ pub enum LearnerError {
     /// The learner may not follow.
     #[error("{0}")]
     Epoch(#[from] EpochError),
-    /// Too many synchronisations are under way.
+    /// Too many synchronisations are in progress.
     #[error("{0}")]
     Throttled(#[from] SyncThrottleError),
     /// The learner sent an invalid packet.
@@ -103,7 +103,7 @@ pub(crate) trait LearnerMaster: Send + Sync {
         Ok(true)
     }
 
-    /// Called when a learner has answered a question of [`LearnerLink::ask`].
+    /// Called when a learner has answered a probe of [`LearnerLink::ask`].
     fn answered(&self, _link: &LearnerLink) {}
 
     /// Called when a handler ends.
@@ -116,7 +116,7 @@ pub(crate) trait LearnerMaster: Send + Sync {
 /// Agrees with learners on the epoch. Methods that wait do so no longer than `initLimit`.
 pub(crate) trait EpochMaster {
     /// Notes how a learner introduces itself, and the version of the configuration that it has in
-    /// force.
+    /// effect.
     fn learner(&self, _sid: ServerId, _learner_type: LearnerType, _config_version: Zxid) {}
 
     /// Waits until a quorum has connected. Returns the new epoch.

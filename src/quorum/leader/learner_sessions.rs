@@ -77,13 +77,13 @@ impl SessionMaster for LearnerSessions {
         let Some(serving) = self.serving() else { return };
         let (link, owner) = (Arc::clone(link), Owner::Learner(link.id()));
         let metrics = Arc::clone(&self.metrics);
-        let question = link.asked();
+        let request = link.asked();
         let answer = move |is_valid: bool| {
             let mut data = Vec::with_capacity(9);
             data.put_i64(session.0);
             data.put_bool(is_valid);
             let packet = PacketType::Revalidate.packet(Zxid::NONE, Some(data.into()));
-            link.answer(question, OutPacket::Other(packet), &metrics);
+            link.answer(request, OutPacket::Other(packet), &metrics);
         };
         serving.tracker.revalidate(session, timeout_ms, owner, Box::new(answer));
     }

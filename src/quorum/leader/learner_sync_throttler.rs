@@ -30,7 +30,7 @@ pub struct SyncThrottleError {
     max: i32,
 }
 
-/// Counts the synchronisations under way.
+/// Counts the synchronisations in progress.
 #[derive(Debug)]
 pub(crate) struct LearnerSyncThrottler {
     kind: SyncType,
@@ -61,13 +61,13 @@ impl LearnerSyncThrottler {
         Err(SyncThrottleError { kind: self.kind, in_progress, max })
     }
 
-    /// The number of synchronisations under way.
+    /// The number of synchronisations in progress.
     pub(crate) fn sync_in_progress(&self) -> i32 {
         self.in_progress.load(Ordering::Relaxed)
     }
 }
 
-/// A synchronisation under way.
+/// A synchronisation in progress.
 #[derive(Debug)]
 pub(crate) struct SyncSlot(Arc<LearnerSyncThrottler>);
 

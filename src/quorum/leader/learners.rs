@@ -1,6 +1,6 @@
 //! The connections to a leader, from learners and from servers that have not introduced themselves
 //! yet (Java: `learners` and `followerCounter` of `Leader`). Several may have the id of one server, see
-//! [`speakers`](crate::quorum::zab::speakers).
+//! [`ack_connections`](crate::quorum::zab::ack_connections).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ impl Default for Learners {
 }
 
 impl Learners {
-    /// A number for the next connection of a learner, or for a question to one.
+    /// A number for the next connection of a learner, or for a probe to one.
     pub fn next_link_id(&self) -> u64 {
         self.next_link.fetch_add(1, Ordering::Relaxed)
     }

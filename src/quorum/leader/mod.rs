@@ -18,8 +18,8 @@ pub(super) mod learner_sync_throttler;
 pub(super) mod learners;
 pub(super) mod out_packet;
 mod proposal_request_processor;
-mod rivalry;
-mod rivals;
+mod duplicate_sid_probe;
+mod duplicate_sids;
 mod sync_follower;
 #[cfg(test)]
 mod tests;

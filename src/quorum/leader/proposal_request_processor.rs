@@ -21,7 +21,7 @@ use crate::quorum::txn_logger::TxnLogger;
 use crate::server::chain::request_processor::RequestProcessor;
 use crate::server::request::Request;
 
-/// The stage behind the preparing one.
+/// The stage after the preparing one.
 pub(super) struct ProposalRequestProcessor {
     leader: Arc<Leader>,
     commit_processor: Arc<CommitProcessor>,
@@ -63,7 +63,7 @@ impl RequestProcessor for ProposalRequestProcessor {
                     own.push(request);
                     waits.then_some(SyncFrom::Own { session_id, cxid })
                 };
-                // It goes behind all earlier requests.
+                // It goes after all earlier requests.
                 self.commit_processor.found(mem::take(&mut found));
                 self.commit_processor.process_requests(&mut own);
                 self.propose(&mut entries);

@@ -4,7 +4,7 @@
 //! Deliberate differences: transactions from the log are sent as they are read, before the learner
 //! becomes a receiver of proposals. Java keeps all of them in memory, and holds the committed log's
 //! lock meanwhile. A hole in the history ends the connection, and the next one gets a snapshot. The
-//! snapshot has exactly the zxid behind which forwarding starts.
+//! snapshot has exactly the zxid after which forwarding starts.
 
 use std::io;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::quorum::packet_stream::{PacketType, PacketWriter};
 use crate::quorum::zab::sync_plan::{LogStep, SyncPacket, SyncStart, TxnLogSync};
 use crate::tree::SnapshotWalk;
 
-/// The signature behind a snapshot.
+/// The signature after a snapshot.
 const SIGNATURE: &str = "BenWasHere";
 /// The number of nodes to write under one hold of the tree's guard.
 const NODES_PER_CHUNK: usize = 1024;
@@ -211,7 +211,7 @@ fn read_pass(
                 return Ok(false);
             }
             Err(reason) => {
-                crate::client_line!(Error, "Txnlog behind {} has a hole: {reason:?}", sync.last());
+                crate::client_line!(Error, "Txnlog after {} has a hole: {reason:?}", sync.last());
                 master.require_snapshot(link.sid());
                 return Err(LearnerError::History(sync.last()));
             }

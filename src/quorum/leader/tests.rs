@@ -209,7 +209,7 @@ impl Learner {
         self.introduce_with(kind, sid, accepted_epoch, 0);
     }
 
-    /// With the version of the members that it has in force.
+    /// With the version of the members that it has in effect.
     fn introduce_with(&mut self, kind: PacketType, sid: i64, accepted_epoch: i64, members: i64) {
         let mut data = Vec::new();
         data.put_i64(sid);
@@ -294,7 +294,7 @@ fn a_follower_is_led_from_the_first_packet_to_the_last() {
     assert_eq!(proposal.zxid, Zxid(0x1_0000_0001));
     let proposed = TxnLogEntry::decode(&proposal.data.unwrap()).unwrap();
     assert_eq!(proposed.header.client_id, SessionId(SESSION));
-    // The leader's disk alone commits nothing. The sync is answered behind the commit.
+    // The leader's disk alone commits nothing. The sync is answered after the commit.
     follower.request(SESSION, 1, OpCode::Sync, &[0, 0, 0, 1, b'/']);
     follower.send(PacketType::Ack, 0x1_0000_0001, None);
     follower.expect_zxids(PacketType::Commit, &[0x1_0000_0001]);
@@ -620,7 +620,7 @@ fn hostile_packets_end_their_own_connection_alone() {
     good.writer.buffer().extend(packet(99, None));
     good.send(PacketType::Ack, i64::MIN, None);
     good.send(PacketType::Ack, 0x0_0000_0009, None);
-    // A body that cannot be decoded is answered in its turn, with its own zxid.
+    // A body that cannot be decoded is answered in order, with its own zxid.
     good.create_session(SESSION);
     good.request(SESSION, 1, OpCode::Create, &[1, 2, 3]);
     good.expect_zxids(PacketType::Proposal, &[0x1_0000_0001, 0x1_0000_0002]);
@@ -640,7 +640,7 @@ fn a_server_that_comes_back_ends_its_older_connection() {
 }
 
 #[test]
-fn a_stranger_does_not_speak_for_a_follower_that_answers() {
+fn an_impostor_does_not_replace_a_follower_that_answers() {
     // Within a tick even a busy machine runs the thread that answers.
     let leading = Leading::start(&[], "tickTime=2000");
     let mut follower = leading.synced(1, 0, 0);
@@ -650,33 +650,33 @@ fn a_stranger_does_not_speak_for_a_follower_that_answers() {
         follower.expect_zxids(PacketType::Proposal, &[0x1_0000_0002]);
         follower
     });
-    let mut stranger = leading.late(1, &[0x1_0000_0001]);
-    stranger.send(PacketType::Ack, 0x1_0000_0001, None);
+    let mut impostor = leading.late(1, &[0x1_0000_0001]);
+    impostor.send(PacketType::Ack, 0x1_0000_0001, None);
     // This answer comes last, so the acknowledgement was handled and committed nothing.
-    assert!(!stranger.revalidate(SESSION + 1));
-    stranger.create_session(SESSION + 1);
+    assert!(!impostor.revalidate(SESSION + 1));
+    impostor.create_session(SESSION + 1);
     let mut follower = answering.join().unwrap();
     assert!(!follower.revalidate(SESSION + 2));
     follower.send(PacketType::Ack, 0x1_0000_0001, None);
     follower.expect_zxids(PacketType::Commit, &[0x1_0000_0001]);
-    stranger.expect_zxids(PacketType::Proposal, &[0x1_0000_0002]);
-    stranger.expect_zxids(PacketType::Commit, &[0x1_0000_0001]);
+    impostor.expect_zxids(PacketType::Proposal, &[0x1_0000_0002]);
+    impostor.expect_zxids(PacketType::Commit, &[0x1_0000_0001]);
     // The connection that is left takes over.
     drop(follower);
-    stranger.send(PacketType::Ack, 0x1_0000_0002, None);
-    stranger.expect_zxids(PacketType::Commit, &[0x1_0000_0002]);
+    impostor.send(PacketType::Ack, 0x1_0000_0002, None);
+    impostor.expect_zxids(PacketType::Commit, &[0x1_0000_0002]);
 }
 
 #[test]
-fn a_stranger_that_acknowledges_too_little_gives_way_after_the_sync_limit() {
+fn an_impostor_that_acknowledges_too_little_gives_way_after_the_sync_limit() {
     let leading = Leading::start(&[], "syncLimit=10");
-    let mut stranger = leading.synced(1, 0, 0);
-    stranger.create_session(SESSION);
-    stranger.create_session(SESSION + 1);
-    stranger.expect_zxids(PacketType::Proposal, &[0x1_0000_0001, 0x1_0000_0002]);
-    stranger.send(PacketType::Ack, 0x1_0000_0002, None);
-    // It answers the leader's questions, so the follower has no say.
-    let answering = std::thread::spawn(move || stranger.expect_end());
+    let mut impostor = leading.synced(1, 0, 0);
+    impostor.create_session(SESSION);
+    impostor.create_session(SESSION + 1);
+    impostor.expect_zxids(PacketType::Proposal, &[0x1_0000_0001, 0x1_0000_0002]);
+    impostor.send(PacketType::Ack, 0x1_0000_0002, None);
+    // It answers the leader's probes, so the follower's ACKs do not count.
+    let answering = std::thread::spawn(move || impostor.expect_end());
     let mut follower = leading.late(1, &[0x1_0000_0001, 0x1_0000_0002]);
     follower.send(PacketType::Ack, 0x1_0000_0001, None);
     follower.send(PacketType::Ack, 0x1_0000_0002, None);
@@ -689,9 +689,9 @@ fn a_learner_that_acknowledges_what_was_never_proposed_is_left() {
     let leading = Leading::start(&[], "");
     let mut follower = leading.synced(1, 0, 0);
     for zxid in [0x1_0000_0001, 0x2_0000_0000, i64::MAX] {
-        let mut stranger = leading.late(2, &[]);
-        stranger.send(PacketType::Ack, zxid, None);
-        stranger.expect_end();
+        let mut impostor = leading.late(2, &[]);
+        impostor.send(PacketType::Ack, zxid, None);
+        impostor.expect_end();
     }
     follower.create_session(SESSION);
     follower.expect_zxids(PacketType::Proposal, &[0x1_0000_0001]);
@@ -700,32 +700,32 @@ fn a_learner_that_acknowledges_what_was_never_proposed_is_left() {
 }
 
 #[test]
-fn strangers_do_not_disturb_the_synchronisation_of_a_follower() {
+fn impostors_do_not_disturb_the_synchronisation_of_a_follower() {
     let leading = Leading::start(&[], "");
     let mut follower = leading.follower(1, 0, 0);
     follower.expect(PacketType::Diff);
     follower.expect(PacketType::NewLeader);
-    let mut strangers = [(); 3].map(|()| leading.follower(1, 0, 0));
-    for stranger in &mut strangers {
-        assert!(stranger.next().is_ok());
+    let mut impostors = [(); 3].map(|()| leading.follower(1, 0, 0));
+    for impostor in &mut impostors {
+        assert!(impostor.next().is_ok());
     }
     follower.send(PacketType::Ack, 0x1_0000_0000, None);
     follower.expect(PacketType::UpToDate);
-    // What it acknowledges counts when it has answered the leader's question.
+    // What it acknowledges counts when it has answered the leader's probe.
     follower.create_session(SESSION);
-    let mut questions = Vec::new();
+    let mut probes = Vec::new();
     loop {
         let packet = follower.reader.read_packet().unwrap();
         match PacketType::from_i32(packet.packet_type) {
-            Some(PacketType::Ping) => questions.push(packet.zxid.0),
+            Some(PacketType::Ping) => probes.push(packet.zxid.0),
             Some(PacketType::Proposal) => break,
             _ => {}
         }
     }
     follower.send(PacketType::Ack, 0x1_0000_0001, None);
     assert!(!follower.revalidate(SESSION + 1));
-    for question in questions {
-        follower.send(PacketType::Ping, question, Some(&[]));
+    for probe in probes {
+        follower.send(PacketType::Ping, probe, Some(&[]));
     }
     follower.expect_zxids(PacketType::Commit, &[0x1_0000_0001]);
 }
@@ -754,7 +754,7 @@ fn followers_that_acknowledge_nothing_hardly_delay_the_end_of_the_counter() {
     follower.pings = 0;
     follower.create_session(SESSION + 1);
     follower.expect_end();
-    // Behind `syncLimit` it would be a hundred.
+    // After `syncLimit` it would be a hundred.
     assert!(follower.pings < 40, "{} pings", follower.pings);
     leading.end();
 }
@@ -793,7 +793,7 @@ fn observers_that_come_at_once_are_refused_and_followers_are_not() {
 }
 
 #[test]
-fn a_flood_of_strangers_keeps_no_learner_out() {
+fn a_flood_of_impostors_keeps_no_learner_out() {
     let leading = Leading::start(&[], "");
     let mut info = Vec::new();
     info.put_i64(0);
@@ -801,11 +801,11 @@ fn a_flood_of_strangers_keeps_no_learner_out() {
     info.put_i64(0);
     let flood: Vec<Learner> = (0..600i64)
         .map(|n| {
-            let mut stranger = leading.connect();
+            let mut impostor = leading.connect();
             info[..8].copy_from_slice(&(1000 + n).to_be_bytes());
-            let _ = stranger.writer.write(PacketType::ObserverInfo, Zxid(0), Some(&info));
-            let _ = stranger.writer.flush(); // It may have had to give way already.
-            stranger
+            let _ = impostor.writer.write(PacketType::ObserverInfo, Zxid(0), Some(&info));
+            let _ = impostor.writer.flush(); // It may have had to give way already.
+            impostor
         })
         .collect();
     leading.synced(1, 0, 0);

@@ -80,7 +80,7 @@ impl TreePoll {
     ) -> TreeVerdict {
         let membership = self.peer.membership();
         let is_voter = link.is_participant()
-            && !link.rivalry().is_extra()
+            && !link.sid_probe().is_extra()
             && membership.quorum().is_voter(link.sid());
         if !is_voter || self.has_changed_tree {
             return TreeVerdict::default();

@@ -8,7 +8,7 @@
 use std::io;
 use std::sync::Arc;
 
-use super::leader_questions::{LeaderQuestions, SyncAsker};
+use super::leader_queries::{LeaderQueries, SyncRequester};
 use crate::common::sync::linked_blocking_queue::{Receiver, unbounded};
 use crate::common::thread;
 use crate::common::time;
@@ -16,7 +16,7 @@ use crate::jute::{Jute, OutputExt};
 use crate::metrics::{ServerMetrics, WriteStage};
 use crate::proto::OpCode;
 use crate::quorum::packet_stream::PacketType;
-use crate::quorum::zab::open_questions::Asker;
+use crate::quorum::zab::pending_queries::Requester;
 use crate::server::chain::request_processor::RequestProcessor;
 use crate::server::chain::stage::Stage;
 use crate::server::request::Request;
@@ -35,7 +35,7 @@ const HEAD_BYTES: usize = 8 + 4 + 4;
 pub(super) fn start(
     name: &str,
     server: &ZooKeeperServer,
-    questions: Arc<LeaderQuestions>,
+    queries: Arc<LeaderQueries>,
     next: Arc<dyn RequestProcessor>,
 ) -> io::Result<Stage> {
     let (queue, requests) = unbounded();
@@ -43,7 +43,7 @@ pub(super) fn start(
     let (name, metrics) = (format!("{name}:{}", server.role().server_id()), server.metrics_arc());
     let thread_name = name.clone();
     let thread = thread::spawn_critical(name, thread::STACK_BYTES, server.listener(), move || {
-        run(&metrics, &requests, &questions, &*to);
+        run(&metrics, &requests, &queries, &*to);
         log::info!("{thread_name} exited loop!");
         Ok(())
     })?;
@@ -53,7 +53,7 @@ pub(super) fn start(
 fn run(
     metrics: &ServerMetrics,
     requests: &Receiver<Box<Request>>,
-    questions: &LeaderQuestions,
+    queries: &LeaderQueries,
     next: &dyn RequestProcessor,
 ) {
     let mut batch: Vec<Box<Request>> = Vec::new();
@@ -65,18 +65,18 @@ fn run(
         packets.clear();
         let now_ns = time::elapsed_ns();
         batch.iter_mut().for_each(|request| request.outcome.clock.end(WriteStage::Queue, now_ns));
-        let mut syncs: Vec<SyncAsker> = Vec::new();
+        let mut syncs: Vec<SyncRequester> = Vec::new();
         let forwarded = batch.iter_mut().filter(|request| is_forwarded(request));
         for request in forwarded {
             if request.body.op_code() == Some(OpCode::Sync) {
-                syncs.push(Asker::Client((request.session_id, request.cxid)));
+                syncs.push(Requester::Client((request.session_id, request.cxid)));
             }
             put_request(request, &mut packets);
         }
         // First, so that each request precedes its answer.
         next.process_requests(&mut batch);
         if !packets.is_empty() {
-            questions.forward(&packets, syncs);
+            queries.forward(&packets, syncs);
             packets.shrink_to(KEEP_BYTES_MAX);
         }
     }

@@ -9,11 +9,11 @@ use std::time::{Duration, Instant};
 use crate::common::net::net_utils::MultipleAddresses;
 use crate::common::net::resolver::{Origin, Resolver};
 use crate::common::net::wire::Wire;
-use crate::quorum::dialler::Dialler;
+use crate::quorum::connector::Connector;
 
 /// The number of attempts before giving up, without the early ones.
 const TRIES_MAX: u32 = 5;
-/// The delays behind the early attempts. Most leaders listen within 50 ms, and a learner that looks
+/// The delays after the early attempts. Most leaders listen within 50 ms, and a learner that looks
 /// often comes soon after that.
 const EARLY_DELAYS_MS: [u64; 16] = [1, 2, 4, 8, 8, 8, 8, 8, 8, 8, 8, 8, 8, 16, 32, 64];
 
@@ -42,10 +42,10 @@ pub(super) fn connect_to_leader(
     let connect_once = || {
         let is_wanted = || wait(Duration::ZERO);
         let names = (resolver, Origin::Configured);
-        let mut dialler = Dialler::new(addresses, names, left(), &is_wanted);
-        let (wire, host) = match dialler.connect() {
+        let mut connector = Connector::new(addresses, names, left(), &is_wanted);
+        let (wire, host) = match connector.connect() {
             Some((wire, address)) => (wire, address.host.clone()),
-            None => return Err(dialler.into_error()),
+            None => return Err(connector.into_error()),
         };
         wire.set_nodelay(settings.nodelay)?;
         log::info!("Successfully connected to leader, using address: {}", wire.peer_addr()?);

@@ -12,11 +12,11 @@ use std::net::Shutdown;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::deserted_leader::DesertedLeader;
+use super::quorum_loss_watch::QuorumLossWatch;
 use super::leader_connector::{ConnectSettings, connect_to_leader};
 use super::leader_link::{LeaderLink, LearnerSender};
 use super::leader_packet;
-use super::leader_questions::Step;
+use super::leader_queries::LeaderStep;
 use super::learner_zookeeper_server::LearnerZooKeeperServer;
 use super::tree_check::{ToLeader, TreeCheck, TreeDiffers};
 use crate::common::config::QuorumServer;
@@ -56,7 +56,7 @@ const LAST_REPLIES_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The reason why a learner leaves its leader.
 #[derive(Debug, thiserror::Error)]
-enum LearnerError {
+enum FollowError {
     /// The vote names a server that is not a member.
     #[error("couldn't find the leader")]
     NoLeader,
@@ -79,7 +79,7 @@ enum LearnerError {
     /// are older.
     #[error("there is no log to cut to {0}; restarting from the last snapshot")]
     Forgotten(Zxid),
-    /// There is no room for the leader's snapshot. Nothing was acknowledged or replaced, so the
+    /// There is no space for the leader's snapshot. Nothing was acknowledged or replaced, so the
     /// learner tries again.
     #[error("the leader's snapshot cannot be kept, without which this server cannot serve: {0}")]
     Snapshot(PersistenceError),
@@ -97,19 +97,19 @@ enum LearnerError {
     Disk(PersistenceError),
 }
 
-impl From<DatabaseError> for LearnerError {
+impl From<DatabaseError> for FollowError {
     fn from(error: DatabaseError) -> Self {
         match error {
-            DatabaseError::Persistence(error) => LearnerError::Disk(error),
-            DatabaseError::Stream(error) => LearnerError::Io(error),
-            error @ DatabaseError::CannotTruncate(_) => LearnerError::Truncate(error),
+            DatabaseError::Persistence(error) => FollowError::Disk(error),
+            DatabaseError::Stream(error) => FollowError::Io(error),
+            error @ DatabaseError::CannotTruncate(_) => FollowError::Truncate(error),
         }
     }
 }
 
-impl From<PersistenceError> for LearnerError {
+impl From<PersistenceError> for FollowError {
     fn from(error: PersistenceError) -> Self {
-        LearnerError::Disk(error)
+        FollowError::Disk(error)
     }
 }
 
@@ -143,9 +143,9 @@ pub(super) fn learn(
     }
     let ended = learner.end();
     match outcome {
-        Err(LearnerError::Disk(error)) => Err(error.into()),
+        Err(FollowError::Disk(error)) => Err(error.into()),
         // A quorum has connected to this leader, and none of its members was restored.
-        Err(LearnerError::Protocol(LearnerSyncError::EpochTooLow { epoch, .. }))
+        Err(FollowError::Protocol(LearnerSyncError::EpochTooLow { epoch, .. }))
             if peer.epochs().is_just_restored() && epoch < peer.epochs().current_epoch() =>
         {
             Err(restored_alone(peer))
@@ -196,20 +196,20 @@ impl Connected {
 }
 
 impl Learner<'_> {
-    fn run(&mut self, master: Option<QuorumServer>) -> Result<(), LearnerError> {
+    fn run(&mut self, master: Option<QuorumServer>) -> Result<(), FollowError> {
         self.peer.set_zab_state(ZabState::Discovery);
         let id = self.peer.state().current_vote().id;
         let membership = self.peer.membership();
         let voters = membership.configurations().map(|one| one.all_members().get(&id));
         let leader = voters.into_iter().flatten().next().cloned().ok_or_else(|| {
             log::warn!("Couldn't find the leader with id = {id}");
-            LearnerError::NoLeader
+            FollowError::NoLeader
         })?;
         // It needs a quorum before it sends any history.
-        let deserted = DesertedLeader::listen(self.peer);
-        let mut reader = self.connect(master.unwrap_or(leader), &deserted)?;
-        deserted.connected(&self.connected()?.link);
-        let mut deserted = Some(deserted);
+        let quorum_watch = QuorumLossWatch::listen(self.peer);
+        let mut reader = self.connect(master.unwrap_or(leader), &quorum_watch)?;
+        quorum_watch.connected(&self.connected()?.link);
+        let mut quorum_watch = Some(quorum_watch);
         let mut actions = Vec::new();
         let start = self.start();
         self.peer.divergence().lock().leader_elected(start.is_ahead_of_leader());
@@ -220,7 +220,7 @@ impl Learner<'_> {
             let was_acknowledged = core.has_acknowledged();
             let outcome = read_batch(&mut reader, &mut core, &mut actions);
             if core.has_leader_quorum() {
-                drop(deserted.take());
+                drop(quorum_watch.take());
             }
             if core.has_refused_history() {
                 // The leader would send the same again.
@@ -248,7 +248,7 @@ impl Learner<'_> {
             outcome?;
             // The history, and what an observer gets from a follower, may be from a Java leader.
             if self.kind == LearnerKind::Follower && self.is_serving() {
-                let leader = self.connected.as_ref().ok_or(LearnerError::NoLeader)?.to_leader();
+                let leader = self.connected.as_ref().ok_or(FollowError::NoLeader)?.to_leader();
                 self.tree_check.check_transactions(&core, leader)?;
             }
             if !was_acknowledged && core.has_acknowledged() {
@@ -299,8 +299,8 @@ impl Learner<'_> {
     fn connect(
         &mut self,
         leader: QuorumServer,
-        deserted: &DesertedLeader,
-    ) -> Result<PacketReader<Wire>, LearnerError> {
+        quorum_watch: &QuorumLossWatch,
+    ) -> Result<PacketReader<Wire>, FollowError> {
         let (peer, settings) = (self.peer, self.peer.settings());
         let limit = match settings.connect_to_learner_master_limit {
             limit if limit > 0 => limit,
@@ -312,7 +312,7 @@ impl Learner<'_> {
             retry_delay: Duration::from_millis(u64::from(delay_ms.unsigned_abs())),
             nodelay: settings.learner.nodelay,
         };
-        let goes_on = |wait| deserted.goes_on(wait);
+        let goes_on = |wait| quorum_watch.goes_on(wait);
         let (wire, host) = connect_to_leader(&leader.addr, &connect, Resolver::system(), &goes_on)?;
         {
             let closing = wire.clone();
@@ -358,7 +358,7 @@ impl Learner<'_> {
         core: &LearnerSync,
         actions: &mut Vec<LearnerAction>,
         reader: &mut PacketReader<Wire>,
-    ) -> Result<(), LearnerError> {
+    ) -> Result<(), FollowError> {
         let (mut to_apply, mut to_log, mut to_commit) = (Vec::new(), Vec::new(), Vec::new());
         for action in actions.drain(..) {
             match action {
@@ -371,7 +371,7 @@ impl Learner<'_> {
                     to_log.push(entry);
                 }
                 LearnerAction::Commit(entry) if self.new_role_at == Some(entry.zxid()) => {
-                    to_commit.push(Step::Commit(entry));
+                    to_commit.push(LeaderStep::Commit(entry));
                     // The old leader may have proposed more. The next one would refuse us with that.
                     break;
                 }
@@ -379,12 +379,12 @@ impl Learner<'_> {
                     if self.kind == (LearnerKind::Observer { has_log: false }) {
                         self.server()?.expect(&entry);
                     }
-                    to_commit.push(Step::Commit(entry));
+                    to_commit.push(LeaderStep::Commit(entry));
                 }
                 LearnerAction::CommitSync => to_commit.extend(self.server()?.next_sync()),
                 LearnerAction::CompareTree(digest) => {
                     self.apply(&mut to_apply)?;
-                    let leader = self.connected.as_ref().ok_or(LearnerError::NoLeader)?.to_leader();
+                    let leader = self.connected.as_ref().ok_or(FollowError::NoLeader)?.to_leader();
                     self.tree_check.compare(core, digest, leader)?;
                 }
                 other => {
@@ -412,7 +412,7 @@ impl Learner<'_> {
         &mut self,
         action: LearnerAction,
         reader: &mut PacketReader<Wire>,
-    ) -> Result<(), LearnerError> {
+    ) -> Result<(), FollowError> {
         match action {
             LearnerAction::SendInfo(zxid) => self.send_info(zxid)?,
             LearnerAction::WriteAcceptedEpoch(epoch) => {
@@ -453,7 +453,7 @@ impl Learner<'_> {
                 if let Err(error) = self.database()?.take_snapshot_synced() {
                     self.peer.metrics().snapshot_error_count.increment();
                     self.tree_is_ahead = true;
-                    return Err(LearnerError::Snapshot(error));
+                    return Err(FollowError::Snapshot(error));
                 }
                 self.tree_is_ahead = false;
             }
@@ -462,7 +462,7 @@ impl Learner<'_> {
                 self.db.tree_mut().set_fuzzy(false);
                 if let Err(error) = self.database()?.write_replacement() {
                     self.peer.metrics().snapshot_error_count.increment();
-                    return Err(LearnerError::Snapshot(error));
+                    return Err(FollowError::Snapshot(error));
                 }
                 let is_copied = !self.tree_check.is_leader_confirmed();
                 if is_copied {
@@ -521,7 +521,7 @@ impl Learner<'_> {
 
     /// Notes a proposed configuration. One that came with NEWLEADER goes into the tree, which may be
     /// written before that is acknowledged, and into its file.
-    fn see_config(&mut self, text: &[u8], is_logged: bool) -> Result<(), LearnerError> {
+    fn see_config(&mut self, text: &[u8], is_logged: bool) -> Result<(), FollowError> {
         let reconfiguration = self.peer.reconfiguration();
         let Some(config) = reconfiguration.read(text) else { return Ok(()) };
         if is_logged {
@@ -533,7 +533,7 @@ impl Learner<'_> {
             let last = self.database()?.last_logged_zxid();
             if self.kind == LearnerKind::Follower {
                 let epoch = self.peer.epochs().accepted_epoch();
-                reconfiguration.keep(&config, last, epoch).map_err(LearnerError::Members)?;
+                reconfiguration.keep(&config, last, epoch).map_err(FollowError::Members)?;
             }
             reconfiguration.see(&config);
             self.database()?.keep_config(&config);
@@ -549,7 +549,7 @@ impl Learner<'_> {
         config: &Arc<QuorumVerifier>,
         designated_leader: Option<ServerId>,
         zxid: Option<Zxid>,
-    ) -> Result<(), LearnerError> {
+    ) -> Result<(), FollowError> {
         let reconfiguration = self.peer.reconfiguration();
         let activated = self.peer.activate_committed(config);
         if !self.is_serving() {
@@ -580,14 +580,14 @@ impl Learner<'_> {
         self.peer.membership().keeps_role(self.kind.learner_type(), leader)
     }
 
-    fn truncate(&mut self, zxid: Zxid) -> Result<(), LearnerError> {
+    fn truncate(&mut self, zxid: Zxid) -> Result<(), FollowError> {
         let cut = self.database()?.truncate_log(zxid);
         if matches!(cut, Err(DatabaseError::CannotTruncate(_))) {
             if self.kind == (LearnerKind::Observer { has_log: false }) {
                 // Everything that it has learned since its last snapshot is only in memory.
                 self.database()?.reload()?;
                 if self.database()?.last_logged_zxid() <= zxid {
-                    return Err(LearnerError::Forgotten(zxid));
+                    return Err(FollowError::Forgotten(zxid));
                 }
             }
             self.peer.divergence().lock().history_refused();
@@ -597,7 +597,7 @@ impl Learner<'_> {
         Ok(())
     }
 
-    fn send_info(&mut self, zxid: Zxid) -> Result<(), LearnerError> {
+    fn send_info(&mut self, zxid: Zxid) -> Result<(), FollowError> {
         let info = LearnerInfo {
             server_id: self.peer.my_id(),
             protocol_version: PROTOCOL_VERSION,
@@ -611,14 +611,14 @@ impl Learner<'_> {
         Ok(())
     }
 
-    fn epoch_written(&mut self, written: io::Result<()>) -> Result<(), LearnerError> {
+    fn epoch_written(&mut self, written: io::Result<()>) -> Result<(), FollowError> {
         let Err(source) = written else { return Ok(()) };
         let path = self.database()?.snap_log.snap_dir().to_owned();
         Err(PersistenceError::Io { action: "write an epoch in", path, source }.into())
     }
 
     /// Applies committed transactions, and empties `entries`.
-    fn apply(&mut self, entries: &mut Vec<Arc<TxnLogEntry>>) -> Result<(), LearnerError> {
+    fn apply(&mut self, entries: &mut Vec<Arc<TxnLogEntry>>) -> Result<(), FollowError> {
         if entries.is_empty() {
             return Ok(());
         }
@@ -642,7 +642,7 @@ impl Learner<'_> {
         Ok(())
     }
 
-    fn start_serving(&mut self, epoch: Epoch) -> Result<(), LearnerError> {
+    fn start_serving(&mut self, epoch: Epoch) -> Result<(), FollowError> {
         let connected = self.connected()?;
         let (leader, link) = (connected.leader.id, Arc::clone(&connected.link));
         let Phase::Synchronizing(database) = std::mem::replace(&mut self.phase, Phase::Changing)
@@ -674,7 +674,7 @@ impl Learner<'_> {
     }
 
     /// Answers a PING with the sessions that were active since the last one.
-    fn answer_ping(&mut self, zxid: Zxid) -> Result<(), LearnerError> {
+    fn answer_ping(&mut self, zxid: Zxid) -> Result<(), FollowError> {
         self.server()?.ping_observers();
         let mut data = Vec::new();
         for (id, timeout_ms) in self.server()?.tracker().snapshot() {
@@ -693,17 +693,17 @@ impl Learner<'_> {
         }
     }
 
-    fn count_commits(&self, steps: &[Step]) {
+    fn count_commits(&self, steps: &[LeaderStep]) {
         let entries = steps.iter().filter_map(|step| match step {
-            Step::Commit(entry) => Some(entry),
-            Step::Answer(_) => None,
+            LeaderStep::Commit(entry) => Some(entry),
+            LeaderStep::Answer(_) => None,
         });
         let (metrics, wall_ms) = (self.peer.metrics(), time::wall_ms());
         metrics.learner_commit_received_count.add(entries.clone().count() as i64);
         metrics.commit_propagation_latency.add_all(entries.map(|entry| age_ms(entry, wall_ms)));
     }
 
-    fn database(&mut self) -> Result<&mut QuorumDatabase, LearnerError> {
+    fn database(&mut self) -> Result<&mut QuorumDatabase, FollowError> {
         match &mut self.phase {
             Phase::Synchronizing(database) => Ok(database),
             _ => Err(LearnerSyncError::Failed.into()),
@@ -714,15 +714,15 @@ impl Learner<'_> {
         matches!(self.phase, Phase::Serving(_))
     }
 
-    fn server(&self) -> Result<&LearnerZooKeeperServer, LearnerError> {
+    fn server(&self) -> Result<&LearnerZooKeeperServer, FollowError> {
         match &self.phase {
             Phase::Serving(server) => Ok(server),
             _ => Err(LearnerSyncError::Failed.into()),
         }
     }
 
-    fn connected(&self) -> Result<&Connected, LearnerError> {
-        self.connected.as_ref().ok_or(LearnerError::NoLeader)
+    fn connected(&self) -> Result<&Connected, FollowError> {
+        self.connected.as_ref().ok_or(FollowError::NoLeader)
     }
 
     /// Close the socket first, so that no later step waits for the leader.
@@ -769,13 +769,13 @@ fn age_ms(entry: &TxnLogEntry, now_ms: WallMs) -> i64 {
     now_ms.saturating_sub(entry.header.time).max(0)
 }
 
-/// Reads a packet and all that have arrived behind it. A snapshot ends the batch, because its data
+/// Reads a packet and all that have arrived after it. A snapshot ends the batch, because its data
 /// follows on the stream.
 fn read_batch(
     reader: &mut PacketReader<Wire>,
     core: &mut LearnerSync,
     actions: &mut Vec<LearnerAction>,
-) -> Result<(), LearnerError> {
+) -> Result<(), FollowError> {
     let mut packet = reader.read_packet()?;
     for _ in 1..BATCH_MAX {
         let decoded = leader_packet::decode(packet)?;

@@ -4,7 +4,7 @@
 use std::io;
 use std::sync::Arc;
 
-use super::leader_questions::LeaderQuestions;
+use super::leader_queries::LeaderQueries;
 use super::master_name::master_named;
 use super::observer_master::ObserverMaster;
 use super::proposed_paths::ProposedPaths;
@@ -18,7 +18,7 @@ use crate::quorum::packet_stream::PacketType;
 use crate::quorum::quorum_peer::QuorumPeer;
 use crate::quorum::session::{LearnerSessionTracker, check_upgrade_session};
 use crate::quorum::zab::learner_sync::LearnerKind;
-use crate::quorum::zab::open_questions::Asker;
+use crate::quorum::zab::pending_queries::Requester;
 use crate::server::answer::connect::finish_session_init;
 use crate::server::cnxn::server_cnxn::ServerCnxn;
 use crate::server::report::{MemberReport, ObserverReport, PeerReport, QuorumConf};
@@ -34,7 +34,7 @@ pub(super) struct LearnerRole {
     peer: Arc<QuorumPeer>,
     kind: LearnerKind,
     leader: ServerId,
-    questions: Arc<LeaderQuestions>,
+    queries: Arc<LeaderQueries>,
     tracker: Arc<LearnerSessionTracker>,
     /// Serves observers, if this is a follower with an `observerMasterPort`.
     observer_master: Option<Arc<ObserverMaster>>,
@@ -47,7 +47,7 @@ impl LearnerRole {
         peer: &Arc<QuorumPeer>,
         kind: LearnerKind,
         leader: ServerId,
-        questions: &Arc<LeaderQuestions>,
+        queries: &Arc<LeaderQueries>,
         tracker: &Arc<LearnerSessionTracker>,
         observer_master: Option<Arc<ObserverMaster>>,
         db: &Arc<ZkDatabase>,
@@ -56,7 +56,7 @@ impl LearnerRole {
             peer: Arc::clone(peer),
             kind,
             leader,
-            questions: Arc::clone(questions),
+            queries: Arc::clone(queries),
             tracker: Arc::clone(tracker),
             observer_master,
             proposed_paths: ProposedPaths::new(db),
@@ -65,19 +65,19 @@ impl LearnerRole {
 
     /// Handles the leader's answer about a session (`Learner.revalidate`).
     pub(super) fn revalidated(&self, server: &ZooKeeperServer, id: SessionId, is_valid: bool) {
-        match self.questions.session_answered(id) {
-            Some(Asker::Client(cnxn)) => {
+        match self.queries.session_answered(id) {
+            Some(Requester::Client(cnxn)) => {
                 let session = is_valid.then(|| self.tracker.attach(id, cnxn.session_timeout_ms()));
                 finish_session_init(server, &cnxn, id, session);
             }
-            Some(Asker::Observer(link)) => {
+            Some(Requester::Observer(link)) => {
                 let mut data = Vec::with_capacity(9);
                 data.put_i64(id.0);
                 data.put_bool(is_valid);
                 let packet = PacketType::Revalidate.packet(Zxid::NONE, Some(data.into()));
                 link.send(OutPacket::Other(packet), self.peer.metrics());
             }
-            Some(Asker::Nobody) => {}
+            Some(Requester::Superseded) => {}
             None => crate::client_line!(Warn, "Missing session {id} for validation"),
         }
     }
@@ -147,7 +147,7 @@ impl ServerRole for LearnerRole {
             };
         }
         crate::client_line!(Info, "Revalidating client: {id}");
-        self.questions.ask_session(id, timeout_ms, Asker::Client(Arc::clone(cnxn)));
+        self.queries.ask_session(id, timeout_ms, Requester::Client(Arc::clone(cnxn)));
         Revalidation::Later
     }
 
@@ -157,7 +157,7 @@ impl ServerRole for LearnerRole {
     }
 
     fn pending_revalidations(&self) -> i32 {
-        i32::try_from(self.questions.session_count()).unwrap_or(i32::MAX)
+        i32::try_from(self.queries.session_count()).unwrap_or(i32::MAX)
     }
 
     fn peer_report(&self) -> Option<PeerReport> {
@@ -193,7 +193,7 @@ impl ServerRole for LearnerRole {
         log::info!("An operator makes this observer follow server {sid}");
         self.peer.learner_masters().lock().prescribe(sid);
         // The role ends, and the next one begins with that server.
-        self.questions.link().close();
+        self.queries.link().close();
         true
     }
 

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use super::follower_request_processor;
 use super::leader_link::LeaderLink;
-use super::leader_questions::{LeaderQuestions, Step};
+use super::leader_queries::{LeaderQueries, LeaderStep};
 use super::learner_role::LearnerRole;
 use super::observer_master::{self, ObserverMaster, RunningObserverMaster};
 use super::send_ack_request_processor;
@@ -25,7 +25,7 @@ use crate::quorum::quorum_peer::QuorumPeer;
 use crate::quorum::session::LearnerSessionTracker;
 use crate::quorum::txn_logger::TxnLogger;
 use crate::quorum::zab::learner_sync::LearnerKind;
-use crate::quorum::zab::open_questions::Asker;
+use crate::quorum::zab::pending_queries::Requester;
 use crate::server::chain::final_request_processor::FinalRequestProcessor;
 use crate::server::chain::request_processor::RequestProcessor;
 use crate::server::chain::stage::Stage;
@@ -41,7 +41,7 @@ pub struct LearnerZooKeeperServer {
     observer_master: Option<RunningObserverMaster>,
     running: RunningServer<LearnerChain>,
     role: Arc<LearnerRole>,
-    questions: Arc<LeaderQuestions>,
+    queries: Arc<LeaderQueries>,
     tracker: Arc<LearnerSessionTracker>,
     database: LentDatabase,
 }
@@ -64,7 +64,7 @@ impl LearnerZooKeeperServer {
             peer.settings().local_sessions_enabled,
             Arc::clone(peer.metrics()),
         ));
-        let questions = LeaderQuestions::new(link);
+        let queries = LeaderQueries::new(link);
         let sockets = match kind {
             LearnerKind::Follower => observer_master::bind(peer),
             LearnerKind::Observer { .. } => Ok(None),
@@ -74,12 +74,12 @@ impl LearnerZooKeeperServer {
             Err(error) => return Err((error, Some(Box::new(database)))),
         };
         let master =
-            sockets.is_some().then(|| ObserverMaster::new(peer, &database, &questions, &tracker));
+            sockets.is_some().then(|| ObserverMaster::new(peer, &database, &queries, &tracker));
         let role = LearnerRole::new(
             peer,
             kind,
             leader,
-            &questions,
+            &queries,
             &tracker,
             master.clone(),
             &database.db,
@@ -94,7 +94,7 @@ impl LearnerZooKeeperServer {
         database.show_config();
         let (database, log) = database.lend_log();
         let started = RunningServer::start(parts, Some(log), |server, log| {
-            LearnerChain::start(peer, kind, &questions, server, log)
+            LearnerChain::start(peer, kind, &queries, server, log)
         });
         let running = match started {
             Ok(running) => running,
@@ -104,7 +104,7 @@ impl LearnerZooKeeperServer {
         };
         let observer_master = None;
         let mut server =
-            LearnerZooKeeperServer { observer_master, running, role, questions, tracker, database };
+            LearnerZooKeeperServer { observer_master, running, role, queries, tracker, database };
         if let (Some(master), Some(sockets)) = (master, sockets) {
             log::info!("Starting ObserverMaster");
             match RunningObserverMaster::start(&master, sockets) {
@@ -137,8 +137,8 @@ impl LearnerZooKeeperServer {
         self.running.chain().commit_processor.saw_proposal(zxid);
     }
 
-    /// Applies commits in order, and answers syncs behind them. Observers hear of them first.
-    pub(super) fn commit(&self, steps: Vec<Step>) {
+    /// Applies commits in order, and answers syncs after them. Observers hear of them first.
+    pub(super) fn commit(&self, steps: Vec<LeaderStep>) {
         if let Some(running) = &self.observer_master {
             running.master().pass_on(&steps);
         }
@@ -149,15 +149,15 @@ impl LearnerZooKeeperServer {
     }
 
     /// The sync that the leader has just answered.
-    pub(super) fn next_sync(&self) -> Option<Step> {
-        let asker = self.questions.sync_answered();
-        if asker.is_none() {
+    pub(super) fn next_sync(&self) -> Option<LeaderStep> {
+        let requester = self.queries.sync_answered();
+        if requester.is_none() {
             log::warn!("Not expecting a sync.");
         }
-        asker.map(Step::Answer)
+        requester.map(LeaderStep::Answer)
     }
 
-    /// Called when the configuration of the reconfiguration `zxid` is in force, before its commit.
+    /// Called when the configuration of the reconfiguration `zxid` is in effect, before its commit.
     /// Observers then get both in one packet.
     pub fn config_activated(&self, zxid: Zxid, designated_leader: ServerId) {
         if let Some(running) = &self.observer_master {
@@ -185,8 +185,8 @@ impl LearnerZooKeeperServer {
     }
 
     /// See [`ZooKeeperServer::await_replies`].
-    pub fn await_replies(&self, zxid: Zxid, patience: Duration) {
-        self.running.server().await_replies(zxid, patience);
+    pub fn await_replies(&self, zxid: Zxid, timeout: Duration) {
+        self.running.server().await_replies(zxid, timeout);
     }
 
     /// Shuts down the server: all commits are applied, and all proposals are on the disk. Close the
@@ -203,11 +203,11 @@ impl LearnerZooKeeperServer {
 }
 
 /// The part of a step that concerns this server's own chain.
-fn own_step(step: Step) -> Option<Commit> {
+fn own_step(step: LeaderStep) -> Option<Commit> {
     match step {
-        Step::Commit(entry) => Some(Commit::Txn(entry)),
-        Step::Answer(Asker::Client((session_id, cxid))) => Some(Commit::Sync { session_id, cxid }),
-        Step::Answer(Asker::Observer(_) | Asker::Nobody) => None,
+        LeaderStep::Commit(entry) => Some(Commit::Txn(entry)),
+        LeaderStep::Answer(Requester::Client((session_id, cxid))) => Some(Commit::Sync { session_id, cxid }),
+        LeaderStep::Answer(Requester::Observer(_) | Requester::Superseded) => None,
     }
 }
 
@@ -223,14 +223,14 @@ impl LearnerChain {
     fn start(
         peer: &Arc<QuorumPeer>,
         kind: LearnerKind,
-        questions: &Arc<LeaderQuestions>,
+        queries: &Arc<LeaderQueries>,
         server: &Arc<ZooKeeperServer>,
         log: &LogHolder,
     ) -> io::Result<LearnerChain> {
         let logger = if kind == (LearnerKind::Observer { has_log: false }) {
             None
         } else {
-            let (link, metrics) = (Arc::clone(questions.link()), server.metrics_arc());
+            let (link, metrics) = (Arc::clone(queries.link()), server.metrics_arc());
             let peer = Arc::clone(peer);
             let before_append = Arc::new(move || peer.sync_activated_config());
             Some(TxnLogger::start(server, log, before_append, move |txns| {
@@ -243,8 +243,8 @@ impl LearnerChain {
             LearnerKind::Follower => "FollowerRequestProcessor",
             LearnerKind::Observer { .. } => "ObserverRequestProcessor",
         };
-        let (questions, next) = (Arc::clone(questions), Arc::clone(&commit_processor));
-        let first = follower_request_processor::start(name, server, questions, next)?;
+        let (queries, next) = (Arc::clone(queries), Arc::clone(&commit_processor));
+        let first = follower_request_processor::start(name, server, queries, next)?;
         Ok(LearnerChain { first, commit_processor, logger })
     }
 }

@@ -3,13 +3,13 @@
 //! [`learner`] drives the state machine of [`zab::learner_sync`](super::zab::learner_sync) on the
 //! peer's thread. While it serves, [`LearnerZooKeeperServer`] has the chain.
 
-mod deserted_leader;
+mod quorum_loss_watch;
 pub mod follower;
 mod follower_request_processor;
 mod leader_connector;
 mod leader_link;
 pub mod leader_packet;
-mod leader_questions;
+mod leader_queries;
 #[expect(clippy::module_inception, reason = "the file is named after its class, as all are")]
 mod learner;
 mod learner_role;

@@ -2,7 +2,7 @@
 //! transaction only to the voters.
 //!
 //! To an observer it looks like a leader. It sends INFORM when the leader has committed a
-//! transaction, even before this follower has applied it. It passes requests and questions about
+//! transaction, even before this follower has applied it. It passes requests and queries about
 //! sessions on to the leader, for which the follower owns the sessions of its observers' clients.
 //!
 //! [`RetainedInforms`] has the rule for the history that an observer gets. Pings leave whenever the
@@ -18,7 +18,7 @@
 //!   Observers share the transactions in these queues.
 //! - Requests of observers never wait in this follower's CommitProcessor, which could do nothing
 //!   with them. Java has an option for that (`follower.skipLearnerRequestToNextProcessor`).
-//! - NEWLEADER has the configuration in force. A pending one may still be lost.
+//! - NEWLEADER has the active configuration. A pending one may still be lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::TcpListener;
@@ -27,7 +27,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use std::{io, mem};
 
-use super::leader_questions::{LeaderQuestions, Step};
+use super::leader_queries::{LeaderQueries, LeaderStep};
 use crate::common::net::net_utils::{HostPort, MultipleAddresses};
 use crate::common::sync::{Condvar, Mutex, Rank};
 use crate::common::time;
@@ -42,7 +42,7 @@ use crate::quorum::packet_stream::PacketType;
 use crate::quorum::quorum_database::QuorumDatabase;
 use crate::quorum::quorum_peer::QuorumPeer;
 use crate::quorum::session::LearnerSessionTracker;
-use crate::quorum::zab::open_questions::Asker;
+use crate::quorum::zab::pending_queries::Requester;
 use crate::quorum::zab::retained_informs::RetainedInforms;
 use crate::server::report::ObserverReport;
 use crate::server::state::zk_database::ZkDatabase;
@@ -69,7 +69,7 @@ pub(super) struct State {
 pub(super) struct ObserverMaster {
     pub(super) peer: Arc<QuorumPeer>,
     pub(super) db: Arc<ZkDatabase>,
-    pub(super) questions: Arc<LeaderQuestions>,
+    pub(super) queries: Arc<LeaderQueries>,
     pub(super) tracker: Arc<LearnerSessionTracker>,
     pub(super) learners: Learners,
     pub(super) state: Mutex<State>,
@@ -88,7 +88,7 @@ impl ObserverMaster {
     pub(super) fn new(
         peer: &Arc<QuorumPeer>,
         database: &QuorumDatabase,
-        questions: &Arc<LeaderQuestions>,
+        queries: &Arc<LeaderQueries>,
         tracker: &Arc<LearnerSessionTracker>,
     ) -> Arc<ObserverMaster> {
         let (settings, live) = (peer.settings(), peer.live_settings());
@@ -107,7 +107,7 @@ impl ObserverMaster {
         let throttler = LearnerSyncThrottler::new;
         Arc::new(ObserverMaster {
             db: Arc::clone(&database.db),
-            questions: Arc::clone(questions),
+            queries: Arc::clone(queries),
             tracker: Arc::clone(tracker),
             learners: Learners::default(),
             state: Mutex::new(Rank::LeaderState, state),
@@ -129,7 +129,7 @@ impl ObserverMaster {
         self.is_tree_confirmed.store(true, Ordering::Relaxed);
     }
 
-    /// Called before the commit of the reconfiguration `zxid`, when its configuration is in force
+    /// Called before the commit of the reconfiguration `zxid`, when its configuration is in effect
     /// here. Observers then hear of both together (INFORMANDACTIVATE).
     pub(super) fn config_activated(&self, zxid: Zxid, designated_leader: ServerId) {
         self.state.lock().activations.insert(zxid, designated_leader);
@@ -137,7 +137,7 @@ impl ObserverMaster {
 
     /// Passes the leader's steps on to the observers (`proposalCommitted`, `informAndActivate`).
     /// Call it before this server begins to apply them.
-    pub(super) fn pass_on(&self, steps: &[Step]) {
+    pub(super) fn pass_on(&self, steps: &[LeaderStep]) {
         let started_ms = time::elapsed_ms();
         let logged = self.db.committed_log().read().max_zxid();
         self.drop_slow_observers();
@@ -146,19 +146,19 @@ impl ObserverMaster {
         let mut packets = Vec::new();
         for step in steps {
             match step {
-                Step::Commit(entry) => {
+                LeaderStep::Commit(entry) => {
                     informs.add(Arc::clone(entry), logged);
                     packets.push(match activations.remove(&entry.zxid()) {
                         Some(leader) => inform_and_activate(entry, leader),
                         None => OutPacket::Inform(Arc::clone(entry)),
                     });
                 }
-                Step::Answer(Asker::Observer(link)) => {
+                LeaderStep::Answer(Requester::Observer(link)) => {
                     // Earlier commits must precede this answer.
                     queue(observing, &mut packets);
                     link.queue([OutPacket::Other(PacketType::Sync.packet(Zxid(0), None))]);
                 }
-                Step::Answer(Asker::Client(_) | Asker::Nobody) => {}
+                LeaderStep::Answer(Requester::Client(_) | Requester::Superseded) => {}
             }
         }
         queue(observing, &mut packets);

@@ -25,7 +25,7 @@ use crate::quorum::packet_stream::{PacketRef, PacketType, packets};
 use crate::quorum::quorum_peer::QuorumPeer;
 use crate::quorum::zab::divergence::{TreeDigest, TreeVote};
 use crate::quorum::zab::epoch::StateSummary;
-use crate::quorum::zab::open_questions::Asker;
+use crate::quorum::zab::pending_queries::Requester;
 use crate::quorum::zab::sync_plan::{LeaderHistory, SyncOptions, SyncPacket};
 use crate::server::state::committed_log::CommittedLog;
 use crate::server::state::zk_database::ZkDatabase;
@@ -57,7 +57,7 @@ impl LearnerMaster for ObserverMaster {
         self
     }
 
-    /// The configuration in force. The commit of a pending one will bring that to the observer, and
+    /// The active configuration. The commit of a pending one will bring that to the observer, and
     /// it may still be lost.
     fn queue_new_leader(&self, link: &LearnerLink, zxid: Zxid) {
         // Nothing may be committed in between, or the observer would hear of the older one last.
@@ -200,7 +200,7 @@ impl SessionMaster for ObserverMaster {
     }
 
     fn revalidate_session(&self, link: &Arc<LearnerLink>, session: SessionId, timeout_ms: i32) {
-        self.questions.ask_session(session, timeout_ms, Asker::Observer(Arc::clone(link)));
+        self.queries.ask_session(session, timeout_ms, Requester::Observer(Arc::clone(link)));
     }
 
     /// Passes the packets on as they are. They were checked by the observer, and the leader will
@@ -217,7 +217,7 @@ impl SessionMaster for ObserverMaster {
             let packet = packet.map_err(malformed)?;
             let op = operation(&packet)?;
             if op == Some(OpCode::Sync) {
-                syncs.push(Asker::Observer(Arc::clone(link)));
+                syncs.push(Requester::Observer(Arc::clone(link)));
             }
             if op.is_some_and(is_for_leader) {
                 forwarded.extend_from_slice(packet.bytes);
@@ -225,7 +225,7 @@ impl SessionMaster for ObserverMaster {
             }
         }
         self.peer.metrics().skip_learner_request_to_next_processor_count.add(count);
-        self.questions.forward(&forwarded, syncs);
+        self.queries.forward(&forwarded, syncs);
         Ok(())
     }
 }
@@ -254,13 +254,13 @@ impl Receivers for State {
     }
 
     fn start_forwarding(&mut self, link: &Arc<LearnerLink>, last_seen: Zxid) {
-        let Some(behind) = self.informs.behind(last_seen) else {
+        let Some(later) = self.informs.after(last_seen) else {
             // It cannot happen. The observer comes back, and nothing is missing in a snapshot.
             self.snapshot_required.insert(link.sid());
             return link.close();
         };
         // The link's own thread, which starts later, will send them.
-        link.queue(behind.map(|entry| OutPacket::Inform(Arc::clone(entry))));
+        link.queue(later.map(|entry| OutPacket::Inform(Arc::clone(entry))));
         Arc::make_mut(&mut self.observing).push(Arc::clone(link));
     }
 }

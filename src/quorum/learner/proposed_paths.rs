@@ -1,8 +1,9 @@
 //! Lets a read at a learner see a write that another server has just answered.
 //!
 //! ZooKeeper promises that only after `sync`. But a Java follower takes so long to get to a read that the
-//! commit is nearly always there first, and applications rely on it by habit. Here the read would often
-//! win. So a read of a node with a proposal that the tree lacks waits a moment for that commit.
+//! commit is nearly always there first, and applications rely on it in practice. Here the read
+//! would often win. So a read of a node with a proposal that the tree lacks waits a moment for that
+//! commit.
 //!
 //! This is no promise either. The waits are short, and limited to a share of the time, so that neither
 //! a stalled quorum nor a node that changes all the time slows reads down.

@@ -1,4 +1,4 @@
-//! `SendAckRequestProcessor`: the stage behind the logging thread. Sends the leader an ACK for each
+//! `SendAckRequestProcessor`: the stage after the logging thread. Sends the leader an ACK for each
 //! transaction on the disk, because leaders count them one by one. All ACKs of a flush leave with
 //! one write.
 

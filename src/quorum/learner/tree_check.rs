@@ -97,9 +97,9 @@ impl TreeCheck {
         self.differs(core, is_confirmed, &what, leader)
     }
 
-    /// Looks for a row of wrong digests in the transactions of a follower's leader. Only a leader that
-    /// sends the digest of its tree makes exact ones. Java's are predictions that build on each
-    /// other, so one wrong prediction makes a row for as long as writes are in flight.
+    /// Detects a run of wrong digests in the transactions of a follower's leader. Only a leader
+    /// that sends the digest of its tree makes exact ones. Java's are predictions that build on
+    /// each other, so one wrong prediction makes a row for as long as writes are in flight.
     pub(super) fn check_transactions(
         &mut self,
         core: &LearnerSync,

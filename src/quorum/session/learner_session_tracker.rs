@@ -31,11 +31,11 @@ pub struct LearnerSessionTracker {
     upgradeable: UpgradeableSessionTracker,
     /// Relaxed, because ids only have to be unique.
     next_session_id: AtomicI64,
-    held: Mutex<HashMap<SessionId, Held>>,
+    held: Mutex<HashMap<SessionId, UsedSession>>,
 }
 
 /// A global session that a connection here uses, or has just used.
-struct Held {
+struct UsedSession {
     session: Arc<Session>,
     /// Its deadline at the time of the last report.
     reported_ms: ElapsedMs,
@@ -44,9 +44,9 @@ struct Held {
 /// Not a possible deadline.
 const NEVER_REPORTED: ElapsedMs = ElapsedMs(i64::MIN);
 
-impl Held {
-    fn new(session: Arc<Session>) -> Held {
-        Held { session, reported_ms: NEVER_REPORTED }
+impl UsedSession {
+    fn new(session: Arc<Session>) -> UsedSession {
+        UsedSession { session, reported_ms: NEVER_REPORTED }
     }
 }
 
@@ -101,7 +101,7 @@ impl LearnerSessionTracker {
     /// Takes over a session that becomes global, and reports its activity if a connection here uses
     /// it.
     fn hold(&self, session: Arc<Session>) {
-        self.held.lock().insert(session.id(), Held::new(session));
+        self.held.lock().insert(session.id(), UsedSession::new(session));
     }
 
     /// Called when the leader has confirmed the session and its client is connected here, with this
@@ -113,7 +113,7 @@ impl LearnerSessionTracker {
             Entry::Occupied(entry) => Arc::clone(&entry.get().session),
             Entry::Vacant(entry) => {
                 let session = Arc::new(Session::new(id, timeout_ms, now_ms));
-                entry.insert(Held::new(Arc::clone(&session)));
+                entry.insert(UsedSession::new(Arc::clone(&session)));
                 session
             }
         };

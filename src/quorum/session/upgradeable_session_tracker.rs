@@ -3,7 +3,7 @@
 //! (`QuorumZooKeeperServer.checkUpgradeSession`).
 //!
 //! Deliberate difference: a session is upgraded on its connection's thread, before the request
-//! enters the chain, and stays the same object: requests under way still count as its own.
+//! enters the chain, and stays the same object: requests in flight still count as its own.
 
 use std::collections::HashMap;
 use std::io;
@@ -68,7 +68,7 @@ impl UpgradeableSessionTracker {
         self.local.is_some() && self.upgrading.lock().contains_key(&id)
     }
 
-    /// A session whose upgrade is under way.
+    /// A session whose upgrade is in progress.
     #[must_use]
     pub fn upgrading_session(&self, id: SessionId) -> Option<Arc<Session>> {
         self.upgrading.lock().get(&id).cloned()

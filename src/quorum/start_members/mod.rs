@@ -1,7 +1,7 @@
 //! The members that count when a server starts with `reconfigEnabled=true`: those of its configuration
 //! files, or newer ones in its data.
 //!
-//! Deliberate difference: Java takes the files at their word. But a `zoo.cfg` that is read-only, or
+//! Deliberate difference: Java trusts the files. But a `zoo.cfg` that is read-only, or
 //! generated at each start, never learns of a reconfiguration, and a minority could serve with it. So
 //! newer members in the data count, if the data are from the ensemble that the files describe
 //! (`origin`). If that is unknown, the server does not start, and its operator chooses.
@@ -45,7 +45,7 @@ pub enum StartMembersError {
 #[derive(Debug)]
 pub struct StartMembers {
     /// Committed members that are newer than those of the files.
-    pub in_force: Option<Arc<QuorumVerifier>>,
+    pub active: Option<Arc<QuorumVerifier>>,
     /// The record for the next start. The log's members count if they are newer than it says.
     pub record: StartRecord,
     /// The version of members that this start has found to be those of another ensemble.
@@ -96,12 +96,12 @@ impl StartMembers {
         }
         let counts =
             |config: &QuorumVerifier| config.version() > ignored_up_to.max(listed.version());
-        let in_force = activated_config.clone().filter(|config| counts(config));
+        let active = activated_config.clone().filter(|config| counts(config));
         let logged = logged.filter(|logged| counts(logged));
         let record = StartRecord { listed: Arc::clone(listed), ignored_up_to, confirmed };
-        let stored: Vec<&QuorumVerifier> = logged.into_iter().chain(in_force.as_deref()).collect();
+        let stored: Vec<&QuorumVerifier> = logged.into_iter().chain(active.as_deref()).collect();
         let Some(&newest) = stored.iter().max_by_key(|one| one.version()) else {
-            return Ok(StartMembers { in_force: None, record, foreign: None });
+            return Ok(StartMembers { active: None, record, foreign: None });
         };
         let version = newest.version();
         // Somebody may have copied logs and snapshots over those that the record was made for.
@@ -120,12 +120,12 @@ impl StartMembers {
         };
         match origin {
             Origin::Same => Ok(StartMembers {
-                in_force,
+                active,
                 record: StartRecord { confirmed: version, ..record },
                 foreign: None,
             }),
             Origin::Other => Ok(StartMembers {
-                in_force: None,
+                active: None,
                 record: StartRecord { ignored_up_to: version, ..record },
                 foreign: Some(version),
             }),

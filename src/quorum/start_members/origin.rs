@@ -33,7 +33,7 @@ pub(super) type Resolve<'a> = &'a dyn Fn(&HostPort) -> Vec<SocketAddr>;
 
 /// A server of the files, compared with those that the data know.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Likeness {
+enum AddressMatch {
     Same,
     Other,
     /// The port is the same, and a wildcard stands for any host.
@@ -53,26 +53,26 @@ pub(super) fn origin(
     if known.iter().any(|one| has_same_servers(listed, one)) {
         return Origin::Same;
     }
-    let compared: Vec<(ServerId, Likeness)> = (listed.all_members().iter())
+    let compared: Vec<(ServerId, AddressMatch)> = (listed.all_members().iter())
         .map(|(sid, server)| (*sid, compare(server, &known, resolve)))
         .collect();
-    let is_quorum = |counts: fn(&Likeness) -> bool| {
+    let is_quorum = |counts: fn(&AddressMatch) -> bool| {
         let voters = compared.iter().filter(|(sid, it)| listed.is_voter(*sid) && counts(it));
         listed.contains_quorum(voters.map(|(sid, _)| sid))
     };
     let is_same = match recorded {
-        Some(_) => !is_quorum(|it| *it != Likeness::Same),
-        None => compared.iter().any(|(_, it)| *it == Likeness::Same),
+        Some(_) => !is_quorum(|it| *it != AddressMatch::Same),
+        None => compared.iter().any(|(_, it)| *it == AddressMatch::Same),
     };
     if is_same {
         return Origin::Same;
     }
-    if recorded.is_none() && is_quorum(|it| *it == Likeness::Other) {
+    if recorded.is_none() && is_quorum(|it| *it == AddressMatch::Other) {
         return Origin::Other;
     }
     let unresolved = compared.into_iter().filter_map(|(_, it)| match it {
-        Likeness::Unresolved(host) => Some(host),
-        Likeness::Same | Likeness::Other | Likeness::Wildcard => None,
+        AddressMatch::Unresolved(host) => Some(host),
+        AddressMatch::Same | AddressMatch::Other | AddressMatch::Wildcard => None,
     });
     Origin::Unknown(unresolved.collect())
 }
@@ -84,7 +84,7 @@ pub(super) fn shares_a_server(
     resolve: Resolve<'_>,
 ) -> bool {
     others.iter().any(|other| has_same_servers(config, other))
-        || config.all_members().values().any(|it| compare(it, others, resolve) == Likeness::Same)
+        || config.all_members().values().any(|it| compare(it, others, resolve) == AddressMatch::Same)
 }
 
 fn has_same_servers(a: &QuorumVerifier, b: &QuorumVerifier) -> bool {
@@ -93,11 +93,11 @@ fn has_same_servers(a: &QuorumVerifier, b: &QuorumVerifier) -> bool {
         && a.values().zip(b.values()).all(|(a, b)| a.election_addr == b.election_addr)
 }
 
-fn compare(server: &QuorumServer, known: &[&QuorumVerifier], resolve: Resolve<'_>) -> Likeness {
+fn compare(server: &QuorumServer, known: &[&QuorumVerifier], resolve: Resolve<'_>) -> AddressMatch {
     let namesakes = known.iter().filter_map(|one| one.all_members().get(&server.id));
     let theirs: Vec<&HostPort> =
         namesakes.flat_map(|one| one.election_addr.all_addresses()).collect();
-    let mut likeness = Likeness::Other;
+    let mut address_match = AddressMatch::Other;
     for own in server.election_addr.all_addresses() {
         let mut candidates: Vec<&HostPort> =
             theirs.iter().copied().filter(|other| other.port == own.port).collect();
@@ -106,28 +106,28 @@ fn compare(server: &QuorumServer, known: &[&QuorumVerifier], resolve: Resolve<'_
         }
         candidates.retain(|other| !other.is_wildcard());
         if own.is_wildcard() || candidates.is_empty() {
-            likeness = Likeness::Wildcard;
+            address_match = AddressMatch::Wildcard;
             continue;
         }
         if candidates.contains(&own) {
-            return Likeness::Same;
+            return AddressMatch::Same;
         }
         let addresses = resolve(own);
         if addresses.is_empty() {
-            likeness = Likeness::Unresolved(own.host.clone());
+            address_match = AddressMatch::Unresolved(own.host.clone());
             continue;
         }
         for other in candidates {
             let others = resolve(other);
             if others.iter().any(|address| addresses.contains(address)) {
-                return Likeness::Same;
+                return AddressMatch::Same;
             }
             if others.is_empty() {
-                likeness = Likeness::Unresolved(other.host.clone());
+                address_match = AddressMatch::Unresolved(other.host.clone());
             }
         }
     }
-    likeness
+    address_match
 }
 
 #[cfg(test)]
@@ -161,8 +161,8 @@ mod tests {
 ";
 
     fn config(text: &str) -> QuorumVerifier {
-        let line = |word: &str| {
-            let (id, host) = word.split_at(1);
+        let line = |token: &str| {
+            let (id, host) = token.split_at(1);
             let (host, role) = host.strip_suffix('+').map_or((host, ""), |it| (it, ":observer"));
             format!("server.{id}={}:2888:3888{role}\n", host.replace('*', "0.0.0.0"))
         };

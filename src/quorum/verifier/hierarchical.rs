@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::java_order::hash_map_order;
-use super::members::{Members, id_behind_dot, number};
+use super::members::{Members, id_after_dot, number};
 use crate::common::config::ConfigError;
 use crate::proto::ServerId;
 
@@ -35,7 +35,7 @@ impl QuorumHierarchical {
         let mut groups: i64 = 0;
         for (key, value) in entries {
             if key.starts_with("group") {
-                let group = id_behind_dot(key, value)?.0;
+                let group = id_after_dot(key, value)?.0;
                 groups += 1;
                 // Compat: `String.split` drops empty parts at the end, except for a lone one.
                 for sid in value.trim_end_matches(':').split(':') {
@@ -47,7 +47,7 @@ impl QuorumHierarchical {
                     }
                 }
             } else if key.starts_with("weight") {
-                server_weight.insert(id_behind_dot(key, value)?, number(value, key, value)?);
+                server_weight.insert(id_after_dot(key, value)?, number(value, key, value)?);
             }
         }
         for sid in members.voting.keys() {

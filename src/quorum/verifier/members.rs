@@ -54,7 +54,7 @@ impl Members {
         let mut version = Zxid(0);
         for (key, value) in entries {
             if key.starts_with("server.") {
-                let id = id_behind_dot(key, value)?;
+                let id = id_after_dot(key, value)?;
                 servers.push(QuorumServer::parse(id, value, multi_address_enabled)?);
             } else if key == "version" {
                 version = Zxid::from_hex(value).ok_or_else(|| not_a_number(value, key, value))?;
@@ -74,8 +74,8 @@ impl Members {
     }
 }
 
-/// The number behind the first dot of a key.
-pub(super) fn id_behind_dot(key: &str, value: &str) -> Result<ServerId, ConfigError> {
+/// The number after the first dot of a key.
+pub(super) fn id_after_dot(key: &str, value: &str) -> Result<ServerId, ConfigError> {
     let id = key.split_once('.').map_or(key, |(_, id)| id);
     number(id, key, value).map(ServerId)
 }

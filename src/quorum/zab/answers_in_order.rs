@@ -1,7 +1,7 @@
-//! Brings the answers to a learner into the order of its questions.
+//! Brings the answers to a learner into the order of its queries.
 //!
 //! A leader may know an answer late (see `LeaderSessionTracker`). A Java follower with observers
-//! compares each answer about a session only with its oldest question. An answer that overtakes
+//! compares each answer about a session only with its oldest query. An answer that overtakes
 //! another would be lost, and all later ones with it.
 
 use std::collections::VecDeque;
@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 /// The answers that are still missing, and those that wait for them.
 #[derive(Debug)]
 pub struct AnswersInOrder<T> {
-    /// The number of the oldest open question.
+    /// The number of the oldest pending query.
     first: u64,
     answers: VecDeque<Option<T>>,
 }
@@ -21,15 +21,15 @@ impl<T> Default for AnswersInOrder<T> {
 }
 
 impl<T> AnswersInOrder<T> {
-    /// Notes a question, and returns its number.
+    /// Notes a query, and returns its number.
     pub fn asked(&mut self) -> u64 {
         self.answers.push_back(None);
         self.first.wrapping_add(self.answers.len() as u64).wrapping_sub(1)
     }
 
-    /// Notes the answer to a question. [`next_due`](Self::next_due) then returns those that are due.
-    pub fn answered(&mut self, question: u64, answer: T) {
-        let place = usize::try_from(question.wrapping_sub(self.first)).ok();
+    /// Notes the answer to a query. [`next_due`](Self::next_due) then returns those that are due.
+    pub fn answered(&mut self, query: u64, answer: T) {
+        let place = usize::try_from(query.wrapping_sub(self.first)).ok();
         if let Some(slot) = place.and_then(|place| self.answers.get_mut(place)) {
             *slot = Some(answer);
         }

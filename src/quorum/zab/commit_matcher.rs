@@ -147,11 +147,11 @@ mod tests {
 
     /// Feeds `w1.5` (write 5 of session 1), `r1.6` and `c1.5` (a commit). Returns what runs:
     /// `r1.6`, `w1.5` (a commit with its write), `c1.5` (another server's).
-    fn run(story: &str) -> String {
+    fn run(scenario: &str) -> String {
         let mut matcher = CommitMatcher::<Request>::default();
         let mut ran = Vec::new();
-        for word in story.split_whitespace() {
-            let (kind, rest) = word.split_at(1);
+        for token in scenario.split_whitespace() {
+            let (kind, rest) = token.split_at(1);
             let (session, cxid) = rest.split_once('.').unwrap();
             let (session, cxid) = (session.parse().unwrap(), cxid.parse().unwrap());
             if kind == "c" {
@@ -169,8 +169,8 @@ mod tests {
         ran.join(" ")
     }
 
-    fn check(story: &str, expected: &str) {
-        assert_eq!(run(story), expected, "{story}");
+    fn check(scenario: &str, expected: &str) {
+        assert_eq!(run(scenario), expected, "{scenario}");
     }
 
     #[test]

@@ -12,12 +12,13 @@
 //!   know none of them, if all others were replaced while it was away.
 //! - An ensemble runs with it: its leader and a quorum of its voters say so.
 //! - This server has the reconfiguration in its log, and so many voters of the old configuration
-//!   have the new one in force that the rest is no quorum. Then nobody can go on with the old one,
+//!   have the new one in effect that the rest is no quorum. Then nobody can go on with the old one,
 //!   and the log has everything that was committed with it.
 //!
-//! A server *confirms* a configuration that it has in force, if it runs our code, which activates only
-//! committed ones, or if the version has the counter 0. A leader has given such a version to the members
-//! of the configuration files, and servers activate it only after a quorum has acknowledged that.
+//! A server *confirms* a configuration that it has in effect, if it runs our code, which activates
+//! only committed ones, or if the version has the counter 0. A leader has given such a version to
+//! the members of the configuration files, and servers activate it only after a quorum has
+//! acknowledged that.
 //!
 //! A single unknown server that needs nobody else for its quorum proves nothing: it may belong to
 //! another ensemble. This guards against mistakes only. Without authentication between servers anybody
@@ -45,7 +46,7 @@ pub enum Gossip {
     Ignore,
     /// Connect to its voters, and tell them our vote, so that they answer.
     Dial,
-    /// It is in force. Activate it, and start the election again.
+    /// It is in effect. Activate it, and start the election again.
     Adopt,
 }
 
@@ -69,7 +70,7 @@ impl ConfigId {
     }
 }
 
-/// The configuration that another server has in force.
+/// The configuration that another server has in effect.
 #[derive(Debug, Clone, Copy)]
 struct Report {
     config: ConfigId,
@@ -93,13 +94,13 @@ impl ConfigGossip {
         ConfigGossip { reports: BTreeMap::new(), are_peers_authenticated }
     }
 
-    /// The newest version that was reported and not adopted, and a server that has it in force.
+    /// The newest version that was reported and not adopted, and a server that has it in effect.
     pub fn unproven(&self, membership: &Membership) -> Option<(Zxid, ServerId)> {
         let newest = self.reports.iter().map(|(sid, report)| (report.config.version, *sid)).max();
         newest.filter(|(version, _)| *version > membership.committed().version())
     }
 
-    /// Handles a notification of `sid`, which is in the state `sender` and has `config` in force.
+    /// Handles a notification of `sid`, which is in the state `sender` and has `config` in effect.
     /// `is_vouched` tells whether the text has the mark of our servers.
     #[expect(clippy::too_many_arguments, reason = "all of them are parts of one notification")]
     pub fn report(
@@ -137,19 +138,19 @@ impl ConfigGossip {
         let is_proven = has_quorum
             || self.is_running(config, &report)
             || self.is_only_way_on(membership, &report);
-        if is_proven && !self.is_from_one_stranger(membership, &report) {
+        if is_proven && !self.is_from_one_non_member(membership, &report) {
             return Gossip::Adopt;
         }
         Gossip::Dial
     }
 
-    /// The servers that have the configuration of `report` in force.
+    /// The servers that have the configuration of `report` in effect.
     fn backers(&self, report: &Report) -> impl Iterator<Item = (&ServerId, &Report)> {
         let config = report.config;
         self.reports.iter().filter(move |(_, other)| other.config == config)
     }
 
-    fn is_from_one_stranger(&self, membership: &Membership, report: &Report) -> bool {
+    fn is_from_one_non_member(&self, membership: &Membership, report: &Report) -> bool {
         self.backers(report).count() < 2
             && !self.backers(report).any(|(sid, _)| membership.knows(*sid))
     }
@@ -170,7 +171,8 @@ impl ConfigGossip {
         ConfigId::of(membership.last_seen()) == report.config && !old.contains_quorum(rest)
     }
 
-    /// Whether the leader that the report names, and a quorum that follows it, have `config` in force.
+    /// Whether the leader that the report names, and a quorum that follows it, have `config` in
+    /// effect.
     fn is_running(&self, config: &QuorumVerifier, report: &Report) -> bool {
         let agrees = |other: &Report| {
             let has_leader =
@@ -191,10 +193,10 @@ mod tests {
     use crate::proto::Epoch;
     use crate::quorum::zab::testing::voters;
 
-    /// This server has version 5.3 and looks for a leader, unless the story says otherwise. Each line
-    /// has a sender with its state and the leader that it names, the version and voters of its
+    /// This server has version 5.3 and looks for a leader, unless the scenario says otherwise. Each
+    /// line has a sender with its state and the leader that it names, the version and voters of its
     /// configuration, and the reaction.
-    const STORIES: &str = "
+    const SCENARIOS: &str = "
 # Only newer ones count, and only for a server that looks for a leader.
 1 looking 1     5.3 1 2 3    ignore
 1 looking 1     4.9 1 2 3    ignore
@@ -209,12 +211,12 @@ following 1
 2 observing 1   6.0 1 2 4    adopt
 
 # So is a server that only the files list, or only the log.
-in force 5.5 1 4 5
+in effect 5.5 1 4 5
 3 looking! 4    5.7 4 5 6    adopt
 log has 5.6 1 4 5
 4 looking! 4    5.7 4 5 6    adopt
 
-# A stranger replaces nobody, whatever it says.
+# A non-member replaces nobody, whatever it says.
 9 looking! 9    5.7 9        dial
 9 leading! 9    5.7 9        dial
 9 leading 9     6.0 9        dial
@@ -253,7 +255,7 @@ authenticated
 5 following 4   5.7 3 4 5    dial
 4 leading 4     5.7 3 4 5    adopt
 
-# Its leader has another one in force, and two late learners have activated a pending one.
+# Its leader has another one in effect, and two late learners have activated a pending one.
 3 leading 3     5.3 1 2 3    ignore
 4 following 3   5.7 3 4 5    dial
 5 following 3   5.7 3 4 5    dial
@@ -269,7 +271,7 @@ log has 5.6 3 4 6
 3 looking 4     5.7 3 4 5    dial
 2 looking 4     5.7 3 4 5    dial
 
-# A leader without a quorum, followed by strangers and by a server with another configuration.
+# A leader without a quorum, followed by non-members and by a server with another configuration.
 4 leading 4     5.7 3 4 5    dial
 8 following 4   5.7 3 4 5    dial
 3 following 4   5.8 3 4 6    dial
@@ -279,14 +281,14 @@ log has 5.6 3 4 6
 ";
 
     #[test]
-    fn configurations_are_adopted_as_the_stories_say() {
+    fn configurations_are_adopted_as_the_scenarios_say() {
         let first = Membership::new(ServerId(1), voters(&[1, 2, 3], Zxid::new(Epoch(5), 3)));
         let mut membership = first.clone();
         let (mut gossip, mut my_state) = (ConfigGossip::default(), ServerState::Looking);
         let mut count = 0;
-        for line in STORIES.lines() {
-            let words: Vec<&str> = line.split_whitespace().collect();
-            let [sid, state, leader, version, members @ .., expected] = words.as_slice() else {
+        for line in SCENARIOS.lines() {
+            let tokens: Vec<&str> = line.split_whitespace().collect();
+            let [sid, state, leader, version, members @ .., expected] = tokens.as_slice() else {
                 if line.is_empty() {
                     (gossip, my_state) = (ConfigGossip::default(), ServerState::Looking);
                     membership = first.clone();
@@ -308,8 +310,8 @@ log has 5.6 3 4 6
             };
             if let Some(logged) = line.strip_prefix("log has ") {
                 membership = first.saw(config(logged));
-            } else if let Some(in_force) = line.strip_prefix("in force ") {
-                membership = first.activated(config(in_force)).unwrap();
+            } else if let Some(active) = line.strip_prefix("in effect ") {
+                membership = first.activated(config(active)).unwrap();
             }
             let Ok(sid) = sid.parse() else { continue };
             let sender = match state.trim_end_matches('!') {
@@ -329,7 +331,7 @@ log has 5.6 3 4 6
             assert_eq!(reaction, *expected, "{line}");
             count += 1;
         }
-        assert!(count >= 36, "the stories were not found");
+        assert!(count >= 36, "the scenarios were not found");
     }
 
     #[test]

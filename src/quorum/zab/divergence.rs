@@ -245,28 +245,28 @@ mod tests {
 
     #[test]
     fn who_differs_from_a_confirmed_tree_takes_it_once_an_hour() {
-        let mut standing = DivergenceState::default();
-        assert_eq!(standing.tree_differs(true, true, ElapsedMs(0)), DivergenceAction::TakeSnapshot);
-        assert!(standing.wants_snapshot());
-        standing.serves();
-        let again = standing.tree_differs(true, true, ElapsedMs(REPAIR_INTERVAL_MS - 1));
+        let mut divergence = DivergenceState::default();
+        assert_eq!(divergence.tree_differs(true, true, ElapsedMs(0)), DivergenceAction::TakeSnapshot);
+        assert!(divergence.wants_snapshot());
+        divergence.serves();
+        let again = divergence.tree_differs(true, true, ElapsedMs(REPAIR_INTERVAL_MS - 1));
         assert!(matches!(again, DivergenceAction::LogOnly(_)));
-        assert!(!standing.wants_snapshot());
+        assert!(!divergence.wants_snapshot());
         assert_eq!(
-            standing.tree_differs(true, true, ElapsedMs(REPAIR_INTERVAL_MS)),
+            divergence.tree_differs(true, true, ElapsedMs(REPAIR_INTERVAL_MS)),
             DivergenceAction::TakeSnapshot
         );
     }
 
     #[test]
     fn a_tree_that_no_quorum_has_confirmed_replaces_nothing() {
-        let mut standing = DivergenceState::default();
+        let mut divergence = DivergenceState::default();
         for _ in 0..5 {
-            assert_eq!(standing.tree_differs(true, false, ElapsedMs(0)), DivergenceAction::Tell);
+            assert_eq!(divergence.tree_differs(true, false, ElapsedMs(0)), DivergenceAction::Tell);
         }
-        assert_eq!(standing.tree_differs(false, true, ElapsedMs(0)), NOT_ENABLED);
-        assert!(!standing.wants_snapshot());
-        assert_eq!(standing.differences(), 6);
+        assert_eq!(divergence.tree_differs(false, true, ElapsedMs(0)), NOT_ENABLED);
+        assert!(!divergence.wants_snapshot());
+        assert_eq!(divergence.differences(), 6);
     }
 
     #[test]
@@ -294,22 +294,22 @@ mod tests {
 
     #[test]
     fn an_abstainer_stands_again_when_nobody_else_has_its_history() {
-        let mut standing = DivergenceState::default();
-        assert!(standing.steps_down(ElapsedMs(0)) && !standing.stands_for_election());
+        let mut divergence = DivergenceState::default();
+        assert!(divergence.steps_down(ElapsedMs(0)) && !divergence.stands_for_election());
         for (is_ahead, stands) in [(true, false), (false, false), (true, false), (true, true)] {
-            standing.leader_elected(is_ahead);
-            assert_eq!(standing.is_candidate(), stands);
+            divergence.leader_elected(is_ahead);
+            assert_eq!(divergence.is_candidate(), stands);
         }
     }
 
     #[test]
     fn a_leader_that_stands_alone_gives_way_for_a_few_elections_once_an_hour() {
-        let mut standing = DivergenceState::default();
-        assert!(standing.stands_for_election());
-        assert!(standing.steps_down(ElapsedMs(0)));
-        let stands: Vec<bool> = (0..5).map(|_| standing.stands_for_election()).collect();
+        let mut divergence = DivergenceState::default();
+        assert!(divergence.stands_for_election());
+        assert!(divergence.steps_down(ElapsedMs(0)));
+        let stands: Vec<bool> = (0..5).map(|_| divergence.stands_for_election()).collect();
         assert_eq!(stands, [false, false, false, true, true]);
-        assert!(!standing.steps_down(ElapsedMs(1)));
-        assert!(standing.is_candidate() && standing.steps_down(ElapsedMs(REPAIR_INTERVAL_MS)));
+        assert!(!divergence.steps_down(ElapsedMs(1)));
+        assert!(divergence.is_candidate() && divergence.steps_down(ElapsedMs(REPAIR_INTERVAL_MS)));
     }
 }

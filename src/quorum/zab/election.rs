@@ -20,7 +20,7 @@
 //!   its first interval.
 //! - In a fail-over a notification of an old round does not restart the wait for a better vote.
 //! - Servers whose notifications came too late to count are told the outcome.
-//! - A server joins an ensemble if a quorum of the configuration in force follows its leader. In
+//! - A server joins an ensemble if a quorum of the active configuration follows its leader. In
 //!   Java a pending configuration needs one as well. But it may have been given up without this
 //!   server, which then could never join. Safety does not depend on this, because the leader needs
 //!   all quorums itself.
@@ -58,7 +58,7 @@ impl ElectionView {
         self.membership.quorum().has_quorum(sids, self.oracle)
     }
 
-    /// Whether a quorum of the configuration in force agrees.
+    /// Whether a quorum of the active configuration agrees.
     fn is_followed_by(&self, sids: &BTreeSet<ServerId>) -> bool {
         JointQuorum::new(Arc::clone(self.membership.committed())).has_quorum(sids, self.oracle)
     }
@@ -162,7 +162,7 @@ fn agreeing(votes: &BTreeMap<ServerId, Vote>, vote: &Vote) -> BTreeSet<ServerId>
 }
 
 /// Whether `sid` says with `vote` that it leads, and matches the `proposal`.
-fn is_leaders_word(sid: ServerId, vote: &Vote, proposal: &Candidate) -> bool {
+fn is_leaders_own_vote(sid: ServerId, vote: &Vote, proposal: &Candidate) -> bool {
     vote.state == ServerState::Leading && sid == vote.id && vote.candidate() == *proposal
 }
 
@@ -375,7 +375,7 @@ impl ElectionCore {
     ) {
         let is_looking = vote.state == ServerState::Looking;
         match vote.election_epoch.cmp(&self.clock) {
-            Ordering::Equal if is_looking || is_leaders_word(sid, vote, &self.proposal) => {
+            Ordering::Equal if is_looking || is_leaders_own_vote(sid, vote, &self.proposal) => {
                 self.answer_worse(view, sid, vote, actions);
                 self.received.insert(sid, Vote { version: 0, ..*vote });
                 self.agreeing = agreeing(&self.received, &self.own_vote());
@@ -566,8 +566,8 @@ impl ElectionCore {
         if self.is_java || !self.has_quorum(view) {
             return false;
         }
-        let has_spoken = |sid: &ServerId| self.agreeing.contains(sid) || self.lost.contains(sid);
-        let is_unanimous = view.membership.quorum().has_all_voters(has_spoken);
+        let has_answered = |sid: &ServerId| self.agreeing.contains(sid) || self.lost.contains(sid);
+        let is_unanimous = view.membership.quorum().has_all_voters(has_answered);
         if self.proposal.id == self.my_id {
             return is_unanimous;
         }
@@ -575,7 +575,7 @@ impl ElectionCore {
         let does_lead = self
             .received
             .get(&leader)
-            .is_some_and(|vote| is_leaders_word(leader, vote, &self.proposal));
+            .is_some_and(|vote| is_leaders_own_vote(leader, vote, &self.proposal));
         does_lead && (is_unanimous || self.history.has_served)
     }
 

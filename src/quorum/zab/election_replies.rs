@@ -9,7 +9,7 @@ use crate::quorum::verifier::QuorumVerifier;
 
 /// This server's state when a notification arrives.
 #[derive(Debug, Clone, Copy)]
-pub struct Standing {
+pub struct OwnElectionState {
     /// The role.
     pub state: ServerState,
     /// Its vote outside of elections.
@@ -49,12 +49,12 @@ pub struct Reaction {
 ///
 /// Deliberate difference: of two servers that do not know each other as voters, Java's answer each
 /// other's answers for ever. Here only a voter, or a server with a newer configuration, answers a
-/// stranger. And this server does not tell its round to a server whose newer configuration leaves
+/// non-member. And this server does not tell its round to a server whose newer configuration leaves
 /// it out: the other one would not count the vote, but answer it.
 #[must_use]
 pub fn react(
     membership: &Membership,
-    own: &Standing,
+    own: &OwnElectionState,
     sid: ServerId,
     state: Option<ServerState>,
     vote: Vote,
@@ -75,13 +75,13 @@ pub fn react(
     let Some(state) = state else { return Reaction::default() };
     let is_sender_looking = state == ServerState::Looking;
     if own.state == ServerState::Looking {
-        let is_behind = is_sender_looking && vote.election_epoch < own.clock;
+        let is_lagging = is_sender_looking && vote.election_epoch < own.clock;
         let is_left_out = config_version > own_version
             && config.is_some_and(|config| !config.is_voter(membership.my_id()));
         let Candidate { id, zxid, peer_epoch } = own.proposal;
         return Reaction {
             deliver: Some(Notification { sid, vote: Vote { state, ..vote } }),
-            answer: (is_behind && !is_left_out)
+            answer: (is_lagging && !is_left_out)
                 .then(|| Vote::looking(id, zxid, own.clock, peer_epoch)),
             ..Reaction::default()
         };
@@ -119,8 +119,8 @@ mod tests {
         QuorumVerifier::from_config_text(text, &options).unwrap().with_version(Zxid(version))
     }
 
-    fn standing(state: ServerState) -> Standing {
-        Standing {
+    fn own_state(state: ServerState) -> OwnElectionState {
+        OwnElectionState {
             state,
             current_vote: Vote::looking(ServerId(1), Zxid(5), 3, Epoch(2)),
             clock: 7,
@@ -140,7 +140,7 @@ mod tests {
         expected: &str,
     ) {
         let membership = Membership::new(ServerId(1), config(0));
-        let reaction = react(&membership, &standing(own), ServerId(sid), state, vote, None);
+        let reaction = react(&membership, &own_state(own), ServerId(sid), state, vote, None);
         let mut actual = Vec::new();
         if let Some(voter) = reaction.report_looking {
             assert_eq!(voter.sid, ServerId(sid));
@@ -190,7 +190,7 @@ mod tests {
     #[test]
     fn a_leader_that_a_reconfiguration_has_chosen_knows_no_better_one() {
         let designated = Vote::looking(ServerId(1), Zxid(5), -1, Epoch(-1));
-        let own = Standing { current_vote: designated, ..standing(ServerState::Leading) };
+        let own = OwnElectionState { current_vote: designated, ..own_state(ServerState::Leading) };
         let membership = Membership::new(ServerId(1), config(0));
         let vote = Vote::looking(ServerId(3), Zxid(9), 4, Epoch(2));
         let reaction =
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_looking_answers_only_who_is_behind() {
+    fn a_looking_server_answers_only_lagging_ones() {
         use ServerState::{Following, Looking};
         check(Looking, 2, 7, Some(Looking), "deliver (3, 9, 1) LOOKING");
         check(Looking, 2, 8, Some(Looking), "deliver (3, 9, 1) LOOKING");
@@ -227,10 +227,10 @@ mod tests {
     }
 
     #[test]
-    fn of_two_strangers_only_one_answers() {
+    fn of_two_non_members_only_one_answers() {
         let answers = |my_id: i64, own_version: i64, config_version: i64| {
             let membership = Membership::new(ServerId(my_id), config(own_version));
-            let own = standing(ServerState::Looking);
+            let own = own_state(ServerState::Looking);
             let (state, vote) = (Some(ServerState::Looking), own.current_vote);
             let theirs = config(config_version);
             react(&membership, &own, ServerId(9), state, vote, Some(&theirs)).answer.is_some()
@@ -243,10 +243,10 @@ mod tests {
     fn a_server_whose_newer_configuration_leaves_us_out_is_not_told_our_round() {
         let answers = |my_id: i64, version: i64| {
             let membership = Membership::new(ServerId(my_id), config(5));
-            let own = standing(ServerState::Looking);
-            let behind = Vote::looking(ServerId(3), Zxid(9), own.clock - 1, Epoch(1));
+            let own = own_state(ServerState::Looking);
+            let lagging = Vote::looking(ServerId(3), Zxid(9), own.clock - 1, Epoch(1));
             let (sid, state, theirs) = (ServerId(2), Some(ServerState::Looking), config(version));
-            react(&membership, &own, sid, state, behind, Some(&theirs)).answer.is_some()
+            react(&membership, &own, sid, state, lagging, Some(&theirs)).answer.is_some()
         };
         assert!(answers(1, 6) && answers(1, 5) && answers(4, 5) && answers(4, 4));
         assert!(!answers(4, 6), "it has no vote there");

@@ -9,13 +9,13 @@
 //! Nothing waits here: the driver asks again after each change.
 //!
 //! While a reconfiguration is pending, each step needs quorums of both configurations. In Java one of
-//! the configuration in force is enough for the first two. But perhaps the pending one is in force
+//! the active configuration is enough for the first two. But perhaps the pending one is in effect
 //! elsewhere, because this leader has missed the commit. Then its members may have started the same
 //! epoch, and have transactions that a synchronisation with this leader would cut off.
 //!
-//! A member of the pending configuration alone cannot lead yet, nor can a voter without weight in the
-//! one in force. So if it has more proposals than everybody else, and these cannot be committed, they
-//! must not keep it from following.
+//! A member of the pending configuration alone cannot lead yet, nor can a voter without weight in
+//! the active one. So if it has more proposals than everybody else, and these cannot be committed,
+//! they must not keep it from following.
 //!
 //! A leader whose data were just restored from a backup wins every election, by its epoch. So it counts
 //! only voters that were restored with it; empty ones only if no voter at all has other data. Otherwise
@@ -42,9 +42,10 @@ pub const EPOCH_MAX: Epoch = Epoch(0x7fff_fffe);
 /// started their wait for a better vote. If they hear of none, they come after it.
 pub const QUORUM_TIMEOUT_MS: u64 = 2 * FINALIZE_WAIT_MS;
 
-/// How long a [deserted](EpochNegotiation::cannot_reach_quorum) leader waits for followers, if it has given up
-/// `given_up` times in a row. It may have heard a voter's last notification before the election ended
-/// there, so a follower may be on its way. The time doubles, so that slow servers find together too.
+/// How long a leader that [cannot reach a quorum](EpochNegotiation::cannot_reach_quorum) waits for
+/// followers, if it has given up `given_up` times in a row. It may have heard a voter's last
+/// notification before the election ended there, so a follower may be on its way. The time doubles,
+/// so that slow servers find together too.
 pub fn followers_timeout_ms(given_up: u32) -> u64 {
     1000 << given_up.min(16)
 }
@@ -96,7 +97,7 @@ pub enum EpochError {
     #[error("too few voters were restored together with this server")]
     RestoredAlone,
     /// There is no epoch after this one.
-    #[error("Accepted epoch 0x{0:x} leaves no room for another epoch")]
+    #[error("Accepted epoch 0x{0:x} is too large to be followed by another epoch")]
     EpochTooLarge(Epoch),
     /// NEWLEADER of another epoch was acknowledged.
     #[error("NEWLEADER ACK is from a different epoch - current {current} received {received}")]
@@ -119,7 +120,7 @@ enum Choice {
 pub struct EpochNegotiation {
     my_id: ServerId,
     quorum: Arc<JointQuorum>,
-    /// The servers that have the pending configuration in force already.
+    /// The servers that have the pending configuration in effect already.
     ahead_in_config: BTreeSet<ServerId>,
     /// The servers that observe so far. They keep no promises, and perhaps no log, even if the pending
     /// configuration gives them a vote.
@@ -144,7 +145,7 @@ pub struct EpochNegotiation {
     /// The voters of such a leader that were not restored with it, and whether they have data.
     not_restored: BTreeMap<ServerId, bool>,
     /// Whether a voter has named a better leader.
-    has_rival: bool,
+    has_better_candidate: bool,
     is_election_finished: bool,
     /// The servers that have the leader's history (`newLeaderProposal`).
     new_leader: BTreeSet<ServerId>,
@@ -177,7 +178,7 @@ impl EpochNegotiation {
             astray: BTreeSet::new(),
             is_restored: false,
             not_restored: BTreeMap::new(),
-            has_rival: false,
+            has_better_candidate: false,
             is_election_finished: false,
             new_leader: BTreeSet::new(),
             has_quorum_formed: false,
@@ -201,9 +202,9 @@ impl EpochNegotiation {
             && !self.quorum.has_quorum_without(&self.not_restored.keys().copied().collect())
     }
 
-    /// Notes how `sid` introduces itself, and the version of the configuration that it has in force.
-    /// Call it before [`follower_info`](Self::follower_info), and [`learner_gone`](Self::learner_gone)
-    /// when this connection ends.
+    /// Notes how `sid` introduces itself, and the version of the configuration that it has in
+    /// effect. Call it before [`follower_info`](Self::follower_info), and
+    /// [`learner_gone`](Self::learner_gone) when this connection ends.
     pub fn learner(&mut self, sid: ServerId, learner_type: LearnerType, config_version: Zxid) {
         self.ahead_in_config.remove(&sid);
         self.observing.remove(&sid);
@@ -329,7 +330,7 @@ impl EpochNegotiation {
 
     /// Called when `sid` looks for a leader, in whatever round. A voter that has restarted begins with
     /// the first one.
-    pub fn voter_looks(&mut self, sid: ServerId) {
+    pub fn voter_is_looking(&mut self, sid: ServerId) {
         // The notification may have been sent before the connection began.
         let is_connected = self.connections.contains_key(&sid);
         if sid != self.my_id && self.quorum.is_voter(sid) && !is_connected {
@@ -360,7 +361,7 @@ impl EpochNegotiation {
     /// this one can hear could keep it from leading for ever.
     #[must_use]
     pub fn voter_knows_better(&mut self) -> bool {
-        self.choice == Choice::Open && !std::mem::replace(&mut self.has_rival, true)
+        self.choice == Choice::Open && !std::mem::replace(&mut self.has_better_candidate, true)
     }
 
     /// Whether a quorum has promised the epoch.
@@ -412,9 +413,10 @@ impl EpochNegotiation {
     }
 
     /// Whether `sid` may lose what it has beyond this leader's history. Its vote counts in the pending
-    /// configuration alone, and it has not put that in force. So its last proposals needed a quorum of
-    /// the configuration in force as well, and the voters of that one are not ahead of this leader.
-    /// But if a later leader has given it this history, that one may have had another quorum.
+    /// configuration alone, and it has not put that in effect. So its last proposals needed a
+    /// quorum of the active configuration as well, and the voters of that one are not ahead of this
+    /// leader. But if a later leader has given it this history, that one may have had another
+    /// quorum.
     fn may_cut(&self, sid: ServerId, summary: StateSummary) -> bool {
         self.quorum.is_joiner(sid)
             && !self.ahead_in_config.contains(&sid)
@@ -457,7 +459,7 @@ mod tests {
         assert_eq!(
             core.follower_info(ServerId(9), Epoch(99), Nothing),
             Ok(Waiting),
-            "strangers do not"
+            "non-members do not"
         );
         assert_eq!(core.epoch(), None);
         assert_eq!(
@@ -563,7 +565,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_whose_only_follower_goes_is_deserted_until_that_is_back() {
+    fn a_leader_whose_only_follower_goes_cannot_reach_a_quorum_until_that_is_back() {
         let follower = |core: &mut EpochNegotiation, sid| {
             core.learner(ServerId(sid), LearnerType::Participant, Zxid(0));
             core.follower_info(ServerId(sid), Epoch(0), Nothing).unwrap();
@@ -571,15 +573,15 @@ mod tests {
         let mut core = EpochNegotiation::new(ME, summary(0, 0), Arc::new(joint(&[1, 2, 3])));
         core.follower_info(ME, Epoch(0), Nothing).unwrap();
         assert!(!core.cannot_reach_quorum(), "nobody had the time to connect");
-        core.voter_looks(ME);
-        core.voter_looks(ServerId(9));
+        core.voter_is_looking(ME);
+        core.voter_is_looking(ServerId(9));
         assert!(!core.cannot_reach_quorum(), "neither can follow");
-        core.voter_looks(ServerId(1));
+        core.voter_is_looking(ServerId(1));
         assert!(core.cannot_reach_quorum(), "it has restarted, and nothing is known of 2");
         follower(&mut core, 1);
         assert!(!core.cannot_reach_quorum());
-        core.voter_looks(ServerId(1));
-        core.voter_looks(ServerId(2));
+        core.voter_is_looking(ServerId(1));
+        core.voter_is_looking(ServerId(2));
         assert!(!core.cannot_reach_quorum(), "old news, and one that is not needed");
         // It comes back before its old connection ends.
         follower(&mut core, 1);
@@ -622,7 +624,7 @@ mod tests {
     }
 
     #[test]
-    fn a_single_voter_or_observers_desert_nobody() {
+    fn a_single_voter_keeps_its_quorum_and_observers_do_not_matter() {
         let mut core = EpochNegotiation::new(ME, summary(0, 0), Arc::new(joint(&[3])));
         core.learner(ServerId(4), LearnerType::Observer, Zxid(0));
         core.learner_gone(ServerId(4));
@@ -631,7 +633,7 @@ mod tests {
         let follower = |core: &mut EpochNegotiation, sid| {
             core.learner(ServerId(sid), LearnerType::Participant, Zxid(0));
         };
-        core.voter_looks(ServerId(5));
+        core.voter_is_looking(ServerId(5));
         follower(&mut core, 1);
         assert!(core.cannot_reach_quorum());
         follower(&mut core, 5);
@@ -639,9 +641,9 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_is_more_patient_each_time() {
-        let patience = [0, 1, 4, 16, u32::MAX].map(followers_timeout_ms);
-        assert_eq!(patience, [1000, 2000, 16_000, 65_536_000, 65_536_000]);
+    fn the_timeout_for_followers_grows_each_time() {
+        let timeouts = [0, 1, 4, 16, u32::MAX].map(followers_timeout_ms);
+        assert_eq!(timeouts, [1000, 2000, 16_000, 65_536_000, 65_536_000]);
     }
 
     #[test]
@@ -696,10 +698,10 @@ mod tests {
             assert_eq!(outcome.is_err(), is_refused, "{sid} {config_version} {its:?}");
         };
         check(4, 0, summary(5, 8), false);
-        check(4, 9, summary(5, 8), true); // The pending configuration is in force there.
+        check(4, 9, summary(5, 8), true); // The pending configuration is in effect there.
         check(4, 0, summary(6, 8), true); // A later leader has given it this history.
         check(1, 0, summary(5, 8), true);
-        check(8, 0, summary(5, 8), true); // A stranger.
+        check(8, 0, summary(5, 8), true); // A non-member.
         check(4, 9, summary(5, 7), false);
     }
 
@@ -708,8 +710,8 @@ mod tests {
         let text =
             "server.3=h3:2888:3888\nserver.4=h4:2888:3888\ngroup.1=3:4\nweight.3=1\nweight.4=0";
         let config = QuorumVerifier::from_config_text(text, &VerifierOptions::default()).unwrap();
-        let in_force = JointQuorum::new(Arc::new(config));
-        let pending = in_force.clone().with_last_seen(&voters(&[3, 4], Zxid(9)));
+        let active = JointQuorum::new(Arc::new(config));
+        let pending = active.clone().with_last_seen(&voters(&[3, 4], Zxid(9)));
         let ack = |quorum: &JointQuorum| {
             let mut core = EpochNegotiation::new(ME, summary(5, 7), Arc::new(quorum.clone()));
             core.learner(ServerId(4), LearnerType::Participant, Zxid(0));
@@ -719,6 +721,6 @@ mod tests {
         // Both are needed, and server 4 cannot lead.
         assert_eq!(ack(&pending), Ok(true));
         // Server 3 needs nobody.
-        assert_eq!(ack(&in_force), Ok(true));
+        assert_eq!(ack(&active), Ok(true));
     }
 }

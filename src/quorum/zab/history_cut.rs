@@ -4,7 +4,7 @@
 //! A Java leader may ask for a cut that loses committed transactions. Java keeps its older logs when
 //! it takes a snapshot from another leader, so its history can have a hole. If the last transaction
 //! of a learner is in the hole, Java sends TRUNC to the transaction before the hole, and then the
-//! transactions behind it. A learner that obeyed would remove what it has acknowledged, and count
+//! transactions after it. A learner that obeyed would remove what it has acknowledged, and count
 //! for a quorum without it. If the others with these transactions fail then, they are lost.
 //!
 //! The next packet always shows this. Java sends such a TRUNC only if its next transaction is later
@@ -34,7 +34,7 @@ pub struct HistoryCut {
 }
 
 impl HistoryCut {
-    /// Called when the leader asks to remove everything behind `zxid`.
+    /// Called when the leader asks to remove everything after `zxid`.
     pub fn ask(&mut self, zxid: Zxid) {
         self.asked = Some(zxid);
     }

@@ -1,4 +1,4 @@
-//! `JointQuorum`: the configuration in force and, while a reconfiguration is pending, the next one.
+//! `JointQuorum`: the active configuration and, while a reconfiguration is pending, the next one.
 //! A decision then needs a quorum of each (Java: `SyncedLearnerTracker` and its
 //! `QuorumVerifierAcksetPair`s).
 //!
@@ -25,19 +25,19 @@ impl JointQuorum {
         JointQuorum { committed, pending: None }
     }
 
-    /// Adds `last_seen`, if it is newer than the configuration in force.
+    /// Adds `last_seen`, if it is newer than the active configuration.
     #[must_use]
     pub fn with_last_seen(self, last_seen: &Arc<QuorumVerifier>) -> JointQuorum {
         let is_pending = last_seen.version() > self.committed.version();
         JointQuorum { pending: is_pending.then(|| Arc::clone(last_seen)), ..self }
     }
 
-    /// The configuration in force.
+    /// The active configuration.
     pub fn committed(&self) -> &Arc<QuorumVerifier> {
         &self.committed
     }
 
-    /// The pending configuration, or the one in force.
+    /// The pending configuration, or the active one.
     pub fn newest(&self) -> &Arc<QuorumVerifier> {
         self.pending.as_ref().unwrap_or(&self.committed)
     }
@@ -51,7 +51,8 @@ impl JointQuorum {
         self.configurations().any(|one| one.is_voter(sid))
     }
 
-    /// Whether `sid` has a vote in the pending configuration, but none that counts in the one in force.
+    /// Whether `sid` has a vote in the pending configuration, but none that counts in the active
+    /// one.
     pub fn is_joiner(&self, sid: ServerId) -> bool {
         let counts = self.committed.is_voter(sid) && self.committed.weight(sid) != 0;
         !counts && self.pending.as_ref().is_some_and(|pending| pending.is_voter(sid))
@@ -79,7 +80,7 @@ impl JointQuorum {
         })
     }
 
-    /// Whether the voters could be a quorum without those in `left`. The oracle has no say.
+    /// Whether the voters could be a quorum without those in `left`. The oracle is ignored.
     pub fn has_quorum_without(&self, left: &BTreeSet<ServerId>) -> bool {
         let mut rest = self.voters();
         rest.retain(|voter| !left.contains(voter));
@@ -127,7 +128,7 @@ mod tests {
     /// Each line has the configurations, the servers that are there and the oracle's answer, then
     /// whether that is enough and which servers count in each configuration. `a/b` is server a with
     /// weight b, in a group with those up to the next `|`.
-    const STORIES: &str = "
+    const SCENARIOS: &str = "
 committed 1 2 3
                   -> no  []
     1             -> no  [1]
@@ -205,10 +206,10 @@ pending 1 2 3
     }
 
     #[test]
-    fn quorums_are_as_the_stories_say() {
+    fn quorums_are_as_the_scenarios_say() {
         let mut quorum: Option<JointQuorum> = None;
         let mut count = 0;
-        for line in STORIES.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        for line in SCENARIOS.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
             let Some((acks, expected)) = line.split_once("->") else {
                 let (kind, servers) = line.split_once(' ').unwrap();
                 quorum = Some(match (kind, quorum.take()) {
@@ -231,13 +232,13 @@ pending 1 2 3
                 Some("stop") => OracleSays::Stop,
                 _ => OracleSays::Nothing,
             };
-            let numbers = acks.split_whitespace().filter_map(|word| word.parse().ok());
+            let numbers = acks.split_whitespace().filter_map(|token| token.parse().ok());
             let acks: BTreeSet<ServerId> = numbers.map(ServerId).collect();
             let decides = if quorum.has_quorum(&acks, oracle) { "yes" } else { "no " };
             assert_eq!(format!(" {decides} {}", quorum.ack_sets(&acks)), expected, "{line}");
             count += 1;
         }
-        assert!(count >= 20, "the stories were not found");
+        assert!(count >= 20, "the scenarios were not found");
     }
 
     #[test]

@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn masters_that_have_served_are_taken_in_turn() {
+    fn masters_that_have_served_are_taken_round_robin() {
         let mut masters = LearnerMasters::default();
         let mut taken = Vec::new();
         for _ in 0..5 {

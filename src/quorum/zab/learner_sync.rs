@@ -72,7 +72,7 @@ pub enum LeaderPacket {
     },
     /// The history follows the learner's last transaction.
     Diff(Zxid),
-    /// Everything behind this transaction must be removed. Then the history follows.
+    /// Everything after this transaction must be removed. Then the history follows.
     Trunc(Zxid),
     /// A snapshot with everything up to this transaction follows on the stream.
     Snap(Zxid),
@@ -96,7 +96,7 @@ pub enum LeaderPacket {
         /// The leader for the new configuration.
         designated_leader: ServerId,
     },
-    /// Our own: the digest that the leader's tree has at the learner's present position. Behind a
+    /// Our own: the digest that the leader's tree has at the learner's present position. After a
     /// snapshot, the digest after this transaction.
     TreeDigest(TreeDigest),
     /// The end of this leader's history.
@@ -196,7 +196,7 @@ pub enum LearnerAction {
         /// The value in the packet.
         current_epoch: i32,
     },
-    /// Remove everything behind this transaction: cut the log, then remove newer snapshots,
+    /// Remove everything after this transaction: cut the log, then remove newer snapshots,
     /// durably. Then reload the tree, the sessions and the committed log. Fails if the files do not
     /// reach so far back.
     Truncate(Zxid),
@@ -217,11 +217,11 @@ pub enum LearnerAction {
     /// otherwise when it is applied. With the version [`TreeDigest::NOT_COMPARED`] the leader only
     /// tells whether its tree is confirmed.
     CompareTree(TreeDigest),
-    /// Write a durable snapshot of the tree. The log continues in a new file behind it.
+    /// Write a durable snapshot of the tree. The log continues in a new file after it.
     WriteSnapshot,
     /// Write a durable snapshot of the tree that replaces all logs and snapshots. They move to a
     /// place where recovery does not look. If the process dies, either the old files or the
-    /// snapshot are in force.
+    /// snapshot are in effect.
     ReplaceFiles,
     /// Write the file `currentEpoch`, durably.
     WriteCurrentEpoch(Epoch),
@@ -232,12 +232,12 @@ pub enum LearnerAction {
     SeeConfig {
         /// Its text.
         config: Arc<[u8]>,
-        /// Whether its transaction is in the log before anything behind it is acknowledged. It is
+        /// Whether its transaction is in the log before anything after it is acknowledged. It is
         /// not if the configuration came with NEWLEADER, or if this server keeps no log.
         is_logged: bool,
     },
     /// Activate the configuration that the tree has (`/zookeeper/config`), if a transaction put it
-    /// there and it is newer than the one in force. It is committed, because the leader has proposed
+    /// there and it is newer than the active one. It is committed, because the leader has proposed
     /// another one since. Never comes after `StartServing`.
     ActivateTreeConfig,
     /// Activate a configuration (`processReconfig`), durably. Comes before the `Apply` or `Commit`
@@ -266,7 +266,7 @@ pub enum LearnerAction {
         /// Whether it is alive.
         is_valid: bool,
     },
-    /// Answer the oldest pending sync, behind all commits so far.
+    /// Answer the oldest pending sync, after all commits so far.
     CommitSync,
     /// Only write this line to the log.
     Note(&'static str),
@@ -285,7 +285,7 @@ pub enum LearnerSyncError {
         accepted: Epoch,
     },
     /// There was no LEADERINFO, or one of a version before ZAB 1.0.
-    #[error("leader does not speak ZAB 1.0 (protocol version {0:?})")]
+    #[error("leader does not support ZAB 1.0 (protocol version {0:?})")]
     ProtocolVersion(Option<i32>),
     /// A packet is not allowed in this phase.
     #[error("unexpected {packet} while {phase}")]
@@ -509,9 +509,9 @@ impl LearnerSync {
         };
         // A promise that counts must not hide that this server has more than the leader. The
         // promises of other servers elect nobody.
-        let is_behind = !self.start.is_ahead_of_leader();
+        let is_lagging = !self.start.is_ahead_of_leader();
         self.has_asked_for_snapshot =
-            self.start.wants_snapshot && (is_behind || current_epoch == -1);
+            self.start.wants_snapshot && (is_lagging || current_epoch == -1);
         let last_zxid = match self.has_asked_for_snapshot {
             true => Zxid(0),
             false => self.start.last_logged_zxid,
@@ -595,7 +595,7 @@ impl LearnerSync {
             Phase::Synchronization(SyncMode::Snap { base }) if base != Zxid(0) => digest.zxid,
             // The leader may name the start of its epoch where this learner has a transaction.
             Phase::Synchronization(_) => self.last_committed,
-            _ => return actions.push(LearnerAction::Note("ignored a digest behind NEWLEADER")),
+            _ => return actions.push(LearnerAction::Note("ignored a digest after NEWLEADER")),
         };
         self.is_told_digest = true;
         actions.push(LearnerAction::CompareTree(TreeDigest { zxid, ..digest }));
@@ -614,7 +614,7 @@ impl LearnerSync {
         if zxid.epoch() != self.epoch {
             return Err(LearnerSyncError::NewLeaderEpoch { zxid, epoch: self.epoch });
         }
-        // A leader that serves already sends the configuration in force. A pending one is among its
+        // A leader that serves already sends the active configuration. A pending one is among its
         // proposals.
         if let Some(config) = &config
             && self.last_reconfig.is_none_or(|last| last <= QuorumVerifier::version_in(config))
@@ -802,8 +802,8 @@ impl LearnerSync {
         // Until a snapshot is written, the disk lacks its base, so nothing can be logged on top of
         // it.
         if designated_leader.is_none() && reconfiguration(&entry).is_some() {
-            // If the process dies before UPTODATE, this one is pending. The one before it must be in
-            // force then, because its quorum may have gone on without this history.
+            // If the process dies before UPTODATE, this one is pending. The one before it must be
+            // in effect then, because its quorum may have gone on without this history.
             actions.push(LearnerAction::ActivateTreeConfig);
         }
         let is_logged = self.phase == Phase::Synchronization(SyncMode::Log);

@@ -16,7 +16,7 @@ use crate::quorum::verifier::QuorumVerifier;
 pub struct Membership {
     my_id: ServerId,
     quorum: Arc<JointQuorum>,
-    /// The last proposed configuration: the one in force, a pending one, or one that was replaced
+    /// The last proposed configuration: the active one, a pending one, or one that was replaced
     /// before it took effect.
     last_seen: Arc<QuorumVerifier>,
     /// This server in the last configuration that named it.
@@ -60,7 +60,7 @@ impl Membership {
 
     /// The membership after a leader has named `config` as its last proposed configuration. An older
     /// one takes the place of a newer one, which was lost with the history of its leader. But
-    /// nothing takes back the configuration in force.
+    /// nothing takes back the active configuration.
     #[must_use]
     pub fn saw(&self, config: Arc<QuorumVerifier>) -> Membership {
         if config.version() < self.committed().version() {
@@ -84,16 +84,16 @@ impl Membership {
         if is_lost { self.saw(Arc::clone(self.committed())) } else { self.clone() }
     }
 
-    /// The membership after a leader has cut this server's log behind `last`. A pending configuration
-    /// from behind that point was never committed, or the leader would have it. If this server went
-    /// on to count with it, it could need the votes of servers that never started.
+    /// The membership after a leader has cut this server's log after `last`. A pending
+    /// configuration from after that point was never committed, or the leader would have it. If
+    /// this server went on to count with it, it could need the votes of servers that never started.
     #[must_use]
-    pub fn cut_behind(&self, last: Zxid) -> Membership {
+    pub fn cut_after(&self, last: Zxid) -> Membership {
         let is_lost = self.last_seen.version() > last;
         if is_lost { self.saw(Arc::clone(self.committed())) } else { self.clone() }
     }
 
-    /// The membership after `config` was committed; `None` if the one in force is not older. A newer
+    /// The membership after `config` was committed; `None` if the active one is not older. A newer
     /// proposed configuration stays pending.
     #[must_use]
     pub fn activated(&self, config: Arc<QuorumVerifier>) -> Option<Membership> {
@@ -108,9 +108,9 @@ impl Membership {
         Some(Membership { home, first, ignored_up_to, ..next })
     }
 
-    /// Whether a learner with a configuration of this version in force may follow this server. A newer
-    /// one than ours is committed. If it is not the one that we have seen last, our own rule for
-    /// quorums is out of date.
+    /// Whether a learner with a configuration of this version in effect may follow this server. A
+    /// newer one than ours is committed. If it is not the one that we have seen last, our own rule
+    /// for quorums is out of date.
     pub fn may_lead(&self, learner_version: Zxid) -> bool {
         learner_version <= self.committed().version() || learner_version == self.last_seen.version()
     }
@@ -127,7 +127,7 @@ impl Membership {
         if self.committed().is_voter(sid) { self.committed() } else { &self.last_seen }
     }
 
-    /// The configuration in force.
+    /// The active configuration.
     pub fn committed(&self) -> &Arc<QuorumVerifier> {
         self.quorum.committed()
     }
@@ -142,7 +142,7 @@ impl Membership {
         &self.quorum
     }
 
-    /// A server of the configuration in force; `None` if it is not a member.
+    /// A server of the active configuration; `None` if it is not a member.
     pub fn server(&self, sid: ServerId) -> Option<&QuorumServer> {
         self.committed().all_members().get(&sid)
     }
@@ -152,7 +152,7 @@ impl Membership {
         self.my_id
     }
 
-    /// This server, in the configuration in force. A server that only the pending one names has its
+    /// This server, in the active configuration. A server that only the pending one names has its
     /// addresses from there.
     pub fn me(&self) -> Option<&QuorumServer> {
         let pending = || self.quorum.newest().all_members().get(&self.my_id);
@@ -180,7 +180,7 @@ impl Membership {
         self.committed().is_voter(leader) && self.learner_type() == role
     }
 
-    /// The configuration in force, then the last proposed one.
+    /// The active configuration, then the last proposed one.
     pub fn configurations(&self) -> [&Arc<QuorumVerifier>; 2] {
         [self.committed(), &self.last_seen]
     }
@@ -221,9 +221,9 @@ mod tests {
     use super::*;
     use crate::quorum::zab::testing::voters;
 
-    /// Each line has events, then the versions of the configuration in force and of the last seen
+    /// Each line has events, then the versions of the active configuration and of the last seen
     /// one. Everything starts with version 5. `proposed` ends a role whose log ends with 6.
-    const STORIES: &str = "
+    const SCENARIOS: &str = "
                                   -> 5 5
 saw 7                             -> 5 7
 saw 7, saw 6                      -> 5 6
@@ -247,8 +247,8 @@ saw 8, proposed 7                 -> 5 8
 ";
 
     #[test]
-    fn configurations_follow_each_other_as_the_stories_say() {
-        for line in STORIES.lines().filter(|line| !line.is_empty()) {
+    fn configurations_follow_each_other_as_the_scenarios_say() {
+        for line in SCENARIOS.lines().filter(|line| !line.is_empty()) {
             let (events, expected) = line.split_once("->").unwrap();
             let mut membership = Membership::new(ServerId(1), voters(&[1, 2, 3], Zxid(5)));
             for event in events.split(',').filter(|event| !event.trim().is_empty()) {
@@ -258,7 +258,7 @@ saw 8, proposed 7                 -> 5 8
                 membership = match what {
                     "saw" => membership.saw(config),
                     "logged" => membership.saw_logged(config),
-                    "cut" => membership.cut_behind(version),
+                    "cut" => membership.cut_after(version),
                     "proposed" => membership.without_unlogged(version, Zxid(6)),
                     "activated" => membership.activated(config).unwrap_or(membership),
                     _ => panic!("not understood: {line}"),
@@ -277,7 +277,7 @@ saw 8, proposed 7                 -> 5 8
         let membership = Membership::new(ServerId(1), voters(&[1, 2, 3], zxid(1, 2)));
         let check = |version, last, expected| {
             let is_in_no_log = membership.is_in_no_log(version, last, Epoch(3));
-            assert_eq!(is_in_no_log, expected, "{version} behind {last}");
+            assert_eq!(is_in_no_log, expected, "{version} after {last}");
         };
         check(zxid(2, 8), zxid(2, 7), true);
         check(zxid(2, 8), zxid(2, 8), false);
@@ -285,7 +285,7 @@ saw 8, proposed 7                 -> 5 8
         check(zxid(3, 1), zxid(2, 7), false);
         // The first version of an ensemble.
         check(zxid(2, 0), zxid(1, 7), false);
-        // In force.
+        // In effect.
         check(zxid(1, 2), zxid(1, 1), false);
     }
 

@@ -15,11 +15,11 @@ mod joint;
 pub mod learner_masters;
 pub mod learner_sync;
 mod membership;
-pub mod open_questions;
+pub mod pending_queries;
 pub mod proposals;
 pub mod reconfig_request;
 pub mod retained_informs;
-pub mod speakers;
+pub mod ack_connections;
 pub mod sync_limit_check;
 pub mod sync_plan;
 #[cfg(test)]

@@ -12,10 +12,11 @@
 //!   for one more acknowledgement of each.
 //! - At the end of the counter the leader proposes nothing more, but commits the outstanding
 //!   proposals before it hands over, if that takes no more than a second. Java drops them at once.
-//! - Proposals behind a reconfiguration need the old quorum, too. But old members may leave as soon
+//! - Proposals after a reconfiguration need the old quorum, too. But old members may leave as soon
 //!   as the reconfiguration is committed, and Java would then wait for them for ever. Here such a
 //!   proposal also commits when a later one, made after that, has its quorum in the new
-//!   configuration: those servers have everything before it, and have the new configuration in force.
+//!   configuration: those servers have everything before it, and have the new configuration in
+//!   effect.
 //! - When a reconfiguration has moved the leadership, the old leader proposes nothing more. Java
 //!   proposes transactions that it can never commit.
 //! - The leader that a reconfiguration designates has a weight, because the others would never
@@ -25,7 +26,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use super::joint::JointQuorum;
-use super::speakers::{Speakers, Voice};
+use super::ack_connections::{AckConnections, AckStatus};
 use crate::common::net::net_utils::MultipleAddresses;
 use crate::proto::{ServerId, Txn, TxnLogEntry, Zxid};
 use crate::quorum::verifier::OracleSays;
@@ -57,7 +58,7 @@ pub enum ProposalAction<S> {
     AnswerSync(S),
 }
 
-/// The packets behind a new learner's history, in order.
+/// The packets after a new learner's history, in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Forward {
     /// PROPOSAL.
@@ -121,7 +122,7 @@ impl AckSource {
     }
 }
 
-/// A proposal under way.
+/// A proposal in flight.
 struct Proposal {
     entry: Arc<TxnLogEntry>,
     /// The quorums that may commit it: those of the membership when it was proposed.
@@ -153,12 +154,12 @@ pub struct Proposals<S> {
     /// Waiting syncs, by the proposal whose commit they wait for.
     pending_syncs: BTreeMap<Zxid, Vec<S>>,
     /// Only acknowledgements over the connections of these count.
-    speakers: Speakers,
+    ack_connections: AckConnections,
     has_rolled_over: bool,
     my_id: ServerId,
     /// The leader's own addresses for learners.
     addresses: MultipleAddresses,
-    /// The rule of the uncommitted reconfiguration, and of everything behind it.
+    /// The rule of the uncommitted reconfiguration, and of everything after it.
     reconfig_rule: Option<Arc<JointQuorum>>,
     /// The last proposal that was made before the last reconfiguration was committed.
     last_with_old_rule: Zxid,
@@ -177,7 +178,7 @@ impl<S> Proposals<S> {
             spare_acks: Vec::new(),
             to_be_applied: VecDeque::new(),
             pending_syncs: BTreeMap::new(),
-            speakers: Speakers::default(),
+            ack_connections: AckConnections::default(),
             has_rolled_over: false,
             my_id: ServerId::NONE,
             addresses: MultipleAddresses::default(),
@@ -235,7 +236,7 @@ impl<S> Proposals<S> {
         self.has_rolled_over && self.outstanding.is_empty()
     }
 
-    /// Whether the oldest proposal needs members of a configuration that is no longer in force. If
+    /// Whether the oldest proposal needs members of a configuration that is no longer in effect. If
     /// these have left and nobody proposes anything else, it never commits, and this leader has to
     /// start a new epoch.
     pub fn waits_for_old_members(&self) -> bool {
@@ -244,7 +245,7 @@ impl<S> Proposals<S> {
 
     /// Makes a transaction the last proposal. It needs the quorums of `rule`, which for a
     /// reconfiguration has the new configuration as the pending one. Until that is committed,
-    /// everything behind it needs the same quorums. The caller sends PROPOSAL to all followers.
+    /// everything after it needs the same quorums. The caller sends PROPOSAL to all followers.
     pub fn propose(
         &mut self,
         entry: Arc<TxnLogEntry>,
@@ -365,14 +366,14 @@ impl<S> Proposals<S> {
     /// Earlier acknowledgements of the server beyond `last_seen` no longer count: it will cut off
     /// those transactions and acknowledge them again. Nor do later ones over an earlier connection.
     /// Otherwise a transaction could be committed right after a copy of it was removed. Nothing of this
-    /// is necessary if the server [speaks](Self::speakers) over another connection.
+    /// is necessary if the server has another [ACK connection](Self::ack_connections).
     pub fn start_forwarding(
         &mut self,
         to: AckSource,
         last_seen: Zxid,
         is_participant: bool,
     ) -> Vec<Forward> {
-        if self.speakers.starts(to.sid, to.connection) {
+        if self.ack_connections.starts(to.sid, to.connection) {
             for proposal in self.outstanding.iter_mut().filter(|p| p.entry.zxid() > last_seen) {
                 proposal.acks.retain(|sid| *sid != to.sid);
             }
@@ -392,33 +393,33 @@ impl<S> Proposals<S> {
 
     /// Called when a connection has ended. Earlier acknowledgements over it still count.
     pub fn stop_forwarding(&mut self, to: AckSource) {
-        self.speakers.ends(to.sid, to.connection);
+        self.ack_connections.ends(to.sid, to.connection);
     }
 
     /// Called when a connection has all of its history, until its acknowledgements count: see
-    /// [`Speakers::follows`]. The learner has acknowledged `last_ack`.
+    /// [`AckConnections::follows`]. The learner has acknowledged `last_ack`.
     ///
-    /// When the server begins to speak over this connection, what came over others counts no more,
+    /// When this becomes the server's ACK connection, what came over others counts no more,
     /// because the server may have cut that off. Everything outstanding was sent to this one too.
     pub fn follows(
         &mut self,
         from: AckSource,
         answered: u64,
-        rival: u64,
+        duplicate: u64,
         last_ack: Option<Zxid>,
-    ) -> Voice {
+    ) -> AckStatus {
         let has_acked = last_ack.is_some_and(|last| last > self.last_committed);
         if !self.outstanding.is_empty() && !has_acked {
-            return Voice::Silent;
+            return AckStatus::Silent;
         }
-        let spoke = self.speaks(from);
-        let voice = self.speakers.follows(from.sid, from.connection, answered, rival);
-        if voice == Voice::Counts && !spoke {
+        let counted_before = self.counts_acks(from);
+        let status = self.ack_connections.follows(from.sid, from.connection, answered, duplicate);
+        if status == AckStatus::Counts && !counted_before {
             for proposal in &mut self.outstanding {
                 proposal.acks.retain(|sid| *sid != from.sid);
             }
         }
-        voice
+        status
     }
 
     /// The oldest outstanding proposal, and the servers that have it on their disks.
@@ -426,13 +427,13 @@ impl<S> Proposals<S> {
         self.outstanding.front().map(|proposal| (proposal.entry.zxid(), &*proposal.acks))
     }
 
-    /// The connections over which learners speak.
-    pub fn speakers(&mut self) -> &mut Speakers {
-        &mut self.speakers
+    /// The connections whose ACKs count.
+    pub fn ack_connections(&mut self) -> &mut AckConnections {
+        &mut self.ack_connections
     }
 
-    fn speaks(&self, from: AckSource) -> bool {
-        from == AckSource::leader(from.sid) || self.speakers.is_speaker(from.sid, from.connection)
+    fn counts_acks(&self, from: AckSource) -> bool {
+        from == AckSource::leader(from.sid) || self.ack_connections.is_ack_connection(from.sid, from.connection)
     }
 
     fn note_ack(&mut self, from: AckSource, zxid: Zxid) -> AckKind {
@@ -440,7 +441,7 @@ impl<S> Proposals<S> {
             return AckKind::Future;
         }
         // The acknowledgement of UPTODATE has the zxid of NEWLEADER.
-        if zxid.counter() == 0 || zxid <= self.last_committed || !self.speaks(from) {
+        if zxid.counter() == 0 || zxid <= self.last_committed || !self.counts_acks(from) {
             return AckKind::Ignored;
         }
         let first = self.last_committed.0.saturating_add(1);
@@ -608,7 +609,7 @@ mod tests {
     }
 
     #[test]
-    fn a_proposal_commits_with_a_quorum_and_behind_its_predecessor() {
+    fn a_proposal_commits_with_a_quorum_and_after_its_predecessor() {
         let mut core = proposals(3);
         assert_eq!(ack(&mut core, 1, 1), NOTHING);
         assert_eq!(ack(&mut core, 1, 1), NOTHING, "twice the same server");
@@ -636,8 +637,8 @@ mod tests {
         check(0x4_0000_0001, AckKind::Ignored);
         check(0x6_0000_0001, AckKind::Future);
         check(0x6_0000_0000, AckKind::Future);
-        let stranger = AckSource { sid: ServerId(1), connection: 8 };
-        let kind = core.ack(stranger, Zxid(i64::MAX), Nothing, &mut Vec::new());
+        let impostor = AckSource { sid: ServerId(1), connection: 8 };
+        let kind = core.ack(impostor, Zxid(i64::MAX), Nothing, &mut Vec::new());
         assert_eq!(kind, AckKind::Future, "also over a connection that does not count");
         assert_eq!(ack(&mut core, 2, 1), [1]);
         assert_eq!(core.ack(from(3), Zxid(START + 1), Nothing, &mut Vec::new()), AckKind::Ignored);
@@ -667,7 +668,7 @@ mod tests {
     }
 
     #[test]
-    fn syncs_are_answered_behind_what_was_proposed_before() {
+    fn syncs_are_answered_after_what_was_proposed_before() {
         let mut core = proposals(0);
         let mut actions = Vec::new();
         core.sync(1, &mut actions);
@@ -764,14 +765,14 @@ mod tests {
     fn another_connection_takes_over_with_what_it_has_acknowledged() {
         let mut core = proposals(2);
         let extra = AckSource { sid: ServerId(1), connection: 8 };
-        assert_eq!(core.follows(from(1), 0, 0, Some(Zxid(START + 2))), Voice::Counts);
+        assert_eq!(core.follows(from(1), 0, 0, Some(Zxid(START + 2))), AckStatus::Counts);
         assert_eq!(ack(&mut core, 1, 2), NOTHING);
         let last = Some(Zxid(START + 1));
-        assert_eq!(core.follows(extra, 0, 0, last), Voice::Extra);
+        assert_eq!(core.follows(extra, 0, 0, last), AckStatus::Extra);
         core.stop_forwarding(from(1));
-        assert_eq!(core.follows(extra, 0, 0, None), Voice::Silent);
-        assert_eq!(core.follows(extra, 0, 0, Some(Zxid(START))), Voice::Silent);
-        assert_eq!(core.follows(extra, 0, 0, last), Voice::Counts);
+        assert_eq!(core.follows(extra, 0, 0, None), AckStatus::Silent);
+        assert_eq!(core.follows(extra, 0, 0, Some(Zxid(START))), AckStatus::Silent);
+        assert_eq!(core.follows(extra, 0, 0, last), AckStatus::Counts);
         assert_eq!(core.oldest_outstanding(), Some((Zxid(START + 1), &[][..])));
         let mut actions = Vec::new();
         core.ack(extra, Zxid(START + 1), Nothing, &mut actions);

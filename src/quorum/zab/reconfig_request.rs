@@ -124,7 +124,7 @@ pub fn reconfigure(
     Ok(next)
 }
 
-/// If a configuration in force has them, all servers can read them.
+/// If a configuration in effect has them, all servers can read them.
 fn has_secure_addresses(config: &QuorumVerifier) -> bool {
     config.all_members().values().any(|server| server.secure_client_addr.is_some())
 }

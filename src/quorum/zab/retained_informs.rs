@@ -49,8 +49,8 @@ impl RetainedInforms {
         }
     }
 
-    /// Adds the next commit. While there are too many bytes, removes the oldest ones, but none behind
-    /// `logged`, the last one in the committed log.
+    /// Adds the next commit. While there are too many bytes, removes the oldest ones, but none
+    /// after `logged`, the last one in the committed log.
     pub fn add(&mut self, entry: Arc<TxnLogEntry>, logged: Zxid) {
         self.bytes = self.bytes.saturating_add(packet_bytes(&entry));
         self.entries.push_back(entry);
@@ -87,9 +87,9 @@ impl RetainedInforms {
         }
     }
 
-    /// The commits behind `last_seen`, which an observer has after its synchronisation. `None` if
+    /// The commits after `last_seen`, which an observer has after its synchronisation. `None` if
     /// one of them is missing.
-    pub fn behind(
+    pub fn after(
         &self,
         last_seen: Zxid,
     ) -> Option<impl ExactSizeIterator<Item = &Arc<TxnLogEntry>>> {
@@ -140,9 +140,9 @@ mod tests {
         };
         let found = match plan(Zxid(peer), &history, options) {
             SyncPlan::Packets(packets) => {
-                let behind = informs.behind(packets.last).unwrap().collect();
+                let later = informs.after(packets.last).unwrap().collect();
                 let sent = counters(packets.entries.iter().collect());
-                Some((packets.start, sent, counters(behind)))
+                Some((packets.start, sent, counters(later)))
             }
             SyncPlan::TxnLog | SyncPlan::Snapshot(_) => None,
         };
@@ -181,8 +181,8 @@ mod tests {
     #[test]
     fn a_snapshot_is_followed_by_the_commits_that_it_lacks() {
         let informs = informs(1..=5, START + 3);
-        let behind: Vec<_> = informs.behind(Zxid(START + 3)).unwrap().collect();
-        assert_eq!(behind, [&entry(START + 4), &entry(START + 5)]);
+        let later: Vec<_> = informs.after(Zxid(START + 3)).unwrap().collect();
+        assert_eq!(later, [&entry(START + 4), &entry(START + 5)]);
         assert_eq!(informs.last(), Zxid(START + 5));
     }
 
@@ -198,8 +198,8 @@ mod tests {
         assert_eq!(informs.bytes, 7 * size);
         informs.add(entry(START + 12), Zxid(START + 12));
         assert_eq!(informs.bytes, 3 * size);
-        assert!(informs.behind(Zxid(START + 9)).is_some());
-        assert!(informs.behind(Zxid(START + 8)).is_none(), "10 follows, but 9 is missing");
-        assert_eq!(informs.behind(Zxid(START + 20)).unwrap().len(), 0);
+        assert!(informs.after(Zxid(START + 9)).is_some());
+        assert!(informs.after(Zxid(START + 8)).is_none(), "10 follows, but 9 is missing");
+        assert_eq!(informs.after(Zxid(START + 20)).unwrap().len(), 0);
     }
 }

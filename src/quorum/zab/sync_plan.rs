@@ -7,7 +7,7 @@
 //! | is the last of the history that the leader's epoch began with | DIFF |
 //! | beyond everything committed, in the same epoch | TRUNC to the last committed |
 //! | in the committed log | DIFF |
-//! | begins an epoch within it | DIFF from the first transaction behind it |
+//! | begins an epoch within it | DIFF from the first transaction after it |
 //! | unknown within it, successor in the same epoch | TRUNC to the predecessor, then the rest |
 //! | older | the transaction log, if that joins the committed log without a hole |
 //! | anything else | SNAP |
@@ -23,7 +23,7 @@
 //!   log.
 //! - `forceSnapshotSync` does not make a learner give up transactions that the leader's tree lacks.
 //! - A hole in the history to send means SNAP (ZOOKEEPER-4925, ZOOKEEPER-2418). So does a hole in
-//!   the log that zxids do not show, because a new epoch begins behind it, if a snapshot of that
+//!   the log that zxids do not show, because a new epoch begins after it, if a snapshot of that
 //!   time shows it. Servers that took over a leader's snapshot have such a hole; Java keeps older
 //!   logs beside it.
 
@@ -84,7 +84,7 @@ pub struct SyncPackets {
     pub start: SyncStart,
     /// Each is sent as PROPOSAL and COMMIT.
     pub entries: Vec<Arc<TxnLogEntry>>,
-    /// The learner's last zxid afterwards. Forwarding starts behind it.
+    /// The learner's last zxid afterwards. Forwarding starts after it.
     pub last: Zxid,
 }
 
@@ -109,12 +109,12 @@ pub fn txns(
         (None, None) => is_content_of(last, tree.zxid),
     };
     let tree = tree.filter(is_same);
-    let (before, behind) = entries.split_at(tree.map_or(0, |tree| applied(tree).count()));
+    let (before, after) = entries.split_at(tree.map_or(0, |tree| applied(tree).count()));
     before
         .iter()
         .flat_map(txn)
         .chain(tree.map(SyncPacket::TreeDigest))
-        .chain(behind.iter().flat_map(txn))
+        .chain(after.iter().flat_map(txn))
 }
 
 fn txn(entry: &Arc<TxnLogEntry>) -> [SyncPacket; 2] {
@@ -147,7 +147,7 @@ pub enum SyncPlan {
     /// Read the transaction log from the learner's last zxid on, with a [`TxnLogSync`]. If that
     /// fails, send a snapshot.
     TxnLog,
-    /// Send a snapshot. Forwarding starts behind the zxid at which it was begun.
+    /// Send a snapshot. Forwarding starts after the zxid at which it was begun.
     Snapshot(SnapReason),
 }
 
@@ -162,7 +162,7 @@ pub fn plan(peer: Zxid, history: &LeaderHistory<'_>, options: SyncOptions) -> Sy
     if peer == history.last_processed {
         return nothing_but(SyncStart::Diff(peer), peer);
     }
-    if peer == history.base && peer != Zxid::NONE && history.begins_behind_base() {
+    if peer == history.base && peer != Zxid::NONE && history.begins_after_base() {
         // Memory has no earlier transactions, but the learner has all of them.
         let entries: Vec<_> = history.entries().cloned().collect();
         if is_contiguous(peer, &entries) {
@@ -196,12 +196,12 @@ impl LeaderHistory<'_> {
     /// All committed transactions in memory, oldest first.
     fn entries(&self) -> impl Iterator<Item = &Arc<TxnLogEntry>> {
         let last = self.committed.back().map_or(Zxid(i64::MIN), |entry| entry.zxid());
-        let behind = self.to_be_applied.iter().filter(move |entry| entry.zxid() > last);
-        self.committed.iter().chain(behind)
+        let later = self.to_be_applied.iter().filter(move |entry| entry.zxid() > last);
+        self.committed.iter().chain(later)
     }
 
     /// Whether memory holds exactly the transactions since the start of the leader's epoch.
-    fn begins_behind_base(&self) -> bool {
+    fn begins_after_base(&self) -> bool {
         let first = self.entries().next().map(|entry| entry.zxid());
         first.is_none_or(|first| {
             first.counter() == 1 && first.epoch() == self.last_processed.epoch()

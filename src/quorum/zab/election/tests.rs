@@ -1,7 +1,7 @@
-//! Tests the election with stories in `tests/golden/election`, and with every order in which a few
-//! servers can hear of each other.
+//! Tests the election with scenarios in `tests/golden/election`, and with every order in which a
+//! few servers can hear of each other.
 //!
-//! A story names the configuration and the server, then its input (`<`) and output (`>`).
+//! A scenario names the configuration and the server, then its input (`<`) and output (`>`).
 //! `ZABKEEPER_BLESS=1` writes the output lines; read the difference.
 
 use std::collections::{HashSet, VecDeque};
@@ -11,7 +11,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::quorum::verifier::{QuorumVerifier, VerifierOptions};
-use crate::quorum::zab::election_replies::{Standing, react};
+use crate::quorum::zab::election_replies::{OwnElectionState, react};
 
 fn config(lines: &[String], has_oracle: bool) -> QuorumVerifier {
     let options = VerifierOptions { has_oracle, ..VerifierOptions::default() };
@@ -22,13 +22,13 @@ fn servers(ids: &str, role: &str) -> Vec<String> {
     ids.split_whitespace().map(|id| format!("server.{id}=h:1:2:{role}")).collect()
 }
 
-/// The word behind `name`.
-fn word<'a>(line: &'a str, name: &str) -> Option<&'a str> {
-    line.split_whitespace().skip_while(|word| *word != name).nth(1)
+/// The token after `name`.
+fn token<'a>(line: &'a str, name: &str) -> Option<&'a str> {
+    line.split_whitespace().skip_while(|token| *token != name).nth(1)
 }
 
 fn number(line: &str, name: &str) -> Option<i64> {
-    word(line, name).map(|text| if text == "min" { i64::MIN } else { text.parse().unwrap() })
+    token(line, name).map(|text| if text == "min" { i64::MIN } else { text.parse().unwrap() })
 }
 
 /// `(id, zxid, epoch)` with hexadecimal numbers, as `Vote` is printed; `min` is `Long.MIN_VALUE`.
@@ -43,7 +43,7 @@ fn vote(line: &str) -> Vote {
     let parts: Vec<i64> = inside.split(',').map(hex).collect();
     let round = number(line, "round").unwrap();
     let version = i32::try_from(number(line, "version").unwrap_or(2)).unwrap();
-    let state = line.split_whitespace().find_map(|word| match word {
+    let state = line.split_whitespace().find_map(|token| match token {
         "LOOKING" => Some(ServerState::Looking),
         "FOLLOWING" => Some(ServerState::Following),
         "LEADING" => Some(ServerState::Leading),
@@ -57,16 +57,16 @@ fn vote(line: &str) -> Vote {
     }
 }
 
-/// The story with the actual output.
-fn tell(story: &str) -> String {
-    let mut told = String::new();
+/// The scenario with the actual output.
+fn replay(scenario: &str) -> String {
+    let mut output = String::new();
     let mut current = Vec::new();
     let mut next: Option<Vec<String>> = None;
     let mut oracle = OracleSays::Nothing;
     let mut core = ElectionCore::new(ServerId(0), 200, 60_000);
     let mut history = core.history;
-    for line in story.lines().filter(|line| !line.starts_with('>')) {
-        told += &format!("{line}\n");
+    for line in scenario.lines().filter(|line| !line.starts_with('>')) {
+        output += &format!("{line}\n");
         let (first, rest) = line.split_once(' ').unwrap_or((line, ""));
         match first {
             "#" | "" => continue,
@@ -114,31 +114,31 @@ fn tell(story: &str) -> String {
                     }
                 };
                 for action in core.on_event(&view, event) {
-                    told += &format!("> {action}\n");
+                    output += &format!("> {action}\n");
                 }
             }
             _ => panic!("not understood: {line}"),
         }
     }
-    told
+    output
 }
 
 #[test]
-fn stories_go_as_they_are_told() {
+fn scenarios_give_their_recorded_output() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/election");
     let mut count = 0;
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
-        let story = std::fs::read_to_string(&path).unwrap();
-        let told = tell(&story);
+        let scenario = std::fs::read_to_string(&path).unwrap();
+        let output = replay(&scenario);
         if std::env::var_os("ZABKEEPER_BLESS").is_some() {
-            std::fs::write(&path, told).unwrap();
+            std::fs::write(&path, output).unwrap();
         } else {
-            assert_eq!(told, story, "{}", path.display());
+            assert_eq!(output, scenario, "{}", path.display());
         }
         count += 1;
     }
-    assert!(count >= 10, "the stories were not found");
+    assert!(count >= 10, "the scenarios were not found");
 }
 
 /// Several servers, and the messages between them. Each pair has only the latest notification, like
@@ -217,10 +217,10 @@ impl World {
         let node = &self.nodes[to];
         let (current_vote, state) =
             node.decided.unwrap_or((node.core.own_vote(), ServerState::Looking));
-        let standing =
-            Standing { state, current_vote, clock: node.core.clock, proposal: node.core.proposal };
+        let own_state =
+            OwnElectionState { state, current_vote, clock: node.core.clock, proposal: node.core.proposal };
         let sid = self.nodes[from].id;
-        let reaction = react(&self.view.membership, &standing, sid, Some(vote.state), vote, None);
+        let reaction = react(&self.view.membership, &own_state, sid, Some(vote.state), vote, None);
         if let Some(answer) = reaction.answer {
             self.links.insert((to, from), answer);
         }
@@ -255,7 +255,7 @@ fn node_count(view: &ElectionView) -> usize {
     view.membership.committed().all_members().len()
 }
 
-/// Tries every order of deliveries and starts. Time passes only when no message is under way, which
+/// Tries every order of deliveries and starts. Time passes only when no message is in flight, which
 /// is the purpose of the waits. Then everybody's timer runs out, also in every order.
 fn check_all_orders(histories: &[(i64, i64, i64)], java: usize, leader: i64) -> usize {
     let (world, starts) = World::new(histories, java);
@@ -316,7 +316,7 @@ fn every_order_of_few_servers_elects_the_best() {
     check_all_orders(&[(5, 1, 0), (9, 1, 3), (8, 1, 1)], 0, 2);
 }
 
-/// No server is left behind, in whatever order the votes arrive: our shortcuts never take away a
+/// No server is left out, in whatever order the votes arrive: our shortcuts never take away a
 /// leader that Java's servers would have waited for.
 #[test]
 fn every_order_among_javas_servers_elects_the_best() {

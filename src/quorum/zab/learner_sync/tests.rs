@@ -7,7 +7,7 @@ use crate::proto::txn::{ErrorTxn, TxnHeader};
 use crate::proto::{OpCode, Txn};
 use crate::quorum::zab::testing::{reconfig, voters};
 
-mod reconfig_stories;
+mod reconfig_scenarios;
 
 /// A transaction. `tag` distinguishes histories that use the same zxids.
 fn txn(epoch: i64, counter: i64, tag: i32) -> Arc<TxnLogEntry> {
@@ -40,8 +40,8 @@ const MEMORY_OBSERVER: LearnerKind = LearnerKind::Observer { has_log: false };
 /// The tests' short form of packets, separated by blanks: `info5` `diff` `trunc4.7` `snap4.9`
 /// `p5.1` `c5.1` `i5.1` `new5` `upto` `ping` `sync` `valid` `junk`. Of reconfigurations: `pr5.1`
 /// `ca5.1` `ia5.1` `ir5.1`, and `new5+4.3` with the version of NEWLEADER's configuration.
-fn packet(word: &str) -> LeaderPacket {
-    let (name, rest) = word.split_at(word.find(|c: char| c.is_ascii_digit()).unwrap_or(word.len()));
+fn packet(token: &str) -> LeaderPacket {
+    let (name, rest) = token.split_at(token.find(|c: char| c.is_ascii_digit()).unwrap_or(token.len()));
     let (number, config) = rest.split_once('+').unwrap_or((rest, ""));
     let (epoch, counter) = number.split_once('.').unwrap_or((number, "0"));
     let epoch = epoch.parse().unwrap_or(0);
@@ -80,7 +80,7 @@ fn packet(word: &str) -> LeaderPacket {
         "sync" => LeaderPacket::Sync,
         "valid" => LeaderPacket::Revalidate { session: SessionId(1), is_valid: true },
         "junk" => LeaderPacket::Unknown(99),
-        _ => panic!("no packet {word}"),
+        _ => panic!("no packet {token}"),
     }
 }
 
@@ -127,7 +127,7 @@ fn show(action: &LearnerAction) -> String {
     }
 }
 
-/// Runs a story for a learner at `last`. Returns the actions for each packet, or the error.
+/// Runs a scenario for a learner at `last`. Returns the actions for each packet, or the error.
 fn trace(kind: LearnerKind, last: (i64, i64), packets: &str) -> String {
     trace_from(start(kind, Zxid::new(Epoch(last.0), last.1)), packets)
 }
@@ -136,9 +136,9 @@ fn trace_from(start: LearnerStart, packets: &str) -> String {
     let mut actions = Vec::new();
     let mut learner = LearnerSync::new(start, &mut actions);
     let mut lines = Vec::new();
-    for word in packets.split_whitespace() {
+    for token in packets.split_whitespace() {
         actions.clear();
-        let outcome = learner.on_packet(packet(word), &mut actions);
+        let outcome = learner.on_packet(packet(token), &mut actions);
         let mut line: Vec<String> = actions.iter().map(show).collect();
         if let Err(error) = outcome {
             line.push(format!("! {error}"));
@@ -174,7 +174,7 @@ fn an_epoch_is_accepted_durably_before_it_is_acknowledged() {
 
 #[test]
 fn leaders_before_zab_1_0_are_refused() {
-    let old = "! leader does not speak ZAB 1.0 (protocol version None)";
+    let old = "! leader does not support ZAB 1.0 (protocol version None)";
     check(FOLLOWER, (4, 7), "new5", old);
     for version in [None, Some(1)] {
         let mut learner = LearnerSync::new(start(FOLLOWER, Zxid(0)), &mut Vec::new());
@@ -244,8 +244,8 @@ fn a_cut_before_a_hole_is_refused_and_changes_nothing() {
         let mut actions = Vec::new();
         learner.on_packet(packet("info5"), &mut Vec::new()).unwrap();
         // A PING and a repeated transaction do not tell where the history goes on.
-        for word in [trunc, "ping", "p3.3"] {
-            learner.on_packet(packet(word), &mut actions).unwrap();
+        for token in [trunc, "ping", "p3.3"] {
+            learner.on_packet(packet(token), &mut actions).unwrap();
         }
         let error = learner.on_packet(packet(next), &mut actions).unwrap_err();
         assert!(matches!(error, LearnerSyncError::Gap { .. }), "{error}");
@@ -268,9 +268,9 @@ fn refused(leader: (i64, i64)) -> LearnerStart {
 #[test]
 fn a_refused_history_is_followed_by_a_snapshot() {
     let mut learner = LearnerSync::new(start(FOLLOWER, Zxid::new(Epoch(4), 7)), &mut Vec::new());
-    for (word, is_good) in [("info5", true), ("diff4.9", true), ("p4.9", false)] {
+    for (token, is_good) in [("info5", true), ("diff4.9", true), ("p4.9", false)] {
         assert!(!learner.has_refused_history());
-        assert_eq!(learner.on_packet(packet(word), &mut Vec::new()).is_ok(), is_good);
+        assert_eq!(learner.on_packet(packet(token), &mut Vec::new()).is_ok(), is_good);
     }
     assert!(learner.has_refused_history());
     assert_eq!(
@@ -280,7 +280,7 @@ fn a_refused_history_is_followed_by_a_snapshot() {
 }
 
 #[test]
-fn a_leader_that_is_behind_is_told_so_by_who_wants_a_snapshot() {
+fn a_lagging_leader_is_told_so_by_a_learner_that_wants_a_snapshot() {
     for leader in [(4, 6), (3, 9)] {
         assert_eq!(trace_from(refused(leader), "info5"), "Accepted5 AckEpoch4.7:4");
         // This answer does not count, so it cannot help to elect anybody.
@@ -427,7 +427,7 @@ fn strange_packets_are_ignored_as_in_java() {
 }
 
 #[test]
-fn questions_of_a_serving_learner_are_answered() {
+fn queries_of_a_serving_learner_are_answered() {
     check_sync(FOLLOWER, (4, 7), "diff new5 upto ping sync valid", {
         format!(" | {NEW_DIFF} | {SERVE} | Ping | Sync | Revalidated")
     });
@@ -466,9 +466,9 @@ fn a_snapshot_that_must_be_written_follows_the_diff() {
         LearnerStart { must_write_snapshot: true, ..start(FOLLOWER, Zxid::new(Epoch(4), 7)) };
     let mut learner = LearnerSync::new(start, &mut Vec::new());
     let mut actions = Vec::new();
-    for word in ["info5", "diff", "new5"] {
+    for token in ["info5", "diff", "new5"] {
         actions.clear();
-        learner.on_packet(packet(word), &mut actions).unwrap();
+        learner.on_packet(packet(token), &mut actions).unwrap();
     }
     let shown: Vec<String> = actions.iter().map(show).collect();
     assert_eq!(shown.join(" "), "Fsync Snapshot Current5 Ack5.0");
@@ -489,7 +489,7 @@ struct ModelDisk {
 }
 
 impl ModelDisk {
-    /// The newest snapshot and the log behind it; `None` if there is a visible hole.
+    /// The newest snapshot and the log after it; `None` if there is a visible hole.
     fn recover(&self) -> Option<History> {
         let newest = self.snapshots.iter().max_by_key(|history| history.last().copied());
         let mut history = newest.cloned().unwrap_or_default();
@@ -580,7 +580,7 @@ fn history(counts: &[usize], tag: i32) -> History {
 }
 
 #[derive(Debug, Clone)]
-struct Story {
+struct Scenario {
     /// The common history.
     shared: History,
     /// The number of further transactions on the learner's disk, which were never committed.
@@ -597,7 +597,7 @@ struct Story {
     kind: LearnerKind,
 }
 
-fn story() -> impl Strategy<Value = Story> {
+fn scenario() -> impl Strategy<Value = Scenario> {
     let counts = prop::collection::vec(1..4usize, 1..4);
     (
         (counts, 0..4usize, 0..4usize, 0..2usize),
@@ -628,7 +628,7 @@ fn story() -> impl Strategy<Value = Story> {
                     *slot = done;
                 }
                 let kind = if follower { FOLLOWER } else { OBSERVER };
-                Story {
+                Scenario {
                     snapshot_at: at.min(shared.len()),
                     shared,
                     own,
@@ -642,7 +642,7 @@ fn story() -> impl Strategy<Value = Story> {
         )
 }
 
-impl Story {
+impl Scenario {
     const EPOCH: Epoch = Epoch(9);
 
     fn disk(&self) -> ModelDisk {
@@ -662,7 +662,7 @@ impl Story {
 
     fn new_txns(&self) -> Vec<Arc<TxnLogEntry>> {
         let count = self.forwarded.iter().sum::<usize>() as i64;
-        (1..=count).map(|n| txn(Story::EPOCH.0, n, 3)).collect()
+        (1..=count).map(|n| txn(Scenario::EPOCH.0, n, 3)).collect()
     }
 
     /// The leader's final history.
@@ -676,7 +676,7 @@ impl Story {
     fn packets(&self) -> Vec<LeaderPacket> {
         let end = self.leader.last().unwrap().0;
         let mut packets = vec![LeaderPacket::LeaderInfo {
-            zxid: Zxid::new(Story::EPOCH, 0),
+            zxid: Zxid::new(Scenario::EPOCH, 0),
             version: Some(PROTOCOL_VERSION),
         }];
         let from = if self.use_snapshot {
@@ -715,7 +715,7 @@ impl Story {
             done = self.committed[stage];
             match stage {
                 0 => packets.push(LeaderPacket::NewLeader {
-                    zxid: Zxid::new(Story::EPOCH, 0),
+                    zxid: Zxid::new(Scenario::EPOCH, 0),
                     config: None,
                 }),
                 1 => packets.push(LeaderPacket::UpToDate),
@@ -736,10 +736,10 @@ impl Story {
         );
         assert!(recovered.starts_with(&self.shared), "lost what was committed: {recovered:?}");
         assert!(disk.accepted_epoch >= disk.current_epoch);
-        if disk.current_epoch == Story::EPOCH || !acks.is_empty() {
+        if disk.current_epoch == Scenario::EPOCH || !acks.is_empty() {
             assert_eq!(
                 disk.current_epoch,
-                Story::EPOCH,
+                Scenario::EPOCH,
                 "acknowledged before the epoch was written"
             );
             assert!(recovered.starts_with(&self.leader), "an epoch without its history");
@@ -810,21 +810,21 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_power_cut_after_any_action_leaves_a_disk_to_recover_from(story in story()) {
-        story.run();
+    fn a_power_cut_after_any_action_leaves_a_disk_to_recover_from(scenario in scenario()) {
+        scenario.run();
     }
 
     /// Packets in any order cause no panic, and the durable steps keep their order.
     #[test]
-    fn no_packets_break_the_order_of_durable_steps(words in prop::collection::vec(
+    fn no_packets_break_the_order_of_durable_steps(tokens in prop::collection::vec(
         prop::sample::select(vec![
             "info5", "info4", "diff", "trunc4.3", "snap4.9", "snap5.2", "p4.8", "c4.8", "p4.9",
             "c4.9", "p5.1", "c5.1", "p5.2", "c5.2", "i5.1", "i5.2", "new5", "upto", "ping", "junk",
         ]), 0..20), kind in prop::sample::select(vec![FOLLOWER, OBSERVER, MEMORY_OBSERVER])) {
         let mut actions = Vec::new();
         let mut learner = LearnerSync::new(start(kind, Zxid::new(Epoch(4), 7)), &mut actions);
-        for word in words {
-            let _ = learner.on_packet(packet(word), &mut actions);
+        for token in tokens {
+            let _ = learner.on_packet(packet(token), &mut actions);
         }
         let place = |wanted: &str| actions.iter().position(|action| show(action).starts_with(wanted));
         let acked = place("Ack5.0").unwrap_or(usize::MAX);

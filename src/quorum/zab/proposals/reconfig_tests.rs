@@ -6,12 +6,12 @@ use crate::quorum::verifier::{QuorumVerifier, VerifierOptions};
 use crate::quorum::zab::Membership;
 use crate::quorum::zab::testing::{entry, reconfig};
 
-/// `leader` begins a story: the leader's id and the members. Each `propose` and `reconfig` makes the
-/// next proposal, numbered from 1. `ack` has a server and the numbers that it has logged, then the
-/// commits. `2>4` means that 4 leads behind proposal 2. A member may have a weight (`4/0`) or another
-/// address than before (`3@b`).
-const STORIES: &str = "
-# Behind a pending reconfiguration everything needs both quorums, and keeps that rule.
+/// `leader` begins a scenario: the leader's id and the members. Each `propose` and `reconfig` makes
+/// the next proposal, numbered from 1. `ack` has a server and the numbers that it has logged, then
+/// the commits. `2>4` means that 4 leads after proposal 2. A member may have a weight (`4/0`) or
+/// another address than before (`3@b`).
+const SCENARIOS: &str = "
+# After a pending reconfiguration everything needs both quorums, and keeps that rule.
 leader 3 of 1 2 3
     propose
     reconfig 3 4 5
@@ -37,7 +37,7 @@ leader 3 of 1 2 3
     ack 3 4            ->
     ack 4 4            -> 2 3 4
 
-# The leader is removed. Nothing commits behind that, although there are quorums.
+# The leader is removed. Nothing commits after that, although there are quorums.
 leader 3 of 1 2 3
     reconfig 1 2
     propose
@@ -181,10 +181,10 @@ impl Leader {
 }
 
 #[test]
-fn reconfigurations_commit_as_the_stories_say() {
+fn reconfigurations_commit_as_the_scenarios_say() {
     let mut leader = Leader::new("1", "1 2 3");
     let mut count = 0;
-    for line in STORIES.lines().map(str::trim) {
+    for line in SCENARIOS.lines().map(str::trim) {
         let (command, rest) = line.split_once(' ').unwrap_or((line, ""));
         match command {
             "" | "#" => {}
@@ -204,12 +204,12 @@ fn reconfigurations_commit_as_the_stories_say() {
                 let numbers: Vec<i64> =
                     numbers.split_whitespace().map(|number| number.parse().unwrap()).collect();
                 let commits = leader.ack(ServerId(numbers[0]), &numbers[1..]);
-                assert_eq!(commits, expected.trim(), "{line}, story {count}");
+                assert_eq!(commits, expected.trim(), "{line}, scenario {count}");
             }
             _ => panic!("not understood: {line}"),
         }
     }
-    assert!(count >= 9, "the stories were not found");
+    assert!(count >= 9, "the scenarios were not found");
 }
 
 #[test]
@@ -224,7 +224,7 @@ fn a_reconfiguration_needs_its_own_configuration_and_no_other() {
 }
 
 #[test]
-fn proposals_behind_a_pending_reconfiguration_need_its_quorums_whatever_the_caller_says() {
+fn proposals_after_a_pending_reconfiguration_need_its_quorums_whatever_the_caller_says() {
     let mut leader = Leader::new("1", "1 2 3");
     let old = Arc::clone(leader.membership.quorum());
     leader.propose(Some("1 4 5")).unwrap();

@@ -32,16 +32,16 @@ fn text(plan: &SyncPlan) -> String {
         SyncPlan::TxnLog => "LOG".to_owned(),
         SyncPlan::Snapshot(reason) => format!("SNAP {reason:?}"),
         SyncPlan::Packets(packets) => {
-            let mut words = Vec::new();
+            let mut tokens = Vec::new();
             for packet in packets.packets(None) {
                 match packet {
-                    SyncPacket::Start(start) => words.push(start_text(start)),
-                    SyncPacket::Proposal(entry) => words.push(format!("P{}", short(entry.zxid()))),
-                    SyncPacket::Commit(zxid) => words.push(format!("C{}", short(zxid))),
-                    SyncPacket::TreeDigest(tree) => words.push(format!("T{}", short(tree.zxid))),
+                    SyncPacket::Start(start) => tokens.push(start_text(start)),
+                    SyncPacket::Proposal(entry) => tokens.push(format!("P{}", short(entry.zxid()))),
+                    SyncPacket::Commit(zxid) => tokens.push(format!("C{}", short(zxid))),
+                    SyncPacket::TreeDigest(tree) => tokens.push(format!("T{}", short(tree.zxid))),
                 }
             }
-            format!("{} | {}", words.join(" "), short(packets.last))
+            format!("{} | {}", tokens.join(" "), short(packets.last))
         }
     }
 }
@@ -51,14 +51,14 @@ fn the_digest_of_the_tree_goes_where_the_learner_has_the_same_history() {
     let check = |zxids: &str, last: &str, tree: &str, expected: &str| {
         let entries: Vec<_> = entries(zxids).into();
         let tree = TreeDigest { zxid: zxid(tree), version: 2, digest: 1, is_confirmed: false };
-        let words: Vec<String> = txns(&entries, zxid(last), Some(tree))
+        let tokens: Vec<String> = txns(&entries, zxid(last), Some(tree))
             .filter_map(|packet| match packet {
                 SyncPacket::Proposal(entry) => Some(short(entry.zxid())),
                 SyncPacket::TreeDigest(_) => Some("T".to_owned()),
                 SyncPacket::Start(_) | SyncPacket::Commit(_) => None,
             })
             .collect();
-        assert_eq!(words.join(" "), expected, "{zxids}, tree at {}", short(tree.zxid));
+        assert_eq!(tokens.join(" "), expected, "{zxids}, tree at {}", short(tree.zxid));
     };
     check("5:3 5:4 5:5", "5:5", "5:5", "5:3 5:4 5:5 T");
     check("5:3 5:4 5:5", "5:5", "5:4", "5:3 5:4 T 5:5");
@@ -223,23 +223,23 @@ fn check_log(peer: &str, records: &str, expected: &str) {
 fn check_log_with(snapshots: &[&str], peer: &str, records: &str, expected: &str) {
     let snapshots = snapshots.iter().map(|snapshot| zxid(snapshot)).collect();
     let mut sync = TxnLogSync::new(zxid(peer)).with_snapshots(snapshots);
-    let mut words = Vec::new();
+    let mut tokens = Vec::new();
     for record in records.split_whitespace() {
         match sync.record(zxid(record), zxid("9:9")) {
             Ok(LogStep::Skip) => {}
-            Ok(LogStep::Start(start)) => words.push(start_text(start)),
+            Ok(LogStep::Start(start)) => tokens.push(start_text(start)),
             Ok(LogStep::StartAndSend(start)) => {
-                words.push(format!("{} {record}", start_text(start)));
+                tokens.push(format!("{} {record}", start_text(start)));
             }
-            Ok(LogStep::Send) => words.push(record.to_owned()),
+            Ok(LogStep::Send) => tokens.push(record.to_owned()),
             Err(reason) => {
-                words.push(format!("{reason:?}"));
+                tokens.push(format!("{reason:?}"));
                 break;
             }
         }
     }
-    words.push(format!("| {}", short(sync.last())));
-    assert_eq!(words.join(" "), expected, "peer {peer}");
+    tokens.push(format!("| {}", short(sync.last())));
+    assert_eq!(tokens.join(" "), expected, "peer {peer}");
 }
 
 #[test]

@@ -14,7 +14,7 @@ use crate::proto::ServerId;
 use crate::quorum::quorum_peer::QuorumPeer;
 
 /// Listens to voters that look for a leader, until it is dropped.
-pub(super) struct DesertedLeader {
+pub(super) struct QuorumLossWatch {
     peer: Arc<QuorumPeer>,
     state: Arc<Mutex<State>>,
 }
@@ -27,9 +27,9 @@ struct State {
     link: Option<Arc<LeaderLink>>,
 }
 
-impl DesertedLeader {
+impl QuorumLossWatch {
     /// Begins to listen. Call it when the election is over.
-    pub(super) fn listen(peer: &Arc<QuorumPeer>) -> DesertedLeader {
+    pub(super) fn listen(peer: &Arc<QuorumPeer>) -> QuorumLossWatch {
         let state = Arc::new(Mutex::new(Rank::Leaf, State::default()));
         let (heard, quorum) = (Arc::clone(&state), Arc::clone(peer.membership().quorum()));
         peer.set_on_looking_voter(Some(Arc::new(move |voter| {
@@ -50,7 +50,7 @@ impl DesertedLeader {
                 link.close();
             }
         })));
-        DesertedLeader { peer: Arc::clone(peer), state }
+        QuorumLossWatch { peer: Arc::clone(peer), state }
     }
 
     /// Waits before another attempt to connect. Returns whether to make it.
@@ -62,7 +62,7 @@ impl DesertedLeader {
         is_running && !self.state.lock().cannot_reach_quorum
     }
 
-    /// Closes this link when the leader is deserted, perhaps at once.
+    /// Closes this link when the leader cannot reach a quorum, perhaps at once.
     pub(super) fn connected(&self, link: &Arc<LeaderLink>) {
         let mut state = self.state.lock();
         state.link = Some(Arc::clone(link));
@@ -74,7 +74,7 @@ impl DesertedLeader {
     }
 }
 
-impl Drop for DesertedLeader {
+impl Drop for QuorumLossWatch {
     fn drop(&mut self) {
         self.peer.set_on_looking_voter(None);
     }

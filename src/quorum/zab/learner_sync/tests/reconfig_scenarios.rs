@@ -2,9 +2,9 @@
 
 use super::{FOLLOWER, LearnerKind, MEMORY_OBSERVER, OBSERVER, trace};
 
-/// Each story has the learner's kind and its packets behind LEADERINFO of epoch 5, then the actions
-/// for each packet. The learner's log ends with 4.7. `tests.rs` describes the words.
-const STORIES: &str = "
+/// Each scenario has the learner's kind and its packets after LEADERINFO of epoch 5, then the
+/// actions for each packet. The learner's log ends with 4.7. `tests.rs` describes the tokens.
+const SCENARIOS: &str = "
 # UPTODATE proves that the history which the epoch began with is committed.
 follower: diff new5+4.3 upto
   | SeeUnlogged4.3 Fsync Current5 Ack5.0
@@ -33,7 +33,7 @@ follower: diff pr5.1 c5.1 new5+5.1 upto
 follower: snap5.4 new5+5.4 upto
   Load5.4 | SeeUnlogged5.4 Replace Current5 Ack5.0 | Activate5.4 Ack5.0 Serve5
 
-# Our leaders send the configuration in force. The pending one is not lost.
+# Our leaders send the active configuration. The pending one is not lost.
 follower: diff pr5.1 new5+4.3 upto ca5.1
   | See5.1 | Fsync Current5 Ack5.0
   | Activate4.3 Ack5.0 Serve5 LogProposal5.1
@@ -72,10 +72,10 @@ observer without log: diff new5+4.3 upto ia5.1
 ";
 
 #[test]
-fn configurations_are_seen_and_activated_as_the_stories_say() {
+fn configurations_are_seen_and_activated_as_the_scenarios_say() {
     let mut count = 0;
-    for story in STORIES.split("\n\n").flat_map(split_stories) {
-        let (head, expected) = story.split_once('\n').unwrap();
+    for scenario in SCENARIOS.split("\n\n").flat_map(split_scenarios) {
+        let (head, expected) = scenario.split_once('\n').unwrap();
         let (kind, packets) = head.split_once(": ").unwrap();
         let kind: LearnerKind = match kind {
             "follower" => FOLLOWER,
@@ -83,23 +83,23 @@ fn configurations_are_seen_and_activated_as_the_stories_say() {
             "observer without log" => MEMORY_OBSERVER,
             _ => panic!("not understood: {head}"),
         };
-        let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
+        let tokens = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
         let all = trace(kind, (4, 7), &format!("info5 {packets}"));
         let (_, actual) = all.split_once(" | ").unwrap();
-        assert_eq!(words(actual), words(expected), "{head}");
+        assert_eq!(tokens(actual), tokens(expected), "{head}");
         count += 1;
     }
-    assert!(count >= 14, "the stories were not found");
+    assert!(count >= 14, "the scenarios were not found");
 }
 
-/// The stories of a paragraph. Each begins at the margin.
-fn split_stories(paragraph: &str) -> Vec<String> {
-    let mut stories: Vec<String> = Vec::new();
+/// The scenarios of a paragraph. Each begins at the margin.
+fn split_scenarios(paragraph: &str) -> Vec<String> {
+    let mut scenarios: Vec<String> = Vec::new();
     for line in paragraph.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
-        match stories.last_mut() {
-            Some(story) if line.starts_with(' ') => *story += &format!("\n{line}"),
-            _ => stories.push(line.to_owned()),
+        match scenarios.last_mut() {
+            Some(scenario) if line.starts_with(' ') => *scenario += &format!("\n{line}"),
+            _ => scenarios.push(line.to_owned()),
         }
     }
-    stories
+    scenarios
 }

@@ -4,7 +4,7 @@
 //! Deliberate difference: it connects to the first address, after a moment to the next one as well,
 //! and takes the first that answers. Java first looks for addresses that answer a ping or refuse
 //! connections at the port of `echo`, which a firewall forbids. So `multiAddress.reachabilityCheck…`
-//! is not needed. Names are looked up at each attempt, to all their addresses, and a name service
+//! is not needed. Names are looked up at each attempt, to all their addresses, and a DNS server
 //! that does not answer delays no other address.
 
 use std::collections::BTreeMap;
@@ -25,17 +25,17 @@ use crate::common::net::wire::Wire;
 const STAGGER: Duration = Duration::from_millis(50);
 /// The interval of checking whether the connection is still wanted.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// The interval of checking for answers of the name service while other addresses are tried.
-const LOOK_FOR_NAMES: Duration = Duration::from_millis(5);
+/// The interval of checking for DNS answers while other addresses are tried.
+const DNS_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// An attempt to connect to one server.
-pub(crate) struct Dialler<'a> {
+pub(crate) struct Connector<'a> {
     addresses: &'a [HostPort],
     is_wanted: &'a dyn Fn() -> bool,
     deadline: Instant,
     /// The names that are being looked up, as indices of `addresses`.
     lookups: Vec<(usize, Lookup)>,
-    /// The addresses to try, in the order of `addresses` and of the name service.
+    /// The addresses to try, in the order of `addresses` and of the DNS answers.
     next: BTreeMap<(usize, usize), SocketAddr>,
     /// The time for the next one, even if an earlier one may still answer.
     next_at: Instant,
@@ -48,7 +48,7 @@ struct Attempt<'a> {
     socket: Socket,
 }
 
-impl<'a> Dialler<'a> {
+impl<'a> Connector<'a> {
     /// Begins to look up the names. All attempts together end after `timeout`, or soon after
     /// `is_wanted` returns false.
     pub(crate) fn new(
@@ -56,11 +56,11 @@ impl<'a> Dialler<'a> {
         (resolver, origin): (&Resolver, Origin),
         timeout: Duration,
         is_wanted: &'a dyn Fn() -> bool,
-    ) -> Dialler<'a> {
+    ) -> Connector<'a> {
         let now = Instant::now();
         let addresses = addresses.all_addresses();
         let look_up = |(index, one): (usize, &HostPort)| (index, resolver.look_up(one, origin));
-        Dialler {
+        Connector {
             addresses,
             is_wanted,
             deadline: now.checked_add(timeout).unwrap_or(now),
@@ -130,9 +130,9 @@ impl<'a> Dialler<'a> {
         None
     }
 
-    /// Takes the answers of the name service. Waits up to `timeout` for the first one.
+    /// Takes the DNS answers. Waits up to `timeout` for the first one.
     fn take_answers(&mut self, mut timeout: Duration) {
-        let Dialler { lookups, addresses, next, failures, .. } = self;
+        let Connector { lookups, addresses, next, failures, .. } = self;
         lookups.retain(|(index, lookup)| {
             let Some(found) = lookup.wait(std::mem::take(&mut timeout)) else { return true };
             match (found, addresses.get(*index)) {
@@ -165,7 +165,7 @@ impl<'a> Dialler<'a> {
             timeout = timeout.min(self.next_at.saturating_duration_since(now));
         }
         if !self.lookups.is_empty() {
-            timeout = timeout.min(LOOK_FOR_NAMES);
+            timeout = timeout.min(DNS_POLL_INTERVAL);
         }
         let sockets = self.pending.iter().map(|attempt| &attempt.socket);
         let mut fds: Vec<PollFd<'_>> =
@@ -219,7 +219,7 @@ mod tests {
 
     const LONG: Duration = Duration::from_secs(60);
 
-    /// An address whose listener accepts nothing and has no room for more: a connection to it stays
+    /// An address whose listener accepts nothing and has a full backlog: a connection to it stays
     /// unanswered, as to a host that is gone.
     fn silent() -> (Socket, Vec<Socket>, HostPort) {
         let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
@@ -260,9 +260,9 @@ mod tests {
         let addresses: MultipleAddresses = addresses.iter().cloned().collect();
         let is_wanted = || is_wanted;
         let names = (&resolver, Origin::Configured);
-        let mut dialler = Dialler::new(&addresses, names, timeout, &is_wanted);
-        let connected = dialler.connect().map(|(_, address)| address.clone());
-        let failures = dialler.failures().iter();
+        let mut connector = Connector::new(&addresses, names, timeout, &is_wanted);
+        let connected = connector.connect().map(|(_, address)| address.clone());
+        let failures = connector.failures().iter();
         connected
             .ok_or_else(|| failures.map(|(address, e)| ((*address).clone(), e.kind())).collect())
     }
@@ -304,9 +304,9 @@ mod tests {
         let ((_one, first), (_two, second)) = (open(), open());
         let addresses: MultipleAddresses = [first.clone(), second.clone()].into_iter().collect();
         let names = (Resolver::system(), Origin::Configured);
-        let mut dialler = Dialler::new(&addresses, names, LONG, &|| true);
-        assert_eq!(dialler.connect().unwrap().1, &first);
-        assert_eq!(dialler.connect().unwrap().1, &second);
-        assert!(dialler.connect().is_none());
+        let mut connector = Connector::new(&addresses, names, LONG, &|| true);
+        assert_eq!(connector.connect().unwrap().1, &first);
+        assert_eq!(connector.connect().unwrap().1, &second);
+        assert!(connector.connect().is_none());
     }
 }

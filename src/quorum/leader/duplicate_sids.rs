@@ -1,5 +1,5 @@
 //! Lets a new connection wait until the older one of the same server has shown whether somebody is
-//! still there. [`speakers`](crate::quorum::zab::speakers) decides, and says why.
+//! still there. [`ack_connections`](crate::quorum::zab::ack_connections) decides, and says why.
 
 use std::time::{Duration, Instant};
 
@@ -12,29 +12,29 @@ use crate::common::time;
 use crate::quorum::quorum_peer::QuorumPeer;
 use crate::session::Owner;
 
-/// How often to look whether one of the two has ended, which signals nothing here.
-const LOOK: Duration = Duration::from_millis(20);
+/// How often to check whether one of the two has ended, which signals nothing here.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Called before a learner gets any history. Closes the connection that speaks for its server, unless
-/// that answers within a tick. Returns whether the server will speak over `link`.
+/// Called before a learner gets any history. Closes the ACK connection of its server, unless
+/// that answers within a tick. Returns whether `link` will be the ACK connection.
 ///
 /// Errors: `link` has ended.
-pub(super) fn meet(
+pub(super) fn resolve(
     peer: &QuorumPeer,
     broadcast: &Broadcast,
     learners: &Learners,
     link: &LearnerLink,
 ) -> Result<bool, LearnerError> {
-    // Do this first: an older connection that begins to speak from now on has to prove itself.
+    // Do this first: an older connection whose ACKs begin to count from now on has to prove itself.
     let sid = link.sid();
     for other in learners.all().iter().filter(|other| other.sid() == sid && other.id() != link.id())
     {
-        other.rivalry().meet(link.id());
+        other.sid_probe().note_duplicate(link.id());
     }
     let mut asked = None;
     let mut until = Instant::now();
     while let Some(id) = broadcast.await_answer(link, until) {
-        let Some(speaker) = learners.owner(Owner::Learner(id)).filter(|one| !one.is_closed())
+        let Some(acking) = learners.owner(Owner::Learner(id)).filter(|one| !one.is_closed())
         else {
             return Ok(true);
         };
@@ -45,40 +45,40 @@ pub(super) fn meet(
         let deadline = match asked {
             Some((asked, deadline)) if asked == id => deadline,
             _ => {
-                speaker.ask(learners.next_link_id(), peer.metrics());
-                now + patience(peer, &speaker)
+                acking.ask(learners.next_link_id(), peer.metrics());
+                now + probe_timeout(peer, &acking)
             }
         };
         asked = Some((id, deadline));
         if now >= deadline {
-            let (remote, new) = (speaker.remote(), link.remote());
+            let (remote, new) = (acking.remote(), link.remote());
             client_line!(
                 Warn,
                 "Closing an earlier connection of server {sid} from {remote}, which does not answer: \
                  the server has come back from {new}"
             );
-            speaker.close();
+            acking.close();
             return Ok(true);
         }
-        until = deadline.min(now + LOOK);
+        until = deadline.min(now + POLL_INTERVAL);
     }
-    let speaker = broadcast.other_speaker(link).and_then(|id| learners.owner(Owner::Learner(id)));
-    if let Some(speaker) = &speaker {
+    let acking = broadcast.other_ack_connection(link).and_then(|id| learners.owner(Owner::Learner(id)));
+    if let Some(acking) = &acking {
         client_line!(
             Warn,
             "Server {sid} is connected from {}, and somebody else uses its id from {}: only what the \
-             first one acknowledges counts. Two servers have the same id, or a stranger reaches this port",
-            speaker.remote(),
+             first one acknowledges counts. Two servers have the same id, or an unknown peer reaches this port",
+            acking.remote(),
             link.remote()
         );
     }
-    Ok(speaker.is_none())
+    Ok(acking.is_none())
 }
 
 /// How long to wait for an answer. A server that comes back has usually been silent for `syncLimit`,
 /// and need not wait once more.
-fn patience(peer: &QuorumPeer, speaker: &LearnerLink) -> Duration {
-    let silent_ms = time::elapsed_ms() - speaker.last_heard_ms();
+fn probe_timeout(peer: &QuorumPeer, acking: &LearnerLink) -> Duration {
+    let silent_ms = time::elapsed_ms() - acking.last_heard_ms();
     let is_silent = u64::try_from(silent_ms).is_ok_and(|ms| ms > peer.sync_timeout_ms() / 2);
     Duration::from_millis(if is_silent { 0 } else { peer.ticks_ms(1) })
 }
