@@ -465,7 +465,8 @@ fn threads_of_the_source_are_in_the_architecture() {
                 if call == "spawn_critical(" && code[..at].ends_with("thread::") {
                     continue;
                 }
-                let Some(name) = first_literal_argument(&source.without_comments, line, call) else {
+                let Some(name) = first_literal_argument(&source.without_comments, line, call)
+                else {
                     continue; // Named by a constant or a variable, whose text is checked below.
                 };
                 if !name.is_empty() && !map.contains(&name) {

@@ -108,7 +108,8 @@ fn fixup_acl(providers: &ProviderRegistry, ids: &[Id], acls: &[Acl]) -> Result<V
         if is_world_anyone(&entry.id) {
             fixed.push(entry.clone());
         } else if &*entry.id.scheme == "auth" {
-            let mut client_ids = ids.iter().filter(|id| stands_for_client(providers, id)).peekable();
+            let mut client_ids =
+                ids.iter().filter(|id| stands_for_client(providers, id)).peekable();
             if client_ids.peek().is_none() {
                 return Err(Code::InvalidAcl);
             }
@@ -343,7 +344,8 @@ mod tests {
                 (3, "sasl", "bob"),
             ]),
         );
-        let without_user = policy().fixup_acl(&ids(&[("ip", "10.1.1.1")]), &acls(&[(31, "auth", "")]));
+        let without_user =
+            policy().fixup_acl(&ids(&[("ip", "10.1.1.1")]), &acls(&[(31, "auth", "")]));
         assert_eq!(without_user, Err(Code::InvalidAcl));
     }
 

@@ -140,7 +140,9 @@ impl ConnectWorker {
             Ok(link)
         });
         match result {
-            Ok(link) => Some(ConnectAttempt { link, sasl, phase: ConnectPhase::Opening, began, opened: 0 }),
+            Ok(link) => {
+                Some(ConnectAttempt { link, sasl, phase: ConnectPhase::Opening, began, opened: 0 })
+            }
             Err(error) => {
                 outcome.lost(&error);
                 None

@@ -43,7 +43,8 @@ impl IdleWorker {
         if let Err(error) = drive(&mut idle_sessions, self.interval, control, &mut outcome) {
             outcome.lost(&error);
         }
-        outcome.unanswered += idle_sessions.iter().map(|idle_session| idle_session.pinged.len() as u64).sum::<u64>();
+        outcome.unanswered +=
+            idle_sessions.iter().map(|idle_session| idle_session.pinged.len() as u64).sum::<u64>();
         let open = idle_sessions.into_iter().filter(|idle_session| !idle_session.is_lost);
         close_sessions(open.map(|idle_session| idle_session.link));
         outcome
@@ -74,14 +75,20 @@ fn drive(
         let is_draining = now >= control.measure_until;
         if is_draining {
             let is_over = now >= control.measure_until.saturating_add(DRAIN_NANOS);
-            if is_over || idle_sessions.iter().all(|idle_session| idle_session.is_lost || idle_session.pinged.is_empty()) {
+            if is_over
+                || idle_sessions
+                    .iter()
+                    .all(|idle_session| idle_session.is_lost || idle_session.pinged.is_empty())
+            {
                 return Ok(());
             }
         }
         let mut due = (sent as f64 * step) as u64;
         while due <= now && !is_draining {
             let index = (sent % idle_sessions.len().max(1) as u64) as usize;
-            if let Some(idle_session) = idle_sessions.get_mut(index).filter(|idle_session| !idle_session.is_lost) {
+            if let Some(idle_session) =
+                idle_sessions.get_mut(index).filter(|idle_session| !idle_session.is_lost)
+            {
                 idle_session.link.out().extend_from_slice(&ping);
                 idle_session.pinged.push_back(due);
                 // If the twelve bytes do not fit into the socket, the next ping sends them.
@@ -97,7 +104,9 @@ fn drive(
         }
         let sleep = if is_draining { SLEEP_NANOS_MAX } else { due.saturating_sub(now) };
         for ready in poller.wait(sleep)? {
-            let Some(idle_session) = idle_sessions.get_mut(ready.index).filter(|idle_session| !idle_session.is_lost) else {
+            let Some(idle_session) =
+                idle_sessions.get_mut(ready.index).filter(|idle_session| !idle_session.is_lost)
+            else {
                 continue;
             };
             let now = control.now();
@@ -123,14 +132,21 @@ fn drive(
             });
             match received {
                 Ok(Received::Open) => {}
-                Ok(Received::Closed) => lose(idle_session, &poller, outcome, &"closed by the server"),
+                Ok(Received::Closed) => {
+                    lose(idle_session, &poller, outcome, &"closed by the server")
+                }
                 Err(error) => lose(idle_session, &poller, outcome, &error),
             }
         }
     }
 }
 
-fn lose(idle_session: &mut IdleSession, poller: &Poller, outcome: &mut Outcome, why: &dyn std::fmt::Display) {
+fn lose(
+    idle_session: &mut IdleSession,
+    poller: &Poller,
+    outcome: &mut Outcome,
+    why: &dyn std::fmt::Display,
+) {
     idle_session.is_lost = true;
     poller.remove(idle_session.link.stream());
     outcome.lost(why);

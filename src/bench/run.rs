@@ -484,8 +484,8 @@ mod tests {
     #[test]
     fn one_session_is_driven_without_epoll() {
         let command_line = "echo --sessions 1 --window 1 --warmup 0 --duration 0.1";
-        let args =
-            BenchArgs::parse_from_bench(command_line.split_whitespace().map(OsString::from)).unwrap();
+        let args = BenchArgs::parse_from_bench(command_line.split_whitespace().map(OsString::from))
+            .unwrap();
         let Command::Echo(echo_args) = &args.command else { panic!() };
         let report = echo(echo_args).unwrap();
         assert!(report.outcome.completed > 0);

@@ -30,7 +30,9 @@ impl CommandLine {
             Err(error) => {
                 let mut flags = JvmFlags::default();
                 flags.arguments = flags.system.take_flags(args);
-                flags.arguments.retain(|argument| !argument.starts_with('@') && !argument.starts_with("-XX:"));
+                flags
+                    .arguments
+                    .retain(|argument| !argument.starts_with('@') && !argument.starts_with("-XX:"));
                 (flags, Some(error))
             }
         };

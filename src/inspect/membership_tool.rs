@@ -180,7 +180,7 @@ impl StoredMembership {
         };
         let found = StartMembers::read(&files, &self.membership, self.logged.as_ref())?;
         let membership = self.membership.ignoring_up_to(found.record.ignored_up_to);
-        let activated = found.in_force.and_then(|config| membership.activated(config));
+        let activated = found.active.and_then(|config| membership.activated(config));
         self.membership = Arc::new(activated.unwrap_or(membership));
         self.logged.take_if(|logged| !self.membership.counts(logged.version()));
         Ok(self)

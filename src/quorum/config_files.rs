@@ -237,7 +237,7 @@ fn at(action: &str, path: &Path, error: io::Error) -> io::Error {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::config::{Configuration, Surroundings, SystemProperties};
+    use crate::common::config::{Configuration, HostEnvironment, SystemProperties};
     use crate::common::net::inet_address::InetAddress;
     use crate::persistence::real_disk::RealDisk;
     use crate::persistence::sim_disk::{SimDisk, Unsynced};
@@ -275,7 +275,7 @@ mod tests {
         Some(String::from_utf8(bytes).unwrap())
     }
 
-    impl Surroundings for SimDisk {
+    impl HostEnvironment for SimDisk {
         fn read_file(&self, path: &Path) -> io::Result<Option<Vec<u8>>> {
             Ok(self.read(path).ok())
         }

@@ -500,7 +500,8 @@ mod tests {
         }
         writer.flush().unwrap();
         for piece in [1000, 4096, usize::MAX] {
-            let mut reader = PacketReader::new(ChunkedReader(writer.get_ref(), piece), Limits::default());
+            let mut reader =
+                PacketReader::new(ChunkedReader(writer.get_ref(), piece), Limits::default());
             for packet in packets() {
                 assert_eq!(reader.read_packet().unwrap(), packet);
             }
@@ -517,7 +518,8 @@ mod tests {
         assert_eq!(found.len(), packets().len());
         assert!(matches!(found.last(), Some(Err(JuteError::Eof { .. }))));
         for piece in [1000, usize::MAX] {
-            let mut reader = PacketReader::new(ChunkedReader(writer.get_ref(), piece), Limits::default());
+            let mut reader =
+                PacketReader::new(ChunkedReader(writer.get_ref(), piece), Limits::default());
             let mut found = Vec::new();
             let end = loop {
                 match reader.read_arrived(|packet| {

@@ -295,7 +295,12 @@ impl Reconfiguration {
         }
     }
 
-    fn write(&self, membership: &Membership, settled: WrittenVersions, now: WrittenVersions) -> io::Result<()> {
+    fn write(
+        &self,
+        membership: &Membership,
+        settled: WrittenVersions,
+        now: WrittenVersions,
+    ) -> io::Result<()> {
         if settled.committed != now.committed {
             // It removes `.dynamic.next` if that is not newer.
             self.files.write_committed(membership.committed(), self.my_id)?;

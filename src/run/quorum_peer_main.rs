@@ -169,7 +169,7 @@ fn start(
     let last_logged_zxid = database.last_logged_zxid();
     let epochs = EpochFiles::load(database.snap_log.snap_dir(), last_logged_zxid)
         .map_err(|error| unexpected(with_doctor(error, config)))?;
-    let in_force = match config.reconfig_enabled {
+    let active = match config.reconfig_enabled {
         true => find_members(&settings, &membership, &database)?,
         false => None,
     };
@@ -190,8 +190,8 @@ fn start(
         link_security,
     });
     peer.reconfiguration().start(peer.settings().dynamic_config_file.is_none());
-    if let Some(in_force) = &in_force {
-        let _ = peer.reconfiguration().activate(in_force); // It is newer.
+    if let Some(active) = &active {
+        let _ = peer.reconfiguration().activate(active); // It is newer.
     }
     peer.take_logged_config(&database);
     if let Some(why) = &peer.settings().not_a_member
@@ -234,7 +234,7 @@ fn find_members(
     };
     let logged = database.logged_config(&files.options);
     let found = StartMembers::read(&files, &membership.load(), logged.as_ref());
-    let StartMembers { in_force, record, foreign } = found.map_err(|error| match error {
+    let StartMembers { active, record, foreign } = found.map_err(|error| match error {
         StartMembersError::Undecided(text) => (ExitCode::InvalidInvocation, text),
         StartMembersError::File(error) => unexpected(error),
     })?;
@@ -254,7 +254,7 @@ fn find_members(
         // The next start decides again, with the older record.
         log::warn!("Cannot record the members of the configuration: {error}");
     }
-    Ok(in_force)
+    Ok(active)
 }
 
 #[cfg(test)]

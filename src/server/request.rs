@@ -94,7 +94,7 @@ impl Request {
     /// container.
     pub fn internal(session_id: SessionId, body: RequestBody, now_ms: ElapsedMs) -> Request {
         let now_ns = now_ms.0.saturating_mul(1_000_000);
-        Request::new((session_id, 0), body, Arc::default(), Owner::Nobody, now_ns)
+        Request::new((session_id, 0), body, Arc::default(), Owner::Unclaimed, now_ns)
     }
 
     /// A request of this session, with the client's number, that arrives at `now_ns` of the elapsed

@@ -15,7 +15,9 @@ use openssl::x509::{X509, X509KeyUsage, X509Ref};
 
 use super::library;
 use super::refusal::{Refusal, reason};
-use super::revocation_cache::{CLOCK_SKEW_SECS, RevocationCache, RevocationSource, RevocationStatus};
+use super::revocation_cache::{
+    CLOCK_SKEW_SECS, RevocationCache, RevocationSource, RevocationStatus,
+};
 use super::trust_manager::validate;
 use crate::common::log::client_lines::Shown;
 use crate::common::net::wire::EndSignal;
@@ -85,7 +87,9 @@ impl RevocationChecker {
         }
         let status = self.cache.get(&sources, deadline, end);
         let status = status.map_err(|why| unknown(format!("its CRL cannot be had: {why}")))?;
-        let RevocationStatus::Crl(crl) = &*status else { unreachable!("the sources are those of a CRL") };
+        let RevocationStatus::Crl(crl) = &*status else {
+            unreachable!("the sources are those of a CRL")
+        };
         validate(certificate, &[], issuer, Some(crl)).map(drop)
     }
 
@@ -101,10 +105,15 @@ impl RevocationChecker {
         let mut request = OcspRequest::new()?;
         request.add_id(id()?)?;
         let url = responder(certificate).map_err(unknown)?;
-        let status =
-            self.cache.get(&[RevocationSource { url, request: Some(request.to_der()?) }], deadline, end);
+        let status = self.cache.get(
+            &[RevocationSource { url, request: Some(request.to_der()?) }],
+            deadline,
+            end,
+        );
         let status = status.map_err(|why| unknown(format!("no answer of OCSP: {why}")))?;
-        let RevocationStatus::Ocsp(answer) = &*status else { unreachable!("the source is a responder") };
+        let RevocationStatus::Ocsp(answer) = &*status else {
+            unreachable!("the source is a responder")
+        };
         let invalid = |errors: ErrorStack| {
             unknown(format!("the answer of its OCSP responder is invalid: {}", reason(&errors)))
         };

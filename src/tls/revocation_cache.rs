@@ -163,7 +163,11 @@ impl Shared {
     }
 
     /// `None`: there is nothing newer.
-    fn fetch(&self, source: &RevocationSource, modified: Option<&str>) -> Result<Option<Fetched>, String> {
+    fn fetch(
+        &self,
+        source: &RevocationSource,
+        modified: Option<&str>,
+    ) -> Result<Option<Fetched>, String> {
         let register = |wire: &Wire| {
             let mut state = self.state.lock();
             state.connections.insert(source.clone(), wire.clone());
@@ -278,7 +282,11 @@ impl State {
     }
 
     /// A current answer from one of these sources, or why there is none. `None`: one may still come.
-    fn find(&self, sources: &[RevocationSource], now: WallMs) -> Option<Result<Arc<RevocationStatus>, String>> {
+    fn find(
+        &self,
+        sources: &[RevocationSource],
+        now: WallMs,
+    ) -> Option<Result<Arc<RevocationStatus>, String>> {
         let mut problems = Vec::new();
         for source in sources {
             let Some(entry) = self.entries.get(source) else { continue };
@@ -315,7 +323,12 @@ impl State {
         }
     }
 
-    fn store(&mut self, source: &RevocationSource, result: Result<Option<Fetched>, String>, now: Instant) {
+    fn store(
+        &mut self,
+        source: &RevocationSource,
+        result: Result<Option<Fetched>, String>,
+        now: Instant,
+    ) {
         let Some(entry) = self.entries.get_mut(source) else { return };
         entry.is_in_flight = false;
         entry.due = now + if result.is_ok() { REFRESH } else { RETRY };
@@ -353,10 +366,14 @@ mod tests {
         assert!(matches!(next, FetcherTask::Fetch { modified: Some(time), .. } if time == "then"));
         state.store(&sources[0], Err("away".to_owned()), start + REFRESH);
         assert!(is_there(&state));
-        assert!(matches!(state.next(start + REFRESH), FetcherTask::At(t) if t == start + REFRESH + RETRY));
+        assert!(
+            matches!(state.next(start + REFRESH), FetcherTask::At(t) if t == start + REFRESH + RETRY)
+        );
         state.store(&sources[0], Ok(None), start + REFRESH);
         assert!(is_there(&state));
-        assert!(matches!(state.next(start + FORGET), FetcherTask::Nothing) && state.entries.is_empty());
+        assert!(
+            matches!(state.next(start + FORGET), FetcherTask::Nothing) && state.entries.is_empty()
+        );
     }
 
     #[test]

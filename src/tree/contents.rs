@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use super::byte_store::{ByteStore, SlotAddress, STRING_BYTES_MAX};
+use super::byte_store::{ByteStore, STRING_BYTES_MAX, SlotAddress};
 use super::slabs::{NONE, Pool};
 use crate::jute::Buffer;
 

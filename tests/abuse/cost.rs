@@ -107,12 +107,8 @@ impl ProbingClient {
         let session = connection.handshake(&new_session_request(40_000)).unwrap();
         let path = format!("/probing-{:x}", session.session_id.0);
         let mut client = ProbingClient { connection, path, xid: 0 };
-        let create = crate::support::peer::create(
-            &client.path,
-            "",
-            zabkeeper::proto::Acl::open_unsafe(),
-            0,
-        );
+        let create =
+            crate::support::peer::create(&client.path, "", zabkeeper::proto::Acl::open_unsafe(), 0);
         client.ask(OpCode::Create, &create);
         client
     }

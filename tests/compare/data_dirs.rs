@@ -67,7 +67,7 @@ fn snappy_snapshots() {
 }
 
 #[test]
-fn b17_no_digests() {
+fn data_dirs_without_digests() {
     check("no-digests");
 }
 

@@ -17,8 +17,8 @@ fn classes(home: &Path) -> Option<&'static Path> {
         .get_or_init(|| {
             let classes = Path::new(env!("CARGO_TARGET_TMPDIR")).join("interop-classes");
             std::fs::create_dir_all(&classes).unwrap();
-            let source =
-                Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/interop/java/ClientScenarios.java");
+            let source = Path::new(env!("CARGO_MANIFEST_DIR"))
+                .join("tests/interop/java/ClientScenarios.java");
             if Command::new("javac").arg("-version").output().is_err() {
                 return None;
             }

@@ -33,7 +33,11 @@ pub fn python() -> Option<&'static Path> {
 
 /// Runs a scenario with the server at this address: with certificates over TLS. Errors: what it
 /// printed.
-pub fn run_scenario(address: &str, name: &str, certificates: Option<&Certificates>) -> Result<(), String> {
+pub fn run_scenario(
+    address: &str,
+    name: &str,
+    certificates: Option<&Certificates>,
+) -> Result<(), String> {
     let Some(python) = python() else { return Ok(()) };
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/interop/python/recipes.py");
     let mut command = Command::new(python);

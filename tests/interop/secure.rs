@@ -45,7 +45,9 @@ fn kazoo_gets_each_answer_over_tls_without_a_ping() {
     let conf = [&*secure, &key_store, &trust_store, "maxSessionTimeout=600000"];
     let server = TestServer::start(Target::Zabkeeper, &Setup::new(&conf, &[]));
     let address = port.addr().to_string();
-    if let Err(why) = kazoo::run_scenario(&address, "answers_that_come_together", Some(&certificates)) {
+    if let Err(why) =
+        kazoo::run_scenario(&address, "answers_that_come_together", Some(&certificates))
+    {
         panic!("{why}\n{}", server.log_tail());
     }
 }

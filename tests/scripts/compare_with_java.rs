@@ -69,7 +69,11 @@ impl Clone {
         let outcome = self.run(arguments, environment);
         assert_eq!(outcome.code, 2, "{arguments:?}: {outcome:?}");
         for fragment in fragments {
-            assert!(outcome.stderr.contains(fragment), "{arguments:?}: {fragment}: {}", outcome.stderr);
+            assert!(
+                outcome.stderr.contains(fragment),
+                "{arguments:?}: {fragment}: {}",
+                outcome.stderr
+            );
         }
     }
 }

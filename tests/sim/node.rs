@@ -15,7 +15,7 @@ use zabkeeper::quorum::zab::config_gossip::{ConfigGossip, Gossip};
 use zabkeeper::quorum::zab::election::{
     ElectionAction, ElectionCore, ElectionEvent, ElectionView, Notification, OwnHistory,
 };
-use zabkeeper::quorum::zab::election_replies::{Reaction, OwnElectionState, react};
+use zabkeeper::quorum::zab::election_replies::{OwnElectionState, Reaction, react};
 use zabkeeper::quorum::zab::learner_masters::LearnerMasters;
 use zabkeeper::quorum::zab::{ServerState, Vote};
 
@@ -27,7 +27,7 @@ use crate::members::{MemberFiles, reconfiguration};
 use crate::mutants::Mutant;
 use crate::net::{ConnId, Item, NodeIx, Port, Process};
 use crate::shared::{
-    ClientRequest, CrashKind, ConnectOutcome, Msg, Reply, Shared, Step, Stop, Timer, role_over,
+    ClientRequest, ConnectOutcome, CrashKind, Msg, Reply, Shared, Step, Stop, Timer, role_over,
 };
 use crate::store::Store;
 
@@ -399,7 +399,12 @@ impl Peer {
 
     /// Handles the configuration in a notification. Returns true if the election has started again
     /// because of it.
-    fn hear_config(&mut self, sh: &mut Shared, from: NodeIx, vote_message: &VoteMessage) -> Step<bool> {
+    fn hear_config(
+        &mut self,
+        sh: &mut Shared,
+        from: NodeIx,
+        vote_message: &VoteMessage,
+    ) -> Step<bool> {
         if !sh.settings.has_reconfig {
             return Ok(false);
         }
@@ -463,8 +468,14 @@ impl Peer {
             proposal: self.election.proposal(),
         };
         let sid = ServerId(from as i64 + 1);
-        let Reaction { report_looking, deliver, answer } =
-            react(&self.core.membership(), &own, sid, Some(vote.state), vote, Some(&vote_message.config));
+        let Reaction { report_looking, deliver, answer } = react(
+            &self.core.membership(),
+            &own,
+            sid,
+            Some(vote.state),
+            vote,
+            Some(&vote_message.config),
+        );
         if let Some(Notification { sid, vote }) = deliver {
             self.elect(sh, ElectionEvent::Notification(Notification { sid, vote }))?;
         }

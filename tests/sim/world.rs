@@ -26,7 +26,7 @@ use crate::names::Names;
 use crate::net::{ConnId, Net, NodeIx, Port, Process};
 use crate::node::Peer;
 use crate::rng::Rng;
-use crate::shared::{CrashKind, ConnectOutcome, Event, Settings, Shared, Step, Stop, Timer};
+use crate::shared::{ConnectOutcome, CrashKind, Event, Settings, Shared, Step, Stop, Timer};
 use crate::store::Store;
 use crate::trace::Trace;
 use crate::world::starts::Starts;

@@ -247,8 +247,9 @@ fn a_restored_snapshot_is_there_after_a_restart() {
         let answer = request(server.admin.addr(), &head, snapshot);
         (answer.status, answer.text())
     };
-    let connect =
-        |server: &ServerWithAdmin| ZooKeeper::connect(server.server.addr(), 20_000, TIMEOUT).unwrap();
+    let connect = |server: &ServerWithAdmin| {
+        ZooKeeper::connect(server.server.addr(), 20_000, TIMEOUT).unwrap()
+    };
     let mut client = connect(&server);
     client.create("/a", Some(b"old"), &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
     let snapshot = get_as(&server, "/commands/snapshot", "ip").content;

@@ -67,7 +67,10 @@ fn get(client: &mut Client, path: &str, watch: bool) -> GetDataResponse {
 }
 
 /// Runs `body` in a thread for each of the clients, on every target.
-fn run_concurrent_clients(body: impl Fn(i32, &TestServer) + Sync, afterwards: impl Fn(&TestServer)) {
+fn run_concurrent_clients(
+    body: impl Fn(i32, &TestServer) + Sync,
+    afterwards: impl Fn(&TestServer),
+) {
     for &target in targets() {
         MANY_CLIENTS.run_scenario(target, &|s| {
             let server = s.server;

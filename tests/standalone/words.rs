@@ -10,7 +10,9 @@ use zabkeeper::jute::Jute;
 use zabkeeper::proto::{Acl, OpCode};
 
 use crate::support::both::check_lines;
-use crate::support::peer::{ScenarioRun, create, op_children, op_create, op_delete, op_get, op_set};
+use crate::support::peer::{
+    ScenarioRun, create, op_children, op_create, op_delete, op_get, op_set,
+};
 use crate::support::server::{Setup, Target, TestServer, targets};
 use crate::support::wait_until;
 use crate::{DEFAULTS, PLAIN, scenario};

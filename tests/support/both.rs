@@ -8,8 +8,8 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 
 use parking_lot::{Mutex, MutexGuard};
+use zabkeeper::compare::drive::control_session::ControlSession;
 use zabkeeper::compare::drive::driver::Driver;
-use zabkeeper::compare::drive::stage::Stage;
 use zabkeeper::compare::script::Script;
 
 use super::peer::ScenarioRun;
@@ -204,7 +204,7 @@ pub fn diff(expected: &[&str], seen: &[String]) -> String {
 
 /// An empty node `/t`, and nothing else.
 fn set_stage(server: &TestServer) {
-    let mut stage = Stage::enter(server.addr()).unwrap();
-    stage.set().unwrap();
-    stage.leave();
+    let mut stage = ControlSession::open(server.addr()).unwrap();
+    stage.reset_tree().unwrap();
+    stage.close();
 }

@@ -8,8 +8,7 @@ const LIMIT: &str = "120";
 /// The commands after `<!-- tested: NAME -->` in the text of a document.
 pub fn commands(document: &str, name: &str) -> String {
     let mark = format!("<!-- tested: {name} -->\n```sh\n");
-    let (_, rest) =
-        document.split_once(&mark).unwrap_or_else(|| panic!("no {name} in the guide"));
+    let (_, rest) = document.split_once(&mark).unwrap_or_else(|| panic!("no {name} in the guide"));
     rest.split_once("```").unwrap().0.to_owned()
 }
 

@@ -31,7 +31,10 @@ fn the_shell_and_the_generator_log_in() {
         assert!(ask(&flags).contains("\nsasl: bob\n"), "{target}: {}", ask(&flags));
         // This user has no password at the server.
         let unknown_client = ask(&format!("{flags} -Dzookeeper.sasl.clientconfig=QuorumLearner"));
-        assert!(unknown_client.contains("KeeperErrorCode = AuthFailed"), "{target}: {unknown_client}");
+        assert!(
+            unknown_client.contains("KeeperErrorCode = AuthFailed"),
+            "{target}: {unknown_client}"
+        );
         let members = |flags: &str| zabkeeper(flags, &["reconfig", &server]);
         assert!(members(&flags).status.success(), "{target}: {}", text(&members(&flags)));
         assert!(!members("").status.success(), "{target}: {}", text(&members("")));

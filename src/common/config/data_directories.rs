@@ -11,10 +11,10 @@ use log::Level;
 
 use super::error::ConfigError;
 use super::guards::swallowed_keys;
+use super::host_environment::HostEnvironment;
 use super::misreading::{IntendedValue, as_utf_8, shown};
 use super::settings::Notes;
 use super::spelling::suggest_key;
-use super::host_environment::HostEnvironment;
 use crate::common::text::java_number::trim;
 use crate::common::text::properties::{Entry, escape_value};
 use crate::common::text::text_file::Encoding;

@@ -276,7 +276,9 @@ impl Report<'_> {
         let effective_value = option
             .filter(|_| !is_hidden && matches!(effect, Effect::InEffect | Effect::Mistake(_)))
             .filter(|option| !option.key.contains('<')) // Its values are those of several keys.
-            .and_then(|option| Some(in_option_syntax(option, self.values.get(option.key)?.clone())));
+            .and_then(|option| {
+                Some(in_option_syntax(option, self.values.get(option.key)?.clone()))
+            });
         let value = effective_value.unwrap_or_else(|| Some(text.to_owned()));
         let is_same = value.as_ref().is_some_and(|value| value.eq_ignore_ascii_case(text));
         let written = (!is_same).then(|| text.to_owned());

@@ -16,8 +16,9 @@ pub(super) fn with_context(mut error: ConfigError, files: &[(String, Vec<Entry>)
     let entries =
         || files.iter().flat_map(|(path, entries)| entries.iter().map(move |entry| (path, entry)));
     let mut context = String::new();
-    let line_of =
-        |token: &&str| entries().rfind(|(_, entry)| !token.is_empty() && trim(&entry.key) == *token);
+    let line_of = |token: &&str| {
+        entries().rfind(|(_, entry)| !token.is_empty() && trim(&entry.key) == *token)
+    };
     if let Some((path, entry)) = tokens.iter().find_map(line_of) {
         let hints = IntendedValue::of(trim(&entry.value)).hints;
         let hints: String = hints.iter().flat_map(|hint| ["; ", *hint]).collect();

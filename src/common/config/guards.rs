@@ -270,14 +270,19 @@ impl GuardOutcome {
         }
     }
 
-    fn check_switch(&mut self, given: &[GivenSetting<'_>], (key, safe, default, _, action): Switch) {
+    fn check_switch(
+        &mut self,
+        given: &[GivenSetting<'_>],
+        (key, safe, default, _, action): Switch,
+    ) {
         let spelled = |value: bool| match (key, value) {
             ("skipACL", true) => "yes".to_owned(),
             ("skipACL", false) => "no".to_owned(),
             _ => value.to_string(),
         };
         let (safe_text, open_text) = (spelled(safe), spelled(!safe));
-        let means_safe = |one: &&GivenSetting<'_>| IntendedValue::of(one.text).switch() == Some(safe);
+        let means_safe =
+            |one: &&GivenSetting<'_>| IntendedValue::of(one.text).switch() == Some(safe);
         let Some(counted) = last(given, key) else {
             let missed = given.iter().filter(|one| one.misses(key)).find(means_safe);
             let Some(missed) = missed.filter(|_| default != safe) else { return };
@@ -350,7 +355,9 @@ impl GuardOutcome {
 
     fn check_client_auth(&mut self, given: &[GivenSetting<'_>], key: &str) {
         let strength = |one: &GivenSetting<'_>| {
-            ["none", "want", "need"].iter().position(|spelled| one.text.eq_ignore_ascii_case(spelled))
+            ["none", "want", "need"]
+                .iter()
+                .position(|spelled| one.text.eq_ignore_ascii_case(spelled))
         };
         let Some(counted) = last(given, key).filter(|one| strength(one).is_some()) else { return };
         let mut lines = given.iter().filter(|one| one.is_in_file && one.sets(key));
@@ -412,7 +419,10 @@ mod tests {
     fn verdict(text: &str, flags: &[&str]) -> GuardOutcome {
         let mut system = SystemProperties::default();
         system.take_flags(flags.iter().map(|flag| (*flag).to_owned()));
-        GuardOutcome::of(&GivenSetting::all(&system, &entries(text.as_bytes()).unwrap(), false), false)
+        GuardOutcome::of(
+            &GivenSetting::all(&system, &entries(text.as_bytes()).unwrap(), false),
+            false,
+        )
     }
 
     fn is_silent(verdict: &GuardOutcome) -> bool {
@@ -430,7 +440,8 @@ mod tests {
             assert!(is_silent(&of(format!("{key}={safe}"))), "{key}");
             assert!(is_silent(&of(format!("{key}={}", !safe))), "{key}");
             let spelled = if safe { "Yes" } else { "No" };
-            for text in [format!("{safe} # x"), format!("\"{safe}\""), spelled.into(), "maybe".into()]
+            for text in
+                [format!("{safe} # x"), format!("\"{safe}\""), spelled.into(), "maybe".into()]
             {
                 let is_open = java_switch(key, &text) != safe && !is_file_only(key);
                 assert_eq!(is_silent(&of(format!("{key}={text}"))), !is_open, "{key}={text}");

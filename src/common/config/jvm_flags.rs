@@ -79,7 +79,12 @@ impl JvmFlags {
     }
 
     /// Messages name an argument by its number: after a blank it may be the rest of a password.
-    fn add(&mut self, place: &str, reader: FlagReader, tokens: Vec<String>) -> Result<(), ConfigError> {
+    fn add(
+        &mut self,
+        place: &str,
+        reader: FlagReader,
+        tokens: Vec<String>,
+    ) -> Result<(), ConfigError> {
         let mut properties = SystemProperties::default();
         let (mut previous, mut follows_secret) = (String::new(), false);
         for (token, number) in tokens.into_iter().zip(1_usize..) {

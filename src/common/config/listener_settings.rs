@@ -3,8 +3,8 @@
 use log::Level;
 
 use super::error::ConfigError;
-use super::settings::{Checked, Notes, file_options};
 use super::host_environment::HostEnvironment;
+use super::settings::{Checked, Notes, file_options};
 use crate::common::net::inet_address::InetAddress;
 use crate::common::net::net_utils::{HostPort, delimited_host};
 
@@ -151,7 +151,11 @@ fn agree(
 
 /// The address of a host; `None` means all of them. Java's wildcard listens on all addresses of both
 /// families, so this does too.
-fn resolve(environment: &dyn HostEnvironment, key: &str, host: &str) -> Checked<Option<InetAddress>> {
+fn resolve(
+    environment: &dyn HostEnvironment,
+    key: &str,
+    host: &str,
+) -> Checked<Option<InetAddress>> {
     let address = environment
         .resolve(host)
         .map_err(|error| ConfigError::config(format!("{key}: {host}: {error}")))?;

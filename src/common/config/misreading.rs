@@ -101,7 +101,8 @@ pub(super) fn java_switch(key: &str, text: &str) -> bool {
 /// what counts. `counts` is the value in effect, if known. Shows no secret.
 pub(super) fn misread(option: &ConfigOption, text: &str, counts: Option<&str>) -> Option<String> {
     let evident = IntendedValue::of(text);
-    let is_one_of = |spellings: &[&str]| spellings.iter().any(|spelling| text.eq_ignore_ascii_case(spelling));
+    let is_one_of =
+        |spellings: &[&str]| spellings.iter().any(|spelling| text.eq_ignore_ascii_case(spelling));
     let is_switch =
         |spellings| is_one_of(spellings) && evident.switch() == Some(java_switch(option.key, text));
     // The file's parser refuses wrong values of its own keys.
@@ -177,7 +178,10 @@ mod tests {
         }
         assert_eq!(IntendedValue::of("maybe").switch(), None);
         assert_eq!(IntendedValue::of("'100,000' # x").number(), Some(100_000));
-        assert_eq!(IntendedValue::of("/a#b c"), IntendedValue { text: "/a#b c".to_owned(), hints: vec![] });
+        assert_eq!(
+            IntendedValue::of("/a#b c"),
+            IntendedValue { text: "/a#b c".to_owned(), hints: vec![] }
+        );
     }
 
     #[test]

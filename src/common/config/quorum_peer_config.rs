@@ -13,6 +13,9 @@ use super::data_directories::DataDirectories;
 use super::error::ConfigError;
 use super::error_context::with_context;
 use super::guards::{Given, Verdict};
+#[cfg(any(test, feature = "testing"))]
+use super::host_environment::EmptyHost;
+use super::host_environment::{HostEnvironment, Machine};
 use super::listener_settings::ListenerSettings;
 use super::my_id::read_my_id;
 use super::options;
@@ -23,9 +26,6 @@ use super::secret::Secret;
 use super::server_config::{DEFAULT_METRICS_PROVIDER, ServerConfig, relative_path_warning};
 use super::session_settings::SessionSettings;
 use super::settings::{FileSetting, Reader};
-#[cfg(any(test, feature = "testing"))]
-use super::host_environment::EmptyHost;
-use super::host_environment::{Machine, HostEnvironment};
 use super::system_properties::SystemProperties;
 use crate::common::text::java_number::{parse_boolean, parse_long, trim};
 use crate::common::text::properties::{self, Entry};
@@ -573,11 +573,7 @@ impl<'a> Parser<'a> {
         }
         let mut quorum = std::mem::take(&mut self.quorum);
         let Self { system, environment, notes, .. } = self;
-        quorum.read_system_properties(&mut Reader {
-            system,
-            environment: *environment,
-            notes,
-        })?;
+        quorum.read_system_properties(&mut Reader { system, environment: *environment, notes })?;
         if let Some(file) = &quorum.dynamic_config_file {
             let version = version_from_file_name(file);
             if let Some(version) = version {

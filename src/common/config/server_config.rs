@@ -14,6 +14,7 @@ use super::auth_settings::{AuthSettings, EnforceAuthSettings};
 use super::connection_settings::ConnectionSettings;
 use super::data_settings::{ContainerSettings, DataSettings};
 use super::error::ConfigError;
+use super::host_environment::HostEnvironment;
 use super::listener_settings::ListenerSettings;
 use super::logging_settings::LoggingSettings;
 use super::path_stats_settings::PathStatsSettings;
@@ -25,7 +26,6 @@ use super::secret::Secret;
 use super::session_settings::SessionSettings;
 use super::settings::{Checked, Notes, Reader, Row, file_options};
 use super::storage_settings::StorageSettings;
-use super::host_environment::HostEnvironment;
 use super::system_properties::SystemProperties;
 use super::tls_settings::{self, ClientTlsSettings, TlsSettings, TlsSide};
 

@@ -29,9 +29,9 @@ use log::Level;
 
 use super::config_option::ConfigOption;
 use super::error::ConfigError;
+use super::host_environment::HostEnvironment;
 use super::quorum_server::LearnerType;
 use super::secret::{Password, Secret};
-use super::host_environment::HostEnvironment;
 use super::system_properties::SystemProperties;
 use crate::common::text::java_number::{parse_double, parse_int, parse_long};
 

@@ -7,9 +7,9 @@ use std::path::Path;
 
 use proptest::prelude::*;
 
+use super::host_environment::HostEnvironment;
 use super::options::{OPTIONS, find, options_markdown};
 use super::settings::Row;
-use super::host_environment::HostEnvironment;
 use super::*;
 use crate::common::net::inet_address::InetAddress;
 use crate::common::os::exit_code::ExitCode;

@@ -5,10 +5,10 @@ use std::path::PathBuf;
 
 use super::config_option::{ConfigOption, Status};
 use super::error::ConfigError;
+use super::host_environment::Machine;
 use super::secret::Password;
 use super::settings::{Checked, Reader, Row, Setting, options};
 use super::shown_value::{KeyAndValue, ShownValue};
-use super::host_environment::Machine;
 use super::system_properties::SystemProperties;
 
 /// The ports that the options are for.

@@ -128,7 +128,7 @@ fn package_of(module: &str) -> Option<&'static str> {
 }
 
 /// Modules and their packages. The first one that fits counts.
-const PACKAGES: [(&str, &str); 15] = [
+const PACKAGES: [(&str, &str); 16] = [
     ("server::admin", "org.apache.zookeeper.server.admin"),
     ("server::audit", "org.apache.zookeeper.audit"),
     // Operators turn this class down, because each probe makes a line.

@@ -110,7 +110,8 @@ impl RollingFile {
         if self.file.is_none() {
             self.reopen().map_err(failed)?;
         }
-        let space = usize::try_from(self.bytes_max.saturating_sub(self.bytes)).unwrap_or(usize::MAX);
+        let space =
+            usize::try_from(self.bytes_max.saturating_sub(self.bytes)).unwrap_or(usize::MAX);
         let mut end = text.len();
         if text.len() > space {
             let line_end = |at: usize| at + 1;

@@ -110,7 +110,8 @@ impl Wire {
             self.set_read_timeout(Some(timeout))?;
             self.set_write_timeout(Some(timeout))
         };
-        let session = handshake(session, &mut DeadlineStream(self, deadline), set_timeout, deadline)?;
+        let session =
+            handshake(session, &mut DeadlineStream(self, deadline), set_timeout, deadline)?;
         self.set_read_timeout(None)?;
         self.set_write_timeout(None)?;
         self.inner.tls.set(session).map_err(|_| io::Error::other("a second TLS session"))

@@ -80,7 +80,8 @@ struct ServerRun<'a> {
 }
 
 /// [`hand_over`] or [`stream`]. Gets the first server running, and those that follow it.
-type Procedure = fn(&Case, &mut Server, &[&Implementation], u64, &mut Findings) -> anyhow::Result<()>;
+type Procedure =
+    fn(&Case, &mut Server, &[&Implementation], u64, &mut Findings) -> anyhow::Result<()>;
 
 /// Runs a procedure in a new directory, which stays if anything goes wrong.
 pub(super) fn run_in_new_dir(
@@ -137,7 +138,12 @@ pub(super) fn hand_over(
 }
 
 impl<'a> ServerRun<'a> {
-    fn new(case: &'a Case, server: &'a mut Server, n: usize, name: &Implementation) -> ServerRun<'a> {
+    fn new(
+        case: &'a Case,
+        server: &'a mut Server,
+        n: usize,
+        name: &Implementation,
+    ) -> ServerRun<'a> {
         ServerRun { case, server, n, label: format!("{name}, turn {n}"), mismatches: "0".into() }
     }
 
@@ -174,7 +180,11 @@ impl<'a> ServerRun<'a> {
     }
 
     /// Compares the present state with the earlier one, and reconnects to the lasting session.
-    fn compare(&mut self, before: &ExpectedState, findings: &mut Findings) -> anyhow::Result<Session> {
+    fn compare(
+        &mut self,
+        before: &ExpectedState,
+        findings: &mut Findings,
+    ) -> anyhow::Result<Session> {
         let zxid = zxid(self.addr())?;
         // The expiring session may already be gone, which takes a transaction.
         let sessions = four_letter_word(self.addr(), "dump", Duration::from_secs(10))?;

@@ -3,8 +3,8 @@
 
 mod cases;
 mod dump;
-mod history;
 mod hand_over;
+mod history;
 mod log_files;
 mod records;
 mod session;
@@ -64,8 +64,12 @@ pub fn run_case(
     let mut findings = Findings::default();
     let route = direction.route(left, right);
     match case.kind {
-        Kind::HandOver => hand_over::run_in_new_dir(hand_over::hand_over, case, &route, seed, &mut findings)?,
-        Kind::Stream => hand_over::run_in_new_dir(hand_over::stream, case, &route, seed, &mut findings)?,
+        Kind::HandOver => {
+            hand_over::run_in_new_dir(hand_over::hand_over, case, &route, seed, &mut findings)?
+        }
+        Kind::Stream => {
+            hand_over::run_in_new_dir(hand_over::stream, case, &route, seed, &mut findings)?
+        }
         Kind::Records => records::compare_records(case, left, right, seed, &mut findings)?,
     }
     Ok(findings)

@@ -2,8 +2,8 @@
 
 use super::cases::Case;
 use super::dump::Mismatch;
-use super::history::{build, run_random_ops};
 use super::hand_over::Findings;
+use super::history::{build, run_random_ops};
 use super::log_files::{LogRecord, log_records};
 use super::session::Session;
 use crate::compare::launch::{Implementation, Server};

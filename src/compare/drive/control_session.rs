@@ -96,7 +96,11 @@ impl ControlSession {
 
     /// Records data, stat, ACL and children of every node, except for those that remember earlier
     /// scripts.
-    pub fn dump(&mut self, transcript: &mut Transcript, step: usize) -> Result<(), ControlSessionError> {
+    pub fn dump(
+        &mut self,
+        transcript: &mut Transcript,
+        step: usize,
+    ) -> Result<(), ControlSessionError> {
         // A script without a session has no first zxid yet.
         transcript.names.base_zxid.get_or_insert(self.zxid);
         let mut level: Vec<String> = self.below("/")?;
@@ -157,7 +161,10 @@ impl ControlSession {
         if codes.contains(&reply.header.err) {
             Ok(reply)
         } else {
-            Err(ControlSessionError::Refused { request: text, reply: format!("{:?}", reply.header) })
+            Err(ControlSessionError::Refused {
+                request: text,
+                reply: format!("{:?}", reply.header),
+            })
         }
     }
 

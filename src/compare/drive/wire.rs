@@ -31,10 +31,7 @@ pub struct ScriptedClient {
 
 impl ScriptedClient {
     /// Connects, and sends nothing.
-    pub fn open(
-        server: impl ToEndpoint,
-        timeout: Duration,
-    ) -> Result<ScriptedClient, ClientError> {
+    pub fn open(server: impl ToEndpoint, timeout: Duration) -> Result<ScriptedClient, ClientError> {
         Ok(ScriptedClient { raw: RawConnection::connect(server, timeout)? })
     }
 

@@ -250,7 +250,8 @@ fn accept_all(listener: &TcpListener, shared: &Arc<Shared>, records: &Sender<Rec
             }
         };
         let connection = shared.connections.fetch_add(1, Ordering::Relaxed) + 1;
-        let recorder = ConnectionRecorder { shared: Arc::clone(shared), connection, records: records.clone() };
+        let recorder =
+            ConnectionRecorder { shared: Arc::clone(shared), connection, records: records.clone() };
         if !shared.register(connection, &client) {
             return;
         }
@@ -298,7 +299,13 @@ fn pass_on(client: &Arc<TcpStream>, recorder: ConnectionRecorder) -> io::Result<
 
 /// Forwards one direction until it ends. Passes on its end in the same form: a FIN ends one
 /// direction, a reset both.
-fn pump(end: End, from: &TcpStream, to: &TcpStream, is_word: &AtomicBool, recorder: &ConnectionRecorder) {
+fn pump(
+    end: End,
+    from: &TcpStream,
+    to: &TcpStream,
+    is_word: &AtomicBool,
+    recorder: &ConnectionRecorder,
+) {
     let mut splitter = FrameSplitter::new();
     let mut chunk = vec![0; 64 * 1024];
     let is_reset = loop {

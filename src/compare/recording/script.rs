@@ -19,7 +19,7 @@ use std::time::Duration;
 use super::{Kind, Record};
 use crate::client::{EVENT_XID, NO_SESSION};
 use crate::compare::drive::transcript::{Seen, Transcript};
-use crate::compare::script::{Action, Call, Hello, ScriptZxid, Passwd, Request, Script, Step};
+use crate::compare::script::{Action, Call, Hello, Passwd, Request, Script, ScriptZxid, Step};
 use crate::jute::{Input, Jute};
 use crate::proto::OpCode;
 use crate::proto::messages::{ConnectRequest, ConnectResponse, ReplyHeader, RequestHeader};
@@ -170,7 +170,8 @@ impl ReplayConverter {
         let id = record.connection;
         let phase = &self.connections.entry(id).or_default().phase;
         match (record.kind, phase) {
-            (Kind::Opened | Kind::ServerBytes, _) | (_, ConnectionPhase::Ended | ConnectionPhase::Word) => {}
+            (Kind::Opened | Kind::ServerBytes, _)
+            | (_, ConnectionPhase::Ended | ConnectionPhase::Word) => {}
             (Kind::ClientFrame, ConnectionPhase::New) => self.greet(id, &record),
             (Kind::ClientFrame, _) => self.request(id, &record),
             (Kind::ClientBytes, ConnectionPhase::New) if is_word(&record.payload) => {
@@ -249,7 +250,8 @@ impl ReplayConverter {
             .filter(|response| response.session_id != NO_SESSION)
             .map(|response| (response.session_id.0, response.passwd));
         // The server refused the session, so the connection has ended, in the script as well.
-        self.connection(id).phase = if session.is_some() { ConnectionPhase::Open } else { ConnectionPhase::Ended };
+        self.connection(id).phase =
+            if session.is_some() { ConnectionPhase::Open } else { ConnectionPhase::Ended };
         let Some((session, passwd)) = session else { return };
         self.sessions.insert(session, id);
         if !self.connection(id).is_old {
@@ -426,7 +428,13 @@ mod tests {
         }
 
         /// Adds a connect request and its answer.
-        fn connect(self, connection: u64, asked: i64, last_zxid: i64, session: i64) -> RecordingBuilder {
+        fn connect(
+            self,
+            connection: u64,
+            asked: i64,
+            last_zxid: i64,
+            session: i64,
+        ) -> RecordingBuilder {
             let passwd = [if asked == 0 { 0 } else { asked as u8 }; 16];
             let request = ConnectRequest {
                 last_zxid_seen: Zxid(last_zxid),
@@ -446,7 +454,13 @@ mod tests {
                 .add(connection, Kind::ServerFrame, response.to_bytes())
         }
 
-        fn send(self, connection: u64, xid: i32, op: OpCode, record: &impl Jute) -> RecordingBuilder {
+        fn send(
+            self,
+            connection: u64,
+            xid: i32,
+            op: OpCode,
+            record: &impl Jute,
+        ) -> RecordingBuilder {
             let mut bytes = RequestHeader { xid, op: op.as_i32() }.to_bytes();
             record.encode(&mut bytes);
             self.add(connection, Kind::ClientFrame, bytes)

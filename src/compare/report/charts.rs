@@ -136,8 +136,11 @@ fn bars(figure: &Figure) -> String {
         let top = BAR_STEP * at as f64 + (BAR_STEP - BAR_HEIGHT) / 2.0;
         let middle = top + BAR_HEIGHT / 2.0;
         // A value other than zero stays visible.
-        let length =
-            if largest > 0.0 && *value > 0.0 { (bar_width_max * value / largest).max(1.5) } else { 0.0 };
+        let length = if largest > 0.0 && *value > 0.0 {
+            (bar_width_max * value / largest).max(1.5)
+        } else {
+            0.0
+        };
         out.push_str(&format!(
             "<text class=\"label\" x=\"{:.1}\" y=\"{middle:.1}\">{label}</text>\
              <rect class=\"{class}\" x=\"{LABEL_WIDTH:.1}\" y=\"{top:.1}\" width=\"{length:.1}\" \

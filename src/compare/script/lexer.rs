@@ -52,20 +52,22 @@ fn text(chars: &mut impl Iterator<Item = char>) -> Result<String, SyntaxError> {
     loop {
         match chars.next().ok_or(SyntaxError("a text without end".into()))? {
             '"' => return Ok(text),
-            '\\' => text.push(match chars.next().ok_or(SyntaxError("a text without end".into()))? {
-                'n' => '\n',
-                'r' => '\r',
-                't' => '\t',
-                '0' => '\0',
-                'u' => {
-                    let digits: String = chars.take_while(|c| *c != '}').collect();
-                    u32::from_str_radix(digits.trim_start_matches('{'), 16)
-                        .ok()
-                        .and_then(char::from_u32)
-                        .ok_or_else(|| SyntaxError(format!("no character: \\u{digits}}}")))?
-                }
-                other => other,
-            }),
+            '\\' => {
+                text.push(match chars.next().ok_or(SyntaxError("a text without end".into()))? {
+                    'n' => '\n',
+                    'r' => '\r',
+                    't' => '\t',
+                    '0' => '\0',
+                    'u' => {
+                        let digits: String = chars.take_while(|c| *c != '}').collect();
+                        u32::from_str_radix(digits.trim_start_matches('{'), 16)
+                            .ok()
+                            .and_then(char::from_u32)
+                            .ok_or_else(|| SyntaxError(format!("no character: \\u{digits}}}")))?
+                    }
+                    other => other,
+                })
+            }
             other => text.push(other),
         }
     }

@@ -14,21 +14,21 @@
 //! parsed and printed without loss, so a shortened sequence is a file that can be replayed.
 
 mod lexer;
-mod script_zxid;
 mod parse;
 mod print;
 pub mod random;
 mod request;
 pub mod scenarios;
+mod script_zxid;
 pub mod shrink;
 mod value;
 
 use std::time::Duration;
 
 pub use lexer::SyntaxError;
-pub use script_zxid::ScriptZxid;
 pub use parse::ScriptError;
 pub use request::{Request, SetWatchesAt};
+pub use script_zxid::ScriptZxid;
 pub use value::{acl_text, data_text};
 
 use crate::jute::Buffer;

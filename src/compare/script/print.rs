@@ -3,7 +3,7 @@
 use std::fmt::{self, Display, Formatter, Write};
 
 use super::value::hex_text;
-use super::{Action, Call, Hello, ScriptZxid, Passwd, Script, Step, TIMEOUT_MS};
+use super::{Action, Call, Hello, Passwd, Script, ScriptZxid, Step, TIMEOUT_MS};
 
 impl Display for Script {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {

@@ -477,7 +477,9 @@ fn surrogates(case: &Case<'_>) -> bool {
     match case.request() {
         Some(Request::Sync(r)) => {
             // The texts are equal after joining Java's surrogates.
-            let echo = |step_answers: &StepAnswers<'_>| step_answers.reply().map(|reply| reply.body.clone());
+            let echo = |step_answers: &StepAnswers<'_>| {
+                step_answers.reply().map(|reply| reply.body.clone())
+            };
             let (Some(path), Some(java), Some(here)) =
                 (&r.path, echo(&case.java), echo(&case.here))
             else {
@@ -624,7 +626,9 @@ fn event_path(entry: &Entry) -> Option<String> {
 fn is_java_repeating_events(case: &Case<'_>) -> bool {
     let masked = |step_answers: &StepAnswers<'_>| -> Vec<(bool, Vec<u8>)> {
         let entries = step_answers.entries.iter();
-        entries.map(|one| (one.seen.is_event(), mask::entry(step_answers.transcript, one))).collect()
+        entries
+            .map(|one| (one.seen.is_event(), mask::entry(step_answers.transcript, one)))
+            .collect()
     };
     let mut java = masked(&case.java);
     java.dedup_by(|next, before| next.0 && next == before);

@@ -75,7 +75,8 @@ pub fn compare(script: &Script, left: &mut Transcript, right: &mut Transcript) -
             ToString::to_string,
         );
         let (one_lines, other_lines) = differing_lines(&one, &other);
-        let deliberate = deliberate::explain(script, step, one.step_answers(), other.step_answers());
+        let deliberate =
+            deliberate::explain(script, step, one.step_answers(), other.step_answers());
         let skew = deliberate
             .filter(|found| found.skews_zxids)
             .and_then(|_| skew(&one.entries, &other.entries, left, right));

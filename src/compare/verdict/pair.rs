@@ -3,8 +3,8 @@
 use std::thread;
 
 use super::difference::{Compared, compare};
-use crate::compare::drive::driver::Driver;
 use crate::compare::drive::control_session::{ControlSession, ControlSessionError};
+use crate::compare::drive::driver::Driver;
 use crate::compare::drive::transcript::Transcript;
 use crate::compare::launch::LaunchError;
 use crate::compare::launch::flavor::Flavor;

@@ -30,7 +30,7 @@ use crate::common::config::effective::{
     Effect, EffectiveOption, Source, Written, effective_options, variable_names,
 };
 use crate::common::config::{
-    ConfigError, Configuration, QuorumServer, Surroundings, SystemProperties, read_refused_file,
+    ConfigError, Configuration, HostEnvironment, QuorumServer, SystemProperties, read_refused_file,
 };
 use crate::common::net::net_utils::HostPort;
 use crate::common::os::exit_code::ExitCode;
@@ -210,7 +210,8 @@ fn read(file: &str, system: &SystemProperties) -> (Configuration, Vec<ConfigErro
 /// The settings as they are written in files, flags and variables.
 fn written(file: Option<&str>, line: &CommandLine) -> Written {
     let entries = |path: &str| -> Vec<Entry> {
-        let bytes = HostWithDnsTimeout.read_file(Path::new(path)).ok().flatten().unwrap_or_default();
+        let bytes =
+            HostWithDnsTimeout.read_file(Path::new(path)).ok().flatten().unwrap_or_default();
         properties::entries(&bytes).unwrap_or_default()
     };
     let mut files = Vec::from_iter(file.map(|file| (file.to_owned(), entries(file))));

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use crate::common::config::{Machine, Surroundings};
+use crate::common::config::{HostEnvironment, Machine};
 use crate::common::net::inet_address::InetAddress;
 use crate::common::net::net_utils::HostPort;
 use crate::common::net::resolver::{Origin, Resolver};
@@ -46,7 +46,7 @@ pub(super) fn look_up(hosts: impl IntoIterator<Item = String>) -> Addresses {
 /// This machine, but looking up names takes a limited time.
 pub(super) struct HostWithDnsTimeout;
 
-impl Surroundings for HostWithDnsTimeout {
+impl HostEnvironment for HostWithDnsTimeout {
     fn read_file(&self, path: &Path) -> io::Result<Option<Vec<u8>>> {
         Machine.read_file(path)
     }

@@ -29,7 +29,11 @@ pub(super) struct Displaced {
 
 impl Displaced {
     /// Looks for them if the server has no data. If there are several, those that reach farthest count.
-    pub(super) fn find(place: &ServerDirectories, contents: &Contents, trial: &Trial) -> Option<Displaced> {
+    pub(super) fn find(
+        place: &ServerDirectories,
+        contents: &Contents,
+        trial: &Trial,
+    ) -> Option<Displaced> {
         let is_new = trial.restored.as_ref().is_ok_and(|restored| !restored.has_data)
             && contents.last_logged() <= Zxid(0)
             && contents.snapshots.iter().all(|snapshot| snapshot.file.zxid.counter() == 0);

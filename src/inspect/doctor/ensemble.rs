@@ -21,9 +21,9 @@ use super::finding::{Finding, Kind, Severity};
 use super::histories::{Histories, HistoryRelation, compare};
 use super::older_files::OlderFiles;
 use super::others::Others;
-use super::server_directories::Role;
 use super::repair::CopySourceMember;
 use super::server::Server;
+use super::server_directories::Role;
 use super::voters::{Quorum, newest_of};
 use crate::proto::Zxid;
 
@@ -68,10 +68,12 @@ impl QuorumCoverage {
     /// would begin with an empty tree.
     pub(super) fn severity(self) -> Severity {
         match self {
-            QuorumCoverage::Contradiction | QuorumCoverage::NoQuorum | QuorumCoverage::LaterElsewhere(_) => {
-                Severity::Doubt
+            QuorumCoverage::Contradiction
+            | QuorumCoverage::NoQuorum
+            | QuorumCoverage::LaterElsewhere(_) => Severity::Doubt,
+            QuorumCoverage::Whole | QuorumCoverage::UnknownMembers | QuorumCoverage::NoData => {
+                Severity::Note
             }
-            QuorumCoverage::Whole | QuorumCoverage::UnknownMembers | QuorumCoverage::NoData => Severity::Note,
         }
     }
 }
@@ -234,9 +236,10 @@ pub(super) fn consult(servers: &[Server]) -> EnsembleComparison {
         let best = best
             .and_then(|best| servers.get(best))
             .filter(|best| later_than(best.trial.reached).is_none());
-        Others::TooFew(
-            best.map(|best| CopySourceMember { name: best.place.name(), dirs: best.place.version_dirs() }),
-        )
+        Others::TooFew(best.map(|best| CopySourceMember {
+            name: best.place.name(),
+            dirs: best.place.version_dirs(),
+        }))
     });
     let others = others.collect();
     let must_stay = (0..servers.len())

@@ -12,8 +12,8 @@ use super::finding::{Finding, Kind, Severity};
 use super::last_log::Unlogged;
 use super::misnamed;
 use super::others::Others;
-use super::server_directories::{ServerDirectories, Role};
 use super::repair::Repair;
+use super::server_directories::{Role, ServerDirectories};
 use super::trial::{Preparation, Trial};
 use crate::inspect::user_process::User;
 use crate::persistence::file_names::make_log_name;
@@ -321,7 +321,11 @@ fn check_restored(
 }
 
 /// The snapshots without which a start has the tree of the leader. Empty if it has that anyway, or never.
-fn find_wrong_snapshots(place: &ServerDirectories, contents: &Contents, trial: &Trial) -> Vec<PathBuf> {
+fn find_wrong_snapshots(
+    place: &ServerDirectories,
+    contents: &Contents,
+    trial: &Trial,
+) -> Vec<PathBuf> {
     /// Each attempt builds the tree.
     const TRIALS_MAX: usize = 3;
     let has_wrong_tree = |trial: &Trial| {

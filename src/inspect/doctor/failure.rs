@@ -7,12 +7,14 @@ use super::contents::Contents;
 use super::cut::Cut;
 use super::finding::Kind;
 use super::others::Others;
-use super::server_directories::ServerDirectories;
 use super::repair::Repair;
+use super::server_directories::ServerDirectories;
 use super::shell;
 use super::trial::{Preparation, Trial};
 use crate::persistence::file_names::make_log_name;
-use crate::persistence::{PersistenceError, TxnLogIterator, describe_position, followed, packed_with};
+use crate::persistence::{
+    PersistenceError, TxnLogIterator, describe_position, followed, packed_with,
+};
 use crate::proto::Zxid;
 
 /// Names logs that have each other's names.

@@ -3,7 +3,7 @@
 //! sent the snapshot, and nothing was written since.
 
 use super::contents::Contents;
-use super::server_directories::{ServerDirectories, Role};
+use super::server_directories::{Role, ServerDirectories};
 use super::trial::Trial;
 use crate::persistence::REPLACED_DIR;
 use crate::proto::Zxid;
@@ -22,7 +22,11 @@ pub(super) struct Unlogged {
 
 impl Unlogged {
     /// Looks for it among the files of a server that starts.
-    pub(super) fn find(place: &ServerDirectories, contents: &Contents, trial: &Trial) -> Option<Unlogged> {
+    pub(super) fn find(
+        place: &ServerDirectories,
+        contents: &Contents,
+        trial: &Trial,
+    ) -> Option<Unlogged> {
         let logged = contents.last_logged();
         let has_data = trial.restored.as_ref().is_ok_and(|restored| restored.has_data);
         let is_unlogged = |zxid: &Zxid| match zxid.counter() {

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use super::contents::Contents;
 use super::finding::{Finding, Kind};
 use super::others::Others;
-use super::server_directories::ServerDirectories;
 use super::repair::Repair;
+use super::server_directories::ServerDirectories;
 use super::stray::{Held, Stray};
 use super::trial::{Preparation, Trial};
 use crate::persistence::file_names::{
@@ -53,7 +53,12 @@ struct Missed<'a> {
 }
 
 /// Judges the strays of a server.
-pub(super) fn judge(place: &ServerDirectories, contents: &Contents, trial: &Trial, others: &Others) -> Advice {
+pub(super) fn judge(
+    place: &ServerDirectories,
+    contents: &Contents,
+    trial: &Trial,
+    others: &Others,
+) -> Advice {
     let judge = Judge { place, contents, trial };
     let (mut advice, mut notes, mut missed) = (Advice::default(), Vec::new(), Vec::new());
     let is_started = trial.restored.is_ok();

@@ -20,10 +20,10 @@ mod misnamed;
 mod older_files;
 mod others;
 mod outline;
-mod server_directories;
 mod repair;
 mod report;
 mod server;
+mod server_directories;
 mod set_aside;
 mod shell;
 mod stray;
@@ -159,7 +159,10 @@ fn print(text: &str, code: ExitCode) -> ExitCode {
 }
 
 /// Reads the arguments. Errors are texts for the user.
-fn parse(args: &[String], system: &SystemProperties) -> Result<(Options, Vec<ServerDirectories>), String> {
+fn parse(
+    args: &[String],
+    system: &SystemProperties,
+) -> Result<(Options, Vec<ServerDirectories>), String> {
     let (mut options, mut places) = (Options::default(), Vec::new());
     let mut args = args.iter();
     while let Some(arg) = args.next() {

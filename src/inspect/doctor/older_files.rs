@@ -8,8 +8,8 @@
 
 use std::collections::BTreeSet;
 
-use super::server_directories::Role;
 use super::server::Server;
+use super::server_directories::Role;
 use super::voters::Quorum;
 use crate::proto::Zxid;
 

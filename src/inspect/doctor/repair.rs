@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use super::cut::Cut;
-use super::server_directories::{ServerDirectories, Role};
+use super::server_directories::{Role, ServerDirectories};
 use super::shell::{self, Move};
 use crate::persistence::describe_position;
 use crate::proto::Zxid;

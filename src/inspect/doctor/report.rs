@@ -8,7 +8,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::diagnosis::Diagnosis;
-use super::ensemble::{QuorumCoverage, EnsembleComparison};
+use super::ensemble::{EnsembleComparison, QuorumCoverage};
 use super::examine::Verdict;
 use super::finding::Severity;
 use super::server::Server;

@@ -73,7 +73,10 @@ impl ServerDirectories {
             data_log_dir: parent_of_version(data_log_dir),
             ..ServerConfig::default()
         };
-        let mut place = ServerDirectories { is_role_guessed: true, ..ServerDirectories::new(config, Role::Standalone) };
+        let mut place = ServerDirectories {
+            is_role_guessed: true,
+            ..ServerDirectories::new(config, Role::Standalone)
+        };
         // A link that leads nowhere is there, too.
         let has_epochs =
             EPOCH_FILES.iter().any(|name| place.snap_dir().join(name).symlink_metadata().is_ok());
@@ -86,23 +89,31 @@ impl ServerDirectories {
 
     /// The directories and the settings in a `zoo.cfg`. If a server refuses the file, the
     /// directories are still those that it names. Errors: it names none.
-    pub(super) fn of_configuration(file: &str, system: &SystemProperties) -> Result<ServerDirectories, String> {
+    pub(super) fn of_configuration(
+        file: &str,
+        system: &SystemProperties,
+    ) -> Result<ServerDirectories, String> {
         let read = Configuration::from_args(&[file.to_owned()], system).and_then(|read| {
             let membership = read.quorum.as_ref().map(CurrentMembership::configured).transpose()?;
             let taken_ports = ports_of_others(&read, Path::new(file));
             Ok((read.server, membership.map(|membership| membership.load()), taken_ports))
         });
         match read {
-            Ok((config, None, taken_ports)) => {
-                Ok(ServerDirectories { taken_ports, ..ServerDirectories::new(config, Role::Standalone) })
-            }
+            Ok((config, None, taken_ports)) => Ok(ServerDirectories {
+                taken_ports,
+                ..ServerDirectories::new(config, Role::Standalone)
+            }),
             Ok((config, Some(membership), taken_ports)) => {
                 let role = match membership.learner_type() {
                     LearnerType::Participant => Role::Voter,
                     LearnerType::Observer => Role::Observer,
                 };
                 let members = Some(Arc::clone(membership.committed()));
-                Ok(ServerDirectories { members, taken_ports, ..ServerDirectories::new(config, role) })
+                Ok(ServerDirectories {
+                    members,
+                    taken_ports,
+                    ..ServerDirectories::new(config, role)
+                })
             }
             Err(error) => {
                 let refusal = error.to_string();
@@ -117,7 +128,10 @@ impl ServerDirectories {
                 let config = ServerConfig { data_log_dir: log_dir.into(), ..place.config };
                 let is_member = keys.keys().filter(|key| key.starts_with("server.")).count() > 1;
                 let role = if is_member { Role::Voter } else { place.role };
-                Ok(ServerDirectories { refusal: Some(refusal), ..ServerDirectories::new(config, role) })
+                Ok(ServerDirectories {
+                    refusal: Some(refusal),
+                    ..ServerDirectories::new(config, role)
+                })
             }
         }
     }

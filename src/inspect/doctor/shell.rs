@@ -59,7 +59,8 @@ impl Move {
                 // Under a name that the doctor finds, in case the commands are interrupted.
                 let folder = to.with_extension("found");
                 let between = folder.join(to.file_name().unwrap_or_default());
-                let mut commands = vec![format!("mkdir {}", quote(&folder)), rename(from, &between)];
+                let mut commands =
+                    vec![format!("mkdir {}", quote(&folder)), rename(from, &between)];
                 commands.extend(aside(to));
                 commands.extend([rename(&between, to), format!("rmdir {}", quote(&folder))]);
                 commands

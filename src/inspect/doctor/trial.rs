@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::outline::TreeSummary;
-use super::server_directories::{ServerDirectories, Role};
+use super::server_directories::{Role, ServerDirectories};
 use crate::common::config::ServerConfig;
 use crate::metrics::ServerMetrics;
 use crate::persistence::disk::Disk;
@@ -130,7 +130,11 @@ impl Trial {
     }
 
     /// Whether a server starts without these files, and has as much as with them.
-    pub(super) fn works_without(place: &ServerDirectories, reached: Zxid, files: &[PathBuf]) -> bool {
+    pub(super) fn works_without(
+        place: &ServerDirectories,
+        reached: Zxid,
+        files: &[PathBuf],
+    ) -> bool {
         let preparation = Preparation { without: files.to_vec(), ..Preparation::default() };
         let trial = Trial::run(place, &preparation);
         trial.restored.is_ok() && trial.reached >= reached

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::server_directories::Role;
 use super::server::Server;
+use super::server_directories::Role;
 use crate::proto::{ServerId, Zxid};
 use crate::quorum::verifier::{QuorumVerifier, VerifierOptions};
 

@@ -23,7 +23,7 @@ fn small_log(count: i64) -> (Vec<u8>, Vec<usize>) {
 }
 
 #[test]
-fn b36_padding_is_passed_over_without_reading_it() {
+fn padding_is_passed_over_without_reading_it() {
     let dir = tempfile::tempdir().unwrap();
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
     let mut log = log_in(&disk, dir.path());

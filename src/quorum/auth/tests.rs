@@ -85,8 +85,10 @@ fn an_ensemble_can_change_over_in_three_rounds() {
 
 #[test]
 fn a_wrong_password_ends_the_connection_if_one_is_required() {
-    let wrong_password =
-        QuorumAuthSettings { learner_login_section: "WrongPassword".to_owned(), ..settings(true, true) };
+    let wrong_password = QuorumAuthSettings {
+        learner_login_section: "WrongPassword".to_owned(),
+        ..settings(true, true)
+    };
     check(&wrong_password, &settings(true, true), [false, false]);
     check(&wrong_password, &settings(true, false), [false, true]);
 }

@@ -479,7 +479,8 @@ impl Shared {
         let published = self.published.lock();
         let (clock, proposal) = *published;
         let state = self.peer.server_state();
-        let own = OwnElectionState { state, current_vote: self.peer.current_vote(), clock, proposal };
+        let own =
+            OwnElectionState { state, current_vote: self.peer.current_vote(), clock, proposal };
         let reaction = react(membership, &own, sid, received.state, *vote, config);
         // Servers that do not know each other would answer each other's answers for ever.
         let may_answer = || {

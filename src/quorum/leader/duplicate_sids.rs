@@ -34,8 +34,7 @@ pub(super) fn resolve(
     let mut asked = None;
     let mut until = Instant::now();
     while let Some(id) = broadcast.await_answer(link, until) {
-        let Some(acking) = learners.owner(Owner::Learner(id)).filter(|one| !one.is_closed())
-        else {
+        let Some(acking) = learners.owner(Owner::Learner(id)).filter(|one| !one.is_closed()) else {
             return Ok(true);
         };
         if link.is_closed() {
@@ -62,7 +61,8 @@ pub(super) fn resolve(
         }
         until = deadline.min(now + POLL_INTERVAL);
     }
-    let acking = broadcast.other_ack_connection(link).and_then(|id| learners.owner(Owner::Learner(id)));
+    let acking =
+        broadcast.other_ack_connection(link).and_then(|id| learners.owner(Owner::Learner(id)));
     if let Some(acking) = &acking {
         client_line!(
             Warn,

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicI32, Ordering};
 use crossbeam_channel::Sender;
 
 use super::broadcast::{Broadcast, LeaderEvent};
+use super::duplicate_sids;
 use super::epoch_gate::EpochGate;
 use super::learner_link::{LAG_BYTES_MAX, LearnerLink};
 use super::learner_master::{
@@ -19,7 +20,6 @@ use super::learner_master::{
 use super::learner_sessions::LearnerSessions;
 use super::learner_sync_throttler::{LearnerSyncThrottler, SyncType};
 use super::learners::Learners;
-use super::duplicate_sids;
 use super::tree_poll::TreePoll;
 use super::txn_log_source::TxnLogSource;
 use crate::client_line;
@@ -30,9 +30,9 @@ use crate::proto::{ServerId, Zxid};
 use crate::quorum::commit_processor::CommitProcessor;
 use crate::quorum::quorum_peer::QuorumPeer;
 use crate::quorum::session::leader_session_tracker::LeaderSessionTracker;
+use crate::quorum::zab::ack_connections::AckStatus;
 use crate::quorum::zab::divergence::{TreeDigest, TreeVote};
 use crate::quorum::zab::epoch::StateSummary;
-use crate::quorum::zab::ack_connections::AckStatus;
 use crate::quorum::zab::sync_plan::{SyncOptions, SyncPacket};
 use crate::server::state::zk_database::ZkDatabase;
 use crate::server::state::zookeeper_server::ZooKeeperServer;

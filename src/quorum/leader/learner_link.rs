@@ -19,8 +19,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 
-use super::out_packet::OutPacket;
 use super::duplicate_sid_probe::DuplicateSidProbe;
+use super::out_packet::OutPacket;
 use crate::client_line;
 use crate::common::config::LearnerType;
 use crate::common::millis::{ElapsedMs, WallMs};

@@ -2,6 +2,8 @@
 
 mod ack_request_processor;
 mod broadcast;
+mod duplicate_sid_probe;
+mod duplicate_sids;
 mod ensemble;
 mod epoch_gate;
 pub(super) mod forwarding;
@@ -18,8 +20,6 @@ pub(super) mod learner_sync_throttler;
 pub(super) mod learners;
 pub(super) mod out_packet;
 mod proposal_request_processor;
-mod duplicate_sid_probe;
-mod duplicate_sids;
 mod sync_follower;
 #[cfg(test)]
 mod tests;

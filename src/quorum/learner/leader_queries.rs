@@ -10,7 +10,7 @@ use crate::jute::OutputExt;
 use crate::proto::{SessionId, TxnLogEntry, Zxid};
 use crate::quorum::leader::learner_link::LearnerLink;
 use crate::quorum::packet_stream::PacketType;
-use crate::quorum::zab::pending_queries::{Requester, PendingQueries};
+use crate::quorum::zab::pending_queries::{PendingQueries, Requester};
 use crate::server::cnxn::server_cnxn::ServerCnxn;
 
 /// The client or observer that waits for a SYNC. Its session and cxid identify a client.

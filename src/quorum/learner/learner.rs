@@ -12,12 +12,12 @@ use std::net::Shutdown;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::quorum_loss_watch::QuorumLossWatch;
 use super::leader_connector::{ConnectSettings, connect_to_leader};
 use super::leader_link::{LeaderLink, LearnerSender};
 use super::leader_packet;
 use super::leader_queries::LeaderStep;
 use super::learner_zookeeper_server::LearnerZooKeeperServer;
+use super::quorum_loss_watch::QuorumLossWatch;
 use super::tree_check::{ToLeader, TreeCheck, TreeDiffers};
 use crate::common::config::QuorumServer;
 use crate::common::log::rate_logger::RateLogger;

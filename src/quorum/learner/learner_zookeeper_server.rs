@@ -75,15 +75,8 @@ impl LearnerZooKeeperServer {
         };
         let master =
             sockets.is_some().then(|| ObserverMaster::new(peer, &database, &queries, &tracker));
-        let role = LearnerRole::new(
-            peer,
-            kind,
-            leader,
-            &queries,
-            &tracker,
-            master.clone(),
-            &database.db,
-        );
+        let role =
+            LearnerRole::new(peer, kind, leader, &queries, &tracker, master.clone(), &database.db);
         let snap = database.snap_log.snap_log();
         let parts = peer.server_parts(
             Arc::clone(&role) as _,
@@ -206,7 +199,9 @@ impl LearnerZooKeeperServer {
 fn own_step(step: LeaderStep) -> Option<Commit> {
     match step {
         LeaderStep::Commit(entry) => Some(Commit::Txn(entry)),
-        LeaderStep::Answer(Requester::Client((session_id, cxid))) => Some(Commit::Sync { session_id, cxid }),
+        LeaderStep::Answer(Requester::Client((session_id, cxid))) => {
+            Some(Commit::Sync { session_id, cxid })
+        }
         LeaderStep::Answer(Requester::Observer(_) | Requester::Superseded) => None,
     }
 }

@@ -3,7 +3,6 @@
 //! [`learner`] drives the state machine of [`zab::learner_sync`](super::zab::learner_sync) on the
 //! peer's thread. While it serves, [`LearnerZooKeeperServer`] has the chain.
 
-mod quorum_loss_watch;
 pub mod follower;
 mod follower_request_processor;
 mod leader_connector;
@@ -19,6 +18,7 @@ pub mod observer;
 mod observer_master;
 mod observer_master_sync;
 mod proposed_paths;
+mod quorum_loss_watch;
 mod send_ack_request_processor;
 mod tree_check;
 

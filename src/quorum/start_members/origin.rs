@@ -84,7 +84,10 @@ pub(super) fn shares_a_server(
     resolve: Resolve<'_>,
 ) -> bool {
     others.iter().any(|other| has_same_servers(config, other))
-        || config.all_members().values().any(|it| compare(it, others, resolve) == AddressMatch::Same)
+        || config
+            .all_members()
+            .values()
+            .any(|it| compare(it, others, resolve) == AddressMatch::Same)
 }
 
 fn has_same_servers(a: &QuorumVerifier, b: &QuorumVerifier) -> bool {

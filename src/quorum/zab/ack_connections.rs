@@ -102,7 +102,13 @@ impl AckConnections {
     /// Called when a connection has all of its history, until its acknowledgements count. It has
     /// answered the probe `answered`, and `duplicate` is the newest other connection of the server
     /// that came meanwhile; 0 if there was none.
-    pub fn follows(&mut self, sid: ServerId, connection: u64, answered: u64, duplicate: u64) -> AckStatus {
+    pub fn follows(
+        &mut self,
+        sid: ServerId,
+        connection: u64,
+        answered: u64,
+        duplicate: u64,
+    ) -> AckStatus {
         let acking = self.0.get(&sid);
         if acking.is_some_and(|other| other.connection != connection && other.is_following) {
             return AckStatus::Extra;
@@ -154,7 +160,10 @@ mod tests {
     fn an_impostor_does_not_silence_a_server_that_answers() {
         let mut ack_connections = following();
         ack_connections.answered(SID, 10, 21);
-        assert_eq!((ack_connections.to_probe(SID, 20), ack_connections.other(SID, 20)), (None, Some(10)));
+        assert_eq!(
+            (ack_connections.to_probe(SID, 20), ack_connections.other(SID, 20)),
+            (None, Some(10))
+        );
         assert!(!ack_connections.starts(SID, 20));
         assert!(ack_connections.is_ack_connection(SID, 10));
         assert_eq!(ack_connections.follows(SID, 20, 0, 0), AckStatus::Extra);

@@ -246,7 +246,10 @@ mod tests {
     #[test]
     fn who_differs_from_a_confirmed_tree_takes_it_once_an_hour() {
         let mut divergence = DivergenceState::default();
-        assert_eq!(divergence.tree_differs(true, true, ElapsedMs(0)), DivergenceAction::TakeSnapshot);
+        assert_eq!(
+            divergence.tree_differs(true, true, ElapsedMs(0)),
+            DivergenceAction::TakeSnapshot
+        );
         assert!(divergence.wants_snapshot());
         divergence.serves();
         let again = divergence.tree_differs(true, true, ElapsedMs(REPAIR_INTERVAL_MS - 1));

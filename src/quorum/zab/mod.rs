@@ -3,6 +3,7 @@
 //! They may use only `proto`, a few values of `common`, and the verifiers. `tests/tidy.rs` has the
 //! list.
 
+pub mod ack_connections;
 pub mod answers_in_order;
 pub mod commit_matcher;
 pub mod config_gossip;
@@ -19,7 +20,6 @@ pub mod pending_queries;
 pub mod proposals;
 pub mod reconfig_request;
 pub mod retained_informs;
-pub mod ack_connections;
 pub mod sync_limit_check;
 pub mod sync_plan;
 #[cfg(test)]

@@ -87,7 +87,7 @@ impl<S, C, O> PendingQueries<S, C, O> {
 
 #[cfg(test)]
 mod tests {
-    use super::Requester::{Client, Superseded, Observer};
+    use super::Requester::{Client, Observer, Superseded};
     use super::*;
 
     type Queries = PendingQueries<i32, &'static str, &'static str>;

@@ -25,8 +25,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use super::joint::JointQuorum;
 use super::ack_connections::{AckConnections, AckStatus};
+use super::joint::JointQuorum;
 use crate::common::net::net_utils::MultipleAddresses;
 use crate::proto::{ServerId, Txn, TxnLogEntry, Zxid};
 use crate::quorum::verifier::OracleSays;
@@ -433,7 +433,8 @@ impl<S> Proposals<S> {
     }
 
     fn counts_acks(&self, from: AckSource) -> bool {
-        from == AckSource::leader(from.sid) || self.ack_connections.is_ack_connection(from.sid, from.connection)
+        from == AckSource::leader(from.sid)
+            || self.ack_connections.is_ack_connection(from.sid, from.connection)
     }
 
     fn note_ack(&mut self, from: AckSource, zxid: Zxid) -> AckKind {

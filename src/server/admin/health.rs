@@ -270,7 +270,10 @@ mod tests {
                 "leader that a quorum has not answered lately",
                 member("leading - broadcast", Some(deaf)),
             ),
-            ("has no port for clients", ProcessFacts { lacks_client_port: true, ..standalone.clone() }),
+            (
+                "has no port for clients",
+                ProcessFacts { lacks_client_port: true, ..standalone.clone() },
+            ),
             ("stops", ProcessFacts { is_stopping: true, ..leader }),
             ("stuck for 30 seconds", ProcessFacts { busy_ms: [0, STUCK_MS, 0], ..standalone }),
         ]

@@ -72,7 +72,8 @@ mod tests {
     fn few_requests_wait_for_a_permit() {
         let (commands, interest) = (LongCommands::new(), Interest::default());
         let permit = commands.acquire(&interest).unwrap();
-        let slots: Vec<_> = (0..WAITING_MAX).map(|_| WaitingSlot::take(&commands.waiting)).collect();
+        let slots: Vec<_> =
+            (0..WAITING_MAX).map(|_| WaitingSlot::take(&commands.waiting)).collect();
         assert!(slots.iter().all(Option::is_some));
         // Another one would wait for ever here, or get the permit.
         drop(permit);

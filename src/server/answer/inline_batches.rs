@@ -14,7 +14,9 @@ use crate::common::millis::ElapsedMs;
 use crate::common::time;
 use crate::jute::Input;
 use crate::proto::OpCode;
-use crate::server::cnxn::cnxn_handler::{InlineBatch, is_plain_write, is_quick_read, is_short_read};
+use crate::server::cnxn::cnxn_handler::{
+    InlineBatch, is_plain_write, is_quick_read, is_short_read,
+};
 use crate::server::cnxn::frame::split_frame;
 use crate::server::cnxn::server_cnxn::ServerCnxn;
 use crate::server::request::{PipelinedRead, Request};
@@ -41,7 +43,11 @@ const PACKETS_TOGETHER_MAX: usize = 8;
 const HOLD_NS_MAX: i64 = 200_000;
 
 /// Implements [`handle_at_once`](crate::server::cnxn::cnxn_handler::CnxnHandler::handle_at_once).
-pub fn handle_at_once(server: &ZooKeeperServer, batches: &mut [InlineBatch<'_>], scratch: &mut Vec<u8>) {
+pub fn handle_at_once(
+    server: &ZooKeeperServer,
+    batches: &mut [InlineBatch<'_>],
+    scratch: &mut Vec<u8>,
+) {
     if !server.is_running() {
         return;
     }
@@ -91,7 +97,8 @@ fn answer_reads(
     let (mut since_ns, mut is_late) = (time::elapsed_ns(), false);
     let (mut packets, mut frame_bytes) = (0, 0);
     for read in reads {
-        let Some(batch) = batches.get_mut(read.batch).filter(|_| stopped != Some(read.batch)) else {
+        let Some(batch) = batches.get_mut(read.batch).filter(|_| stopped != Some(read.batch))
+        else {
             continue;
         };
         let cnxn = batch.cnxn;
@@ -222,7 +229,8 @@ fn pass_on(server: &ZooKeeperServer, batches: &mut [InlineBatch<'_>], now_ns: i6
                 is_accepted = true;
             }
             (frames, is_in_flight) = (tail, true);
-            let last = ordered.last_mut().filter(|last| last.batch == number && last.has_capacity());
+            let last =
+                ordered.last_mut().filter(|last| last.batch == number && last.has_capacity());
             if let Some(last) = last.filter(|_| !body.is_write()) {
                 last.add_read(PipelinedRead { cxid: xid, body }, bytes.len(), tail);
                 continue;
@@ -240,7 +248,9 @@ fn pass_on(server: &ZooKeeperServer, batches: &mut [InlineBatch<'_>], now_ns: i6
     // The batch whose next request has to wait.
     let mut waiting = None;
     for Ordered { batch: number, request, packets, tail } in ordered {
-        let Some(batch) = batches.get_mut(number).filter(|_| waiting != Some(number)) else { continue };
+        let Some(batch) = batches.get_mut(number).filter(|_| waiting != Some(number)) else {
+            continue;
+        };
         let cnxn = batch.cnxn;
         let admit = |session| server.intake().admit_at_once(cnxn, session, request);
         let Some(request) = cnxn.session().and_then(admit) else {

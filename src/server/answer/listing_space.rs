@@ -55,7 +55,9 @@ pub fn wait_for_space<'a>(
 /// [`wait_for_space`] does.
 pub fn wait_for_answers(server: &ZooKeeperServer, cnxn: &Arc<ServerCnxn>, session: &Session) {
     if session.in_flight() > 0 {
-        wait(server, cnxn, session, ANSWERS_POLL_INTERVAL, || (session.in_flight() == 0).then_some(()));
+        wait(server, cnxn, session, ANSWERS_POLL_INTERVAL, || {
+            (session.in_flight() == 0).then_some(())
+        });
     }
 }
 

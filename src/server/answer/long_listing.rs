@@ -12,7 +12,7 @@ use super::listing_space::guess_listing_bytes;
 use crate::proto::{Id, perms};
 use crate::server::cnxn::unsent::SharedBytes;
 use crate::server::request_body::RequestBody;
-use crate::server::state::listings::{ListingLookup, Listing};
+use crate::server::state::listings::{Listing, ListingLookup};
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::tree::Listed;
 
@@ -74,7 +74,9 @@ impl ListingEstimate {
                 server.metrics().response_packet_get_children_cache_misses.increment();
                 Some(server.listings().keep(list_ahead(server, auth, body, self.bytes)?))
             }
-            ListingLookup::Nothing if self.is_long(body) => list_ahead(server, auth, body, self.bytes),
+            ListingLookup::Nothing if self.is_long(body) => {
+                list_ahead(server, auth, body, self.bytes)
+            }
             ListingLookup::Nothing => None,
         }
     }

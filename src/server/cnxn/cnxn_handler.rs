@@ -48,8 +48,11 @@ pub trait CnxnHandler: Send + Sync {
     /// The answer to the four-letter word at the start of `received`, which has at least four
     /// bytes. The caller sends it and closes the connection. `None` if it is not a four letter
     /// word.
-    fn answer_four_letter_word(&self, cnxn: &ServerCnxn, received: &[u8])
-    -> Result<Option<String>, Disconnect>;
+    fn answer_four_letter_word(
+        &self,
+        cnxn: &ServerCnxn,
+        received: &[u8],
+    ) -> Result<Option<String>, Disconnect>;
 
     /// Whether the server handles requests (`ZooKeeperServer.isRunning`).
     fn is_running(&self) -> bool {

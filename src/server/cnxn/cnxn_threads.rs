@@ -134,7 +134,11 @@ mod tests {
     }
 
     impl CnxnHandler for Echo {
-        fn answer_four_letter_word(&self, _: &ServerCnxn, _: &[u8]) -> Result<Option<String>, Disconnect> {
+        fn answer_four_letter_word(
+            &self,
+            _: &ServerCnxn,
+            _: &[u8],
+        ) -> Result<Option<String>, Disconnect> {
             Ok(None)
         }
 

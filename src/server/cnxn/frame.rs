@@ -87,7 +87,11 @@ impl FrameReader {
     /// Checks whether there is a complete frame of at most `length_max` bytes.
     pub fn next(&mut self, length_max: i32) -> NextFrame {
         if let Some(length) = self.large_length {
-            return if self.large_end == length { NextFrame::Frame(length) } else { NextFrame::More };
+            return if self.large_end == length {
+                NextFrame::Frame(length)
+            } else {
+                NextFrame::More
+            };
         }
         let buffered = self.buffered();
         let Some((head, rest)) = buffered.split_first_chunk::<4>() else { return NextFrame::More };

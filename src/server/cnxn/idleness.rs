@@ -59,7 +59,12 @@ impl IdleLimits {
     }
 
     /// Decides about a parked connection.
-    pub(super) fn next(self, read_outcome: &ReadOutcome<'_>, pace: Pace, conditions: FastPathConditions) -> ParkedAction {
+    pub(super) fn next(
+        self,
+        read_outcome: &ReadOutcome<'_>,
+        pace: Pace,
+        conditions: FastPathConditions,
+    ) -> ParkedAction {
         match *read_outcome {
             ReadOutcome::Nothing => ParkedAction::Stay,
             ReadOutcome::End => ParkedAction::End,
@@ -258,8 +263,10 @@ fn op_of(packet: &[u8]) -> Option<OpCode> {
 mod tests {
     use super::*;
 
-    const FREE: FastPathConditions = FastPathConditions { passes_writes_on: true, is_in_flight: false };
-    const BUSY: FastPathConditions = FastPathConditions { passes_writes_on: true, is_in_flight: true };
+    const FREE: FastPathConditions =
+        FastPathConditions { passes_writes_on: true, is_in_flight: false };
+    const BUSY: FastPathConditions =
+        FastPathConditions { passes_writes_on: true, is_in_flight: true };
 
     fn frame(op: OpCode, body: &[u8]) -> Vec<u8> {
         let length = 8 + u8::try_from(body.len()).unwrap();
@@ -284,7 +291,11 @@ mod tests {
         let silent = |ms| Pace::Silent(Duration::from_millis(ms));
         let check = |bytes: &[u8], has_more, pace, next| {
             let read_outcome = ReadOutcome::Bytes { bytes, has_more };
-            assert_eq!(IdleLimits::new(1000).next(&read_outcome, pace, FREE), next, "{bytes:?} {pace:?}");
+            assert_eq!(
+                IdleLimits::new(1000).next(&read_outcome, pace, FREE),
+                next,
+                "{bytes:?} {pace:?}"
+            );
         };
         let (ping, get) = (frame(OpCode::Ping, &[]), frame(OpCode::GetData, b"\0\0\0\x02/a\0"));
         for quick in [&ping, &get] {
@@ -303,15 +314,26 @@ mod tests {
         let (set, create) = (frame(OpCode::SetData, b"abc"), frame(OpCode::Create, &[]));
         check(&set, false, Pace::FastPath, ParkedAction::Answer);
         let list = frame(OpCode::GetChildren, b"\0\0\0\x02/a\0");
-        check(&[&*list, &*set, &*get, &*create].concat(), false, Pace::FastPath, ParkedAction::Answer);
+        check(
+            &[&*list, &*set, &*get, &*create].concat(),
+            false,
+            Pace::FastPath,
+            ParkedAction::Answer,
+        );
         for other in [&*list, &set[..5], &frame(OpCode::CloseSession, &[])] {
             check(&[&*set, other].concat(), false, Pace::FastPath, ParkedAction::Wake);
         }
         for op in [OpCode::Sync, OpCode::SetWatches, OpCode::MultiRead, OpCode::Reconfig] {
             check(&frame(op, &[]), false, Pace::FastPath, ParkedAction::Wake);
         }
-        assert_eq!(IdleLimits::new(1000).next(&ReadOutcome::End, silent(50), FREE), ParkedAction::End);
-        assert_eq!(IdleLimits::new(1000).next(&ReadOutcome::Nothing, silent(50), FREE), ParkedAction::Stay);
+        assert_eq!(
+            IdleLimits::new(1000).next(&ReadOutcome::End, silent(50), FREE),
+            ParkedAction::End
+        );
+        assert_eq!(
+            IdleLimits::new(1000).next(&ReadOutcome::Nothing, silent(50), FREE),
+            ParkedAction::Stay
+        );
     }
 
     #[test]
@@ -322,7 +344,10 @@ mod tests {
             assert!(FREE.is_quick(request));
             assert_eq!(BUSY.is_quick(request), *request != list);
             let passes_writes_on = false;
-            assert_eq!(FastPathConditions { passes_writes_on, ..FREE }.is_quick(request), *request != set);
+            assert_eq!(
+                FastPathConditions { passes_writes_on, ..FREE }.is_quick(request),
+                *request != set
+            );
             assert!(!FastPathConditions { passes_writes_on, ..BUSY }.is_quick(request));
         }
     }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::cnxn_stats::CnxnStats;
-use super::unsent::{UnsentShare, SharedBytes, UnsentTotal};
+use super::unsent::{SharedBytes, UnsentShare, UnsentTotal};
 use crate::common::millis::ElapsedMs;
 pub use crate::common::net::send_queue::Flush;
 use crate::common::net::send_queue::{Outgoing, Queue, SendQueue, Sent};

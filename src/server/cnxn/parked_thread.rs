@@ -17,7 +17,7 @@ use super::cnxn_thread::Start;
 use super::disconnect::Disconnect;
 use super::frame::SMALL_BYTES;
 use super::held_back::HeldBack;
-use super::idleness::{ReadOutcome, IdleLimits, ParkedAction};
+use super::idleness::{IdleLimits, ParkedAction, ReadOutcome};
 use super::parked_cnxns::{ParkedCnxn, ParkedCnxns};
 use crate::common::time;
 
@@ -155,7 +155,9 @@ fn listen<'a>(parked: &ParkedCnxn, limits: IdleLimits, received: &'a mut [u8]) -
     let is_acceptable = i32::try_from(bytes.len()).is_ok_and(|length| length - 4 <= length_max);
     match next {
         ParkedAction::Stay => ParkedStep::Stay,
-        ParkedAction::Answer if is_acceptable && !cnxn.outbox().is_full() => ParkedStep::Answer(bytes),
+        ParkedAction::Answer if is_acceptable && !cnxn.outbox().is_full() => {
+            ParkedStep::Answer(bytes)
+        }
         // The client of a closed session may have yet to read its last replies. That takes a thread,
         // which sees the end again.
         ParkedAction::End if !cnxn.outbox().is_closing() => {
@@ -185,13 +187,19 @@ impl Round {
             for (cnxn, length) in alike {
                 let (frames, next) = tail.split_at_checked(*length).unwrap_or_default();
                 tail = next;
-                batches.push(InlineBatch { cnxn: cnxn.open.cnxn(), frames, waits_for_capacity: false });
+                batches.push(InlineBatch {
+                    cnxn: cnxn.open.cnxn(),
+                    frames,
+                    waits_for_capacity: false,
+                });
             }
             if let Some(server) = first.open.server() {
                 server.handle_at_once(&mut batches, scratch);
             }
-            let unhandled: Vec<(usize, bool)> =
-                batches.iter().map(|batch| (batch.frames.len(), batch.waits_for_capacity)).collect();
+            let unhandled: Vec<(usize, bool)> = batches
+                .iter()
+                .map(|batch| (batch.frames.len(), batch.waits_for_capacity))
+                .collect();
             // Count at least one, even if it has lost its server and so does not match itself.
             let count = unhandled.len().max(1);
             let now_ms = time::elapsed_ms();

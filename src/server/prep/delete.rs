@@ -29,7 +29,7 @@ impl Preparation<'_, '_, '_> {
     /// The request of the container manager, which needs no session or ACL check. So only this
     /// server may send it. In Java any client can use it to delete any node without children.
     pub(super) fn delete_container(&mut self, path: &Arc<str>) -> Result<Txn, Code> {
-        if self.header.client_id != SessionId(0) || self.owner != Owner::Nobody {
+        if self.header.client_id != SessionId(0) || self.owner != Owner::Unclaimed {
             return Err(Code::Unimplemented);
         }
         let parent_path = deletable_parent_path(path)?;

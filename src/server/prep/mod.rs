@@ -130,7 +130,7 @@ impl PrepSessions for TrackedSessions<'_> {
     fn track_session(&self, session: SessionId, timeout_ms: i32, owner: Owner) {
         self.valid.set(None);
         self.tracker.track_session(session, timeout_ms);
-        if owner != Owner::Nobody {
+        if owner != Owner::Unclaimed {
             // If it is closing, its owner no longer matters.
             let _ = self.tracker.set_owner(session, owner);
         }
@@ -217,7 +217,7 @@ pub struct PrepRequest<'a> {
     pub body: &'a RequestBody,
     /// The identities of the connection.
     pub auth: &'a [Id],
-    /// The request's owner: [`Owner::Nobody`], [`Owner::Me`] or a learner.
+    /// The request's owner: [`Owner::Unclaimed`], [`Owner::Me`] or a learner.
     pub owner: Owner,
     /// Whether only this server knows the session, so that its createSession and closeSession are
     /// not transactions.
@@ -231,7 +231,7 @@ pub struct PrepRequest<'a> {
 impl<'a> PrepRequest<'a> {
     /// A request of a global session, without an owner.
     pub fn new(session: SessionId, cxid: i32, body: &'a RequestBody, auth: &'a [Id]) -> Self {
-        let owner = Owner::Nobody;
+        let owner = Owner::Unclaimed;
         PrepRequest { session, cxid, body, auth, owner, is_local_session: false, error: None }
     }
 }

@@ -17,7 +17,7 @@ const SHORT_LIVED: &str = "restored";
 
 impl Preparation<'_, '_, '_> {
     pub(super) fn restore(&mut self, request: &RestoreRequest) -> Result<Txn, Code> {
-        if self.header.client_id != SessionId(0) || self.owner != Owner::Nobody {
+        if self.header.client_id != SessionId(0) || self.owner != Owner::Unclaimed {
             return Err(Code::Unimplemented);
         }
         match request {

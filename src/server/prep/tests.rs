@@ -46,7 +46,7 @@ impl PrepSessions for Sessions {
     }
     fn check_session(&self, session: SessionId, owner: Owner) -> Result<(), Code> {
         let mut owners = self.owners.borrow_mut();
-        if owner != Owner::Nobody && *owners.entry(session).or_insert(owner) != owner {
+        if owner != Owner::Unclaimed && *owners.entry(session).or_insert(owner) != owner {
             return Err(Code::SessionMoved);
         }
         if self.unknown.borrow().contains(&session) {

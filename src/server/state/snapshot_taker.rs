@@ -161,7 +161,9 @@ impl SnapshotTaker {
         let (reply, result) = bounded(1);
         // Without a thread the role is over, so do not start another one.
         let orders = self.worker.lock().as_ref().map(|worker| worker.orders.clone());
-        orders.and_then(|orders| orders.send(SnapshotTask::Wanted(reply)).ok()).ok_or_else(ending)?;
+        orders
+            .and_then(|orders| orders.send(SnapshotTask::Wanted(reply)).ok())
+            .ok_or_else(ending)?;
         result.recv().map_err(|_| ending())?.map_err(io::Error::other)
     }
 

@@ -294,7 +294,8 @@ pub(super) mod tests {
 
     #[test]
     fn a_manifest_is_a_text_that_notices_every_change() {
-        let mark = SourceLogPosition { file: "log.1".into(), offset: 16, zxid: Zxid(9), checksum: 0xab };
+        let mark =
+            SourceLogPosition { file: "log.1".into(), offset: 16, zxid: Zxid(9), checksum: 0xab };
         let fresh = Snapshot { until: None, usable_ms: None, ..snapshot(8, 8) };
         let manifest = Manifest {
             epoch: Epoch(3),

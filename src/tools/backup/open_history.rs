@@ -1,7 +1,7 @@
 //! The history that a running backup writes to.
 
 use super::error::{BackupError, at};
-use super::manifest::{Manifest, SourceLogPosition, Segment, Snapshot};
+use super::manifest::{Manifest, Segment, Snapshot, SourceLogPosition};
 use super::relation::Fork;
 use super::store::{DigestedFile, PIECE_BYTES, SegmentWriter, Store};
 use crate::persistence::LogRecord;

@@ -7,7 +7,7 @@
 //! agree.
 
 use super::error::BackupError;
-use super::manifest::{Manifest, SourceLogPosition, Segment};
+use super::manifest::{Manifest, Segment, SourceLogPosition};
 use super::source::{SourceDirectories, SourceLog};
 use super::store::{Store, StoredSegment};
 use crate::persistence::LogRecord;
@@ -94,7 +94,9 @@ fn compare(
     let Some(mut mark) = log.mark() else { return Ok(LogRelation::Unrelated) };
     loop {
         let Some(next) = own.next_record()? else { return Ok(LogRelation::Continues(Some(mark))) };
-        let Some(found) = next_after(&mut log, common)? else { return Ok(LogRelation::Lagging(mark)) };
+        let Some(found) = next_after(&mut log, common)? else {
+            return Ok(LogRelation::Lagging(mark));
+        };
         if (found.zxid, found.checksum) != (next.zxid, next.checksum) {
             return Ok(LogRelation::Forked(Fork { common, mark }));
         }

@@ -101,7 +101,9 @@ impl RestorePoint {
         let wanted = match wanted {
             RestoreSelector::Newest => "a state to restore".to_owned(),
             RestoreSelector::Zxid(zxid) => format!("the state after {zxid}"),
-            RestoreSelector::Time(time_ms) => format!("the state at {}", time::rfc3339(WallMs(time_ms))),
+            RestoreSelector::Time(time_ms) => {
+                format!("the state at {}", time::rfc3339(WallMs(time_ms)))
+            }
         };
         found.ok_or_else(|| {
             let dir = store.dir.display();
@@ -148,7 +150,11 @@ fn there(survey: &Survey) -> String {
 
 /// Fails if it is unknown whether the server still had this state at that time, because the history
 /// had ended long before.
-fn check_was_current(survey: &Survey, point: &RestorePoint, time_ms: i64) -> Result<(), BackupError> {
+fn check_was_current(
+    survey: &Survey,
+    point: &RestorePoint,
+    time_ms: i64,
+) -> Result<(), BackupError> {
     let number = point.history;
     let history = survey.sound.iter().find(|(found, _)| *found == number);
     let Some(end_ms) = history.and_then(|(_, manifest)| manifest.end_ms()) else { return Ok(()) };

@@ -7,7 +7,7 @@
 use std::path::PathBuf;
 
 use super::error::{BackupError, is_damage};
-use super::manifest::{SourceLogPosition, Snapshot};
+use super::manifest::{Snapshot, SourceLogPosition};
 use super::open_history::OpenHistory;
 use super::relation::{LogRelation, relate};
 use super::retention::{expired, is_expired};
@@ -305,7 +305,10 @@ impl Shipper {
 
     /// The place in the server's log after a snapshot; `None` if the log does not lead on from
     /// there. The place itself is `None` if the log begins later.
-    fn position_after(&self, snapshot: Zxid) -> Result<Option<Option<SourceLogPosition>>, BackupError> {
+    fn position_after(
+        &self,
+        snapshot: Zxid,
+    ) -> Result<Option<Option<SourceLogPosition>>, BackupError> {
         let mut log = self.source.read_from(snapshot)?;
         let mut before = None;
         let after = loop {
@@ -320,7 +323,10 @@ impl Shipper {
     }
 
     /// Copies the log's new records.
-    fn ship_log(&mut self, PollReport { notes }: &mut PollReport) -> Result<ShipOutcome, BackupError> {
+    fn ship_log(
+        &mut self,
+        PollReport { notes }: &mut PollReport,
+    ) -> Result<ShipOutcome, BackupError> {
         let Some(history) = &mut self.history else { return Ok(ShipOutcome::Reached) };
         let log = match &history.manifest.mark {
             Some(mark) => self.source.read_after(mark)?,
@@ -363,7 +369,9 @@ impl Shipper {
             }
             if !is_next(last, record.zxid, &snapshots) {
                 let next = record.zxid;
-                end = ShipOutcome::Gap(format!("The server's log has a gap between {last} and {next}"));
+                end = ShipOutcome::Gap(format!(
+                    "The server's log has a gap between {last} and {next}"
+                ));
                 is_beyond = true;
                 break;
             }

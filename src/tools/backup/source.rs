@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::error::{BackupError, at, is_gone};
-use super::manifest::{SourceLogPosition, Snapshot};
+use super::manifest::{Snapshot, SourceLogPosition};
 use super::store::{DigestedFile, PIECE_BYTES, Store};
 use crate::common::text::java_number::parse_long;
 use crate::persistence::disk::{Disk, read_file};
@@ -45,7 +45,10 @@ impl SourceDirectories {
 
     /// Reads the log after a record that was read earlier. `None` if it is no longer there: the
     /// log was cut or removed.
-    pub(super) fn read_after(&self, mark: &SourceLogPosition) -> Result<Option<SourceLog>, BackupError> {
+    pub(super) fn read_after(
+        &self,
+        mark: &SourceLogPosition,
+    ) -> Result<Option<SourceLog>, BackupError> {
         let logs = find_logs(self.disk.as_ref(), &self.log_dir)?;
         let name_of =
             |file: &ZxidFile| file.path.file_name().is_some_and(|name| *name == *mark.file);

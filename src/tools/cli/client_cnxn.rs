@@ -512,7 +512,9 @@ impl Driver {
         loop {
             let message = match self.messages.recv_timeout(connection.until_ping_or_deadline()) {
                 Ok(message) => message,
-                Err(RecvTimeoutError::Timeout) if connection.is_late() => return ConnectionEnd::Lost,
+                Err(RecvTimeoutError::Timeout) if connection.is_late() => {
+                    return ConnectionEnd::Lost;
+                }
                 Err(RecvTimeoutError::Timeout) => {
                     let is_silent = connection.last_heard.elapsed() >= connection.read_timeout;
                     if is_silent || connection.ping().is_err() {
@@ -545,7 +547,9 @@ impl Driver {
                     connection.last_heard = Instant::now();
                     match received.and_then(|reply| self.receive(connection, reply)) {
                         Ok(()) => Ok(()),
-                        Err(ClientError::Code(Code::AuthFailed)) => return ConnectionEnd::AuthFailed,
+                        Err(ClientError::Code(Code::AuthFailed)) => {
+                            return ConnectionEnd::AuthFailed;
+                        }
                         Err(error) => Err(error),
                     }
                 }

@@ -440,7 +440,8 @@ fn a_follower_takes_the_lines_of_java_3_10() {
 
 fn follow_java_3_10(target: Target) {
     let (ending, first) = (";;0.0.0.0:2281", Zxid::new(Epoch(1), 0));
-    let FollowerOfFakeLeader { mut cluster, voters, lines, mut leader } = FollowerOfFakeLeader::start(target, ENABLED, ending, first);
+    let FollowerOfFakeLeader { mut cluster, voters, lines, mut leader } =
+        FollowerOfFakeLeader::start(target, ENABLED, ending, first);
     let check = |cluster: &Cluster, version: Zxid| {
         let conf = cluster.node(1).word("conf").unwrap();
         assert_eq!(conf.matches(ending).count(), 2, "{conf}");
@@ -573,7 +574,7 @@ fn an_unauthenticated_peer_replaces_no_members() {
         }
     }
     cluster.node(1).await_log("Received version: 800000000");
-    assert!(!cluster.node(1).log().contains("is in force"), "{}", cluster.report());
+    assert!(!cluster.node(1).log().contains("is active"), "{}", cluster.report());
 }
 
 /// The others have given their configuration a version, which a server without `reconfigEnabled`

@@ -86,7 +86,7 @@ fn check(targets: &[Target; 3], voters: &[usize]) {
         assert!(config.contains(&cluster.node(id).line(role)), "{id}: {config}");
     }
     // It was pending when the counter ended.
-    let line = format!("The configuration {:x} is in force", proposed.0);
+    let line = format!("The configuration {:x} is active", proposed.0);
     cluster.node(1).await_log(&line);
     let log = cluster.node(1).log();
     let activated_at = log.find(&line).unwrap();

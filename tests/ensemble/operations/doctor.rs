@@ -401,7 +401,7 @@ fn members_restored_to_a_time_elect_and_serve() {
         let made = restore(id, &backup, &["--to-time", &time]);
         assert!(made.status.success(), "{made:?}");
         let text = String::from_utf8(made.stdout).unwrap();
-        text.split_once(" has the state behind ").unwrap().1.to_owned()
+        text.split_once(" has the state after ").unwrap().1.to_owned()
     });
     assert!(ends.iter().all(|end| *end == ends[0]), "{ends:?}");
     advice(&cluster, ["start"; 3]);

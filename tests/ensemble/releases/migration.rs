@@ -170,7 +170,7 @@ fn every_server_is_replaced_and_put_back_as_the_guide_says() {
     assert!(srvr.contains("Mode: "), "{srvr}");
     for id in [1, 2, 3] {
         await_all_synced(&operators);
-        operators[id - 1].must("members", "In force: ");
+        operators[id - 1].must("members", "Active: ");
         operators[id - 1].must("stop", "Stopping zookeeper ... STOPPED\n");
         write_elsewhere(&cluster, id);
         cluster.start_node(id);

@@ -38,8 +38,9 @@ fn await_end(cluster: &mut Cluster, id: usize, code: i32, fragments: &[&str]) {
     let status = cluster.node_mut(id).await_end();
     let log = cluster.node(id).log();
     assert_eq!(status.and_then(|status| status.code()), Some(code), "{}", cluster.report());
-    let is_told =
-        |line: &str| line.contains("ERROR") && fragments.iter().all(|fragment| line.contains(fragment));
+    let is_told = |line: &str| {
+        line.contains("ERROR") && fragments.iter().all(|fragment| line.contains(fragment))
+    };
     assert!(log.lines().any(is_told), "{fragments:?}: {}", cluster.report());
 }
 
@@ -154,8 +155,9 @@ fn create(client: &mut ZooKeeper, names: impl Iterator<Item = String>, data: &[u
 
 #[test]
 fn snapshot_of_the_leader_that_does_not_fit_replaces_nothing() {
-    let setup =
-        ClusterSetup::new(&[Z, Z, Z]).disks(DISK_BYTES).property("zookeeper.forceSnapshotSync=true");
+    let setup = ClusterSetup::new(&[Z, Z, Z])
+        .disks(DISK_BYTES)
+        .property("zookeeper.forceSnapshotSync=true");
     if !setup.is_possible() {
         return;
     }

@@ -15,7 +15,7 @@ use crate::harness::fake_voter::Answer;
 use crate::harness::load::Load;
 use crate::harness::scenarios::{start_with_leader_3, stop_and_compare};
 use crate::members::packets::{
-    ENABLED, FollowerOfFakeLeader, learners_port, reconfig, active_config_version, version_of,
+    ENABLED, FollowerOfFakeLeader, active_config_version, learners_port, reconfig, version_of,
 };
 use crate::support::http;
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
@@ -210,7 +210,11 @@ fn observers_of_a_follower_are_told_as_in_java() {
 }
 
 /// The members change between an observer's NEWLEADER and its UPTODATE.
-fn change_while_an_observer_joins(led: &mut FollowerOfFakeLeader, port: &Port, observers: &mut [FakeLearner; 2]) {
+fn change_while_an_observer_joins(
+    led: &mut FollowerOfFakeLeader,
+    port: &Port,
+    observers: &mut [FakeLearner; 2],
+) {
     let FollowerOfFakeLeader { cluster, lines, leader, .. } = led;
     cluster.await_that("the follower is up to date", || {
         (cluster.node(1).zxid()? == zxid(5)).then_some(())

@@ -15,8 +15,7 @@ const SERVER: &str = "zkquorum/127.0.0.1";
 
 /// Servers that insist on Kerberos. They connect as `learner`.
 fn with_kerberos(realm: &Realm, learner: &str, voters: &[Target]) -> ClusterSetup {
-    let keys =
-        realm.keytab(&format!("{}.keytab", learner.replace('/', "-")), &[learner, SERVER]);
+    let keys = realm.keytab(&format!("{}.keytab", learner.replace('/', "-")), &[learner, SERVER]);
     let section = |name: &str, principal: &str| {
         format!(
             "{name} {{ com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true \

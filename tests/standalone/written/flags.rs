@@ -119,18 +119,18 @@ fn no_ignored_argument_hides_a_protection() {
         let flags = flags.replace("NAME", "zookeeper.sessionRequireClientSASLAuth");
         home.environment.push(("SERVER_JVMFLAGS", flags));
         home.configure("dataDir=./data");
-        home.check_refused(2, &["SERVER_JVMFLAGS: sessionRequireClientSASLAuth in word 1"]);
+        home.check_refused(2, &["SERVER_JVMFLAGS: sessionRequireClientSASLAuth in argument 1"]);
     }
 }
 
 #[test]
 fn stray_arguments_are_reported_but_not_shown() {
     for (flags, part) in [
-        ("xyzzy -cp a xyzzy", "word 1 is no flag"),
-        ("xyzzy -cp a xyzzy", "word 4 is no flag"),
+        ("xyzzy -cp a xyzzy", "argument 1 is no flag"),
+        ("xyzzy -cp a xyzzy", "argument 4 is no flag"),
         ("-Dpassword=\"a -xyzzy\" -Dsecret='a -Dxyzzy'", "SERVER_JVMFLAGS: password, secret"),
         ("-Dpassword=a -xyzzy -xyzzy -Db=c -Xmx1g", "Java machine: … … -Xmx1g"),
-        ("-Dpassword=a @xyzzy", "word 2, which follows a password: No such file"),
+        ("-Dpassword=a @xyzzy", "argument 2, which follows a password: No such file"),
     ] {
         let mut home = Home::new();
         home.environment.push(("SERVER_JVMFLAGS", flags.to_owned()));

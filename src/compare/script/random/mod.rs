@@ -15,7 +15,7 @@ use std::sync::Arc;
 pub use split_mix::SplitMix64;
 use tree_model::TreeModel;
 
-use super::{Action, Call, Hello, ScriptZxid, Passwd, Request, Script, SetWatchesAt, Step};
+use super::{Action, Call, Hello, Passwd, Request, Script, ScriptZxid, SetWatchesAt, Step};
 use crate::compare::launch::SUPER_TOKEN;
 use crate::jute::Buffer;
 use crate::proto::messages::{
@@ -85,11 +85,8 @@ impl SequenceGenerator {
         }
         for (n, name) in names.iter().enumerate() {
             if self.rng.is_one_in(3) {
-                let auth = if self.rng.is_one_in(6) {
-                    SUPER_TOKEN.to_owned()
-                } else {
-                    format!("u{n}:pw")
-                };
+                let auth =
+                    if self.rng.is_one_in(6) { SUPER_TOKEN.to_owned() } else { format!("u{n}:pw") };
                 self.send(name, Request::Auth { scheme: "digest".into(), auth: text(&auth) });
             }
         }
@@ -139,7 +136,8 @@ impl SequenceGenerator {
 
     fn pipeline(&mut self, who: &str, length: usize) {
         for n in 1..=length {
-            let position = if n == length { PipelinePosition::Last } else { PipelinePosition::Inside };
+            let position =
+                if n == length { PipelinePosition::Last } else { PipelinePosition::Inside };
             let request = self.request(position);
             let is_last = position == PipelinePosition::Last
                 || matches!(request, Request::SetAcl(_))
@@ -326,8 +324,7 @@ impl SequenceGenerator {
             60 | 61 => Request::GetAcl(GetAclRequest { path }),
             62..=65 => {
                 self.zxids += 1;
-                let version =
-                    if self.rng.is_one_in(2) { -1 } else { self.rng.one_of(&[0, 1, 2]) };
+                let version = if self.rng.is_one_in(2) { -1 } else { self.rng.one_of(&[0, 1, 2]) };
                 Request::SetAcl(SetAclRequest { path: path.into(), acl: self.acl(), version })
             }
             66..=73 => {

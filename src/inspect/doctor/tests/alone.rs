@@ -9,9 +9,9 @@ use crate::inspect::config_check::TakenPort;
 use crate::inspect::doctor::examine::examine;
 use crate::inspect::doctor::finding::Severity;
 use crate::inspect::doctor::others::Others;
-use crate::inspect::doctor::server_directories::{ServerDirectories, Role};
 use crate::inspect::doctor::repair::Repair;
 use crate::inspect::doctor::server::Server;
+use crate::inspect::doctor::server_directories::{Role, ServerDirectories};
 use crate::inspect::doctor::{Diagnosis, set_aside};
 use crate::inspect::user_process::User;
 use crate::persistence::StreamMode::{Checked, Gzip, Snappy};
@@ -172,7 +172,11 @@ pub(super) fn carry_out(diagnosis: &Diagnosis, directory: &Directory) -> bool {
 }
 
 /// Puts these files into the directories where they belong.
-fn put_from_backup(directory: &Directory, place: &ServerDirectories, is_wanted: impl Fn(&str) -> bool) {
+fn put_from_backup(
+    directory: &Directory,
+    place: &ServerDirectories,
+    is_wanted: impl Fn(&str) -> bool,
+) {
     for (name, bytes) in directory.backup.iter().filter(|(name, _)| is_wanted(name)) {
         let is_log = name.starts_with("log.");
         let dir = if is_log { place.log_dir() } else { place.snap_dir() };
@@ -277,7 +281,8 @@ fn an_interrupted_restore_is_named() {
 fn without_memory_for_the_tree_the_files_are_read_all_the_same() {
     for directory in [sound(), member(|_| {}), Directory::empty(Role::Standalone)] {
         let full = diagnose(&[&directory]);
-        let place = ServerDirectories { why_no_tree: Some("no memory".to_owned()), ..directory.place() };
+        let place =
+            ServerDirectories { why_no_tree: Some("no memory".to_owned()), ..directory.place() };
         let skimmed = Diagnosis::make(vec![place]);
         let facts = |diagnosis: &Diagnosis| {
             let trial = &diagnosis.servers[0].0.trial;

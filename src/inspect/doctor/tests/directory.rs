@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tempfile::TempDir;
 
 use crate::inspect::doctor::diagnosis::Diagnosis;
-use crate::inspect::doctor::server_directories::{ServerDirectories, Role};
+use crate::inspect::doctor::server_directories::{Role, ServerDirectories};
 use crate::metrics::ServerMetrics;
 use crate::persistence::disk::{Disk, read_file};
 use crate::persistence::real_disk::RealDisk;
@@ -302,7 +302,10 @@ pub(super) fn diagnose_members(directories: &[&Directory], voters: usize) -> Dia
         let options = VerifierOptions::default();
         Arc::new(QuorumVerifier::from_config_text(&lines.join("\n"), &options).unwrap())
     });
-    let place = |directory: &&Directory| ServerDirectories { members: members.clone(), ..directory.place() };
+    let place = |directory: &&Directory| ServerDirectories {
+        members: members.clone(),
+        ..directory.place()
+    };
     let before: Vec<_> = directories.iter().map(|directory| directory.files()).collect();
     let diagnosis = Diagnosis::make(directories.iter().map(place).collect());
     let after: Vec<_> = directories.iter().map(|directory| directory.files()).collect();

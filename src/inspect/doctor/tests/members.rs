@@ -7,8 +7,8 @@ use super::directory::{Directory, Writer, codes, diagnose, diagnose_members, rec
 use crate::inspect::doctor::Diagnosis;
 use crate::inspect::doctor::ensemble::{QuorumCoverage, consult};
 use crate::inspect::doctor::finding::Severity;
-use crate::inspect::doctor::server_directories::Role;
 use crate::inspect::doctor::server::Server;
+use crate::inspect::doctor::server_directories::Role;
 use crate::persistence::StreamMode::Checked;
 
 /// The doctor must propose these repairs for the servers, and find at least these kinds: `SERVER

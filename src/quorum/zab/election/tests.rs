@@ -217,8 +217,12 @@ impl World {
         let node = &self.nodes[to];
         let (current_vote, state) =
             node.decided.unwrap_or((node.core.own_vote(), ServerState::Looking));
-        let own_state =
-            OwnElectionState { state, current_vote, clock: node.core.clock, proposal: node.core.proposal };
+        let own_state = OwnElectionState {
+            state,
+            current_vote,
+            clock: node.core.clock,
+            proposal: node.core.proposal,
+        };
         let sid = self.nodes[from].id;
         let reaction = react(&self.view.membership, &own_state, sid, Some(vote.state), vote, None);
         if let Some(answer) = reaction.answer {

@@ -41,7 +41,8 @@ const MEMORY_OBSERVER: LearnerKind = LearnerKind::Observer { has_log: false };
 /// `p5.1` `c5.1` `i5.1` `new5` `upto` `ping` `sync` `valid` `junk`. Of reconfigurations: `pr5.1`
 /// `ca5.1` `ia5.1` `ir5.1`, and `new5+4.3` with the version of NEWLEADER's configuration.
 fn packet(token: &str) -> LeaderPacket {
-    let (name, rest) = token.split_at(token.find(|c: char| c.is_ascii_digit()).unwrap_or(token.len()));
+    let (name, rest) =
+        token.split_at(token.find(|c: char| c.is_ascii_digit()).unwrap_or(token.len()));
     let (number, config) = rest.split_once('+').unwrap_or((rest, ""));
     let (epoch, counter) = number.split_once('.').unwrap_or((number, "0"));
     let epoch = epoch.parse().unwrap_or(0);

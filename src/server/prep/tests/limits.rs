@@ -66,7 +66,7 @@ fn only_the_server_itself_deletes_containers() {
     assert_eq!(ask(ALICE, Owner::Learner(7)), Some(Code::Unimplemented));
     assert_eq!(ask(SessionId(0), Owner::Learner(7)), Some(Code::Unimplemented));
     assert_eq!(ask(ALICE, Owner::Me), Some(Code::Unimplemented));
-    assert_eq!(ask(SessionId(0), Owner::Nobody), None);
+    assert_eq!(ask(SessionId(0), Owner::Unclaimed), None);
 }
 
 #[test]

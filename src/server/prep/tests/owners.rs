@@ -52,7 +52,7 @@ fn requests_of_a_moved_session_are_refused_by_their_owner() {
     check(moved, &RequestBody::Ping, (Code::SessionMoved, None));
     // The server's own requests have no owner.
     check(
-        |request| request.owner = Owner::Nobody,
+        |request| request.owner = Owner::Unclaimed,
         &create("/a", 0),
         (Code::Ok, Some(OpCode::Create)),
     );

@@ -57,7 +57,8 @@ fn decision_after(
 
 #[test]
 fn a_waiting_client_is_marked_as_alive_in_time() {
-    let check = |timeout_ms, ms| assert_eq!(recheck_interval(timeout_ms), Duration::from_millis(ms));
+    let check =
+        |timeout_ms, ms| assert_eq!(recheck_interval(timeout_ms), Duration::from_millis(ms));
     check(60_000, 1000);
     check(800, 200);
     check(0, 20);

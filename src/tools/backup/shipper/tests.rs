@@ -148,7 +148,9 @@ impl<'a> Server<'a> {
         );
         let walk = walk.unwrap();
         let (zxid, sessions) = (walk.zxid(), self.sessions.borrow().clone());
-        snap_log.serialize(zxid, &sessions, &mut SnapshotWithWrites { server: self, walk }).unwrap();
+        snap_log
+            .serialize(zxid, &sessions, &mut SnapshotWithWrites { server: self, walk })
+            .unwrap();
         self.committed.set(self.last());
     }
 
@@ -393,7 +395,8 @@ fn what_is_kept_stays_restorable_and_the_rest_goes() {
         let (number, last) = *backup.seen.last().unwrap();
         let begin_ms = server.clock_ms.get() - 100_000;
         if round > 12 && round % 4 == 0 {
-            let oldest = RestorePoint::find(&backup.store(), RestoreSelector::Time(begin_ms), None).unwrap();
+            let oldest =
+                RestorePoint::find(&backup.store(), RestoreSelector::Time(begin_ms), None).unwrap();
             backup.check(&server, oldest.history, oldest.last);
             backup.check(&server, number, last);
         }
