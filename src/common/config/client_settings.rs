@@ -3,7 +3,7 @@
 //! a server's are.
 
 use super::error::ConfigError;
-use super::guards::{Given, Verdict};
+use super::guards::{GivenSetting, GuardOutcome};
 use super::misreading::misread;
 use super::options::OPTIONS;
 use super::spelling::suggest_key;
@@ -18,7 +18,7 @@ pub fn client_settings(
     path: &str,
     entries: &[Entry],
 ) -> Result<(SystemProperties, Vec<String>), ConfigError> {
-    let verdict = Verdict::of(&Given::all(flags, entries, true), true);
+    let verdict = GuardOutcome::of(&GivenSetting::all(flags, entries, true), true);
     if let Some(refusal) = verdict.refusals.first() {
         let is_in_file = refusal.message.starts_with("line ");
         return Err(if is_in_file { refusal.clone().in_file(path) } else { refusal.clone() });

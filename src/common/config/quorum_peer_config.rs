@@ -12,7 +12,7 @@ use log::Level;
 use super::data_directories::DataDirectories;
 use super::error::ConfigError;
 use super::error_context::with_context;
-use super::guards::{Given, Verdict};
+use super::guards::{GivenSetting, GuardOutcome};
 #[cfg(any(test, feature = "testing"))]
 use super::host_environment::EmptyHost;
 use super::host_environment::{HostEnvironment, Machine};
@@ -188,7 +188,7 @@ fn short_form(
     if let Some(connections) = rest.get(1) {
         server.listeners.max_client_cnxns = i32::parse("maxcnxns", connections).map_err(wrong)?;
     }
-    let verdict = Verdict::of(&Given::all(system, &[], false), false);
+    let verdict = GuardOutcome::of(&GivenSetting::all(system, &[], false), false);
     let mut corrected = system.clone();
     verdict.apply(&mut corrected);
     if let Some(refusal) = verdict.refusals.into_iter().next() {
@@ -210,7 +210,7 @@ struct Parser<'a> {
     quorum: QuorumSettings,
     /// The files read so far, for the lines in messages.
     files: Vec<(String, Vec<Entry>)>,
-    verdict: Verdict,
+    verdict: GuardOutcome,
 }
 
 /// Keys and their values.
@@ -239,7 +239,7 @@ impl<'a> Parser<'a> {
             notes: Vec::new(),
             quorum: QuorumSettings::default(),
             files: Vec::new(),
-            verdict: Verdict::default(),
+            verdict: GuardOutcome::default(),
         }
     }
 
@@ -248,7 +248,7 @@ impl<'a> Parser<'a> {
         let entries = entries(bytes)?;
         let mut file = by_key(&entries);
         let path = self.quorum.config_file.display().to_string();
-        self.verdict = Verdict::of(&Given::all(&self.system, &entries, false), false);
+        self.verdict = GuardOutcome::of(&GivenSetting::all(&self.system, &entries, false), false);
         let mut refusals = std::mem::take(&mut self.verdict.refusals);
         self.notes.extend(self.verdict.warnings.drain(..).map(|text| (Level::Warn, text)));
         let environment = self.environment;

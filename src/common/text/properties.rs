@@ -347,7 +347,7 @@ mod tests {
     #[test]
     fn goldens_of_java_are_reproduced() {
         let text = |text: &str| hex(&text.replace('\u{fffd}', "?"));
-        for line in include_str!("../../../tests/golden/common/text/properties.tsv").lines() {
+        for line in include_str!("../../../tests/golden/common/properties.tsv").lines() {
             let (input, expected) = line.split_once('\t').unwrap();
             let actual = load(&unhex(input)).map_or("!".to_owned(), |properties| {
                 let pairs = properties.iter();
@@ -406,7 +406,7 @@ mod tests {
 
     #[test]
     fn a_change_keeps_the_meaning_of_the_goldens() {
-        for line in include_str!("../../../tests/golden/common/text/properties.tsv").lines() {
+        for line in include_str!("../../../tests/golden/common/properties.tsv").lines() {
             check_change(&unhex(line.split_once('\t').unwrap().0));
         }
     }

@@ -293,7 +293,7 @@ impl<'a> ServerRun<'a> {
         match self.case.end {
             End::Kill => self.server.kill(),
             End::Term => {
-                self.server.server_run();
+                self.server.stop();
             }
         }
         let version_dir = self.server.version_dir();

@@ -177,12 +177,12 @@ pub const TABLE: &[Deliberate] = &[
         ..SHOWN
     },
     Deliberate {
-        id: "pipelined-behind-set-acl",
+        id: "pipelined-after-set-acl",
         reason: "Java checks requests that are pipelined after a setACL against the old list \
                  until the new one is applied, so the answer depends on timing. zabkeeper checks \
                  them against the new list, which gives the later of Java's two answers. The same \
                  holds for other changes that are still pending.",
-        scenario: "pipelines/behind_a_set_acl",
+        scenario: "pipelines/after_a_set_acl",
         is_certain: false,
         matches: pipelined_after_set_acl,
         ..SHOWN

@@ -185,7 +185,7 @@ impl Commands {
             return Some(Response::status_page(400));
         };
         // Its beans grow with the number of clients.
-        let Some(_permit) = self.long_commands.take_permit(request.interest()) else {
+        let Some(_permit) = self.long_commands.acquire(request.interest()) else {
             return Some(Response::status_page(503));
         };
         Some(jolokia::answer(&self.process, &self.authorizer, &path, request, &body))
@@ -254,7 +254,7 @@ impl Commands {
                 answer(if done.is_ok() { 200 } else { 400 }, command, json, done)
             }
             _ if command.is_long() => {
-                let Some(_permit) = self.long_commands.take_permit(request.interest()) else {
+                let Some(_permit) = self.long_commands.acquire(request.interest()) else {
                     return refusal(503, name, "Other commands take too long");
                 };
                 self.finish(command, &server, request, json)
