@@ -9,6 +9,7 @@ use zabkeeper::proto::{Acl, CreateMode, OpCode, Zxid, messages};
 use crate::cost::{MIB, SOON, measure_cost};
 use crate::support::peer::{op_create, op_delete, op_set};
 use crate::support::server::{Setup, Target, TestServer};
+use crate::support::wait_until;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -103,9 +104,7 @@ fn the_end_of_a_client_with_many_watches_is_no_event() {
         (0..5).for_each(|group| client.set_watches(&watches(group)).unwrap());
         assert_eq!(count(&server), 450_000);
         drop(client);
-        while count(&server) > 0 {
-            std::thread::yield_now();
-        }
+        wait_until(TIMEOUT, || (count(&server) == 0).then_some(())).expect("the watches go");
     });
     cost.assert_within(200 * MIB, SOON);
     assert!(server.is_running());

@@ -51,7 +51,7 @@ use zabkeeper::session::{
     SessionTrackerThread, password,
 };
 
-use crate::support::TIMEOUT;
+use crate::support::{TIMEOUT, wait_until};
 
 struct Listener;
 
@@ -638,9 +638,7 @@ fn a_read_only_server_refuses_other_clients_and_may_answer_late() {
     gone.close();
     let mut newer = reattach(5);
     let (cnxn, _) = asked.recv_timeout(TIMEOUT).unwrap();
-    while !late.is_stale() {
-        std::thread::yield_now();
-    }
+    wait_until(TIMEOUT, || late.is_stale().then_some(())).expect("the older connection is closed");
     finish_session_init(&server, &cnxn, id, server.tracker().session(id));
     finish_session_init(&server, &late, id, server.tracker().session(id));
     assert_eq!(newer.read_connect_response().unwrap().session_id, SessionId(5));

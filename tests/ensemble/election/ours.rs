@@ -1,6 +1,6 @@
 //! Elections among several of our servers.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use zabkeeper::common::os::exit_code::ExitCode;
 use zabkeeper::common::thread;
@@ -29,7 +29,9 @@ fn leaders(nodes: &[Node]) -> Vec<i64> {
 /// As a server does it: who hears late of an older election may follow its leader, which looks for
 /// another one by now, and then looks again.
 fn leader_of(node: &Node, nodes: &[Node]) -> i64 {
+    let deadline = Instant::now() + 3 * crate::support::TIMEOUT;
     loop {
+        assert!(Instant::now() < deadline, "nobody who is elected leads");
         let leader = node.start_election().leader();
         let elected = nodes.iter().find(|other| other.peer.my_id().0 == leader);
         let leads = |elected: &Node| (elected.state() == ServerState::Leading).then_some(());

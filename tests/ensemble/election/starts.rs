@@ -47,7 +47,8 @@ fn a_late_servers_data_survives_a_first_start() {
         let told = [(); 2].map(|()| {
             let stream = raw::accept(&place);
             raw::read_hello(&stream);
-            while raw::read_notification(&stream).1[0] != 3 {}
+            let votes_for_3 = || (raw::read_notification(&stream).1[0] == 3).then_some(());
+            crate::support::wait_until(crate::support::TIMEOUT, votes_for_3).expect("a vote for 3");
             stream
         });
         // Both vote for server 3 now.

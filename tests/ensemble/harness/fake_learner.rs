@@ -3,6 +3,7 @@
 
 use std::io;
 use std::net::{SocketAddr, TcpStream};
+use std::time::Instant;
 
 use zabkeeper::jute::{Limits, OutputExt};
 use zabkeeper::proto::quorum::QuorumPacket;
@@ -93,7 +94,10 @@ impl FakeLearner {
 
     /// The next packet that is neither a ping nor the digest of a tree.
     pub fn receive(&mut self) -> io::Result<QuorumPacket> {
+        // Pings keep the socket's own timeout from ever ending.
+        let deadline = Instant::now() + 3 * TIMEOUT;
         loop {
+            assert!(Instant::now() < deadline, "the leader sends nothing but pings");
             let packet = self.reader.read_packet()?;
             if is(&packet, PacketType::Ping) {
                 self.pings += 1;
