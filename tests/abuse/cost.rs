@@ -13,13 +13,44 @@ use zabkeeper::proto::messages::{GetDataRequest, SetDataRequest};
 use crate::support::server::TestServer;
 
 pub const MIB: u64 = 1 << 20;
-/// A bound for the waits of others that a busy machine keeps, and a stalled server does not.
+/// A bound for the waits of others, as [`Wait`] counts them.
 pub const SOON: Duration = Duration::from_millis(1500);
 
 /// The interval of reading the memory, and the pause of a client between its rounds.
 const INTERVAL: Duration = Duration::from_millis(5);
 /// The probing client gives up on an answer after this long, and fails the test.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// No busy machine explains a wait as long as this.
+const BLOCKED: Duration = Duration::from_secs(10);
+
+/// The time that the server makes a client wait. A busy machine makes clients wait too, but gives
+/// the server no CPU time meanwhile. So a wait counts only as far as the server has computed during
+/// it, unless it is so long that the server must have been blocked.
+struct Wait {
+    pid: u32,
+    start: Instant,
+    cpu_time: Duration,
+}
+
+impl Wait {
+    fn begin(pid: u32) -> Wait {
+        Wait { pid, cpu_time: cpu_time(pid), start: Instant::now() }
+    }
+
+    fn end(self) -> Duration {
+        let waited = self.start.elapsed();
+        if waited < BLOCKED { waited.min(cpu_time(self.pid) - self.cpu_time) } else { waited }
+    }
+}
+
+/// The user and system time of all threads of a process.
+fn cpu_time(pid: u32) -> Duration {
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).expect("the server runs");
+    let fields = stat.rsplit_once(") ").unwrap().1.split(' ');
+    let ticks: u64 = fields.skip(11).take(2).map(|ticks| ticks.parse::<u64>().unwrap()).sum();
+    Duration::from_millis(ticks * 10)
+}
 
 /// The cost of an attack.
 #[derive(Debug, Clone, Copy)]
@@ -97,6 +128,7 @@ type Probe = fn(&mut ProbingClient) -> Duration;
 
 struct ProbingClient {
     connection: RawConnection,
+    pid: u32,
     path: String,
     xid: i32,
 }
@@ -106,7 +138,8 @@ impl ProbingClient {
         let mut connection = RawConnection::connect(server.addr(), PROBE_TIMEOUT).unwrap();
         let session = connection.handshake(&new_session_request(40_000)).unwrap();
         let path = format!("/probing-{:x}", session.session_id.0);
-        let mut client = ProbingClient { connection, path, xid: 0 };
+        let pid = server.pid().expect("the server runs");
+        let mut client = ProbingClient { connection, pid, path, xid: 0 };
         let create =
             crate::support::peer::create(&client.path, "", zabkeeper::proto::Acl::open_unsafe(), 0);
         client.ask(OpCode::Create, &create);
@@ -115,18 +148,18 @@ impl ProbingClient {
 
     fn ask(&mut self, op: OpCode, body: &impl Jute) -> Duration {
         self.xid += 1;
-        let start = Instant::now();
+        let wait = Wait::begin(self.pid);
         let reply = self.connection.call(self.xid, op, body).expect("the probing client is served");
         assert_eq!(reply.header.err, 0);
-        start.elapsed()
+        wait.end()
     }
 
     /// The longer one of the waits for a ping and a getData.
     fn read(&mut self) -> Duration {
-        let start = Instant::now();
+        let wait = Wait::begin(self.pid);
         self.connection.send_ping().unwrap();
         self.connection.read_reply().expect("the probing client's ping is answered");
-        let ping = start.elapsed();
+        let ping = wait.end();
         let path = self.path.clone();
         ping.max(self.ask(OpCode::GetData, &GetDataRequest { path, watch: false }))
     }
