@@ -5,9 +5,12 @@
 #
 #   scripts/test.sh [--quick] [--no-install] [--setup-only] [-- CARGO_TEST_ARGUMENT...]
 #
-# --quick       install neither Java nor kazoo, a browser and the like; tests that lack them are skipped
+# --quick       the unit tests, one server, storage, the tools, the simulator and the house rules, all
+#               without Java; installs only the compiler. With arguments for cargo, these choose
 # --no-install  fail instead of installing what is missing
 # --setup-only  install, say what was found, run nothing
+#
+# Example: scripts/test.sh -- --test ensemble members::
 #
 # The end of the output lists the skipped tests with their reasons, and counts them.
 #
@@ -26,6 +29,8 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 # shellcheck source=scripts/setup-releases.sh
 . scripts/setup-releases.sh
 
+usage() { sed -n -E '2,/^set /{/^#/s/^# ?//p}' scripts/test.sh; }
+
 quick='' setup_only=''
 while [ "$#" -gt 0 ]; do
   case "$1" in
@@ -36,8 +41,12 @@ while [ "$#" -gt 0 ]; do
       shift
       break
       ;;
+    --help | -h)
+      usage
+      exit 0
+      ;;
     *)
-      sed -n -E '2,/^set /{/^#/s/^# ?//p}' scripts/test.sh >&2
+      usage >&2
       exit 2
       ;;
   esac
@@ -49,6 +58,12 @@ leave_out() { # WHAT
   note "going on without $1"
   left_out+=("$1")
 }
+
+if [ -n "$quick" ] && [ "$#" -eq 0 ]; then
+  set -- --lib --test standalone --test storage --test tools --test sim --test model --test tidy
+  unset ZOOKEEPER_HOME
+  leave_out "the tests of ensembles, scripts, packages, foreign clients, abuse and fuzzing"
+fi
 
 target="${CARGO_TARGET_DIR:-$PWD/target}"
 mkdir -p "$target"
