@@ -63,6 +63,8 @@ const SOCKETS_ALLOWED: [&str; 4] = [
     "src/bench/",
 ];
 
+#[path = "tidy/docs.rs"]
+mod docs;
 #[path = "tidy/modules.rs"]
 mod modules;
 
@@ -448,57 +450,6 @@ fn product_code_neither_stops_short_nor_unwraps() {
     report("forbidden in product code", &findings);
 }
 
-/// Long-lived threads carry Java's names, and the map of the threads lists them.
-#[test]
-fn threads_of_the_source_are_in_the_architecture() {
-    let map = fs::read_to_string(root().join("ARCHITECTURE.md")).unwrap();
-    let mut findings = Vec::new();
-    for source in rust_files("src") {
-        if source.path == "src/common/thread.rs" {
-            continue;
-        }
-        let code: Vec<&str> = source.product_code().map(|(_, line)| line).collect();
-        let code = code.join("\n");
-        for call in ["thread::spawn(", "thread::spawn_critical(", "spawn_critical("] {
-            for (at, _) in code.match_indices(call) {
-                let line = code[..at].matches('\n').count() + 1;
-                if call == "spawn_critical(" && code[..at].ends_with("thread::") {
-                    continue;
-                }
-                let Some(name) = first_literal_argument(&source.without_comments, line, call)
-                else {
-                    continue; // Named by a constant or a variable, whose text is checked below.
-                };
-                if !name.is_empty() && !map.contains(&name) {
-                    findings.push(format!("{}:{line}: thread {name:?}", source.path));
-                }
-            }
-        }
-        for (n, line) in source.without_comments.lines().enumerate().take(code.lines().count()) {
-            if let Some((_, value)) = line.split_once("THREAD_NAME: &str = \"") {
-                let name = value.split(['"', '{']).next().unwrap_or_default();
-                if !map.contains(name) {
-                    findings.push(format!("{}:{}: thread {name:?}", source.path, n + 1));
-                }
-            }
-        }
-    }
-    report("threads that ARCHITECTURE.md does not name", &findings);
-}
-
-/// The fixed beginning of the first string literal that is an argument of the `call` on `line`.
-fn first_literal_argument(text: &str, line: usize, call: &str) -> Option<String> {
-    let from: usize = text.split_inclusive('\n').take(line - 1).map(str::len).sum();
-    let arguments = &text[from..];
-    let arguments = &arguments[arguments.find(call)? + call.len()..];
-    let (before, literal) = arguments.split_once('"')?;
-    let before = before.trim();
-    let is_first = before.is_empty() || before == "&format!(" || before == "format!(";
-    // A number at the end is one instance's.
-    let fixed = literal.split(['"', '{']).next().unwrap_or_default();
-    is_first.then(|| fixed.trim_end_matches(|c: char| c.is_ascii_digit()).to_owned())
-}
-
 /// Nobody else has the machine that a file was written on.
 #[test]
 fn no_file_names_a_path_of_one_machine() {
@@ -532,73 +483,6 @@ fn no_file_names_a_path_of_one_machine() {
     report("paths of one machine", &findings);
 }
 
-/// `[text](place)` in the documents, places in the tree only.
-#[test]
-fn links_of_the_documents_lead_somewhere() {
-    let mut files = Vec::new();
-    walk(root(), &mut files);
-    files.retain(|path| path.extension().is_some_and(|ending| ending == "md"));
-    assert!(files.len() >= 3, "the documents were not found");
-    let mut findings = Vec::new();
-    for path in files {
-        let text = fs::read_to_string(&path).unwrap();
-        for (at, _) in text.match_indices("](") {
-            let place = text[at + 2..].split(')').next().unwrap_or_default();
-            let file = place.split('#').next().unwrap_or_default();
-            let is_elsewhere = place.contains("://") || file.is_empty();
-            if !is_elsewhere && !path.parent().unwrap().join(file).exists() {
-                let path = path.strip_prefix(root()).unwrap().display();
-                findings.push(format!("{path}: {place}"));
-            }
-        }
-    }
-    report("links that lead nowhere", &findings);
-}
-
-/// Rows like "| CVE-… | … | `file`, `test` |" in `docs/SECURITY.md`. The file has a comment with the
-/// number.
-#[test]
-fn published_vulnerabilities_have_their_tests() {
-    let text = fs::read_to_string(root().join("docs/SECURITY.md")).unwrap();
-    let (mut count, mut findings) = (0, Vec::new());
-    for row in text.lines().filter(|line| line.starts_with("| CVE-")) {
-        let cells: Vec<&str> = row.split('|').map(str::trim).collect();
-        let [_, number, .., tests, _] = cells.as_slice() else { panic!("{row}") };
-        let tokens: Vec<&str> = tests.split('`').skip(1).step_by(2).collect();
-        for test in tokens.chunks(2) {
-            let [file, name] = test else { panic!("{row}") };
-            let text = fs::read_to_string(root().join(file)).unwrap_or_default();
-            if !text.contains(name) || !text.contains(number) {
-                findings.push(format!("{number}: {file}: {name}"));
-            }
-        }
-        count += usize::from(!tokens.is_empty());
-    }
-    assert!(count > 8, "the table was not found");
-    report("vulnerabilities without a test", &findings);
-}
-
-/// The last section of `docs/SIMULATOR.md` says which test shows which behaviour.
-#[test]
-fn tests_that_a_document_names_exist() {
-    let text = fs::read_to_string(root().join("docs/SIMULATOR.md")).unwrap();
-    let (_, table) = text.split_once("| | behaviour | | test |").expect("the table");
-    let mut files = Vec::new();
-    ["src", "tests"].into_iter().for_each(|folder| walk(&root().join(folder), &mut files));
-    let exists = |named: &str| {
-        let (module, name) = named.rsplit_once("::").unwrap();
-        let file = format!("{}.rs", module.replace("::", "/"));
-        let has_it =
-            |path: &PathBuf| fs::read_to_string(path).unwrap().contains(&format!("fn {name}()"));
-        files.iter().filter(|path| path.ends_with(&file)).any(has_it)
-    };
-    let named: Vec<&str> = table.split('`').filter(|token| token.contains("::")).collect();
-    assert!(named.len() >= 36);
-    let missing = named.into_iter().filter(|named| !exists(named));
-    let findings: Vec<String> = missing.map(str::to_owned).collect();
-    report("tests that do not exist", &findings);
-}
-
 /// `scripts/compare-mutants.sh` and `scripts/simulate.sh --patches` apply them to copies of the tree.
 #[test]
 fn patches_with_bugs_fit_the_tree() {
@@ -627,22 +511,6 @@ fn patches_with_bugs_fit_the_tree() {
         }
     }
     report("patches do not fit", &findings);
-}
-
-/// `ZABKEEPER_UPDATE_DOCS=1` makes this test write the table.
-#[test]
-fn the_document_of_the_configuration_has_the_table_of_the_code() {
-    const MARK: &str =
-        "<!-- The table is written by tests/tidy.rs with ZABKEEPER_UPDATE_DOCS=1. -->\n";
-    let path = root().join("docs/CONFIGURATION.md");
-    let text = fs::read_to_string(&path).unwrap();
-    let (head, table) = text.split_once(MARK).expect("the mark before the table");
-    let expected = format!("\n{}", zabkeeper::common::config::options_markdown());
-    if std::env::var_os("ZABKEEPER_UPDATE_DOCS").is_some() {
-        fs::write(&path, format!("{head}{MARK}{expected}")).unwrap();
-    } else {
-        assert!(table == expected, "run: ZABKEEPER_UPDATE_DOCS=1 cargo test --test tidy");
-    }
 }
 
 /// Checks the same as `cargo deny check licenses`, for machines without cargo-deny.

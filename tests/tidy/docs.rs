@@ -1,0 +1,212 @@
+//! Keeps the manual and the code in step: links, generated tables, threads, and the choice of words.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use regex::Regex;
+
+use super::{report, root, rust_files, walk};
+
+/// Words that nobody would search for, each with the field's own.
+const PRIVATE_WORDS: &[(&str, &str)] = &[
+    ("patience", "timeout"),
+    ("under way", "in flight"),
+    ("in force", "active"),
+    ("rival", "duplicate"),
+    ("rivalry", "duplicate"),
+    ("speaker", "connection"),
+    ("stranger", "unauthenticated peer"),
+    ("name service", "DNS"),
+    ("key table", "keytab"),
+    ("tabulator", "Tab"),
+    ("debt", "unsent bytes"),
+    ("brisk", "fast"),
+    ("mend", "fix"),
+    ("anew", "again"),
+];
+
+/// All text files but recorded ones: the path from the root, and the text.
+fn texts() -> Vec<(PathBuf, String)> {
+    let mut files = Vec::new();
+    walk(root(), &mut files);
+    let read = |path: PathBuf| {
+        Some((path.strip_prefix(root()).unwrap().to_owned(), fs::read_to_string(&path).ok()?))
+    };
+    let is_written = |path: &Path| !path.starts_with("tests/golden") && path != Path::new(file!());
+    files.into_iter().filter_map(read).filter(|(path, _)| is_written(path)).collect()
+}
+
+/// The lines of a document outside its blocks of code.
+fn prose(document: &str) -> impl Iterator<Item = &str> {
+    document.split("```").step_by(2).flat_map(str::lines)
+}
+
+/// The anchors that GitHub gives the headings of a document.
+fn anchors(document: &str) -> BTreeSet<String> {
+    let headings = prose(document).filter_map(|line| line.strip_prefix('#')?.split_once(' '));
+    let anchor = |heading: &str| {
+        let kept = heading.chars().filter(|c| c.is_alphanumeric() || " -_".contains(*c));
+        kept.collect::<String>().replace(' ', "-").to_lowercase()
+    };
+    headings.map(|(_, heading)| anchor(heading)).collect()
+}
+
+#[test]
+fn links_lead_to_files_and_headings() {
+    let link = Regex::new(r"\]\(([^)#]*)(?:#([^)]*))?\)").unwrap();
+    let (mut count, mut findings) = (0, Vec::new());
+    for (path, text) in texts() {
+        if path.extension().is_none_or(|ending| ending != "md") {
+            continue;
+        }
+        let own = root().join(&path);
+        for found in prose(&text).flat_map(|line| link.captures_iter(line)) {
+            if found[1].contains("://") {
+                continue;
+            }
+            count += 1;
+            let target = match &found[1] {
+                "" => own.clone(),
+                file => own.with_file_name(file),
+            };
+            let has = |anchor| anchors(&fs::read_to_string(&target).unwrap()).contains(anchor);
+            if !target.exists() || found.get(2).is_some_and(|anchor| !has(anchor.as_str())) {
+                findings.push(format!("{}: {}", path.display(), &found[0]));
+            }
+        }
+    }
+    assert!(count > 50, "the documents were not found");
+    report("links that lead nowhere", &findings);
+}
+
+/// Comments, messages and help texts send people to pages too.
+#[test]
+fn pages_that_any_file_names_exist() {
+    let page = Regex::new(r"docs/[A-Za-z/]+\.md").unwrap();
+    let mut findings = Vec::new();
+    for (path, text) in texts() {
+        let missing = page.find_iter(&text).filter(|page| !root().join(page.as_str()).exists());
+        findings.extend(missing.map(|page| format!("{}: {}", path.display(), page.as_str())));
+    }
+    report("pages that do not exist", &findings);
+}
+
+#[test]
+fn the_readme_lists_every_page() {
+    let readme = fs::read_to_string(root().join("README.md")).unwrap();
+    let pages = texts().into_iter().map(|(path, _)| path.display().to_string());
+    let missing: Vec<String> = pages
+        .filter(|path| path.starts_with("docs/") && path.ends_with(".md"))
+        .filter(|path| !readme.contains(&format!("]({path})")))
+        .collect();
+    report("pages that the README lacks", &missing);
+}
+
+#[test]
+fn no_file_uses_a_private_word() {
+    let mut findings = Vec::new();
+    for (path, text) in texts() {
+        // Also as parts of names in snake case, and over the end of a line.
+        let text = text.to_ascii_lowercase();
+        let tokens: Vec<&str> =
+            text.split(|c: char| !c.is_ascii_alphabetic()).filter(|t| !t.is_empty()).collect();
+        let text = format!(" {} ", tokens.join(" "));
+        for (word, better) in PRIVATE_WORDS {
+            if text.contains(&format!(" {word} ")) || text.contains(&format!(" {word}s ")) {
+                findings.push(format!("{}: {word:?}, write {better:?}", path.display()));
+            }
+        }
+    }
+    report("private words", &findings);
+}
+
+/// Long-lived threads carry Java's names, and the map of the threads lists them.
+#[test]
+fn threads_of_the_source_are_documented() {
+    let map = fs::read_to_string(root().join("docs/internals/THREADS.md")).unwrap();
+    let mut findings = Vec::new();
+    for source in rust_files("src") {
+        if source.path == "src/common/thread.rs" {
+            continue;
+        }
+        let code: Vec<&str> = source.product_code().map(|(_, line)| line).collect();
+        let code = code.join("\n");
+        for call in ["thread::spawn(", "thread::spawn_critical(", "spawn_critical("] {
+            for (at, _) in code.match_indices(call) {
+                let line = code[..at].matches('\n').count() + 1;
+                if call == "spawn_critical(" && code[..at].ends_with("thread::") {
+                    continue;
+                }
+                let Some(name) = first_literal_argument(&source.without_comments, line, call)
+                else {
+                    continue; // Named by a constant or a variable, whose text is checked below.
+                };
+                if !name.is_empty() && !map.contains(&name) {
+                    findings.push(format!("{}:{line}: thread {name:?}", source.path));
+                }
+            }
+        }
+        for (n, line) in source.without_comments.lines().enumerate().take(code.lines().count()) {
+            if let Some((_, value)) = line.split_once("THREAD_NAME: &str = \"") {
+                let name = value.split(['"', '{']).next().unwrap_or_default();
+                if !map.contains(name) {
+                    findings.push(format!("{}:{}: thread {name:?}", source.path, n + 1));
+                }
+            }
+        }
+    }
+    report("threads that docs/internals/THREADS.md does not name", &findings);
+}
+
+/// The fixed beginning of the first string literal that is an argument of the `call` on `line`.
+fn first_literal_argument(text: &str, line: usize, call: &str) -> Option<String> {
+    let from: usize = text.split_inclusive('\n').take(line - 1).map(str::len).sum();
+    let arguments = &text[from..];
+    let arguments = &arguments[arguments.find(call)? + call.len()..];
+    let (before, literal) = arguments.split_once('"')?;
+    let before = before.trim();
+    let is_first = before.is_empty() || before == "&format!(" || before == "format!(";
+    // A number at the end is one instance's.
+    let fixed = literal.split(['"', '{']).next().unwrap_or_default();
+    is_first.then(|| fixed.trim_end_matches(|c: char| c.is_ascii_digit()).to_owned())
+}
+
+/// Rows like "| CVE-… | … | `file`, `test` |" in `docs/SECURITY.md`. The file has a comment with the
+/// number.
+#[test]
+fn published_vulnerabilities_have_their_tests() {
+    let text = fs::read_to_string(root().join("docs/SECURITY.md")).unwrap();
+    let (mut count, mut findings) = (0, Vec::new());
+    for row in text.lines().filter(|line| line.starts_with("| CVE-")) {
+        let cells: Vec<&str> = row.split('|').map(str::trim).collect();
+        let [_, number, .., tests, _] = cells.as_slice() else { panic!("{row}") };
+        let tokens: Vec<&str> = tests.split('`').skip(1).step_by(2).collect();
+        for test in tokens.chunks(2) {
+            let [file, name] = test else { panic!("{row}") };
+            let text = fs::read_to_string(root().join(file)).unwrap_or_default();
+            if !text.contains(name) || !text.contains(number) {
+                findings.push(format!("{number}: {file}: {name}"));
+            }
+        }
+        count += usize::from(!tokens.is_empty());
+    }
+    assert!(count > 8, "the table was not found");
+    report("vulnerabilities without a test", &findings);
+}
+
+/// `ZABKEEPER_UPDATE_DOCS=1` makes this test write the table.
+#[test]
+fn the_document_of_the_configuration_has_the_table_of_the_code() {
+    const MARK: &str =
+        "<!-- The table is written by tests/tidy.rs with ZABKEEPER_UPDATE_DOCS=1. -->\n";
+    let path = root().join("docs/CONFIGURATION.md");
+    let text = fs::read_to_string(&path).unwrap();
+    let (head, table) = text.split_once(MARK).expect("the mark before the table");
+    let expected = format!("\n{}", zabkeeper::common::config::options_markdown());
+    if std::env::var_os("ZABKEEPER_UPDATE_DOCS").is_some() {
+        fs::write(&path, format!("{head}{MARK}{expected}")).unwrap();
+    } else {
+        assert!(table == expected, "run: ZABKEEPER_UPDATE_DOCS=1 cargo test --test tidy");
+    }
+}
