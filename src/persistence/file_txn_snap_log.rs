@@ -24,7 +24,7 @@ use super::file_names::{
 };
 use super::file_snap::{FileSnap, Sessions, SnapshotInfo, SnapshotSink, SnapshotSource};
 use super::file_txn_log::{CommitReport, FileTxnLog, TxnLogOptions};
-use super::log_feed::{LogFeed, LoggedTxn};
+use super::log_feed::LogFeed;
 use super::log_index::LogIndex;
 use super::log_reader::{FILE_HEADER_BYTES, RECORD_HEAD_BYTES};
 use super::log_records::LogRecords;
@@ -34,7 +34,7 @@ use super::stream_mode::StreamMode;
 use super::sync_mark;
 use super::txn_log_iterator::{TornTail, TxnLogIterator};
 use crate::proto::{TxnDigest, TxnLogEntry, Zxid};
-use crate::tree::{LoggedCreate, LoggedCreates, ZxidDigest};
+use crate::tree::ZxidDigest;
 
 /// The subdirectory of the configured directories that holds logs and snapshots.
 pub const VERSION_DIR: &str = "version-2";
@@ -82,17 +82,6 @@ pub trait RestoreTarget: SnapshotSink {
     /// [`apply_txn`](super::apply_txn()) does: to the tree and to `sessions`. Advances the last
     /// processed zxid, and compares the digests.
     fn process_txn(&mut self, entry: &TxnLogEntry, sessions: &mut Sessions);
-    /// The list that reads creates for [`replay_create`](Self::replay_create). `None` if
-    /// [`process_txn`](Self::process_txn) has to apply them all.
-    fn logged_creates(&self) -> Option<LoggedCreates> {
-        None
-    }
-    /// Does the same as [`process_txn`](Self::process_txn) in less time. Returns false if it has not
-    /// done so.
-    fn replay_create(&mut self, create: &LoggedCreate<'_>) -> bool {
-        let _ = create;
-        false
-    }
     /// Called after the last transaction of the logs.
     fn end_replay(&mut self) {}
     /// Whether the tree has this digest of the transaction just applied; `None` if it cannot be
@@ -339,18 +328,10 @@ impl FileTxnSnapLog {
         let mut doubt: Option<HiddenGap> = None;
         // Whether the last digest matched.
         let mut has_fitted = false;
-        let feed = LogFeed::new(&mut entries, &self.log_dir, highest, target.logged_creates());
-        feed.deliver(&mut |txn, tail| {
-            let (zxid, payload) = (txn.zxid(), txn.payload());
+        LogFeed::new(&mut entries, &self.log_dir, highest).deliver(&mut |entry, tail| {
+            let (zxid, payload) = (entry.zxid(), entry.bytes());
             highest = highest.max(zxid);
-            match txn {
-                LoggedTxn::Create(create) => {
-                    if !target.replay_create(&create) {
-                        target.process_txn(&create.entry(), sessions);
-                    }
-                }
-                LoggedTxn::Entry(entry) => target.process_txn(entry, sessions),
-            }
+            target.process_txn(entry, sessions);
             if let Some(tail) = tail {
                 doubt.get_or_insert(HiddenGap {
                     tail,
@@ -359,7 +340,7 @@ impl FileTxnSnapLog {
                     has_differed: false,
                 });
             }
-            let fits = txn.digest().and_then(|digest| target.fits_digest(digest));
+            let fits = entry.digest.as_ref().and_then(|digest| target.fits_digest(digest));
             has_fitted = fits.unwrap_or(has_fitted);
             match fits {
                 // The digest covers the whole tree, so nothing is missing.

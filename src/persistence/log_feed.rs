@@ -2,7 +2,7 @@
 //!
 //! Reading, checksums and decoding take nearly as long as applying. The caller gets the same
 //! transactions, and then the same error, as if it read them itself. Batches go back to the thread
-//! that reads, which fills them again.
+//! that reads, which frees their transactions and fills them again.
 
 use std::path::Path;
 
@@ -11,8 +11,7 @@ use crossbeam_channel::{Receiver, bounded};
 use super::error::PersistenceError;
 use super::txn_log_iterator::{TornTail, TxnLogIterator};
 use crate::common::thread;
-use crate::proto::{OpCode, TxnDigest, TxnLogEntry, Zxid};
-use crate::tree::{LoggedCreate, LoggedCreates};
+use crate::proto::{OpCode, TxnLogEntry, Zxid};
 
 /// A batch ends after this many transactions, or
 const BATCH_TXNS_MAX: usize = 512;
@@ -23,52 +22,12 @@ const REUSED_BYTES_MAX: usize = 4 * BATCH_BYTES_MAX;
 /// The number of batches that may wait for the caller.
 const BATCHES_MAX: usize = 4;
 
-/// A transaction of the log.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum LoggedTxn<'a> {
-    /// One that the target may apply faster.
-    Create(LoggedCreate<'a>),
-    /// Any other.
-    Entry(&'a TxnLogEntry),
-}
-
-impl<'a> LoggedTxn<'a> {
-    pub(super) fn zxid(&self) -> Zxid {
-        match self {
-            LoggedTxn::Create(create) => create.header().zxid,
-            LoggedTxn::Entry(entry) => entry.zxid(),
-        }
-    }
-
-    pub(super) fn digest(&self) -> Option<&'a TxnDigest> {
-        match self {
-            LoggedTxn::Create(create) => create.digest(),
-            LoggedTxn::Entry(entry) => entry.digest.as_ref(),
-        }
-    }
-
-    /// The bytes in the log: header, record and digest.
-    pub(super) fn payload(&self) -> &'a [u8] {
-        match self {
-            LoggedTxn::Create(create) => create.payload(),
-            LoggedTxn::Entry(entry) => entry.bytes(),
-        }
-    }
-}
-
-/// A transaction of a batch, or what the reader noticed before one.
-enum Item {
-    /// The next one of the batch's creates, with this zxid.
-    Create(Zxid),
-    Entry(Box<TxnLogEntry>),
-    /// A torn tail that may hide other transactions; see [`TxnLogIterator::take_doubt`].
-    Doubt(Box<TornTail>),
-}
-
 /// Some transactions, and how the log ends if it does.
+#[derive(Default)]
 struct Batch {
-    items: Vec<Item>,
-    creates: Option<LoggedCreates>,
+    /// Each with the torn tail before it, if that may hide other transactions; see
+    /// [`TxnLogIterator::take_doubt`].
+    txns: Vec<(TxnLogEntry, Option<Box<TornTail>>)>,
     /// The length of the transactions.
     bytes: usize,
     end: Option<Result<(), PersistenceError>>,
@@ -76,15 +35,13 @@ struct Batch {
 
 /// What the caller does with a transaction that follows the ones before it. The torn tail is one right
 /// before it that may hide others.
-type Apply<'f> = dyn FnMut(LoggedTxn<'_>, Option<TornTail>) + 'f;
+type Apply<'f> = dyn FnMut(&TxnLogEntry, Option<TornTail>) + 'f;
 
 /// The transactions of a log in order. A missing one is an error.
 pub(super) struct LogFeed<'a> {
     entries: &'a mut TxnLogIterator,
     log_dir: &'a Path,
     highest: Zxid,
-    /// Empty, to be copied. `None` if the target takes all transactions one by one.
-    creates: Option<LoggedCreates>,
 }
 
 impl<'a> LogFeed<'a> {
@@ -93,9 +50,8 @@ impl<'a> LogFeed<'a> {
         entries: &'a mut TxnLogIterator,
         log_dir: &'a Path,
         highest: Zxid,
-        creates: Option<LoggedCreates>,
     ) -> LogFeed<'a> {
-        LogFeed { entries, log_dir, highest, creates }
+        LogFeed { entries, log_dir, highest }
     }
 
     /// Calls `apply` with each transaction, up to the end of the log or the first error.
@@ -140,79 +96,43 @@ impl<'a> LogFeed<'a> {
     }
 
     fn next_batch(&mut self, spent: Option<&Receiver<Batch>>) -> Batch {
-        let mut batch = match spent.and_then(|spent| spent.try_recv().ok()) {
-            Some(mut batch) => {
-                batch.items.clear();
-                batch.creates.iter_mut().for_each(LoggedCreates::clear);
-                batch.bytes = 0;
-                batch
-            }
-            None => Batch { items: Vec::new(), creates: self.creates.clone(), bytes: 0, end: None },
-        };
-        while batch.items.len() < BATCH_TXNS_MAX && batch.bytes < BATCH_BYTES_MAX {
-            match self.next_txn(&mut batch) {
-                Ok(Some(txn_bytes)) => batch.bytes += txn_bytes,
-                Ok(None) => {
-                    batch.end = Some(Ok(()));
-                    break;
-                }
-                Err(error) => {
-                    batch.end = Some(Err(error));
-                    break;
-                }
-            }
+        let mut batch = spent.and_then(|spent| spent.try_recv().ok()).unwrap_or_default();
+        batch.txns.clear();
+        batch.bytes = 0;
+        while batch.end.is_none()
+            && batch.txns.len() < BATCH_TXNS_MAX
+            && batch.bytes < BATCH_BYTES_MAX
+        {
+            batch.end = match self.entries.next() {
+                Some(entry) => entry.and_then(|entry| self.add(entry, &mut batch)).err().map(Err),
+                None => Some(Ok(())),
+            };
         }
         batch
     }
 
-    /// Adds the next transaction, and returns its length.
-    fn next_txn(&mut self, batch: &mut Batch) -> Result<Option<usize>, PersistenceError> {
-        let next = self.entries.next_with(|header, payload| {
-            let is_create =
-                batch.creates.as_mut().is_some_and(|creates| creates.add(header, payload));
-            let item = match is_create {
-                true => Item::Create(header.zxid),
-                false => Item::Entry(Box::new(TxnLogEntry::decode(payload)?)),
-            };
-            Ok((*header, payload.len(), item))
-        });
-        let Some((header, bytes, item)) = next? else { return Ok(None) };
-        let (zxid, highest) = (header.zxid, self.highest);
+    fn add(&mut self, entry: TxnLogEntry, batch: &mut Batch) -> Result<(), PersistenceError> {
+        let (zxid, highest) = (entry.zxid(), self.highest);
         if !zxid.may_be_logged_after(highest) {
             let path = self.entries.current_path().unwrap_or(self.log_dir).to_owned();
             return Err(PersistenceError::Gap { path, after: highest, found: zxid });
         }
         if zxid < highest {
-            let op = OpCode::from_i32(header.txn_type);
+            let op = OpCode::from_i32(entry.header.txn_type);
             log::error!("{highest}(highestZxid) > {zxid}(next log) for type {op:?}");
         }
         self.highest = highest.max(zxid);
-        let doubt = self.entries.take_doubt(zxid);
-        batch.items.extend(doubt.map(|tail| Item::Doubt(Box::new(tail))));
-        batch.items.push(item);
-        Ok(Some(bytes))
+        batch.bytes += entry.bytes().len();
+        batch.txns.push((entry, self.entries.take_doubt(zxid).map(Box::new)));
+        Ok(())
     }
 }
 
 impl Batch {
     /// Returns how the log ends, if it ends here.
     fn apply(&mut self, apply: &mut Apply<'_>) -> Option<Result<(), PersistenceError>> {
-        let mut creates = (0..).map_while(|number| self.creates.as_ref()?.get(number));
-        let mut doubt = None;
-        for item in &self.items {
-            let txn = match item {
-                Item::Doubt(tail) => {
-                    doubt = Some(TornTail::clone(tail));
-                    continue;
-                }
-                Item::Entry(entry) => LoggedTxn::Entry(entry),
-                Item::Create(zxid) => match creates.next() {
-                    Some(create) => LoggedTxn::Create(create),
-                    // There are as many as items of this kind. If not, never go on without one.
-                    None => return Some(Err(PersistenceError::FaultySerialization(*zxid))),
-                },
-            };
-            apply(txn, doubt.take());
+        for (entry, doubt) in &mut self.txns {
+            apply(entry, doubt.take().map(|tail| *tail));
         }
         self.end.take()
     }
@@ -222,11 +142,6 @@ impl Batch {
 mod tests {
     use super::super::testing::{create_of, entry_of, log_in, sim_dir};
     use super::*;
-    use crate::tree::{DataTree, TreeOptions};
-
-    fn no_creates() -> Option<LoggedCreates> {
-        Some(LoggedCreates::new(&DataTree::new(TreeOptions::default())))
-    }
 
     /// The zxids that are delivered from a log with these, and the error after them.
     fn delivered(
@@ -239,7 +154,7 @@ mod tests {
         log.commit().unwrap();
         let mut entries = log.read(Zxid(1)).unwrap();
         let mut heard = Vec::new();
-        let result = LogFeed::new(&mut entries, &dir, Zxid(0), None)
+        let result = LogFeed::new(&mut entries, &dir, Zxid(0))
             .deliver(&mut |txn, _| heard.push(txn.zxid().0));
         (heard, result.err().map(|error| error.to_string()))
     }
@@ -253,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn creates_come_between_the_others_as_the_log_has_them() {
+    fn transactions_come_as_the_log_has_them() {
         let (_, disk, dir) = sim_dir();
         let mut log = log_in(&disk, &dir);
         // Many batches, and some that are too long to be filled again.
@@ -268,22 +183,17 @@ mod tests {
         log.commit().unwrap();
         let mut entries = log.read(Zxid(1)).unwrap();
         let mut expected = written.iter();
-        let feed = LogFeed::new(&mut entries, &dir, Zxid(0), no_creates());
+        let feed = LogFeed::new(&mut entries, &dir, Zxid(0));
         let result = feed.deliver(&mut |txn, _| {
             let expected = expected.next().unwrap();
-            assert!(txn.payload() == expected.bytes(), "{}", expected.zxid());
-            let (is_create, is_same) = match txn {
-                LoggedTxn::Create(create) => (true, create.entry() == *expected),
-                LoggedTxn::Entry(entry) => (false, entry == expected),
-            };
-            assert_eq!((is_create, is_same), (expected.zxid().0 % 5 > 0, true));
+            assert!(txn == expected, "{}", expected.zxid());
         });
         result.unwrap();
         assert!(expected.next().is_none());
     }
 
     #[test]
-    fn a_torn_tail_comes_with_the_create_after_it() {
+    fn a_torn_tail_comes_with_the_transaction_after_it() {
         let (sim, disk, dir) = sim_dir();
         let mut log = log_in(&disk, &dir);
         (1..=3).for_each(|zxid| log.append(&entry_of(zxid, 20)).unwrap());
@@ -299,7 +209,7 @@ mod tests {
         log.commit().unwrap();
         let mut entries = log.read(Zxid(1)).unwrap();
         let mut heard = Vec::new();
-        let feed = LogFeed::new(&mut entries, &dir, Zxid(0), no_creates());
+        let feed = LogFeed::new(&mut entries, &dir, Zxid(0));
         let result = feed.deliver(&mut |txn, tail| {
             heard.push((txn.zxid().0, tail.map(|tail| tail.last_zxid.0)));
         });
@@ -334,7 +244,7 @@ mod tests {
             log.close().unwrap();
             let mut entries = log.read(Zxid(1)).unwrap();
             let mut heard = 0;
-            let feed = LogFeed::new(&mut entries, &dir, Zxid(0), None);
+            let feed = LogFeed::new(&mut entries, &dir, Zxid(0));
             let result = feed.deliver(&mut |_, _| heard += 1);
             let here = result.unwrap_err().to_string();
             let there = log.read(Zxid(1)).unwrap().find_map(Result::err).unwrap().to_string();

@@ -8,9 +8,7 @@ use super::file_snap::{Sessions, SnapshotSink, SnapshotSource, SnapshotTrailer};
 use super::file_txn_snap_log::RestoreTarget;
 use super::snap_stream::SnapReader;
 use crate::proto::{TxnDigest, TxnLogEntry, Zxid};
-use crate::tree::{
-    DataTree, LoggedCreate, LoggedCreates, NoWatches, SnapshotWalk, TreeError, ZxidDigest,
-};
+use crate::tree::{DataTree, NoWatches, SnapshotWalk, TreeError, ZxidDigest};
 
 /// Nodes per piece. A piece takes well under a millisecond under the tree's lock, so writers hardly
 /// notice.
@@ -85,14 +83,6 @@ impl RestoreTarget for DataTree {
 
     fn process_txn(&mut self, entry: &TxnLogEntry, sessions: &mut Sessions) {
         apply_txn(self, || sessions, entry, None, &mut NoWatches);
-    }
-
-    fn logged_creates(&self) -> Option<LoggedCreates> {
-        Some(LoggedCreates::new(self))
-    }
-
-    fn replay_create(&mut self, create: &LoggedCreate<'_>) -> bool {
-        DataTree::replay_create(self, create, &mut NoWatches)
     }
 
     fn end_replay(&mut self) {

@@ -16,7 +16,7 @@ use super::file_names::{LOG_FILE_PREFIX, ZxidFile, find_logs, log_files_from};
 use super::log_end::LogEnd;
 use super::log_index::{LogIndex, LogPosition, SPACING_BYTES};
 use super::log_reader::{FILE_HEADER_BYTES, LogReader, RECORD_HEAD_BYTES};
-use crate::jute::{Input, Jute, JuteError};
+use crate::jute::{Input, Jute};
 use crate::proto::file::{FileHeader, TXNLOG_MAGIC};
 use crate::proto::{TxnHeader, TxnLogEntry, Zxid};
 
@@ -166,24 +166,7 @@ impl TxnLogIterator {
         }
     }
 
-    /// The next transaction as `decode` returns it: its arguments are the header, and the transaction
-    /// with the header. `None` at the end, and after an error.
-    pub(super) fn next_with<T>(
-        &mut self,
-        mut decode: impl FnMut(&TxnHeader, &[u8]) -> Result<T, JuteError>,
-    ) -> Result<Option<T>, PersistenceError> {
-        if self.has_failed {
-            return Ok(None);
-        }
-        let result = self.read_next(&mut decode);
-        self.has_failed = result.is_err();
-        result
-    }
-
-    fn read_next<T>(
-        &mut self,
-        decode: &mut impl FnMut(&TxnHeader, &[u8]) -> Result<T, JuteError>,
-    ) -> Result<Option<T>, PersistenceError> {
+    fn read_next(&mut self) -> Result<Option<TxnLogEntry>, PersistenceError> {
         loop {
             let reader = match &mut self.reader {
                 Some(reader) => reader,
@@ -198,8 +181,8 @@ impl TxnLogIterator {
                     self.reader.insert(reader)
                 }
             };
-            match reader.next_record(self.index.as_ref(), decode)? {
-                Some(decoded) => return Ok(Some(decoded)),
+            match reader.next_record(self.index.as_ref())? {
+                Some(entry) => return Ok(Some(entry)),
                 None => {
                     if let Some(reader) = self.reader.take()
                         && reader.is_torn
@@ -222,7 +205,12 @@ impl Iterator for TxnLogIterator {
 
     /// Ends after an error.
     fn next(&mut self) -> Option<Self::Item> {
-        self.next_with(|_, payload| TxnLogEntry::decode(payload)).transpose()
+        if self.has_failed {
+            return None;
+        }
+        let result = self.read_next();
+        self.has_failed = result.is_err();
+        result.transpose()
     }
 }
 
@@ -265,11 +253,10 @@ impl LogReader {
     }
 
     /// The next record that the caller wants, decoded, or `None` at the end of the file.
-    fn next_record<T>(
+    fn next_record(
         &mut self,
         index: Option<&LogIndex>,
-        decode: &mut impl FnMut(&TxnHeader, &[u8]) -> Result<T, JuteError>,
-    ) -> Result<Option<T>, PersistenceError> {
+    ) -> Result<Option<TxnLogEntry>, PersistenceError> {
         loop {
             if self.is_torn || self.offset < FILE_HEADER_BYTES || self.is_at_horizon() {
                 return Ok(None);
@@ -297,7 +284,7 @@ impl LogReader {
                 index.add(self.first_zxid, LogPosition { zxid: header.zxid, offset: start });
             }
             if header.zxid >= self.from {
-                return Ok(Some(decode(&header, payload).map_err(decode_error)?));
+                return Ok(Some(TxnLogEntry::decode(payload).map_err(decode_error)?));
             }
         }
     }

@@ -15,7 +15,6 @@ use super::node_ref::Tables;
 use super::node_store::{FoundNode, NodeHashMap};
 use super::path_index::PathHash;
 use super::quotas::{CONFIG_NODE, PROC_ZOOKEEPER, QUOTA_ZOOKEEPER, QuotaPaths};
-use super::recent_parents::RecentParents;
 use super::watch::TreeWatches;
 use super::{AdHash, Counters, DIGEST_VERSION, DigestCalculator, NodeRef, WatchSink, ZxidDigest};
 use crate::common::log::notes::Notes;
@@ -47,8 +46,6 @@ pub struct DataTree {
     pub(super) nodes: NodeHashMap,
     /// Where the node probably is that the current transaction looks up first.
     found: Option<FoundNode>,
-    /// For the replay of creates.
-    pub(super) recent_parents: RecentParents,
     pub(super) acls: ReferenceCountedAclCache,
     /// The ACLs that nodes had when the open walks began.
     pub(super) acl_history: AclHistory,
@@ -92,7 +89,6 @@ impl DataTree {
             options,
             nodes: NodeHashMap::new(root),
             found: None,
-            recent_parents: RecentParents::default(),
             acls: ReferenceCountedAclCache::new(),
             acl_history: AclHistory::default(),
             digest: AdHash::default(),

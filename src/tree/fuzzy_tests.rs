@@ -138,31 +138,17 @@ fn assert_same(tree: &DataTree, expected: &DataTree) {
 /// Checks that a snapshot and the transactions after it give the tree, however creates are
 /// replayed.
 fn check_replay(bytes: &[u8], zxid: Zxid, history: &History) {
-    for is_fast in [false, true] {
-        assert_same(&load_and_replay(bytes, zxid, history, is_fast), &history.tree);
-    }
-}
-
-fn load_and_replay(bytes: &[u8], zxid: Zxid, history: &History, is_fast: bool) -> DataTree {
     let mut tree = DataTree::load(options(), &mut &bytes[..]).unwrap();
     tree.set_last_processed_zxid(zxid);
     let end = history.tree.last_processed_zxid_digest().unwrap();
     tree.set_digest_from_loaded_snapshot(end, zxid);
     tree.compare_snapshot_digests(zxid);
-    let mut creates = LoggedCreates::new(&tree);
     for entry in history.entries.iter().filter(|entry| entry.zxid() > zxid) {
-        creates.clear();
-        if is_fast
-            && creates.add(&entry.header, entry.bytes())
-            && tree.replay_create(&creates.get(0).unwrap(), &mut NoWatches)
-        {
-            continue;
-        }
         tree.process_entry(entry, &mut NoWatches);
     }
     assert_eq!(tree.digest_mismatches(), 0);
     assert_eq!(tree.digest_from_loaded_snapshot(), None);
-    tree
+    assert_same(&tree, &history.tree);
 }
 
 proptest! {

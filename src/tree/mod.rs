@@ -28,13 +28,12 @@ mod prefetch;
 mod prefix_table;
 mod quota_usage;
 pub mod quotas;
-mod recent_parents;
 mod serialize;
 mod slabs;
 mod watch;
 mod watch_requests;
 
-pub use apply::{LoggedCreate, LoggedCreates, ProcessTxnResult};
+pub use apply::ProcessTxnResult;
 pub use child_list::{ChildList, Listed};
 pub use data_tree::{DataTree, TreeOptions};
 pub use digest::{AdHash, Counters, DIGEST_VERSION, DigestCalculator, ZxidDigest};

@@ -312,11 +312,6 @@ impl NodeHashMap {
         Arc::downgrade(&self.walks)
     }
 
-    /// Whether [`identity`](Self::identity) of this store returned it.
-    pub(super) fn has_identity(&self, identity: &Weak<()>) -> bool {
-        std::ptr::eq(identity.as_ptr(), Arc::as_ptr(&self.walks))
-    }
-
     /// Whether this store gave out the token.
     pub(super) fn owns(&self, token: &WalkToken) -> bool {
         Arc::ptr_eq(&self.walks, token)

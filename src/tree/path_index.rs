@@ -37,11 +37,6 @@ impl PathHash {
         (self.0 >> (u64::BITS - SHARD_BITS)) as usize
     }
 
-    /// The bits that do not choose the shard.
-    pub(super) fn low(self) -> u32 {
-        self.0 as u32
-    }
-
     fn entry(self, id: u32) -> u64 {
         (self.0 << 32) | u64::from(id)
     }

@@ -12,7 +12,7 @@ use crate::persistence::{
     SnapReader, SnapshotSink, SnapshotSource, apply_txn,
 };
 use crate::proto::{ExtendedTypes, TxnDigest, TxnLogEntry, Zxid};
-use crate::tree::{DataTree, LoggedCreate, LoggedCreates, NoWatches, TreeOptions, ZxidDigest};
+use crate::tree::{DataTree, NoWatches, TreeOptions, ZxidDigest};
 
 /// The result of a restore.
 pub struct Restored {
@@ -81,16 +81,6 @@ impl RestoreTarget for CountedTree<'_> {
     fn process_txn(&mut self, entry: &TxnLogEntry, sessions: &mut Sessions) {
         apply_txn(self.tree, || sessions, entry, None, &mut self.writes);
         self.tree.notes().write();
-    }
-
-    fn logged_creates(&self) -> Option<LoggedCreates> {
-        self.tree.logged_creates()
-    }
-
-    fn replay_create(&mut self, create: &LoggedCreate<'_>) -> bool {
-        let is_done = self.tree.replay_create(create, &mut self.writes);
-        self.tree.notes().write();
-        is_done
     }
 
     fn end_replay(&mut self) {

@@ -6,13 +6,11 @@
 //! snapshot may already hold a transaction's effect.
 
 mod nodes;
-mod replay;
 #[cfg(test)]
 mod tests;
 
 use log::Level;
 use nodes::Creation;
-pub use replay::{LoggedCreate, LoggedCreates};
 
 use super::{DataTree, FoundNode, WatchSink};
 use crate::proto::txn::{CreateTxn, TxnLogEntry};

@@ -181,7 +181,6 @@ impl DataTree {
         let (acl, digest) = (node.node.acl, node.node.digest);
         let hash = self.nodes.hash(path);
         self.nodes.remove(id, hash);
-        self.recent_parents.clear();
         self.digest.remove_digest(digest.into());
         self.acls.remove_usage(acl);
         self.node_data_size -= node_size(path, data_len);
