@@ -1,6 +1,5 @@
 //! The report of a run, as a table or as JSON.
 
-use std::io::Write;
 use std::path::Path;
 
 use anyhow::Context;
@@ -9,6 +8,7 @@ use serde_json::{Map, Value, json};
 use super::control::Measured;
 use super::outcome::{Latencies, Outcome};
 use super::usage::Usage;
+use crate::common::os::console;
 
 /// The result of a run.
 #[derive(Debug)]
@@ -52,12 +52,10 @@ impl Report {
     /// Prints the table or writes the JSON, or both. JSON to "-" replaces the table.
     pub fn publish(&self, json: Option<&Path>) -> anyhow::Result<()> {
         let is_stdout = json.is_some_and(|path| path.as_os_str() == "-");
-        let mut stdout = std::io::stdout().lock();
         if is_stdout {
-            writeln!(stdout, "{:#}", self.to_json())?;
-            return Ok(());
+            return Ok(console::print(&format!("{:#}\n", self.to_json()))?);
         }
-        write!(stdout, "{}", self.to_table())?;
+        console::print(&self.to_table())?;
         if let Some(path) = json {
             std::fs::write(path, format!("{:#}\n", self.to_json()))
                 .with_context(|| path.display().to_string())?;

@@ -2,6 +2,7 @@
 
 pub mod allocator;
 pub mod atomic_file;
+pub mod console;
 pub mod exit_code;
 pub mod memory;
 pub mod priority;

@@ -1,7 +1,6 @@
 //! `zabkeeper compare report`, and the output of a report for all commands.
 
 use std::fs;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
@@ -9,6 +8,7 @@ use clap::Args;
 use serde_json::Value;
 
 use super::output::print;
+use crate::common::os::console;
 use crate::compare::report::{Report, page, table};
 
 /// Options of `report`.
@@ -76,7 +76,7 @@ fn read_json(path: &Path) -> anyhow::Result<Value> {
 
 fn write(path: &Path, text: &str) -> anyhow::Result<()> {
     if path == Path::new("-") {
-        return Ok(std::io::stdout().write_all(text.as_bytes())?);
+        return Ok(console::print(text)?);
     }
     fs::write(path, text).with_context(|| path.display().to_string())
 }
