@@ -13,7 +13,7 @@ use super::security_args::SecurityArgs;
 /// open loop: requests start on a fixed schedule, and a latency counts from the scheduled moment,
 /// so a stalled server cannot hide the requests that it kept from being sent.
 #[derive(Debug, Parser)]
-#[command(name = "zabkeeper bench", version)]
+#[command(name = "zabkeeper bench", version, after_help = after_help("get --servers zk1:2181"))]
 pub struct BenchArgs {
     /// The workload or tool.
     #[command(subcommand)]
@@ -24,38 +24,54 @@ pub struct BenchArgs {
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Create nodes of --size bytes, each session below its own parent.
+    #[command(after_help = after_help("create --count 100000 --size 1024"))]
     Create(LoadArgs),
     /// Set the data of --nodes nodes at random.
+    #[command(after_help = after_help("set --rate 20000 --window 0 --duration 60 --live"))]
     Set(LoadArgs),
     /// Get the data of --nodes nodes at random.
+    #[command(after_help = after_help("get --servers zk1:2181,zk2:2181 --sessions 100"))]
     Get(LoadArgs),
     /// Check whether a node exists, --nodes nodes at random.
+    #[command(after_help = after_help("exists --nodes 100000"))]
     Exists(LoadArgs),
     /// List the children of a node with --names children.
+    #[command(after_help = after_help("children --names 10000 --sessions 10"))]
     Children(ChildrenArgs),
     /// Gets and sets of --nodes nodes at random.
+    #[command(after_help = after_help("mixed --read-percent 80 --json report.json"))]
     Mixed(MixedArgs),
     /// Multis of several sets each; one multi counts as one operation.
+    #[command(after_help = after_help("multi --ops 50"))]
     Multi(MultiArgs),
     /// Open a session and close it again, --sessions at a time.
+    #[command(after_help = after_help("connect --sessions 20"))]
     Connect(LoadArgs),
     /// Set one node that --sessions sessions watch; one event counts as one operation.
+    #[command(after_help = after_help("watch --mode persistent --sessions 1000"))]
     Watch(WatchArgs),
     /// Hold --sessions idle sessions open; one ping counts as one operation.
+    #[command(after_help = after_help("idle --sessions 10000 --duration 60"))]
     Idle(IdleArgs),
     /// Break the connections of --sessions sessions at once, and come back with all of them; one session
     /// that is back counts as one operation.
+    #[command(after_help = after_help("reconnect --sessions 1000"))]
     Reconnect(LoadArgs),
     /// Connect and never finish the handshake of TLS, --sessions at a time; one connection that the
     /// server drops counts as one operation. For measuring another load meanwhile.
+    #[command(after_help = after_help("unfinished --servers zk1:2281 --sessions 500"))]
     Unfinished(LoadArgs),
     /// Measure the machine's limit: the same load on an echo server with the same framing.
+    #[command(after_help = after_help("echo --workload set --fdatasync"))]
     Echo(EchoArgs),
     /// Measure the disk's limit: append and fdatasync, one after the other.
+    #[command(after_help = after_help("fdatasync /var/lib/zookeeper"))]
     Fdatasync(FdatasyncArgs),
     /// Wait until a server answers a read or a write, and print how long that took.
+    #[command(after_help = after_help("first-read --server zk1:2181 --write"))]
     FirstRead(FirstReadArgs),
     /// Write without a pause, kill a server, and print how long no write succeeded.
+    #[command(after_help = after_help("outage --servers zk1:2181,zk2:2181,zk3:2181 --duration 60"))]
     Outage(OutageArgs),
 }
 
@@ -319,6 +335,13 @@ impl BenchArgs {
     ) -> Result<BenchArgs, clap::Error> {
         BenchArgs::try_parse_from(std::iter::once(OsString::from("zabkeeper bench")).chain(args))
     }
+}
+
+fn after_help(example: &str) -> String {
+    format!(
+        "Example:\n  zabkeeper bench {example}\n\nExit codes:\n  0  measured without problems\n  1  \
+         errors, lost sessions, or no measurement\n  2  wrong arguments"
+    )
 }
 
 fn positive_rate(text: &str) -> Result<f64, String> {

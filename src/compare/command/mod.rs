@@ -23,11 +23,9 @@ use report::ReportArgs;
 use scripts::RunArgs;
 
 /// Compares two ZooKeeper servers: their answers, and their files.
-///
-/// Exit code 0: all differences are deliberate; 1: there are others, or the comparison failed; 2:
-/// bad arguments.
 #[derive(Debug, Parser)]
 #[command(name = "zabkeeper compare", version, args_conflicts_with_subcommands = true)]
+#[command(after_help = after_help("--left java --right zabkeeper", SAME, DIFFERENT))]
 pub struct CompareArgs {
     /// Something other than scenarios and random sequences.
     #[command(subcommand)]
@@ -41,15 +39,30 @@ pub struct CompareArgs {
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Hand data directories from server to server, and compare their content.
+    #[command(after_help = after_help("data-dirs --case snappy --direction left-right", SAME, DIFFERENT))]
     DataDirs(DataDirsArgs),
     /// Compare admin commands, metrics for Prometheus and audit logs, in each role.
+    #[command(after_help = after_help("operators --left java --right zabkeeper", SAME, DIFFERENT))]
     Operators(OperatorsArgs),
     /// Record the traffic between clients and a server, as a proxy.
+    #[command(after_help = after_help("record --listen 127.0.0.1:2182 --to zk1:2181 --out app.zkrec", "recorded", "failed"))]
     Record(RecordArgs),
     /// Replay a recording on two servers, and compare them.
+    #[command(after_help = after_help("replay app.zkrec", SAME, DIFFERENT))]
     Replay(ReplayArgs),
     /// Write a comparison as a page, with the figures of scripts/bench-vs-java.sh.
+    #[command(after_help = after_help("report --json run.json --html page.html", SAME, DIFFERENT))]
     Report(ReportArgs),
+}
+
+const SAME: &str = "all differences are deliberate";
+const DIFFERENT: &str = "there are other differences, or the command failed";
+
+fn after_help(example: &str, success: &str, failure: &str) -> String {
+    format!(
+        "Example:\n  zabkeeper compare {example}\n\nExit codes:\n  0  {success}\n  1  {failure}\n  2  \
+         wrong arguments"
+    )
 }
 
 /// Runs `zabkeeper compare` with these arguments.
