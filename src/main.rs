@@ -1,70 +1,109 @@
-//! The one binary: subcommands, each a line into the library.
+//! The one binary: a table of commands, each a line into the library.
+//!
+//! A command gets its arguments untouched, because most have the syntax of one of Java's programs.
+//! Clap sees only the lines that name no command, and answers with help or a suggestion.
 
+use std::ffi::OsString;
 use std::process::ExitCode;
 
-/// The commands that there are, for the usage.
-const USAGE: &str = "\
-Usage: zabkeeper COMMAND [ARGUMENT...]
+use clap::{Arg, Command};
+use zabkeeper::common::os::{console, exit_code};
+use zabkeeper::inspect::{config_check, doctor, membership_tool};
+use zabkeeper::run::quorum_peer_main;
+use zabkeeper::server::version;
+use zabkeeper::{bench, compare, tools};
 
-  server CONF | PORT DATADIR [TICKTIME [MAXCNXNS]]   run a server (also -Dname=value)
-  check-config CONF                                  show the effective settings, and what is wrong
-  membership COMMAND CONF                            see or repair what a stopped member knows of its
-                                                     ensemble (see membership --help)
-  doctor DATADIR...                                  what is damaged in the directories of stopped
-                                                     servers, and how to repair it (see doctor --help)
-  bench  WORKLOAD [OPTION...]                        load any ZooKeeper server (see bench --help)
-  compare COMMAND [OPTION...]                        two servers side by side (see compare --help)
-  cli [OPTION...] [COMMAND...]                       the shell of ZooKeeper (zkCli.sh)
-  reconfig SERVERS [OPTION...]                       print or change the members of an ensemble
-  backup --conf CONF --to DIR [--follow]             copy a server's data while it runs (see backup --help)
-  restore --from DIR --to-data-dir DIR [OPTION...]   make a data directory with an earlier state
-  version                                            print the version
+type Args = std::vec::IntoIter<OsString>;
+/// Runs the command of this name.
+type Run = fn(&str, Args) -> ExitCode;
 
-Offline tools, also as scripts with the names of Java's (see docs/TOOLS.md):
+/// The name of each command, its line in the help, and its function.
+#[rustfmt::skip]
+const COMMANDS: &[(&str, &str, Run)] = &[
+    ("server", "Run a server", |_, args| quorum_peer_main::run(lossy(args)).into()),
+    ("cli", "The ZooKeeper shell (zkCli.sh)", |_, args| tools::cli::run(args, &version::full())),
+    ("check-config", "Show the effective settings, and what is wrong", |_, args| config_check::run(lossy(args)).into()),
+    ("doctor", "Find damage in data directories, and the repair", |_, args| doctor::run(lossy(args)).into()),
+    ("reconfig", "Print or change the members of a running ensemble", tool),
+    ("membership", "Show or repair the members that a stopped server knows", |_, args| membership_tool::run(lossy(args)).into()),
+    ("backup", "Copy a server's data while it runs", tool),
+    ("restore", "Bring back an earlier state from a backup", tool),
+    ("bench", "Generate load for any ZooKeeper server", |_, args| bench::run(args)),
+    ("compare", "Compare two servers side by side", |_, args| compare::run(args)),
+    ("four-letter-word", "Send a four letter word to a server", tool),
+    ("txn-log-toolkit", "Print, verify, repair or cut a transaction log", tool),
+    ("snapshot-formatter", "Print a snapshot", tool),
+    ("snapshot-comparer", "Compare two snapshots", tool),
+    ("snapshot-recursive-summary", "Count the nodes and bytes below each node", tool),
+    ("purge-txn-log", "Remove old logs and snapshots", tool),
+    ("version", "Print the version (also -V, --version)", |_, args| print_version(args)),
+];
 
-  txn-log-toolkit [OPTION...] LOG                    print, verify, repair or cut a log
-  snapshot-formatter [-d | -json] SNAPSHOT           print a snapshot
-  snapshot-comparer OPTION...                        compare two snapshots
-  snapshot-recursive-summary SNAPSHOT NODE DEPTH     count nodes and bytes below each node
-  purge-txn-log DATALOGDIR [DATADIR] -n COUNT        remove old logs and snapshots
-  four-letter-word HOST PORT WORD                    ask a server
-";
+/// The commands that answer `help SUBCOMMAND` themselves.
+const WITH_SUBCOMMANDS: [&str; 3] = ["bench", "compare", "membership"];
+
+const AFTER_HELP: &str = "\
+Examples:
+  zabkeeper server 2181 ./data
+  zabkeeper cli -server 127.0.0.1:2181 ls /
+  zabkeeper help doctor
+
+The help of each command has its exit codes. An unknown command exits with 2.";
 
 fn main() -> ExitCode {
-    let mut args = std::env::args_os();
-    args.next();
-    let command = args.next().unwrap_or_default();
-    match command.to_str() {
-        Some("server") => {
-            let arguments = args.map(|arg| arg.to_string_lossy().into_owned());
-            zabkeeper::run::quorum_peer_main::run(arguments).into()
+    let args: Vec<OsString> = std::env::args_os().skip(1).collect();
+    let (name, rest) = match args.as_slice() {
+        [help, name] if help == "help" => (name, vec!["--help".into()]),
+        [help, name, sub] if help == "help" && WITH_SUBCOMMANDS.iter().any(|with| name == with) => {
+            (name, vec![help.clone(), sub.clone()])
         }
-        Some("check-config" | "--check-config") => {
-            let arguments = args.map(|arg| arg.to_string_lossy().into_owned());
-            zabkeeper::inspect::config_check::run(arguments).into()
-        }
-        Some("membership") => {
-            let arguments = args.map(|arg| arg.to_string_lossy().into_owned());
-            zabkeeper::inspect::membership_tool::run(arguments).into()
-        }
-        Some("doctor") => {
-            let arguments = args.map(|arg| arg.to_string_lossy().into_owned());
-            zabkeeper::inspect::doctor::run(arguments).into()
-        }
-        Some("cli") => zabkeeper::tools::cli::run(args, &zabkeeper::server::version::full()),
-        Some("bench") => zabkeeper::bench::run(args),
-        Some("compare") => zabkeeper::compare::run(args),
-        Some("version" | "--version" | "-V") => {
-            println!("Apache ZooKeeper, version {}", zabkeeper::server::version::full());
-            ExitCode::SUCCESS
-        }
-        Some("help" | "--help" | "-h") => {
-            print!("{USAGE}");
-            ExitCode::SUCCESS
-        }
-        name => name.and_then(|name| zabkeeper::tools::run(name, args)).unwrap_or_else(|| {
-            eprint!("{USAGE}");
-            ExitCode::from(2)
-        }),
+        [name, rest @ ..] => (name, rest.to_vec()),
+        [] => return without_command(&args),
+    };
+    let name = match name.to_str() {
+        Some("--check-config") => Some("check-config"),
+        Some("--version" | "-V") => Some("version"),
+        name => name,
+    };
+    match COMMANDS.iter().find(|(known, ..)| Some(*known) == name) {
+        Some((name, _, run)) => run(name, rest.into_iter()),
+        None => without_command(&args),
     }
+}
+
+/// Prints the help, or an error with the nearest command.
+fn without_command(args: &[OsString]) -> ExitCode {
+    let mut program = Command::new("zabkeeper")
+        .about("A server for Apache ZooKeeper's clients and ensembles, and its tools")
+        .no_binary_name(true)
+        .arg_required_else_help(true)
+        .subcommand_required(true)
+        .subcommands(COMMANDS.iter().map(|(name, about, _)| Command::new(*name).about(*about)))
+        .after_help(AFTER_HELP);
+    program.clone().get_matches_from(args);
+    console::fail(program.render_help(), exit_code::ExitCode::InvalidInvocation).into()
+}
+
+fn print_version(args: Args) -> ExitCode {
+    // Wrappers pass every command the same configuration file and flags for a JVM.
+    let is_for_jvm = |arg: &String| arg.starts_with("-D") || arg.starts_with("-X");
+    Command::new("zabkeeper version")
+        .about("Prints the version.")
+        .no_binary_name(true)
+        .arg(Arg::new("ignored").num_args(0..).hide(true))
+        .after_help(
+            "Example:\n  zabkeeper version\n\nExit codes:\n  0  printed\n  2  wrong arguments",
+        )
+        .get_matches_from(lossy(args).filter(|arg| !is_for_jvm(arg)));
+    let text = format!("Apache ZooKeeper, version {}\n", version::full());
+    console::finish(&text, exit_code::ExitCode::ExecutionFinished).into()
+}
+
+#[expect(clippy::expect_used, reason = "a test runs each command of the table")]
+fn tool(name: &str, args: Args) -> ExitCode {
+    tools::run(name, args).expect("the table names only tools that exist")
+}
+
+fn lossy(args: Args) -> impl Iterator<Item = String> {
+    args.map(|arg| arg.to_string_lossy().into_owned())
 }

@@ -4,6 +4,9 @@
 use crate::common::config::jvm_flags::{JvmFlags, SERVER_VARIABLES};
 use crate::common::config::{ConfigError, SystemProperties};
 
+/// The beginnings of the flags for a JVM that cannot be a misspelt option of ours.
+const JVM_FLAGS: [&str; 4] = ["-X", "-javaagent:", "-agentlib:", "-agentpath:"];
+
 /// The arguments and the properties.
 pub(crate) struct CommandLine {
     /// The system properties (`-Dname=value`).
@@ -38,6 +41,12 @@ impl CommandLine {
         };
         let JvmFlags { system, places, arguments, ignored, warnings } = flags;
         CommandLine { system, places, arguments, ignored, warnings, refusal }
+    }
+
+    /// The line for clap: the name of the command, and its own arguments.
+    pub(super) fn for_clap<'a>(&'a self, command: &'a str) -> impl Iterator<Item = &'a str> {
+        let is_own = |argument: &&str| !JVM_FLAGS.iter().any(|flag| argument.starts_with(flag));
+        std::iter::once(command).chain(self.arguments.iter().map(String::as_str).filter(is_own))
     }
 
     /// Logs where each property comes from. Values may be secrets, and stay out.

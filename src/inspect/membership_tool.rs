@@ -11,9 +11,11 @@
 //! and snapshots are never touched.
 
 use std::fmt::Write as _;
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+
+use clap::{Parser, Subcommand, ValueEnum};
 
 use super::command_line::CommandLine;
 use super::confirmation::confirm;
@@ -21,6 +23,7 @@ use crate::common::config::{
     ConfigError, Configuration, QuorumSettings, ServerConfig, SystemProperties,
 };
 use crate::common::net::net_utils::{HostPort, listen};
+use crate::common::os::console;
 use crate::common::os::exit_code::ExitCode;
 use crate::persistence::disk::Disk;
 use crate::persistence::real_disk::RealDisk;
@@ -35,19 +38,56 @@ use crate::quorum::start_members::{MemberFiles, StartMembers, StartMembersError,
 use crate::quorum::verifier::QuorumVerifier;
 use crate::quorum::zab::Membership;
 
-const USAGE: &str = "\
-Usage: zabkeeper membership COMMAND CONF ...
+/// Shows or repairs what a server's files say about the members of its ensemble.
+/// forget-pending and force are for a stopped ensemble, and may lose data. They ask before they write.
+#[derive(Parser)]
+#[command(verbatim_doc_comment, args_override_self = true, after_help = after_help("show conf/zoo.cfg"))]
+struct Args {
+    #[command(subcommand)]
+    command: Command,
+    /// Confirm without a prompt
+    #[arg(long, global = true)]
+    yes: bool,
+}
 
-  show CONF                     the members that the server of this zoo.cfg knows
-  choose CONF data              the server belongs to the ensemble that its data are from
-  choose CONF config            its data are a copy: only the members of this zoo.cfg count
-  forget-pending CONF [--yes]   keep the active members, and drop a reconfiguration that hangs
-  force CONF MEMBERS [--yes]    make these the only members: server.1=HOST:PORT:PORT;PORT,server.2=...
+#[derive(Subcommand)]
+enum Command {
+    /// Show the members that the server knows
+    #[command(after_help = after_help("show conf/zoo.cfg"))]
+    Show {
+        /// The server's zoo.cfg
+        conf: String,
+    },
+    /// Choose between the members of the data and of zoo.cfg, when a start asks for it
+    #[command(after_help = after_help("choose conf/zoo.cfg data"))]
+    Choose {
+        /// The server's zoo.cfg
+        conf: String,
+        /// Whose members count
+        source: MemberSource,
+    },
+    /// Keep the active members, and drop a reconfiguration that hangs
+    #[command(after_help = after_help("forget-pending conf/zoo.cfg"))]
+    ForgetPending {
+        /// The server's zoo.cfg
+        conf: String,
+    },
+    /// Make these servers the only members
+    #[command(after_help = after_help("force conf/zoo.cfg 'server.1=zk1:2888:3888;2181'"))]
+    Force {
+        /// The server's zoo.cfg
+        conf: String,
+        /// server.1=HOST:PORT:PORT;PORT,server.2=...
+        members: String,
+    },
+}
 
-`choose` is for a server that refuses to start, and names it. The last two are for a stopped ensemble,
-and may lose data. They say so, and ask before they write; --yes answers for you. docs/OPERATIONS.md has
-the whole procedure.
-";
+fn after_help(example: &str) -> String {
+    format!(
+        "Example:\n  zabkeeper membership {example}\n\nExit codes:\n  0  done\n  1  refused, not \
+         confirmed, or a file cannot be read or written\n  2  wrong arguments, or an invalid configuration"
+    )
+}
 
 const FORGET: &str = "\
 This keeps the active members and forgets the proposed ones.
@@ -72,8 +112,6 @@ Stop all servers first. Do the same on each of these members, and start them whe
 /// The reason why the tool ends early.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
-    #[error("{}", USAGE)]
-    Usage,
     #[error("{0}")]
     Config(#[from] ConfigError),
     #[error("{0}")]
@@ -89,7 +127,6 @@ enum Failure {
 impl Failure {
     fn exit_code(&self) -> ExitCode {
         match self {
-            Failure::Usage => ExitCode::InvalidInvocation,
             Failure::Config(error) => error.exit_code(),
             Failure::Data(_) | Failure::Io(_) | Failure::Members(_) | Failure::Refused(_) => {
                 ExitCode::UnexpectedError
@@ -100,36 +137,25 @@ impl Failure {
 
 /// Runs the tool.
 pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
-    let CommandLine { system, arguments: mut args, refusal, .. } = CommandLine::read(args);
-    if let Some(error) = refusal {
-        eprintln!("{error}");
-        return ExitCode::InvalidInvocation;
+    let line = CommandLine::read(args);
+    let Args { command, yes } = Args::parse_from(line.for_clap("zabkeeper membership"));
+    if let Some(error) = &line.refusal {
+        return console::fail(error, ExitCode::InvalidInvocation);
     }
-    let argument_count = args.len();
-    args.retain(|arg| arg != "--yes");
-    let is_confirmed = args.len() < argument_count;
-    let args: Vec<&str> = args.iter().map(String::as_str).collect();
-    let result = match args.as_slice() {
-        ["help" | "--help" | "-h"] => print(USAGE),
-        ["show", file] => show(file, &system),
-        ["choose", file, "data"] => choose(file, &system, MemberSource::Data),
-        ["choose", file, "config"] => choose(file, &system, MemberSource::Config),
-        ["forget-pending", file] => forget_pending(file, &system, is_confirmed),
-        ["force", file, members] => force(file, members, &system, is_confirmed),
-        _ => Err(Failure::Usage),
+    let result = match &command {
+        Command::Show { conf } => show(conf, &line.system),
+        Command::Choose { conf, source } => choose(conf, &line.system, *source),
+        Command::ForgetPending { conf } => forget_pending(conf, &line.system, yes),
+        Command::Force { conf, members } => force(conf, members, &line.system, yes),
     };
     match result {
         Ok(()) => ExitCode::ExecutionFinished,
-        Err(error) => {
-            eprintln!("{}", error.to_string().trim_end());
-            error.exit_code()
-        }
+        Err(error) => console::fail(error.to_string().trim_end(), error.exit_code()),
     }
 }
 
 fn print(text: &str) -> Result<(), Failure> {
-    let mut out = io::stdout().lock();
-    Ok(out.write_all(text.as_bytes()).and_then(|()| out.flush())?)
+    Ok(console::print(text)?)
 }
 
 /// Everything that the files of a server say about its ensemble.
@@ -275,9 +301,11 @@ fn show(file: &str, system: &SystemProperties) -> Result<(), Failure> {
 }
 
 /// The members that count if the data and the configuration files disagree.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, ValueEnum)]
 enum MemberSource {
+    /// The server belongs to the ensemble that its data are from
     Data,
+    /// Its data are a copy: only the members of this zoo.cfg count
     Config,
 }
 

@@ -18,6 +18,7 @@ use crate::common::config::{
     AuditSettings, ConfigError, Configuration, LoggingSettings, QuorumSettings, SystemProperties,
 };
 use crate::common::log::logging;
+use crate::common::os::console;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::krb5_conf;
 use crate::common::thread::OwnedThread;
@@ -35,8 +36,44 @@ use crate::quorum::verifier::QuorumVerifier;
 use crate::server::report::environment;
 use crate::server::server_cnxn_factory::ServerCnxnFactory;
 
+/// The syntax and its errors are Java's, so clap has no part in them.
+const HELP: &str = "\
+Runs a server in the foreground: a member of an ensemble if CONF lists one, else a standalone server.
+
+Usage: zabkeeper server CONF [-Dname=value]...
+       zabkeeper server PORT DATADIR [TICKTIME [MAXCNXNS]] [-Dname=value]...
+
+Arguments:
+  CONF          A zoo.cfg, as for Java's server; zabkeeper check-config CONF checks it
+  PORT          The port for clients
+  DATADIR       The directory of the snapshots and transaction logs
+  TICKTIME      The length of a tick in milliseconds
+  MAXCNXNS      The most connections from one address; 0 for no limit
+
+Options:
+  -Dname=value  A system property, also from SERVER_JVMFLAGS and JVMFLAGS
+  -h, --help    Print help
+Other flags count as flags for a JVM, and are ignored.
+
+Examples:
+  zabkeeper server conf/zoo.cfg
+  zabkeeper server 2181 ./data -Dzookeeper.admin.enableServer=false
+
+Exit codes:
+  0   stopped in good order
+  1   an unexpected error, such as damaged data or a client port in use
+  2   wrong arguments, or an invalid configuration
+  3   the data directory cannot be used
+  4   the admin server cannot be started
+  14  the election port cannot be bound
+";
+
 /// Runs a server until it is told to stop or cannot go on.
 pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
+    let args = Vec::from_iter(args);
+    if args.iter().any(|arg| arg == "--help" || arg == "-h") {
+        return console::finish(HELP, ExitCode::ExecutionFinished);
+    }
     let code = initialize_and_run(args);
     logging::flush();
     code

@@ -99,7 +99,7 @@ fn a_configuration_names_the_directories() {
     for line in ["doctor", "doctor --wrong data", "doctor --conf", "doctor --json --set-aside data"]
     {
         let (code, _, stderr) = told(dir, line);
-        assert!(code == Some(2) && stderr.contains("Usage: zabkeeper doctor"), "{line}: {stderr}");
+        assert!(code == Some(2) && stderr.starts_with("error: "), "{line}: {stderr}");
     }
 }
 

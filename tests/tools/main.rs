@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test: failing is its work")]
 
 mod backup;
+mod command_line;
 mod damage;
 mod doctor;
 mod foresight;

@@ -134,5 +134,5 @@ fn a_removed_server_can_be_made_the_last_one() {
     );
     check(dir, "show zoo.cfg", 0, &["version 200000000", "Nothing is proposed"]);
     check(dir, "show", 2, &["Usage: zabkeeper membership"]);
-    check(dir, "--help", 0, &["forget-pending CONF"]);
+    check(dir, "--help", 0, &["forget-pending"]);
 }

@@ -14,9 +14,9 @@ mod parts;
 mod ports;
 mod report;
 
-use std::io::{self, Write};
 use std::path::Path;
 
+use clap::Parser;
 use log::Level;
 
 use self::finding::{Finding, Severity, error, warning};
@@ -33,6 +33,7 @@ use crate::common::config::{
     ConfigError, Configuration, HostEnvironment, QuorumServer, SystemProperties, read_refused_file,
 };
 use crate::common::net::net_utils::HostPort;
+use crate::common::os::console;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number::{parse_long, trim};
 use crate::common::text::krb5_conf;
@@ -40,18 +41,31 @@ use crate::common::text::properties::{self, Entry};
 use crate::common::time;
 use crate::proto::ServerId;
 
-const USAGE: &str = "\
-Usage: zabkeeper check-config [--all] [--json] CONF [-Dname=value...]
+const AFTER_HELP: &str = "\
+-Dname=value and the variables of zkServer.sh count as they do for a server.
 
-Shows the settings of the server of this zoo.cfg, where they come from, and what is wrong with them or
-with this machine. Changes nothing. Run it as the user of the server, with its environment.
+Example:
+  zabkeeper check-config conf/zoo.cfg
 
-  --all    also the options that have their defaults
-  --json   everything as one JSON object
+Exit codes:
+  0  all is well
+  1  warnings
+  2  errors (the server would not start, or a part of it would not work), or wrong arguments";
 
-The exit code is 0 if all is well, 1 with warnings, and 2 with errors: the server would not start, or a
-part of it would not work.
-";
+/// Shows a server's settings, where they come from, and what is wrong with them or with this machine.
+/// Changes nothing. Run it as the user of the server, with its environment.
+#[derive(Parser)]
+#[command(verbatim_doc_comment, args_override_self = true, after_help = AFTER_HELP)]
+struct Args {
+    /// The server's zoo.cfg
+    conf: String,
+    /// Also show the options that have their defaults
+    #[arg(long)]
+    all: bool,
+    /// Print everything as one JSON object
+    #[arg(long)]
+    json: bool,
+}
 
 /// A wrong file in place of `zoo.cfg` has a warning for each line.
 const LOGGED_FINDINGS_MAX: usize = 100;
@@ -59,39 +73,21 @@ const LOGGED_FINDINGS_MAX: usize = 100;
 /// Runs the check.
 pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
     let mut line = CommandLine::read(args);
-    let mut take = |option: &str| {
-        let count = line.arguments.len();
-        line.arguments.retain(|argument| argument != option);
-        line.arguments.len() < count
-    };
-    let (is_json, has_defaults) = (take("--json"), take("--all"));
-    let file = match line.arguments.as_slice() {
-        [argument] if ["help", "--help", "-h"].contains(&argument.as_str()) => {
-            return print(USAGE, ExitCode::ExecutionFinished);
-        }
-        [file] if !file.starts_with('-') => file.clone(),
-        _ => {
-            eprint!("{USAGE}");
-            return ExitCode::InvalidInvocation;
-        }
-    };
+    if line.arguments == ["help"] {
+        line.arguments = vec!["--help".to_owned()];
+    }
+    let args = Args::parse_from(line.for_clap("zabkeeper check-config"));
     // The library reads only the environment. If it cannot be set, a login says so.
     let _ = krb5_conf::set_environment(&line.system);
-    let report = examine(&file, &line);
+    let report = examine(&args.conf, &line);
     let code = match report.findings.first().map(|worst| worst.severity) {
         Some(Severity::Error) => ExitCode::InvalidInvocation,
         Some(Severity::Warning) => ExitCode::UnexpectedError,
         Some(Severity::Note) | None => ExitCode::ExecutionFinished,
     };
-    print(&if is_json { report.json() } else { report.text(has_defaults) }, code)
-}
-
-fn print(text: &str, code: ExitCode) -> ExitCode {
-    let mut out = io::stdout().lock();
-    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => ExitCode::InvalidInvocation,
-        _ => code,
-    }
+    let printed = console::print(&if args.json { report.json() } else { report.text(args.all) });
+    // Exit code 1 would say that there are only warnings.
+    printed.map_or_else(|error| console::fail(error, ExitCode::InvalidInvocation), |()| code)
 }
 
 fn examine(file: &str, line: &CommandLine) -> Report {
@@ -110,6 +106,9 @@ fn examine(file: &str, line: &CommandLine) -> Report {
     let mut findings: Vec<Finding> = line.refusal.iter().chain(&refusals).map(error).collect();
     findings.extend(local_findings(&configuration, Some(file), line, &options));
     let notes = configuration.notes.iter().filter(|(level, _)| *level <= Level::Warn);
+    // Java's warning about the path of the file itself is about our argument, not about the settings.
+    let of_argument = format!("{file} is relative.");
+    let notes = notes.filter(|(_, text)| !text.starts_with(&of_argument));
     findings.extend(notes.map(|(_, text)| warning(text)));
     let addresses = names::look_up(hosts(&configuration, &members));
     findings.extend(unknown_names(&members, me, &addresses));

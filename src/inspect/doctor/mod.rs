@@ -34,8 +34,10 @@ mod watched_disk;
 #[cfg(test)]
 mod tests;
 
-use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+
+use clap::error::ErrorKind;
+use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser};
 
 use self::diagnosis::Diagnosis;
 use self::finding::Severity;
@@ -44,82 +46,94 @@ use super::command_line::CommandLine;
 use super::confirmation::confirm;
 use super::user_process::User;
 use crate::common::config::SystemProperties;
+use crate::common::os::console;
 use crate::common::os::exit_code::ExitCode;
 
-const USAGE: &str = "\
-Usage: zabkeeper doctor [OPTION...] DATADIR[:DATALOGDIR] | CONF ...
+const NAME: &str = "zabkeeper doctor";
 
-Reads the directories of a stopped server, or those of all members of an ensemble. Says what is there, what
-a start would do, what is damaged, and how to repair it without losing acknowledged data.
+const AFTER_HELP: &str = "\
+Examples:
+  zabkeeper doctor conf/zoo.cfg
+  zabkeeper doctor /mnt/zk1/data /mnt/zk2/data /mnt/zk3/data:/mnt/zk3/log
 
-  --conf CONF      a zoo.cfg, which names the directories and the settings; CONF alone does it, too
-  --json           print JSON
-  --set-aside      move what a server does not need into a dated folder beside it, after confirmation
-  --others-serve   with --set-aside, for a single member: the others serve without it, so it may be emptied
-  --yes            confirm without a prompt
-  --no-tree        do not build the tree: takes little memory, but compares no digests
-
-Without --set-aside nothing is changed. The exit code is 0 if all is well, 1 if something is damaged, 2 for
-wrong arguments, and 5 if nothing is damaged, but acknowledged transactions may be missing.
-";
+Exit codes:
+  0  all is well
+  1  something is damaged
+  2  wrong arguments
+  5  nothing is damaged, but acknowledged transactions may be missing";
 
 /// The number of times that `--set-aside` checks again.
 const ROUNDS_MAX: usize = 5;
 
-/// The options.
-#[derive(Debug, Clone, Copy, Default)]
-struct Options {
-    is_json: bool,
-    sets_aside: bool,
+/// Reads the directories of a stopped server, or those of all members of an ensemble. Says what is there,
+/// what a start would do, what is damaged, and how to repair it without losing acknowledged data.
+/// Without --set-aside nothing is changed.
+#[derive(Parser)]
+#[command(name = NAME, verbatim_doc_comment, args_override_self = true, after_help = AFTER_HELP)]
+struct Args {
+    /// For each server DATADIR, DATADIR:DATALOGDIR, or its zoo.cfg
+    #[arg(value_name = "SERVER", required_unless_present = "conf")]
+    servers: Vec<String>,
+    /// A zoo.cfg, which names the directories and the settings
+    #[arg(long)]
+    conf: Vec<String>,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+    /// Move what a server does not need into a dated folder beside it, after confirmation
+    #[arg(long)]
+    set_aside: bool,
+    /// With --set-aside, for a single member: the others serve without it, so it may be emptied
+    #[arg(long)]
     others_serve: bool,
-    is_confirmed: bool,
-    builds_no_tree: bool,
+    /// Confirm without a prompt
+    #[arg(long)]
+    yes: bool,
+    /// Do not build the tree: takes little memory, but compares no digests
+    #[arg(long)]
+    no_tree: bool,
 }
 
 /// Runs the tool.
 pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
-    let CommandLine { system, arguments: args, refusal, .. } = CommandLine::read(args);
-    if let Some(error) = refusal {
-        eprintln!("{error}");
-        return ExitCode::InvalidInvocation;
+    let line = CommandLine::read(args);
+    let matches = Args::command().get_matches_from(line.for_clap(NAME));
+    let args = Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    if args.json && args.set_aside && !args.yes {
+        let text = "--json --set-aside needs --yes: the prompt would be mixed into the JSON";
+        Args::command().error(ErrorKind::ArgumentConflict, text).exit();
     }
-    if args.iter().any(|arg| ["--help", "-h"].contains(&arg.as_str())) {
-        return print(USAGE, ExitCode::ExecutionFinished);
+    if let Some(error) = &line.refusal {
+        return console::fail(error, ExitCode::InvalidInvocation);
     }
-    let (options, places) = match parse(&args, &system) {
-        Ok(parsed) => parsed,
-        Err(error) => {
-            eprintln!("{error}\n\n{}", USAGE.trim_end());
-            return ExitCode::InvalidInvocation;
-        }
+    let diagnose = || places(&args, &matches, &line.system).map(Diagnosis::make);
+    let mut diagnosis = match diagnose() {
+        Ok(diagnosis) => diagnosis,
+        Err(error) => return console::fail(error, ExitCode::InvalidInvocation),
     };
-    let mut diagnosis = Diagnosis::make(places);
     let mut folders = Vec::new();
     // Without some files others may turn out not to be needed, either.
     for _ in 0..ROUNDS_MAX {
-        let again = set_aside(&diagnosis, options).and_then(|moved| {
+        let again = set_aside(&diagnosis, &args).and_then(|moved| {
             let is_done = moved.is_empty();
             folders.extend(moved);
-            Ok(if is_done { None } else { Some(parse(&args, &system)?.1) })
+            (!is_done).then(diagnose).transpose()
         });
         match again {
             Ok(None) => break,
-            Ok(Some(places)) => diagnosis = Diagnosis::make(places),
-            Err(error) => {
-                eprintln!("{error}");
-                return ExitCode::UnexpectedError;
-            }
+            Ok(Some(next)) => diagnosis = next,
+            Err(error) => return console::fail(error, ExitCode::UnexpectedError),
         }
     }
     folders.dedup();
-    let text = if options.is_json {
+    let text = if args.json {
         let mut json = report::json(&diagnosis);
-        if let Some(json) = json.as_object_mut().filter(|_| options.sets_aside) {
+        if let Some(json) = json.as_object_mut().filter(|_| args.set_aside) {
             let folders = folders.iter().map(|folder| folder.to_string_lossy());
             json.insert("movedInto".to_owned(), folders.collect());
         }
         format!("{json:#}\n")
-    } else if options.sets_aside {
+    } else if args.set_aside {
         report::text(&diagnosis) + &what_was_moved(&folders, diagnosis.severity())
     } else {
         report::text(&diagnosis)
@@ -129,7 +143,7 @@ pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
         Severity::Doubt => ExitCode::DoubtfulData,
         Severity::Damage => ExitCode::UnexpectedError,
     };
-    print(&text, code)
+    console::finish(&text, code)
 }
 
 /// The result of `--set-aside`, for people.
@@ -146,64 +160,37 @@ fn what_was_moved(folders: &[PathBuf], left: Severity) -> String {
     format!("{moved}{rest}.\n")
 }
 
-/// Prints a text. A failure to write is an error, but a closed pipe (`| head`) is not.
-fn print(text: &str, code: ExitCode) -> ExitCode {
-    let mut out = io::stdout().lock();
-    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-            eprintln!("standard output: {error}");
-            ExitCode::UnexpectedError
-        }
-        _ => code,
-    }
-}
-
-/// Reads the arguments. Errors are texts for the user.
-fn parse(
-    args: &[String],
+/// The servers in the order of the command line, by which the JSON refers to them. Errors are texts
+/// for the user.
+fn places(
+    args: &Args,
+    matches: &ArgMatches,
     system: &SystemProperties,
-) -> Result<(Options, Vec<ServerDirectories>), String> {
-    let (mut options, mut places) = (Options::default(), Vec::new());
-    let mut args = args.iter();
-    while let Some(arg) = args.next() {
-        match arg.as_str() {
-            "--json" => options.is_json = true,
-            "--set-aside" => options.sets_aside = true,
-            "--others-serve" => options.others_serve = true,
-            "--yes" => options.is_confirmed = true,
-            "--no-tree" => options.builds_no_tree = true,
-            "--conf" => {
-                let file = args.next().ok_or("--conf needs a file")?;
-                places.push(ServerDirectories::of_configuration(file, system)?);
-            }
-            option if option.starts_with('-') => return Err(format!("Unknown option: {option}")),
-            file if Path::new(file).is_file() => {
-                places.push(ServerDirectories::of_configuration(file, system)?)
-            }
-            directory => places.push(ServerDirectories::of_argument(directory)),
-        }
-    }
-    if places.is_empty() {
-        return Err("Which directory?".to_owned());
-    }
-    if options.builds_no_tree {
-        places.iter_mut().for_each(|place| place.why_no_tree = Some("--no-tree".to_owned()));
-    }
-    if options.is_json && options.sets_aside && !options.is_confirmed {
-        return Err(
-            "--json --set-aside needs --yes: the prompt would be mixed into the JSON".to_owned()
-        );
-    }
-    Ok((options, places))
+) -> Result<Vec<ServerDirectories>, String> {
+    let positions = |id| matches.indices_of(id).into_iter().flatten();
+    let files = args.conf.iter().map(|file| (file, true));
+    let others = args.servers.iter().map(|name| (name, Path::new(name).is_file()));
+    let mut named: Vec<_> =
+        positions("conf").zip(files).chain(positions("servers").zip(others)).collect();
+    named.sort();
+    let place = |(_, (name, is_file)): (usize, (&String, bool))| {
+        let place = match is_file {
+            true => ServerDirectories::of_configuration(name, system)?,
+            false => ServerDirectories::of_argument(name),
+        };
+        let why_no_tree = args.no_tree.then(|| "--no-tree".to_owned());
+        Ok(ServerDirectories { why_no_tree, ..place })
+    };
+    named.into_iter().map(place).collect()
 }
 
 /// Moves the files that are not needed, after confirmation. Returns the folders with them; none
 /// without `--set-aside`.
-fn set_aside(diagnosis: &Diagnosis, options: Options) -> Result<Vec<PathBuf>, String> {
+fn set_aside(diagnosis: &Diagnosis, args: &Args) -> Result<Vec<PathBuf>, String> {
     let mut files = Vec::new();
-    for (server, verdict) in diagnosis.servers.iter().filter(|_| options.sets_aside) {
+    for (server, verdict) in diagnosis.servers.iter().filter(|_| args.set_aside) {
         // With several servers the comparison decides, not a promise.
-        let others_serve = options.others_serve && diagnosis.ensemble.is_none();
+        let others_serve = args.others_serve && diagnosis.ensemble.is_none();
         let found = set_aside::plan(server, &verdict.repairs, others_serve);
         let name = server.place.name();
         match server.contents.user_process.filter(|_| !found.is_empty()) {
@@ -225,14 +212,14 @@ fn set_aside(diagnosis: &Diagnosis, options: Options) -> Result<Vec<PathBuf>, St
     if files.is_empty() {
         return Ok(files);
     }
-    if !options.is_confirmed {
+    if !args.yes {
         let names: Vec<String> = files.iter().map(|file| format!("  {}", file.display())).collect();
         let plan = format!(
             "{}\nThese files move into a folder set-aside-DATE beside them:\n{}\n",
             report::text(diagnosis),
             names.join("\n")
         );
-        print(&plan, ExitCode::ExecutionFinished);
+        console::print(&plan).map_err(|error| error.to_string())?;
         confirm()?;
     }
     set_aside::move_files(&files).map_err(|error| error.to_string())

@@ -1,0 +1,188 @@
+//! The command line as a whole: help, wrong arguments and closed pipes, for every command.
+
+use std::ffi::OsStr;
+use std::fs;
+use std::io::{self, Read, Seek};
+use std::net::TcpListener;
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use tempfile::TempDir;
+
+use crate::support::{TIMEOUT, wait_until};
+
+#[derive(Debug, PartialEq)]
+struct Outcome {
+    /// `None`: it did not end by itself.
+    code: Option<i32>,
+    out: String,
+    err: String,
+}
+
+/// Runs the program. Its standard output is collected unless `stdout` is given.
+fn run_in(dir: &Path, args: &[impl AsRef<OsStr>], stdout: Option<Stdio>) -> Outcome {
+    let [out, err] = [(); 2].map(|()| tempfile::tempfile().unwrap());
+    let mut child = Command::new(env!("CARGO_BIN_EXE_zabkeeper"))
+        .args(args)
+        .current_dir(dir)
+        .stdin(Stdio::null())
+        .stdout(stdout.unwrap_or_else(|| out.try_clone().unwrap().into()))
+        .stderr(err.try_clone().unwrap())
+        .spawn()
+        .unwrap();
+    let code = wait_until(TIMEOUT, || child.try_wait().unwrap()).and_then(|status| status.code());
+    let _ = child.kill(); // It has ended, unless the test fails.
+    child.wait().unwrap();
+    let [out, err] = [out, err].map(|mut file| {
+        let mut text = String::new();
+        file.rewind().and_then(|()| file.read_to_string(&mut text)).unwrap();
+        text
+    });
+    Outcome { code, out, err }
+}
+
+fn run(dir: &Path, line: &str) -> Outcome {
+    run_in(dir, &Vec::from_iter(line.split_whitespace()), None)
+}
+
+/// Runs it as `| head -0` would.
+fn run_into_closed_pipe(dir: &Path, line: &str) -> Outcome {
+    let (_, writer) = io::pipe().unwrap();
+    run_in(dir, &Vec::from_iter(line.split_whitespace()), Some(writer.into()))
+}
+
+/// The commands that a help lists.
+fn commands(help: &str) -> Vec<&str> {
+    let list = help.lines().skip_while(|line| *line != "Commands:").skip(1);
+    let list = list.take_while(|line| !line.is_empty()).filter(|line| !line.starts_with("   "));
+    list.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help").collect()
+}
+
+/// What is wrong with the help of a command and of its subcommands.
+fn faults(command: &str) -> Vec<String> {
+    let dir = TempDir::new().unwrap();
+    let server = TcpListener::bind("127.0.0.1:0").unwrap();
+    server.set_nonblocking(true).unwrap();
+    // A shell that ignored the option would otherwise connect to a real server of this machine.
+    let line = match command {
+        "cli" => format!("cli -server {} -timeout 500", server.local_addr().unwrap()),
+        _ => command.to_owned(),
+    };
+    let help = run(dir.path(), &format!("{line} --help"));
+    let has_started = server.accept().is_ok() || fs::read_dir(dir.path()).unwrap().count() > 0;
+    let example = help.out.split_once("Example").map(|(_, rest)| rest);
+    let piped = run_into_closed_pipe(dir.path(), &format!("{line} --help"));
+    let unknown = run(dir.path(), &format!("{line} --no-such-option"));
+    let checks = [
+        (help.code == Some(0), "--help does not exit with 0"),
+        (!help.out.is_empty() && help.err.is_empty(), "--help is not on standard output alone"),
+        (example.is_some_and(|text| text.contains(&format!("zabkeeper {command}"))), "no example"),
+        (help.out.to_lowercase().contains("exit code"), "no exit codes"),
+        (!has_started, "--help starts something"),
+        (piped.code == Some(0) && piped.err.is_empty(), "--help fails on a closed pipe"),
+        (unknown.code.is_some_and(|code| code != 0 && code != 101), "accepts an unknown option"),
+    ];
+    let failed = checks.iter().filter(|(is_right, _)| !is_right);
+    let mut found: Vec<String> = failed.map(|(_, fault)| format!("{command}: {fault}")).collect();
+    // The commands of the shell and of the cluster script have no help of their own.
+    if ["bench", "compare", "membership"].contains(&command) {
+        let subcommands = commands(&help.out);
+        assert!(subcommands.len() > 3, "{help:?}");
+        found.extend(subcommands.iter().flat_map(|name| faults(&format!("{command} {name}"))));
+    }
+    found
+}
+
+#[test]
+fn every_command_has_help_and_refuses_an_unknown_option() {
+    let help = run(Path::new("."), "--help");
+    let commands = commands(&help.out);
+    assert!(commands.contains(&"server") && commands.contains(&"version"), "{help:?}");
+    let faults: Vec<String> = commands.into_iter().flat_map(faults).collect();
+    assert!(faults.is_empty(), "\n{}", faults.join("\n"));
+}
+
+#[test]
+fn other_spellings_give_the_same() {
+    let dir = TempDir::new().unwrap();
+    fs::create_dir(dir.path().join("data")).unwrap();
+    for (usual, others) in [
+        ("--help", &["help", "-h"][..]),
+        ("version", &["-V", "--version", "version -Dname=value"]),
+        ("server --help", &["server -h", "help server", "server 0 data -Dname=value --help"]),
+        ("check-config --help", &["--check-config -h", "check-config help", "help check-config"]),
+        ("membership --help", &["membership help", "help membership"]),
+        ("bench get --help", &["help bench get"]),
+        ("doctor --json data", &["doctor -Dname=value data -Xmx1g --json --json"]),
+    ] {
+        let expected = run(dir.path(), usual);
+        assert!(!expected.out.is_empty() && expected.err.is_empty(), "{usual}: {expected:?}");
+        others.iter().for_each(|line| assert_eq!(run(dir.path(), line), expected, "{line}"));
+    }
+}
+
+#[test]
+fn a_wrong_command_gets_a_suggestion() {
+    let here = Path::new(".");
+    for (line, part) in [
+        ("docter data", "'doctor'"),
+        ("checkconfig", "'check-config'"),
+        ("membership sho zoo.cfg", "'show'"),
+        ("doctor --jsno data", "'--json'"),
+        ("help docter", "'docter'"),
+        ("", "Commands:"),
+    ] {
+        let Outcome { code, out, err } = run(here, line);
+        assert!(code == Some(2) && out.is_empty() && err.contains(part), "{line}: {code:?} {err}");
+    }
+    let latin = OsStr::from_bytes(b"caf\xe9");
+    assert_eq!(run_in(here, &[latin], None).code, Some(2));
+    let outcome = run_in(here, &[OsStr::new("doctor"), latin], None);
+    assert!(outcome.code == Some(1) && outcome.out.contains("does not exist"), "{outcome:?}");
+}
+
+/// A directory with `conf/zoo.cfg` for a standalone server.
+fn home() -> TempDir {
+    let dir = TempDir::new().unwrap();
+    ["conf", "data"].iter().for_each(|name| fs::create_dir(dir.path().join(name)).unwrap());
+    let settings = "dataDir=./data\nclientPort=0\nclientPortAddress=127.0.0.1\n\
+                    admin.enableServer=false\n";
+    fs::write(dir.path().join("conf/zoo.cfg"), settings).unwrap();
+    dir
+}
+
+#[test]
+fn a_closed_pipe_changes_no_exit_code() {
+    let dir = home();
+    for line in [
+        "--help",
+        "version",
+        "check-config conf/zoo.cfg",
+        "doctor conf/zoo.cfg",
+        "bench fdatasync --duration 0.01",
+        "bench fdatasync --duration 0.01 --json -",
+    ] {
+        let (whole, cut) = (run(dir.path(), line), run_into_closed_pipe(dir.path(), line));
+        assert!(!whole.out.is_empty(), "{line}: {whole:?}");
+        assert_eq!((cut.code, cut.err.as_str()), (whole.code, ""), "{line}");
+    }
+}
+
+#[test]
+fn a_relative_path_of_the_configuration_is_no_warning() {
+    let dir = home();
+    let relative = run(dir.path(), "check-config conf/zoo.cfg");
+    assert!(!relative.out.contains("Prepend ./"), "{relative:?}");
+    // The machine's limits may give warnings of their own.
+    assert_eq!(relative.code, run(dir.path(), "check-config ./conf/zoo.cfg").code);
+}
+
+#[test]
+fn the_doctor_keeps_the_order_of_its_servers() {
+    let dir = home();
+    let out = run(dir.path(), "doctor --json first --conf conf/zoo.cfg last").out;
+    let json: serde_json::Value = serde_json::from_str(&out).unwrap();
+    let dirs = [0, 1, 2].map(|index| json["servers"][index]["dataDir"].as_str().unwrap());
+    assert_eq!(dirs, ["first", "./data", "last"]);
+}
