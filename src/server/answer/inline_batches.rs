@@ -13,11 +13,8 @@ use super::replies::{self, ReadRequest};
 use crate::common::millis::ElapsedMs;
 use crate::common::time;
 use crate::jute::Input;
-use crate::proto::OpCode;
-use crate::server::cnxn::cnxn_handler::{
-    InlineBatch, is_plain_write, is_quick_read, is_short_read,
-};
-use crate::server::cnxn::frame::split_frame;
+use crate::server::cnxn::cnxn_handler::InlineBatch;
+use crate::server::cnxn::quick_request::{QuickRequest, Route, classify};
 use crate::server::cnxn::server_cnxn::ServerCnxn;
 use crate::server::request::{PipelinedRead, Request};
 use crate::server::request_body::RequestBody;
@@ -103,7 +100,7 @@ fn answer_reads(
         };
         let cnxn = batch.cnxn;
         let is_first = !answered.last().is_some_and(|last| Arc::ptr_eq(last, cnxn));
-        if (is_late && !is_first) || !is_quick(&tree, &read.body) || cnxn.outbox().is_full() {
+        if (is_late && !is_first) || !is_short(&tree, &read.body) || cnxn.outbox().is_full() {
             stopped = Some(read.batch);
             continue;
         }
@@ -150,12 +147,9 @@ fn accept_reads<'a>(
 ) {
     let mut frames = batch.frames;
     let mut is_accepted = false;
-    while let Some((packet, tail)) = split_frame(frames) {
-        let mut input = Input::new(packet, server.limits());
-        let (Ok(xid), Ok(op)) = (input.read_i32(), input.read_i32()) else { return };
-        if !OpCode::from_i32(op).is_some_and(is_quick_read) {
-            return;
-        }
+    while let Some(quick @ QuickRequest { route: Route::Answer, xid, tail, .. }) =
+        classify(frames, false)
+    {
         if !is_accepted {
             let session = accept_client(server, batch.cnxn, now_ms);
             if !session.is_some_and(|session| session.in_flight() == 0 && !session.has_moved()) {
@@ -163,7 +157,7 @@ fn accept_reads<'a>(
             }
             is_accepted = true;
         }
-        reads.push(Read { batch: number, xid, body: RequestBody::decode(op, &mut input), tail });
+        reads.push(Read { batch: number, xid, body: decode(server, &quick), tail });
         frames = tail;
     }
 }
@@ -188,7 +182,8 @@ fn count_received(server: &ZooKeeperServer, packets: u64, frame_bytes: usize) {
     server.metrics().bytes_received_count.add(frame_bytes as i64);
 }
 
-fn is_quick(tree: &DataTree, body: &RequestBody) -> bool {
+/// Whether the reply is short enough to be made here. Only that of a listing may not be.
+fn is_short(tree: &DataTree, body: &RequestBody) -> bool {
     let Some(path) = path_of(body) else { return true };
     let count = tree.node(path).map_or(0, |node| node.child_count());
     count <= CHILDREN_MAX && guess_children_bytes(tree, path) <= CHILDREN_BYTES_MAX
@@ -219,9 +214,15 @@ fn pass_on(server: &ZooKeeperServer, batches: &mut [InlineBatch<'_>], now_ns: i6
         let mut frames = batch.frames;
         let mut is_in_flight = batch.cnxn.is_in_flight();
         let mut is_accepted = false;
-        while let Some((packet, tail)) = split_frame(frames)
-            && let Some((xid, body, bytes)) = read_ordered(server, packet, is_in_flight)
+        while let Some(quick) = classify(frames, is_in_flight)
+            && quick.route == Route::Chain
+            && !server.intake().admission().is_large(quick.body.len())
         {
+            let (QuickRequest { xid, body: bytes, tail, .. }, body) =
+                (quick, decode(server, &quick));
+            if matches!(body, RequestBody::Malformed(_)) {
+                break;
+            }
             if !is_accepted {
                 if accept_client(server, batch.cnxn, ElapsedMs::from_ns(now_ns)).is_none() {
                     break;
@@ -296,22 +297,6 @@ impl<'a> Ordered<'a> {
     }
 }
 
-/// Decodes a packet for the chain, if it is a write that only has to be queued, or a short read
-/// while another request of the client `is_in_flight`. Returns its body with its bytes.
-fn read_ordered<'a>(
-    server: &ZooKeeperServer,
-    packet: &'a [u8],
-    is_in_flight: bool,
-) -> Option<(i32, RequestBody, &'a [u8])> {
-    let mut input = Input::new(packet, server.limits());
-    let (xid, op) = (input.read_i32().ok()?, input.read_i32().ok()?);
-    let bytes = input.rest();
-    let op_code = OpCode::from_i32(op)?;
-    let is_ordered = is_plain_write(op_code) || (is_in_flight && is_short_read(op_code));
-    if !is_ordered || server.intake().admission().is_large(bytes.len()) {
-        return None;
-    }
-    let body = RequestBody::decode(op, &mut input);
-    let is_known = !matches!(body, RequestBody::Malformed(_) | RequestBody::Unknown(_));
-    is_known.then_some((xid, body, bytes))
+fn decode(server: &ZooKeeperServer, quick: &QuickRequest<'_>) -> RequestBody {
+    RequestBody::decode(quick.op, &mut Input::new(quick.body, server.limits()))
 }

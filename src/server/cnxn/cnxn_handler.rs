@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use super::disconnect::Disconnect;
 use super::server_cnxn::ServerCnxn;
-use crate::proto::OpCode;
 
 /// A few short requests that a client without a thread has sent at once.
 pub struct InlineBatch<'a> {
@@ -17,29 +16,6 @@ pub struct InlineBatch<'a> {
     pub frames: &'a [u8],
     /// Set if the next one only waits for capacity in the chain.
     pub waits_for_capacity: bool,
-}
-
-/// Whether a request of this kind is a ping, or a read of one node.
-pub fn is_quick_read(op: OpCode) -> bool {
-    matches!(
-        op,
-        OpCode::Ping
-            | OpCode::GetData
-            | OpCode::Exists
-            | OpCode::GetChildren
-            | OpCode::GetChildren2
-    )
-}
-
-/// Whether it is a quick read that lists no children.
-pub fn is_short_read(op: OpCode) -> bool {
-    matches!(op, OpCode::Ping | OpCode::GetData | OpCode::Exists)
-}
-
-/// Whether it is a write that only has to be queued.
-pub fn is_plain_write(op: OpCode) -> bool {
-    // Only the server itself deletes containers.
-    op.is_change() && !matches!(op, OpCode::Reconfig | OpCode::DeleteContainer)
 }
 
 /// The thread that reads from the connection calls these methods, without holding a lock. The
@@ -110,7 +86,8 @@ pub trait CnxnHandler: Send + Sync {
         usize::MAX
     }
 
-    /// Whether [`CnxnHandler::handle_at_once`] passes writes on. Some settings ask for more work before.
+    /// Whether [`CnxnHandler::handle_at_once`] puts requests into the chain. If not, every write
+    /// needs a thread.
     fn passes_writes_on(&self) -> bool {
         false
     }

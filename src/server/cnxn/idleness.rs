@@ -22,9 +22,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use super::cnxn_handler::{is_plain_write, is_quick_read, is_short_read};
 use super::frame::split_frame;
-use crate::proto::OpCode;
+use super::quick_request::{Route, classify};
 
 /// A client that has just got a thread has to prove that it needs one: it must not be silent for
 /// longer than this fraction of the full time. So thousands of clients that each send one request,
@@ -102,24 +101,14 @@ pub(super) struct FastPathConditions {
 }
 
 impl FastPathConditions {
-    /// Whether a listening thread can handle these bytes quickly. They are whole requests: pings, reads of
-    /// one node, and writes, which it only passes on. It passes on a read after a write as well.
+    /// Whether a listening thread can handle all of these bytes.
     fn is_quick(mut self, bytes: &[u8]) -> bool {
         let mut rest = bytes;
-        while let Some((packet, tail)) = split_frame(rest) {
-            let is_handled = op_of(packet).is_some_and(|op| {
-                let is_write = is_plain_write(op);
-                self.is_in_flight |= is_write;
-                if self.is_in_flight {
-                    self.passes_writes_on && (is_write || is_short_read(op))
-                } else {
-                    is_quick_read(op)
-                }
-            });
-            if !is_handled {
-                return false;
-            }
-            rest = tail;
+        while let Some(quick) = classify(rest, self.is_in_flight)
+            && (quick.route == Route::Answer || self.passes_writes_on)
+        {
+            self.is_in_flight = quick.route == Route::Chain;
+            rest = quick.tail;
         }
         rest.is_empty() && !bytes.is_empty()
     }
@@ -254,14 +243,10 @@ pub(super) enum ParkedAction {
     End,
 }
 
-fn op_of(packet: &[u8]) -> Option<OpCode> {
-    let (_xid, rest) = packet.split_first_chunk::<4>()?;
-    OpCode::from_i32(i32::from_be_bytes(*rest.first_chunk::<4>()?))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::proto::OpCode;
 
     const FREE: FastPathConditions =
         FastPathConditions { passes_writes_on: true, is_in_flight: false };

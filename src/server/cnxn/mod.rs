@@ -19,6 +19,7 @@ mod open_cnxn;
 pub mod outbox;
 mod parked_cnxns;
 mod parked_thread;
+pub mod quick_request;
 pub mod selector_thread;
 pub mod server_cnxn;
 pub mod server_slot;
