@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use super::chain_request::chain_request;
+use super::accept_request::{NotAccepted, accept_request, chain_request};
 use super::connect;
 use super::eager_acl_check;
 use super::inline_batches;
@@ -101,8 +101,17 @@ impl CnxnHandler for ZooKeeperServer {
         self.intake().admission().free_capacity()
     }
 
+    /// A listening thread serves many clients, so it does nothing with a write but queue it, and
+    /// never waits. Each of these settings asks for more than that.
     fn passes_writes_on(&self) -> bool {
-        inline_batches::passes_writes_on(self)
+        // The write is refused on the way, and reads that came with it would get no answer.
+        !self.role().is_read_only()
+            // The write may be answered before it enters the chain.
+            && !self.checks_writes_eagerly()
+            // A createSession may have to precede the write.
+            && !self.tracker().is_local_sessions_enabled()
+            // `RequestThrottler` may make the write wait, or drop it.
+            && self.live_settings().admission.max_requests.get() <= 0
     }
 
     fn remove_watches(&self, cnxn: &ServerCnxn) {
@@ -147,19 +156,18 @@ fn submit_request(
 ) -> Result<(), Disconnect> {
     let now_ns = time::elapsed_ns();
     let now_ms = ElapsedMs::from_ns(now_ns);
-    if !server.auth_helper().enforce_authentication(&cnxn.auth_info()) {
-        return Err(connect::refuse_unauthenticated(server, cnxn, xid));
-    }
+    let session = match accept_request(server, cnxn, now_ms) {
+        Ok(session) => session,
+        Err(NotAccepted::Unauthenticated) => {
+            return Err(connect::refuse_unauthenticated(server, cnxn, xid));
+        }
+        Err(NotAccepted::Dropped) => {
+            log::debug!("Dropping request of session {}", cnxn.session_id());
+            return Ok(());
+        }
+    };
     let bytes = input.rest();
     let body = RequestBody::decode(op, input);
-    // Only clients with a session get here. A missing one is closing, or an earlier request was
-    // dropped, so no answer is due.
-    let Some(session) = cnxn.session() else { return Ok(()) };
-    // The client of a stale connection may have another one by now, and its newer requests come first.
-    if cnxn.is_invalid() || cnxn.is_stale() || !session.touch(now_ms) {
-        log::debug!("Dropping request of session {}", session.id());
-        return Ok(());
-    }
     if let RequestBody::Unknown(op) = body {
         crate::client_line!(
             Warn,
@@ -231,8 +239,7 @@ fn submit_to_chain(
         .admission()
         .admit_size(bytes.len())
         .map_err(|_| Disconnect::LargeRequest)?;
-    let mut request =
-        chain_request(server, cnxn, session.id(), xid, body, (bytes, listing_bytes), now_ns);
+    let mut request = chain_request(server, cnxn, xid, body, (bytes, listing_bytes), now_ns);
     request.large_permit = large_permit;
     if request.body.is_write() {
         match server.role().check_upgrade_session(&request) {

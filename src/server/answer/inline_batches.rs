@@ -2,18 +2,18 @@
 //!
 //! Pings and reads of one node are answered: all that have come at once, under one guard of the tree.
 //! Writes enter the chain, all at once, and so do reads after them. Everything that may take
-//! longer, or may have to wait, is left to a connection's own thread.
+//! longer, or may have to wait, is left to a thread of the pool.
 
 use std::sync::Arc;
 
-use super::chain_request::chain_request;
+use super::accept_request::{accept_request, chain_request};
 use super::listing_space::guess_children_bytes;
 use super::long_listing::path_of;
 use super::replies::{self, ReadRequest};
 use crate::common::millis::ElapsedMs;
 use crate::common::time;
 use crate::jute::Input;
-use crate::server::cnxn::cnxn_handler::InlineBatch;
+use crate::server::cnxn::cnxn_handler::{CnxnHandler, InlineBatch};
 use crate::server::cnxn::quick_request::{QuickRequest, Route, classify};
 use crate::server::cnxn::server_cnxn::ServerCnxn;
 use crate::server::request::{PipelinedRead, Request};
@@ -39,7 +39,7 @@ const PACKETS_TOGETHER_MAX: usize = 8;
 /// The tree is released after this time.
 const HOLD_NS_MAX: i64 = 200_000;
 
-/// Implements [`handle_at_once`](crate::server::cnxn::cnxn_handler::CnxnHandler::handle_at_once).
+/// Implements [`CnxnHandler::handle_at_once`].
 pub fn handle_at_once(
     server: &ZooKeeperServer,
     batches: &mut [InlineBatch<'_>],
@@ -94,10 +94,11 @@ fn answer_reads(
     let (mut since_ns, mut is_late) = (time::elapsed_ns(), false);
     let (mut packets, mut frame_bytes) = (0, 0);
     for read in reads {
-        let Some(batch) = batches.get_mut(read.batch).filter(|_| stopped != Some(read.batch))
-        else {
+        if stopped == Some(read.batch) {
             continue;
-        };
+        }
+        #[expect(clippy::indexing_slicing, reason = "the number is that of one of these batches")]
+        let batch = &mut batches[read.batch];
         let cnxn = batch.cnxn;
         let is_first = !answered.last().is_some_and(|last| Arc::ptr_eq(last, cnxn));
         if (is_late && !is_first) || !is_short(&tree, &read.body) || cnxn.outbox().is_full() {
@@ -151,8 +152,8 @@ fn accept_reads<'a>(
         classify(frames, false)
     {
         if !is_accepted {
-            let session = accept_client(server, batch.cnxn, now_ms);
-            if !session.is_some_and(|session| session.in_flight() == 0 && !session.has_moved()) {
+            let session = accept_request(server, batch.cnxn, now_ms);
+            if !session.is_ok_and(|session| session.in_flight() == 0 && !session.has_moved()) {
                 return;
             }
             is_accepted = true;
@@ -160,20 +161,6 @@ fn accept_reads<'a>(
         reads.push(Read { batch: number, xid, body: decode(server, &quick), tail });
         frames = tail;
     }
-}
-
-/// The client's session, if it may send requests. Marks it as alive.
-fn accept_client<'a>(
-    server: &ZooKeeperServer,
-    cnxn: &'a ServerCnxn,
-    now_ms: ElapsedMs,
-) -> Option<&'a Arc<Session>> {
-    let session = cnxn.session()?;
-    let is_accepted = server.auth_helper().enforce_authentication(&cnxn.auth_info())
-        && !cnxn.is_invalid()
-        && !cnxn.is_stale()
-        && session.touch(now_ms);
-    is_accepted.then_some(session)
 }
 
 /// Counts packets for the whole server. Call it before their replies are sent.
@@ -189,19 +176,10 @@ fn is_short(tree: &DataTree, body: &RequestBody) -> bool {
     count <= CHILDREN_MAX && guess_children_bytes(tree, path) <= CHILDREN_BYTES_MAX
 }
 
-/// Implements [`passes_writes_on`](crate::server::cnxn::cnxn_handler::CnxnHandler::passes_writes_on).
-/// Otherwise a write may need an answer or another request before it enters the chain, or has to wait.
-pub fn passes_writes_on(server: &ZooKeeperServer) -> bool {
-    !server.role().is_read_only()
-        && !server.checks_writes_eagerly()
-        && !server.tracker().is_local_sessions_enabled()
-        && server.live_settings().admission.max_requests.get() <= 0
-}
-
 /// Puts the writes at the beginning of each batch into the chain, and the reads that have to wait
 /// for them.
 fn pass_on(server: &ZooKeeperServer, batches: &mut [InlineBatch<'_>], now_ns: i64) {
-    if !passes_writes_on(server) {
+    if !server.passes_writes_on() {
         return;
     }
     // First all that could fail: an admitted request has to get into the chain.
@@ -213,7 +191,7 @@ fn pass_on(server: &ZooKeeperServer, batches: &mut [InlineBatch<'_>], now_ns: i6
         }
         let mut frames = batch.frames;
         let mut is_in_flight = batch.cnxn.is_in_flight();
-        let mut is_accepted = false;
+        let mut accepted = None;
         while let Some(quick) = classify(frames, is_in_flight)
             && quick.route == Route::Chain
             && !server.intake().admission().is_large(quick.body.len())
@@ -223,22 +201,26 @@ fn pass_on(server: &ZooKeeperServer, batches: &mut [InlineBatch<'_>], now_ns: i6
             if matches!(body, RequestBody::Malformed(_)) {
                 break;
             }
-            if !is_accepted {
-                if accept_client(server, batch.cnxn, ElapsedMs::from_ns(now_ns)).is_none() {
-                    break;
-                }
-                is_accepted = true;
-            }
+            let accept = || accept_request(server, batch.cnxn, ElapsedMs::from_ns(now_ns));
+            let Ok(session) = *accepted.get_or_insert_with(accept) else { break };
             (frames, is_in_flight) = (tail, true);
-            let last =
-                ordered.last_mut().filter(|last| last.batch == number && last.has_capacity());
-            if let Some(last) = last.filter(|_| !body.is_write()) {
-                last.add_read(PipelinedRead { cxid: xid, body }, bytes.len(), tail);
-                continue;
+            match ordered.last_mut() {
+                // A read joins the request before it. So the chain has fewer requests to pass from
+                // thread to thread.
+                Some(last)
+                    if last.batch == number
+                        && last.request.count() < PACKETS_TOGETHER_MAX as u32
+                        && !body.is_write() =>
+                {
+                    last.request.chain_bytes += bytes.len() as i64;
+                    last.request.pipelined_reads.push(PipelinedRead { cxid: xid, body });
+                    last.tail = tail;
+                }
+                _ => {
+                    let request = chain_request(server, batch.cnxn, xid, body, (bytes, 0), now_ns);
+                    ordered.push(Ordered { batch: number, session, request, tail });
+                }
             }
-            let (cnxn, session) = (batch.cnxn, batch.cnxn.session_id());
-            let request = chain_request(server, cnxn, session, xid, body, (bytes, 0), now_ns);
-            ordered.push(Ordered { batch: number, request, packets: 1, tail });
         }
     }
     if ordered.is_empty() {
@@ -248,13 +230,14 @@ fn pass_on(server: &ZooKeeperServer, batches: &mut [InlineBatch<'_>], now_ns: i6
     let (mut packets_received, mut frame_bytes) = (0, 0);
     // The batch whose next request has to wait.
     let mut waiting = None;
-    for Ordered { batch: number, request, packets, tail } in ordered {
-        let Some(batch) = batches.get_mut(number).filter(|_| waiting != Some(number)) else {
+    for Ordered { batch: number, session, request, tail } in ordered {
+        if waiting == Some(number) {
             continue;
-        };
-        let cnxn = batch.cnxn;
-        let admit = |session| server.intake().admit_at_once(cnxn, session, request);
-        let Some(request) = cnxn.session().and_then(admit) else {
+        }
+        #[expect(clippy::indexing_slicing, reason = "the number is that of one of these batches")]
+        let batch = &mut batches[number];
+        let (cnxn, packets) = (batch.cnxn, request.count().into());
+        let Some(request) = server.intake().admit_at_once(cnxn, session, request) else {
             waiting = Some(number);
             batch.waits_for_capacity = server.intake().admission().is_full();
             continue;
@@ -275,26 +258,10 @@ fn pass_on(server: &ZooKeeperServer, batches: &mut [InlineBatch<'_>], now_ns: i6
 struct Ordered<'a> {
     /// The number of its batch.
     batch: usize,
+    session: &'a Arc<Session>,
     request: Box<Request>,
-    /// The number of packets that it consists of.
-    packets: u64,
     /// The frames after it.
     tail: &'a [u8],
-}
-
-impl<'a> Ordered<'a> {
-    fn has_capacity(&self) -> bool {
-        self.packets < PACKETS_TOGETHER_MAX as u64
-    }
-
-    /// Adds a read that has come right after it. So the chain has fewer requests to pass from
-    /// thread to thread.
-    fn add_read(&mut self, read: PipelinedRead, bytes: usize, tail: &'a [u8]) {
-        self.request.chain_bytes += bytes as i64;
-        self.request.pipelined_reads.push(read);
-        self.packets += 1;
-        self.tail = tail;
-    }
 }
 
 fn decode(server: &ZooKeeperServer, quick: &QuickRequest<'_>) -> RequestBody {

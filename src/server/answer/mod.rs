@@ -1,8 +1,8 @@
 //! Answers clients: handles their packets, and sends replies and watch events. Packets arrive in
 //! [`client_packets`].
 
+mod accept_request;
 pub mod audit_helper;
-pub mod chain_request;
 pub mod client_packets;
 pub mod connect;
 pub mod eager_acl_check;
