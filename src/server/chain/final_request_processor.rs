@@ -1,19 +1,19 @@
 //! `FinalRequestProcessor`: applies transactions and answers requests.
 //!
 //! The thread that owns the last stage calls it with batches of requests. It puts replies and watch
-//! events into the connections' outboxes while it holds the tree's write guard, and then sends them.
-//! It releases the guard now and then to let readers in: see [`GuardBudget`]. During a long batch
-//! selector threads send the replies so far, so that their clients go on while the rest is applied.
+//! events into the connections' outboxes while it holds the tree's write guard; `PendingFlush`
+//! sends them. It releases the guard now and then to let readers in: see [`GuardBudget`].
 //! Reads do not come here if nothing of their session is in flight.
 //! [`replies`](crate::server::answer::replies) has the code that both ways share.
 
 use std::sync::Arc;
 
 use super::guard_budget::{GuardBudget, LockHandover, operations_of};
+use super::pending_flush::{PendingFlush, Replies};
 use super::prefetch;
 use super::request_processor::{RequestProcessor, ToApply};
 use crate::common::time;
-use crate::metrics::{WriteClock, WriteStage};
+use crate::metrics::WriteStage;
 use crate::proto::txn::SessionChange;
 use crate::proto::{Code, Txn, TxnLogEntry};
 use crate::server::answer::audit_helper::{add_audit_log, add_deleted_ephemerals};
@@ -32,14 +32,6 @@ use crate::server::state::zookeeper_server::{State, ZooKeeperServer};
 use crate::server::throttle::request_throttler::Finished;
 use crate::tree::{DataTree, FoundNode, ProcessTxnResult};
 
-/// If applying a batch takes longer than this (ns), events are sent too before it is complete.
-const SEND_AFTER_NS: i64 = 10_000_000;
-/// The number of connections that the applying thread flushes itself. Selector threads flush the
-/// others.
-const FLUSH_SELF_MAX: usize = 64;
-/// While so many requests are left to apply, it is worth waking another thread for the replies so far.
-const LEFT_FOR_HAND_OVER_MIN: usize = 64;
-
 /// The last stage of every chain.
 pub struct FinalRequestProcessor {
     server: Arc<ZooKeeperServer>,
@@ -55,123 +47,143 @@ impl FinalRequestProcessor {
     pub fn apply(&self, work: Vec<ToApply>) {
         let server = &*self.server;
         let _busy = server.stages().apply.begin(time::elapsed_ms());
-        let mut unsent = Unsent::default();
-        unsent.writes.reserve(work.len());
-        let mut scratch = Vec::new();
-        let mut audit = server.audit().map(AuditLines::new);
-        let keeps_committed_log = server.db().keeps_committed_log();
-        let mut committed = Vec::new();
-        let mut work = work.into_iter();
-        // The number of watches that the next request has set already, if it is a long setWatches.
-        let mut watches_set = 0;
-        let (mut handover, mut unsent_since_ns) = (LockHandover::default(), None);
-        while !work.as_slice().is_empty() {
-            let applied_before = unsent.writes.len();
-            let mut tree = server.db().tree_mut();
-            prefetch::for_final(&tree, work.as_slice());
-            let (mut budget, mut answering) = (GuardBudget::default(), Answering::begin());
-            let mut finished = Finished::default();
-            let _guard = StopServingOnPanic(server);
-            let mismatches = tree.digest_mismatches();
-            let mut sink = EventSink::new(
-                server.cnxns(),
-                server.acl_policy(),
-                server.metrics(),
-                server.stats(),
-                &mut unsent.notified,
-            );
-            while let Some(next) = work.as_slice().first() {
-                if let ToApply::Request(request) = next
-                    && let Some(end) = set_queued_watches_ahead(server, &tree, request, watches_set)
-                {
-                    let count = end - std::mem::replace(&mut watches_set, end);
-                    if budget.spend(count, time::elapsed_ns) {
-                        continue;
-                    }
-                    break;
-                }
-                let Some(next) = work.next() else { break };
-                let mut target =
-                    Target { sink: &mut sink, audit: audit.as_mut(), answering: &mut answering };
-                let operations = match next {
-                    ToApply::Txn(entry, found) => {
-                        apply_txn(server, &mut tree, &mut target, &entry, found);
-                        if entry.session_change() == Some(SessionChange::Closed) {
-                            server.cnxns().close_session(entry.header.client_id);
-                        }
-                        let operations = operations_of(&entry.txn);
-                        if keeps_committed_log {
-                            committed.push(entry);
-                        }
-                        operations
-                    }
-                    ToApply::Request(mut request) => {
-                        process(server, &mut tree, target, &request, watches_set, &mut scratch);
-                        watches_set = 0;
-                        answer_pipelined_reads(server, &tree, &request, &mut scratch);
-                        if let Some(cnxn) = &request.cnxn {
-                            // Not before the reply is in the outbox: see `claim_flush`.
-                            if cnxn.claim_flush() {
-                                unsent.answered.push(Arc::clone(cnxn));
-                            }
-                            if matches!(request.body, RequestBody::CloseSession) {
-                                unsent.closing.push(Arc::clone(cnxn));
-                            }
-                            if request.outcome.entry.is_some() {
-                                unsent.writes.push(request.outcome.clock);
-                            }
-                        }
-                        server.intake().finish_one(&request, &mut finished);
-                        let entry = request.outcome.entry.take();
-                        let operations =
-                            entry.as_ref().map_or(1, |entry| operations_of(&entry.txn))
-                                + request.pipelined_reads.len();
-                        if keeps_committed_log {
-                            committed.extend(entry);
-                        }
-                        operations
-                    }
-                };
-                if !budget.spend(operations, || answering.read_clock()) {
-                    break;
-                }
-            }
-            drop(sink);
-            answering.end(server);
-            server.intake().admission().release_capacity(finished);
-            let mismatches = tree.digest_mismatches() - mismatches;
-            let applied_ns = time::elapsed_ns();
-            // After the last request the lock is free long enough anyway.
-            let now_ns = work.as_slice().first().map(|_| applied_ns);
-            if now_ns.is_some_and(|now_ns| handover.is_due(now_ns)) {
-                tree.unlock_fair();
-            } else {
-                drop(tree);
-            }
-            for clock in unsent.writes.iter_mut().skip(applied_before) {
-                clock.end(WriteStage::Apply, applied_ns);
-            }
-            if let Some(lines) = &mut audit {
-                lines.write();
-            }
-            server.slow_requests().write();
-            if mismatches > 0 {
-                server.metrics().digest_mismatches_count.add(mismatches as i64);
-            }
-            if !committed.is_empty() {
-                server.db().add_committed(committed.drain(..));
-            }
-            if let Some(now_ns) = now_ns
-                && now_ns - *unsent_since_ns.get_or_insert(now_ns) > SEND_AFTER_NS
-            {
-                std::mem::take(&mut unsent).send(server);
-                unsent_since_ns = None;
-            } else if work.len() >= LEFT_FOR_HAND_OVER_MIN {
-                unsent.hand_over_replies(server);
+        let mut pending = PendingFlush::default();
+        pending.replies.writes.reserve(work.len());
+        let mut batch = Batch {
+            server,
+            work: work.into_iter(),
+            watches_set: 0,
+            scratch: Vec::new(),
+            audit: server.audit().map(AuditLines::new),
+            committed: server.db().keeps_committed_log().then(Vec::new),
+            handover: LockHandover::default(),
+        };
+        while !batch.work.as_slice().is_empty() {
+            let applied_ns = batch.apply_under_one_guard(&mut pending);
+            if let left @ 1.. = batch.work.len() {
+                pending.send_early(server, left, applied_ns);
             }
         }
-        unsent.send(server);
+        pending.send(server);
         forget_changes(server);
+    }
+}
+
+/// The work that is being applied.
+struct Batch<'a> {
+    server: &'a ZooKeeperServer,
+    work: std::vec::IntoIter<ToApply>,
+    /// The number of watches that the next request has set already, if it is a long setWatches.
+    watches_set: usize,
+    scratch: Vec<u8>,
+    /// `None` if the audit log is off.
+    audit: Option<AuditLines<'a>>,
+    /// The transactions that were applied under this guard. `None` without a committed log.
+    committed: Option<Vec<Arc<TxnLogEntry>>>,
+    handover: LockHandover,
+}
+
+impl Batch<'_> {
+    /// Applies as much as [`GuardBudget`] allows, and sends nothing. Returns when that was done, in
+    /// ns of the elapsed clock.
+    fn apply_under_one_guard(&mut self, pending: &mut PendingFlush) -> i64 {
+        let (server, PendingFlush { replies, notified, .. }) = (self.server, pending);
+        let applied_before = replies.writes.len();
+        let mut tree = server.db().tree_mut();
+        prefetch::for_final(&tree, self.work.as_slice());
+        let (mut answering, mut finished) = (Answering::begin(), Finished::default());
+        let _guard = StopServingOnPanic(server);
+        let mismatches = tree.digest_mismatches();
+        let (cnxns, metrics) = (server.cnxns(), server.metrics());
+        let mut sink =
+            EventSink::new(cnxns, server.acl_policy(), metrics, server.stats(), notified);
+        let mut budget = GuardBudget::default();
+        loop {
+            if let Some(count) = self.set_watches_ahead(&tree) {
+                if budget.spend(count, time::elapsed_ns) {
+                    continue;
+                }
+                break;
+            }
+            let Some(next) = self.work.next() else { break };
+            let operations =
+                self.apply_one(next, &mut tree, &mut sink, &mut answering, replies, &mut finished);
+            if !budget.spend(operations, || answering.read_clock()) {
+                break;
+            }
+        }
+        drop(sink);
+        answering.end(server);
+        server.intake().admission().release_capacity(finished);
+        let mismatches = tree.digest_mismatches() - mismatches;
+        let applied_ns = time::elapsed_ns();
+        // After the last request the lock is free long enough anyway.
+        if !self.work.as_slice().is_empty() && self.handover.is_due(applied_ns) {
+            tree.unlock_fair();
+        } else {
+            drop(tree);
+        }
+        for clock in replies.writes.iter_mut().skip(applied_before) {
+            clock.end(WriteStage::Apply, applied_ns);
+        }
+        if let Some(lines) = &mut self.audit {
+            lines.write();
+        }
+        server.slow_requests().write();
+        if mismatches > 0 {
+            metrics.digest_mismatches_count.add(mismatches as i64);
+        }
+        if let Some(committed) = self.committed.as_mut().filter(|entries| !entries.is_empty()) {
+            server.db().add_committed(committed.drain(..));
+        }
+        applied_ns
+    }
+
+    /// [`set_watches_ahead`] for the next request, if it will be answered as a read. Returns the
+    /// number of watches that this call has set.
+    fn set_watches_ahead(&mut self, tree: &DataTree) -> Option<usize> {
+        let ToApply::Request(request) = self.work.as_slice().first()? else { return None };
+        let is_refused = request.outcome.error.is_some() || request.outcome.is_throttled;
+        let cnxn = request.cnxn.as_ref().filter(|_| !is_refused)?;
+        let read = ReadRequest { watches_set: self.watches_set, ..ReadRequest::new(cnxn, request) };
+        let end = set_watches_ahead(self.server, tree, &read, &request.auth_info)?;
+        Some(end - std::mem::replace(&mut self.watches_set, end))
+    }
+
+    /// Returns the number of operations that it counts for.
+    fn apply_one(
+        &mut self,
+        next: ToApply,
+        tree: &mut TreeWriter<'_>,
+        sink: &mut EventSink<'_>,
+        answering: &mut Answering,
+        replies: &mut Replies,
+        finished: &mut Finished,
+    ) -> usize {
+        let server = self.server;
+        let mut target = Target { sink, audit: self.audit.as_mut(), answering };
+        let (entry, reads) = match next {
+            ToApply::Txn(entry, found) => {
+                apply_txn(server, tree, &mut target, &entry, found);
+                if entry.session_change() == Some(SessionChange::Closed) {
+                    server.cnxns().close_session(entry.header.client_id);
+                }
+                (Some(entry), 0)
+            }
+            ToApply::Request(mut request) => {
+                let watches_set = std::mem::take(&mut self.watches_set);
+                process(server, tree, target, &request, watches_set, &mut self.scratch);
+                answer_pipelined_reads(server, tree, &request, &mut self.scratch);
+                replies.add(&request);
+                server.intake().finish_one(&request, finished);
+                (request.outcome.entry.take(), request.pipelined_reads.len())
+            }
+        };
+        let operations = entry.as_ref().map_or(1, |entry| operations_of(&entry.txn)) + reads;
+        if let Some(committed) = &mut self.committed {
+            committed.extend(entry);
+        }
+        operations
     }
 }
 
@@ -204,97 +216,6 @@ impl Drop for StopServingOnPanic<'_> {
             self.0.set_state(State::Error);
         }
     }
-}
-
-/// Connections with unsent bytes.
-#[derive(Default)]
-struct Unsent {
-    /// Connections with replies. They come first, so that no client waits because many others have
-    /// events.
-    answered: Vec<Arc<ServerCnxn>>,
-    /// Connections with watch events only.
-    notified: Vec<Arc<ServerCnxn>>,
-    /// Connections whose sessions were closed.
-    closing: Vec<Arc<ServerCnxn>>,
-    /// The clocks of the clients' writes among them.
-    writes: Vec<WriteClock>,
-    /// Whether selector threads send everything. Once they are awake they get the rest of the batch too.
-    is_handed_over: bool,
-}
-
-impl Unsent {
-    /// Lets selector threads send the replies so far. The newest connection stays, because more of
-    /// its requests are likely to follow.
-    fn hand_over_replies(&mut self, server: &ZooKeeperServer) {
-        if self.answered.len() < 2 {
-            return;
-        }
-        self.is_handed_over = true;
-        let last = self.answered.split_off(self.answered.len() - 1);
-        let replies = Unsent {
-            answered: std::mem::replace(&mut self.answered, last),
-            notified: Vec::new(),
-            closing: std::mem::take(&mut self.closing),
-            writes: std::mem::take(&mut self.writes),
-            is_handed_over: true,
-        };
-        replies.send(server);
-    }
-
-    fn send(mut self, server: &ZooKeeperServer) {
-        // Do this before the client can see its reply: it may connect again at once, and the server
-        // must not refuse that connection because of the one that is ending.
-        for cnxn in &self.closing {
-            // Some watches may stay until the connection's thread removes them. They fire without
-            // effect.
-            server.cnxns().forget(cnxn);
-            server.db().tree().remove_watcher(cnxn.id());
-            // A reconnect may have come in between. Its client must learn that the session is gone.
-            server.cnxns().close_session(cnxn.session_id());
-        }
-        let self_max = if self.is_handed_over { 0 } else { FLUSH_SELF_MAX };
-        for (index, cnxn) in self.answered.into_iter().chain(self.notified).enumerate() {
-            match server.cnxns().selector(&cnxn) {
-                Some(selector) if index >= self_max || cnxn.outbox().is_full() => {
-                    selector.flush(cnxn);
-                }
-                _ => {
-                    cnxn.release_flush();
-                    server.cnxns().flush(&cnxn);
-                }
-            }
-        }
-        // Selector threads do not check the total.
-        if server.cnxns().unsent().is_exceeded() {
-            server.cnxns().close_slow_readers();
-        }
-        for cnxn in self.closing.iter().filter(|cnxn| cnxn.outbox().is_closing()) {
-            cnxn.stop_reading();
-        }
-        if self.writes.is_empty() {
-            return;
-        }
-        let sent_ns = time::elapsed_ns();
-        self.writes.iter_mut().for_each(|clock| clock.end(WriteStage::Reply, sent_ns));
-        // The thread that logs counts the other two, because here they are missing in an ensemble.
-        let stages = [WriteStage::Queue, WriteStage::Quorum, WriteStage::Apply, WriteStage::Reply];
-        for stage in stages {
-            server.metrics().write_times.add_clocks(stage, &self.writes);
-        }
-    }
-}
-
-/// [`set_watches_ahead`] for a request of the chain, if it will be answered as a read.
-fn set_queued_watches_ahead(
-    server: &ZooKeeperServer,
-    tree: &DataTree,
-    request: &Request,
-    watches_set: usize,
-) -> Option<usize> {
-    let is_refused = request.outcome.error.is_some() || request.outcome.is_throttled;
-    let cnxn = request.cnxn.as_ref().filter(|_| !is_refused)?;
-    let read = ReadRequest { watches_set, ..ReadRequest::new(cnxn, request) };
-    set_watches_ahead(server, tree, &read, &request.auth_info)
 }
 
 /// The receivers of the events, log lines and connections that result from a request.

@@ -3,6 +3,7 @@
 pub mod final_request_processor;
 pub mod flush_policy;
 pub mod guard_budget;
+mod pending_flush;
 mod prefetch;
 pub mod prep_request_processor;
 pub mod request_batch;
