@@ -7,18 +7,15 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::common::millis::ElapsedMs;
-use crate::common::sync::linked_blocking_queue::Sender;
-use crate::common::sync::{Mutex, Rank};
-use crate::common::thread::OwnedThread;
 use crate::common::time;
 use crate::metrics::WriteClock;
-use crate::persistence::{FileTxnSnapLog, LogRecords, PersistenceError};
+use crate::persistence::LogRecords;
 use crate::proto::{TxnLogEntry, Zxid};
-use crate::server::chain::flush_policy::FlushPolicy;
-use crate::server::chain::sync_request_processor::{self, LogHolder, ToLog};
+use crate::server::chain::sync_request_processor::{
+    BeforeAppend, LogBatch, LogHolder, SyncRequestProcessor,
+};
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 
 /// A transaction that is on the disk.
@@ -30,57 +27,8 @@ pub struct SyncedTxn {
     pub time_ms: i64,
 }
 
-/// Makes durable what must be so before later proposals are logged. An error ends the process.
-pub type BeforeAppend = dyn Fn() -> Result<(), PersistenceError> + Send + Sync;
-
-/// Proposals that are logged together.
-struct TxnBatch {
-    before_append: Arc<BeforeAppend>,
-    /// `None` once they are appended.
-    records: Option<LogRecords>,
-    txns: Vec<SyncedTxn>,
-    /// See [`TxnLogger`].
-    queued: Arc<AtomicUsize>,
-    queued_ms: ElapsedMs,
-    clock: WriteClock,
-}
-
-impl ToLog for TxnBatch {
-    fn append_to(&mut self, log: &mut FileTxnSnapLog) -> Result<(), PersistenceError> {
-        (self.before_append)()?;
-        self.records.take().map_or(Ok(()), |records| log.append_records(records))
-    }
-
-    fn txns(&self) -> usize {
-        self.txns.len()
-    }
-
-    fn requests(&self) -> usize {
-        self.txns.len()
-    }
-
-    fn leave_queue(&self, _remaining: usize) -> usize {
-        self.queued.fetch_sub(self.txns.len(), Ordering::Relaxed)
-    }
-
-    fn queued_ms(&self) -> ElapsedMs {
-        self.queued_ms
-    }
-
-    fn clock(&mut self) -> &mut WriteClock {
-        &mut self.clock
-    }
-}
-
 /// The running SyncThread. Dropping it ends the thread as well.
-pub struct TxnLogger {
-    before_append: Arc<BeforeAppend>,
-    server: Arc<ZooKeeperServer>,
-    /// The number of transactions in the queue, for a metric.
-    queued: Arc<AtomicUsize>,
-    queue: Mutex<Option<Sender<TxnBatch>>>,
-    thread: Mutex<Option<OwnedThread>>,
-}
+pub struct TxnLogger(SyncRequestProcessor<SyncedTxn>);
 
 impl TxnLogger {
     /// Starts the thread with the log of `holder`. It calls `acknowledge` with transactions that have
@@ -91,56 +39,37 @@ impl TxnLogger {
         before_append: Arc<BeforeAppend>,
         mut acknowledge: impl FnMut(&[SyncedTxn]) + Send + 'static,
     ) -> io::Result<TxnLogger> {
-        let next = move |batches: &mut Vec<TxnBatch>| {
-            let mut batches = batches.drain(..);
+        let next = move |batches: &mut Vec<LogBatch<SyncedTxn>>| {
             // Mostly there is one batch for a sync.
-            let mut txns = batches.next().map(|batch| batch.txns).unwrap_or_default();
-            batches.for_each(|batch| txns.extend_from_slice(&batch.txns));
+            let txns = batches.drain(..).map(|batch| batch.items).reduce(|mut txns, more| {
+                txns.extend_from_slice(&more);
+                txns
+            });
+            #[expect(clippy::expect_used, reason = "the thread passes no empty list on")]
+            let txns = txns.expect("a sync has a batch");
             acknowledge(&txns);
         };
-        let (queue, thread) = sync_request_processor::start_thread(server, holder, next)?;
-        Ok(TxnLogger {
-            before_append,
-            server: Arc::clone(server),
-            queued: Arc::default(),
-            queue: Mutex::new(Rank::Inbox, Some(queue)),
-            thread: Mutex::new(Rank::Inbox, Some(thread)),
-        })
+        SyncRequestProcessor::start(server, holder, Some(before_append), next).map(TxnLogger)
     }
 
     /// Logs proposals after all earlier ones. Only one thread at a time may call this. Never waits.
     pub fn log(&self, entries: &[Arc<TxnLogEntry>]) {
-        // No flush may have more than these. 0 means no limit.
-        let limit = match FlushPolicy::of(self.server.live_settings()).max_batch_size {
-            0 => usize::MAX,
-            limit => limit,
-        };
-        entries.chunks(limit).for_each(|batch| self.log_batch(batch));
-    }
-
-    fn log_batch(&self, entries: &[Arc<TxnLogEntry>]) {
-        let now_ns = time::elapsed_ns();
-        let logged =
+        let synced =
             |entry: &Arc<TxnLogEntry>| SyncedTxn { zxid: entry.zxid(), time_ms: entry.header.time };
-        let batch = TxnBatch {
-            before_append: Arc::clone(&self.before_append),
-            records: Some(LogRecords::of(entries.iter().map(|entry| &**entry))),
-            txns: entries.iter().map(logged).collect(),
-            queued: Arc::clone(&self.queued),
-            queued_ms: ElapsedMs::from_ns(now_ns),
-            clock: WriteClock::start(now_ns),
-        };
-        self.queued.fetch_add(entries.len(), Ordering::Relaxed);
-        if let Some(queue) = &*self.queue.lock() {
-            let _ = queue.send(batch); // The thread has failed, which ends the process.
+        for entries in entries.chunks(self.0.items_max()) {
+            let now_ns = time::elapsed_ns();
+            self.0.send_all([LogBatch {
+                items: entries.iter().map(synced).collect(),
+                txns: entries.len(),
+                records: Some(LogRecords::of(entries.iter().map(|entry| &**entry))),
+                queued_ms: ElapsedMs::from_ns(now_ns),
+                clock: WriteClock::start(now_ns),
+            }]);
         }
     }
 
     /// Logs everything that is queued, and ends the thread.
     pub fn shutdown(&self) {
-        let queue = self.queue.lock().take();
-        drop(queue);
-        let thread = self.thread.lock().take();
-        drop(thread);
+        self.0.shutdown();
     }
 }

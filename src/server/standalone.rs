@@ -4,8 +4,8 @@ use std::io;
 use std::sync::Arc;
 
 use super::chain::final_request_processor::FinalRequestProcessor;
+use super::chain::log_stage;
 use super::chain::prep_request_processor;
-use super::chain::request_batch;
 use super::chain::request_processor::RequestProcessor;
 use super::chain::snapshot_policy::SnapshotPolicy;
 use super::chain::stage::Stage;
@@ -98,7 +98,7 @@ pub fn start(
             server.snapshots().start();
         }
         let last = Arc::new(FinalRequestProcessor::new(Arc::clone(server)));
-        let sync = request_batch::start(server, log, last)?;
+        let sync = log_stage::start(server, log, last)?;
         let options = PrepOptions::new(&config.data, &config.packets, config.reconfig_enabled);
         let state = PrepState::new(last_zxid, options);
         let first = prep_request_processor::start(server, state, sync)?;

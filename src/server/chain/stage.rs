@@ -8,55 +8,68 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::OwnedThread;
 use crate::server::request::Request;
 
-/// A stage's thread with its queue, and the next stage. The queue is unbounded, because admission
-/// limits the requests in the chain. Dropping a stage ends its thread as well. The next stage goes
-/// on if it has another owner.
-pub struct Stage<T = Box<Request>> {
+/// A thread that takes work from a queue until every sender is gone. The queue is unbounded, because
+/// admission limits the requests in the chain. Dropping this ends the thread as well.
+pub(super) struct StageThread<T> {
     queue: Mutex<Option<Sender<T>>>,
     thread: Mutex<Option<OwnedThread>>,
-    next: Arc<dyn RequestProcessor>,
 }
 
-impl<T> Stage<T> {
-    /// `thread` takes work from `queue` until every sender is gone, and passes requests on to `next`.
-    pub fn new(queue: Sender<T>, thread: OwnedThread, next: Arc<dyn RequestProcessor>) -> Stage<T> {
-        Stage {
+impl<T> StageThread<T> {
+    pub(super) fn new(queue: Sender<T>, thread: OwnedThread) -> StageThread<T> {
+        StageThread {
             queue: Mutex::new(Rank::Inbox, Some(queue)),
             thread: Mutex::new(Rank::Inbox, Some(thread)),
-            next,
         }
     }
 
-    /// A sender for the queue, so that each connection can queue without a lock; `None` after the
-    /// stage has ended.
-    pub fn sender(&self) -> Option<Sender<T>> {
-        self.queue.lock().clone()
-    }
-
-    /// Queues work. After the stage has ended it is lost, because the server is stopping.
-    pub(super) fn send_all(&self, work: impl Iterator<Item = T>) {
-        match &*self.queue.lock() {
-            Some(queue) => queue.send_all(work),
-            None => work.for_each(drop),
+    /// Queues work. After the end it is lost, because the server is stopping.
+    pub(super) fn send_all(&self, work: impl IntoIterator<Item = T>) {
+        if let Some(queue) = &*self.queue.lock() {
+            queue.send_all(work);
         }
     }
 
-    /// Finishes the queued work, ends the thread, and then the next stage.
+    /// Finishes the queued work, and ends the thread.
     pub(super) fn end(&self) {
         let queue = self.queue.lock().take();
         drop(queue);
         let thread = self.thread.lock().take();
         drop(thread);
-        self.next.shutdown();
+    }
+}
+
+/// A stage's thread, and the next stage. If it is dropped, the next stage goes on as long as that has
+/// another owner.
+pub struct Stage {
+    thread: StageThread<Box<Request>>,
+    next: Arc<dyn RequestProcessor>,
+}
+
+impl Stage {
+    /// `thread` takes work from `queue` until every sender is gone, and passes requests on to `next`.
+    pub fn new(
+        queue: Sender<Box<Request>>,
+        thread: OwnedThread,
+        next: Arc<dyn RequestProcessor>,
+    ) -> Stage {
+        Stage { thread: StageThread::new(queue, thread), next }
+    }
+
+    /// A sender for the queue, so that each connection can queue without a lock; `None` after the
+    /// stage has ended.
+    pub fn sender(&self) -> Option<Sender<Box<Request>>> {
+        self.thread.queue.lock().clone()
     }
 }
 
 impl RequestProcessor for Stage {
     fn process_requests(&self, requests: &mut Vec<Box<Request>>) {
-        self.send_all(requests.drain(..));
+        self.thread.send_all(requests.drain(..));
     }
 
     fn shutdown(&self) {
-        self.end();
+        self.thread.end();
+        self.next.shutdown();
     }
 }

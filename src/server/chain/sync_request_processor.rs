@@ -7,20 +7,22 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use super::flush_policy::FlushPolicy;
 use super::snapshot_policy::{Snapshot, SnapshotPolicy};
+use super::stage::StageThread;
 use crate::common::millis::ElapsedMs;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::sync::linked_blocking_queue::{
-    Receiver, RecvTimeoutError, Sender, TryRecvError, unbounded,
+    Receiver, RecvTimeoutError, TryRecvError, unbounded,
 };
 use crate::common::sync::{Mutex, Rank};
-use crate::common::thread::{self, CriticalError, OwnedThread};
+use crate::common::thread::{self, CriticalError};
 use crate::common::time;
 use crate::metrics::{WriteClock, WriteStage};
-use crate::persistence::{CommitReport, FileTxnSnapLog, PersistenceError};
+use crate::persistence::{CommitReport, FileTxnSnapLog, LogRecords, PersistenceError};
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 
 /// The number of requests to take from the queue at once, besides the next one.
@@ -50,60 +52,107 @@ impl LogHolder {
     }
 }
 
-/// Something with transactions for the log.
-pub trait ToLog: Sized + Send + 'static {
-    /// Appends its transactions.
-    fn append_to(&mut self, log: &mut FileTxnSnapLog) -> Result<(), PersistenceError>;
+/// Makes durable what must be so before later transactions are logged. An error ends the process.
+pub type BeforeAppend = dyn Fn() -> Result<(), PersistenceError> + Send + Sync;
 
-    /// The number of its transactions. With none it only waits for those before it.
-    fn txns(&self) -> usize;
-
-    /// The number of requests that it counts for.
-    fn requests(&self) -> usize;
-
-    /// Called when it leaves the queue. Returns the number of requests in the queue, with its own.
-    /// `queued_after` is the number of pieces of work after it.
-    fn leave_queue(&self, queued_after: usize) -> usize;
-
+/// Requests or proposals that are logged together.
+pub struct LogBatch<T> {
+    /// Each counts as one request. They are passed on once the records are durable; until then the
+    /// SyncThread touches none of them.
+    pub items: Vec<T>,
+    /// The number of transactions among them. With none the batch only waits for those before it.
+    pub txns: usize,
+    /// `None` if there are no transactions, or once they are appended.
+    pub records: Option<LogRecords>,
     /// When it entered the queue.
-    fn queued_ms(&self) -> ElapsedMs;
-
+    pub queued_ms: ElapsedMs,
     /// The times of its writes.
-    fn clock(&mut self) -> &mut WriteClock;
+    pub clock: WriteClock,
 }
 
-/// Starts the thread, which passes durable work on to `next`. `next` empties the list. The thread has
-/// the log until it ends, which is when all senders are gone. The log must know its last zxid, because
-/// it refuses lower or equal ones with a fatal error (ZOOKEEPER-4712).
-pub fn start_thread<T: ToLog>(
-    server: &Arc<ZooKeeperServer>,
-    holder: &LogHolder,
-    next: impl FnMut(&mut Vec<T>) + Send + 'static,
-) -> std::io::Result<(Sender<T>, OwnedThread)> {
-    let (queue, requests) = unbounded();
-    let (holder, worker) = (holder.clone(), Arc::clone(server));
-    let name = format!("SyncThread:{}", server.role().server_id());
-    let thread = thread::spawn_critical(name, thread::STACK_BYTES, server.listener(), move || {
-        let no_log = || CriticalError::new(ExitCode::UnexpectedError, "another thread has the log");
-        let log = holder.take().ok_or_else(no_log)?;
-        holder.put_back(SyncThread::new(worker, requests, log, next).run()?);
-        Ok(())
-    })?;
-    Ok((queue, thread))
+/// The running SyncThread. Dropping it ends the thread as well.
+pub struct SyncRequestProcessor<T> {
+    server: Arc<ZooKeeperServer>,
+    /// The number of items in the queue. Only a metric depends on it.
+    queued: Arc<AtomicUsize>,
+    thread: StageThread<LogBatch<T>>,
+}
+
+impl<T: Send + 'static> SyncRequestProcessor<T> {
+    /// Starts the thread, which passes durable batches on to `next`. `next` empties the list. The
+    /// thread has the log of `holder` until it ends. The log must know its last zxid, because it
+    /// refuses lower or equal ones with a fatal error (ZOOKEEPER-4712).
+    pub fn start(
+        server: &Arc<ZooKeeperServer>,
+        holder: &LogHolder,
+        before_append: Option<Arc<BeforeAppend>>,
+        next: impl FnMut(&mut Vec<LogBatch<T>>) + Send + 'static,
+    ) -> std::io::Result<Self> {
+        let (queue, requests) = unbounded();
+        let queued = Arc::new(AtomicUsize::new(0));
+        let (holder, worker, count) = (holder.clone(), Arc::clone(server), Arc::clone(&queued));
+        let name = format!("SyncThread:{}", server.role().server_id());
+        let body = move || {
+            let no_log =
+                || CriticalError::new(ExitCode::UnexpectedError, "another thread has the log");
+            let thread = SyncThread {
+                snapshot_policy: SnapshotPolicy::new(&worker.config().storage, random()),
+                is_snapshot_put_off: false,
+                server: worker,
+                requests,
+                queued: count,
+                taken: VecDeque::new(),
+                before_append,
+                log: holder.take().ok_or_else(no_log)?,
+                next,
+                to_flush: Vec::new(),
+                to_flush_count: 0,
+                last_flush_ms: time::elapsed_ms(),
+                has_given_way: false,
+            };
+            holder.put_back(thread.run()?);
+            Ok(())
+        };
+        let thread = thread::spawn_critical(name, thread::STACK_BYTES, server.listener(), body)?;
+        Ok(Self { server: Arc::clone(server), queued, thread: StageThread::new(queue, thread) })
+    }
+
+    /// The most items that a batch may have now, because no flush may have more. At least 1.
+    pub fn items_max(&self) -> usize {
+        match FlushPolicy::of(self.server.live_settings()).max_batch_size {
+            0 => usize::MAX,
+            limit => limit,
+        }
+    }
+
+    /// Queues batches after all earlier ones. Never waits.
+    pub fn send_all(&self, batches: impl AsRef<[LogBatch<T>]> + IntoIterator<Item = LogBatch<T>>) {
+        let items = batches.as_ref().iter().map(|batch| batch.items.len()).sum();
+        self.queued.fetch_add(items, Ordering::Relaxed);
+        self.thread.send_all(batches);
+    }
+
+    /// Logs everything that is queued, and ends the thread.
+    pub fn shutdown(&self) {
+        self.thread.end();
+    }
 }
 
 struct SyncThread<T, N> {
     server: Arc<ZooKeeperServer>,
-    requests: Receiver<T>,
+    requests: Receiver<LogBatch<T>>,
+    /// See [`SyncRequestProcessor`].
+    queued: Arc<AtomicUsize>,
     /// Work that was taken from the queue together.
-    taken: VecDeque<T>,
+    taken: VecDeque<LogBatch<T>>,
+    before_append: Option<Arc<BeforeAppend>>,
     log: FileTxnSnapLog,
     next: N,
     snapshot_policy: SnapshotPolicy,
     /// Whether a snapshot is due, but waits for the end of a bulk load or of the snapshot before it.
     is_snapshot_put_off: bool,
     /// Appended transactions that are not synced yet, and reads after them, in order.
-    to_flush: Vec<T>,
+    to_flush: Vec<LogBatch<T>>,
     /// The number of requests in `to_flush`.
     to_flush_count: usize,
     last_flush_ms: ElapsedMs,
@@ -111,28 +160,7 @@ struct SyncThread<T, N> {
     has_given_way: bool,
 }
 
-impl<T: ToLog, N: FnMut(&mut Vec<T>)> SyncThread<T, N> {
-    fn new(
-        server: Arc<ZooKeeperServer>,
-        requests: Receiver<T>,
-        log: FileTxnSnapLog,
-        next: N,
-    ) -> SyncThread<T, N> {
-        SyncThread {
-            snapshot_policy: SnapshotPolicy::new(&server.config().storage, random()),
-            is_snapshot_put_off: false,
-            server,
-            requests,
-            taken: VecDeque::new(),
-            log,
-            next,
-            to_flush: Vec::new(),
-            to_flush_count: 0,
-            last_flush_ms: time::elapsed_ms(),
-            has_given_way: false,
-        }
-    }
-
+impl<T, N: FnMut(&mut Vec<LogBatch<T>>)> SyncThread<T, N> {
     /// Runs until all senders are gone. Returns the closed log.
     fn run(mut self) -> Result<FileTxnSnapLog, CriticalError> {
         while let Some(request) = self.next_request()? {
@@ -145,23 +173,21 @@ impl<T: ToLog, N: FnMut(&mut Vec<T>)> SyncThread<T, N> {
     }
 
     /// The next request. Flushes the appended ones before it waits. `None` if no more will come.
-    fn next_request(&mut self) -> Result<Option<T>, CriticalError> {
-        match self.take_next() {
-            Ok(request) => return Ok(Some(request)),
-            Err(TryRecvError::Disconnected) => return Ok(None),
-            Err(TryRecvError::Empty) => {}
+    fn next_request(&mut self) -> Result<Option<LogBatch<T>>, CriticalError> {
+        loop {
+            match self.take_next() {
+                Ok(request) => return Ok(Some(request)),
+                Err(TryRecvError::Disconnected) => return Ok(None),
+                Err(TryRecvError::Empty) => {}
+            }
+            if self.to_flush.is_empty() || std::mem::replace(&mut self.has_given_way, true) {
+                break;
+            }
+            // Yield once so that runnable threads can join this batch. A sync costs the same for
+            // all of it.
+            std::thread::yield_now();
         }
         if !self.to_flush.is_empty() {
-            if !std::mem::replace(&mut self.has_given_way, true) {
-                // Yield once so that runnable threads can join this batch. A sync costs the same
-                // for all of it.
-                std::thread::yield_now();
-                match self.take_next() {
-                    Ok(request) => return Ok(Some(request)),
-                    Err(TryRecvError::Disconnected) => return Ok(None),
-                    Err(TryRecvError::Empty) => {}
-                }
-            }
             let policy = FlushPolicy::of(self.server.live_settings());
             let poll_ms = policy.poll_time_ms(time::elapsed_ms() - self.last_flush_ms);
             if poll_ms > 0 {
@@ -185,7 +211,7 @@ impl<T: ToLog, N: FnMut(&mut Vec<T>)> SyncThread<T, N> {
     }
 
     /// The next request, if there is one. Takes those after it from the queue as well.
-    fn take_next(&mut self) -> Result<T, TryRecvError> {
+    fn take_next(&mut self) -> Result<LogBatch<T>, TryRecvError> {
         if let Some(request) = self.taken.pop_front() {
             return Ok(request);
         }
@@ -195,17 +221,20 @@ impl<T: ToLog, N: FnMut(&mut Vec<T>)> SyncThread<T, N> {
         Ok(next)
     }
 
-    fn process(&mut self, mut request: T) -> Result<(), CriticalError> {
-        let (metrics, count) = (self.server.metrics(), request.requests());
-        let queued = request.leave_queue(self.taken.len() + self.requests.len());
+    fn process(&mut self, mut request: LogBatch<T>) -> Result<(), CriticalError> {
+        let (metrics, count) = (self.server.metrics(), request.items.len());
+        let queued = self.queued.fetch_sub(count, Ordering::Relaxed);
         metrics.sync_processor_queue_size.add(queued as i64);
         metrics.sync_processor_request_queued.add(count as i64);
         let policy = FlushPolicy::of(self.server.live_settings());
         if !policy.has_capacity(self.to_flush_count, count) {
             self.flush()?;
         }
-        if request.txns() > 0 {
-            request.append_to(&mut self.log)?;
+        if let Some(records) = request.records.take() {
+            if let Some(before_append) = &self.before_append {
+                before_append()?;
+            }
+            self.log.append_records(records)?;
             self.snapshot_if_due()?;
         } else if self.to_flush.is_empty() {
             // No earlier request needs the disk, so pass this read on.
@@ -271,15 +300,16 @@ impl<T: ToLog, N: FnMut(&mut Vec<T>)> SyncThread<T, N> {
         self.count_sync(&report);
         let waits_since = |end_ms: ElapsedMs| {
             let requests = self.to_flush.iter();
-            requests.map(move |one| (end_ms - one.queued_ms(), one.requests() as i64))
+            requests.map(move |one| (end_ms - one.queued_ms, one.items.len() as i64))
         };
         metrics.sync_processor_queue_time_ms.add_all_times(waits_since(started_ms));
         metrics.sync_processor_queue_and_flush_time_ms.add_all_times(waits_since(flushed_ms));
         for (stage, end_ns) in [(WriteStage::Log, started_ns), (WriteStage::Sync, flushed_ns)] {
             let times_ns = self.to_flush.iter_mut().map(|request| {
-                let clock = request.clock();
-                clock.end(stage, end_ns);
-                (clock.time_ns(stage).unwrap_or(0), request.txns() as u64)
+                request.clock.end(stage, end_ns);
+                #[expect(clippy::expect_used, reason = "an ended stage has a time")]
+                let time_ns = request.clock.time_ns(stage).expect("the stage has just ended");
+                (time_ns, request.txns as u64)
             });
             metrics.write_times.add(stage, times_ns);
         }
