@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::authorization::Authorizer;
-use super::command::Command;
+use super::command::{Action, COMMANDS, Command, Context};
 use super::health::Probe;
 use super::jolokia;
 use super::json::Json;
 use super::long_commands::LongCommands;
-use super::maintenance::{Maintenance, log_level, shed_connections};
+use super::maintenance::{Done, Maintenance};
 use super::other_sites::refuse_other_sites;
 use super::page::Page;
 use super::process_view::ProcessView;
@@ -25,7 +25,6 @@ use crate::common::net::wire::Wire;
 use crate::http::{HttpServer, HttpSettings, Request, Response, Service, refuse_method};
 use crate::metrics::ServerMetrics;
 use crate::server::command::four_letter_commands::NOT_SERVING;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::tls::context::TlsContext;
 
 /// The number of connections that the kernel keeps until the server accepts them.
@@ -212,71 +211,48 @@ impl Commands {
             return refusal(200, name, &format!("Unknown command: {name}"));
         };
         let server = self.process.current_server.get().filter(|server| server.is_running());
-        if command.needs_server() && server.is_none() {
-            // Java says that `monitor` needs no server, and then fails without one.
-            let status = if command == Command::Monitor { 500 } else { 200 };
-            return refusal(status, name, NOT_SERVING);
+        let server = server.as_deref();
+        let not_serving = || refusal(command.status_without_server, name, NOT_SERVING);
+        if server.is_none() && !matches!(command.action, Action::Anytime(_)) {
+            return not_serving();
         }
-        if command.needs_authorization()
+        if command.needs_authorization
             && let Err((status, why)) = self.authorizer.authorize(request)
         {
             let remote = request.remote();
             crate::client_line!(Warn, "Command {} of {remote} is refused: {why}", Shown(name));
             return refusal(status, name, why);
         }
-        if request.method() != command.method() {
+        if request.method() != command.method {
             return Response::new(405, "", "");
         }
         let mut json = Json::while_wanted(request.interest());
-        if command == Command::LogLevel {
-            let done = log_level(request, &mut json);
-            return answer(if done.is_ok() { 200 } else { 400 }, command, json, done);
-        }
-        let Some(server) = server else {
-            let done = command.run_without(
-                &self.config.system_properties,
-                &argument_of(request),
-                &mut json,
-            );
-            return answer(200, command, json, done);
+        let _permit = match command.is_long.then(|| self.long_commands.acquire(request.interest()))
+        {
+            Some(None) => return refusal(503, name, "Other commands take too long"),
+            permit => permit,
         };
-        match command {
-            Command::Snapshot => self.maintenance.snapshot(server.snapshots(), request, |status| {
-                answer(status, command, json, Ok(()))
-            }),
-            Command::Restore => {
-                let done = self.maintenance.restore(&self.process, &server, request, &mut json);
-                let status = done.as_ref().err().map_or(200, |(status, _)| *status);
-                answer(status, command, json, done.map_err(|(_, why)| why))
+        let done = match (command.action, server) {
+            (Action::Anytime(run), _) => {
+                let context = Context { server, properties: &self.config.system_properties };
+                run(context, request, &mut json)
             }
-            Command::ShedConnections => {
-                let done = shed_connections(server.cnxns(), request, &mut json);
-                answer(if done.is_ok() { 200 } else { 400 }, command, json, done)
+            (_, None) => return not_serving(),
+            (Action::Report(run), Some(server)) => {
+                run(server, &mut json);
+                Ok(())
             }
-            _ if command.is_long() => {
-                let Some(_permit) = self.long_commands.acquire(request.interest()) else {
-                    return refusal(503, name, "Other commands take too long");
-                };
-                self.finish(command, &server, request, json)
+            (Action::Fallible(run), Some(server)) => run(server, request, &mut json),
+            (Action::Restore, Some(server)) => {
+                self.maintenance.restore(&self.process, server, request, &mut json)
             }
-            _ => self.finish(command, &server, request, json),
-        }
+            (Action::Snapshot, Some(server)) => {
+                let answer = |status| Response { status, ..answer(command, json, Ok(())) };
+                return self.maintenance.snapshot(server.snapshots(), request, answer);
+            }
+        };
+        answer(command, json, done)
     }
-
-    fn finish(
-        &self,
-        command: Command,
-        server: &ZooKeeperServer,
-        request: &Request<'_>,
-        mut json: Json,
-    ) -> Response {
-        let done = command.run(server, &argument_of(request), &mut json);
-        answer(200, command, json, done)
-    }
-}
-
-fn argument_of(request: &Request<'_>) -> impl Fn(&str) -> Option<String> {
-    |name| request.parameter(name).map(str::to_owned)
 }
 
 /// The answer to a command that does not run. It has the name as the client wrote it.
@@ -288,22 +264,23 @@ fn refusal(status: u16, name: &str, why: &str) -> Response {
 }
 
 /// The answer to a command that has run. Java puts its own errors before the name.
-fn answer(status: u16, command: Command, mut json: Json, done: Result<(), String>) -> Response {
-    if let Err(why) = &done {
+fn answer(command: &Command, mut json: Json, done: Done) -> Response {
+    if let Err((_, why)) = &done {
         json.key("error").text(why);
     }
-    json.key("command").text(command.name());
+    json.key("command").text(command.name);
     if done.is_ok() {
         json.key("error").null();
     }
+    let status = done.err().map_or(200, |(status, _)| status);
     Response::new(status, "application/json", json.finish())
 }
 
 /// The page with links to all commands.
 fn links(url: &str) -> String {
     let link = |command: &Command| {
-        let name = command.name();
+        let name = command.name;
         format!("<a href=\"{url}/{name}\">{name}</a>\n<br/>\n")
     };
-    Command::ALL.iter().map(link).collect()
+    COMMANDS.iter().map(link).collect()
 }

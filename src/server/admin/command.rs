@@ -3,234 +3,233 @@
 use std::collections::BTreeMap;
 
 use super::json::Json;
+use super::maintenance::{Done, log_level, shed_connections};
 use super::{connections, ensemble, redaction, statistics, watches};
 use crate::common::config::SystemProperties;
 use crate::common::text::java_number::parse_long;
+use crate::http::Request;
 use crate::server::command::four_letter_commands::{set_trace_mask, trace_mask};
 use crate::server::report::{ConfReport, DirectorySizes, environment};
 use crate::server::state::zookeeper_server::ZooKeeperServer;
+use Action::{Anytime, Fallible, Report};
 
-macro_rules! commands {
-    ($($name:ident = $first:literal $(| $other:literal)*;)*) => {
-        /// A command.
-        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        pub(super) enum Command { $($name,)* }
-
-        impl Command {
-            /// All commands, by their names.
-            pub(super) const ALL: &[Command] = &[$(Command::$name,)*];
-
-            /// Finds a command by any of its names.
-            pub(super) fn find(name: &str) -> Option<Command> {
-                match name { $($first $(| $other)* => Some(Command::$name),)* _ => None }
-            }
-
-            /// The first name.
-            pub(super) fn name(self) -> &'static str {
-                match self { $(Command::$name => $first,)* }
-            }
-        }
-    };
+/// How a command is answered. All but the first need a running server.
+#[derive(Clone, Copy)]
+pub(super) enum Action {
+    /// With or without a server.
+    Anytime(fn(Context<'_>, &Request<'_>, &mut Json) -> Done),
+    /// From the server alone.
+    Report(fn(&ZooKeeperServer, &mut Json)),
+    /// From the server and the request.
+    Fallible(fn(&ZooKeeperServer, &mut Request<'_>, &mut Json) -> Done),
+    /// By [`Maintenance::snapshot`](super::maintenance::Maintenance::snapshot).
+    Snapshot,
+    /// By [`Maintenance::restore`](super::maintenance::Maintenance::restore).
+    Restore,
 }
 
-commands! {
-    Configuration = "configuration" | "conf" | "config";
-    ConnectionStatReset = "connection_stat_reset" | "crst";
-    Connections = "connections" | "cons";
-    Dirs = "dirs";
-    Dump = "dump";
-    Environment = "environment" | "env" | "envi";
-    GetTraceMask = "get_trace_mask" | "gtmk";
-    Hash = "hash";
-    InitialConfiguration = "initial_configuration" | "icfg";
-    IsReadOnly = "is_read_only" | "isro";
-    LastSnapshot = "last_snapshot" | "lsnp";
-    Leader = "leader" | "lead";
-    LogLevel = "log_level";
-    Monitor = "monitor" | "mntr";
-    ObserverConnectionStatReset = "observer_connection_stat_reset" | "orst";
-    Observers = "observers" | "obsr";
-    Restore = "restore" | "rest";
-    Ruok = "ruok";
-    ServerStats = "server_stats" | "srvr";
-    SetTraceMask = "set_trace_mask" | "stmk";
-    ShedConnections = "shed_connections" | "shed";
-    Snapshot = "snapshot" | "snap";
-    StatReset = "stat_reset" | "srst";
-    Stats = "stats" | "stat";
-    SystemProperties = "system_properties" | "sysp";
-    VotingView = "voting_view";
-    WatchSummary = "watch_summary" | "wchs";
-    Watches = "watches" | "wchc";
-    WatchesByPath = "watches_by_path" | "wchp";
-    Zabstate = "zabstate";
+/// What a command that needs no server can use.
+#[derive(Clone, Copy)]
+pub(super) struct Context<'a> {
+    pub(super) server: Option<&'a ZooKeeperServer>,
+    pub(super) properties: &'a SystemProperties,
+}
+
+/// A row of [`COMMANDS`].
+#[derive(Clone, Copy)]
+pub(super) struct Command {
+    /// The name in answers and in the list of commands.
+    pub(super) name: &'static str,
+    aliases: &'static [&'static str],
+    pub(super) action: Action,
+    /// The one HTTP method that it answers.
+    pub(super) method: &'static str,
+    /// Whether the client must have all permissions on `/`.
+    pub(super) needs_authorization: bool,
+    /// Whether its work and its answer grow with the number of clients, nodes or watches.
+    pub(super) is_long: bool,
+    /// The HTTP status if it needs a server, and none is running.
+    pub(super) status_without_server: u16,
+}
+
+/// All commands, sorted by name. As in Java, some report their errors with the status 200.
+pub(super) const COMMANDS: &[Command] = &[
+    get("configuration", &["conf", "config"], Report(configuration)),
+    get("connection_stat_reset", &["crst"], Report(reset_connection_stats)),
+    get("connections", &["cons"], Report(all_connections)).long(),
+    get("dirs", &[], Report(dirs)),
+    get(
+        "dump",
+        &[],
+        Report(|server, json| connections::dump(&**server.tracker(), server.db(), json)),
+    )
+    .long(),
+    get("environment", &["env", "envi"], Anytime(show_environment)),
+    get("get_trace_mask", &["gtmk"], Anytime(get_trace_mask)),
+    get("hash", &[], Report(|server, json| statistics::digests(server.db(), json))),
+    get("initial_configuration", &["icfg"], Report(initial_configuration)),
+    get("is_read_only", &["isro"], Report(is_read_only)),
+    get("last_snapshot", &["lsnp"], Report(last_snapshot)),
+    get("leader", &["lead"], Fallible(leader)),
+    post("log_level", &[], Anytime(|_, request, json| log_level(request, json))).authorized(),
+    // Compat: Java says that it needs no server, and then fails without one.
+    Command { status_without_server: 500, ..get("monitor", &["mntr"], Report(monitor)) },
+    get("observer_connection_stat_reset", &["orst"], Report(reset_observer_stats)),
+    get("observers", &["obsr"], Report(observers)),
+    post("restore", &["rest"], Action::Restore).authorized(),
+    get("ruok", &[], Report(|_, _| {})),
+    get("server_stats", &["srvr"], Report(statistics::server_stats)),
+    get("set_trace_mask", &["stmk"], Anytime(change_trace_mask)),
+    post("shed_connections", &["shed"], Fallible(shed_connections)).authorized(),
+    get("snapshot", &["snap"], Action::Snapshot).authorized(),
+    get("stat_reset", &["srst"], Report(|server, _| server.stats().reset())),
+    get("stats", &["stat"], Report(stats)).long(),
+    get("system_properties", &["sysp"], Anytime(system_properties)),
+    get("voting_view", &[], Report(voting_view)),
+    get("watch_summary", &["wchs"], Report(|server, json| watches::summary(server.db(), json))),
+    get("watches", &["wchc"], Report(watches::by_session)).long(),
+    get("watches_by_path", &["wchp"], Report(watches::by_path)).long(),
+    get("zabstate", &[], Anytime(zab_state)),
+];
+
+const fn get(name: &'static str, aliases: &'static [&'static str], action: Action) -> Command {
+    let (needs_authorization, is_long, status_without_server) = (false, false, 200);
+    Command {
+        name,
+        aliases,
+        action,
+        method: "GET",
+        needs_authorization,
+        is_long,
+        status_without_server,
+    }
+}
+
+const fn post(name: &'static str, aliases: &'static [&'static str], action: Action) -> Command {
+    Command { method: "POST", ..get(name, aliases, action) }
 }
 
 impl Command {
-    /// Whether it can be answered only while a server is running.
-    pub(super) fn needs_server(self) -> bool {
-        !matches!(
-            self,
-            Command::Environment
-                | Command::GetTraceMask
-                | Command::LogLevel
-                | Command::SetTraceMask
-                | Command::SystemProperties
-                | Command::Zabstate
-        )
+    /// Finds a command by any of its names.
+    pub(super) fn find(name: &str) -> Option<&'static Command> {
+        COMMANDS.iter().find(|command| command.name == name || command.aliases.contains(&name))
     }
 
-    /// Whether the client must have all permissions on `/`.
-    pub(super) fn needs_authorization(self) -> bool {
-        matches!(
-            self,
-            Command::LogLevel | Command::Restore | Command::ShedConnections | Command::Snapshot
-        )
+    const fn authorized(self) -> Command {
+        Command { needs_authorization: true, ..self }
     }
 
-    /// Whether its work and its answer grow with the number of clients, nodes or watches.
-    pub(super) fn is_long(self) -> bool {
-        matches!(
-            self,
-            Command::Connections
-                | Command::Dump
-                | Command::Stats
-                | Command::Watches
-                | Command::WatchesByPath
-        )
-    }
-
-    /// The method that it answers.
-    pub(super) fn method(self) -> &'static str {
-        let is_post =
-            matches!(self, Command::LogLevel | Command::Restore | Command::ShedConnections);
-        if is_post { "POST" } else { "GET" }
-    }
-
-    /// Answers a command that needs no server. An error is the text for the client.
-    pub(super) fn run_without(
-        self,
-        properties: &SystemProperties,
-        argument: &dyn Fn(&str) -> Option<String>,
-        json: &mut Json,
-    ) -> Result<(), String> {
-        match self {
-            Command::Environment => {
-                environment().iter().for_each(|(key, value)| json.key(key).text(value));
-            }
-            Command::GetTraceMask => json.key("tracemask").integer(trace_mask()),
-            Command::SetTraceMask => {
-                let mask = new_trace_mask(argument("traceMask"))?;
-                set_trace_mask(mask);
-                json.key("tracemask").integer(mask);
-            }
-            Command::SystemProperties => system_properties(properties, json),
-            _ => {
-                json.key("voting").boolean(false);
-                json.key("zabstate").text("");
-            }
-        }
-        Ok(())
-    }
-
-    /// Answers a command with the facts of `server`. An error is the text for the client.
-    pub(super) fn run(
-        self,
-        server: &ZooKeeperServer,
-        argument: &dyn Fn(&str) -> Option<String>,
-        json: &mut Json,
-    ) -> Result<(), String> {
-        match self {
-            // `maintenance` answers these.
-            Command::Ruok
-            | Command::LogLevel
-            | Command::Restore
-            | Command::ShedConnections
-            | Command::Snapshot => {}
-            Command::Configuration => configuration(&ConfReport::new(server), json),
-            Command::InitialConfiguration => {
-                let text = String::from_utf8_lossy(server.config().initial_config.bytes());
-                json.key("initial_configuration").text(&redaction::configuration(&text));
-            }
-            Command::Dirs => {
-                let sizes = DirectorySizes::new(server.snap_dir(), server.log_dir());
-                json.key("datadir_size").integer(sizes.data);
-                json.key("logdir_size").integer(sizes.log);
-            }
-            Command::LastSnapshot => {
-                let last = server.snapshots().last();
-                let (zxid, timestamp_s) = last.map_or((-1, -1), |l| (l.zxid.0, l.timestamp_s));
-                json.key("zxid").text(&format!("{zxid:x}"));
-                json.key("timestamp").integer(timestamp_s);
-            }
-            Command::IsReadOnly => json.key("read_only").boolean(server.role().is_read_only()),
-            Command::Connections => connections::connections(server.cnxns(), false, json),
-            Command::ConnectionStatReset => {
-                server.cnxns().all().iter().for_each(|cnxn| cnxn.reset_stats());
-            }
-            Command::Dump => connections::dump(&**server.tracker(), server.db(), json),
-            Command::Hash => statistics::digests(server.db(), json),
-            Command::Monitor => {
-                statistics::monitor(&**server.role(), server.shown_metrics(), json);
-            }
-            Command::ServerStats => statistics::server_stats(server, json),
-            Command::Stats => {
-                statistics::server_stats(server, json);
-                connections::connections(server.cnxns(), true, json);
-            }
-            Command::StatReset => server.stats().reset(),
-            Command::Leader => return ensemble::leader(server.role().member_report(), json),
-            Command::Observers => ensemble::observers(&server.role().observers(), json),
-            Command::ObserverConnectionStatReset => server.role().reset_observer_stats(),
-            Command::VotingView => {
-                let member = server.role().member_report();
-                ensemble::voting_view(&member.map(|one| one.voters).unwrap_or_default(), json);
-            }
-            Command::Zabstate => match server.role().member_report() {
-                Some(member) => {
-                    let last = server.db().last_processed_zxid();
-                    ensemble::zab_state(&member, server.role().server_id(), last, json);
-                }
-                None => {
-                    return self.run_without(&server.config().system_properties, argument, json);
-                }
-            },
-            Command::Watches => watches::by_session(server.db(), server.cnxns(), json),
-            Command::WatchesByPath => watches::by_path(server.db(), server.cnxns(), json),
-            Command::WatchSummary => watches::summary(server.db(), json),
-            Command::Environment
-            | Command::GetTraceMask
-            | Command::SetTraceMask
-            | Command::SystemProperties => {
-                return self.run_without(&server.config().system_properties, argument, json);
-            }
-        }
-        Ok(())
+    const fn long(self) -> Command {
+        Command { is_long: true, ..self }
     }
 }
 
-fn new_trace_mask(argument: Option<String>) -> Result<i64, String> {
+fn reset_connection_stats(server: &ZooKeeperServer, _: &mut Json) {
+    server.cnxns().all().iter().for_each(|cnxn| cnxn.reset_stats());
+}
+
+fn all_connections(server: &ZooKeeperServer, json: &mut Json) {
+    connections::connections(server.cnxns(), false, json);
+}
+
+fn dirs(server: &ZooKeeperServer, json: &mut Json) {
+    let sizes = DirectorySizes::new(server.snap_dir(), server.log_dir());
+    json.key("datadir_size").integer(sizes.data);
+    json.key("logdir_size").integer(sizes.log);
+}
+
+fn show_environment(_: Context<'_>, _: &Request<'_>, json: &mut Json) -> Done {
+    environment().iter().for_each(|(key, value)| json.key(key).text(value));
+    Ok(())
+}
+
+fn get_trace_mask(_: Context<'_>, _: &Request<'_>, json: &mut Json) -> Done {
+    json.key("tracemask").integer(trace_mask());
+    Ok(())
+}
+
+fn initial_configuration(server: &ZooKeeperServer, json: &mut Json) {
+    let text = String::from_utf8_lossy(server.config().initial_config.bytes());
+    json.key("initial_configuration").text(&redaction::configuration(&text));
+}
+
+fn is_read_only(server: &ZooKeeperServer, json: &mut Json) {
+    json.key("read_only").boolean(server.role().is_read_only());
+}
+
+fn last_snapshot(server: &ZooKeeperServer, json: &mut Json) {
+    let last = server.snapshots().last();
+    let (zxid, timestamp_s) = last.map_or((-1, -1), |last| (last.zxid.0, last.timestamp_s));
+    json.key("zxid").text(&format!("{zxid:x}"));
+    json.key("timestamp").integer(timestamp_s);
+}
+
+fn leader(server: &ZooKeeperServer, _: &mut Request<'_>, json: &mut Json) -> Done {
+    ensemble::leader(server.role().member_report(), json).map_err(|why| (200, why))
+}
+
+fn monitor(server: &ZooKeeperServer, json: &mut Json) {
+    statistics::monitor(&**server.role(), server.shown_metrics(), json);
+}
+
+fn reset_observer_stats(server: &ZooKeeperServer, _: &mut Json) {
+    server.role().reset_observer_stats();
+}
+
+fn observers(server: &ZooKeeperServer, json: &mut Json) {
+    ensemble::observers(&server.role().observers(), json);
+}
+
+fn stats(server: &ZooKeeperServer, json: &mut Json) {
+    statistics::server_stats(server, json);
+    connections::connections(server.cnxns(), true, json);
+}
+
+fn voting_view(server: &ZooKeeperServer, json: &mut Json) {
+    let voters = server.role().member_report().map(|member| member.voters);
+    ensemble::voting_view(&voters.unwrap_or_default(), json);
+}
+
+fn zab_state(Context { server, .. }: Context<'_>, _: &Request<'_>, json: &mut Json) -> Done {
+    if let Some(server) = server
+        && let Some(member) = server.role().member_report()
+    {
+        let last = server.db().last_processed_zxid();
+        ensemble::zab_state(&member, server.role().server_id(), last, json);
+    } else {
+        json.key("voting").boolean(false);
+        json.key("zabstate").text("");
+    }
+    Ok(())
+}
+
+fn change_trace_mask(_: Context<'_>, request: &Request<'_>, json: &mut Json) -> Done {
     const WRONG: &str = "setTraceMask requires long traceMask argument";
-    let text = argument.ok_or(WRONG)?;
-    parse_long(&text).ok_or_else(|| format!("{WRONG}, got {text}"))
+    let text = request.parameter("traceMask").ok_or_else(|| (200, WRONG.to_owned()))?;
+    let mask = parse_long(text).ok_or_else(|| (200, format!("{WRONG}, got {text}")))?;
+    set_trace_mask(mask);
+    json.key("tracemask").integer(mask);
+    Ok(())
 }
 
 /// The properties that are set, and those of a JVM that have an equivalent here, sorted.
-fn system_properties(properties: &SystemProperties, json: &mut Json) {
+fn system_properties(context: Context<'_>, _: &Request<'_>, json: &mut Json) -> Done {
     let environment = environment();
     let of_java =
         environment.iter().map(|(key, value)| (*key, value.as_str())).filter(|(key, _)| {
             ["java.", "os.", "user."].iter().any(|start| key.starts_with(start))
                 && !key.starts_with("os.memory.")
         });
-    let given = properties.iter();
+    let given = context.properties.iter();
     let given = given.map(|(name, value)| (name, redaction::property(name, value)));
     let all: BTreeMap<&str, &str> = of_java.chain(given).collect();
     all.into_iter().for_each(|(name, value)| json.key(name).text(value));
+    Ok(())
 }
 
 /// `ZooKeeperServerConf.toMap`.
-fn configuration(conf: &ConfReport, json: &mut Json) {
+fn configuration(server: &ZooKeeperServer, json: &mut Json) {
+    let conf = ConfReport::new(server);
     json.key("client_port").integer(conf.client_port);
     json.key("data_dir").text(&conf.data_dir);
     json.key("data_log_dir").text(&conf.data_log_dir);
@@ -248,8 +247,18 @@ mod tests {
 
     #[test]
     fn commands_are_sorted_and_found_by_all_names() {
-        assert!(Command::ALL.is_sorted_by_key(|command| command.name()));
-        assert_eq!(Command::find("config"), Some(Command::Configuration));
-        assert_eq!(Command::find("RUOK"), None);
+        assert!(COMMANDS.is_sorted_by_key(|command| command.name));
+        let find = |name| Command::find(name).map(|command| command.name);
+        for command in COMMANDS {
+            for name in command.aliases.iter().chain([&command.name]) {
+                assert_eq!(find(*name), Some(command.name), "two commands are called {name}");
+            }
+        }
+        assert_eq!((find("config"), find("RUOK")), (Some("configuration"), None));
+    }
+
+    #[test]
+    fn every_post_needs_authorization() {
+        assert!(COMMANDS.iter().all(|one| one.method == "GET" || one.needs_authorization));
     }
 }

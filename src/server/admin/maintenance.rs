@@ -20,9 +20,11 @@ use crate::common::text::java_number::{parse_boolean, parse_int};
 use crate::common::time;
 use crate::http::{Content, Request, Response};
 use crate::metrics::ServerMetrics;
-use crate::server::cnxn::cnxn_table::CnxnTable;
 use crate::server::state::snapshot_taker::SnapshotTaker;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
+
+/// How a command has ended. An error is the HTTP status, and the text for the client.
+pub(super) type Done = Result<(), Refusal>;
 
 /// A longer body is not read.
 const BODY_BYTES_MAX: u64 = 64 << 10;
@@ -56,7 +58,7 @@ impl Maintenance {
         server: &ZooKeeperServer,
         request: &mut Request<'_>,
         json: &mut Json,
-    ) -> Result<(), Refusal> {
+    ) -> Done {
         let (config, metrics) = (&self.config, &self.metrics);
         if !config.admin.restore_enabled {
             return Err((503, "The command is switched off: admin.restore.enabled".to_owned()));
@@ -125,17 +127,16 @@ impl Maintenance {
     }
 }
 
-/// Closes about this share of the connections, so that their clients go to other servers. Errors: the
-/// text for the client.
+/// Closes about this share of the connections, so that their clients go to other servers.
 pub(super) fn shed_connections(
-    cnxns: &CnxnTable,
+    server: &ZooKeeperServer,
     request: &mut Request<'_>,
     json: &mut Json,
-) -> Result<(), String> {
-    let percentage = percentage(request.body())?;
+) -> Done {
+    let percentage = percentage(request.body()).map_err(|why| (400, why))?;
     let random = RandomState::new();
     let mut count = 0;
-    for cnxn in cnxns.all() {
+    for cnxn in server.cnxns().all() {
         if random.hash_one(cnxn.id()) % 100 < u64::from(percentage) {
             cnxn.close();
             count += 1;
@@ -148,19 +149,20 @@ pub(super) fn shed_connections(
 }
 
 /// Sets the `level` of a `logger`, if the request names one, and lists all levels. Without `level` the
-/// logger follows the others again. Errors: the text for the client.
-pub(super) fn log_level(request: &Request<'_>, json: &mut Json) -> Result<(), String> {
+/// logger follows the others again.
+pub(super) fn log_level(request: &Request<'_>, json: &mut Json) -> Done {
     let mut levels = logging::levels();
     if let Some(logger) = request.parameter("logger") {
         let name = request.parameter("level").filter(|name| !name.is_empty());
         let level = match name {
             Some(name) => Some(parse_level(name).ok_or_else(|| {
-                format!("Unknown level: {name}. Choose OFF, ERROR, WARN, INFO, DEBUG or TRACE")
+                let known = "OFF, ERROR, WARN, INFO, DEBUG or TRACE";
+                (400, format!("Unknown level: {name}. Choose {known}"))
             })?),
             None => None,
         };
         if !levels.set(logger, level) {
-            return Err("Too many loggers have levels of their own".to_owned());
+            return Err((400, "Too many loggers have levels of their own".to_owned()));
         }
         let (logger, level) = (Shown(logger), level.map_or("that of the others", |l| l.as_str()));
         let tell = || {

@@ -5,12 +5,13 @@ use std::collections::HashMap;
 
 use super::json::Json;
 use crate::proto::SessionId;
-use crate::server::cnxn::cnxn_table::CnxnTable;
 use crate::server::report::{each_watched_path, watching_sessions};
 use crate::server::state::zk_database::ZkDatabase;
+use crate::server::state::zookeeper_server::ZooKeeperServer;
 
 /// `watches`: the watched paths of each session.
-pub(super) fn by_session(db: &ZkDatabase, cnxns: &CnxnTable, json: &mut Json) {
+pub(super) fn by_session(server: &ZooKeeperServer, json: &mut Json) {
+    let (db, cnxns) = (server.db(), server.cnxns());
     let sessions = watching_sessions(db, cnxns);
     let mut paths: HashMap<SessionId, Vec<String>> =
         sessions.into_iter().map(|session| (session, Vec::new())).collect();
@@ -28,7 +29,8 @@ pub(super) fn by_session(db: &ZkDatabase, cnxns: &CnxnTable, json: &mut Json) {
 }
 
 /// `watches_by_path`: the sessions that watch each path.
-pub(super) fn by_path(db: &ZkDatabase, cnxns: &CnxnTable, json: &mut Json) {
+pub(super) fn by_path(server: &ZooKeeperServer, json: &mut Json) {
+    let (db, cnxns) = (server.db(), server.cnxns());
     json.key("path_to_session_ids").object(|json| {
         each_watched_path(db, cnxns, &mut |path, sessions| {
             if !json.is_wanted() {
