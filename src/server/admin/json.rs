@@ -76,8 +76,10 @@ impl Json {
         while let Some(at) = rest.bytes().position(is_escaped) {
             let (plain, tail) = rest.split_at(at);
             self.out.push_str(plain);
-            let mut tail = tail.chars();
-            match tail.next().unwrap_or_default() {
+            let (escaped, tail) = tail.split_at(1);
+            #[expect(clippy::indexing_slicing, reason = "it is one byte")]
+            let escaped = char::from(escaped.as_bytes()[0]);
+            match escaped {
                 '"' => self.out.push_str("\\\""),
                 '\\' => self.out.push_str("\\\\"),
                 '\u{8}' => self.out.push_str("\\b"),
@@ -89,7 +91,7 @@ impl Json {
                     let _ = write!(self.out, "\\u{:04X}", u32::from(control)); // Memory only.
                 }
             }
-            rest = tail.as_str();
+            rest = tail;
         }
         self.out.push_str(rest);
         self.out.push('"');

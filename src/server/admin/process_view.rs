@@ -104,8 +104,9 @@ impl ProcessView {
 
     /// Introduces the member of an ensemble, and its ports for clients.
     pub fn set_member(&self, member: Arc<dyn EnsembleMember>, listeners: &ClientListeners) {
-        let _ = self.listeners.set(listeners.clone()); // As below.
-        let _ = self.member.set(member); // A process has one.
+        let is_first =
+            self.listeners.set(listeners.clone()).is_ok() && self.member.set(member).is_ok();
+        assert!(is_first, "a process is one member");
     }
 
     /// The member of an ensemble; `None` in a standalone server, and until the data is loaded.

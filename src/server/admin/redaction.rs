@@ -23,14 +23,11 @@ pub(super) fn configuration(text: &str) -> String {
     while !rest.is_empty() {
         // A lone carriage return ends a line as well.
         let end = rest.find(['\r', '\n']).unwrap_or(rest.len());
-        let line_end = match rest.get(end..) {
-            Some(tail) if tail.starts_with("\r\n") => 2,
-            _ => 1,
-        };
-        let (line, tail) = rest.split_at(rest.len().min(end + line_end));
+        let (content, tail) = rest.split_at(end);
+        let (line_end, tail) =
+            tail.split_at(if tail.starts_with("\r\n") { 2 } else { tail.len().min(1) });
+        let line = rest.split_at(end + line_end.len()).0;
         rest = tail;
-        let content = line.trim_end_matches(['\r', '\n']);
-        let line_end = line.get(content.len()..).unwrap_or_default();
         let start = content.trim_start_matches(['\u{feff}', ' ', '\t', '\u{c}']);
         let is_comment = !continues && start.starts_with(['#', '!']);
         if is_comment && is_hidden && has_backslash {

@@ -51,6 +51,8 @@ impl EventGroups {
 
     /// Adds an event for those of `watchers` that `readers` selects. `readers` is called once for
     /// the same watchers and ACL. `send` receives the groups that have to be sent first.
+    #[expect(clippy::indexing_slicing, reason = "routes and groups are cleared together")]
+    #[expect(clippy::expect_used, reason = "a missing route is added first")]
     pub fn add(
         &mut self,
         frame: &[u8],
@@ -67,9 +69,9 @@ impl EventGroups {
             let groups = self.groups_of(readers(), send);
             self.routes.push(Route { acl: acl.to_vec(), watchers: watchers.to_vec(), groups });
         }
-        let Some(route) = self.routes.iter().find(|route| is_alike(route)) else { return };
+        let route = self.routes.iter().find(|route| is_alike(route)).expect("it has a route");
         for index in &route.groups {
-            let Some(group) = self.groups.get_mut(*index) else { continue };
+            let group = &mut self.groups[*index];
             group.events.extend_from_slice(frame);
             group.count += 1;
             if group.events.len() > EVENTS_BYTES_MAX {
@@ -96,7 +98,8 @@ impl EventGroups {
         let mut found = Vec::new();
         for index in 0..self.groups.len() {
             let next = self.groups.len();
-            let Some(group) = self.groups.get_mut(index) else { continue };
+            #[expect(clippy::indexing_slicing, reason = "groups are only added")]
+            let group = &mut self.groups[index];
             if !have_common(&group.members, &readers) {
                 continue;
             }

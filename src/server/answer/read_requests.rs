@@ -338,9 +338,9 @@ fn get_ephemerals(
             count += 1;
         }
     }
-    if let Some(place) = out.get_mut(count_at..count_at + 4) {
-        place.copy_from_slice(&count.to_be_bytes());
-    }
+    #[expect(clippy::indexing_slicing, reason = "the count was appended there")]
+    let place = &mut out[count_at..count_at + 4];
+    place.copy_from_slice(&count.to_be_bytes());
     Ok(())
 }
 
@@ -371,7 +371,7 @@ fn multi_read(
             MultiOp::GetData(request) => context.readable_node(&request.path).map(|node| {
                 let splices_before = splices.len();
                 put_data(context, &request.path, &node, out, splices);
-                let new = splices.get(splices_before..).unwrap_or_default();
+                let (_, new) = splices.split_at(splices_before);
                 spliced_bytes += new.iter().map(|splice| splice.data.len()).sum::<usize>();
             }),
             MultiOp::GetChildren(request) => {

@@ -19,7 +19,9 @@ pub fn encode_write_reply(txn: &Txn, result: &ProcessTxnResult<'_>, out: &mut Ve
         OpCode::SetData | OpCode::SetAcl => stat(result).encode(out),
         OpCode::Reconfig => {
             // Java sends the active configuration, which may already be a later one.
-            let Txn::Reconfig(txn) = txn else { return result.code };
+            let Txn::Reconfig(txn) = txn else {
+                unreachable!("a result has the type of its transaction")
+            };
             GetDataResponse { data: txn.data.clone(), stat: stat(result) }.encode(out);
         }
         OpCode::Multi => {
@@ -62,10 +64,12 @@ fn multi_result(result: &ProcessTxnResult<'_>) -> MultiResult {
     }
 }
 
+#[expect(clippy::expect_used, reason = "the tree copies it from the transaction")]
 fn path<'t>(result: &ProcessTxnResult<'t>) -> &'t str {
-    result.path.unwrap_or_default()
+    result.path.expect("the result of a create has its path")
 }
 
+/// Zeros if the tree could not apply the transaction. The reply then has that code.
 fn stat(result: &ProcessTxnResult<'_>) -> Stat {
     result.stat.unwrap_or_default()
 }

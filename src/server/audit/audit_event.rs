@@ -142,16 +142,12 @@ impl Display for Escaped<'_> {
         // U+2028 and U+2029 end lines in some viewers.
         let is_escaped = |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}');
         let shown = self.0.floor_char_boundary(TEXT_BYTES_MAX);
-        let mut rest = self.0.get(..shown).unwrap_or_default();
-        while let Some((plain, c, tail)) = rest.find(is_escaped).and_then(|at| {
-            let (plain, tail) = rest.split_at_checked(at)?;
-            let c = tail.chars().next()?;
-            Some((plain, c, tail.get(c.len_utf8()..)?))
-        }) {
-            write!(f, "{plain}{}", c.escape_default())?;
-            rest = tail;
+        let (text, mut from) = (self.0.split_at(shown).0, 0);
+        for (at, c) in text.match_indices(is_escaped) {
+            write!(f, "{}{}", &text[from..at], c.escape_default())?;
+            from = at + c.len();
         }
-        f.write_str(rest)?;
+        f.write_str(&text[from..])?;
         if shown < self.0.len() { f.write_char('…') } else { Ok(()) }
     }
 }

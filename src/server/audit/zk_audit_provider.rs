@@ -37,7 +37,7 @@ impl ZkAuditProvider {
 
     /// Sets the principal, after the login.
     pub fn set_login_user(&self, principal: &str) {
-        let _ = self.login_user.set(principal.to_owned()); // There is one login.
+        assert!(self.login_user.set(principal.to_owned()).is_ok(), "the process logs in once");
     }
 
     /// Logs the start of the server, or its failure.

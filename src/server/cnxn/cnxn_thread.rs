@@ -99,7 +99,8 @@ fn converse(
             IdleTimeout::new(limits)
         }
         Start::Woken(received) => {
-            let _ = frames.fill(&mut &*received); // They fit, and reading from memory cannot fail.
+            let taken = frames.fill(&mut &*received).ok();
+            assert_eq!(taken, Some(received.len()), "a parked connection reads at most one buffer");
             IdleTimeout::new(limits)
         }
         Start::NotParked => IdleTimeout::endless(),
@@ -320,7 +321,7 @@ fn write_until(mut wire: &Wire, mut bytes: &[u8], deadline: Instant) -> std::io:
         wire.set_write_timeout(Some(left))?;
         match wire.write(bytes) {
             Ok(0) => return Err(ErrorKind::WriteZero.into()),
-            Ok(count) => bytes = bytes.get(count..).unwrap_or_default(),
+            Ok(count) => bytes = bytes.split_at(count).1,
             Err(error) if error.kind() == ErrorKind::Interrupted => {}
             Err(error) => return Err(error),
         }

@@ -26,6 +26,7 @@ pub enum NextFrame {
 /// Reads the frames of one connection.
 pub struct FrameReader {
     small: [u8; SMALL_BYTES],
+    /// Invariant: `start <= end <= SMALL_BYTES`.
     start: usize,
     end: usize,
     /// The current frame, without its length, if it does not fit `small`. Its first `large_end`
@@ -50,8 +51,9 @@ impl Default for FrameReader {
 
 impl FrameReader {
     /// The unconsumed bytes, for checking the first four of a connection.
+    #[expect(clippy::indexing_slicing, reason = "see `start`")]
     pub fn buffered(&self) -> &[u8] {
-        self.small.get(self.start..self.end).unwrap_or_default()
+        &self.small[self.start..self.end]
     }
 
     /// Whether it has no part of a frame.
@@ -65,12 +67,13 @@ impl FrameReader {
     }
 
     /// Reads once from `source`. `Ok(0)` is the end of the stream.
+    #[expect(clippy::indexing_slicing, reason = "a read returns no more than its buffer holds")]
     pub fn fill(&mut self, source: &mut impl Read) -> io::Result<usize> {
         if let Some(length) = self.large_length {
             if self.large_end == self.large.len() {
                 self.large.resize(length.min(self.large_end + GROWTH_BYTES), 0);
             }
-            let count = source.read(self.large.get_mut(self.large_end..).unwrap_or_default())?;
+            let count = source.read(&mut self.large[self.large_end..])?;
             self.large_end += count;
             return Ok(count);
         }
@@ -79,7 +82,7 @@ impl FrameReader {
             self.end -= self.start;
             self.start = 0;
         }
-        let count = source.read(self.small.get_mut(self.end..).unwrap_or_default())?;
+        let count = source.read(&mut self.small[self.end..])?;
         self.end += count;
         Ok(count)
     }
@@ -119,12 +122,9 @@ impl FrameReader {
     }
 
     /// The bytes of the frame that [`FrameReader::next`] found.
+    #[expect(clippy::indexing_slicing, reason = "`next` has found so many bytes")]
     pub fn frame(&self, length: usize) -> &[u8] {
-        if self.large_length.is_some() {
-            &self.large
-        } else {
-            self.buffered().get(4..4 + length).unwrap_or_default()
-        }
+        if self.large_length.is_some() { &self.large } else { &self.buffered()[4..4 + length] }
     }
 
     /// Drops this frame.

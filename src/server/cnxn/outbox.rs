@@ -77,37 +77,20 @@ impl Batch {
     }
 
     /// The unsent rest, in up to [`SLICES_MAX`] slices.
+    #[expect(clippy::indexing_slicing, reason = "the offsets of the segments rise, within `bytes`")]
     fn slices(&self) -> Vec<IoSlice<'_>> {
         let mut slices = Vec::with_capacity((2 * self.segments.len() + 1).min(SLICES_MAX));
-        let mut skip = self.sent;
-        let mut push = |slice: &'_ [u8]| -> Option<(usize, usize)> {
-            let start = skip.min(slice.len());
-            skip -= start;
-            (start < slice.len()).then_some((start, slice.len()))
-        };
-        let mut from = 0;
-        for (at, segment) in &self.segments {
-            let inline = self.bytes.get(from..*at).unwrap_or_default();
-            from = *at;
-            if push(inline).is_some_and(|(start, end)| {
-                slices.push(IoSlice::new(inline.get(start..end).unwrap_or_default()));
-                true
-            }) && slices.len() == SLICES_MAX
-            {
-                return slices;
-            }
-            if push(segment).is_some_and(|(start, end)| {
-                slices.push(IoSlice::new(segment.get(start..end).unwrap_or_default()));
-                true
-            }) && slices.len() == SLICES_MAX
-            {
-                return slices;
-            }
-        }
-        let inline = self.bytes.get(from..).unwrap_or_default();
-        if let Some((start, end)) = push(inline) {
-            slices.push(IoSlice::new(inline.get(start..end).unwrap_or_default()));
-        }
+        let (mut from, mut skip) = (0, self.sent);
+        let last = self.segments.last().map_or(0, |(at, _)| *at);
+        let parts = self.segments.iter().flat_map(|(at, segment)| {
+            [&self.bytes[std::mem::replace(&mut from, *at)..*at], &**segment]
+        });
+        let unsent = parts.chain([&self.bytes[last..]]).filter_map(|part| {
+            let (sent, unsent) = part.split_at(skip.min(part.len()));
+            skip -= sent.len();
+            (!unsent.is_empty()).then(|| IoSlice::new(unsent))
+        });
+        slices.extend(unsent.take(SLICES_MAX));
         slices
     }
 
@@ -170,9 +153,11 @@ impl OutboxState {
             batch.add_segment(body_at + at, segment);
         }
         let length = batch.bytes.len() - start - 4 + batch.segment_bytes - segments_before;
-        match (i32::try_from(length), batch.bytes.get_mut(start..start + 4)) {
-            (Ok(length), Some(slot)) => slot.copy_from_slice(&length.to_be_bytes()),
-            _ => self.must_close = true,
+        #[expect(clippy::indexing_slicing, reason = "four bytes were appended there")]
+        let slot = &mut batch.bytes[start..start + 4];
+        match i32::try_from(length) {
+            Ok(length) => slot.copy_from_slice(&length.to_be_bytes()),
+            Err(_) => self.must_close = true,
         }
         self.count();
         length

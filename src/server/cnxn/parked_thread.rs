@@ -70,7 +70,8 @@ impl RoundLeftovers {
 
 /// Listens to the set of parked connections with this number, until it ends.
 pub(super) fn run(pool: &Arc<CnxnPool>, number: usize, limits: IdleLimits) {
-    let Some(parked) = pool.parked().get(number) else { return };
+    #[expect(clippy::indexing_slicing, reason = "there is one thread for each set")]
+    let parked = &pool.parked()[number];
     let mut received = [0; SMALL_BYTES];
     let mut ready = Vec::new();
     let mut round = Round::default();
@@ -138,7 +139,7 @@ fn listen<'a>(parked: &ParkedCnxn, limits: IdleLimits, received: &'a mut [u8]) -
     let (read_outcome, error) = match cnxn.wire().read_now(received) {
         Ok(0) => (ReadOutcome::End, None),
         Ok(count) => {
-            let bytes = received.get(..count).unwrap_or_default();
+            let bytes = received.split_at(count).0;
             (ReadOutcome::Bytes { bytes, has_more: cnxn.wire().may_have_more() }, None)
         }
         Err(error) => match error.kind() {
@@ -185,7 +186,7 @@ impl Round {
             let mut batches: Vec<InlineBatch<'_>> = Vec::with_capacity(CNXNS_AT_ONCE);
             let mut tail = rest;
             for (cnxn, length) in alike {
-                let (frames, next) = tail.split_at_checked(*length).unwrap_or_default();
+                let (frames, next) = tail.split_at(*length);
                 tail = next;
                 batches.push(InlineBatch {
                     cnxn: cnxn.open.cnxn(),
@@ -193,22 +194,22 @@ impl Round {
                     waits_for_capacity: false,
                 });
             }
-            if let Some(server) = first.open.server() {
-                server.handle_at_once(&mut batches, scratch);
-            }
+            #[expect(
+                clippy::expect_used,
+                reason = "only the answer to a four-letter word removes it early"
+            )]
+            let server = first.open.server().expect("a parked connection has its server");
+            server.handle_at_once(&mut batches, scratch);
             let unhandled: Vec<(usize, bool)> = batches
                 .iter()
                 .map(|batch| (batch.frames.len(), batch.waits_for_capacity))
                 .collect();
-            // Count at least one, even if it has lost its server and so does not match itself.
-            let count = unhandled.len().max(1);
             let now_ms = time::elapsed_ms();
-            let unhandled = unhandled.into_iter().chain([(usize::MAX, false)]);
-            for ((mut cnxn, length), unhandled) in cnxns.drain(..count).zip(unhandled) {
-                let (frames, next) = rest.split_at_checked(length).unwrap_or_default();
-                rest = next;
+            for ((mut cnxn, length), unhandled) in cnxns.drain(..unhandled.len()).zip(unhandled) {
                 let (unhandled, waits_for_capacity) = unhandled;
-                let frames = frames.get(length.saturating_sub(unhandled)..).unwrap_or_default();
+                let (frames, next) = rest.split_at(length);
+                let (_handled, frames) = frames.split_at(length - unhandled);
+                rest = next;
                 if unhandled == 0 {
                     cnxn.answered(now_ms, limits);
                     put_back(parked, cnxn, &mut left.jobs);

@@ -175,7 +175,7 @@ impl ServerCnxn {
 
     /// Binds the session. A connection has only one in its life.
     pub fn set_session(&self, session: Arc<Session>) {
-        let _ = self.session.set(session); // A second connect request is refused before.
+        assert!(self.session.set(session).is_ok(), "a connection has one connect request");
     }
 
     /// The negotiated timeout, ms; 0 before the connect request.
@@ -225,7 +225,7 @@ impl ServerCnxn {
 
     /// Sets the subject, after the TLS handshake.
     pub fn set_certificate_subject(&self, subject: String) {
-        let _ = self.certificate_subject.set(subject); // There is one handshake.
+        assert!(self.certificate_subject.set(subject).is_ok(), "a connection has one handshake");
     }
 
     /// Counts a packet from the client.

@@ -183,7 +183,7 @@ impl ServerSlot {
 
     /// Sets it, before the first listener starts.
     pub fn set_tls(&self, tls: ClientTls) {
-        let _ = self.tls.set(tls); // The process does it once.
+        assert!(self.tls.set(tls).is_ok(), "the process sets up TLS once");
     }
 
     /// The audit log, if it is on.
@@ -193,7 +193,7 @@ impl ServerSlot {
 
     /// Sets it, before the first server.
     pub fn set_audit(&self, audit: Arc<ZkAuditProvider>) {
-        let _ = self.audit.set(audit); // The process does it once.
+        assert!(self.audit.set(audit).is_ok(), "the process opens one audit log");
     }
 
     /// Whether there is no server.

@@ -59,13 +59,6 @@ words! {
     Wchc = "wchc"; Wchp = "wchp"; Wchs = "wchs"; Mntr = "mntr"; Isro = "isro"; Hash = "hash";
 }
 
-impl Word {
-    /// Whether eight more bytes follow: a big-endian mask.
-    fn takes_mask(self) -> bool {
-        self == Word::Stmk
-    }
-}
-
 /// Whether the whitelist allows the word. `srvr` is always enabled, `isro` with read-only mode.
 fn is_enabled(settings: &ConnectionSettings, word: Word) -> bool {
     let whitelist = settings.four_lw_commands_whitelist.as_deref().unwrap_or_default();
@@ -90,11 +83,10 @@ pub fn answer(
     if let Some(server) = server {
         server.stats().increment_packets_received();
     }
-    let mut mask = None;
-    if word.takes_mask() && is_enabled(settings, word) {
-        // Compat: the mask has to arrive together with the word. Otherwise there is no answer.
-        let bytes = tail.first_chunk().ok_or(Disconnect::Probe)?;
-        mask = Some(i64::from_be_bytes(*bytes));
+    // Compat: the mask of `stmk` has to arrive together with the word. Otherwise there is no answer.
+    let mask = tail.first_chunk().copied().map(i64::from_be_bytes);
+    if word == Word::Stmk && mask.is_none() && is_enabled(settings, word) {
+        return Err(Disconnect::Probe);
     }
     let answer = execute(server, settings, cnxn, word, mask);
     if let Some(server) = server {
@@ -131,7 +123,8 @@ fn execute(
             let _ = write!(out, "{}", trace_mask()); // Never fails on a String.
         }
         (Word::Stmk, _) => {
-            let mask = mask.unwrap_or(DEFAULT_TRACE_MASK);
+            #[expect(clippy::expect_used, reason = "`answer` has checked it")]
+            let mask = mask.expect("stmk has its mask");
             set_trace_mask(mask);
             let _ = write!(out, "{mask}"); // Never fails on a String.
         }

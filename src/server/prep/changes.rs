@@ -75,7 +75,7 @@ impl Deref for SharedPath {
     type Target = str;
 
     fn deref(&self) -> &str {
-        self.text.get(..self.length).unwrap_or_default()
+        self.text.split_at(self.length).0
     }
 }
 
@@ -205,10 +205,11 @@ impl OutstandingChanges {
         let (queue, first) = (&self.queue, self.first);
         let numbered = |number: &u64| record(queue, first, *number);
         let next = first + queue.len() as u64;
+        #[expect(clippy::expect_used, reason = "a number leaves the table with its record")]
         let entry = self.by_path.entry(
             hash,
             |number| numbered(number).is_some_and(|record| *record.path == *path),
-            |number| numbered(number).map_or(0, |record| record.hash),
+            |number| numbered(number).expect("the queue has the record").hash,
         );
         let earlier = match entry {
             Entry::Occupied(mut last) => Some(std::mem::replace(last.get_mut(), next)),
@@ -231,7 +232,8 @@ impl OutstandingChanges {
         self.journal = None;
     }
 
-    /// Undoes the changes since [`begin`](Self::begin) (`rollbackPendingChanges`).
+    /// Undoes the changes since [`begin`](Self::begin) (`rollbackPendingChanges`). A second call
+    /// does nothing: a multi undoes its parts, and may then fail as a whole.
     pub fn rollback(&mut self) {
         let Some(journal) = self.journal.take() else { return };
         self.tree_digest = journal.tree_digest;
@@ -239,9 +241,9 @@ impl OutstandingChanges {
             && let Some(undone) = self.queue.pop_back()
         {
             let number = self.first + self.queue.len() as u64;
-            let Ok(mut last) = self.by_path.find_entry(undone.hash, |last| *last == number) else {
-                continue;
-            };
+            let last = self.by_path.find_entry(undone.hash, |last| *last == number);
+            #[expect(clippy::expect_used, reason = "later records are undone already")]
+            let mut last = last.expect("the newest record is the last one of its path");
             match undone.earlier {
                 Some(earlier) if earlier >= self.first => *last.get_mut() = earlier,
                 _ => {

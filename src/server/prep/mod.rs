@@ -472,8 +472,8 @@ impl Preparation<'_, '_, '_> {
 
 /// The parent's path, "" for the root. `BadArguments` for a path without a slash or with a NUL.
 fn parent_path(path: &str) -> Result<&str, Code> {
-    match path.rfind('/') {
-        Some(slash) if !path.contains('\0') => Ok(path.get(..slash).unwrap_or_default()),
+    match path.rsplit_once('/') {
+        Some((parent, _)) if !path.contains('\0') => Ok(parent),
         _ => Err(Code::BadArguments),
     }
 }

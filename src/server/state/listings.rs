@@ -153,21 +153,22 @@ impl Listings {
 
 impl State {
     /// Removes an entry that was not used for a while.
+    #[expect(
+        clippy::expect_used,
+        reason = "callers have an entry, and the queue has the keys of all"
+    )]
     fn drop_next(&mut self) -> Option<Arc<Listing>> {
-        while let Some(number) = self.queue.pop_front() {
-            match self.entries.get_mut(&number) {
-                Some(entry) if entry.was_used => {
-                    entry.was_used = false;
-                    self.queue.push_back(number);
-                }
-                _ => {
-                    let listing = self.entries.remove(&number)?.listing?;
-                    self.bytes -= listing.bytes();
-                    return Some(listing);
-                }
+        loop {
+            let number = self.queue.pop_front().expect("there is an entry to drop");
+            let entry = self.entries.get_mut(&number).expect("a queued entry exists");
+            if std::mem::take(&mut entry.was_used) {
+                self.queue.push_back(number);
+                continue;
             }
+            let listing = entry.listing.take();
+            self.entries.remove(&number);
+            return listing.inspect(|listing| self.bytes -= listing.bytes());
         }
-        None
     }
 }
 

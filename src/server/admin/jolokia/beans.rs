@@ -85,10 +85,10 @@ impl<'a> Beans<'a> {
     }
 
     fn find_all(&mut self) {
-        if let Some(name) = ObjectName::parse(LOGGERS) {
-            self.names.push(name);
-            self.beans.push(Bean::Loggers);
-        }
+        #[expect(clippy::expect_used, reason = "it is a constant")]
+        let loggers = ObjectName::parse(LOGGERS).expect("the name of the loggers is valid");
+        self.names.push(loggers);
+        self.beans.push(Bean::Loggers);
         let mut place = Vec::new();
         if let Some(ensemble) = &self.ensemble {
             let (id, is_looking) = (ensemble.id, ensemble.state == "leaderelection");
@@ -143,9 +143,15 @@ impl<'a> Beans<'a> {
         }
     }
 
+    /// The bean at a place that the protocol has found in [`BeanServer::names`].
+    #[expect(clippy::indexing_slicing, reason = "each name is added with its bean")]
+    fn bean(&self, at: usize) -> &Bean {
+        &self.beans[at]
+    }
+
     fn read(&self, at: usize) -> Option<Attributes> {
         let (server, ensemble) = (self.server.as_deref(), self.ensemble.as_ref());
-        Some(match self.beans.get(at)? {
+        Some(match self.bean(at) {
             Bean::Quorum => attributes::quorum(ensemble?, self.digest_enabled),
             Bean::LocalPeer => attributes::local_peer(ensemble?, &self.own),
             Bean::RemotePeer(id) => {
@@ -172,18 +178,16 @@ impl BeanServer for Beans<'_> {
     }
 
     fn class(&self, at: usize) -> &'static str {
-        match self.beans.get(at) {
-            Some(Bean::Quorum) => "org.apache.zookeeper.server.quorum.QuorumBean",
-            Some(Bean::LocalPeer) => "org.apache.zookeeper.server.quorum.LocalPeerBean",
-            Some(Bean::RemotePeer(_)) => "org.apache.zookeeper.server.quorum.RemotePeerBean",
-            Some(Bean::Election) => "org.apache.zookeeper.server.quorum.LeaderElectionBean",
-            Some(Bean::Tree) => "org.apache.zookeeper.server.DataTreeBean",
-            Some(Bean::Connection(_)) => "org.apache.zookeeper.server.ConnectionBean",
-            Some(Bean::Loggers) => "ch.qos.logback.classic.jmx.JMXConfigurator",
-            Some(Bean::LearnerConnection(_)) => {
-                "org.apache.zookeeper.server.quorum.LearnerHandlerBean"
-            }
-            Some(Bean::Server) | None => match self.server.as_ref().map(|s| s.server_state()) {
+        match self.bean(at) {
+            Bean::Quorum => "org.apache.zookeeper.server.quorum.QuorumBean",
+            Bean::LocalPeer => "org.apache.zookeeper.server.quorum.LocalPeerBean",
+            Bean::RemotePeer(_) => "org.apache.zookeeper.server.quorum.RemotePeerBean",
+            Bean::Election => "org.apache.zookeeper.server.quorum.LeaderElectionBean",
+            Bean::Tree => "org.apache.zookeeper.server.DataTreeBean",
+            Bean::Connection(_) => "org.apache.zookeeper.server.ConnectionBean",
+            Bean::Loggers => "ch.qos.logback.classic.jmx.JMXConfigurator",
+            Bean::LearnerConnection(_) => "org.apache.zookeeper.server.quorum.LearnerHandlerBean",
+            Bean::Server => match self.server.as_ref().map(|s| s.server_state()) {
                 Some("leader") => "org.apache.zookeeper.server.quorum.LeaderBean",
                 Some("follower") => "org.apache.zookeeper.server.quorum.FollowerBean",
                 Some("observer") => "org.apache.zookeeper.server.ObserverBean",
@@ -195,7 +199,7 @@ impl BeanServer for Beans<'_> {
 
     fn write(&self, at: usize, attribute: &Attribute, value: &Value) -> Result<Value, Failure> {
         self.check_access()?;
-        let is_of_member = matches!(self.beans.get(at), Some(Bean::Quorum | Bean::LocalPeer))
+        let is_of_member = matches!(self.bean(at), Bean::Quorum | Bean::LocalPeer)
             || writable::OF_MASTER.contains(&attribute.name);
         if is_of_member {
             let member = self.process.member().ok_or_else(gone)?;
@@ -211,16 +215,14 @@ impl BeanServer for Beans<'_> {
 
     fn operations(&self, at: usize) -> &'static [Operation] {
         let is_leader = || self.server.as_ref().is_some_and(|one| one.server_state() == "leader");
-        match self.beans.get(at) {
-            Some(Bean::Server) if is_leader() => operations::LEADER,
-            Some(Bean::Server) => operations::SERVER,
-            Some(Bean::Tree) => operations::TREE,
-            Some(Bean::Connection(_)) => operations::CONNECTION,
-            Some(Bean::LearnerConnection(_)) => operations::LEARNER_CONNECTION,
-            Some(Bean::Loggers) => operations::LOGGERS,
-            Some(Bean::Quorum | Bean::LocalPeer | Bean::RemotePeer(_) | Bean::Election) | None => {
-                &[]
-            }
+        match self.bean(at) {
+            Bean::Server if is_leader() => operations::LEADER,
+            Bean::Server => operations::SERVER,
+            Bean::Tree => operations::TREE,
+            Bean::Connection(_) => operations::CONNECTION,
+            Bean::LearnerConnection(_) => operations::LEARNER_CONNECTION,
+            Bean::Loggers => operations::LOGGERS,
+            Bean::Quorum | Bean::LocalPeer | Bean::RemotePeer(_) | Bean::Election => &[],
         }
     }
 
@@ -232,28 +234,27 @@ impl BeanServer for Beans<'_> {
     ) -> Result<Value, Failure> {
         if operation.changes {
             self.check_access()?;
-            let bean = self.names.get(at).map(ObjectName::to_string).unwrap_or_default();
+            #[expect(clippy::indexing_slicing, reason = "as in `bean`")]
+            let bean = &self.names[at];
             log::info!("An operator calls {} of {bean}", operation.name);
         }
         let server = || self.server.as_deref().ok_or_else(gone);
-        match self.beans.get(at) {
-            Some(Bean::Server) => {
+        match self.bean(at) {
+            Bean::Server => {
                 let (server, ensemble) = (server()?, self.ensemble.as_ref());
                 let role = &**server.role();
                 Ok(operations::on_server(server.stats(), role, ensemble, operation.name))
             }
-            Some(Bean::Tree) => Ok(operations::on_tree(&server()?.db().tree(), operation.name)),
-            Some(Bean::Connection(cnxn)) => {
+            Bean::Tree => Ok(operations::on_tree(&server()?.db().tree(), operation.name)),
+            Bean::Connection(cnxn) => {
                 Ok(operations::on_connection(server()?, cnxn, operation.name))
             }
-            Some(Bean::LearnerConnection(learner)) => {
+            Bean::LearnerConnection(learner) => {
                 server()?.role().disconnect_learner(&learner.link);
                 Ok(Value::Null)
             }
-            Some(Bean::Loggers) => operations::on_loggers(operation.name, arguments),
-            Some(Bean::Quorum | Bean::LocalPeer | Bean::RemotePeer(_) | Bean::Election) | None => {
-                Err(gone())
-            }
+            Bean::Loggers => operations::on_loggers(operation.name, arguments),
+            Bean::Quorum | Bean::LocalPeer | Bean::RemotePeer(_) | Bean::Election => Err(gone()),
         }
     }
 

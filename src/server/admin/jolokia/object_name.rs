@@ -95,13 +95,13 @@ fn split_properties(list: &str) -> Vec<&str> {
         match c {
             '"' => is_quoted = !is_quoted,
             ',' if !is_quoted => {
-                parts.extend(list.get(start..at));
+                parts.push(&list[start..at]);
                 start = at + 1;
             }
             _ => {}
         }
     }
-    parts.extend(list.get(start..));
+    parts.push(&list[start..]);
     parts
 }
 

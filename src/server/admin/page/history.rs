@@ -136,20 +136,19 @@ impl Sampler {
             metrics.response_bytes.get(),
         ];
         let earlier = std::mem::replace(&mut self.counts, counts);
-        let mut new = counts.into_iter().zip(earlier).map(|(now, earlier)| {
+        #[expect(clippy::indexing_slicing, reason = "both arrays have the length of the result")]
+        let [reads, writes, received, sent] = std::array::from_fn(|at| {
             // After `srst` they begin again.
-            if now < earlier { now } else { now - earlier }
+            if counts[at] < earlier[at] { counts[at] } else { counts[at] - earlier[at] }
         });
-        let mut count = || new.next().unwrap_or_default();
-        let (reads, writes, received, sent) = (count(), count(), count(), count());
         let shares = [0.5, 0.99];
         let [read_p50, read_p99] = self.reads.next(&metrics.readlatency, shares).unwrap_or([-1; 2]);
         let [write_p50, write_p99] =
             self.writes.next(&metrics.updatelatency, shares).unwrap_or([-1; 2]);
         let mut mean_us = |stage: WriteStage| {
             let totals = metrics.write_times.totals(stage);
-            let Some(earlier) = self.stages.get_mut(stage as usize) else { return -1 };
-            let earlier = std::mem::replace(earlier, totals);
+            #[expect(clippy::indexing_slicing, reason = "it has a place for each stage")]
+            let earlier = std::mem::replace(&mut self.stages[stage as usize], totals);
             let count = totals.count().saturating_sub(earlier.count());
             let sum_us = totals.sum_ns.saturating_sub(earlier.sum_ns) / 1000;
             sum_us.checked_div(count).map_or(-1, |mean_us| mean_us as i64)
