@@ -190,6 +190,7 @@ mod tests {
     use crate::jute::{Input, Jute};
     use crate::proto::messages::{ReplyHeader, WatcherEvent};
     use crate::server::cnxn::outbox::Flush;
+    use crate::server::test_deadline::{TIMEOUT, wait_until};
 
     /// Connections with the ids from 0 on. Their clients read nothing.
     struct Watchers {
@@ -240,12 +241,11 @@ mod tests {
         for cnxn in &fixture.notified {
             cnxn.close_after_flush();
             let mut client = &fixture.clients[cnxn.id() as usize];
+            client.set_read_timeout(Some(TIMEOUT)).unwrap();
             let mut got = Vec::new();
             std::thread::scope(|scope| {
                 let reader = scope.spawn(|| client.read_to_end(&mut got).unwrap());
-                while cnxn.outbox().flush_blocked() != Flush::Closed {
-                    std::thread::yield_now();
-                }
+                wait_until(|| cnxn.outbox().flush_blocked() == Flush::Closed);
                 reader.join().unwrap();
             });
             let own = events.iter().filter(|(_, watchers)| watchers.contains(&cnxn.id()));

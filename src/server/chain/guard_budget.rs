@@ -80,14 +80,11 @@ mod tests {
     /// The number of calls until the lock should be released, if each takes `each_ns`.
     fn rounds(operations: usize, each_ns: i64) -> usize {
         let (mut budget, mut now_ns) = (GuardBudget::default(), 100);
-        let mut rounds = 1;
-        loop {
+        let is_last = |_: &usize| {
             now_ns += each_ns;
-            if !budget.spend(operations, || now_ns) {
-                return rounds;
-            }
-            rounds += 1;
-        }
+            !budget.spend(operations, || now_ns)
+        };
+        (1..=OPERATIONS_MAX).find(is_last).expect("the hold ends")
     }
 
     #[test]

@@ -107,7 +107,6 @@ mod tests {
     use std::io::{Read, Write};
     use std::net::{Shutdown, TcpStream};
     use std::sync::atomic::{AtomicBool, Ordering};
-    use std::time::Instant;
 
     use super::super::parked_cnxns::ParkedCnxns;
     use super::*;
@@ -119,6 +118,7 @@ mod tests {
     use crate::server::cnxn::disconnect::Disconnect;
     use crate::server::cnxn::frame::split_frame;
     use crate::server::cnxn::server_cnxn::ServerCnxn;
+    use crate::server::test_deadline::{TIMEOUT, wait_until};
     use crate::session::Session;
 
     const PING: &[u8] = b"\0\0\0\x08\xff\xff\xff\xfe\0\0\0\x0b";
@@ -218,21 +218,26 @@ mod tests {
             let cnxn = Arc::new(ServerCnxn::new(id, wire, remote, Vec::new(), unsent));
             cnxns.insert(&cnxn);
             self.threads.serve(OpenCnxn::new(&self.slot, cnxn), Security::Plain).unwrap();
-            client.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
+            client.set_read_timeout(Some(TIMEOUT)).unwrap();
             exchange(&mut client, b"\0\0\0\x05hello", b"\0\0\0\x05hello");
             client
         }
 
         fn parked(&self) -> usize {
-            self.threads.pool.parked().iter().map(ParkedCnxns::len).sum()
+            self.threads.pool.parked().iter().map(|set| set.count(|_| true)).sum()
         }
 
+        #[track_caller]
         fn await_parked(&self, count: usize) {
-            let deadline = Instant::now() + Duration::from_secs(30);
-            while self.parked() != count {
-                assert!(Instant::now() < deadline, "{}", self.parked());
-                std::thread::yield_now();
-            }
+            wait_until(|| self.parked() == count);
+        }
+
+        /// Waits until so many are parked, and their next quick requests would not wake them.
+        #[track_caller]
+        fn await_silent(&self, count: usize) {
+            let limits = IdleLimits::new(self.slot.config().connections.idle_connection_park_ms);
+            let silent = |set: &ParkedCnxns| set.count(|cnxn| !limits.needs_thread(cnxn.pace()));
+            wait_until(|| self.threads.pool.parked().iter().map(silent).sum::<usize>() == count);
         }
     }
 
@@ -256,7 +261,9 @@ mod tests {
         fixture.await_parked(1);
         client.write_all(b"\0\0\0\x05th").unwrap();
         fixture.await_parked(0);
+        // Nothing must happen for longer than a silent client keeps its thread.
         std::thread::sleep(Duration::from_millis(25));
+        assert_eq!(fixture.parked(), 0);
         exchange(&mut client, b"ree", b"\0\0\0\x05three");
         // Longer than the buffer.
         fixture.await_parked(1);
@@ -269,14 +276,12 @@ mod tests {
     fn pings_need_no_thread_unless_a_request_is_in_flight() {
         let fixture = Fixture::new(20);
         let mut clients = [fixture.connect(), fixture.connect()];
-        fixture.await_parked(2);
-        std::thread::sleep(Duration::from_millis(2)); // More than a busy client's silence.
+        fixture.await_silent(2);
         for client in &mut clients {
             exchange(client, PING, PONG);
         }
-        fixture.await_parked(2);
+        fixture.await_silent(2);
         fixture.echo.is_busy.store(true, Ordering::SeqCst);
-        std::thread::sleep(Duration::from_millis(2));
         exchange(&mut clients[0], PING, PING);
         fixture.await_parked(2);
         exchange(&mut clients[0], &[PING, PING].concat(), &[PING, PING].concat());
@@ -286,8 +291,7 @@ mod tests {
     fn clients_wait_without_a_thread_while_the_chain_is_full() {
         let fixture = Fixture::new(20);
         let mut clients = [fixture.connect(), fixture.connect(), fixture.connect()];
-        fixture.await_parked(3);
-        std::thread::sleep(Duration::from_millis(2)); // More than a busy client's silence.
+        fixture.await_silent(3);
         fixture.echo.is_full.store(true, Ordering::SeqCst);
         let mut cnxns = fixture.slot.cnxns().all();
         cnxns.sort_by_key(|cnxn| cnxn.id());
@@ -305,9 +309,8 @@ mod tests {
         fixture.echo.is_full.store(false, Ordering::SeqCst);
         exchange(&mut clients[0], b"", PONG);
         // They are listened to again. The end of a server does not wait for capacity.
-        fixture.await_parked(2);
+        fixture.await_silent(2);
         fixture.echo.is_full.store(true, Ordering::SeqCst);
-        std::thread::sleep(Duration::from_millis(2));
         clients[0].write_all(PING).unwrap();
         fixture.await_parked(1);
         drop(cnxns);
@@ -352,15 +355,13 @@ mod tests {
         const SET: &[u8] = b"\0\0\0\x08\0\0\0\x01\0\0\0\x05";
         let fixture = Fixture::new(20);
         let (mut client, mut other) = (fixture.connect(), fixture.connect());
-        fixture.await_parked(2);
-        std::thread::sleep(Duration::from_millis(2)); // More than a busy client's silence.
+        fixture.await_silent(2);
         exchange(&mut client, &[SET; 3].concat(), &[PONG, SET, SET].concat());
         // A panic ends the connections of its round, and no others.
-        fixture.await_parked(2);
-        std::thread::sleep(Duration::from_millis(2));
+        fixture.await_silent(2);
         client.write_all(&[SET; 20].concat()).unwrap();
         assert_eq!(client.read(&mut [0]).unwrap_or(0), 0);
-        fixture.await_parked(1);
+        fixture.await_silent(1);
         exchange(&mut other, PING, PONG);
     }
 

@@ -57,6 +57,14 @@ impl IdleLimits {
         self.park.is_some_and(|park| silent >= park)
     }
 
+    /// Whether a parked client that sends something now has become busy.
+    pub(super) fn needs_thread(self, pace: Pace) -> bool {
+        match pace {
+            Pace::FastPath => false,
+            Pace::Silent(time) => self.brief().is_some_and(|brief| time < brief),
+        }
+    }
+
     /// Decides about a parked connection.
     pub(super) fn next(
         self,
@@ -68,11 +76,7 @@ impl IdleLimits {
             ReadOutcome::Nothing => ParkedAction::Stay,
             ReadOutcome::End => ParkedAction::End,
             ReadOutcome::Bytes { bytes, has_more } => {
-                let needs_thread = match pace {
-                    Pace::FastPath => false,
-                    Pace::Silent(time) => self.brief().is_some_and(|brief| time < brief),
-                };
-                if conditions.is_quick(bytes) && !has_more && !needs_thread {
+                if conditions.is_quick(bytes) && !has_more && !self.needs_thread(pace) {
                     ParkedAction::Answer
                 } else {
                     ParkedAction::Wake

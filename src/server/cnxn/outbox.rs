@@ -403,6 +403,7 @@ mod tests {
 
     use super::*;
     use crate::common::net::wire::tests::pair;
+    use crate::server::test_deadline::{TIMEOUT, wait_until};
     use crate::tls::test_certificates::encrypted_pair;
 
     fn data(bytes: &[u8]) -> Segment {
@@ -411,6 +412,29 @@ mod tests {
 
     fn frame(outbox: &Outbox, body: &[u8], shared: Option<&[u8]>) {
         outbox.lock().push_frame(b"", body, shared.map(|shared| (1, data(shared))));
+    }
+
+    /// Flushes, and does the selector's part as well.
+    fn flush_all(outbox: &Outbox) {
+        if outbox.flush() == Flush::Blocked {
+            wait_until(|| outbox.flush_blocked() != Flush::Blocked);
+        }
+    }
+
+    #[test]
+    fn the_slices_are_the_unsent_rest_wherever_the_socket_has_stopped() {
+        let mut batch = Batch { bytes: b"abef".to_vec(), ..Batch::default() };
+        for (at, segment) in [(0, "_"), (2, "c"), (2, ""), (2, "d")] {
+            batch.add_segment(at, data(segment.as_bytes()));
+        }
+        for sent in 0..=7 {
+            batch.sent = sent;
+            let slices = batch.slices();
+            let rest: Vec<u8> = slices.iter().flat_map(|slice| slice.to_vec()).collect();
+            assert!(rest == b"_abcdef"[sent..] && slices.iter().all(|slice| !slice.is_empty()));
+        }
+        (0..2 * SLICES_MAX).for_each(|_| batch.add_segment(4, data(b"g")));
+        assert_eq!(batch.slices().len(), SLICES_MAX);
     }
 
     #[test]
@@ -437,6 +461,7 @@ mod tests {
         while outbox.flush() != Flush::Blocked {
             frame(&outbox, b"x!", Some(&megabyte));
             total += 4 + 2 + megabyte.len();
+            assert!(total < 1 << 30, "the socket takes any number");
         }
         frame(&outbox, b"last", None);
         total += 8;
@@ -447,9 +472,7 @@ mod tests {
             client.read_to_end(&mut bytes).unwrap();
             bytes
         });
-        while outbox.flush_blocked() != Flush::Closed {
-            std::thread::yield_now();
-        }
+        wait_until(|| outbox.flush_blocked() == Flush::Closed);
         let bytes = reader.join().unwrap();
         assert_eq!(bytes.len(), total);
         assert!(bytes.ends_with(b"\0\0\0\x04last"));
@@ -532,6 +555,7 @@ mod tests {
             lengths.extend([6, 6 + size, 5, 6, 5, 6]);
         }
         let mut socket = TcpStream::from(client.as_fd().try_clone_to_owned().unwrap());
+        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
         let reader = std::thread::spawn(move || {
             let mut records = 0;
             for mut left in lengths.clone() {
@@ -549,9 +573,8 @@ mod tests {
                 "{records}: segments get no records of their own"
             );
         });
-        let mut flush = outbox.flush();
-        while flush == Flush::Blocked && !reader.is_finished() {
-            flush = outbox.flush_blocked();
+        if outbox.flush() == Flush::Blocked {
+            wait_until(|| outbox.flush_blocked() != Flush::Blocked || reader.is_finished());
         }
         reader.join().unwrap();
     }
@@ -578,15 +601,7 @@ mod tests {
             assert!(!outbox.is_closing());
             reader.join().unwrap();
         };
-        // Like the applying thread, whose bytes the socket takes at once.
-        let flush = |outbox: &Outbox| {
-            if outbox.flush() == Flush::Blocked {
-                while outbox.flush_blocked() == Flush::Blocked {
-                    std::thread::yield_now();
-                }
-            }
-        };
-        check(&flush, false);
+        check(&flush_all, false);
         check(&|outbox| outbox.close_after_flush(), true);
         check(&|outbox| outbox.close_now(), false);
     }
@@ -601,16 +616,13 @@ mod tests {
                 std::thread::spawn(move || {
                     for _ in 0..2000 {
                         frame(&outbox, b"12345678", None);
-                        while outbox.flush() == Flush::Blocked {
-                            while outbox.flush_blocked() == Flush::Blocked {
-                                std::thread::yield_now();
-                            }
-                        }
+                        flush_all(&outbox);
                     }
                 })
             })
             .collect();
         let mut bytes = vec![0; 4 * 2000 * 12];
+        client.set_read_timeout(Some(TIMEOUT)).unwrap();
         client.read_exact(&mut bytes).unwrap();
         for writer in writers {
             writer.join().unwrap();

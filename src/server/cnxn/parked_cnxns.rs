@@ -171,9 +171,9 @@ impl ParkedCnxns {
         drop(cnxns);
     }
 
-    /// The number of parked connections.
+    /// The number of parked connections of a kind.
     #[cfg(test)]
-    pub(super) fn len(&self) -> usize {
-        self.cnxns.lock().as_ref().map_or(0, HashMap::len)
+    pub(super) fn count(&self, is_of_kind: impl Fn(&ParkedCnxn) -> bool) -> usize {
+        self.cnxns.lock().iter().flat_map(HashMap::values).filter(|cnxn| is_of_kind(cnxn)).count()
     }
 }

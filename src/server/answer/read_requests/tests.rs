@@ -247,7 +247,9 @@ fn names_collected_before_are_sent_while_they_are_true() {
     let collect_at = |server: &Server, path: &str| {
         let mut list = server.tree.node(path).unwrap().list_children();
         let mut names = Vec::new();
-        while server.tree.next_children(&mut list, 2, &mut names) != Listed::All {}
+        assert!(
+            (0..10).any(|_| server.tree.next_children(&mut list, 2, &mut names) == Listed::All)
+        );
         Listing::new(list, SharedBytes::new(names, &Arc::default()))
     };
     let collect = |server: &Server| collect_at(server, "/x1");

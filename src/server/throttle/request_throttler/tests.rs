@@ -4,6 +4,7 @@ use std::thread;
 
 use super::*;
 use crate::common::config::AdmissionSettings;
+use crate::server::test_deadline::{TIMEOUT, wait_until};
 
 fn admission(change: impl FnOnce(&mut AdmissionSettings)) -> Arc<Admission> {
     let mut settings = AdmissionSettings::default();
@@ -43,16 +44,25 @@ fn decision_after(
     gate: &Arc<CnxnGate>,
     then: impl FnOnce(),
 ) -> Decision {
-    thread::scope(|scope| {
-        let waiter = scope.spawn(|| admission.admit(gate, &arrival(OpCode::SetData), &|| ()));
-        while admission.blocked.lock().is_empty()
-            && admission.stalled_count.load(Ordering::SeqCst) == 0
-        {
-            thread::yield_now();
-        }
-        then();
-        waiter.join().unwrap()
-    })
+    let waiter = waiter(admission, gate, arrival(OpCode::SetData), || ());
+    wait_until(|| {
+        !admission.blocked.lock().is_empty() || admission.stalled_count.load(Ordering::SeqCst) > 0
+    });
+    then();
+    waiter.recv_timeout(TIMEOUT).unwrap()
+}
+
+/// Asks for admission on a thread that a failing test need not join.
+fn waiter(
+    admission: &Arc<Admission>,
+    gate: &Arc<CnxnGate>,
+    arrival: Arrival,
+    still_here: impl Fn() + Send + 'static,
+) -> crossbeam_channel::Receiver<Decision> {
+    let (admission, gate) = (Arc::clone(admission), Arc::clone(gate));
+    let (decided, decision) = crossbeam_channel::bounded(1);
+    thread::spawn(move || decided.send(admission.admit(&gate, &arrival, &still_here)));
+    decision
 }
 
 #[test]
@@ -165,14 +175,10 @@ fn who_writes_little_does_not_wait_for_the_bytes_of_others() {
     for _ in 0..100 {
         assert_eq!(admission.admit(&modest, &long(600), &|| ()), Decision::Proceed);
     }
-    thread::scope(|scope| {
-        let waiter = scope.spawn(|| admission.admit(&greedy, &long(400 << 10), &|| ()));
-        while admission.blocked_count.load(Ordering::SeqCst) == 0 {
-            thread::yield_now();
-        }
-        admission.finish(&greedy, 1, 1, 400 << 10);
-        assert_eq!(waiter.join().unwrap(), Decision::Proceed);
-    });
+    let waiter = waiter(&admission, &greedy, long(400 << 10), || ());
+    wait_until(|| admission.blocked_count.load(Ordering::SeqCst) > 0);
+    admission.finish(&greedy, 1, 1, 400 << 10);
+    assert_eq!(waiter.recv_timeout(TIMEOUT), Ok(Decision::Proceed));
 }
 
 #[test]
@@ -181,13 +187,10 @@ fn a_client_that_waits_is_known_to_be_there() {
     let gate = gate();
     assert_eq!(admission.admit(&gate, &arrival(OpCode::Create), &|| ()), Decision::Proceed);
     let (seen, sees) = crossbeam_channel::unbounded();
-    thread::scope(|scope| {
-        let waiter = scope
-            .spawn(|| admission.admit(&gate, &arrival(OpCode::Create), &|| seen.send(()).unwrap()));
-        sees.recv().unwrap();
-        admission.finish(&gate, 1, 1, 100);
-        assert_eq!(waiter.join().unwrap(), Decision::Proceed);
-    });
+    let waiter = waiter(&admission, &gate, arrival(OpCode::Create), move || seen.send(()).unwrap());
+    sees.recv_timeout(TIMEOUT).unwrap();
+    admission.finish(&gate, 1, 1, 100);
+    assert_eq!(waiter.recv_timeout(TIMEOUT), Ok(Decision::Proceed));
 }
 
 #[test]
