@@ -2,7 +2,8 @@
 //! its connections see it.
 //!
 //! If nothing of its session is in flight, the thread that has received a read answers it at once.
-//! All other requests go through the chain.
+//! All other requests go through the chain. This is the way on a connection's thread;
+//! [`inline_batches`] is the way for connections that have none.
 
 use std::sync::Arc;
 

@@ -2,8 +2,8 @@
 //!
 //! [`prep`](crate::server::prep) has the rules; this is the thread. It takes the queued requests,
 //! checks them while it holds the lock of the outstanding changes and the tree's read guard,
-//! encodes each transaction once, and passes the batch on. It parses nothing, because connection
-//! threads have done that.
+//! encodes each transaction once, and passes the batch on. It parses nothing, because the threads
+//! that read from clients have done that.
 
 use std::sync::Arc;
 

@@ -1,5 +1,8 @@
 //! The connections of clients: accepting, reading and sending. The [`cnxn_handler`] handles their
 //! requests.
+//!
+//! "The connection's thread" is the thread of the pool that reads from it at the moment. A silent
+//! client has none, and nor have many busy ones with quick requests: see `idleness`.
 
 pub mod accept_thread;
 pub mod auth_info;

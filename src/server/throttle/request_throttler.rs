@@ -2,8 +2,9 @@
 //! large requests in `ZooKeeperServer` and `ServerCnxn`).
 //!
 //! Java keeps reading and queues the requests for a separate thread that waits, or it stops reading
-//! from a connection. Here the connection's own thread waits before it submits a request, and the
-//! unread socket is the back pressure. A request that does not wait costs a few atomic additions.
+//! from a connection. Here a request waits before it is submitted, on the connection's thread or, if
+//! that is parked, without one. The unread socket is the back pressure. A request that does not wait
+//! costs a few atomic additions.
 //!
 //! Deliberate differences: every request counts, whatever its xid, and so do its bytes. In Java a
 //! client that numbers its requests 0 can fill the server's memory.
@@ -94,7 +95,7 @@ pub struct LargeRequestRejected;
 /// The admission's view of a connection. The threads that answer its requests share it.
 #[derive(Debug)]
 pub struct CnxnGate {
-    /// Requests with a positive xid in the chain. The connection's thread raises it, and the
+    /// Requests with a positive xid in the chain. The reading thread raises it, and the
     /// answering thread lowers it. Sequentially consistent with `waits_for`, like the next two.
     outstanding: AtomicU32,
     /// Requests with other xids in the chain: pings, and those of unusual clients.
@@ -202,7 +203,7 @@ enum WaitFor {
     Any = 2,
 }
 
-/// Admits requests to the processor chain. All connection threads share it.
+/// Admits requests to the processor chain. All threads that read from clients share it.
 #[derive(Debug)]
 pub struct Admission {
     global_outstanding_limit: i64,
