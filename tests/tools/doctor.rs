@@ -150,7 +150,24 @@ fn a_start_needs_a_correct_configuration_and_its_port() {
     let serves = |answer: &String| answer.contains("Zxid: ");
     let answer = wait_until(TIMEOUT, || four_letter_word(address, "srvr").ok().filter(serves));
     assert!(answer.as_ref().is_some_and(|answer| answer.contains("Zxid: 0x10")), "{answer:?}");
+    let (_, stdout, _) = told(dir, "doctor zoo.cfg");
+    assert!(stdout.contains("in-use") && stdout.contains("* Nothing to repair.\n"), "{stdout}");
     drop(server);
+}
+
+#[test]
+fn a_backup_is_no_new_server() {
+    let dir = data_dir();
+    let dir = dir.path();
+    let (code, _, stderr) = told(dir, "backup --data-dir data --to saved");
+    assert_eq!(code, Some(0), "{stderr}");
+    for (line, part) in [
+        ("doctor saved", "`zabkeeper backup verify saved`"),
+        ("doctor saved/history.1", "! displaced-data"),
+    ] {
+        let (code, stdout, _) = told(dir, line);
+        assert!(code == Some(1) && stdout.contains(part), "{line}: {stdout}");
+    }
 }
 
 #[test]

@@ -1,7 +1,6 @@
 //! The files in a server's directories. Every log and snapshot is read once, one record or buffer
 //! at a time. Nothing is changed.
 
-use std::collections::BTreeSet;
 use std::fs::{self, Metadata};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -9,14 +8,14 @@ use std::path::{Path, PathBuf};
 use rustix::fs::statvfs;
 
 use super::server_directories::ServerDirectories;
-use super::stray::Stray;
+use super::unread::UnreadFiles;
 use crate::inspect::user_process::{Directories, User};
 use crate::persistence::disk::Disk;
 use crate::persistence::file_names::{
-    LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, ZxidFile, find_logs, make_log_name, sort_data_dir,
+    LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, ZxidFile, find_logs, sort_data_dir,
 };
 use crate::persistence::snap_stream::{is_valid_snapshot, verify_last_seal};
-use crate::persistence::{LogSurvey, PersistenceError, StreamMode, survey_log};
+use crate::persistence::{LogSurvey, StreamMode, survey_log};
 use crate::proto::Zxid;
 
 /// The end of the names of files that Java's server writes before it renames them.
@@ -42,8 +41,10 @@ pub(super) struct Contents {
     pub(super) log_copies: Vec<ZxidFile>,
     /// Unfinished snapshots. Java's server takes them for finished ones.
     pub(super) left_overs: Vec<PathBuf>,
-    /// Logs and snapshots that no server reads, because of their names.
-    pub(super) strays: Vec<Stray>,
+    /// Files that no server reads, because of their names.
+    pub(super) unread: UnreadFiles,
+    /// Other folders with logs or snapshots. Empty unless a start would find no data.
+    pub(super) other_folders: Vec<PathBuf>,
     /// Files and directories that the owner of the data directory cannot use.
     pub(super) inaccessible: Vec<PathBuf>,
     /// Bytes free for that user, on the disk that has fewer; `None` if the system does not tell.
@@ -74,15 +75,9 @@ impl Contents {
         let snapshots: Vec<SnapshotFile> =
             snapshots.into_iter().map(|file| read_snapshot(disk, file)).collect();
         let logs: Vec<LogSurvey> = logs.iter().map(survey).collect();
-        let unreadable = snapshots.iter().filter(|snapshot| !snapshot.is_readable);
-        let mut doubtful: Vec<&Path> =
-            unreadable.map(|snapshot| snapshot.file.path.as_path()).collect();
-        let has_no_header =
-            |log: &&LogSurvey| matches!(log.damage, Some(PersistenceError::LogHeader { .. }));
-        doubtful.extend(logs.iter().filter(has_no_header).map(|log| log.file.path.as_path()));
-        doubtful.extend(log_copies.iter().map(|copy| copy.path.as_path()));
         Contents {
-            strays: Stray::find(place, &doubtful),
+            unread: UnreadFiles::find(place, &logs, &log_copies),
+            other_folders: Vec::new(),
             snapshots,
             logs,
             log_copies,
@@ -107,8 +102,7 @@ impl Contents {
             0 if log.damage.is_some() => log.file.zxid.max(log.last_hidden),
             _ => log.last.max(log.last_hidden),
         });
-        let strays = self.strays.iter().filter_map(Stray::last_seen);
-        let seen = snapshots.filter(|zxid| zxid.counter() != 0).chain(logs).chain(strays);
+        let seen = snapshots.filter(|zxid| zxid.counter() != 0).chain(logs);
         seen.max().unwrap_or(Zxid(0)).max(Zxid(0))
     }
 
@@ -116,25 +110,6 @@ impl Contents {
     pub(super) fn last_logged(&self) -> Zxid {
         let last = self.logs.iter().map(|log| log.last.max(log.last_hidden));
         last.max().unwrap_or(Zxid::NONE)
-    }
-
-    /// The logs that have each other's names, each with its own one.
-    pub(super) fn exchanged_logs(&self) -> Vec<(PathBuf, PathBuf)> {
-        let own_name = |log: &LogSurvey| log.file.path.with_file_name(make_log_name(log.first));
-        let logs = self.logs.iter().filter(|log| log.txns > 0 && log.first != log.file.zxid);
-        let mut found: Vec<_> = logs.map(|log| (log.file.path.clone(), own_name(log))).collect();
-        let names: BTreeSet<PathBuf> = found.iter().map(|(_, to)| to.clone()).collect();
-        if names.len() < found.len() {
-            return Vec::new(); // Two of them begin with the same transaction.
-        }
-        loop {
-            let taken: BTreeSet<PathBuf> = found.iter().map(|(from, _)| from.clone()).collect();
-            let count = found.len();
-            found.retain(|(_, to)| taken.contains(to));
-            if found.len() == count {
-                return found;
-            }
-        }
     }
 
     /// Whether a file is unreadable.

@@ -39,20 +39,24 @@ impl Diagnosis {
             }
         }
         let servers: Vec<Server> = places.into_iter().map(Server::read).collect();
-        let mut ensemble = is_ensemble.then(|| consult(&servers));
+        let ensemble = is_ensemble.then(|| consult(&servers));
+        let has_unread_data = servers.iter().any(Server::has_unread_data);
+        #[expect(clippy::indexing_slicing, reason = "the comparison has an entry for each server")]
         let judge = |(index, server): (usize, Server)| {
-            let alone = match server.place.role {
-                Role::Standalone => Others::None,
-                Role::Voter | Role::Observer => Others::Unknown,
+            let (others, compared) = match (&ensemble, server.place.role) {
+                (Some(all), _) => (all.others[index].clone(), all.findings[index].clone()),
+                (None, Role::Standalone) => (Others::None, Vec::new()),
+                (None, Role::Voter | Role::Observer) => (Others::Unknown, Vec::new()),
             };
-            let (mut others, mut compared, mut is_undecided) = (alone, Vec::new(), false);
-            if let Some(ensemble) = &mut ensemble {
-                others = ensemble.others.get(index).cloned().unwrap_or(others);
-                compared = ensemble.findings.get_mut(index).map(std::mem::take).unwrap_or_default();
-                is_undecided = ensemble.undecided.contains(&index);
+            let is_undecided = ensemble.as_ref().is_some_and(|all| all.undecided.contains(&index));
+            let mut verdict = examine(&server, &others, compared, is_undecided);
+            // What this member would give up may be in the unread files of another one.
+            if has_unread_data
+                && matches!(others, Others::TooFew(_))
+                && (!server.is_sound() || verdict.severity() > Severity::Note)
+            {
+                verdict.wait_for_unread_data();
             }
-            let Server { place, contents, trial } = &server;
-            let verdict = examine(place, contents, trial, &others, compared, is_undecided);
             (server, verdict)
         };
         let servers = servers.into_iter().enumerate().map(judge).collect();

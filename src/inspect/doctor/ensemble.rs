@@ -14,6 +14,7 @@
 //!
 //! A member whose newest snapshot no log reaches may have lost its logs, or its leader has just sent the
 //! snapshot; see [`without_need_for_logs`].
+#![expect(clippy::indexing_slicing, reason = "every index is the position of a server")]
 
 use std::collections::BTreeSet;
 
@@ -80,185 +81,246 @@ impl QuorumCoverage {
 
 /// Compares the servers of one ensemble.
 pub(super) fn consult(servers: &[Server]) -> EnsembleComparison {
-    let mut sound: BTreeSet<usize> = (0..servers.len())
-        .filter(|index| servers.get(*index).is_some_and(Server::is_sound))
-        .collect();
-    let quorum = Quorum::of(servers, &sound);
-    let mut findings: Vec<Vec<Finding>> = servers.iter().map(|_| Vec::new()).collect();
-    let mut add = |index: usize, kind, text| {
-        if let Some(findings) = findings.get_mut(index) {
-            findings.push(Finding { kind, text });
-        }
+    let sound = (0..servers.len()).filter(|index| servers[*index].is_sound()).collect();
+    let mut members = Members {
+        servers,
+        quorum: Quorum::of(servers, &sound),
+        histories: Histories::read(servers),
+        sound,
+        foreign: BTreeSet::new(),
+        undecided: BTreeSet::new(),
+        findings: vec![Vec::new(); servers.len()],
     };
-    for (index, server) in servers.iter().enumerate() {
-        let same = servers.iter().enumerate().find(|(other, place)| {
-            *other != index && server.id().is_some() && place.id() == server.id()
-        });
-        if let Some((_, other)) = same {
-            let text = format!("{} has the same myid", other.place.config.data_dir.display());
-            add(index, Kind::SameMyId, text);
+    members.check_ids();
+    members.drop_outvoted();
+    members.add_those_without_logs();
+    let newest = members.find_newest();
+    if let Some(newest) = newest {
+        members.drop_older_files(newest);
+    }
+    if !members.undecided.is_empty() {
+        members.undecided.extend(&members.sound);
+    }
+    let must_stay = (0..servers.len()).filter(|index| {
+        let has_data = servers[*index].last_seen() > Zxid(0) || servers[*index].has_unread_data();
+        has_data && (members.foreign.contains(index) || !members.is_replaceable(*index))
+    });
+    let undecided = Vec::from_iter(members.undecided.iter().copied());
+    EnsembleComparison {
+        others: (0..servers.len()).map(|index| members.help_for(index, newest)).collect(),
+        sides: members.histories.sides(&undecided),
+        undecided,
+        newest,
+        must_stay: must_stay.collect(),
+        assurance: members.coverage(),
+        findings: members.findings,
+    }
+}
+
+/// The state of a comparison. Members are known by their positions in `servers`.
+struct Members<'a> {
+    servers: &'a [Server],
+    quorum: Quorum,
+    histories: Histories,
+    /// Those whose files count towards a quorum.
+    sound: BTreeSet<usize>,
+    /// Those with the files of another ensemble.
+    foreign: BTreeSet<usize>,
+    /// Those that contradict each other without a majority.
+    undecided: BTreeSet<usize>,
+    findings: Vec<Vec<Finding>>,
+}
+
+impl Members<'_> {
+    fn add(&mut self, index: usize, kind: Kind, text: String) {
+        self.findings[index].push(Finding { kind, text });
+    }
+
+    fn names(&self, members: &BTreeSet<usize>) -> Vec<String> {
+        members.iter().map(|index| self.servers[*index].place.name()).collect()
+    }
+
+    fn check_ids(&mut self) {
+        let ids: Vec<_> = self.servers.iter().map(Server::id).collect();
+        for (index, id) in ids.iter().enumerate().filter(|(_, id)| id.is_some()) {
+            if let Some(other) = (0..ids.len()).find(|other| *other != index && ids[*other] == *id)
+            {
+                let dir = self.servers[other].place.config.data_dir.display();
+                self.add(index, Kind::SameMyId, format!("{dir} has the same myid"));
+            }
         }
     }
-    let histories = Histories::read(servers);
-    let mut foreign = BTreeSet::new();
-    for index in 0..servers.len() {
-        let Some((against, zxid)) = histories.against(index) else { continue };
-        if !quorum.is_majority(&against) || !histories.agree(&against) {
-            continue;
-        }
-        sound.remove(&index);
-        let others = names(servers, &against).join(" and ");
-        let text = format!("Transaction {zxid} is another one than on {others}, which agree");
-        if against.iter().any(|other| histories.have_common(index, *other)) {
-            add(index, Kind::Diverged, text);
-        } else {
-            foreign.insert(index);
-            let text =
-                format!("{text}. Not one is the same: these are the files of another ensemble");
-            add(index, Kind::ForeignFiles, text);
+
+    /// A member whose log contradicts a majority does not count.
+    fn drop_outvoted(&mut self) {
+        for index in 0..self.servers.len() {
+            let Some((against, zxid)) = self.histories.against(index) else { continue };
+            if !self.quorum.is_majority(&against) || !self.histories.agree(&against) {
+                continue;
+            }
+            self.sound.remove(&index);
+            let others = self.names(&against).join(" and ");
+            let mut text =
+                format!("Transaction {zxid} is another one than on {others}, which agree");
+            if against.iter().any(|other| self.histories.have_common(index, *other)) {
+                self.add(index, Kind::Diverged, text);
+            } else {
+                self.foreign.insert(index);
+                text += ". Not one is the same: these are the files of another ensemble";
+                self.add(index, Kind::ForeignFiles, text);
+            }
         }
     }
-    for (index, like) in without_need_for_logs(servers, &sound, &quorum) {
-        let text = format!(
-            "No log reaches its newest snapshot, as when a leader has just sent that. {like} has the same \
-             tree in the same epoch, and nothing after it. If this server did have later logs, put them back"
-        );
-        add(index, Kind::SnapshotOnly, text);
-        sound.insert(index);
-    }
-    let mut undecided = Vec::new();
-    let mut newest = None;
-    while let Some(first) = newest_of(servers, &sound) {
-        let Some(reference) = servers.get(first) else { break };
-        let relations: Vec<(usize, HistoryRelation)> = sound
-            .iter()
-            .filter(|index| **index != first)
-            .filter_map(|index| {
-                let relation = match histories.difference(first, *index) {
-                    Some(zxid) => HistoryRelation::Differs(format!(
-                        "Transaction {zxid} is another one than elsewhere"
-                    )),
-                    None => compare(reference, servers.get(*index)?),
-                };
-                Some((*index, relation))
-            })
-            .collect();
-        let against = relations.iter().filter(|(_, relation)| relation.contradicts());
-        let against: BTreeSet<usize> = against.map(|(index, _)| *index).collect();
-        if quorum.is_majority(&against) && !histories.contradict(&against) {
-            let text =
-                "It would win elections, but a quorum has transactions that it lacks".to_owned();
-            add(first, Kind::FalseEpoch, text);
-            sound.remove(&first);
-            continue;
+
+    fn add_those_without_logs(&mut self) {
+        for (index, like) in without_need_for_logs(self.servers, &self.sound, &self.quorum) {
+            let text = format!(
+                "No log reaches its newest snapshot, as when a leader has just sent that. {like} has the same \
+                 tree in the same epoch, and nothing after it. If this server did have later logs, put them back"
+            );
+            self.add(index, Kind::SnapshotOnly, text);
+            self.sound.insert(index);
         }
-        newest = Some(first);
-        let agreeing: BTreeSet<usize> = sound.difference(&against).copied().collect();
+    }
+
+    /// The winner of an election, not counting those that a quorum contradicts. Reports how the
+    /// others differ from it.
+    fn find_newest(&mut self) -> Option<usize> {
+        loop {
+            let first = newest_of(self.servers, &self.sound)?;
+            let relation = |index: usize| match self.histories.difference(first, index) {
+                Some(zxid) => HistoryRelation::Differs(format!(
+                    "Transaction {zxid} is another one than elsewhere"
+                )),
+                None => compare(&self.servers[first], &self.servers[index]),
+            };
+            let rest = self.sound_without(first).into_iter();
+            let relations: Vec<_> = rest.map(|index| (index, relation(index))).collect();
+            let against = relations.iter().filter(|(_, relation)| relation.contradicts());
+            let against: BTreeSet<usize> = against.map(|(index, _)| *index).collect();
+            if !self.quorum.is_majority(&against) || self.histories.contradict(&against) {
+                let has_quorum = self.quorum.is_in(&(&self.sound - &against));
+                self.report_relations(first, relations, has_quorum);
+                return Some(first);
+            }
+            let text = "It would win elections, but a quorum has transactions that it lacks";
+            self.add(first, Kind::FalseEpoch, text.to_owned());
+            self.sound.remove(&first);
+        }
+    }
+
+    /// `has_quorum`: those that agree with the newest member are a quorum.
+    fn report_relations(
+        &mut self,
+        newest: usize,
+        relations: Vec<(usize, HistoryRelation)>,
+        has_quorum: bool,
+    ) {
+        let name = self.servers[newest].place.name();
         for (index, relation) in relations {
             match relation {
                 HistoryRelation::Agrees => {}
                 HistoryRelation::Ahead { from, count } => {
                     let text = format!(
-                        "{count} transactions from {from} on are not in the history of {}, which has a later \
-                         epoch. They were never committed, and the leader removes them",
-                        reference.place.name()
+                        "{count} transactions from {from} on are not in the history of {name}, which has a \
+                         later epoch. They were never committed, and the leader removes them"
                     );
-                    add(index, Kind::Uncommitted, text);
+                    self.add(index, Kind::Uncommitted, text);
                 }
                 HistoryRelation::Differs(what) => {
-                    add(index, Kind::Diverged, format!("{what} ({})", reference.place.name()));
-                    if quorum.is_in(&agreeing) {
-                        sound.remove(&index);
+                    self.add(index, Kind::Diverged, format!("{what} ({name})"));
+                    if has_quorum {
+                        self.sound.remove(&index);
                     } else {
-                        undecided.extend([first, index]);
+                        self.undecided.extend([newest, index]);
                     }
                 }
             }
         }
-        break;
     }
-    let best = newest.and_then(|newest| Some((newest, servers.get(newest)?)));
-    let older = best.and_then(|(_, best)| OlderFiles::find(servers, &sound, best, &quorum));
-    if let (Some((newest, best)), Some(OlderFiles { members, lost })) = (best, older) {
-        let (name, all) = (best.place.name(), names(servers, &members).join(" and "));
+
+    fn drop_older_files(&mut self, newest: usize) {
+        let best = &self.servers[newest];
+        let older = OlderFiles::find(self.servers, &self.sound, best, &self.quorum);
+        let Some(OlderFiles { members, lost }) = older else { return };
+        let (name, all) = (best.place.name(), self.names(&members).join(" and "));
         for index in members {
             let mut text = format!(
                 "{name} has {lost}, which a quorum must have had. That is missing on {all}, and there is no \
                  quorum without them. So files went back to an older state, as from a backup. They must not \
                  elect a leader without {name}"
             );
-            if !histories.have_common(newest, index) {
+            if !self.histories.have_common(newest, index) {
                 text += ". Or that one has the files of another ensemble: no log shows a common history";
-                undecided.extend([newest, index]);
+                self.undecided.extend([newest, index]);
             }
-            add(index, Kind::OlderFiles, text);
-            sound.remove(&index);
+            self.add(index, Kind::OlderFiles, text);
+            self.sound.remove(&index);
         }
     }
-    if !undecided.is_empty() {
-        undecided.extend(&sound);
+
+    fn sound_without(&self, index: usize) -> BTreeSet<usize> {
+        self.sound.iter().copied().filter(|other| *other != index).collect()
     }
-    undecided.sort_unstable();
-    undecided.dedup();
-    let sides = histories.sides(&undecided);
-    let without = |index: usize| -> BTreeSet<usize> {
-        sound.iter().copied().filter(|other| *other != index).collect()
-    };
-    let reached = |among: &BTreeSet<usize>| {
-        let reached = among.iter().filter_map(|index| Some(servers.get(*index)?.trial.reached));
-        reached.max().unwrap_or(Zxid(0)).max(Zxid(0))
-    };
-    let can_replace = |rest: &BTreeSet<usize>, index: usize| {
-        undecided.is_empty()
-            && quorum.is_in(rest)
-            && servers.get(index).is_some_and(|server| server.last_seen() <= reached(rest))
-    };
-    let is_new = servers.iter().all(|server| server.last_seen() <= Zxid(0));
-    // The disk that is missing may have the newest transactions.
-    let may_find_more = servers
-        .iter()
-        .any(|server| server.last_seen() > Zxid(0) && !server.place.log_dir().exists());
-    // Nothing in the files of another ensemble was acknowledged here.
-    let later_than = |reached: Zxid| {
-        let mut own = servers.iter().enumerate().filter(|(index, _)| !foreign.contains(index));
-        own.find(|(_, server)| server.last_seen() > reached).map(|(index, _)| index)
-    };
-    let others = (0..servers.len()).map(|index| {
-        if is_new {
+
+    /// The last transaction that any of these restores; 0 if there is none.
+    fn reached(&self, among: &BTreeSet<usize>) -> Zxid {
+        among.iter().map(|index| self.servers[*index].trial.reached).fold(Zxid(0), Zxid::max)
+    }
+
+    /// A member that shows later transactions. Nothing in the files of another ensemble was
+    /// acknowledged here.
+    fn later_than(&self, reached: Zxid) -> Option<usize> {
+        let mut own = (0..self.servers.len()).filter(|index| !self.foreign.contains(index));
+        own.find(|index| self.servers[*index].last_seen() > reached)
+    }
+
+    fn is_new(&self) -> bool {
+        self.servers.iter().all(|server| server.last_seen() <= Zxid(0))
+    }
+
+    /// Whether the others have everything of this ensemble that the member may have.
+    fn is_replaceable(&self, index: usize) -> bool {
+        let (server, rest) = (&self.servers[index], self.sound_without(index));
+        let has_no_more = server.last_seen() <= self.reached(&rest)
+            && server.contents.unread.with_data.is_empty();
+        self.undecided.is_empty()
+            && self.quorum.is_in(&rest)
+            && (has_no_more || self.foreign.contains(&index))
+    }
+
+    fn help_for(&self, index: usize, newest: Option<usize>) -> Others {
+        if self.is_new() {
             return Others::None;
         }
-        let rest = without(index);
-        let is_foreign = foreign.contains(&index) && undecided.is_empty() && quorum.is_in(&rest);
-        if is_foreign || can_replace(&rest, index) {
-            return Others::Suffice(names(servers, &rest));
+        if self.is_replaceable(index) {
+            return Others::Suffice(self.names(&self.sound_without(index)));
         }
-        let best = newest.filter(|best| *best != index && undecided.is_empty() && !may_find_more);
-        let best = best
-            .and_then(|best| servers.get(best))
-            .filter(|best| later_than(best.trial.reached).is_none());
+        // A disk that is missing may have the newest transactions.
+        let lacks_disk =
+            |server: &Server| server.last_seen() > Zxid(0) && !server.place.log_dir().exists();
+        let is_settled = self.undecided.is_empty() && !self.servers.iter().any(lacks_disk);
+        let best =
+            newest.filter(|best| *best != index && is_settled).map(|best| &self.servers[best]);
+        let best = best.filter(|best| self.later_than(best.trial.reached).is_none());
         Others::TooFew(best.map(|best| CopySourceMember {
             name: best.place.name(),
             dirs: best.place.version_dirs(),
         }))
-    });
-    let others = others.collect();
-    let must_stay = (0..servers.len())
-        .filter(|index| servers.get(*index).is_some_and(|server| server.last_seen() > Zxid(0)))
-        .filter(|index| foreign.contains(index) || !can_replace(&without(*index), *index))
-        .collect();
-    let assurance = match later_than(reached(&sound)) {
-        _ if is_new => QuorumCoverage::NoData,
-        _ if !undecided.is_empty() => QuorumCoverage::Contradiction,
-        _ if !quorum.is_known() => QuorumCoverage::UnknownMembers,
-        _ if !quorum.is_in(&sound) => QuorumCoverage::NoQuorum,
-        Some(index) => QuorumCoverage::LaterElsewhere(index),
-        None => QuorumCoverage::Whole,
-    };
-    EnsembleComparison { others, findings, undecided, sides, newest, must_stay, assurance }
-}
+    }
 
-fn names(servers: &[Server], indices: &BTreeSet<usize>) -> Vec<String> {
-    indices.iter().filter_map(|index| Some(servers.get(*index)?.place.name())).collect()
+    fn coverage(&self) -> QuorumCoverage {
+        match self.later_than(self.reached(&self.sound)) {
+            _ if self.is_new() && !self.servers.iter().any(Server::has_unread_data) => {
+                QuorumCoverage::NoData
+            }
+            _ if !self.undecided.is_empty() => QuorumCoverage::Contradiction,
+            _ if !self.quorum.is_known() => QuorumCoverage::UnknownMembers,
+            _ if !self.quorum.is_in(&self.sound) => QuorumCoverage::NoQuorum,
+            Some(index) => QuorumCoverage::LaterElsewhere(index),
+            None => QuorumCoverage::Whole,
+        }
+    }
 }
 
 /// The members that need no logs, although none reaches their newest snapshot. Each with the name of a
@@ -283,7 +345,7 @@ fn without_need_for_logs(
         if !is_voter || sound.contains(&index) {
             continue;
         }
-        let mut logged = sound.iter().filter_map(|other| servers.get(*other));
+        let mut logged = sound.iter().map(|other| &servers[*other]);
         match logged.find(|other| server.ends_like(other)) {
             Some(like) if server.may_have_needed_no_log() => found.push((index, like.place.name())),
             _ => return Vec::new(),

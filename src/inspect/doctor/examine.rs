@@ -3,23 +3,20 @@
 //! without them, and reach as far.
 
 use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use super::contents::{Contents, SnapshotFile};
-use super::displaced::Displaced;
-use super::failure::{Failure, describe_exchanged};
+use super::failure::Failure;
 use super::finding::{Finding, Kind, Severity};
 use super::last_log::Unlogged;
-use super::misnamed;
 use super::others::Others;
 use super::repair::Repair;
+use super::server::Server;
 use super::server_directories::{Role, ServerDirectories};
 use super::trial::{Preparation, Trial};
+use super::unread::is_backup_folder;
 use crate::inspect::user_process::User;
-use crate::persistence::file_names::make_log_name;
-use crate::persistence::{
-    LogSurvey, PersistenceError, REPLACED_DIR, REPLACING_DIR, TrialChange, TxnLogIterator,
-};
+use crate::persistence::{LogSurvey, REPLACED_DIR, REPLACING_DIR, TrialChange};
 use crate::proto::Zxid;
 use crate::quorum::zab::epoch::EPOCH_MAX;
 
@@ -44,6 +41,34 @@ impl Verdict {
         }
     }
 
+    /// Withdraws the repairs that change the data or start the server. A start may write other
+    /// transactions under the zxids of the unread ones.
+    pub(super) fn wait_for_unread_data(&mut self) {
+        let is_search =
+            |repair: &Repair| matches!(repair, Repair::FindData | Repair::CorrectDirectories);
+        self.repairs.retain(|repair| !repair.is_about_data() || is_search(repair));
+        self.repair(Repair::InspectFiles);
+    }
+
+    /// Drops the repairs that others make needless or harmful.
+    fn reconcile(&mut self) {
+        let repairs = &mut self.repairs;
+        // The disk with the newest data may not be mounted. Older files would take their place, and
+        // nobody would look for them any more.
+        if repairs.contains(&Repair::FindData) {
+            repairs.retain(|repair| !matches!(repair, Repair::CopyFrom(_) | Repair::Restore(_)));
+            repairs.sort_by_key(|repair| *repair != Repair::FindData);
+        }
+        let is_own = |repair: &Repair| !matches!(repair, Repair::FindOwnData(_));
+        if !repairs.iter().all(is_own) {
+            repairs.retain(|repair| !is_own(repair) || !repair.is_about_data());
+        }
+        // Advice about the old files would harm the new ones.
+        if repairs.iter().any(Repair::replaces_data) {
+            repairs.retain(|repair| repair.replaces_data() || !repair.is_about_data());
+        }
+    }
+
     /// The worst finding.
     pub(super) fn severity(&self) -> Severity {
         let severities = self.findings.iter().map(|finding| finding.kind.severity());
@@ -54,9 +79,7 @@ impl Verdict {
 /// Judges a server. `compared` has the findings of the comparison with the other members.
 /// `is_undecided`: it contradicts them, and neither side has a majority.
 pub(super) fn examine(
-    place: &ServerDirectories,
-    contents: &Contents,
-    trial: &Trial,
+    Server { place, contents, trial }: &Server,
     others: &Others,
     compared: Vec<Finding>,
     is_undecided: bool,
@@ -81,53 +104,36 @@ pub(super) fn examine(
     verdict.findings = compared;
     check_settings(place, &mut verdict);
     check_system(place, contents, &mut verdict);
-    if !matches!(others, Others::Suffice(_))
-        && let Some(Displaced { moves, reached }) = Displaced::find(place, contents, trial)
-    {
-        let text = format!(
-            "There are data up to {reached}, but not where a server looks for them. It would begin with an empty \
-             tree"
-        );
-        verdict.add(Kind::DisplacedData, text);
-        verdict.repair(Repair::MoveData(moves));
+    if trial.finds_no_data() && contents.is_empty() && is_backup_folder(&place.config.data_dir) {
+        verdict.add(Kind::BackupFolder, "This is the folder of a backup, not a data directory");
+        verdict.repairs = vec![Repair::VerifyBackup];
         return verdict;
     }
-    let misnamed = misnamed::judge(place, contents, trial, others);
+    // If the others have everything, somebody has moved the data away to let the leader send them.
+    if !contents.other_folders.is_empty() && !matches!(others, Others::Suffice(_)) {
+        for folder in contents.other_folders.iter().map(|folder| folder.display()) {
+            let text = format!("{folder} has logs or snapshots, but no server looks there");
+            verdict.add(Kind::DisplacedData, text);
+        }
+        verdict.wait_for_unread_data();
+        return verdict;
+    }
     match &trial.restored {
         Err(error) => {
             let (kind, text, repair) = Failure { place, contents, trial, others }.judge(error);
             verdict.add(kind, text);
-            if !misnamed.comes_first {
-                verdict.repair(repair);
-            }
+            verdict.repair(repair);
         }
         Ok(_) => check_restored(place, contents, trial, others, &mut verdict),
     }
-    if misnamed.comes_first {
-        // The missing files are found.
-        verdict.repairs.retain(|repair| !matches!(repair, Repair::FindData | Repair::FindLogs));
-    }
-    verdict.findings.extend(misnamed.findings);
-    misnamed.repairs.into_iter().for_each(|repair| verdict.repair(repair));
+    verdict.findings.extend(contents.unread.findings.iter().cloned());
     check_epochs(place, trial, &mut verdict);
-    // The disk with the newest data may not be mounted. Older files would take their place, and nobody
-    // would look for them any more.
-    if verdict.repairs.contains(&Repair::FindData) {
-        verdict
-            .repairs
-            .retain(|repair| !matches!(repair, Repair::CopyFrom(_) | Repair::Restore(_)));
-        verdict.repairs.sort_by_key(|repair| *repair != Repair::FindData);
-    }
-    let is_own = |repair: &Repair| !matches!(repair, Repair::FindOwnData(_));
-    if !verdict.repairs.iter().all(is_own) {
-        verdict.repairs.retain(|repair| !is_own(repair) || !repair.is_about_data());
-    }
-    // Advice about the old files would harm the new ones.
-    if verdict.repairs.iter().any(Repair::replaces_data) {
-        verdict.repairs.retain(|repair| repair.replaces_data() || !repair.is_about_data());
+    verdict.reconcile();
+    if !contents.unread.with_data.is_empty() {
+        verdict.wait_for_unread_data();
     }
     if verdict.repairs.is_empty() {
-        verdict.repairs.push(Repair::Start);
+        verdict.repair(contents.user_process.map_or(Repair::Start, |_| Repair::Nothing));
     }
     verdict
 }
@@ -255,60 +261,7 @@ fn check_restored(
         report_missing_log(place, contents, unlogged, others, verdict);
     }
     check_changes(trial, verdict);
-    let logs = contents.strays.iter().filter(|stray| stray.is_log());
-    let logs: Vec<&Path> = logs.map(|stray| stray.path.as_path()).collect();
-    let snapshots = contents.snapshots.iter();
-    // A log under the name of a snapshot may have what nobody else has.
-    for snapshot in snapshots.filter(|snapshot| !logs.contains(&snapshot.file.path.as_path())) {
-        let is_broken = restored.report.broken_snapshots.contains(&snapshot.file.path);
-        if is_broken || !snapshot.is_readable {
-            let file = snapshot.file.path.display();
-            let text = format!("{file}: unreadable. Other files have everything that was in it");
-            verdict.add(Kind::BrokenSnapshot, text);
-            aside.push(snapshot.file.path.clone());
-        }
-    }
-    for copy in &contents.log_copies {
-        if let Some(log) = contents.logs.iter().find(|log| log.file.zxid == copy.zxid) {
-            check_copy(place, others, (&copy.path, &log.file.path), &mut aside, verdict);
-        }
-    }
-    for file in &contents.left_overs {
-        let text = format!("{}: unfinished. Java's server takes it for a snapshot", file.display());
-        verdict.add(Kind::LeftOver, text);
-        aside.push(file.clone());
-    }
-    let exchanged = contents.exchanged_logs();
-    if !exchanged.is_empty() {
-        verdict.add(Kind::WrongName, describe_exchanged(&exchanged));
-        verdict.repair(Repair::Exchange(exchanged.clone()));
-    }
-    for log in &contents.logs {
-        if log.is_damaged() {
-            let text = format!(
-                "{}: damaged. A snapshot is newer, so a start does not read it. Check the disk",
-                log.file.path.display()
-            );
-            verdict.add(Kind::OldDamage, text);
-        } else if log.txns == 0 && log.torn_at.is_none() {
-            let text = format!(
-                "{}: has no transaction. If a crash has left it so, none of it was acknowledged",
-                log.file.path.display()
-            );
-            verdict.add(Kind::TornEnd, text);
-        }
-        if !exchanged.iter().any(|(from, _)| *from == log.file.path) {
-            check_name(place, others, log, &mut aside, verdict);
-        }
-    }
-    for file in find_folder_names(place) {
-        let text = format!(
-            "{}: a file in the place of a folder that a member needs when its leader sends a snapshot",
-            file.display()
-        );
-        verdict.add(Kind::ForeignLog, text);
-        aside.push(file);
-    }
+    aside.extend(check_files(place, contents, &restored.report.broken_snapshots, verdict));
     let mut old = find_old_damage(contents);
     old.retain(|file| !aside.contains(file));
     let all: Vec<PathBuf> = aside.iter().chain(&old).cloned().collect();
@@ -318,6 +271,48 @@ fn check_restored(
     } else if !aside.is_empty() && Trial::works_without(place, trial.reached, &aside) {
         verdict.repair(Repair::SetAside(aside));
     }
+}
+
+/// Reports the faults of single files that do not stop a start, which has skipped the snapshots in
+/// `broken`. Returns the files to set aside.
+fn check_files(
+    place: &ServerDirectories,
+    contents: &Contents,
+    broken: &[PathBuf],
+    verdict: &mut Verdict,
+) -> Vec<PathBuf> {
+    let mut aside = contents.unread.duplicates.clone();
+    let mut set_aside = |kind, file: &PathBuf, text: &str| {
+        verdict.add(kind, format!("{}: {text}", file.display()));
+        aside.push(file.clone());
+    };
+    for SnapshotFile { file, is_readable, .. } in &contents.snapshots {
+        let is_broken = !is_readable || broken.contains(&file.path);
+        if is_broken && !contents.unread.with_data.contains(&file.path) {
+            let text = "unreadable. Other files have everything that was in it";
+            set_aside(Kind::BrokenSnapshot, &file.path, text);
+        }
+    }
+    for file in contents.left_overs.iter().filter(|file| !contents.unread.with_data.contains(file))
+    {
+        set_aside(Kind::LeftOver, file, "unfinished. Java's server takes it for a snapshot");
+    }
+    for file in &find_folder_names(place) {
+        let text =
+            "a file in the place of a folder that a member needs when its leader sends a snapshot";
+        set_aside(Kind::ForeignLog, file, text);
+    }
+    for log in &contents.logs {
+        let file = log.file.path.display();
+        if log.is_damaged() {
+            let text = "damaged. A snapshot is newer, so a start does not read it. Check the disk";
+            verdict.add(Kind::OldDamage, format!("{file}: {text}"));
+        } else if log.txns == 0 && log.torn_at.is_none() {
+            let text = "has no transaction. If a crash has left it so, none of it was acknowledged";
+            verdict.add(Kind::TornEnd, format!("{file}: {text}"));
+        }
+    }
+    aside
 }
 
 /// The snapshots without which a start has the tree of the leader. Empty if it has that anyway, or never.
@@ -457,7 +452,7 @@ fn check_empty(
         );
         verdict.add(Kind::VanishedData, text);
         verdict.repair(others.help(Repair::FindData));
-    } else {
+    } else if contents.unread.with_data.is_empty() {
         verdict.add(Kind::NoData, format!("{data_dir} has no data: a new server"));
         match others {
             Others::None => {}
@@ -494,69 +489,6 @@ fn check_changes(trial: &Trial, verdict: &mut Verdict) {
         };
         verdict.add(kind, text);
     }
-}
-
-/// A log is named after its first transaction, or another one may be read in its place.
-fn check_name(
-    place: &ServerDirectories,
-    others: &Others,
-    log: &LogSurvey,
-    aside: &mut Vec<PathBuf>,
-    verdict: &mut Verdict,
-) {
-    if log.txns == 0 || log.first == log.file.zxid {
-        return;
-    }
-    let (from, to) = (&log.file.path, place.log_dir().join(make_log_name(log.first)));
-    if to.exists() {
-        return check_copy(place, others, (from, &to), aside, verdict);
-    }
-    let text = format!("{}: begins with transaction {}", from.display(), log.first);
-    verdict.add(Kind::WrongName, text);
-    verdict.repair(Repair::Rename(from.clone(), to));
-}
-
-/// Two logs have a right to the same name. The second one has it.
-fn check_copy(
-    place: &ServerDirectories,
-    others: &Others,
-    (copy, log): (&Path, &Path),
-    aside: &mut Vec<PathBuf>,
-    verdict: &mut Verdict,
-) {
-    let (file, other) = (copy.display(), log.display());
-    let text = match has_more(place, copy, log) {
-        Ok(false) => {
-            let text = format!("{file}: a copy of {other}. Java's server stops there");
-            verdict.add(Kind::LogCopy, text);
-            aside.push(copy.to_owned());
-            return;
-        }
-        Ok(true) => format!("{file}: has transactions that {other} lacks"),
-        Err(_) => {
-            format!("{file}: packed or damaged, so it may have transactions that {other} lacks")
-        }
-    };
-    verdict.add(Kind::LogCopy, text);
-    match others {
-        Others::Suffice(_) => aside.push(copy.to_owned()),
-        _ => verdict.repair(Repair::CompareLogs(copy.to_owned(), log.to_owned())),
-    }
-}
-
-/// Whether a log has a transaction that another log does not have in that place. A server that has started
-/// without a log may have written others under its name. Errors: the log is packed or damaged, and nobody
-/// knows what else it has.
-fn has_more(place: &ServerDirectories, log: &Path, other: &Path) -> Result<bool, PersistenceError> {
-    let mut others = TxnLogIterator::of_file(&place.disk, other);
-    for entry in TxnLogIterator::of_file(&place.disk, log) {
-        let entry = entry?;
-        let other = others.next().and_then(Result::ok);
-        if other.is_none_or(|other| (&other.header, &other.txn) != (&entry.header, &entry.txn)) {
-            return Ok(true);
-        }
-    }
-    Ok(false)
 }
 
 fn check_epochs(place: &ServerDirectories, trial: &Trial, verdict: &mut Verdict) {

@@ -9,19 +9,11 @@ use super::finding::Kind;
 use super::others::Others;
 use super::repair::Repair;
 use super::server_directories::ServerDirectories;
-use super::shell;
 use super::trial::{Preparation, Trial};
-use crate::persistence::file_names::make_log_name;
 use crate::persistence::{
     PersistenceError, TxnLogIterator, describe_position, followed, packed_with,
 };
 use crate::proto::Zxid;
-
-/// Names logs that have each other's names.
-pub(super) fn describe_exchanged(logs: &[(PathBuf, PathBuf)]) -> String {
-    let names: Vec<String> = logs.iter().map(|(from, _)| from.display().to_string()).collect();
-    format!("{} have each other's names", names.join(" and "))
-}
 
 /// A start that fails.
 pub(super) struct Failure<'a> {
@@ -35,10 +27,6 @@ impl Failure<'_> {
     /// The kind of the fault, its description, and the repair.
     pub(super) fn judge(&self, error: &PersistenceError) -> (Kind, String, Repair) {
         let help = |alone| self.others.help(alone);
-        // A log that is damaged at its beginning names no transaction before.
-        let reached = self.trial.reached;
-        let reached_before =
-            |last: &Zxid| if *last == Zxid::NONE && reached > Zxid(0) { reached } else { *last };
         match error {
             // The link to another disk, which is not mounted.
             PersistenceError::Datadir(text) if self.leads_nowhere() => {
@@ -55,43 +43,11 @@ impl Failure<'_> {
             PersistenceError::Io { path, source, .. } => self.judge_io(path, source),
             PersistenceError::LogHeader { path, magic } => self.judge_header(path, *magic),
             PersistenceError::DamagedLog { path, offset, last_zxid, what } => {
-                let last_zxid = reached_before(last_zxid);
-                let text = format!(
-                    "{}: damaged at offset {offset}, {}: {what}",
-                    path.display(),
-                    describe_position(last_zxid)
-                );
-                let log = self.contents.log(path).filter(|log| log.wrong_checksums > 0);
-                match log {
-                    Some(log)
-                        if log.damage.is_none() && self.trial.snapshot >= Some(log.last_wrong) =>
-                    {
-                        // A member sends its old log to members that lag, together with any
-                        // change by the damage.
-                        let repair = Repair::FixChecksums(path.clone(), log.last_wrong);
-                        (Kind::WrongChecksum, text, help(repair))
-                    }
-                    log => {
-                        let kind =
-                            if log.is_some() { Kind::WrongChecksum } else { Kind::DamagedLog };
-                        (kind, text, self.help_or_cut((path, *offset, last_zxid)))
-                    }
-                }
+                self.judge_damage((path, *offset, self.reached_before(*last_zxid)), what)
             }
-            PersistenceError::OlderThanRest { path, offset, last_zxid } => (
-                Kind::CopiedWhileRunning,
-                format!(
-                    "{}: the part before offset {offset} is older than the rest",
-                    path.display()
-                ),
-                self.others.help_or(|| match reached_before(last_zxid) {
-                    Zxid::NONE => Repair::Restore(None),
-                    last => {
-                        let cut = Cut::plan(self.place, self.contents, (path, *offset, last));
-                        cut.map_or(Repair::Restore(None), Repair::CutCopy)
-                    }
-                }),
-            ),
+            PersistenceError::OlderThanRest { path, offset, last_zxid } => {
+                self.judge_copy((path, *offset, self.reached_before(*last_zxid)))
+            }
             PersistenceError::HiddenGap { path, offset, last_zxid, found } => (
                 Kind::MissingTransactions,
                 format!("{}: transactions are missing before {found}", path.display()),
@@ -126,6 +82,36 @@ impl Failure<'_> {
                 (Kind::UnreadableFile, error.to_string(), help(Repair::Restore(None)))
             }
         }
+    }
+
+    /// A log that is damaged at its beginning names no transaction before.
+    fn reached_before(&self, last: Zxid) -> Zxid {
+        if last == Zxid::NONE && self.trial.reached > Zxid(0) { self.trial.reached } else { last }
+    }
+
+    fn judge_damage(&self, readable: (&Path, u64, Zxid), what: &str) -> (Kind, String, Repair) {
+        let (path, offset, last) = readable;
+        let position = describe_position(last);
+        let text = format!("{}: damaged at offset {offset}, {position}: {what}", path.display());
+        match self.contents.log(path).filter(|log| log.wrong_checksums > 0) {
+            Some(log) if log.damage.is_none() && self.trial.snapshot >= Some(log.last_wrong) => {
+                // A member sends its old log to members that lag, with any change by the damage.
+                let repair = Repair::FixChecksums(path.to_owned(), log.last_wrong);
+                (Kind::WrongChecksum, text, self.others.help(repair))
+            }
+            Some(_) => (Kind::WrongChecksum, text, self.help_or_cut(readable)),
+            None => (Kind::DamagedLog, text, self.help_or_cut(readable)),
+        }
+    }
+
+    fn judge_copy(&self, readable: (&Path, u64, Zxid)) -> (Kind, String, Repair) {
+        let (file, offset, last) = (readable.0.display(), readable.1, readable.2);
+        let text = format!("{file}: the part before offset {offset} is older than the rest");
+        let repair = self.others.help_or(|| {
+            let cut = (last != Zxid::NONE).then(|| Cut::plan(self.place, self.contents, readable));
+            cut.flatten().map_or(Repair::Restore(None), Repair::CutCopy)
+        });
+        (Kind::CopiedWhileRunning, text, repair)
     }
 
     /// Whether a directory is a link to something that does not exist.
@@ -196,28 +182,6 @@ impl Failure<'_> {
                 }
             );
             return (Kind::LostEnd, text, self.help_or_cut((path, 0, after)));
-        }
-        // A log under another name may be read too late, or not at all.
-        let renamed: Vec<(PathBuf, PathBuf)> = self
-            .contents
-            .logs
-            .iter()
-            .filter(|log| log.txns > 0 && log.first != log.file.zxid)
-            .map(|log| (log.file.path.clone(), self.place.log_dir().join(make_log_name(log.first))))
-            .collect();
-        if let [(from, to)] = renamed.as_slice() {
-            let preparation = Preparation { renamed: renamed.clone(), ..Preparation::default() };
-            if !to.exists() && Trial::run(self.place, &preparation).restored.is_ok() {
-                let text = format!("{}: not named after its first transaction", from.display());
-                return (Kind::WrongName, text, Repair::Rename(from.clone(), to.clone()));
-            }
-        }
-        let exchanged = self.contents.exchanged_logs();
-        let preparation =
-            Preparation { renamed: shell::exchange(&exchanged), ..Preparation::default() };
-        if !exchanged.is_empty() && Trial::run(self.place, &preparation).restored.is_ok() {
-            let text = describe_exchanged(&exchanged);
-            return (Kind::WrongName, text, Repair::Exchange(exchanged));
         }
         let text = format!("{}: {}", path.display(), followed(after, found));
         let readable = (path, self.end_before(path, found), after);

@@ -71,6 +71,8 @@ kinds! {
     VanishedData, "vanished-data", Damage;
     /// The data are beside the place where a server looks for them.
     DisplacedData, "displaced-data", Damage;
+    /// The folder of a backup, given in place of a data directory.
+    BackupFolder, "backup-folder", Damage;
     /// Logs among the snapshots, or snapshots among the logs.
     MixedDirectories, "mixed-directories", Damage;
     /// The server's user may not read or change something.
@@ -117,8 +119,10 @@ kinds! {
     LogCopy, "log-copy", Damage;
     /// An unfinished snapshot that Java's server would load.
     LeftOver, "left-over", Damage;
-    /// A log has another name than its first transaction.
+    /// A file has the name of a log or snapshot that it is not.
     WrongName, "wrong-name", Damage;
+    /// A file that no server reads, and that may hold acknowledged transactions.
+    UnreadData, "unread-data", Doubt;
     /// A file that no server reads, and that nobody misses.
     StrayFile, "stray-file", Note;
     /// The remains of a crash, which the start removes.

@@ -9,14 +9,12 @@
 mod contents;
 mod cut;
 mod diagnosis;
-mod displaced;
 mod ensemble;
 mod examine;
 mod failure;
 mod finding;
 mod histories;
 mod last_log;
-mod misnamed;
 mod older_files;
 mod others;
 mod outline;
@@ -26,8 +24,8 @@ mod server;
 mod server_directories;
 mod set_aside;
 mod shell;
-mod stray;
 mod trial;
+mod unread;
 mod voters;
 mod watched_disk;
 

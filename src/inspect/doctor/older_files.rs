@@ -22,6 +22,7 @@ pub(super) struct OlderFiles {
 
 impl OlderFiles {
     /// Looks for them among the sound members. `None`: a quorum may still have everything.
+    #[expect(clippy::indexing_slicing, reason = "every index is the position of a server")]
     pub(super) fn find(
         servers: &[Server],
         sound: &BTreeSet<usize>,
@@ -30,8 +31,7 @@ impl OlderFiles {
     ) -> Option<OlderFiles> {
         let voters = |has: &dyn Fn(&Server) -> bool| -> BTreeSet<usize> {
             let lacks = |index: &usize| {
-                let server = servers.get(*index);
-                server.is_some_and(|server| server.place.role != Role::Observer && !has(server))
+                servers[*index].place.role != Role::Observer && !has(&servers[*index])
             };
             let lacking = sound.iter().copied().filter(lacks).collect();
             if quorum.can_do_without(&lacking) { BTreeSet::new() } else { lacking }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::cut::Cut;
 use super::server_directories::{Role, ServerDirectories};
-use super::shell::{self, Move};
+use super::shell;
 use crate::persistence::describe_position;
 use crate::proto::Zxid;
 
@@ -23,6 +23,8 @@ pub(super) struct CopySourceMember {
 pub(super) enum Repair {
     /// Nothing: start the server.
     Start,
+    /// Nothing: the server runs, or may run.
+    Nothing,
     /// Start this empty member while the others serve.
     StartLast,
     /// Move files out of the way that the server does not need.
@@ -43,14 +45,10 @@ pub(super) enum Repair {
     CutCopy(Cut),
     /// Unpack a log.
     Unpack(PathBuf),
-    /// Give a file the name under which servers read it. A file that has it already is useless.
-    Rename(PathBuf, PathBuf),
-    /// Give logs their names back that have each other's.
-    Exchange(Vec<(PathBuf, PathBuf)>),
-    /// Move data to the place where a server looks for them.
-    MoveData(Vec<Move>),
-    /// Set a log aside that has other transactions than the one in its place, and repeat what is missing.
-    CompareLogs(PathBuf, PathBuf),
+    /// Decide about data that no server reads.
+    InspectFiles,
+    /// Check a backup with its own tool.
+    VerifyBackup,
     /// Correct `dataDir` and `dataLogDir`, or move the files.
     CorrectDirectories,
     /// Find the data: a disk may not be mounted.
@@ -83,6 +81,7 @@ impl Repair {
     pub(super) fn code(&self) -> &'static str {
         match self {
             Repair::Start => "start",
+            Repair::Nothing => "none",
             Repair::StartLast => "start-last",
             Repair::SetAside(_) => "set-aside",
             Repair::Resync(_) => "resync",
@@ -92,10 +91,8 @@ impl Repair {
             Repair::ReplayLogs(_) => "replay-logs",
             Repair::CutCopy(_) => "cut-copy",
             Repair::Unpack(_) => "unpack",
-            Repair::Rename(..) => "rename",
-            Repair::Exchange(_) => "exchange",
-            Repair::MoveData(_) => "move-data",
-            Repair::CompareLogs(..) => "compare-logs",
+            Repair::InspectFiles => "inspect-files",
+            Repair::VerifyBackup => "verify-backup",
             Repair::CorrectDirectories => "correct-directories",
             Repair::FindData => "find-data",
             Repair::FindOwnData(_) => "find-own-data",
@@ -119,44 +116,25 @@ impl Repair {
         )
     }
 
-    /// Whether this is about the logs, snapshots and epochs that are there.
+    /// Whether this is about the logs, snapshots and epochs that are there. A new repair is, unless it
+    /// is listed here, and so gives way to the more careful ones.
     pub(super) fn is_about_data(&self) -> bool {
-        match self {
+        !matches!(
+            self,
             Repair::GiveAccess(_)
-            | Repair::FreeSpace
-            | Repair::FreePort
-            | Repair::WriteMyId
-            | Repair::CorrectConfiguration => false,
-            Repair::Start
-            | Repair::StartLast
-            | Repair::SetAside(_)
-            | Repair::Resync(_)
-            | Repair::CopyFrom(_)
-            | Repair::Restore(_)
-            | Repair::FixChecksums(..)
-            | Repair::ReplayLogs(_)
-            | Repair::CutCopy(_)
-            | Repair::Unpack(_)
-            | Repair::Rename(..)
-            | Repair::Exchange(_)
-            | Repair::MoveData(_)
-            | Repair::CompareLogs(..)
-            | Repair::CorrectDirectories
-            | Repair::FindData
-            | Repair::FindOwnData(_)
-            | Repair::FindLogs
-            | Repair::RestoreAgain
-            | Repair::CorrectEpoch
-            | Repair::ChooseHistory => true,
-        }
+                | Repair::FreeSpace
+                | Repair::FreePort
+                | Repair::WriteMyId
+                | Repair::CorrectConfiguration
+        )
     }
 
     /// The instructions.
     pub(super) fn steps(&self, place: &ServerDirectories) -> String {
         let data_dir = place.config.data_dir.display();
-        let dirs = list(&place.version_dirs());
         match self {
             Repair::Start => "Nothing to repair: start the server.".to_owned(),
+            Repair::Nothing => "Nothing to repair.".to_owned(),
             Repair::StartLast => format!(
                 "If the ensemble has data, start this server only while the others serve, and without the \
                  file {data_dir}/initialize. A server that lacks transactions can help to elect a leader \
@@ -167,134 +145,20 @@ impl Repair {
                  Nothing is lost.",
                 list(files)
             ),
-            Repair::Resync(others) => {
-                let condition = match others {
-                    Some(others) => format!(
-                        "{} have everything that was acknowledged. Start them, and wait until they serve.",
-                        others.join(", ")
-                    ),
-                    None => "If the other members serve without this one, they have everything that was \
-                             acknowledged. Make sure of that. If they do not, give the doctor the \
-                             directories of all members, because this may be the last good copy."
-                        .to_owned(),
-                };
-                format!(
-                    "{condition} Then, with this server stopped, move {dirs} away (--set-aside does it). Keep \
-                     {data_dir}/myid, and create no file initialize, with which an empty server may vote. \
-                     Start the server: the leader sends it everything."
-                )
-            }
-            Repair::CopyFrom(donor) => format!(
-                "DO NOT EMPTY this directory: the other members cannot replace it for sure. {} has the \
-                 newest history that can be read, and no other member shows more. With all servers stopped, \
-                 set {dirs} aside, and copy those of that server here{}. Keep {data_dir}/myid. Damaged files \
-                 may have held more than can be seen; a backup would tell.",
-                donor.name,
-                take_over(place, donor)
-            ),
-            Repair::Restore(cut) => {
-                let others = match place.role {
-                    Role::Standalone => "",
-                    Role::Voter | Role::Observer => ", to the same state on all members",
-                };
-                let last_way = cut.as_ref().map_or_else(String::new, |cut| {
-                    format!(
-                        " Without a backup you can give up everything {}: with the server stopped run \
-                         `{}`.{}{}",
-                        describe_position(cut.last),
-                        cut.command(),
-                        cut.consequence(),
-                        before_the_others(place)
-                    )
-                });
-                format!(
-                    "DO NOT EMPTY this directory: it may be the only copy. Copy {dirs} to a safe place, and \
-                     put the damaged or missing files back from a backup. If that is one of zabkeeper backup, \
-                     move {dirs} away and run zabkeeper restore{others}.{last_way}"
-                )
-            }
-            Repair::FixChecksums(file, last) => {
-                let (name, fixed) = (shell::quote(file), shell::quote(&with_end(file, ".fixed")));
-                let aside = shell::set_aside(std::slice::from_ref(file)).concat();
-                let command = format!(
-                    "`zabkeeper txn-log-toolkit -r -y {name} && {aside} && mv -n {fixed} {name}`"
-                );
-                match place.role {
-                    Role::Standalone => format!(
-                        "A readable snapshot is newer than the damaged records, so this loses nothing. With \
-                         the server stopped run {command}."
-                    ),
-                    Role::Voter | Role::Observer => format!(
-                        "A readable snapshot is newer than the damaged records, so this server does not need \
-                         them. With all servers stopped run {command}. But the records stay altered, and a \
-                         member whose history ends before {last} would get them from this server. So before \
-                         any server starts, replace the files of each such member by a copy of {dirs}, and \
-                         keep its myid."
-                    ),
-                }
-            }
-            Repair::ReplayLogs(broken) => {
-                let aside = match broken.as_slice() {
-                    [] => String::new(),
-                    broken => format!("Move {} out of the directory. ", list(broken)),
-                };
-                format!(
-                    "The logs begin with the first transaction, and give the whole tree. {aside}Start the \
-                     server once with SERVER_JVMFLAGS=-Dzookeeper.snapshot.trust.empty=true. It writes a new \
-                     snapshot; later starts do not need the option."
-                )
-            }
-            Repair::CutCopy(cut) => format!(
-                "If this is a copy that was made while the server ran, it can be used as it was at {}: run \
-                 `{}`.{}{} If it is no copy, the disk has lost acknowledged transactions: put the file back \
-                 from a backup.",
-                cut.last,
-                cut.command(),
-                cut.consequence(),
-                before_the_others(place)
-            ),
+            Repair::Resync(others) => resync(place, others.as_deref()),
+            Repair::CopyFrom(donor) => copy_from(place, donor),
+            Repair::Restore(cut) => restore(place, cut.as_ref()),
+            Repair::FixChecksums(file, last) => fix_checksums(place, file, *last),
+            Repair::ReplayLogs(broken) => replay_logs(broken),
+            Repair::CutCopy(cut) => cut_copy(place, cut),
             Repair::Unpack(file) => format!(
                 "The server needs {}: unpack it, and leave old files to autopurge.",
                 file.display()
             ),
-            Repair::Rename(from, to) => {
-                let (mut commands, mut aside) = (Vec::new(), "");
-                if to.exists() {
-                    aside = ", and set the useless one aside that has it now";
-                    commands = shell::set_aside(std::slice::from_ref(to));
-                }
-                if let Some(dir) = to.parent().filter(|dir| !dir.exists()) {
-                    commands.push(format!("mkdir {}", shell::quote(dir)));
-                }
-                commands.push(format!("mv -n {} {}", shell::quote(from), shell::quote(to)));
-                format!(
-                    "Give the file the name under which servers read it{aside}: `{}`.",
-                    commands.join(" && ")
-                )
-            }
-            Repair::Exchange(names) => {
-                let steps = shell::exchange(names).into_iter();
-                let commands = steps
-                    .map(|(from, to)| format!("mv -n {} {}", shell::quote(&from), shell::quote(&to)));
-                format!(
-                    "These logs have each other's names. With the server stopped give them their own: `{}`.",
-                    commands.collect::<Vec<_>>().join(" && ")
-                )
-            }
-            Repair::MoveData(moves) => {
-                let commands: Vec<String> = moves.iter().flat_map(Move::commands).collect();
-                format!(
-                    "Do not start the server before: it would begin without these data. Put them in their \
-                     place: `{}`.",
-                    commands.join(" && ")
-                )
-            }
-            Repair::CompareLogs(copy, log) => format!(
-                "Keep both logs, because both may have acknowledged transactions. The server goes on with {}. \
-                 Move the other one out of the directory: `{}`. Unpack it there if it is packed, print it \
-                 (zabkeeper txn-log-toolkit LOG), and repeat as a client what is missing in the tree.",
-                log.display(),
-                shell::set_aside(std::slice::from_ref(copy)).concat()
+            Repair::InspectFiles => INSPECT_FILES.to_owned(),
+            Repair::VerifyBackup => format!(
+                "Check it with `zabkeeper backup verify {}`. zabkeeper restore makes a data directory from it.",
+                shell::quote(&place.config.data_dir)
             ),
             Repair::CorrectDirectories => format!(
                 "Logs belong into dataLogDir, snapshots into dataDir. See whether zoo.cfg has mixed them up, \
@@ -308,90 +172,194 @@ impl Repair {
                  directories. Do not start the server before: it would begin without these data.",
                 place.config.data_log_dir.display()
             ),
-            Repair::FindOwnData(others) => {
-                let last_way = match others {
-                    Some(others) => format!(
-                        "If its own data are lost, start {}, and wait until they serve. They have everything \
-                         that was acknowledged. Then set the foreign files aside: `{}`. Keep {data_dir}/myid, \
-                         create no file initialize, and start the server: the leader sends it everything.",
-                        others.join(" and "),
-                        shell::set_aside(&place.version_dirs()).join(" && ")
-                    ),
-                    None => "If its own data are lost, repair the other members first, and run the doctor \
-                             again."
-                        .to_owned(),
-                };
-                format!(
-                    "DO NOT START this server with these files: they could replace those of all others. DO NOT \
-                     DELETE them: they may be the only copy of another ensemble. See whether the right disks \
-                     are mounted, and whether zoo.cfg names the right directories. {last_way}"
-                )
-            }
-            Repair::FindLogs => {
-                let elsewhere = match place.config.data_dir == place.config.data_log_dir {
-                    true => format!(
-                        "If dataLogDir is another directory, name both: {data_dir}:DATALOGDIR. Otherwise look \
-                         for log.* in backups and set-aside folders"
-                    ),
-                    false => format!("See whether the disk of {dirs} is mounted, and look for log.*"),
-                };
-                let last_way = match place.role {
-                    Role::Standalone => {
-                        "If there are none, start the server: it has everything up to the snapshot."
-                    }
-                    Role::Voter | Role::Observer => {
-                        "If there are none, start the server while the others serve: they send it the rest."
-                    }
-                };
-                format!("{elsewhere}. Put them back before the server starts. {last_way}")
-            }
+            Repair::FindOwnData(others) => find_own_data(place, others.as_deref()),
+            Repair::FindLogs => find_logs(place),
             Repair::RestoreAgain => format!(
-                "Move {dirs} away, and run zabkeeper restore again, with the same options as for the other \
-                 members if there are any."
+                "Move {} away, and run zabkeeper restore again, with the same options as for the other \
+                 members if there are any.",
+                list(&place.version_dirs())
             ),
-            Repair::FreePort => "End the process that has the port, or change the port in the configuration. It \
-                                 may be the server itself, started in another way."
-                .to_owned(),
-            Repair::GiveAccess(files) => {
-                let quoted_files = shell::quote_all(files);
-                match place.user() {
-                    Some((user, group)) => format!(
-                        "Give the user of the server access: `chown -R {user}:{group} {quoted_files} && chmod -R \
-                         u+rwX {quoted_files}`."
-                    ),
-                    None => format!(
-                        "Give {} to the user of the server, with the right to read and write (chown -R, chmod \
-                         -R u+rwX).",
-                        list(files)
-                    ),
-                }
+            Repair::FreePort => FREE_PORT.to_owned(),
+            Repair::GiveAccess(files) => give_access(place, files),
+            Repair::FreeSpace => FREE_SPACE.to_owned(),
+            Repair::WriteMyId if place.role == Role::Standalone => format!(
+                "Write the number of this server into {data_dir}/myid, or move the file away: a standalone \
+                 server needs none."
+            ),
+            Repair::WriteMyId => {
+                format!("Write the N of this server's line server.N into {data_dir}/myid.")
             }
-            Repair::FreeSpace => "Free disk space before the server starts. zkCleanup.sh removes logs and \
-                                  snapshots that are not needed; never remove them by hand."
-                .to_owned(),
-            Repair::WriteMyId => match place.role {
-                Role::Standalone => format!(
-                    "Write the number of this server into {data_dir}/myid, or move the file away: a standalone \
-                     server needs none."
-                ),
-                Role::Voter | Role::Observer => {
-                    format!("Write the N of this server's line server.N into {data_dir}/myid.")
-                }
-            },
             Repair::CorrectConfiguration => "Correct the configuration.".to_owned(),
-            Repair::CorrectEpoch => "Move the file away, and start the server while the others serve. If none \
-                                     serves, write the highest number that the other members have in their file \
-                                     of this name into acceptedEpoch. A missing currentEpoch is made from the \
-                                     last transaction."
-                .to_owned(),
-            Repair::ChooseHistory => format!(
-                "DO NOT EMPTY any directory. These members do not have a common history, and no quorum \
-                 agrees. Compare their trees (zkSnapshotComparer.sh), and choose the one that counts. If it \
-                 is not that of this server, set {dirs} aside with all servers stopped, copy those of the \
-                 chosen one here, and keep {data_dir}/myid. Then run the doctor again."
-            ),
+            Repair::CorrectEpoch => CORRECT_EPOCH.to_owned(),
+            Repair::ChooseHistory => choose_history(place),
         }
     }
+}
+
+const INSPECT_FILES: &str = "DO NOT START a server or DELETE a file yet: the data that no server reads \
+    may be acknowledged transactions. Find out where they come from; zabkeeper txn-log-toolkit and \
+    snapshot-formatter print them. Put them back if they belong to the server, and otherwise move them \
+    out of its directories to a safe place. Then run the doctor again, for the other repairs.";
+const FREE_PORT: &str = "End the process that has the port, or change the port in the configuration. It \
+    may be the server itself, started in another way.";
+const FREE_SPACE: &str = "Free disk space before the server starts. zkCleanup.sh removes logs and \
+    snapshots that are not needed; never remove them by hand.";
+const CORRECT_EPOCH: &str = "Move the file away, and start the server while the others serve. If none \
+    serves, write the highest number that the other members have in their file of this name into \
+    acceptedEpoch. A missing currentEpoch is made from the last transaction.";
+
+fn resync(place: &ServerDirectories, others: Option<&[String]>) -> String {
+    let condition = match others {
+        Some(others) => format!(
+            "{} have everything that was acknowledged. Start them, and wait until they serve.",
+            others.join(", ")
+        ),
+        None => "If the other members serve without this one, they have everything that was \
+                 acknowledged. Make sure of that. If they do not, give the doctor the directories of all \
+                 members, because this may be the last good copy."
+            .to_owned(),
+    };
+    let (dirs, data_dir) = (list(&place.version_dirs()), place.config.data_dir.display());
+    format!(
+        "{condition} Then, with this server stopped, move {dirs} away (--set-aside does it). Keep \
+         {data_dir}/myid, and create no file initialize, with which an empty server may vote. Start the \
+         server: the leader sends it everything."
+    )
+}
+
+fn copy_from(place: &ServerDirectories, donor: &CopySourceMember) -> String {
+    let (dirs, data_dir) = (list(&place.version_dirs()), place.config.data_dir.display());
+    let (name, command) = (&donor.name, take_over(place, donor));
+    format!(
+        "DO NOT EMPTY this directory: the other members cannot replace it for sure. {name} has the newest \
+         history that can be read, and no other member shows more. With all servers stopped, set {dirs} \
+         aside, and copy those of that server here{command}. Keep {data_dir}/myid. Damaged files may have \
+         held more than can be seen; a backup would tell."
+    )
+}
+
+fn restore(place: &ServerDirectories, cut: Option<&Cut>) -> String {
+    let others = if_member(place, ", to the same state on all members");
+    let last_way = cut.map_or_else(String::new, |cut| {
+        let (lost, steps) = (describe_position(cut.last), run_cut(place, cut));
+        format!(
+            " Without a backup you can give up everything {lost}: with the server stopped {steps}"
+        )
+    });
+    let dirs = list(&place.version_dirs());
+    format!(
+        "DO NOT EMPTY this directory: it may be the only copy. Copy {dirs} to a safe place, and put the \
+         damaged or missing files back from a backup. If that is one of zabkeeper backup, move {dirs} away \
+         and run zabkeeper restore{others}.{last_way}"
+    )
+}
+
+fn cut_copy(place: &ServerDirectories, cut: &Cut) -> String {
+    let (last, steps) = (cut.last, run_cut(place, cut));
+    format!(
+        "If this is a copy that was made while the server ran, it can be used as it was at {last}: {steps} \
+         If it is no copy, the disk has lost acknowledged transactions: put the file back from a backup."
+    )
+}
+
+fn run_cut(place: &ServerDirectories, cut: &Cut) -> String {
+    let order = " Repair all members before any of them starts: the one with the longest history then \
+                 gives the others what they lack.";
+    format!("run `{}`.{}{}", cut.command(), cut.consequence(), if_member(place, order))
+}
+
+fn fix_checksums(place: &ServerDirectories, file: &Path, last: Zxid) -> String {
+    let mut fixed = file.as_os_str().to_owned();
+    fixed.push(".fixed");
+    let (name, fixed) = (shell::quote(file), shell::quote(Path::new(&fixed)));
+    let aside = shell::set_aside(&[file.to_owned()]).concat();
+    let command =
+        format!("`zabkeeper txn-log-toolkit -r -y {name} && {aside} && mv -n {fixed} {name}`");
+    let dirs = list(&place.version_dirs());
+    match place.role {
+        Role::Standalone => format!(
+            "A readable snapshot is newer than the damaged records, so this loses nothing. With the server \
+             stopped run {command}."
+        ),
+        Role::Voter | Role::Observer => format!(
+            "A readable snapshot is newer than the damaged records, so this server does not need them. With \
+             all servers stopped run {command}. But the records stay altered, and a member whose history \
+             ends before {last} would get them from this server. So before any server starts, replace the \
+             files of each such member by a copy of {dirs}, and keep its myid."
+        ),
+    }
+}
+
+fn replay_logs(broken: &[PathBuf]) -> String {
+    let aside = match broken {
+        [] => String::new(),
+        broken => format!("Move {} out of the directory. ", list(broken)),
+    };
+    format!(
+        "The logs begin with the first transaction, and give the whole tree. {aside}Start the server once \
+         with SERVER_JVMFLAGS=-Dzookeeper.snapshot.trust.empty=true. It writes a new snapshot; later starts \
+         do not need the option."
+    )
+}
+
+fn find_own_data(place: &ServerDirectories, others: Option<&[String]>) -> String {
+    let last_way = match others {
+        Some(others) => format!(
+            "start {}, and wait until they serve. They have everything that was acknowledged. Then set the \
+             foreign files aside: `{}`. Keep {}/myid, create no file initialize, and start the server: the \
+             leader sends it everything",
+            others.join(" and "),
+            shell::set_aside(&place.version_dirs()).join(" && "),
+            place.config.data_dir.display()
+        ),
+        None => "repair the other members first, and run the doctor again".to_owned(),
+    };
+    format!(
+        "DO NOT START this server with these files: they could replace those of all others. DO NOT DELETE \
+         them: they may be the only copy of another ensemble. See whether the right disks are mounted, and \
+         whether zoo.cfg names the right directories. If its own data are lost, {last_way}."
+    )
+}
+
+fn find_logs(place: &ServerDirectories) -> String {
+    let (dirs, data_dir) = (list(&place.version_dirs()), place.config.data_dir.display());
+    let elsewhere = match place.config.data_dir == place.config.data_log_dir {
+        true => format!(
+            "If dataLogDir is another directory, name both: {data_dir}:DATALOGDIR. Otherwise look for log.* \
+             in backups and set-aside folders"
+        ),
+        false => format!("See whether the disk of {dirs} is mounted, and look for log.*"),
+    };
+    let last_way = match place.role {
+        Role::Standalone => ": it has everything up to the snapshot",
+        Role::Voter | Role::Observer => " while the others serve: they send it the rest",
+    };
+    format!(
+        "{elsewhere}. Put them back before the server starts. If there are none, start the server{last_way}."
+    )
+}
+
+fn give_access(place: &ServerDirectories, files: &[PathBuf]) -> String {
+    let quoted = shell::quote_all(files);
+    match place.user() {
+        Some((user, group)) => format!(
+            "Give the user of the server access: `chown -R {user}:{group} {quoted} && chmod -R u+rwX {quoted}`."
+        ),
+        None => format!(
+            "Give {} to the user of the server, with the right to read and write (chown -R, chmod -R u+rwX).",
+            list(files)
+        ),
+    }
+}
+
+fn choose_history(place: &ServerDirectories) -> String {
+    let (dirs, data_dir) = (list(&place.version_dirs()), place.config.data_dir.display());
+    format!(
+        "DO NOT EMPTY any directory. These members do not have a common history, and no quorum agrees. \
+         Compare their trees (zkSnapshotComparer.sh), and choose the one that counts. If it is not that of \
+         this server, set {dirs} aside with all servers stopped, copy those of the chosen one here, and \
+         keep {data_dir}/myid. Then run the doctor again."
+    )
 }
 
 /// The command that replaces the files of a server by those of another one, if their directories are
@@ -409,21 +377,9 @@ fn take_over(place: &ServerDirectories, donor: &CopySourceMember) -> String {
     format!(": `{}`", commands.join(" && "))
 }
 
-/// The order of repairs in an ensemble that gives up a part of a history.
-fn before_the_others(place: &ServerDirectories) -> &'static str {
-    match place.role {
-        Role::Standalone => "",
-        Role::Voter | Role::Observer => {
-            " Repair all members before any of them starts: the one with the longest history then gives \
-             the others what they lack."
-        }
-    }
-}
-
-fn with_end(file: &Path, end: &str) -> PathBuf {
-    let mut name = file.as_os_str().to_owned();
-    name.push(end);
-    PathBuf::from(name)
+/// The text for a member of an ensemble; nothing for a standalone server.
+fn if_member(place: &ServerDirectories, text: &'static str) -> &'static str {
+    if place.role == Role::Standalone { "" } else { text }
 }
 
 /// Paths in a sentence.

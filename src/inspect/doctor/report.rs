@@ -115,15 +115,13 @@ fn what_a_start_does(server: &Server) -> String {
     )
 }
 
+#[expect(clippy::indexing_slicing, reason = "every index is the position of a server")]
 fn ensemble_text(diagnosis: &Diagnosis, ensemble: &EnsembleComparison) -> String {
-    let name = |index: &usize| {
-        diagnosis.servers.get(*index).map(|(server, _)| server.place.name()).unwrap_or_default()
-    };
+    let name = |index: &usize| diagnosis.servers[*index].0.place.name();
     let mut out = "The ensemble\n".to_owned();
     // Writing to a `String` cannot fail.
     if let Some(newest) = &ensemble.newest {
-        let reached = diagnosis.servers.get(*newest).map(|(server, _)| server.trial.reached);
-        let reached = reached.unwrap_or(Zxid(0));
+        let reached = diagnosis.servers[*newest].0.trial.reached;
         let _ = writeln!(out, "  newest history: {}, up to {reached}", name(newest));
     }
     let quorum = match &ensemble.assurance {

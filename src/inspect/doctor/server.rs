@@ -4,6 +4,7 @@ use super::contents::Contents;
 use super::last_log::Unlogged;
 use super::server_directories::ServerDirectories;
 use super::trial::{Preparation, RestoredTree, Trial};
+use super::unread::other_folders;
 use crate::common::os::memory;
 use crate::persistence::TxnLogIterator;
 use crate::proto::{Epoch, ServerId, Zxid};
@@ -29,7 +30,7 @@ impl Server {
         let mut files = place.files();
         let mut readings = 0;
         loop {
-            let contents = Contents::read(&place);
+            let mut contents = Contents::read(&place);
             if !is_asked {
                 place.why_no_tree = lack_of_memory(contents.tree_bytes(), memory::free_bytes());
             }
@@ -38,6 +39,9 @@ impl Server {
             let is_clear = trial.starts() && !contents.is_damaged();
             let files_now = place.files();
             if is_clear || files_now == files || readings == READINGS_MAX {
+                if trial.finds_no_data() && contents.last_seen() == Zxid(0) {
+                    contents.other_folders = other_folders(&place);
+                }
                 return Server { place, contents, trial };
             }
             files = files_now;
@@ -58,6 +62,12 @@ impl Server {
             && self.last_seen() > Zxid(0)
             && self.trial.reached >= self.contents.last_seen()
             && self.place.log_dir().exists()
+            && self.contents.unread.with_data.is_empty()
+    }
+
+    /// Whether it may have transactions that no file shows to a server.
+    pub(super) fn has_unread_data(&self) -> bool {
+        !self.contents.unread.with_data.is_empty() || !self.contents.other_folders.is_empty()
     }
 
     fn unlogged(&self) -> Option<Unlogged> {
@@ -106,8 +116,11 @@ impl Server {
     /// it has a snapshot from the beginning of an epoch.
     pub(super) fn last_seen(&self) -> Zxid {
         let seen = self.contents.last_seen();
-        let is_new = self.trial.restored.as_ref().is_ok_and(|restored| !restored.has_data);
-        if is_new && seen == Zxid(0) { seen } else { seen.max(self.trial.reached) }
+        if self.trial.finds_no_data() && seen == Zxid(0) {
+            seen
+        } else {
+            seen.max(self.trial.reached)
+        }
     }
 
     /// Whether it has accepted this epoch, as far as is known. A running server may have done so since

@@ -17,7 +17,7 @@ use crate::quorum::membership::CurrentMembership;
 use crate::quorum::verifier::QuorumVerifier;
 
 /// The files that only members of an ensemble have.
-pub(super) const EPOCH_FILES: [&str; 2] = ["currentEpoch", "acceptedEpoch"];
+const EPOCH_FILES: [&str; 2] = ["currentEpoch", "acceptedEpoch"];
 
 /// The part of a server in its ensemble.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -134,14 +134,6 @@ impl ServerDirectories {
                 })
             }
         }
-    }
-
-    /// The same server with other directories.
-    pub(super) fn moved_to(&self, data_dir: &Path, data_log_dir: &Path) -> ServerDirectories {
-        let (data_dir, data_log_dir) = (data_dir.to_owned(), data_log_dir.to_owned());
-        let config = ServerConfig { data_dir, data_log_dir, ..self.config.clone() };
-        let (why_no_tree, disk) = (self.why_no_tree.clone(), Arc::clone(&self.disk));
-        ServerDirectories { why_no_tree, disk, ..ServerDirectories::new(config, self.role) }
     }
 
     /// The directory of the snapshots and epochs.

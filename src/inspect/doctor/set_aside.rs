@@ -13,7 +13,7 @@ use crate::persistence::file_names::{LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, zxid
 use crate::persistence::real_disk::RealDisk;
 
 /// The first part of the folder's name.
-const FOLDER_PREFIX: &str = "set-aside-";
+pub(super) const FOLDER_PREFIX: &str = "set-aside-";
 
 /// The files to move for these repairs, in the order of the moves. `others_serve`: the operator has
 /// said that the other members have a quorum.

@@ -37,61 +37,6 @@ pub(super) fn set_aside(paths: &[PathBuf]) -> Vec<String> {
     dirs.into_iter().map(command).collect()
 }
 
-/// Puts data into the place where a server looks for them.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Move {
-    /// The folder `from` becomes `to`.
-    Folder { from: PathBuf, to: PathBuf },
-    /// These files get into the folder `to`.
-    Files { files: Vec<PathBuf>, to: PathBuf },
-}
-
-impl Move {
-    /// The commands. What is in the place now is set aside.
-    pub(super) fn commands(&self) -> Vec<String> {
-        let aside = |to: &PathBuf| match to.exists() {
-            true => set_aside(std::slice::from_ref(to)),
-            false => Vec::new(),
-        };
-        let rename = |from: &Path, to: &Path| format!("mv -n {} {}", quote(from), quote(to));
-        match self {
-            Move::Folder { from, to } if from.starts_with(to) => {
-                // Under a name that the doctor finds, in case the commands are interrupted.
-                let folder = to.with_extension("found");
-                let between = folder.join(to.file_name().unwrap_or_default());
-                let mut commands =
-                    vec![format!("mkdir {}", quote(&folder)), rename(from, &between)];
-                commands.extend(aside(to));
-                commands.extend([rename(&between, to), format!("rmdir {}", quote(&folder))]);
-                commands
-            }
-            Move::Folder { from, to } => {
-                let mut commands = aside(to);
-                commands.push(rename(from, to));
-                commands
-            }
-            Move::Files { files, to } => {
-                let mut commands = aside(to);
-                commands.push(format!("mkdir {}", quote(to)));
-                commands.push(format!("mv {} {}", quote_all(files), quote(to)));
-                commands
-            }
-        }
-    }
-}
-
-/// The steps that give files each other's names, without two that have the same one meanwhile.
-pub(super) fn exchange(names: &[(PathBuf, PathBuf)]) -> Vec<(PathBuf, PathBuf)> {
-    let between = |from: &PathBuf| {
-        let mut name = from.clone().into_os_string();
-        name.push(".moved");
-        PathBuf::from(name)
-    };
-    let away = names.iter().map(|(from, _)| (from.clone(), between(from)));
-    let back = names.iter().map(|(from, to)| (between(from), to.clone()));
-    away.chain(back).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

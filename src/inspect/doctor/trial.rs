@@ -39,8 +39,6 @@ pub(super) struct NewLog {
 pub(super) struct Preparation {
     /// Files that are moved away.
     pub(super) without: Vec<PathBuf>,
-    /// Files that get another name.
-    pub(super) renamed: Vec<(PathBuf, PathBuf)>,
     /// A log of which only so many bytes are left.
     pub(super) cut: Option<(PathBuf, u64)>,
     /// A log that is made from a part of another one.
@@ -129,6 +127,11 @@ impl Trial {
         self.restored.is_ok() && !matches!(self.epochs, Some(Err(_)))
     }
 
+    /// Whether a server starts with neither nodes of clients nor sessions.
+    pub(super) fn finds_no_data(&self) -> bool {
+        self.restored.as_ref().is_ok_and(|restored| !restored.has_data)
+    }
+
     /// Whether a server starts without these files, and has as much as with them.
     pub(super) fn works_without(
         place: &ServerDirectories,
@@ -145,12 +148,6 @@ impl Trial {
         let disk = Arc::new(TrialDisk::new(Arc::clone(&place.disk)));
         preparation.without.iter().for_each(|path| disk.hide(path));
         // If one of these fails, the start shows what is wrong.
-        for (from, to) in &preparation.renamed {
-            if let Some(dir) = to.parent() {
-                let _ = disk.create_dir_all(dir);
-            }
-            let _ = disk.rename(from, to);
-        }
         if let Some(NewLog { from, part, to }) = &preparation.new_log {
             let _ = disk.copy_records(from, part, to);
         }

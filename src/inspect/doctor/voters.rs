@@ -1,4 +1,5 @@
 //! Which members are a quorum, and which one wins an election.
+#![expect(clippy::indexing_slicing, reason = "every index is the position of a server")]
 
 use std::collections::BTreeSet;
 
@@ -9,7 +10,7 @@ use crate::quorum::verifier::{QuorumVerifier, VerifierOptions};
 
 /// The voter that wins an election among these.
 pub(super) fn newest_of(servers: &[Server], among: &BTreeSet<usize>) -> Option<usize> {
-    let voters = among.iter().copied().filter_map(|index| Some((index, servers.get(index)?)));
+    let voters = among.iter().map(|index| (*index, &servers[*index]));
     let voters = voters.filter(|(_, server)| server.place.role != Role::Observer);
     voters.max_by_key(|(index, server)| (server.vote(), *index)).map(|(index, _)| index)
 }
@@ -50,7 +51,7 @@ impl Quorum {
     }
 
     fn ids_of(&self, servers: &BTreeSet<usize>) -> BTreeSet<ServerId> {
-        servers.iter().filter_map(|index| self.ids.get(*index).copied().flatten()).collect()
+        servers.iter().filter_map(|index| self.ids[*index]).collect()
     }
 
     /// Whether a list names the members.
@@ -100,7 +101,7 @@ fn members_in_trees(servers: &[Server], sound: &BTreeSet<usize>) -> Option<Quoru
     let mut rest = sound.clone();
     while let Some(newest) = newest_of(servers, &rest) {
         rest.remove(&newest);
-        let tree = servers.get(newest).and_then(|server| server.trial.restored.as_ref().ok());
+        let tree = servers[newest].trial.restored.as_ref().ok();
         let text = tree.and_then(|tree| tree.members.as_ref()).filter(|text| !text.is_empty());
         if let Some(text) = text {
             return QuorumVerifier::from_config_text(text, &options).ok();

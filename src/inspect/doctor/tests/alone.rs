@@ -95,7 +95,7 @@ pub(super) fn carry_out(diagnosis: &Diagnosis, directory: &Directory) -> bool {
     for repair in &verdict.repairs {
         let text = repair.steps(&server.place);
         match repair {
-            Repair::Start | Repair::StartLast => {}
+            Repair::Start | Repair::Nothing | Repair::StartLast => {}
             Repair::SetAside(_) => {
                 let files = set_aside::plan(server, std::slice::from_ref(repair), false);
                 set_aside::move_files(&files).unwrap();
@@ -122,12 +122,7 @@ pub(super) fn carry_out(diagnosis: &Diagnosis, directory: &Directory) -> bool {
                 fs::remove_file(path).unwrap();
                 fs::write(path.with_extension("a"), log).unwrap();
             }
-            Repair::Rename(..)
-            | Repair::Exchange(_)
-            | Repair::MoveData(_)
-            | Repair::CompareLogs(..)
-            | Repair::Restore(Some(_))
-            | Repair::CutCopy(_) => follow(&text),
+            Repair::Restore(Some(_)) | Repair::CutCopy(_) => follow(&text),
             Repair::Restore(None) if !directory.backup.is_empty() => {
                 let dirs = server.place.version_dirs();
                 dirs.iter().for_each(|dir| fs::rename(dir, dir.with_extension("away")).unwrap());
@@ -154,18 +149,7 @@ pub(super) fn carry_out(diagnosis: &Diagnosis, directory: &Directory) -> bool {
             }
             Repair::WriteMyId => fs::write(directory.data_dir().join("myid"), "1").unwrap(),
             // These need other members, or something that is not in the directory.
-            Repair::Restore(None)
-            | Repair::FindData
-            | Repair::FindOwnData(_)
-            | Repair::FindLogs
-            | Repair::Resync(_)
-            | Repair::CopyFrom(_)
-            | Repair::RestoreAgain
-            | Repair::FreePort
-            | Repair::GiveAccess(_)
-            | Repair::FreeSpace
-            | Repair::CorrectConfiguration
-            | Repair::ChooseHistory => return false,
+            _ => return false,
         }
     }
     true
@@ -307,13 +291,13 @@ fn a_port_that_another_process_has_stops_a_start() {
         let taken_ports = vec![TakenPort { text, is_free_soon }];
         let mut server = Server::read(ServerDirectories { taken_ports, ..directory.place() });
         server.contents.user_process = user_process;
-        let Server { place, contents, trial } = &server;
-        examine(place, contents, trial, &Others::None, Vec::new(), false).repairs
+        examine(&server, &Others::None, Vec::new(), false).repairs
     };
     assert_eq!(repairs(None, false), [Repair::FreePort]);
     assert_eq!(repairs(None, true), [Repair::Start]);
     // The server itself runs.
-    assert_eq!(repairs(Some(User::Certain(7)), false), [Repair::Start]);
+    assert_eq!(repairs(Some(User::Certain(7)), false), [Repair::Nothing]);
+    assert_eq!(repairs(Some(User::Possible(7)), false), [Repair::Nothing]);
 }
 
 #[test]
@@ -592,8 +576,7 @@ fn a_full_disk_is_noticed() {
     let mut check = |free, pre_alloc_size_kb, is_full: bool| {
         server.contents.free_bytes = Some(free);
         server.place.config.storage.pre_alloc_size_kb = pre_alloc_size_kb;
-        let Server { place, contents, trial } = &server;
-        let verdict = examine(place, contents, trial, &Others::None, Vec::new(), false);
+        let verdict = examine(&server, &Others::None, Vec::new(), false);
         let is_found = verdict.repairs.contains(&Repair::FreeSpace);
         assert_eq!(is_found, is_full, "{free} {pre_alloc_size_kb} {verdict:?}");
     };
@@ -707,9 +690,8 @@ fn an_epoch_that_cannot_be_read_for_lack_of_access_is_kept() {
     let mut server = Server::read(Directory::member(1).place());
     // Root can read every file.
     server.trial.epochs = Some(Err(std::io::ErrorKind::PermissionDenied.into()));
-    let Server { place, contents, trial } = &server;
-    let verdict = examine(place, contents, trial, &Others::Unknown, Vec::new(), false);
-    assert!(verdict.repairs.contains(&Repair::GiveAccess(place.version_dirs())));
+    let verdict = examine(&server, &Others::Unknown, Vec::new(), false);
+    assert!(verdict.repairs.contains(&Repair::GiveAccess(server.place.version_dirs())));
     assert!(!verdict.repairs.contains(&Repair::CorrectEpoch), "{verdict:?}");
 }
 

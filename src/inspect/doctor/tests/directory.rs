@@ -323,5 +323,6 @@ pub(super) fn codes(
     kinds.dedup();
     // Other tests start programs, which for a moment have the files of this process open.
     kinds.retain(|kind| *kind != "in-use");
-    (kinds, verdict.repairs.iter().map(|repair| repair.code()).collect())
+    let repairs = verdict.repairs.iter().map(|repair| repair.code());
+    (kinds, repairs.map(|code| if code == "none" { "start" } else { code }).collect())
 }

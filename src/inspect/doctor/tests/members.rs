@@ -158,7 +158,8 @@ fn members_that_may_have_lost_their_logs_are_not_trusted() {
 #[test]
 fn a_log_that_no_server_reads_belongs_to_the_history() {
     let renamed = with(|servers| servers[1].rename(NEWEST_LOG, "log.old"));
-    check(&renamed, &["start", "rename", "start"], &[(1, "wrong-name")]);
+    check(&renamed, &["start", "inspect-files", "start"], &[(1, "unread-data")]);
+    assert_eq!(never_empty(&renamed), [0, 1, 2]);
     // Only the first one has the last transactions. It and the second one were a quorum.
     let newest = with(|servers| {
         servers[0].rename(NEWEST_LOG, "log.old");
@@ -166,9 +167,15 @@ fn a_log_that_no_server_reads_belongs_to_the_history() {
         servers[2].change(NEWEST_LOG, |log| log.truncate(records(log)[2]));
     });
     let diagnosis = diagnose_members(&newest.iter().collect::<Vec<_>>(), 3);
-    assert_eq!(codes(&diagnosis, 0).1, ["rename"]);
-    assert!(!codes(&diagnosis, 1).1.contains(&"resync"));
+    assert_eq!(codes(&diagnosis, 0).1, ["inspect-files"]);
+    assert_eq!(codes(&diagnosis, 1).1, ["inspect-files"]);
     assert_eq!(diagnosis.ensemble.unwrap().assurance, QuorumCoverage::NoQuorum);
+    // A copy of the third one's files would make a quorum without those transactions.
+    let damaged = with(|servers| {
+        servers[0].rename(NEWEST_LOG, "log.old");
+        damage(&servers[1], 1);
+    });
+    check(&damaged, &["inspect-files", "inspect-files", "start"], &[(1, "wrong-checksum")]);
 }
 
 #[test]
