@@ -143,7 +143,7 @@ fn receive(server: &ZooKeeperServer) -> Result<(), Disconnect> {
     if !server.is_running() {
         return Err(Disconnect::NotRunning);
     }
-    server.stats().increment_packets_received();
+    server.stats().add_packets_received(1);
     Ok(())
 }
 

@@ -52,7 +52,7 @@ impl OpenCnxn {
 
     /// Counts a packet from the client, whose frame has this length.
     pub(super) fn count_received(&self, length: usize) {
-        self.cnxn.packet_received();
+        self.cnxn.packets_received_add(1);
         self.slot.metrics().bytes_received_count.add(4 + length as i64);
     }
 

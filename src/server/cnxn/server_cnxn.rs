@@ -228,11 +228,6 @@ impl ServerCnxn {
         assert!(self.certificate_subject.set(subject).is_ok(), "a connection has one handshake");
     }
 
-    /// Counts a packet from the client.
-    pub fn packet_received(&self) {
-        self.packets_received_add(1);
-    }
-
     /// Counts packets from the client.
     pub fn packets_received_add(&self, count: u64) {
         self.packets_received.fetch_add(count, Ordering::Relaxed);

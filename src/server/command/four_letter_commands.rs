@@ -78,10 +78,10 @@ pub fn answer(
 ) -> Result<Option<String>, Disconnect> {
     let Some((head, tail)) = received.split_first_chunk() else { return Ok(None) };
     let Some(word) = Word::from_bytes(head) else { return Ok(None) };
-    cnxn.packet_received();
+    cnxn.packets_received_add(1);
     metrics.bytes_received_count.add(4);
     if let Some(server) = server {
-        server.stats().increment_packets_received();
+        server.stats().add_packets_received(1);
     }
     // Compat: the mask of `stmk` has to arrive together with the word. Otherwise there is no answer.
     let mask = tail.first_chunk().copied().map(i64::from_be_bytes);

@@ -69,11 +69,6 @@ impl ServerStats {
         }
     }
 
-    /// Counts a packet from a client.
-    pub fn increment_packets_received(&self) {
-        self.packets_received.increment();
-    }
-
     /// Counts `count` packets from clients.
     pub fn add_packets_received(&self, count: i64) {
         self.packets_received.add(count);
