@@ -58,12 +58,7 @@ pub(super) const COMMANDS: &[Command] = &[
     get("connection_stat_reset", &["crst"], Report(reset_connection_stats)),
     get("connections", &["cons"], Report(all_connections)).long(),
     get("dirs", &[], Report(dirs)),
-    get(
-        "dump",
-        &[],
-        Report(|server, json| connections::dump(&**server.tracker(), server.db(), json)),
-    )
-    .long(),
+    get("dump", &[], Report(connections::dump)).long(),
     get("environment", &["env", "envi"], Anytime(show_environment)),
     get("get_trace_mask", &["gtmk"], Anytime(get_trace_mask)),
     get("hash", &[], Report(|server, json| statistics::digests(server.db(), json))),

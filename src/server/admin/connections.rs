@@ -6,8 +6,8 @@ use super::json::Json;
 use crate::common::net::inet_address::socket_address_text;
 use crate::server::cnxn::cnxn_table::CnxnTable;
 use crate::server::report::{CnxnReport, ephemerals};
-use crate::server::state::zk_database::ZkDatabase;
-use crate::session::{GlobalSessions, SessionTracker};
+use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::session::GlobalSessions;
 
 /// `ServerCnxnFactory.getAllConnectionInfo`, for both ports.
 pub(super) fn connections(cnxns: &CnxnTable, is_brief: bool, json: &mut Json) {
@@ -54,8 +54,8 @@ fn address(address: &SocketAddr) -> String {
 }
 
 /// `dump`: sessions by the time of their expiry, and ephemeral nodes by session.
-pub(super) fn dump(tracker: &dyn SessionTracker, db: &ZkDatabase, json: &mut Json) {
-    let report = tracker.report();
+pub(super) fn dump(server: &ZooKeeperServer, json: &mut Json) {
+    let report = server.tracker().report();
     json.key("expiry_time_to_session_ids").object(|json| {
         // Only the server that expires a session knows its time.
         let GlobalSessions::Expiring(mut buckets) = report.global else { return };
@@ -67,7 +67,7 @@ pub(super) fn dump(tracker: &dyn SessionTracker, db: &ZkDatabase, json: &mut Jso
         }
     });
     json.key("session_id_to_ephemeral_paths").object(|json| {
-        for (session, paths) in ephemerals(db) {
+        for (session, paths) in ephemerals(server.db()) {
             json.key(&session.0.to_string()).texts(paths);
         }
     });
