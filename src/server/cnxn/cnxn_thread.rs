@@ -368,9 +368,11 @@ mod tests {
                 }
             });
             let deadline = Instant::now() + Duration::from_millis(300);
-            let error = write_until(&server, &answer, deadline).unwrap_err();
+            let written = write_until(&server, &answer, deadline);
+            // Ends the client's thread. Otherwise a failure below would wait for it for ever.
+            server.shutdown(Shutdown::Both).unwrap();
+            let error = written.unwrap_err();
             assert!(matches!(error.kind(), ErrorKind::TimedOut | ErrorKind::WouldBlock), "{error}");
-            let _ = server.shutdown(Shutdown::Both); // Ends the client's thread.
         });
     }
 }
