@@ -44,10 +44,9 @@ const LINES_MAX: usize = 900;
 const TABLES: &[&str] = &[];
 
 /// The only files with unsafe code.
-const UNSAFE_ALLOWED: [&str; 7] = [
+const UNSAFE_ALLOWED: [&str; 6] = [
     "src/common/os/allocator.rs",
     "src/common/os/priority.rs",
-    "src/common/os/program_pages.rs",
     "src/persistence/mapped_file.rs",
     "src/sasl/gssapi/library.rs",
     "src/tls/library.rs",

@@ -3,9 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
-use crossbeam_channel::{Receiver, RecvError, Sender, unbounded};
+use crossbeam_channel::{Sender, unbounded};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::server_process::{ProcessResources, ServerProcess, Serving};
@@ -14,13 +13,9 @@ use super::start_failure::StartFailure;
 use crate::common::config::{AuditSettings, ServerConfig, SystemProperties};
 use crate::common::log::logging;
 use crate::common::os::exit_code::ExitCode;
-use crate::common::os::program_pages;
 use crate::common::thread::{self, ServerListener};
 use crate::server::audit::ZkAuditProvider;
 use crate::server::report;
-
-/// The time after which the start is over, with the clients that were waiting for it.
-const START: Duration = Duration::from_secs(1);
 
 /// Raises the limit of open files to the system's maximum, because each client needs one. The
 /// default of 1,024 is meant for programs that use `select`. The JVM does the same (`MaxFDLimit`).
@@ -48,16 +43,6 @@ impl ServerListener for MainListener {
         log::error!("Thread {thread} exits, error code {}: {why}", code.value());
         let _ = self.0.send(Stop::Failure(code)); // Main has gone: it is stopping already.
     }
-}
-
-/// Waits while the server runs.
-fn wait_for_stop(stopped: &Receiver<Stop>) -> Result<Stop, RecvError> {
-    if let Ok(stop) = stopped.recv_timeout(START) {
-        return Ok(stop);
-    }
-    // A server that nobody uses then takes less than half of the memory.
-    program_pages::give_back();
-    stopped.recv()
 }
 
 /// Prints the reason why the server does not start, to the log and to standard error.
@@ -142,7 +127,7 @@ pub(super) fn serve<S: Serving>(
                     None => log::info!("ZooKeeper audit is disabled."),
                 }
                 serving.store(true, Ordering::SeqCst);
-                let code = match wait_for_stop(&stopped) {
+                let code = match stopped.recv() {
                     Ok(Stop::Failure(code)) => code,
                     Ok(Stop::Signal(signal)) => {
                         log::info!("Stopping on signal {signal}");

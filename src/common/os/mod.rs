@@ -6,4 +6,3 @@ pub mod console;
 pub mod exit_code;
 pub mod memory;
 pub mod priority;
-pub mod program_pages;
