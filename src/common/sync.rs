@@ -9,6 +9,7 @@ pub mod circular_blocking_queue;
 pub mod linked_blocking_queue;
 pub mod live_setting;
 pub mod semaphore;
+pub mod stop_signal;
 
 use std::fmt;
 use std::ops::{Deref, DerefMut};

@@ -2,8 +2,9 @@
 //! `ZooKeeperCriticalThread`, `ZooKeeperServerListener`).
 //!
 //! The owner holds an [`OwnedThread`], which joins the thread on drop. So the owner must first make
-//! the body end, for example by dropping a `Sender` or shutting down a socket. Only threads that wait
-//! for a library of the system are given up when it does not answer (`HostLookup`, `KerberosLogin`).
+//! the body end, for example by dropping a `Sender` or shutting down a socket; a [`StoppableThread`]
+//! does that by itself. Only threads that wait for a library of the system are given up when it does
+//! not answer (`HostLookup`, `KerberosLogin`).
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -19,6 +20,7 @@ use parking_lot::Mutex;
 use crate::common::millis::ElapsedMs;
 use crate::common::os::allocator;
 use crate::common::os::exit_code::ExitCode;
+use crate::common::sync::stop_signal::StopSignal;
 use crate::common::time;
 
 /// The default stack size. Unused pages cost no memory.
@@ -96,6 +98,38 @@ impl Drop for OwnedThread {
         }
         // The thread has already caught and logged a panic.
         let _ = handle.join();
+    }
+}
+
+/// A thread with a [`StopSignal`] of its own. Dropping this stops and joins it.
+#[derive(Debug)]
+pub struct StoppableThread {
+    stop: StopSignal,
+    _thread: OwnedThread,
+}
+
+impl StoppableThread {
+    /// Takes over a thread that ends at `stop`.
+    #[must_use]
+    pub fn new(stop: StopSignal, thread: OwnedThread) -> StoppableThread {
+        StoppableThread { stop, _thread: thread }
+    }
+
+    /// As [`spawn`], for a `body` that ends at the signal that it is given.
+    pub fn spawn(
+        name: impl Into<String>,
+        stack_bytes: usize,
+        body: impl FnOnce(&StopSignal) + Send + 'static,
+    ) -> io::Result<StoppableThread> {
+        let stop = StopSignal::default();
+        let stopped = stop.clone();
+        Ok(StoppableThread::new(stop, spawn(name, stack_bytes, move || body(&stopped))?))
+    }
+}
+
+impl Drop for StoppableThread {
+    fn drop(&mut self) {
+        self.stop.stop();
     }
 }
 

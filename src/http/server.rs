@@ -6,14 +6,15 @@ use std::os::fd::OwnedFd;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use super::client_socket::{ClientSocket, now_ms};
 use super::connection;
 use super::open_sockets::OpenSockets;
 use super::service::Service;
 use crate::common::net::wire::Wire;
-use crate::common::thread::{self, OwnedThread};
+use crate::common::sync::stop_signal::StopSignal;
+use crate::common::thread::{self, OwnedThread, StoppableThread};
 
 /// The stack size of a connection's thread. It is enough for a TLS handshake.
 const STACK_BYTES: usize = 512 << 10;
@@ -44,8 +45,7 @@ impl Default for HttpSettings {
 /// A running server. Dropping it closes its connections and waits until the service has answered.
 pub struct HttpServer {
     address: SocketAddr,
-    stop: Arc<OwnedFd>,
-    _thread: OwnedThread,
+    _thread: StoppableThread,
 }
 
 impl HttpServer {
@@ -58,7 +58,8 @@ impl HttpServer {
         service: Arc<dyn Service>,
     ) -> io::Result<HttpServer> {
         let address = listener.local_addr()?;
-        let stop = Arc::new(eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?);
+        let stop = StopSignal::default();
+        let stopped = stop.descriptor()?;
         let connections = Connections {
             name: name.to_owned(),
             settings,
@@ -68,22 +69,15 @@ impl HttpServer {
             ending: Vec::new(),
             started: 0,
         };
-        let stopped = Arc::clone(&stop);
         let thread = thread::spawn(name, thread::STACK_BYTES, move || {
             accept(&listener, &stopped, connections);
         })?;
-        Ok(HttpServer { address, stop, _thread: thread })
+        Ok(HttpServer { address, _thread: StoppableThread::new(stop, thread) })
     }
 
     /// The address, because the kernel may have chosen the port.
     pub fn address(&self) -> SocketAddr {
         self.address
-    }
-}
-
-impl Drop for HttpServer {
-    fn drop(&mut self) {
-        let _ = rustix::io::write(&*self.stop, &1u64.to_ne_bytes()); // Full means stopped already.
     }
 }
 

@@ -10,6 +10,8 @@
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
+use std::os::fd::OwnedFd;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags};
@@ -20,18 +22,17 @@ use super::election::sockets::wait;
 use crate::common::net::net_utils::{HostPort, MultipleAddresses};
 use crate::common::net::resolver::{Lookup, Origin, Resolver};
 use crate::common::net::wire::Wire;
+use crate::common::sync::stop_signal::StopSignal;
 
 /// How long an address may take to answer before the next one is tried as well.
 const STAGGER: Duration = Duration::from_millis(50);
-/// The interval of checking whether the connection is still wanted.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// The interval of checking for DNS answers while other addresses are tried.
+/// The interval of checking for DNS answers, which `poll` cannot wait for.
 const DNS_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// An attempt to connect to one server.
 pub(crate) struct Connector<'a> {
     addresses: &'a [HostPort],
-    is_wanted: &'a dyn Fn() -> bool,
+    stop: &'a StopSignal,
     deadline: Instant,
     /// The names that are being looked up, as indices of `addresses`.
     lookups: Vec<(usize, Lookup)>,
@@ -46,23 +47,24 @@ pub(crate) struct Connector<'a> {
 struct Attempt<'a> {
     server: &'a HostPort,
     socket: Socket,
+    /// The descriptor of the stop signal. An attempt that cannot have one fails, as without a socket.
+    stopped: Arc<OwnedFd>,
 }
 
 impl<'a> Connector<'a> {
-    /// Begins to look up the names. All attempts together end after `timeout`, or soon after
-    /// `is_wanted` returns false.
+    /// Begins to look up the names. All attempts together end after `timeout`, or at `stop`.
     pub(crate) fn new(
         addresses: &'a MultipleAddresses,
         (resolver, origin): (&Resolver, Origin),
         timeout: Duration,
-        is_wanted: &'a dyn Fn() -> bool,
+        stop: &'a StopSignal,
     ) -> Connector<'a> {
         let now = Instant::now();
         let addresses = addresses.all_addresses();
         let look_up = |(index, one): (usize, &HostPort)| (index, resolver.look_up(one, origin));
         Connector {
             addresses,
-            is_wanted,
+            stop,
             deadline: now.checked_add(timeout).unwrap_or(now),
             lookups: addresses.iter().enumerate().map(look_up).collect(),
             next: BTreeMap::new(),
@@ -76,7 +78,7 @@ impl<'a> Connector<'a> {
     /// if that one does not prove useful. `None`: all addresses have failed.
     pub(crate) fn connect(&mut self) -> Option<(Wire, &'a HostPort)> {
         loop {
-            if !(self.is_wanted)() {
+            if self.stop.is_stopped() {
                 return self.give_up(ErrorKind::Interrupted);
             }
             let now = Instant::now();
@@ -91,7 +93,7 @@ impl<'a> Connector<'a> {
                 self.begin(index, address);
                 continue;
             }
-            let left = POLL_INTERVAL.min(self.deadline.saturating_duration_since(now));
+            let left = self.deadline.saturating_duration_since(now);
             if !self.pending.is_empty() {
                 if let Some(connected) = self.wait_for_connection(now, left) {
                     return Some(connected);
@@ -99,7 +101,7 @@ impl<'a> Connector<'a> {
             } else if self.lookups.is_empty() {
                 return None;
             } else {
-                self.take_answers(left);
+                self.take_answers(left.min(DNS_POLL_INTERVAL));
             }
         }
     }
@@ -149,8 +151,8 @@ impl<'a> Connector<'a> {
 
     fn begin(&mut self, index: usize, address: SocketAddr) {
         let Some(server) = self.addresses.get(index) else { return };
-        match begin(address) {
-            Ok(socket) => self.pending.push(Attempt { server, socket }),
+        match self.stop.descriptor().and_then(|stopped| Ok((begin(address)?, stopped))) {
+            Ok((socket, stopped)) => self.pending.push(Attempt { server, socket, stopped }),
             Err(error) => self.failures.push((server, error)),
         }
     }
@@ -170,9 +172,11 @@ impl<'a> Connector<'a> {
         let sockets = self.pending.iter().map(|attempt| &attempt.socket);
         let mut fds: Vec<PollFd<'_>> =
             sockets.map(|socket| PollFd::new(socket, PollFlags::OUT)).collect();
+        fds.push(PollFd::new(&self.pending.first()?.stopped, PollFlags::IN));
         wait(&mut fds, now.checked_add(timeout));
+        fds.pop();
         let first = fds.iter().position(|fd| !fd.revents().is_empty())?;
-        let Attempt { server, socket } = self.pending.remove(first);
+        let Attempt { server, socket, .. } = self.pending.remove(first);
         match finish(socket) {
             Ok(wire) => Some((wire, server)),
             Err(error) => {
@@ -258,9 +262,12 @@ mod tests {
     ) -> Result<HostPort, Vec<(HostPort, ErrorKind)>> {
         let (resolver, _end) = names();
         let addresses: MultipleAddresses = addresses.iter().cloned().collect();
-        let is_wanted = || is_wanted;
+        let stop = StopSignal::default();
+        if !is_wanted {
+            stop.stop();
+        }
         let names = (&resolver, Origin::Configured);
-        let mut connector = Connector::new(&addresses, names, timeout, &is_wanted);
+        let mut connector = Connector::new(&addresses, names, timeout, &stop);
         let connected = connector.connect().map(|(_, address)| address.clone());
         let failures = connector.failures().iter();
         connected
@@ -300,11 +307,28 @@ mod tests {
     }
 
     #[test]
+    fn the_stop_ends_the_wait_for_a_silent_address() {
+        let (_socket, _fill, silent) = silent();
+        let (addresses, stop) = ([silent].into_iter().collect(), StopSignal::default());
+        let (stopped, (failed, failure)) = (stop.clone(), std::sync::mpsc::channel());
+        std::thread::spawn(move || {
+            let names = (Resolver::system(), Origin::Configured);
+            let mut connector = Connector::new(&addresses, names, 60 * LONG, &stopped);
+            connector.connect();
+            failed.send(connector.into_error().kind())
+        });
+        assert!(failure.recv_timeout(STAGGER).is_err());
+        stop.stop();
+        assert_eq!(failure.recv_timeout(LONG), Ok(ErrorKind::Interrupted));
+    }
+
+    #[test]
     fn the_next_address_follows_one_that_was_not_useful() {
         let ((_one, first), (_two, second)) = (open(), open());
         let addresses: MultipleAddresses = [first.clone(), second.clone()].into_iter().collect();
         let names = (Resolver::system(), Origin::Configured);
-        let mut connector = Connector::new(&addresses, names, LONG, &|| true);
+        let stop = StopSignal::default();
+        let mut connector = Connector::new(&addresses, names, LONG, &stop);
         assert_eq!(connector.connect().unwrap().1, &first);
         assert_eq!(connector.connect().unwrap().1, &second);
         assert!(connector.connect().is_none());

@@ -28,7 +28,6 @@ pub mod quorum_reports;
 pub mod read_only;
 pub mod reconfiguration;
 pub mod session;
-pub mod shutdown;
 pub mod start_members;
 pub mod txn_logger;
 pub mod verifier;

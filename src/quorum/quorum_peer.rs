@@ -4,7 +4,7 @@
 //! Roles, election and connections read the settings and the membership here, publish their status,
 //! and learn when to end. The handle has no thread of its own.
 //!
-//! Deliberate difference: [`Shutdown`] replaces Java's flags, interrupts and closed sockets.
+//! Deliberate difference: [`StopSignal`] replaces Java's flags, interrupts and closed sockets.
 
 use std::hash::{BuildHasher, RandomState};
 use std::io;
@@ -22,7 +22,6 @@ use super::oracle::Oracle;
 use super::peer_state::{PeerState, ZabState};
 use super::quorum_database::QuorumDatabase;
 use super::reconfiguration::{Activated, Reconfiguration};
-use super::shutdown::Shutdown;
 use super::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
 use super::zab::divergence::DivergenceState;
 use super::zab::election_replies::LookingVoter;
@@ -30,6 +29,7 @@ use super::zab::learner_masters::LearnerMasters;
 use super::zab::{Membership, ServerState, Vote};
 use crate::auth::{AclPolicy, AuthenticationHelper};
 use crate::common::config::{ClientAuth, LearnerType, QuorumSettings, ServerConfig};
+use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::ServerListener;
 use crate::metrics::ServerMetrics;
@@ -109,7 +109,7 @@ pub struct QuorumPeer {
     auth_helper: AuthenticationHelper,
     quorum_auth: Option<QuorumAuth>,
     link_security: LinkSecurity,
-    shutdown: Shutdown,
+    shutdown: StopSignal,
 }
 
 impl QuorumPeer {
@@ -154,7 +154,7 @@ impl QuorumPeer {
             auth_helper: parts.auth_helper,
             quorum_auth: parts.quorum_auth,
             link_security: parts.link_security,
-            shutdown: Shutdown::default(),
+            shutdown: StopSignal::default(),
         })
     }
 
@@ -404,13 +404,13 @@ impl QuorumPeer {
     }
 
     /// The shutdown signal for all parts.
-    pub fn shutdown(&self) -> &Shutdown {
+    pub fn shutdown(&self) -> &StopSignal {
         &self.shutdown
     }
 
     /// Whether the server is running. False after the start of its shutdown.
     pub fn is_running(&self) -> bool {
-        !self.shutdown.is_requested()
+        !self.shutdown.is_stopped()
     }
 }
 

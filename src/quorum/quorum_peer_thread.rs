@@ -19,7 +19,7 @@ use super::quorum_database::QuorumDatabase;
 use super::quorum_peer::QuorumPeer;
 use super::zab::{ServerState, Vote};
 use crate::common::os::exit_code::ExitCode;
-use crate::common::thread::{self, CriticalError, OwnedThread};
+use crate::common::thread::{self, CriticalError, OwnedThread, StoppableThread};
 use crate::persistence::{FileSnap, VERSION_DIR};
 use crate::server::running_server::Service;
 use crate::server::state::zk_database::ZkDatabase;
@@ -193,7 +193,7 @@ fn run_election(
     // The last election may have brought a new configuration.
     peer.reconfiguration().settle();
     let read_only = if peer.config().connections.readonlymode_enabled {
-        Some(ReadOnlyManager::start(peer, database, roles)?)
+        Some(start_read_only_later(peer, database, roles)?)
     } else {
         None
     };
@@ -215,49 +215,24 @@ fn run_election(
     Ok(())
 }
 
-/// Starts a read-only server if the election takes too long. Dropping this ends the server.
-struct ReadOnlyManager {
-    stop: Option<crossbeam_channel::Sender<()>>,
-    /// Joined after `stop` is dropped.
-    thread: Option<OwnedThread>,
-}
-
-impl ReadOnlyManager {
-    fn start(
-        peer: &Arc<QuorumPeer>,
-        database: &QuorumDatabase,
-        roles: &Arc<dyn Roles>,
-    ) -> std::io::Result<ReadOnlyManager> {
-        let (stop, stopped) = crossbeam_channel::bounded::<()>(0);
-        let (peer, roles) = (Arc::clone(peer), Arc::clone(roles));
-        let (db, snap) = (Arc::clone(&database.db), Arc::clone(database.snap_log.snap_log()));
-        let thread =
-            thread::spawn("ReadOnlyZooKeeperServerStarter", thread::STACK_BYTES, move || {
-                let grace = READ_ONLY_GRACE.max(Duration::from_millis(peer.ticks_ms(1)));
-                let is_over = || stopped.recv_timeout(grace);
-                if is_over() != Err(crossbeam_channel::RecvTimeoutError::Timeout)
-                    || peer.server_state() != ServerState::Looking
-                {
-                    return;
-                }
-                match roles.serve_read_only(&peer, &db, &snap) {
-                    Ok(server) => {
-                        // Returns when the sender is dropped, because the election is over.
-                        let _ = stopped.recv();
-                        drop(server);
-                    }
-                    Err(error) => log::error!("FAILED to start ReadOnlyZooKeeperServer: {error}"),
-                }
-            })?;
-        Ok(ReadOnlyManager { stop: Some(stop), thread: Some(thread) })
-    }
-}
-
-impl Drop for ReadOnlyManager {
-    fn drop(&mut self) {
-        drop(self.stop.take());
-        drop(self.thread.take());
-    }
+/// Starts a read-only server if the election takes too long. Dropping the thread ends the server.
+fn start_read_only_later(
+    peer: &Arc<QuorumPeer>,
+    database: &QuorumDatabase,
+    roles: &Arc<dyn Roles>,
+) -> std::io::Result<StoppableThread> {
+    let (peer, roles) = (Arc::clone(peer), Arc::clone(roles));
+    let (db, snap) = (Arc::clone(&database.db), Arc::clone(database.snap_log.snap_log()));
+    StoppableThread::spawn("ReadOnlyZooKeeperServerStarter", thread::STACK_BYTES, move |stop| {
+        let grace = READ_ONLY_GRACE.max(Duration::from_millis(peer.ticks_ms(1)));
+        if stop.wait_for(grace) || peer.server_state() != ServerState::Looking {
+            return;
+        }
+        match roles.serve_read_only(&peer, &db, &snap) {
+            Ok(_server) => stop.wait(),
+            Err(error) => log::error!("FAILED to start ReadOnlyZooKeeperServer: {error}"),
+        }
+    })
 }
 
 #[cfg(test)]
@@ -317,7 +292,7 @@ mod tests {
             let zxid = self.peer.last_logged_zxid();
             self.trace.lock().unwrap().push(format!("looks with {zxid}"));
             let Some(next) = self.roles.lock().unwrap().pop() else {
-                self.peer.shutdown().request();
+                self.peer.shutdown().stop();
                 return None;
             };
             self.peer.state().set_server_state(next);

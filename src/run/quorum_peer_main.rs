@@ -171,7 +171,7 @@ struct Member {
 impl Serving for Member {
     /// The role itself ends its server.
     fn shutdown(self, _factory: &mut ServerCnxnFactory) {
-        self.peer.shutdown().request();
+        self.peer.shutdown().stop();
         self.roles.stop_election();
         self.thread.join();
     }

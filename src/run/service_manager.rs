@@ -13,11 +13,10 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crossbeam_channel::{RecvTimeoutError, Sender, bounded};
 use sd_notify::NotifyState;
 
 use crate::common::millis::ElapsedMs;
-use crate::common::thread::{self, OwnedThread};
+use crate::common::thread::{self, StoppableThread};
 use crate::common::time;
 use crate::server::admin::{Health, ProcessView};
 
@@ -33,9 +32,7 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(5);
 /// The thread that checks the server and reports. Dropping this reports the end.
 #[derive(Debug)]
 pub(super) struct ServiceManager {
-    /// Dropped first, which ends the thread's sleep.
-    _stop: Sender<()>,
-    _thread: OwnedThread,
+    _thread: StoppableThread,
 }
 
 impl ServiceManager {
@@ -46,19 +43,17 @@ impl ServiceManager {
         let watchdog = sd_notify::watchdog_enabled().map(|within| within / 3);
         let running = watchdog.map_or(RUNNING, |within| within.min(RUNNING));
         let process = Arc::clone(process);
-        let (stop, stopped) = bounded::<()>(0);
-        let thread = thread::spawn("ServiceManager", thread::STACK_BYTES, move || {
+        let thread = StoppableThread::spawn("ServiceManager", thread::STACK_BYTES, move |stop| {
             let mut reports = Reports { has_watchdog: watchdog.is_some(), ..Reports::default() };
             loop {
                 send(&address, &reports.next(time::elapsed_ms(), Health::new(&process)));
-                let pause = if reports.is_ready { running } else { STARTING };
-                if stopped.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
+                if stop.wait_for(if reports.is_ready { running } else { STARTING }) {
                     break;
                 }
             }
             send(&address, &[NotifyState::Stopping, NotifyState::Status("stopping")]);
         })?;
-        Ok(Some(ServiceManager { _stop: stop, _thread: thread }))
+        Ok(Some(ServiceManager { _thread: thread }))
     }
 }
 

@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use crossbeam_channel::{RecvTimeoutError, Sender, bounded};
 use log::{debug, info, trace, warn};
 
 use super::stall::StallDetector;
@@ -19,8 +18,9 @@ use super::{
     ExpiryMap, ExpiryQueue, GlobalSessions, Owner, Session, SessionTracker, SessionsReport,
 };
 use crate::common::millis::ElapsedMs;
+use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
-use crate::common::thread::{self, OwnedThread, ServerListener};
+use crate::common::thread::{self, ServerListener, StoppableThread};
 use crate::common::time;
 use crate::metrics::ServerMetrics;
 use crate::proto::{Code, EphemeralType, ServerId, SessionId};
@@ -154,20 +154,20 @@ impl SessionTrackerImpl {
         expirer: Arc<dyn SessionExpirer>,
         listener: &Arc<dyn ServerListener>,
     ) -> io::Result<SessionTrackerThread> {
-        let (stop, stopped) = bounded::<()>(0);
-        let tracker = Arc::clone(self);
+        let stop = StopSignal::default();
+        let (tracker, stopped) = (Arc::clone(self), stop.clone());
         let body = move || {
             loop {
                 let wait_ms = tracker.expire_due(&*expirer);
                 let wait = Duration::from_millis(u64::try_from(wait_ms).unwrap_or(0));
-                if stopped.recv_timeout(wait) == Err(RecvTimeoutError::Disconnected) {
+                if stopped.wait_for(wait) {
                     info!("SessionTrackerImpl exited loop!");
                     return Ok(());
                 }
             }
         };
         let thread = thread::spawn_critical("SessionTracker", thread::STACK_BYTES, listener, body)?;
-        Ok(SessionTrackerThread { _stop: stop, _thread: thread })
+        Ok(StoppableThread::new(stop, thread))
     }
 
     /// Marks the due sessions as closing and passes them to `expirer`. Returns the time until the
@@ -309,12 +309,7 @@ impl SessionTracker for SessionTrackerImpl {
 }
 
 /// The thread of a tracker. Dropping this stops and joins it.
-#[derive(Debug)]
-pub struct SessionTrackerThread {
-    // Declared first, so dropped first, because the thread waits for it.
-    _stop: Sender<()>,
-    _thread: OwnedThread,
-}
+pub type SessionTrackerThread = StoppableThread;
 
 impl State {
     fn add(&mut self, id: SessionId, timeout_ms: i32, now_ms: ElapsedMs) -> Arc<Session> {
@@ -428,7 +423,7 @@ mod tests {
         }
     }
 
-    struct Expirer(Sender<i64>);
+    struct Expirer(crossbeam_channel::Sender<i64>);
 
     impl SessionExpirer for Expirer {
         fn expire(&self, session: &Arc<Session>) {

@@ -33,7 +33,8 @@ use super::tls_error::TlsError;
 use super::trust_manager::TrustManager;
 use super::verifiers::{PeerHost, PeerVerifier};
 use crate::common::config::{ClientAuth, TlsSettings, TlsSide};
-use crate::common::net::wire::{EndSignal, Wire};
+use crate::common::net::wire::Wire;
+use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
 
 /// The interval of checking the files for changes.
@@ -118,7 +119,8 @@ impl TlsContext {
         let address = wire.peer_addr()?.ip().to_canonical();
         let host = self.verifies_clients().then(|| self.peer_host(address, None));
         let identity = self.current.load_full();
-        let verifier = self.verifier(&identity, self.settings.client_auth, host, wire.end_signal());
+        let verifier =
+            self.verifier(&identity, self.settings.client_auth, host, wire.end_signal().clone());
         Ok((identity, verifier))
     }
 
@@ -128,21 +130,22 @@ impl TlsContext {
     /// Errors: as [`TlsContext::accept`]. With TLS 1.3 this side learns only from its first read
     /// that the other one has refused its certificate.
     pub fn connect(&self, wire: &Wire, host: &str, deadline: Instant) -> io::Result<()> {
-        let (session, verifier) = self.begin(wire.peer_addr()?.ip(), host, wire.end_signal())?;
+        let (session, verifier) =
+            self.begin(wire.peer_addr()?.ip(), host, wire.end_signal().clone())?;
         wire.start_tls(session.into(), deadline).map_err(|error| verifier.explain(error))
     }
 
     /// A session that has not begun, with a server at `address`, for a caller that drives many
     /// without waiting. `host` is as for [`TlsContext::connect`].
     pub fn client_session(&self, address: IpAddr, host: &str) -> io::Result<ClientConnection> {
-        Ok(self.begin(address, host, EndSignal::default())?.0)
+        Ok(self.begin(address, host, StopSignal::default())?.0)
     }
 
     fn begin(
         &self,
         address: IpAddr,
         host: &str,
-        end: EndSignal,
+        end: StopSignal,
     ) -> io::Result<(ClientConnection, Arc<PeerVerifier>)> {
         self.poll_for_changes();
         let address = address.to_canonical();
@@ -196,7 +199,7 @@ impl TlsContext {
         identity: &Identity,
         client_auth: ClientAuth,
         host: Option<PeerHost>,
-        end: EndSignal,
+        end: StopSignal,
     ) -> Arc<PeerVerifier> {
         let trust = Arc::clone(&identity.trust);
         Arc::new(PeerVerifier::new(trust, self.revocation.clone(), client_auth, host, end))

@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::{RecvTimeoutError, bounded};
 
 use crate::common::net::inet_address::host_name;
-use crate::common::net::wire::{EndSignal, release_handshake_permit};
+use crate::common::net::wire::release_handshake_permit;
+use crate::common::sync::stop_signal::StopSignal;
 use crate::common::thread::{self, STACK_BYTES};
 
 /// How long a handshake waits for an answer.
@@ -23,7 +24,7 @@ const WAITING_MAX: usize = 32;
 static WAITING: AtomicUsize = AtomicUsize::new(0);
 
 /// The name of an address. `None`: it has none, nobody has said so in time, or the connection is over.
-pub(super) fn look_up(address: IpAddr, end: &EndSignal) -> Option<String> {
+pub(super) fn look_up(address: IpAddr, end: &StopSignal) -> Option<String> {
     if WAITING.load(Ordering::Relaxed) >= WAITING_MAX {
         return None;
     }
@@ -37,7 +38,7 @@ pub(super) fn look_up(address: IpAddr, end: &EndSignal) -> Option<String> {
     let thread = thread.ok()?;
     release_handshake_permit();
     let deadline = Instant::now() + LOOKUP_TIMEOUT;
-    while !end.is_over() && Instant::now() < deadline {
+    while !end.is_stopped() && Instant::now() < deadline {
         match answer.recv_timeout(POLL_INTERVAL) {
             Err(RecvTimeoutError::Timeout) => {}
             answer => return answer.ok().flatten(),

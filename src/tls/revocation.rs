@@ -20,7 +20,7 @@ use super::revocation_cache::{
 };
 use super::trust_manager::validate;
 use crate::common::log::client_lines::Shown;
-use crate::common::net::wire::EndSignal;
+use crate::common::sync::stop_signal::StopSignal;
 
 /// A handshake waits no longer for all answers together.
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -49,7 +49,7 @@ impl RevocationChecker {
     /// Checks a path that is otherwise valid, so that only a trusted CA decides which servers are
     /// asked. Blocks for at most five seconds, while the connection lasts.
     #[expect(clippy::indexing_slicing, reason = "windows of two")]
-    pub(super) fn check(&self, path: &[X509], end: &EndSignal) -> Result<(), Refusal> {
+    pub(super) fn check(&self, path: &[X509], end: &StopSignal) -> Result<(), Refusal> {
         let start = Instant::now();
         for (depth, pair) in path.windows(2).enumerate().rev() {
             let (certificate, issuer) = (&pair[0], &pair[1]);
@@ -79,7 +79,7 @@ impl RevocationChecker {
         issuer: &X509,
         is_anchor: bool,
         deadline: Instant,
-        end: &EndSignal,
+        end: &StopSignal,
     ) -> Result<(), Refusal> {
         let sources = crl_sources(certificate).map_err(unknown)?;
         if !is_anchor && issuer.key_usage().is_some_and(|to| !to.contains(X509KeyUsage::CRL_SIGN)) {
@@ -98,7 +98,7 @@ impl RevocationChecker {
         certificate: &X509,
         issuer: &X509,
         deadline: Instant,
-        end: &EndSignal,
+        end: &StopSignal,
     ) -> Result<(), Refusal> {
         // SHA-1 only names the certificate here, and many responders know no other hash for that.
         let id = || OcspCertId::from_cert(MessageDigest::sha1(), certificate, issuer);

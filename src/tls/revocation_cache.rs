@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fmt, io};
 
+use crossbeam_channel::{Receiver, Sender, bounded};
 use log::{info, warn};
 use openssl::nid::Nid;
 use openssl::ocsp::{OcspBasicResponse, OcspResponse};
@@ -20,15 +21,14 @@ use super::http_client::{self, Answer};
 use super::validity::moment;
 use super::{library, path_rules};
 use crate::common::millis::WallMs;
-use crate::common::net::wire::{EndSignal, Wire, release_handshake_permit};
+use crate::common::net::wire::{Wire, release_handshake_permit};
+use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Condvar, Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 use crate::common::time::wall_ms;
 
 /// The JDK lets the clock of a CA differ by this much.
 pub(super) const CLOCK_SKEW_SECS: u32 = 15 * 60;
-/// The interval of checking whether the connection still lasts.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The number of requests in flight, so that a server that does not answer delays no other.
 const FETCHERS: usize = 4;
 /// The time after which a server is asked again.
@@ -95,7 +95,7 @@ impl RevocationCache {
         &self,
         sources: &[RevocationSource],
         deadline: Instant,
-        end: &EndSignal,
+        end: &StopSignal,
     ) -> Result<Arc<RevocationStatus>, String> {
         let mut state = self.shared.state.lock();
         state.want(sources, Instant::now())?;
@@ -105,15 +105,18 @@ impl RevocationCache {
         drop(state);
         self.shared.changed.notify_all();
         release_handshake_permit();
-        let mut state = self.shared.state.lock();
         loop {
-            match state.find(sources, wall_ms()) {
-                Some(found) => return found,
-                None if end.is_over() || Instant::now() >= deadline => {
-                    return Err("its server is slow".to_owned());
-                }
-                None => self.shared.changed.wait_for(&mut state, POLL_INTERVAL),
-            };
+            let mut state = self.shared.state.lock();
+            if let Some(found) = state.find(sources, wall_ms()) {
+                return found;
+            }
+            let left = deadline.saturating_duration_since(Instant::now());
+            if end.is_stopped() || left.is_zero() {
+                return Err("its server is slow".to_owned());
+            }
+            let next_result = state.next_result.get_or_insert_with(|| bounded(0)).1.clone();
+            drop(state);
+            let _ = end.receive(&next_result, left); // The state tells the result.
         }
     }
 }
@@ -156,6 +159,7 @@ impl Shared {
                     state = self.state.lock();
                     state.connections.remove(&source);
                     state.store(&source, result, Instant::now());
+                    state.next_result = None;
                     self.changed.notify_all();
                 }
             }
@@ -230,6 +234,8 @@ struct State {
     entries: BTreeMap<RevocationSource, Entry>,
     /// The connections of the requests in flight.
     connections: BTreeMap<RevocationSource, Wire>,
+    /// Dropped when a request has ended, which wakes the handshakes that wait for one.
+    next_result: Option<(Sender<()>, Receiver<()>)>,
     is_closing: bool,
 }
 
@@ -397,7 +403,7 @@ mod tests {
         let _silent = std::thread::scope(|scope| {
             let never = Instant::now() + FORGET;
             let (cache, sources) = (&cache, [RevocationSource { url, request: None }]);
-            let waiting = scope.spawn(move || cache.get(&sources, never, &end).err());
+            let waiting = scope.spawn(move || cache.get(&sources, never, end).err());
             let silent = listener.accept().unwrap();
             wire.shutdown(Shutdown::Both).unwrap();
             assert_eq!(waiting.join().unwrap().as_deref(), Some("its server is slow"));

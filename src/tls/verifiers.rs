@@ -23,7 +23,7 @@ use super::signatures;
 use super::trust_manager::TrustManager;
 use crate::common::config::ClientAuth;
 use crate::common::log::client_lines::Shown;
-use crate::common::net::wire::EndSignal;
+use crate::common::sync::stop_signal::StopSignal;
 
 /// The host on the other side of a connection, which its certificate must name.
 #[derive(Debug)]
@@ -39,7 +39,7 @@ pub(super) struct PeerHost {
 
 impl PeerHost {
     /// `ZKTrustManager.performHostVerification`: the certificate may be for the address or the name.
-    fn check(&self, certificate: &PeerCertificate<'_>, end: &EndSignal) -> Result<(), Refusal> {
+    fn check(&self, certificate: &PeerCertificate<'_>, end: &StopSignal) -> Result<(), Refusal> {
         if is_for_address(certificate, self.address) {
             return Ok(());
         }
@@ -70,7 +70,7 @@ pub(super) struct PeerVerifier {
     /// `None`: any host will do.
     host: Option<PeerHost>,
     /// Ends the waits for CRLs, OCSP and DNS.
-    end: EndSignal,
+    end: StopSignal,
     /// The reason for refusing the certificate, with its owner. `rustls` passes on only the kind of
     /// error.
     refusal: OnceLock<String>,
@@ -82,7 +82,7 @@ impl PeerVerifier {
         revocation: Option<Arc<RevocationChecker>>,
         client_auth: ClientAuth,
         host: Option<PeerHost>,
-        end: EndSignal,
+        end: StopSignal,
     ) -> PeerVerifier {
         PeerVerifier { trust, revocation, client_auth, host, end, refusal: OnceLock::new() }
     }

@@ -16,6 +16,7 @@ use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 
 use super::inet_address::Literal;
 use super::net_utils::HostPort;
+use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread, STACK_BYTES};
 
@@ -24,8 +25,6 @@ const ANSWER_TTL: Duration = Duration::from_millis(200);
 /// The number of lookups in flight, for each [`Origin`]. DNS is down if there are so
 /// many.
 const IN_FLIGHT_MAX: usize = 32;
-/// The interval of checking whether an answer is still wanted.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The number of answers to keep.
 const ANSWERS_MAX: usize = 1024;
 
@@ -122,30 +121,22 @@ impl Resolver {
     /// The address that Java would use: the first one, IPv4 before IPv6. Waits for at most
     /// `timeout`.
     pub fn resolve(&self, address: &HostPort, timeout: Duration) -> io::Result<SocketAddr> {
-        self.resolve_while(address, timeout, &|| true)
+        self.resolve_until_stop(address, timeout, &StopSignal::default())
     }
 
-    /// The same, but gives up soon after `is_wanted` returns false.
-    pub fn resolve_while(
+    /// The same, but gives up at `stop`.
+    pub fn resolve_until_stop(
         &self,
         address: &HostPort,
         timeout: Duration,
-        is_wanted: &dyn Fn() -> bool,
+        stop: &StopSignal,
     ) -> io::Result<SocketAddr> {
         let lookup = self.look_up(address, Origin::Configured);
-        let now = Instant::now();
-        let deadline = now.checked_add(timeout).unwrap_or(now);
-        loop {
-            let left = deadline.saturating_duration_since(Instant::now());
-            if let Some(found) = lookup.wait(left.min(POLL_INTERVAL)) {
-                let first = found?.into_iter().next();
-                return first.ok_or_else(|| io::Error::other("no address"));
-            }
-            if left.is_zero() || !is_wanted() {
-                let text = format!("{}: the DNS lookup timed out", address.host);
-                return Err(io::Error::new(ErrorKind::TimedOut, text));
-            }
-        }
+        let Some(found) = lookup.addresses(stop.receive(&lookup.answer, timeout)) else {
+            let text = format!("{}: the DNS lookup timed out", address.host);
+            return Err(io::Error::new(ErrorKind::TimedOut, text));
+        };
+        found?.into_iter().next().ok_or_else(|| io::Error::other("no address"))
     }
 
     fn ask(&self, host: &str) {
@@ -207,7 +198,14 @@ impl Lookup {
     /// The addresses, IPv4 before IPv6, never empty. Waits for at most `timeout`; `None` if there is
     /// no answer by then. Comes only once.
     pub fn wait(&self, timeout: Duration) -> Option<io::Result<Vec<SocketAddr>>> {
-        let answer = match self.answer.recv_timeout(timeout) {
+        self.addresses(self.answer.recv_timeout(timeout))
+    }
+
+    fn addresses(
+        &self,
+        received: Result<Answer, RecvTimeoutError>,
+    ) -> Option<io::Result<Vec<SocketAddr>>> {
+        let answer = match received {
             Ok(answer) => answer,
             Err(RecvTimeoutError::Timeout) => return None,
             Err(RecvTimeoutError::Disconnected) => {
@@ -307,7 +305,9 @@ mod tests {
         let announced = |host: String| resolver.look_up(&HostPort::new(host, 1), Origin::Announced);
         let slow: Vec<Lookup> = (0..IN_FLIGHT_MAX).map(|n| announced(format!("slow{n}"))).collect();
         let never = HostPort::new("slow0", 1);
-        let error = resolver.resolve_while(&never, LONG, &|| false).unwrap_err();
+        let stop = StopSignal::default();
+        stop.stop();
+        let error = resolver.resolve_until_stop(&never, LONG, &stop).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::TimedOut);
         let error = announced("more".to_owned()).wait(Duration::ZERO).unwrap().unwrap_err();
         assert!(error.to_string().contains("too many DNS lookups"), "{error}");

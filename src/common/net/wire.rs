@@ -9,7 +9,6 @@ use std::fmt;
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::os::fd::{AsFd, BorrowedFd};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -23,6 +22,7 @@ use socket2::{SockRef, Socket};
 
 pub use super::tls_session::release_handshake_permit;
 use super::tls_session::{Framing, TlsSession, accept, handshake};
+use crate::common::sync::stop_signal::StopSignal;
 
 /// A handle of the connection; dropping the last one closes it. Clones share the connection. One
 /// thread may read while another writes.
@@ -35,20 +35,7 @@ struct Inner {
     socket: TcpStream,
     /// Set once, at the end of the handshake.
     tls: OnceLock<TlsSession>,
-    end: EndSignal,
-}
-
-/// Tells whether a connection was shut down on this side. Threads that wait for something else on
-/// behalf of the connection check it. It does not keep the connection open.
-#[derive(Debug, Clone, Default)]
-pub struct EndSignal(Arc<AtomicBool>);
-
-impl EndSignal {
-    /// Whether [`Wire::shutdown`] has ended reading.
-    #[must_use]
-    pub fn is_over(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
-    }
+    end: StopSignal,
 }
 
 impl Wire {
@@ -127,9 +114,10 @@ impl Wire {
         self.start_tls(accept(&mut DeadlineStream(self, deadline), config)?, deadline)
     }
 
-    /// Tells whether this side has ended the connection.
-    pub fn end_signal(&self) -> EndSignal {
-        self.inner.end.clone()
+    /// Stopped when [`Wire::shutdown`] ends reading, for threads that wait or work on behalf of the
+    /// connection. It does not keep the connection open. Its hooks must take no ranked lock.
+    pub fn end_signal(&self) -> &StopSignal {
+        &self.inner.end
     }
 
     /// Whether the connection is encrypted.
@@ -195,7 +183,7 @@ impl Wire {
     /// side.
     pub fn shutdown(&self, how: Shutdown) -> io::Result<()> {
         if how != Shutdown::Write {
-            self.inner.end.0.store(true, Ordering::Relaxed);
+            self.inner.end.stop();
         }
         if how != Shutdown::Read
             && let Some(tls) = self.tls()
@@ -317,7 +305,7 @@ impl fmt::Debug for Wire {
 /// A connection that was accepted.
 impl From<TcpStream> for Wire {
     fn from(socket: TcpStream) -> Self {
-        Wire { inner: Arc::new(Inner { socket, tls: OnceLock::new(), end: EndSignal::default() }) }
+        Wire { inner: Arc::new(Inner { socket, tls: OnceLock::new(), end: StopSignal::default() }) }
     }
 }
 

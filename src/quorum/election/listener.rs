@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 use std::io::{self, Read};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::os::fd::{AsFd, BorrowedFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -15,9 +15,10 @@ use rustix::event::{PollFd, PollFlags};
 
 use super::election_peer::ElectionPeer;
 use super::initial_message::{InitialMessage, Progress};
-use super::sockets::{StopSignal, wait};
+use super::sockets::wait;
 use crate::common::net::net_utils::HostPort;
 use crate::common::net::wire::Wire;
+use crate::common::sync::stop_signal::StopSignal;
 use crate::common::thread::OwnedThread;
 
 /// The maximal number of connections without a first message. The oldest is dropped if there are
@@ -49,19 +50,22 @@ pub(super) struct ListenerHandler {
     pub(super) connections: Arc<dyn Connections>,
     pub(super) address: HostPort,
     /// Ends this listener alone.
-    pub(super) stop: Arc<StopSignal>,
+    pub(super) stop: StopSignal,
+    /// The descriptor of `stop`.
+    pub(super) stopped: Arc<OwnedFd>,
 }
 
 impl ListenerHandler {
     /// Runs until the stop signal.
     pub(super) fn accept_connections(&self, listener: &TcpListener) {
-        let stop = &*self.stop;
         let timeout_ms = self.connections.peer().election_settings().socket_timeout_ms;
         let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or_default().max(1));
         let mut pending: VecDeque<Pending> = VecDeque::new();
         loop {
-            let mut fds =
-                vec![PollFd::new(stop, PollFlags::IN), PollFd::new(listener, PollFlags::IN)];
+            let mut fds = vec![
+                PollFd::new(&self.stopped, PollFlags::IN),
+                PollFd::new(listener, PollFlags::IN),
+            ];
             fds.extend(pending.iter().map(|p| PollFd::new(&p.socket, PollFlags::IN)));
             // They all have the same timeout, so the first in the queue expires first.
             wait(&mut fds, pending.front().map(|first| first.deadline));
@@ -80,7 +84,7 @@ impl ListenerHandler {
                 }
                 self.take(socket, remote, &mut pending, timeout)
             };
-            if *has_new && !self.accept(listener, &mut take) && stop.sleep(ACCEPT_PAUSE) {
+            if *has_new && !self.accept(listener, &mut take) && self.stop.wait_for(ACCEPT_PAUSE) {
                 return;
             }
         }

@@ -13,9 +13,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::listener::{Connections, ListenerHandler};
-use super::sockets::{StopSignal, listen};
+use super::sockets::listen;
 use crate::common::net::net_utils::{HostPort, MultipleAddresses};
 use crate::common::os::exit_code::ExitCode;
+use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 
@@ -45,7 +46,7 @@ struct Listener {
     /// Whether the configuration has it.
     is_wanted: bool,
     progress: Progress,
-    stop: Arc<StopSignal>,
+    stop: StopSignal,
     thread: Option<OwnedThread>,
 }
 
@@ -129,13 +130,14 @@ impl Listeners {
         address: HostPort,
         first: impl FnOnce(&ListenerHandler) -> Option<io::Result<TcpListener>>,
     ) -> io::Result<()> {
-        let stop = Arc::new(StopSignal::new()?);
+        let stop = StopSignal::default();
+        let stopped = stop.descriptor()?;
         {
             let mut state = self.0.lock();
             if state.is_halted {
                 return Ok(());
             }
-            let (address, stop) = (address.clone(), Arc::clone(&stop));
+            let (address, stop) = (address.clone(), stop.clone());
             let (is_wanted, progress) = (true, Progress::Trying);
             state.listeners.push(Listener { address, is_wanted, progress, stop, thread: None });
         }
@@ -143,7 +145,8 @@ impl Listeners {
         let handler = ListenerHandler {
             connections: Arc::clone(connections),
             address,
-            stop: Arc::clone(&stop),
+            stop: stop.clone(),
+            stopped,
         };
         let first = first(&handler);
         let listeners = self.clone();
@@ -151,7 +154,7 @@ impl Listeners {
             listeners.run(&handler, first);
         });
         let mut state = self.0.lock();
-        let index = state.listeners.iter().position(|one| Arc::ptr_eq(&one.stop, &stop));
+        let index = state.listeners.iter().position(|one| one.stop == stop);
         match (thread, index.and_then(|index| state.listeners.get_mut(index))) {
             (Ok(thread), Some(listener)) => listener.thread = Some(thread),
             (Ok(thread), None) => {
@@ -160,7 +163,7 @@ impl Listeners {
                 connections.keep(thread);
             }
             (Err(error), _) => {
-                state.listeners.retain(|one| !Arc::ptr_eq(&one.stop, &stop));
+                state.listeners.retain(|one| one.stop != stop);
                 return Err(error);
             }
         }
@@ -194,14 +197,14 @@ impl Listeners {
             };
             log::error!("Exception while listening to address {}: {error}", handler.address);
             failures += 1;
-            if handler.stop.sleep(BIND_PAUSE) {
+            if handler.stop.wait_for(BIND_PAUSE) {
                 return;
             }
             if retries_max > 0 && failures >= retries_max {
                 if !self.set_progress(handler, Progress::Failing) {
                     return give_up(handler, failures);
                 }
-                if handler.stop.sleep(LONG_PAUSE) {
+                if handler.stop.wait_for(LONG_PAUSE) {
                     return;
                 }
             }
@@ -212,7 +215,7 @@ impl Listeners {
     fn set_progress(&self, handler: &ListenerHandler, progress: Progress) -> bool {
         let mut state = self.0.lock();
         for listener in &mut state.listeners {
-            if Arc::ptr_eq(&listener.stop, &handler.stop) {
+            if listener.stop == handler.stop {
                 listener.progress = progress;
             }
         }
@@ -225,9 +228,9 @@ impl Listeners {
     /// on another host of this machine. Or a server that has exchanged its ports with ours waits for
     /// them. Nobody needs them any more, because the others look for us at the new address.
     fn bind(&self, handler: &ListenerHandler) -> io::Result<TcpListener> {
-        let is_wanted = || !handler.stop.is_stopped();
         let resolver = handler.connections.peer().resolver();
-        let address = resolver.resolve_while(&handler.address, RESOLVES_WITHIN, &is_wanted)?;
+        let address =
+            resolver.resolve_until_stop(&handler.address, RESOLVES_WITHIN, &handler.stop)?;
         match listen(address) {
             Err(error) if error.kind() == ErrorKind::AddrInUse && self.close_old() => {
                 listen(address)

@@ -24,7 +24,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Write};
 use std::net::SocketAddr;
-use std::os::fd::{AsFd, BorrowedFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -39,11 +39,12 @@ use super::listeners::Listeners;
 use super::peer_queue::{Frame, PeerQueue};
 use super::recv_worker::{self, RecvQueue};
 use super::send_worker;
-use super::sockets::{StopSignal, close, wait};
+use super::sockets::{close, wait};
 use crate::common::log::client_lines::Shown;
 use crate::common::net::net_utils::{HostPort, MultipleAddresses};
 use crate::common::net::resolver::Origin;
 use crate::common::net::wire::Wire;
+use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 use crate::proto::ServerId;
@@ -78,6 +79,8 @@ pub(super) struct QuorumCnxManager {
     listeners: Listeners,
     handshakes: Handshakes,
     stop: StopSignal,
+    /// The descriptor of `stop`.
+    stopped: Arc<OwnedFd>,
     recv_queue: RecvQueue,
     /// Called for servers that have stopped: they were connected, and now refuse connections at all
     /// their addresses.
@@ -148,12 +151,14 @@ impl QuorumCnxManager {
         peer: Arc<dyn ElectionPeer>,
         on_lost: Box<dyn Fn(ServerId) + Send + Sync>,
     ) -> io::Result<Self> {
+        let stop = StopSignal::default();
         Ok(Self {
             my_id: peer.my_id(),
             peer,
             listeners: Listeners::default(),
             handshakes: Handshakes::default(),
-            stop: StopSignal::new()?,
+            stopped: stop.descriptor()?,
+            stop,
             recv_queue: recv_worker::recv_queue(),
             on_lost,
             state: Mutex::new(Rank::Leaf, State::default()),
@@ -359,7 +364,7 @@ impl QuorumCnxManager {
         let manager = Arc::clone(self);
         let name = format!("QuorumConnectionThread-[myid={}]-{attempt}", self.my_id);
         let thread = thread::spawn(name, thread::STACK_BYTES, move || {
-            let is_over = !delay.is_zero() && manager.stop.sleep(delay);
+            let is_over = !delay.is_zero() && manager.stop.wait_for(delay);
             let outcome =
                 if is_over { Attempt::Over } else { manager.initiate_connection(sid, &addresses) };
             // Do this before reporting it, so that a new attempt caused by the report can start.
@@ -438,11 +443,10 @@ impl QuorumCnxManager {
     fn initiate_connection(self: &Arc<Self>, sid: ServerId, addresses: &Addresses) -> Attempt {
         let timeout_ms = self.peer.election_settings().cnx_timeout_ms;
         let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(5000).max(1));
-        let is_wanted = || !self.stop.is_stopped();
         let (mut is_refused, mut is_broken) = (true, false);
         for (origin, addresses) in addresses {
             let names = (self.peer.resolver(), *origin);
-            let mut connector = Connector::new(addresses, names, timeout, &is_wanted);
+            let mut connector = Connector::new(addresses, names, timeout, &self.stop);
             while let Some((wire, address)) = connector.connect() {
                 match self.secure(wire, &address.host) {
                     Ok(wire) => return self.start_connection(wire, sid, &address.host),
@@ -568,7 +572,7 @@ impl QuorumCnxManager {
                 }
             }
         }
-        let mut fds = [PollFd::new(wire, PollFlags::IN), PollFd::new(&self.stop, PollFlags::IN)];
+        let mut fds = [PollFd::new(wire, PollFlags::IN), PollFd::new(&self.stopped, PollFlags::IN)];
         wait(&mut fds, Instant::now().checked_add(CLOSES_WITHIN));
         let is_ready = fds.first().is_some_and(|fd| !fd.revents().is_empty());
         is_ready && wire.peek(&mut [0]).is_err_and(is_reset)

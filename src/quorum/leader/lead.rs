@@ -57,7 +57,7 @@ pub fn lead(peer: &Arc<QuorumPeer>, mut database: QuorumDatabase) -> RoleResult 
     let source = TxnLogSource::new(&database.snap_log, peer.config().storage.snapshot_size_factor);
     let leader = Leader::new(peer, &database.db, source, summary, has_changed_tree, sender);
     let ended = Arc::clone(&leader);
-    let _hook = peer.shutdown().on_request(move || ended.end("the server shuts down"));
+    let _hook = peer.shutdown().on_stop(move || ended.end("the server shuts down"));
     let ear = Arc::clone(&leader);
     peer.set_on_looking_voter(Some(Arc::new(move |voter| ear.epoch.report_looking_voter(voter))));
     let result = lead_with(&leader, database, summary, &events);

@@ -7,7 +7,6 @@
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use rustix::net::Shutdown;
@@ -18,8 +17,9 @@ use super::learner_master::LearnerMaster;
 use crate::common::net::net_utils::{HostPort, MultipleAddresses};
 use crate::common::net::resolver::Resolver;
 use crate::common::net::wire::Wire;
+use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
-use crate::common::thread::{self, OwnedThread};
+use crate::common::thread::{self, OwnedThread, StoppableThread};
 use crate::proto::ServerId;
 use crate::quorum::election::sockets::listen;
 use crate::quorum::message_tracker::MessageTracker;
@@ -47,27 +47,15 @@ pub(crate) struct LearnerCnxAcceptor {
     listeners: Vec<Listener>,
 }
 
+/// Dropping this closes the socket and joins its thread.
 struct Listener {
-    socket: TcpListener,
-    is_closed: Arc<AtomicBool>,
-    /// Taken at the end of the acceptor.
-    thread: Option<OwnedThread>,
-}
-
-impl Listener {
-    /// Closes it and joins its thread. Returns false, for `retain_mut`.
-    fn close(&mut self) -> bool {
-        self.is_closed.store(true, Ordering::Release);
-        // Ends a blocked accept.
-        let _ = rustix::net::shutdown(&self.socket, Shutdown::Both); // Done already.
-        drop(self.thread.take());
-        false
-    }
+    address: SocketAddr,
+    _thread: StoppableThread,
 }
 
 struct Shared {
     master: Arc<dyn LearnerMaster>,
-    is_stopping: AtomicBool,
+    stop: StopSignal,
     /// Handlers and senders. Those that have ended stay until the next connection.
     threads: Mutex<Vec<OwnedThread>>,
 }
@@ -137,7 +125,7 @@ impl LearnerCnxAcceptor {
     ) -> io::Result<LearnerCnxAcceptor> {
         let shared = Arc::new(Shared {
             master,
-            is_stopping: AtomicBool::new(false),
+            stop: StopSignal::default(),
             threads: Mutex::new(Rank::Leaf, Vec::new()),
         });
         let membership = shared.master.peer().membership();
@@ -150,16 +138,16 @@ impl LearnerCnxAcceptor {
     }
 
     fn accept_at(&mut self, socket: TcpListener) -> io::Result<()> {
-        let name = format!("LearnerCnxAcceptor-{}", socket.local_addr()?);
-        let (shared, accepting) = (Arc::clone(&self.shared), socket.try_clone()?);
-        let is_closed = Arc::new(AtomicBool::new(false));
-        let closed = Arc::clone(&is_closed);
+        let address = socket.local_addr()?;
+        let name = format!("LearnerCnxAcceptor-{address}");
+        let stop = StopSignal::default();
+        let (shared, closed) = (Arc::clone(&self.shared), stop.clone());
         let listener = self.shared.master.peer().listener();
         let thread = thread::spawn_critical(name, thread::STACK_BYTES, listener, move || {
-            shared.accept_connections(&accepting, &closed);
+            shared.accept_connections(&Arc::new(socket), &closed);
             Ok(())
         })?;
-        self.listeners.push(Listener { socket, is_closed, thread: Some(thread) });
+        self.listeners.push(Listener { address, _thread: StoppableThread::new(stop, thread) });
         Ok(())
     }
 
@@ -182,11 +170,9 @@ impl LearnerCnxAcceptor {
                 }
             }
         }
-        let is_at = |listener: &Listener, address: &SocketAddr| {
-            listener.socket.local_addr().is_ok_and(|bound| {
-                let is_everywhere = bound.ip().is_unspecified();
-                bound.port() == address.port() && (is_everywhere || bound.ip() == address.ip())
-            })
+        let is_at = |Listener { address: bound, .. }: &Listener, address: &SocketAddr| {
+            let is_everywhere = bound.ip().is_unspecified();
+            bound.port() == address.port() && (is_everywhere || bound.ip() == address.ip())
         };
         for address in &wanted {
             if self.listeners.iter().any(|listener| is_at(listener, address)) {
@@ -202,7 +188,7 @@ impl LearnerCnxAcceptor {
         }
         let is_wanted = |one: &Listener| wanted.iter().any(|address| is_at(one, address));
         if self.listeners.iter().any(is_wanted) {
-            self.listeners.retain_mut(|listener| is_wanted(listener) || listener.close());
+            self.listeners.retain(is_wanted);
         }
     }
 
@@ -220,8 +206,8 @@ impl LearnerCnxAcceptor {
 
     /// Stops listening.
     pub(crate) fn stop_accepting(&mut self) {
-        self.shared.is_stopping.store(true, Ordering::Release);
-        self.listeners.retain_mut(Listener::close);
+        self.shared.stop.stop();
+        self.listeners.clear();
     }
 }
 
@@ -232,10 +218,15 @@ impl Drop for LearnerCnxAcceptor {
 }
 
 impl Shared {
-    fn accept_connections(&self, listener: &TcpListener, is_closed: &AtomicBool) {
-        while !is_closed.load(Ordering::Acquire) {
+    fn accept_connections(&self, listener: &Arc<TcpListener>, closed: &StopSignal) {
+        let closing = Arc::clone(listener);
+        let _hook = closed.on_stop(move || {
+            // Ends a blocked accept. It fails only if the socket no longer listens.
+            let _ = rustix::net::shutdown(&closing, Shutdown::Both);
+        });
+        while !closed.is_stopped() {
             match listener.accept() {
-                Ok(_) if is_closed.load(Ordering::Acquire) => break,
+                Ok(_) if closed.is_stopped() => break,
                 Ok((socket, remote)) => {
                     if let Err(error) = self.start_handler(socket.into(), remote) {
                         crate::client_line!(
@@ -244,11 +235,11 @@ impl Shared {
                         );
                     }
                 }
-                Err(_) if is_closed.load(Ordering::Acquire) => break,
+                Err(_) if closed.is_stopped() => break,
                 Err(error) => {
                     crate::client_line!(Warn, "Exception while accepting follower: {error}");
                     if error.kind() != ErrorKind::ConnectionAborted {
-                        std::thread::park_timeout(ERROR_WAIT);
+                        closed.wait_for(ERROR_WAIT);
                     }
                 }
             }
@@ -294,7 +285,7 @@ impl Shared {
         // Dropping the handler removes it from the list of learners.
         let thread = thread::spawn(name, thread::STACK_BYTES, move || handler.run())?;
         self.threads.lock().push(thread);
-        if self.is_stopping.load(Ordering::Acquire) {
+        if self.stop.is_stopped() {
             link.close();
         }
         Ok(())

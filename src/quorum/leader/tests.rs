@@ -184,7 +184,7 @@ impl Leading {
 
 impl Drop for Leading {
     fn drop(&mut self) {
-        self.peer.shutdown().request();
+        self.peer.shutdown().stop();
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
         }

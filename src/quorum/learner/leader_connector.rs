@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use crate::common::net::net_utils::MultipleAddresses;
 use crate::common::net::resolver::{Origin, Resolver};
 use crate::common::net::wire::Wire;
+use crate::common::sync::stop_signal::StopSignal;
 use crate::quorum::connector::Connector;
 
 /// The number of attempts before giving up, without the early ones.
@@ -28,21 +29,29 @@ pub(super) struct ConnectSettings {
     pub nodelay: bool,
 }
 
-/// Connects to the first of `addresses` that answers, and returns its host as configured. `wait`
-/// sleeps, and returns whether to go on.
+/// Connects to the first of `addresses` that answers, and returns its host as configured. Gives up
+/// at `stop`.
 pub(super) fn connect_to_leader(
     addresses: &MultipleAddresses,
     settings: &ConnectSettings,
-    resolver: &Resolver,
+    stop: &StopSignal,
+) -> io::Result<(Wire, String)> {
+    connect(addresses, settings, stop, &|delay| !stop.wait_for(delay))
+}
+
+/// `wait` sleeps between two attempts, and returns whether to go on.
+fn connect(
+    addresses: &MultipleAddresses,
+    settings: &ConnectSettings,
+    stop: &StopSignal,
     wait: &dyn Fn(Duration) -> bool,
 ) -> io::Result<(Wire, String)> {
     let now = Instant::now();
     let deadline = now.checked_add(settings.timeout).unwrap_or(now);
     let left = || deadline.saturating_duration_since(Instant::now());
     let connect_once = || {
-        let is_wanted = || wait(Duration::ZERO);
-        let names = (resolver, Origin::Configured);
-        let mut connector = Connector::new(addresses, names, left(), &is_wanted);
+        let names = (Resolver::system(), Origin::Configured);
+        let mut connector = Connector::new(addresses, names, left(), stop);
         let (wire, host) = match connector.connect() {
             Some((wire, address)) => (wire, address.host.clone()),
             None => return Err(connector.into_error()),
@@ -118,9 +127,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let open = listener.local_addr().unwrap().port();
         let connected =
-            connect_to_leader(&addresses(&[closed, open]), &SETTINGS, Resolver::system(), &|_| {
-                true
-            });
+            connect_to_leader(&addresses(&[closed, open]), &SETTINGS, &StopSignal::default());
         let (wire, host) = connected.unwrap();
         assert_eq!(host, "127.0.0.1");
         assert_eq!(wire.peer_addr().unwrap().port(), open);
@@ -138,8 +145,7 @@ mod tests {
             let retry_delay = Duration::from_millis(retry_delay_ms);
             let settings = ConnectSettings { retry_delay, ..SETTINGS };
             assert!(
-                connect_to_leader(&addresses(&[closed]), &settings, Resolver::system(), &wait)
-                    .is_err()
+                connect(&addresses(&[closed]), &settings, &StopSignal::default(), &wait).is_err()
             );
             assert_eq!(*waits.borrow(), expected);
         };
@@ -152,13 +158,11 @@ mod tests {
     #[test]
     fn nobody_connects_who_is_not_wanted_any_more() {
         let (_closed, closed) = closed_port();
-        let started = Instant::now();
-        assert!(
-            connect_to_leader(&addresses(&[closed]), &SETTINGS, Resolver::system(), &|_| false)
-                .is_err()
-        );
+        let (started, stop) = (Instant::now(), StopSignal::default());
+        stop.stop();
+        assert!(connect_to_leader(&addresses(&[closed]), &SETTINGS, &stop).is_err());
         assert!(started.elapsed() < SETTINGS.timeout);
         let nowhere = MultipleAddresses::default();
-        assert!(connect_to_leader(&nowhere, &SETTINGS, Resolver::system(), &|_| false).is_err());
+        assert!(connect_to_leader(&nowhere, &SETTINGS, &stop).is_err());
     }
 }

@@ -22,8 +22,8 @@ use super::tree_check::{ToLeader, TreeCheck, TreeDiffers};
 use crate::common::config::QuorumServer;
 use crate::common::log::rate_logger::RateLogger;
 use crate::common::millis::WallMs;
-use crate::common::net::resolver::Resolver;
 use crate::common::net::wire::Wire;
+use crate::common::sync::stop_signal::StopHook;
 use crate::common::time;
 use crate::jute::{Jute, JuteError, OutputExt};
 use crate::persistence::PersistenceError;
@@ -36,7 +36,6 @@ use crate::quorum::peer_state::{SyncMode, ZabState};
 use crate::quorum::quorum_database::{DatabaseError, QuorumDatabase};
 use crate::quorum::quorum_peer::QuorumPeer;
 use crate::quorum::quorum_peer_thread::{RoleResult, restored_alone};
-use crate::quorum::shutdown::ShutdownHook;
 use crate::quorum::verifier::QuorumVerifier;
 use crate::quorum::zab::epoch::StateSummary;
 use crate::quorum::zab::learner_sync::{
@@ -185,7 +184,7 @@ struct Connected {
     link: Arc<LeaderLink>,
     /// Dropped before the link.
     _sender: Option<LearnerSender>,
-    _hook: ShutdownHook,
+    _hook: StopHook,
     since: Instant,
 }
 
@@ -206,7 +205,7 @@ impl Learner<'_> {
             FollowError::NoLeader
         })?;
         // It needs a quorum before it sends any history.
-        let quorum_watch = QuorumLossWatch::listen(self.peer);
+        let mut quorum_watch = QuorumLossWatch::listen(self.peer);
         let mut reader = self.connect(master.unwrap_or(leader), &quorum_watch)?;
         quorum_watch.connected(&self.connected()?.link);
         let mut quorum_watch = Some(quorum_watch);
@@ -312,11 +311,10 @@ impl Learner<'_> {
             retry_delay: Duration::from_millis(u64::from(delay_ms.unsigned_abs())),
             nodelay: settings.learner.nodelay,
         };
-        let goes_on = |wait| quorum_watch.goes_on(wait);
-        let (wire, host) = connect_to_leader(&leader.addr, &connect, Resolver::system(), &goes_on)?;
+        let (wire, host) = connect_to_leader(&leader.addr, &connect, quorum_watch.give_up())?;
         {
             let closing = wire.clone();
-            let _hook = peer.shutdown().on_request(move || {
+            let _hook = peer.shutdown().on_stop(move || {
                 let _ = closing.shutdown(Shutdown::Both); // It may have gone.
             });
             peer.link_security().secure_connected(&wire, &host, connect.timeout)?;
@@ -329,7 +327,7 @@ impl Learner<'_> {
         }
         let link = LeaderLink::new(wire.clone(), messages);
         let closing = Arc::clone(&link);
-        let hook = peer.shutdown().on_request(move || closing.close());
+        let hook = peer.shutdown().on_stop(move || closing.close());
         if let Some(auth) = peer.auth() {
             auth.connect(&wire, &leader.hostname, connect.timeout)?;
         }

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::leader_link::LeaderLink;
+use crate::common::sync::stop_signal::{StopHook, StopSignal};
 use crate::common::sync::{Mutex, Rank};
 use crate::proto::ServerId;
 use crate::quorum::quorum_peer::QuorumPeer;
@@ -16,61 +16,45 @@ use crate::quorum::quorum_peer::QuorumPeer;
 /// Listens to voters that look for a leader, until it is dropped.
 pub(super) struct QuorumLossWatch {
     peer: Arc<QuorumPeer>,
-    state: Arc<Mutex<State>>,
-}
-
-#[derive(Default)]
-struct State {
-    /// The voters that look for another leader. They return only to one with a quorum.
-    left: BTreeSet<ServerId>,
-    cannot_reach_quorum: bool,
-    link: Option<Arc<LeaderLink>>,
+    give_up: StopSignal,
+    hooks: Vec<StopHook>,
 }
 
 impl QuorumLossWatch {
     /// Begins to listen. Call it when the election is over.
     pub(super) fn listen(peer: &Arc<QuorumPeer>) -> QuorumLossWatch {
-        let state = Arc::new(Mutex::new(Rank::Leaf, State::default()));
-        let (heard, quorum) = (Arc::clone(&state), Arc::clone(peer.membership().quorum()));
+        let give_up = StopSignal::default();
+        let (lost, quorum) = (give_up.clone(), Arc::clone(peer.membership().quorum()));
+        // The voters that look for another leader. They return only to one with a quorum.
+        let left = Mutex::new(Rank::Leaf, BTreeSet::<ServerId>::new());
         peer.set_on_looking_voter(Some(Arc::new(move |voter| {
             // With an oracle's permission one follower is enough.
             if !voter.has_left || quorum.committed().has_oracle() {
                 return;
             }
-            let mut state = heard.lock();
-            state.left.insert(voter.sid);
-            if state.cannot_reach_quorum || quorum.has_quorum_without(&state.left) {
+            let mut left = left.lock();
+            left.insert(voter.sid);
+            if lost.is_stopped() || quorum.has_quorum_without(&left) {
                 return;
             }
-            state.cannot_reach_quorum = true;
-            let link = state.link.clone();
-            drop(state);
+            drop(left);
             log::info!("Leaving the leader: too many voters look for another one");
-            if let Some(link) = link {
-                link.close();
-            }
+            lost.stop();
         })));
-        QuorumLossWatch { peer: Arc::clone(peer), state }
+        let ending = give_up.clone();
+        let hooks = vec![peer.shutdown().on_stop(move || ending.stop())];
+        QuorumLossWatch { peer: Arc::clone(peer), give_up, hooks }
     }
 
-    /// Waits before another attempt to connect. Returns whether to make it.
-    pub(super) fn goes_on(&self, wait: Duration) -> bool {
-        let is_running = match wait.is_zero() {
-            true => self.peer.is_running(),
-            false => !self.peer.shutdown().wait_for(wait),
-        };
-        is_running && !self.state.lock().cannot_reach_quorum
+    /// Stopped when the leader cannot reach a quorum, or this server shuts down.
+    pub(super) fn give_up(&self) -> &StopSignal {
+        &self.give_up
     }
 
     /// Closes this link when the leader cannot reach a quorum, perhaps at once.
-    pub(super) fn connected(&self, link: &Arc<LeaderLink>) {
-        let mut state = self.state.lock();
-        state.link = Some(Arc::clone(link));
-        let cannot_reach_quorum = state.cannot_reach_quorum;
-        drop(state);
-        if cannot_reach_quorum {
-            link.close();
-        }
+    pub(super) fn connected(&mut self, link: &Arc<LeaderLink>) {
+        let link = Arc::clone(link);
+        self.hooks.push(self.give_up.on_stop(move || link.close()));
     }
 }
 

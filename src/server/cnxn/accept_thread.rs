@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::sync::Arc;
 
-use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use socket2::Socket;
 
 use super::client_tls::Security;
@@ -18,7 +18,8 @@ use crate::common::config::ServerConfig;
 use crate::common::net::inet_address::{InetAddress, socket_address_text};
 use crate::common::net::net_utils::listen;
 use crate::common::net::wire::Wire;
-use crate::common::thread::{self, OwnedThread};
+use crate::common::sync::stop_signal::StopSignal;
+use crate::common::thread::{self, StoppableThread};
 use crate::proto::Id;
 
 /// The backlog if `clientPortListenBacklog` is not set. Java uses 50, the standard library 128.
@@ -27,11 +28,10 @@ const DEFAULT_BACKLOG: i32 = 4096;
 /// The pause after the process has run out of file descriptors.
 const PAUSE_ACCEPT: Timespec = Timespec { tv_sec: 0, tv_nsec: 10_000_000 };
 
-/// The accepting thread.
+/// The accepting thread. Dropping this closes the listener; accepted connections stay.
 pub(super) struct AcceptThread {
     address: SocketAddr,
-    stop: Arc<OwnedFd>,
-    thread: Option<OwnedThread>,
+    _thread: StoppableThread,
 }
 
 impl AcceptThread {
@@ -42,7 +42,8 @@ impl AcceptThread {
     ) -> std::io::Result<AcceptThread> {
         let slot = threads.slot();
         let address = listener.local_addr()?;
-        let stop = Arc::new(eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?);
+        let stop = StopSignal::default();
+        let stopped = stop.descriptor()?;
         log::info!("binding to port {}", java_socket_address(address));
         let is_chosen = match security {
             Security::Tls => slot.config().listeners.secure_client_port,
@@ -52,29 +53,17 @@ impl AcceptThread {
             log::info!("bound to port {}", socket_address_text(&address));
         }
         announce_port(slot, security, address.port());
-        let (stopped, threads) = (Arc::clone(&stop), Arc::clone(threads));
+        let threads = Arc::clone(threads);
         let name = format!("NIOServerCxnFactory.AcceptThread:{}", java_socket_address(address));
         let thread = thread::spawn(name, thread::STACK_BYTES, move || {
             run(&threads, &listener, security, &stopped);
         })?;
-        Ok(AcceptThread { address, stop, thread: Some(thread) })
+        Ok(AcceptThread { address, _thread: StoppableThread::new(stop, thread) })
     }
 
     /// The address of the listener.
     pub(super) fn address(&self) -> SocketAddr {
         self.address
-    }
-
-    /// Closes the listener. Accepted connections stay.
-    pub(super) fn stop(&mut self) {
-        let _ = rustix::io::write(&*self.stop, &1u64.to_ne_bytes()); // Full means stopped already.
-        drop(self.thread.take());
-    }
-}
-
-impl Drop for AcceptThread {
-    fn drop(&mut self) {
-        self.stop();
     }
 }
 

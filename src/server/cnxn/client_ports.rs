@@ -17,6 +17,7 @@ use super::cnxn_threads::CnxnThreads;
 use super::server_slot::ServerSlot;
 use crate::common::net::net_utils::HostPort;
 use crate::common::net::resolver::Resolver;
+use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Condvar, Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 
@@ -50,8 +51,9 @@ struct Shared {
     threads: Arc<CnxnThreads>,
     resolver: Resolver,
     state: Mutex<State>,
-    /// The state has changed.
+    /// The state has changed, or `stop` has come.
     changed: Condvar,
+    stop: StopSignal,
 }
 
 #[derive(Default)]
@@ -68,7 +70,6 @@ struct State {
     is_moving: bool,
     /// That thread, and earlier ones that have ended.
     movers: Vec<OwnedThread>,
-    is_stopped: bool,
 }
 
 impl State {
@@ -90,6 +91,7 @@ impl ClientListeners {
             resolver,
             state: Mutex::new(Rank::Leaf, State::default()),
             changed: Condvar::new(),
+            stop: StopSignal::default(),
         })))
     }
 
@@ -106,9 +108,9 @@ impl ClientListeners {
 
     /// Stops accepting, closes all connections and joins their threads.
     pub fn stop(&self) {
+        self.0.stop.stop();
         let (listeners, movers) = {
             let mut state = self.0.state.lock();
-            state.is_stopped = true;
             ([state.plain.take(), state.secure.take()], std::mem::take(&mut state.movers))
         };
         self.0.changed.notify_all();
@@ -151,7 +153,7 @@ impl Shared {
             self.changed.notify_all();
             let until = Instant::now() + at_random(pause);
             while result.is_err()
-                && !state.is_stopped
+                && !self.stop.is_stopped()
                 && state.wanted.as_ref() == Some(&wanted)
                 && !self.changed.wait_until(&mut state, until)
             {}
@@ -162,15 +164,14 @@ impl Shared {
     /// The address to move to. If there is none, another thread has to do the next move.
     fn next(&self) -> Option<HostPort> {
         let mut state = self.state.lock();
-        let wanted = if state.is_stopped { None } else { state.wanted.clone() };
+        let wanted = if self.stop.is_stopped() { None } else { state.wanted.clone() };
         state.is_moving = wanted.is_some();
         wanted
     }
 
     /// `last` is the address of the listener before the first attempt.
     fn try_to_move(&self, wanted: &HostPort, last: &mut Option<SocketAddr>) -> io::Result<()> {
-        let is_wanted = || !self.state.lock().is_stopped;
-        let address = self.resolver.resolve_while(wanted, RESOLVES_WITHIN, &is_wanted)?;
+        let address = self.resolver.resolve_until_stop(wanted, RESOLVES_WITHIN, &self.stop)?;
         let bound = self.state.lock().plain.as_ref().map(AcceptThread::address);
         *last = bound.or(*last);
         if bound.is_some_and(|bound| is_same(bound, address)) {
@@ -200,18 +201,14 @@ impl Shared {
     /// Waits for the address to become free, while this server has no port for clients.
     fn bind_within_gap(&self, address: SocketAddr) -> bool {
         let end = Instant::now() + GAP;
-        let mut state = self.state.lock();
-        while !state.is_stopped {
-            drop(state);
+        while !self.stop.is_stopped() {
             if self.bind(address).is_ok() {
                 return true;
             }
             if Instant::now() >= end {
                 return false;
             }
-            state = self.state.lock();
-            let next = Instant::now() + GAP_POLL_INTERVAL;
-            while !state.is_stopped && !self.changed.wait_until(&mut state, next) {}
+            self.stop.wait_for(GAP_POLL_INTERVAL);
         }
         false
     }
@@ -229,7 +226,7 @@ impl ClientPorts for ClientListeners {
         let (attempts, is_moving, ended) = {
             let mut state = state.lock();
             // Every new configuration comes here, and most change no port.
-            if state.is_stopped || (!state.is_moving && state.is_at(&address)) {
+            if self.0.stop.is_stopped() || (!state.is_moving && state.is_at(&address)) {
                 return;
             }
             state.wanted = Some(address);

@@ -5,14 +5,14 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 use log::{error, info};
 
 use crate::client_line;
 use crate::common::config::ContainerSettings;
 use crate::common::log::client_lines::Shown;
 use crate::common::millis::WallMs;
-use crate::common::thread::{self, OwnedThread};
+use crate::common::sync::stop_signal::StopSignal;
+use crate::common::thread::{self, StoppableThread};
 use crate::proto::EphemeralType;
 use crate::tree::{DataTree, NodeRef};
 
@@ -86,9 +86,7 @@ pub trait ContainerServer: Send + Sync {
 /// The manager's thread. Dropping this stops and joins it.
 #[derive(Debug)]
 pub struct ContainerManager {
-    // Declared first, so dropped first, because the thread waits for it.
-    _stop: Sender<()>,
-    _thread: OwnedThread,
+    _thread: StoppableThread,
 }
 
 impl ContainerManager {
@@ -111,44 +109,28 @@ impl ContainerManager {
             .filter(|interval_ms| *interval_ms > 0)
             .map(Duration::from_millis)
             .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "Non-positive period."))?;
-        let (stop, stopped) = bounded::<()>(0);
-        let body = move || {
-            let mut next = Instant::now() + interval;
-            while is_running(&stopped, next) && check_containers(&settings, &*server, &stopped) {
-                // Use a fixed rate, but do not make up for missed checks.
-                next = (next + interval).max(Instant::now());
-            }
+        let body = move |stop: &StopSignal| {
+            stop.ticks(interval).for_each(|()| check_containers(&settings, &*server, stop));
         };
-        let thread = thread::spawn("ContainerManagerTask", thread::STACK_BYTES, body)?;
-        Ok(ContainerManager { _stop: stop, _thread: thread })
+        let thread = StoppableThread::spawn("ContainerManagerTask", thread::STACK_BYTES, body)?;
+        Ok(ContainerManager { _thread: thread })
     }
 }
 
-/// Waits until `deadline`. Returns false if the manager was dropped.
-fn is_running(stopped: &Receiver<()>, deadline: Instant) -> bool {
-    stopped.recv_deadline(deadline) == Err(RecvTimeoutError::Timeout)
-}
-
-/// Submits a deletion for every candidate, no faster than allowed. Returns false if the manager was
-/// dropped.
-fn check_containers(
-    settings: &ContainerSettings,
-    server: &dyn ContainerServer,
-    stopped: &Receiver<()>,
-) -> bool {
+/// Submits a deletion for every candidate, no faster than allowed, until the stop.
+fn check_containers(settings: &ContainerSettings, server: &dyn ContainerServer, stop: &StopSignal) {
     let Some(pause) = pause(settings.max_per_minute) else {
         error!("Error checking containers: maxPerMinute={}", settings.max_per_minute);
-        return true;
+        return;
     };
     for path in server.candidates(settings) {
         let next = Instant::now() + pause;
         client_line!(Info, "Attempting to delete candidate container: {}", Shown(&path));
         server.post_delete_request(&path);
-        if !is_running(stopped, next) {
-            return false;
+        if stop.wait_until(next) {
+            return;
         }
     }
-    true
 }
 
 /// The time between two deletions. None for 0, where Java divides by zero.
@@ -268,7 +250,7 @@ mod tests {
         assert_eq!(pause(0), None);
     }
 
-    struct Server(Sender<String>);
+    struct Server(crossbeam_channel::Sender<String>);
 
     impl ContainerServer for Server {
         fn candidates(&self, _settings: &ContainerSettings) -> Vec<String> {

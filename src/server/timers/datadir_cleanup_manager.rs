@@ -1,13 +1,12 @@
 //! Deletes old snapshots and logs at an interval (`DatadirCleanupManager`).
 
-use std::io;
 use std::sync::Arc;
+use std::{io, iter};
 
-use crossbeam_channel::{Sender, bounded};
 use log::{error, info, warn};
 
 use crate::common::config::PurgeInterval;
-use crate::common::thread::{self, OwnedThread};
+use crate::common::thread::{self, StoppableThread};
 
 /// The task of a [`DatadirCleanupManager`]. Errors are logged, and the next run comes as scheduled.
 pub type Purge = dyn Fn() -> Result<(), Box<dyn std::error::Error>> + Send + Sync;
@@ -16,9 +15,7 @@ pub type Purge = dyn Fn() -> Result<(), Box<dyn std::error::Error>> + Send + Syn
 pub struct DatadirCleanupManager {
     purge: Arc<Purge>,
     interval: PurgeInterval,
-    /// The task while its thread runs. The order matters: the thread waits for the sender to be
-    /// dropped.
-    running: Option<(Sender<()>, OwnedThread)>,
+    running: Option<StoppableThread>,
 }
 
 impl DatadirCleanupManager {
@@ -44,21 +41,12 @@ impl DatadirCleanupManager {
             info!("Purge task is not scheduled.");
             return Ok(());
         };
-        let (stop, stopped) = bounded::<()>(0);
         let purge = Arc::clone(&self.purge);
-        let thread = thread::spawn("PurgeTask", thread::COMPRESSING_STACK_BYTES, move || {
-            let mut next = std::time::Instant::now();
-            loop {
-                run(&*purge);
-                // Use a fixed rate: the length of a run does not delay the next one. Runs that
-                // were missed are not made up for.
-                next = (next + interval).max(std::time::Instant::now());
-                if stopped.recv_deadline(next).is_err_and(|error| error.is_disconnected()) {
-                    return;
-                }
-            }
-        })?;
-        self.running = Some((stop, thread));
+        let thread =
+            StoppableThread::spawn("PurgeTask", thread::COMPRESSING_STACK_BYTES, move |stop| {
+                iter::once(()).chain(stop.ticks(interval)).for_each(|()| run(&*purge));
+            })?;
+        self.running = Some(thread);
         Ok(())
     }
 }

@@ -8,20 +8,17 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crossbeam_channel::{RecvTimeoutError, Sender, bounded};
 use log::{info, warn};
 
 use crate::common::config::PauseSettings;
-use crate::common::thread::{self, OwnedThread};
+use crate::common::thread::{self, StoppableThread};
 use crate::common::time;
 use crate::metrics::ServerMetrics;
 
 /// The monitor's thread. Dropping this stops it.
 #[derive(Debug)]
 pub struct PauseMonitor {
-    /// Dropped first, which ends the thread's sleep.
-    _stop: Sender<()>,
-    _thread: OwnedThread,
+    _thread: StoppableThread,
 }
 
 impl PauseMonitor {
@@ -37,8 +34,7 @@ impl PauseMonitor {
         // Java's thread fails on negative times, and spins on 0.
         let sleep_ms = settings.sleep_time_ms.max(1);
         let metrics = Arc::clone(metrics);
-        let (stop, stopped) = bounded::<()>(0);
-        let thread = thread::spawn("JvmPauseMonitor", thread::STACK_BYTES, move || {
+        let thread = StoppableThread::spawn("JvmPauseMonitor", thread::STACK_BYTES, move |stop| {
             info!(
                 "Starting JVM Pause Monitor with infoThresholdMs:{} warnThresholdMs:{} and \
                  sleepTimeMs:{sleep_ms}",
@@ -47,7 +43,7 @@ impl PauseMonitor {
             let sleep = Duration::from_millis(sleep_ms.unsigned_abs());
             loop {
                 let start = time::elapsed_ms();
-                if stopped.recv_timeout(sleep) != Err(RecvTimeoutError::Timeout) {
+                if stop.wait_for(sleep) {
                     return;
                 }
                 let extra_ms = time::elapsed_ms() - start - sleep_ms;
@@ -61,7 +57,7 @@ impl PauseMonitor {
                 }
             }
         })?;
-        Ok(Some(Self { _stop: stop, _thread: thread }))
+        Ok(Some(Self { _thread: thread }))
     }
 }
 

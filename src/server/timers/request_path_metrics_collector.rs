@@ -11,12 +11,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use crossbeam_channel::{RecvTimeoutError, Sender, bounded};
 use log::info;
 
 use crate::common::config::PathStatsSettings;
+use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
-use crate::common::thread::{self, OwnedThread};
+use crate::common::thread::{self, StoppableThread};
 use crate::proto::{Code, OpCode};
 use crate::server::request_body::RequestBody;
 
@@ -130,20 +130,17 @@ impl RequestPathMetricsCollector {
     /// Starts the thread that closes slots and logs reports; `None` if the collector is off.
     ///
     /// Errors: the kernel refused the thread.
-    pub fn start(self: &Arc<Self>) -> io::Result<Option<PathStatsThread>> {
+    pub fn start(self: &Arc<Self>) -> io::Result<Option<StoppableThread>> {
         if !self.settings.is_enabled {
             return Ok(None);
         }
         info!("Start the RequestPath collector");
-        let (stop, stopped) = bounded::<()>(0);
         let collector = Arc::clone(self);
         let slot = Duration::from_secs(self.settings.slot_duration_s.max(1).unsigned_abs().into());
-        let body = move || {
+        let body = move |stop: &StopSignal| {
             let mut next_slot = Instant::now() + slot;
             let mut next_report = Instant::now() + minutes(collector.settings.initial_delay_min);
-            while stopped.recv_deadline(next_slot.min(next_report))
-                == Err(RecvTimeoutError::Timeout)
-            {
+            while !stop.wait_until(next_slot.min(next_report)) {
                 let now = Instant::now();
                 if now >= next_slot {
                     collector.close_slot();
@@ -162,8 +159,7 @@ impl RequestPathMetricsCollector {
                 }
             }
         };
-        let thread = thread::spawn("PathStatsTask", thread::STACK_BYTES, body)?;
-        Ok(Some(PathStatsThread { _stop: stop, _thread: thread }))
+        StoppableThread::spawn("PathStatsTask", thread::STACK_BYTES, body).map(Some)
     }
 
     /// The most frequent paths of the last slots, with the numbers of their reads and writes in the
@@ -247,14 +243,6 @@ impl RequestPathMetricsCollector {
         }
         out
     }
-}
-
-/// The collector's thread. Dropping this stops and joins it.
-#[derive(Debug)]
-pub struct PathStatsThread {
-    // Declared first, so dropped first, because the thread waits for it.
-    _stop: Sender<()>,
-    _thread: OwnedThread,
 }
 
 /// The first `max_depth` elements of a path; "" for the root.
