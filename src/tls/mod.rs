@@ -16,7 +16,6 @@ pub mod validity;
 
 mod cipher_suites;
 mod der;
-mod host_lookup;
 mod host_names;
 mod http_client;
 mod jks;

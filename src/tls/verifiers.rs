@@ -4,6 +4,7 @@
 use std::io;
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -14,7 +15,6 @@ use rustls::{
 };
 
 use super::distinguished_name::subject_name;
-use super::host_lookup::look_up;
 use super::host_names::{hosts, is_for_address, is_for_name};
 use super::peer_certificate::{PeerCertificate, Purpose};
 use super::refusal::Refusal;
@@ -23,7 +23,12 @@ use super::signatures;
 use super::trust_manager::TrustManager;
 use crate::common::config::ClientAuth;
 use crate::common::log::client_lines::Shown;
+use crate::common::net::resolver;
+use crate::common::net::wire::release_handshake_permit;
 use crate::common::sync::stop_signal::StopSignal;
+
+/// How long a handshake waits for the name of an address.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The host on the other side of a connection, which its certificate must name.
 #[derive(Debug)]
@@ -44,7 +49,10 @@ impl PeerHost {
             return Ok(());
         }
         let name = match &self.name {
-            None if self.looks_up_name => look_up(self.address, end),
+            None if self.looks_up_name => {
+                release_handshake_permit();
+                resolver::name_of(self.address, LOOKUP_TIMEOUT, end)
+            }
             name => name.clone(),
         };
         if name.as_deref().is_some_and(|name| is_for_name(certificate, name)) {

@@ -1,4 +1,4 @@
-//! Looks up the addresses of other servers without waiting for ever (Java: `InetAddress.getByName`
+//! Looks up addresses and names without waiting for ever (Java: `InetAddress.getByName`
 //! in `MultipleAddresses.recreateSocketAddresses`, under the lock of the configuration).
 //!
 //! The system's library may take a minute if no name server answers, and nothing can interrupt it.
@@ -7,14 +7,15 @@
 //! and a server that has moved is still found at the next attempt.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::io::{self, ErrorKind};
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 
-use super::inet_address::Literal;
+use super::inet_address::{Literal, host_name};
 use super::net_utils::HostPort;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
@@ -32,6 +33,18 @@ static SYSTEM: LazyLock<Resolver> = LazyLock::new(|| {
     Resolver::new(|host| (host, 0).to_socket_addrs().map(Iterator::collect::<Vec<_>>))
 });
 
+static NAMES: LazyLock<Arc<Lookups<IpAddr, Option<String>>>> =
+    LazyLock::new(|| Lookups::new(|address| Ok(host_name(*address))));
+
+/// The name of an address, see [`host_name`]. `None`: it has none, or DNS has not answered before
+/// the timeout or the stop.
+#[must_use]
+pub fn name_of(address: IpAddr, timeout: Duration, stop: &StopSignal) -> Option<String> {
+    let (sender, answer) = bounded(1);
+    NAMES.begin(&address, Origin::Announced, &sender);
+    stop.receive(&answer, timeout).ok()?.ok()?
+}
+
 /// The source of a name. Names that anybody can announce take no capacity from those of the
 /// configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,37 +57,29 @@ pub enum Origin {
 
 /// Queries DNS. Clones share the lookups and answers.
 #[derive(Clone)]
-pub struct Resolver(Arc<Shared>);
+pub struct Resolver(Arc<Lookups<String, Vec<SocketAddr>>>);
 
-/// Asks for a host. Blocks.
-type Ask = dyn Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync;
-type Answer = Result<Vec<SocketAddr>, (ErrorKind, String)>;
+/// Asks DNS. Blocks.
+type Ask<K, V> = dyn Fn(&K) -> Answer<V> + Send + Sync;
+type Answer<V> = Result<V, (ErrorKind, String)>;
 
-struct Shared {
-    ask: Box<Ask>,
-    state: Mutex<State>,
+/// The lookups in one direction: from a host or an address `K` to its `V`.
+struct Lookups<K, V> {
+    ask: Box<Ask<K, V>>,
+    state: Mutex<State<K, V>>,
 }
 
-#[derive(Default)]
-struct State {
-    in_flight: BTreeMap<String, PendingLookup>,
+struct State<K, V> {
+    in_flight: BTreeMap<K, PendingLookup<V>>,
     /// Each answer with its expiry time.
-    answers: BTreeMap<String, (Instant, Answer)>,
+    answers: BTreeMap<K, (Instant, Answer<V>)>,
     /// Those that have ended are joined at the next lookup.
     threads: Vec<OwnedThread>,
 }
 
-struct PendingLookup {
+struct PendingLookup<V> {
     origin: Origin,
-    waiting: Vec<Sender<Answer>>,
-}
-
-/// The next step for a caller that wants an answer.
-enum LookupStep {
-    Tell(Answer),
-    /// Another caller has asked already.
-    Wait,
-    Ask,
+    waiting: Vec<Sender<Answer<V>>>,
 }
 
 impl Resolver {
@@ -89,8 +94,9 @@ impl Resolver {
     pub fn new(
         ask: impl Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync + 'static,
     ) -> Resolver {
-        let state = Mutex::new(Rank::Leaf, State::default());
-        Resolver(Arc::new(Shared { ask: Box::new(ask), state }))
+        Resolver(Lookups::new(move |host: &String| {
+            in_order(host, ask(host).map_err(|error| plain(&error))?)
+        }))
     }
 
     /// Begins to look up the current addresses of a host. Does not block.
@@ -101,19 +107,8 @@ impl Resolver {
         if let Some(literal) = Literal::parse(host) {
             let address = literal.with_port(port).map_err(|error| plain(&error));
             tell(&sender, address.map(|address| vec![address]));
-            return Lookup { port, answer };
-        }
-        let (next, ended) = {
-            let mut state = self.0.state.lock();
-            let ended = state.threads.extract_if(.., |thread| thread.is_finished());
-            let ended: Vec<OwnedThread> = ended.collect();
-            (state.next(host, origin, &sender), ended)
-        };
-        drop(ended);
-        match next {
-            LookupStep::Tell(answer) => tell(&sender, answer),
-            LookupStep::Wait => {}
-            LookupStep::Ask => self.ask(host),
+        } else {
+            self.0.begin(host, origin, &sender);
         }
         Lookup { port, answer }
     }
@@ -138,60 +133,73 @@ impl Resolver {
         };
         found?.into_iter().next().ok_or_else(|| io::Error::other("no address"))
     }
-
-    fn ask(&self, host: &str) {
-        let (shared, asked) = (Arc::clone(&self.0), host.to_owned());
-        let thread = thread::spawn("HostLookup", STACK_BYTES, move || {
-            let found = (shared.ask)(&asked).map_err(|error| plain(&error));
-            shared.answered(&asked, found.and_then(|found| in_order(&asked, found)));
-        });
-        match thread {
-            Ok(thread) => self.0.state.lock().threads.push(thread),
-            Err(error) => self.0.answered(host, Err(plain(&error))),
-        }
-    }
 }
 
-impl State {
-    fn next(&mut self, host: &str, origin: Origin, sender: &Sender<Answer>) -> LookupStep {
-        let now = Instant::now();
-        self.answers.retain(|_, (until, _)| *until > now);
-        if let Some((_, answer)) = self.answers.get(host) {
-            return LookupStep::Tell(answer.clone());
-        }
-        if let Some(pending) = self.in_flight.get_mut(host) {
-            pending.waiting.push(sender.clone());
-            return LookupStep::Wait;
-        }
-        if self.in_flight.values().filter(|one| one.origin == origin).count() >= IN_FLIGHT_MAX {
-            let text = format!("{host}: too many DNS lookups are pending");
-            return LookupStep::Tell(Err((ErrorKind::WouldBlock, text)));
-        }
-        let pending = PendingLookup { origin, waiting: vec![sender.clone()] };
-        self.in_flight.insert(host.to_owned(), pending);
-        LookupStep::Ask
+impl<K: Ord + Clone + Display + Send + 'static, V: Clone + Send + 'static> Lookups<K, V> {
+    fn new(ask: impl Fn(&K) -> Answer<V> + Send + Sync + 'static) -> Arc<Self> {
+        let state =
+            State { in_flight: BTreeMap::new(), answers: BTreeMap::new(), threads: Vec::new() };
+        Arc::new(Lookups { ask: Box::new(ask), state: Mutex::new(Rank::Leaf, state) })
     }
-}
 
-impl Shared {
-    fn answered(&self, host: &str, answer: Answer) {
+    /// Sends the answer for `key` to `sender`, now or later. Does not block.
+    fn begin(self: &Arc<Self>, key: &K, origin: Origin, sender: &Sender<Answer<V>>) {
+        let ended: Vec<OwnedThread> =
+            self.state.lock().threads.extract_if(.., |thread| thread.is_finished()).collect();
+        drop(ended);
+        if !self.state.lock().must_ask(key, origin, sender) {
+            return;
+        }
+        let (lookups, asked) = (Arc::clone(self), key.clone());
+        let ask = move || lookups.answered(&asked, &(lookups.ask)(&asked));
+        match thread::spawn("HostLookup", STACK_BYTES, ask) {
+            Ok(thread) => self.state.lock().threads.push(thread),
+            Err(error) => self.answered(key, &Err(plain(&error))),
+        }
+    }
+
+    fn answered(&self, key: &K, answer: &Answer<V>) {
         let pending = {
             let mut state = self.state.lock();
             if state.answers.len() < ANSWERS_MAX {
                 let until = Instant::now() + ANSWER_TTL;
-                state.answers.insert(host.to_owned(), (until, answer.clone()));
+                state.answers.insert(key.clone(), (until, answer.clone()));
             }
-            state.in_flight.remove(host)
+            state.in_flight.remove(key)
         };
-        let waiting = pending.map(|pending| pending.waiting).unwrap_or_default();
-        waiting.iter().for_each(|sender| tell(sender, answer.clone()));
+        for sender in pending.into_iter().flat_map(|pending| pending.waiting) {
+            tell(&sender, answer.clone());
+        }
+    }
+}
+
+impl<K: Ord + Clone + Display, V: Clone> State<K, V> {
+    /// Answers `sender` or lets it wait. Returns true if no other caller has asked for `key`.
+    fn must_ask(&mut self, key: &K, origin: Origin, sender: &Sender<Answer<V>>) -> bool {
+        let now = Instant::now();
+        self.answers.retain(|_, (until, _)| *until > now);
+        if let Some((_, answer)) = self.answers.get(key) {
+            tell(sender, answer.clone());
+        } else if let Some(pending) = self.in_flight.get_mut(key) {
+            pending.waiting.push(sender.clone());
+        } else if self.in_flight.values().filter(|one| one.origin == origin).count()
+            >= IN_FLIGHT_MAX
+        {
+            let text = format!("{key}: too many DNS lookups are pending");
+            tell(sender, Err((ErrorKind::WouldBlock, text)));
+        } else {
+            let pending = PendingLookup { origin, waiting: vec![sender.clone()] };
+            self.in_flight.insert(key.clone(), pending);
+            return true;
+        }
+        false
     }
 }
 
 /// An answer that may still be on its way.
 pub struct Lookup {
     port: u16,
-    answer: Receiver<Answer>,
+    answer: Receiver<Answer<Vec<SocketAddr>>>,
 }
 
 impl Lookup {
@@ -203,7 +211,7 @@ impl Lookup {
 
     fn addresses(
         &self,
-        received: Result<Answer, RecvTimeoutError>,
+        received: Result<Answer<Vec<SocketAddr>>, RecvTimeoutError>,
     ) -> Option<io::Result<Vec<SocketAddr>>> {
         let answer = match received {
             Ok(answer) => answer,
@@ -221,7 +229,7 @@ impl Lookup {
     }
 }
 
-fn in_order(host: &str, mut addresses: Vec<SocketAddr>) -> Answer {
+fn in_order(host: &str, mut addresses: Vec<SocketAddr>) -> Answer<Vec<SocketAddr>> {
     addresses.sort_by_key(SocketAddr::is_ipv6);
     addresses.dedup();
     if addresses.is_empty() {
@@ -230,7 +238,7 @@ fn in_order(host: &str, mut addresses: Vec<SocketAddr>) -> Answer {
     Ok(addresses)
 }
 
-fn tell(sender: &Sender<Answer>, answer: Answer) {
+fn tell<V>(sender: &Sender<Answer<V>>, answer: Answer<V>) {
     let _ = sender.try_send(answer); // Perhaps nobody waits any more.
 }
 
