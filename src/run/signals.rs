@@ -1,7 +1,6 @@
 //! Handles signals like a JVM, with two differences: SIGHUP and SIGUSR1 end a JVM, but not this
 //! server.
 
-use std::fs;
 use std::io;
 
 use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGXFSZ};
@@ -9,6 +8,7 @@ use signal_hook::iterator::Signals;
 
 use super::thread_dump::thread_dump;
 use crate::common::log::logging;
+use crate::common::os::procfs::Process;
 use crate::server::audit::ZkAuditProvider;
 
 /// Handles signals from now on, instead of being ended by them. If a file grows beyond the
@@ -51,8 +51,7 @@ fn reopen_log() {
 
 /// Whether the signal was ignored when this process started.
 fn is_ignored(signal: i32) -> bool {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0);
-    mask >> (signal - 1) & 1 == 1
+    let status = Process::own().status();
+    let mask = status.value("SigIgn:").and_then(|mask| u64::from_str_radix(mask, 16).ok());
+    mask.is_some_and(|mask| mask >> (signal - 1) & 1 == 1)
 }

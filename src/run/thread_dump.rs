@@ -4,8 +4,8 @@
 
 use std::collections::HashMap;
 use std::fmt::Write as _;
-use std::fs;
 
+use crate::common::os::procfs::Process;
 use crate::common::{thread, time};
 use crate::server::version;
 
@@ -14,60 +14,50 @@ const THREADS_MAX: usize = 1000;
 
 /// A text with a line for each thread. The server's come first, in the order of their start.
 pub(super) fn thread_dump() -> String {
-    let registered: HashMap<i32, _> =
-        thread::running().into_iter().map(|thread| (thread.tid, thread)).collect();
-    let entries = fs::read_dir("/proc/self/task").into_iter().flatten().filter_map(Result::ok);
-    let mut ids: Vec<i32> =
-        entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
+    let registered: HashMap<u32, _> =
+        thread::running().into_iter().map(|thread| (thread.tid.cast_unsigned(), thread)).collect();
+    let mut threads: Vec<(u32, Process)> = Process::own().threads().collect();
     // Oldest first. Threads outside the registry, above all `main`, are older than it.
-    ids.sort_by_key(|id| (registered.get(id).map(|thread| thread.started_ms), *id));
+    threads.sort_by_key(|(id, _)| (registered.get(id).map(|thread| thread.started_ms), *id));
     let now_ms = time::elapsed_ms();
     let mut out = format!(
         "{}\nFull thread dump zabkeeper {} ({} threads):\n\n",
         time::iso8601(time::wall_ms()),
         version::full(),
-        ids.len()
+        threads.len()
     );
-    for id in ids.iter().take(THREADS_MAX) {
-        let read = |file| fs::read_to_string(format!("/proc/self/task/{id}/{file}"));
-        let Ok(stat) = read("stat") else { continue }; // It has just ended.
+    for (id, task) in threads.iter().take(THREADS_MAX) {
+        let Some(stat) = task.stat() else { continue }; // It has just ended.
         let name = match registered.get(id) {
             Some(thread) => thread.name.to_string(),
-            None => read("comm").unwrap_or_default().trim_end().to_owned(),
+            None => task.name(),
         };
         // Never fails on a String.
         let _ = write!(out, "\"{}\" nid={id}", name.escape_debug());
-        if let Some(cpu_ms) = cpu_ms(&read("schedstat").unwrap_or_default()) {
-            let _ = write!(out, " cpu={cpu_ms}ms");
+        if let Some(cpu_ns) = task.cpu_ns() {
+            let _ = write!(out, " cpu={}ms", cpu_ns / 1_000_000);
         }
         if let Some(thread) = registered.get(id) {
             let _ = write!(out, " elapsed={}ms", now_ms - thread.started_ms);
         }
-        let state = state(&stat);
-        let waits_for =
-            waits_for(&read("syscall").unwrap_or_default(), &read("wchan").unwrap_or_default());
+        let state = state(stat.state);
+        let waits_for = waits_for(&task.text("syscall"), &task.text("wchan"));
         let _ = writeln!(out, " {state}{waits_for}");
     }
-    if ids.len() > THREADS_MAX {
-        let _ = writeln!(out, "… and {} more", ids.len() - THREADS_MAX); // Never fails on a String.
+    if threads.len() > THREADS_MAX {
+        let _ = writeln!(out, "… and {} more", threads.len() - THREADS_MAX); // Never fails on a String.
     }
     out.push('\n');
     out
 }
 
-/// The first number is the time on a processor, in nanoseconds.
-fn cpu_ms(schedstat: &str) -> Option<u64> {
-    Some(schedstat.split(' ').next()?.parse::<u64>().ok()? / 1_000_000)
-}
-
-/// The letter after the name. The name is in brackets, and may contain anything.
-fn state(stat: &str) -> &'static str {
-    let letter = stat.rsplit_once(") ").and_then(|(_, rest)| rest.chars().next());
+/// The meaning of the kernel's letter.
+fn state(letter: char) -> &'static str {
     match letter {
-        Some('R') => "runnable",
-        Some('S') => "waiting",
-        Some('D') => "waiting for a device",
-        Some('T' | 't') => "stopped",
+        'R' => "runnable",
+        'S' => "waiting",
+        'D' => "waiting for a device",
+        'T' | 't' => "stopped",
         _ => "ending",
     }
 }
@@ -142,7 +132,5 @@ mod tests {
         assert_eq!(waits_for(&futex, "0"), " in futex: a lock, a queue or a timer");
         assert_eq!(waits_for("99999 0x0", "pipe_read"), " in system call 99999 (pipe_read)");
         assert_eq!([waits_for("running\n", "0"), waits_for("-1 0x0 0x0", "")], ["", ""]);
-        assert_eq!(state("12 (a) S b) R 1 2"), "runnable");
-        assert_eq!((cpu_ms("5000000 1 2"), cpu_ms("")), (Some(5), None));
     }
 }

@@ -3,8 +3,9 @@
 //! A container or a systemd unit (`MemoryMax=`) is such a group. The limit of each group above the
 //! process's own counts too.
 
-use std::fs;
 use std::path::Path;
+
+use super::procfs::{self, Fields};
 
 /// The names in one version of control groups.
 struct Version {
@@ -54,11 +55,11 @@ struct Memory {
 impl Memory {
     /// The lowest numbers of the machine and all groups, from the files below `root`.
     fn read(root: &Path) -> Memory {
-        let machine = text(&root.join("proc/meminfo"));
-        let bytes = |key| field(&machine, key).map_or(u64::MAX, |kib| kib.saturating_mul(1024));
+        let machine = Fields::read(&root.join("proc/meminfo"));
+        let bytes = |key| machine.number(key).map_or(u64::MAX, |kib| kib.saturating_mul(1024));
         let mut lowest =
             Memory { limit_bytes: bytes("MemTotal:"), free_bytes: bytes("MemAvailable:") };
-        let groups = text(&root.join("proc/self/cgroup"));
+        let groups = procfs::text(&root.join("proc/self/cgroup"));
         for version in &VERSIONS {
             // In a container only the top of this path may exist, and is the container's group.
             for group in Path::new(version.own_group(&groups)).ancestors() {
@@ -82,30 +83,19 @@ impl Version {
 
     /// `None` if there is no such group, or it has no limit.
     fn read(&self, group: &Path) -> Option<Memory> {
-        let number = |name| text(&group.join(name)).trim().parse::<u64>().ok();
+        let number = |name| procfs::number(&group.join(name));
         let limit_bytes = number(self.limit)?;
-        let stat = text(&group.join("memory.stat"));
-        let cache = self.cache.iter().filter_map(|key| field(&stat, key));
+        let stat = Fields::read(&group.join("memory.stat"));
+        let cache = self.cache.iter().filter_map(|key| stat.number(key));
         let used = cache.fold(number(self.usage).unwrap_or(0), u64::saturating_sub);
         Some(Memory { limit_bytes, free_bytes: limit_bytes.saturating_sub(used) })
     }
 }
 
-/// Empty if the system has no such file.
-fn text(path: &Path) -> String {
-    fs::read_to_string(path).unwrap_or_default()
-}
-
-/// The number after `key` at the start of a line.
-fn field(text: &str, key: &str) -> Option<u64> {
-    text.lines().find_map(|line| {
-        let mut tokens = line.split_whitespace();
-        (tokens.next() == Some(key)).then(|| tokens.next()?.parse().ok())?
-    })
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     /// On a machine with 8 MiB, of which 4 are free. `files` are below `/sys/fs/cgroup`.

@@ -6,3 +6,4 @@ pub mod console;
 pub mod exit_code;
 pub mod memory;
 pub mod priority;
+pub mod procfs;

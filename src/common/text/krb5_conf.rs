@@ -12,6 +12,7 @@ use std::process::Command;
 use rustix::fs::{MemfdFlags, memfd_create};
 
 use crate::common::config::SystemProperties;
+use crate::common::os::procfs::Process;
 
 /// Files separated by colons. The first one that has a setting counts.
 const VARIABLE: &str = "KRB5_CONFIG";
@@ -38,7 +39,8 @@ pub fn set_environment(system: &SystemProperties) -> io::Result<()> {
         // The next program inherits it, so nothing is left on a disk.
         let mut file = File::from(memfd_create(MEMORY_FILE, MemfdFlags::empty())?);
         file.write_all(realm_settings(realm.trim(), kdcs).as_bytes())?;
-        let mut files = OsString::from(format!("/proc/self/fd/{}:", file.as_raw_fd()));
+        let mut files = Process::own().descriptor(file.as_raw_fd()).into_os_string();
+        files.push(":");
         files.push(conf.or(current).unwrap_or_else(|| DEFAULT_FILE.into()));
         // Otherwise the process would start itself for ever.
         if !begins_with_memory_file(&files) {

@@ -4,7 +4,6 @@
 //! the heap is the process's own memory, its limit that of the container or the machine, and there
 //! is no garbage collection. Names, types, labels and texts are those of version 0.9.0.
 
-use std::fs;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use rustix::process::{Resource, getrlimit};
@@ -12,6 +11,7 @@ use rustix::time::{ClockId, clock_gettime};
 
 use super::text_format::{Family, Kind};
 use crate::common::os::memory;
+use crate::common::os::procfs::Process;
 use crate::common::time;
 
 /// The states of at most this many threads are read. The others wait.
@@ -47,10 +47,10 @@ impl DefaultExports {
     }
 
     fn process(&self) -> Vec<Family> {
-        let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-        let bytes = |key| kilobytes(&status, key).unwrap_or(0.0) * 1024.0;
+        let status = Process::own().status();
+        let bytes = |key| (status.number(key).unwrap_or(0) * 1024) as f64;
         let cpu = clock_gettime(ClockId::ProcessCPUTime);
-        let open_fds = fs::read_dir("/proc/self/fd").map_or(0, Iterator::count);
+        let open_fds = Process::own().descriptors().map_or(0, Iterator::count);
         let max_fds = getrlimit(Resource::Nofile).current.map_or(f64::INFINITY, |max| max as f64);
         vec![
             single(
@@ -93,15 +93,11 @@ impl DefaultExports {
     }
 
     fn threads(&self) -> Vec<Family> {
-        let tasks = fs::read_dir("/proc/self/task").into_iter().flatten().filter_map(Result::ok);
         let (mut count, mut running) = (0_u64, 0_u64);
-        for task in tasks {
+        for (_, thread) in Process::own().threads() {
             count += 1;
-            let read = || fs::read_to_string(task.path().join("stat")).ok();
-            let stat = if count <= THREADS_MAX as u64 { read() } else { None };
-            let is_running = stat.is_some_and(|stat| {
-                stat.rsplit(')').next().is_some_and(|rest| rest.trim_start().starts_with('R'))
-            });
+            let is_running =
+                count <= THREADS_MAX as u64 && thread.stat().is_some_and(|stat| stat.state == 'R');
             running += u64::from(is_running);
         }
         // Relaxed: a reader may miss a peak of the same moment.
@@ -147,8 +143,8 @@ fn single(name: &'static str, help: &'static str, kind: Kind, value: f64) -> Fam
 }
 
 fn memory() -> Vec<Family> {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let bytes = |key| kilobytes(&status, key).unwrap_or(0.0) * 1024.0;
+    let status = Process::own().status();
+    let bytes = |key| (status.number(key).unwrap_or(0) * 1024) as f64;
     let heap = bytes("RssAnon:");
     let mapped = bytes("RssFile:") + bytes("RssShmem:");
     let max = memory::limit_bytes() as f64;
@@ -186,13 +182,7 @@ fn memory() -> Vec<Family> {
 /// The memory of this process in RAM, in bytes; 0 if the system does not say.
 #[must_use]
 pub fn resident_bytes() -> u64 {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    kilobytes(&status, "VmRSS:").unwrap_or(0.0) as u64 * 1024
-}
-
-fn kilobytes(text: &str, key: &str) -> Option<f64> {
-    let line = text.lines().find_map(|line| line.strip_prefix(key))?;
-    line.split_whitespace().next()?.parse().ok()
+    Process::own().status().number("VmRSS:").unwrap_or(0) * 1024
 }
 
 /// Parts that only a Java machine has.

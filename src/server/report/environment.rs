@@ -1,6 +1,7 @@
 //! The process and its machine (`Environment`), with Java's keys. Those of the JVM have the nearest
 //! equivalent.
 
+use crate::common::os::procfs;
 use crate::server::version;
 
 /// The entries of `envi`, also logged at the start (`Environment.list`).
@@ -69,14 +70,10 @@ struct Memory {
 
 impl Memory {
     fn read() -> Memory {
-        let text = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
-        let value = |key: &str| {
-            let line = text.lines().find_map(|line| line.strip_prefix(key))?;
-            line.split_whitespace().next()?.parse().ok()
-        };
+        let meminfo = procfs::meminfo();
         Memory {
-            free_kb: value("MemAvailable:").unwrap_or(0),
-            total_kb: value("MemTotal:").unwrap_or(0),
+            free_kb: meminfo.number("MemAvailable:").unwrap_or(0),
+            total_kb: meminfo.number("MemTotal:").unwrap_or(0),
         }
     }
 }

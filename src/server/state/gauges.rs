@@ -1,6 +1,5 @@
 //! The gauges of a server (`ZooKeeperServer.registerMetrics`).
 
-use std::fs;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
@@ -8,6 +7,7 @@ use rustix::process::{Resource, getrlimit};
 
 use super::zk_database::ZkDatabase;
 use super::zookeeper_server::ZooKeeperServer;
+use crate::common::os::procfs::Process;
 use crate::metrics::{Gauges, Member, MetricValue};
 use crate::server::report::MemoryReport;
 use crate::tree::QuotaUsage;
@@ -98,7 +98,7 @@ fn own(gauges: &Gauges, server: &Weak<ZooKeeperServer>) {
 }
 
 fn open_files() -> i64 {
-    fs::read_dir("/proc/self/fd").map_or(-1, |entries| entries.count() as i64)
+    Process::own().descriptors().map_or(-1, |entries| entries.count() as i64)
 }
 
 fn max_files() -> i64 {
