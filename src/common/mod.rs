@@ -13,6 +13,8 @@ pub mod text;
 pub mod thread;
 pub mod time;
 #[cfg(test)]
+pub(crate) mod waiting;
+#[cfg(test)]
 pub(crate) mod written;
 
 /// The building blocks of hand-made synchronisation, beside the locks of [`sync`]. `tests/model`

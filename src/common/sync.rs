@@ -358,7 +358,9 @@ mod tests {
             });
             is_waiting.wait();
             // This thread takes the locks again at once, and the other one must still get them.
+            let deadline = Instant::now() + Duration::from_secs(60);
             while *locked == 0 {
+                assert!(Instant::now() < deadline, "the waiting thread never got the locks");
                 *written += 1;
                 RwLockWriteGuard::unlock_fair(written);
                 MutexGuard::unlock_fair(locked);

@@ -103,27 +103,22 @@ const CALLS: [(libc::c_long, &str); 20] = [
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::common::sync::stop_signal::StopSignal;
+    use crate::common::thread::StoppableThread;
+    use crate::common::waiting::wait_until;
 
     #[test]
     fn dump_shows_each_thread_and_what_it_waits_for() {
-        let (stop, stopped) = std::sync::mpsc::channel::<()>();
-        let waiting = thread::spawn("Waits for\nits end", thread::STACK_BYTES, move || {
-            let _ = stopped.recv();
-        })
-        .unwrap();
-        let line = loop {
+        let _waiting =
+            StoppableThread::spawn("Waits for\nits end", thread::STACK_BYTES, StopSignal::wait)
+                .unwrap();
+        // The thread may not have reached its call yet.
+        wait_until(|| {
             let dump = thread_dump();
             assert!(dump.contains("\nFull thread dump zabkeeper "), "{dump}");
             let line = dump.lines().find(|line| line.starts_with("\"Waits for\\nits end\" nid="));
-            // The thread may not have reached its call yet.
-            if let Some(line) = line.filter(|line| line.contains(" waiting")) {
-                break line.to_owned();
-            }
-            std::thread::yield_now();
-        };
-        assert!(line.contains("ms"), "{line}");
-        drop(stop);
-        drop(waiting);
+            line.is_some_and(|line| line.contains("ms waiting"))
+        });
     }
 
     #[test]

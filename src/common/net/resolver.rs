@@ -253,6 +253,7 @@ mod tests {
     use std::sync::mpsc;
 
     use super::*;
+    use crate::common::waiting::wait_until;
 
     const LONG: Duration = Duration::from_secs(60);
 
@@ -291,11 +292,7 @@ mod tests {
         assert_eq!(asked.load(Ordering::SeqCst), 1);
         // A server that moves is found once the answer is old.
         answers.send(vec![address("10.0.0.6:0")]).unwrap();
-        let deadline = Instant::now() + LONG;
-        while texts(look_up(1).wait(LONG).unwrap()) != ["10.0.0.6:1"] {
-            assert!(Instant::now() < deadline);
-            std::thread::yield_now();
-        }
+        wait_until(|| texts(look_up(1).wait(LONG).unwrap()) == ["10.0.0.6:1"]);
         assert_eq!(asked.load(Ordering::SeqCst), 2);
     }
 

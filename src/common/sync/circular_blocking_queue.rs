@@ -117,6 +117,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
+    use crate::common::waiting::wait_until;
 
     const NOW: Option<Duration> = Some(Duration::ZERO);
 
@@ -155,9 +156,7 @@ mod tests {
             (first, waiting.poll(None))
         });
         queue.offer(1);
-        while !queue.state.lock().items.is_empty() {
-            std::thread::yield_now();
-        }
+        wait_until(|| queue.state.lock().items.is_empty());
         queue.close();
         assert_eq!(thread.join().unwrap(), (Polled::Item(1), Polled::Closed));
     }

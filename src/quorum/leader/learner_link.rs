@@ -533,6 +533,7 @@ mod tests {
 
     use super::*;
     use crate::common::net::wire;
+    use crate::common::waiting::wait_until;
     use crate::jute::Limits;
     use crate::proto::txn::{SetDataTxn, TxnHeader};
     use crate::proto::{OpCode, SessionId, Txn, TxnLogEntry};
@@ -548,9 +549,7 @@ mod tests {
             let (link, metrics) = (Arc::clone(link), Arc::clone(metrics));
             thread::spawn(move || link.send_packets(&metrics))
         };
-        while !link.has_sender.load(Ordering::Acquire) {
-            thread::yield_now();
-        }
+        wait_until(|| link.has_sender.load(Ordering::Acquire));
         thread
     }
 

@@ -224,7 +224,9 @@ impl Learner {
 
     /// The next packet that is neither a ping nor one of our own kinds.
     fn next(&mut self) -> std::io::Result<QuorumPacket> {
+        let deadline = Instant::now() + TIMEOUT;
         loop {
+            assert!(Instant::now() < deadline, "only pings have come");
             let packet = self.reader.read_packet()?;
             if packet.packet_type == PacketType::TreeDigest.as_i32() {
                 self.is_tree_confirmed = packet.data.map(|data| data[12] == 1);
@@ -713,8 +715,9 @@ fn impostors_do_not_disturb_the_synchronisation_of_a_follower() {
     follower.expect(PacketType::UpToDate);
     // What it acknowledges counts when it has answered the leader's probe.
     follower.create_session(SESSION);
-    let mut probes = Vec::new();
+    let (mut probes, deadline) = (Vec::new(), Instant::now() + TIMEOUT);
     loop {
+        assert!(Instant::now() < deadline, "no proposal has come");
         let packet = follower.reader.read_packet().unwrap();
         match PacketType::from_i32(packet.packet_type) {
             Some(PacketType::Ping) => probes.push(packet.zxid.0),

@@ -189,6 +189,7 @@ mod tests {
     use super::*;
     use crate::common::net::wire;
     use crate::common::os::exit_code::ExitCode;
+    use crate::common::waiting::wait_until;
     use crate::jute::Limits;
     use crate::proto::Epoch;
     use crate::quorum::packet_stream::PacketReader;
@@ -260,8 +261,9 @@ mod tests {
     fn a_leader_that_is_gone_closes_the_link() {
         let (link, leader) = pair();
         drop(leader);
-        while !link.is_closed() {
+        wait_until(|| {
             link.send_acks([Zxid(1)]);
-        }
+            link.is_closed()
+        });
     }
 }

@@ -67,6 +67,7 @@ impl KdcRequests {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::common::waiting::wait_until;
 
     #[test]
     fn unanswered_requests_are_limited() {
@@ -90,9 +91,7 @@ mod tests {
         assert!(error.contains("earlier requests"), "{error}");
 
         drop(hold);
-        while requests.waiting.load(Ordering::Relaxed) > 0 {
-            std::thread::yield_now();
-        }
+        wait_until(|| requests.waiting.load(Ordering::Relaxed) == 0);
         assert_eq!(requests.ask(|| Ok(2)), Ok(2));
     }
 }
