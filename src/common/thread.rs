@@ -3,8 +3,9 @@
 //!
 //! The owner holds an [`OwnedThread`], which joins the thread on drop. So the owner must first make
 //! the body end, for example by dropping a `Sender` or shutting down a socket; a [`StoppableThread`]
-//! does that by itself. Only threads that wait for a library of the system are given up when it does
-//! not answer (`HostLookup`, `KerberosLogin`).
+//! does that by itself. Only threads whose wait nothing can end are never joined: those in a library
+//! of the system (`HostLookup`, `KerberosLogin`), the process's `LogWriter`, and those of the shell
+//! that may be stuck on the terminal or a server.
 
 use std::any::Any;
 use std::collections::BTreeMap;

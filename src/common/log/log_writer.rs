@@ -5,6 +5,8 @@
 //! dead reader, a stopped terminal or a full disk. Lines that do not fit are counted, and the log
 //! says where they are missing and how many. `tracing-appender` and `flexi_logger` can do this too,
 //! but cannot flush with a time limit before a process ends.
+//!
+//! Only if the kernel refuses this thread at the start does each thread write its own lines, and wait.
 
 use std::io;
 use std::os::fd::AsFd;
@@ -64,7 +66,8 @@ impl LogWriter {
         Ok(LogWriter { queue, _thread: thread })
     }
 
-    /// Queues a text that ends with a newline. Never blocks, may be called with any lock held.
+    /// Queues a text that ends with a newline. Waits only for the lock of the queue, which no
+    /// thread holds while it writes. May be called with any lock held.
     pub fn put(&self, text: &[u8]) {
         self.queue.put(text);
     }

@@ -1,5 +1,8 @@
-//! Log lines of code that holds locks. Logging may block, so such code leaves its lines here, and
-//! its caller writes them after it has given up the locks.
+//! Log lines of code that holds busy locks or decides without I/O. Such code leaves its lines here,
+//! and its caller writes them after it has given up the locks.
+//!
+//! Logging under a lock is safe, because it never waits for the output (see `log_writer`). But it
+//! formats the line, takes the log's own lock and wakes a thread, which lengthens the hold.
 
 use std::panic::Location;
 
@@ -67,7 +70,7 @@ impl Notes {
         self.left_out += std::mem::take(&mut other.left_out);
     }
 
-    /// Writes all lines to the log. Call it without holding any lock.
+    /// Writes all lines to the log. Call it after giving up the locks.
     pub fn write(&mut self) {
         if self.lines.is_empty() && self.left_out == 0 {
             return; // A replay asks after each of millions of transactions.
