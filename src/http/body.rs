@@ -55,20 +55,22 @@ impl<'a> Body<'a> {
     }
 
     /// Waits until there are bytes in `unread`.
+    #[expect(clippy::indexing_slicing, reason = "a read returns at most the length of its buffer")]
     fn fill(&mut self) -> io::Result<()> {
         let mut buffer = [0; 8192];
         let count = self.socket.read(&mut buffer, &mut self.budget)?;
         if count == 0 {
             return Err(ErrorKind::UnexpectedEof.into());
         }
-        self.unread.0.extend_from_slice(buffer.get(..count).unwrap_or_default());
+        self.unread.0.extend_from_slice(&buffer[..count]);
         Ok(())
     }
 
     /// Reads at most `left` bytes of the content.
+    #[expect(clippy::indexing_slicing, reason = "`wanted` is at most the length")]
     fn read_content(&mut self, buffer: &mut [u8], left: u64) -> io::Result<usize> {
         let wanted = buffer.len().min(usize::try_from(left).unwrap_or(usize::MAX));
-        let buffer = buffer.get_mut(..wanted).unwrap_or_default();
+        let buffer = &mut buffer[..wanted];
         if self.unread.0.is_empty() {
             let count = self.socket.read(buffer, &mut self.budget)?;
             return if count == 0 { Err(ErrorKind::UnexpectedEof.into()) } else { Ok(count) };

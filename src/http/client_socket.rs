@@ -143,6 +143,7 @@ impl ClientSocket {
     }
 
     /// Writes all bytes.
+    #[expect(clippy::indexing_slicing, reason = "a write takes at most the bytes it is given")]
     pub(super) fn write(&self, mut bytes: &[u8], budget: &mut TimeBudget) -> io::Result<()> {
         while !bytes.is_empty() {
             let count = self.retry(budget, |timeout| {
@@ -153,7 +154,7 @@ impl ClientSocket {
                 return Err(ErrorKind::WriteZero.into());
             }
             budget.passed(count);
-            bytes = bytes.get(count..).unwrap_or_default();
+            bytes = &bytes[count..];
         }
         Ok(())
     }

@@ -61,6 +61,7 @@ pub fn serve_one(wire: crate::common::net::wire::Wire, service: &dyn Service) ->
 }
 
 /// Reads the next head. `None`: the client has closed the connection instead.
+#[expect(clippy::indexing_slicing, reason = "a read returns at most the length of its buffer")]
 fn read_head(
     socket: &ClientSocket,
     unread: &mut BufferedInput,
@@ -81,7 +82,7 @@ fn read_head(
             }
         }
         let count = socket.read(&mut buffer, &mut budget)?;
-        let bytes = buffer.get(..count).unwrap_or_default();
+        let bytes = &buffer[..count];
         if bytes.is_empty() {
             return Ok(Ok(None));
         }

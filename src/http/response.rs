@@ -128,6 +128,7 @@ impl Response {
     }
 }
 
+#[expect(clippy::indexing_slicing, reason = "a read returns at most the length of its buffer")]
 fn copy(
     mut source: impl Read,
     mut left: u64,
@@ -140,7 +141,7 @@ fn copy(
         if count == 0 {
             return Err(ErrorKind::UnexpectedEof.into());
         }
-        socket.write(buffer.get(..count).unwrap_or_default(), budget)?;
+        socket.write(&buffer[..count], budget)?;
         left = left.saturating_sub(count as u64);
     }
     Ok(())

@@ -113,7 +113,7 @@ impl<M: KeyedMetric> MetricSet<M> {
     fn with(&self, key: &str, use_metric: impl FnOnce(&M)) {
         let key = match key.len() {
             ..=Self::KEY_BYTES_MAX => key,
-            _ => key.get(..key.floor_char_boundary(Self::KEY_BYTES_MAX)).unwrap_or_default(),
+            _ => &key[..key.floor_char_boundary(Self::KEY_BYTES_MAX)],
         };
         if let Some(metric) = self.table.load().get(key) {
             use_metric(metric);

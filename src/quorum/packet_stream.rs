@@ -159,6 +159,7 @@ pub struct PacketRef<'a> {
 }
 
 impl<'a> PacketRef<'a> {
+    #[expect(clippy::indexing_slicing, reason = "the rest of the input only gets shorter")]
     fn decode(input: &mut Input<'a>) -> Result<PacketRef<'a>, JuteError> {
         let start = input.rest();
         let packet_type = input.read_i32()?;
@@ -180,9 +181,8 @@ impl<'a> PacketRef<'a> {
                 input.read_bytes()?.ok_or(JuteError::Null(part))?;
             }
         }
-        let up_to_here = |from: &'a [u8]| from.get(..from.len() - input.rest().len());
+        let up_to_here = |from: &'a [u8]| &from[..from.len() - input.rest().len()];
         let (ids, bytes) = (up_to_here(before_ids), up_to_here(start));
-        let (ids, bytes) = (ids.unwrap_or_default(), bytes.unwrap_or_default());
         Ok(PacketRef { packet_type, zxid, data, ids, bytes })
     }
 
@@ -328,11 +328,13 @@ impl<R: Read> PacketReader<R> {
         }
     }
 
+    #[expect(clippy::indexing_slicing, reason = "start <= end <= the length of the buffer")]
     fn unread(&self) -> &[u8] {
-        self.buffer.get(self.start..self.end).unwrap_or_default()
+        &self.buffer[self.start..self.end]
     }
 
     /// Reads once from the stream. Returns the number of bytes, 0 at its end.
+    #[expect(clippy::indexing_slicing, reason = "the buffer has just grown beyond `end`")]
     fn fill_more(
         &mut self,
         read: &mut impl FnMut(&mut R, &mut [u8]) -> io::Result<usize>,
@@ -347,7 +349,7 @@ impl<R: Read> PacketReader<R> {
         if self.buffer.len() < wanted {
             self.buffer.resize(wanted, 0);
         }
-        let spare = self.buffer.get_mut(self.end..).unwrap_or_default();
+        let spare = &mut self.buffer[self.end..];
         let result = loop {
             match read(&mut self.inner, spare) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}

@@ -322,7 +322,7 @@ pub(super) fn expand(
         let (inside, tail) = reference.split_at(end);
         if is_quoted {
             expanded.extend([inside, "}}"]);
-            rest = tail.get(2..).unwrap_or_default();
+            rest = &tail["}}".len()..];
             continue;
         }
         let name = inside.trim_start_matches("${");
@@ -331,7 +331,7 @@ pub(super) fn expand(
         if expanded.len() > VALUE_BYTES_MAX {
             return Err("the value is too long with its system properties");
         }
-        rest = tail.get(1..).unwrap_or_default();
+        rest = &tail["}".len()..];
     }
     expanded.push_str(rest);
     if expanded.is_empty() {

@@ -105,6 +105,7 @@ impl Url {
     }
 
     /// Sends the request and returns all bytes of the answer.
+    #[expect(clippy::indexing_slicing, reason = "a read returns at most the length of its buffer")]
     fn request(
         &self,
         body: Option<&[u8]>,
@@ -136,7 +137,7 @@ impl Url {
             if count == 0 {
                 break;
             }
-            answer.extend_from_slice(buffer.get(..count).unwrap_or_default());
+            answer.extend_from_slice(&buffer[..count]);
             if answer.len() > ANSWER_BYTES_MAX {
                 return Err(failed(format!("the answer has more than {ANSWER_BYTES_MAX} bytes")));
             }

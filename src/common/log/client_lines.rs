@@ -84,7 +84,7 @@ impl fmt::Display for Shown<'_> {
             return f.write_str(text);
         }
         let end = text.floor_char_boundary(SHOWN_BYTES_MAX);
-        write!(f, "{}… ({} bytes)", text.get(..end).unwrap_or_default(), text.len())
+        write!(f, "{}… ({} bytes)", &text[..end], text.len())
     }
 }
 

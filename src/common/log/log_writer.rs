@@ -171,10 +171,11 @@ impl Queue {
 }
 
 /// Writes all of `text`, however long that takes. Errors: the reason, and what is not written.
+#[expect(clippy::indexing_slicing, reason = "a write takes at most the bytes it is given")]
 pub fn write_all<'t>(out: &impl AsFd, mut text: &'t [u8]) -> Result<(), (Errno, &'t [u8])> {
     while !text.is_empty() {
         match rustix::io::write(out, text) {
-            Ok(written) => text = text.get(written..).unwrap_or_default(),
+            Ok(written) => text = &text[written..],
             Err(Errno::INTR) => {}
             // Another process that shares the pipe or terminal has made it non-blocking.
             Err(Errno::AGAIN) => {

@@ -105,6 +105,7 @@ impl RollingFile {
     }
 
     /// Writes the lines that still fit into the file, at least one. Returns their length.
+    #[expect(clippy::indexing_slicing, reason = "`space` and `end` are at most the length")]
     fn write_some(&mut self, text: &[u8]) -> Result<usize, (io::Error, usize)> {
         let failed = |error| (error, 0);
         if self.file.is_none() {
@@ -115,7 +116,7 @@ impl RollingFile {
         let mut end = text.len();
         if text.len() > space {
             let line_end = |at: usize| at + 1;
-            let fitting = text.get(..space).unwrap_or_default();
+            let fitting = &text[..space];
             end = match fitting.iter().rposition(|byte| *byte == b'\n').map(line_end) {
                 Some(end) => end,
                 None if self.bytes > 0 => {
@@ -136,7 +137,7 @@ impl RollingFile {
             write_all(file, b"\n").map_err(|(error, _)| failed(error.into()))?;
             self.is_torn = false;
         }
-        let part = text.get(..end).unwrap_or_default();
+        let part = &text[..end];
         let written = write_all(file, part);
         let rest = written.err().map_or(0, |(_, rest)| rest.len());
         let done = part.len() - rest;
@@ -153,13 +154,14 @@ impl RollingFile {
 
 impl LogTarget for RollingFile {
     /// An empty text only opens the file again, if that was asked for.
+    #[expect(clippy::indexing_slicing, reason = "a write takes at most the bytes it is given")]
     fn write_lines(&mut self, mut text: &[u8]) -> Result<(), u64> {
         let must_reopen = self.reopener.0.swap(false, Ordering::Acquire);
         let reopened = if must_reopen { self.reopen() } else { Ok(()) };
         let mut failure = reopened.err().map(|error| (error, 0));
         while failure.is_none() && !text.is_empty() {
             match self.write_some(text) {
-                Ok(written) => text = text.get(written..).unwrap_or_default(),
+                Ok(written) => text = &text[written..],
                 Err(error) => failure = Some(error),
             }
         }
@@ -170,7 +172,7 @@ impl LogTarget for RollingFile {
         if !std::mem::replace(&mut self.has_complained, true) {
             error!("Cannot write {}: {error}. Lines will be missing there", self.path.display());
         }
-        Err(count_lines(text.get(written..).unwrap_or_default()))
+        Err(count_lines(&text[written..]))
     }
 }
 

@@ -178,6 +178,7 @@ impl TlsSession {
     /// session, or of the connection.
     ///
     /// Errors: `Interrupted` if the socket had only a part of a record.
+    #[expect(clippy::indexing_slicing, reason = "a read returns at most the length of its buffer")]
     pub(super) fn read(
         &self,
         out: &mut [u8],
@@ -197,13 +198,14 @@ impl TlsSession {
         if received == 0 {
             return Ok(0);
         }
-        let count = self.decrypt(bytes.get(..received).unwrap_or_default(), out)?;
+        let count = self.decrypt(&bytes[..received], out)?;
         count.ok_or_else(|| ErrorKind::Interrupted.into())
     }
 
     /// The next decrypted byte, which the next read returns as well. `None` is the end.
     ///
     /// Errors: `Interrupted` if the socket had only a part of a record.
+    #[expect(clippy::indexing_slicing, reason = "a read returns at most the length of its buffer")]
     pub(super) fn peek_one(
         &self,
         mut receive: impl FnMut(&mut [u8]) -> io::Result<usize>,
@@ -221,7 +223,7 @@ impl TlsSession {
         if received == 0 {
             return Ok(None);
         }
-        let next = try_peek(bytes.get(..received).unwrap_or_default())?;
+        let next = try_peek(&bytes[..received])?;
         next.ok_or_else(|| ErrorKind::Interrupted.into())
     }
 

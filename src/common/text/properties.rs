@@ -128,6 +128,7 @@ fn line_end(bytes: &[u8]) -> &'static str {
 }
 
 /// The file without some entries, ready for further lines.
+#[expect(clippy::indexing_slicing, reason = "`comments` is at most the length")]
 fn without(bytes: &[u8], is_dropped: impl Fn(&str) -> bool, end: &str) -> Vec<u8> {
     let (mut rest, mut line, mut kept) = (bytes, Vec::new(), Vec::with_capacity(bytes.len()));
     loop {
@@ -135,7 +136,7 @@ fn without(bytes: &[u8], is_dropped: impl Fn(&str) -> bool, end: &str) -> Vec<u8
         let entry = read_line(&mut rest, &mut line);
         let entry_bytes = entry.map_or(0, <[u8]>::len);
         let comments = before.len().saturating_sub(rest.len() + entry_bytes);
-        kept.extend_from_slice(before.get(..comments).unwrap_or_default());
+        kept.extend_from_slice(&before[..comments]);
         let Some(entry) = entry else { break };
         if !unescape(&latin_1(split(&line).0)).is_some_and(|key| is_dropped(&key)) {
             kept.extend_from_slice(entry);
@@ -185,6 +186,7 @@ const fn is_blank(byte: u8) -> bool {
 
 /// Reads the next logical line: joins continued lines, and skips comments and empty lines. Returns
 /// its bytes in the file, from its first character on; `None` at the end.
+#[expect(clippy::indexing_slicing, reason = "`end` is at most the length")]
 fn read_line<'a>(rest: &mut &'a [u8], line: &mut Vec<u8>) -> Option<&'a [u8]> {
     line.clear();
     let mut start: Option<&[u8]> = None;
@@ -209,7 +211,7 @@ fn read_line<'a>(rest: &mut &'a [u8], line: &mut Vec<u8>) -> Option<&'a [u8]> {
                 .iter()
                 .position(|b| matches!(b, b'\r' | b'\n'))
                 .map_or(rest.len(), |at| at + 1);
-            *rest = rest.get(end..).unwrap_or_default();
+            *rest = &rest[end..];
             at_start = true;
             continue;
         }

@@ -52,6 +52,7 @@ pub(super) enum InitialMessageError {
 
 impl InitialMessage {
     /// The message to send. It names only the first address, unless it may name several.
+    #[expect(clippy::expect_used, reason = "configurations are far shorter than 2 GiB")]
     pub(super) fn encode(&self, multi_address_enabled: bool) -> Vec<u8> {
         let (version, addresses) = if multi_address_enabled {
             (PROTOCOL_VERSION_V2, self.election_addr.to_string())
@@ -62,12 +63,13 @@ impl InitialMessage {
         let mut out = Vec::with_capacity(20 + addresses.len());
         out.put_i64(version);
         out.put_i64(self.sid.0);
-        out.put_i32(i32::try_from(addresses.len()).unwrap_or_default());
+        out.put_i32(i32::try_from(addresses.len()).expect("addresses of less than 2 GiB"));
         out.extend_from_slice(addresses.as_bytes());
         out
     }
 
     /// Reads a message, and nothing after it. Waits as long as `source` does.
+    #[expect(clippy::indexing_slicing, reason = "`read` is the length before it grew")]
     pub(super) fn read(source: &mut impl Read) -> io::Result<InitialMessage> {
         let mut bytes = Vec::new();
         loop {
@@ -76,7 +78,7 @@ impl InitialMessage {
                 Progress::Missing(missing) => {
                     let read = bytes.len();
                     bytes.resize(read + missing, 0);
-                    source.read_exact(bytes.get_mut(read..).unwrap_or_default())?;
+                    source.read_exact(&mut bytes[read..])?;
                 }
             }
         }

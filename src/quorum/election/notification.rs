@@ -77,6 +77,7 @@ pub enum NotificationError {
 
 /// Encodes version 2.
 #[must_use]
+#[expect(clippy::expect_used, reason = "configurations of 2 GiB are refused long before this")]
 pub fn encode(vote: &Vote, config: &str) -> Vec<u8> {
     let mut out = Vec::with_capacity(44 + config.len());
     out.put_i32(vote.state.ordinal());
@@ -85,8 +86,7 @@ pub fn encode(vote: &Vote, config: &str) -> Vec<u8> {
     out.put_i64(vote.election_epoch);
     out.put_i64(vote.peer_epoch.0);
     out.put_i32(CURRENT_VERSION);
-    // Configurations of 2 GiB are refused long before this.
-    out.put_i32(i32::try_from(config.len()).unwrap_or_default());
+    out.put_i32(i32::try_from(config.len()).expect("a configuration of less than 2 GiB"));
     out.extend_from_slice(config.as_bytes());
     out
 }

@@ -232,6 +232,7 @@ impl Broadcast {
     }
 
     /// Proposes transactions under one rule.
+    #[expect(clippy::indexing_slicing, reason = "`proposed` counts entries of this list")]
     fn propose_part(&self, entries: &[Arc<TxnLogEntry>]) -> usize {
         let membership = self.peer.membership();
         let mut packets = OutPacket::proposals(entries);
@@ -247,7 +248,7 @@ impl Broadcast {
             proposed += 1;
         }
         if failure.is_some() {
-            packets = OutPacket::proposals(entries.get(..proposed).unwrap_or_default());
+            packets = OutPacket::proposals(&entries[..proposed]);
         }
         for link in forwarding.iter() {
             link.queue(packets.iter().cloned());

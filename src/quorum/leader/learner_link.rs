@@ -329,6 +329,7 @@ impl LearnerLink {
     }
 
     /// Encodes a batch's packets just before they leave.
+    #[expect(clippy::indexing_slicing, reason = "encoding only appends")]
     fn encode(&self, batch: &mut Batch, metrics: &ServerMetrics) {
         let (packets, out) = (mem::take(&mut batch.packets), &mut batch.bytes);
         let now_ms = time::elapsed_ms();
@@ -356,7 +357,7 @@ impl LearnerLink {
             }
         }
         if let Some(messages) = &self.messages {
-            messages.sent_encoded(out.get(encoded_before..).unwrap_or_default());
+            messages.sent_encoded(&out[encoded_before..]);
         }
     }
 

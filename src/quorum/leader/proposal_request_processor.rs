@@ -39,10 +39,11 @@ impl ProposalRequestProcessor {
     }
 
     /// Proposes and logs `entries`, and empties the list.
+    #[expect(clippy::indexing_slicing, reason = "`propose` counts entries of this list")]
     fn propose(&self, entries: &mut Vec<Arc<TxnLogEntry>>) {
         if !entries.is_empty() {
             let proposed = self.leader.broadcast.propose(entries);
-            self.logger.log(entries.get(..proposed).unwrap_or_default());
+            self.logger.log(&entries[..proposed]);
             entries.clear();
         }
     }

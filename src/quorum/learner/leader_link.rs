@@ -139,6 +139,7 @@ impl LeaderLink {
         });
     }
 
+    #[expect(clippy::indexing_slicing, reason = "encoding only appends")]
     fn append(&self, encode: impl FnOnce(&mut Vec<u8>)) {
         if self.is_closed() {
             return;
@@ -147,7 +148,7 @@ impl LeaderLink {
         let encoded_before = packets.bytes.len();
         encode(&mut packets.bytes);
         if let Some(messages) = &self.messages {
-            messages.sent_encoded(packets.bytes.get(encoded_before..).unwrap_or_default());
+            messages.sent_encoded(&packets.bytes[encoded_before..]);
         }
         drop(packets);
         self.packets.flush(write);
