@@ -3,7 +3,6 @@
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
@@ -16,24 +15,8 @@ const BYTES_PER_SECOND_MIN: u64 = 16 << 10;
 /// has left. So the client reads the answer before it sees the end.
 const IGNORED_BYTES_MAX: u64 = 1 << 30;
 
-/// Whether anybody still waits for an answer. Clones share it.
-#[derive(Debug, Clone, Default)]
-pub struct Interest {
-    /// Relaxed: it protects nothing, and a little more work does no harm.
-    is_lost: Arc<AtomicBool>,
-}
-
-impl Interest {
-    /// True once the connection is closed, for example because the server stops. Long work for an answer
-    /// should end then.
-    pub fn is_lost(&self) -> bool {
-        self.is_lost.load(Ordering::Relaxed)
-    }
-}
-
 pub(super) struct ClientSocket {
     wire: Wire,
-    interest: Interest,
     pub(super) remote: SocketAddr,
     /// The longest silence.
     timeout: Duration,
@@ -74,7 +57,6 @@ impl ClientSocket {
         let waits_since_ms = AtomicI64::new(now_ms());
         ClientSocket {
             wire,
-            interest: Interest::default(),
             remote,
             timeout,
             waits_since_ms,
@@ -85,10 +67,6 @@ impl ClientSocket {
 
     pub(super) fn wire(&self) -> &Wire {
         &self.wire
-    }
-
-    pub(super) fn interest(&self) -> &Interest {
-        &self.interest
     }
 
     /// The longest silence.
@@ -190,7 +168,6 @@ impl ClientSocket {
 
     /// Ends the connection at once, also for the thread that serves it.
     pub(super) fn close(&self) {
-        self.interest.is_lost.store(true, Ordering::Relaxed);
         let _ = self.wire.shutdown(Shutdown::Both); // It may be closed already.
     }
 }

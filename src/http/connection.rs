@@ -31,8 +31,8 @@ pub(super) fn serve(
         };
         socket.set_answered(false);
         let body = Body::new(socket, &mut unread, head.framing, head.expects_continue());
-        let (remote, wire, interest) = (socket.remote, socket.wire(), socket.interest());
-        let mut request = Request { head: &head, body, remote, wire, interest };
+        let (remote, wire) = (socket.remote, socket.wire());
+        let mut request = Request { head: &head, body, remote, wire };
         let response = service.answer(&mut request);
         let closes = !head.keeps_alive() || !request.body.is_read();
         let persistence = match (closes, head.is_version_1_1) {

@@ -20,7 +20,6 @@ mod target;
 #[cfg(test)]
 mod tests;
 
-pub use client_socket::Interest;
 #[cfg(any(test, feature = "testing"))]
 pub use connection::serve_one;
 pub use request::Request;

@@ -4,9 +4,9 @@ use std::io::Read;
 use std::net::SocketAddr;
 
 use super::body::Body;
-use super::client_socket::Interest;
 use super::head::Head;
 use crate::common::net::wire::Wire;
+use crate::common::sync::stop_signal::StopSignal;
 
 /// A request. Nothing of the body was read yet.
 pub struct Request<'a> {
@@ -14,7 +14,6 @@ pub struct Request<'a> {
     pub(super) body: Body<'a>,
     pub(super) remote: SocketAddr,
     pub(super) wire: &'a Wire,
-    pub(super) interest: &'a Interest,
 }
 
 impl Request<'_> {
@@ -55,9 +54,10 @@ impl Request<'_> {
         self.remote
     }
 
-    /// Whether anybody still waits for the answer.
-    pub fn interest(&self) -> &Interest {
-        self.interest
+    /// Stopped when the server closes the connection, for example because it stops. Long work for
+    /// the answer should end then.
+    pub fn interest(&self) -> &StopSignal {
+        self.wire.end_signal()
     }
 
     /// Whether the connection is encrypted.

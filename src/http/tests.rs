@@ -33,9 +33,7 @@ impl Service for Echo {
             }
             "/big" => Response::new(200, "", vec![b'x'; BIG]),
             "/endless" => {
-                while !request.interest().is_lost() {
-                    std::thread::park_timeout(Duration::from_millis(1));
-                }
+                request.interest().wait_for(Duration::from_secs(600));
                 Response::new(200, "", "")
             }
             "/panic" => panic!("as asked"),

@@ -3,8 +3,8 @@
 
 use std::fmt::{Display, Write as _};
 
+use crate::common::sync::stop_signal::StopSignal;
 use crate::common::text::java_number::java_double;
-use crate::http::Interest;
 
 /// A JSON value under construction. It begins with one object; [`Json::finish`] ends that.
 pub(super) struct Json {
@@ -13,25 +13,25 @@ pub(super) struct Json {
     depth: usize,
     /// Whether the innermost object or list has no element yet.
     is_empty: bool,
-    /// After this interest is lost, texts and lists are left out, because nobody will read them.
-    interest: Interest,
+    /// After this signal, texts and lists are left out, because nobody will read them.
+    end: StopSignal,
 }
 
 impl Json {
     /// Begins an object.
     pub(super) fn new() -> Json {
-        Json::while_wanted(&Interest::default())
+        Json::while_wanted(&StopSignal::default())
     }
 
-    /// Begins an object that becomes useless when `interest` is lost.
-    pub(super) fn while_wanted(interest: &Interest) -> Json {
-        let interest = interest.clone();
-        Json { out: "{".to_owned(), depth: 1, is_empty: true, interest }
+    /// Begins an object that becomes useless at `end`.
+    pub(super) fn while_wanted(end: &StopSignal) -> Json {
+        let end = end.clone();
+        Json { out: "{".to_owned(), depth: 1, is_empty: true, end }
     }
 
     /// Whether somebody still waits for this.
     pub(super) fn is_wanted(&self) -> bool {
-        !self.interest.is_lost()
+        !self.end.is_stopped()
     }
 
     /// The text.

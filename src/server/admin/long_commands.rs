@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 
-use crate::http::Interest;
+use crate::common::sync::stop_signal::StopSignal;
 
 /// How long a long command waits for another one.
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -30,11 +30,11 @@ impl LongCommands {
 
     /// Waits until no other long command runs. `None`: too many wait already, the others take too long,
     /// or the client has gone.
-    pub(super) fn acquire(&self, interest: &Interest) -> Option<LongCommandPermit<'_>> {
+    pub(super) fn acquire(&self, end: &StopSignal) -> Option<LongCommandPermit<'_>> {
         let _slot = WaitingSlot::take(&self.waiting)?;
         let (done, permit) = &self.permit;
-        let permit = permit.recv_timeout(PERMIT_TIMEOUT).ok().map(|()| LongCommandPermit(done))?;
-        (!interest.is_lost()).then_some(permit)
+        let permit = end.receive(permit, PERMIT_TIMEOUT).ok().map(|()| LongCommandPermit(done))?;
+        (!end.is_stopped()).then_some(permit)
     }
 }
 
@@ -70,16 +70,16 @@ mod tests {
 
     #[test]
     fn few_requests_wait_for_a_permit() {
-        let (commands, interest) = (LongCommands::new(), Interest::default());
-        let permit = commands.acquire(&interest).unwrap();
+        let (commands, end) = (LongCommands::new(), StopSignal::default());
+        let permit = commands.acquire(&end).unwrap();
         let slots: Vec<_> =
             (0..WAITING_MAX).map(|_| WaitingSlot::take(&commands.waiting)).collect();
         assert!(slots.iter().all(Option::is_some));
         // Another one would wait for ever here, or get the permit.
         drop(permit);
-        assert!(commands.acquire(&interest).is_none());
+        assert!(commands.acquire(&end).is_none());
         drop(slots);
-        assert!(commands.acquire(&interest).is_some());
-        assert!(commands.acquire(&interest).is_some());
+        assert!(commands.acquire(&end).is_some());
+        assert!(commands.acquire(&end).is_some());
     }
 }

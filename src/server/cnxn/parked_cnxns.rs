@@ -10,13 +10,14 @@ use std::os::fd::{AsFd, AsRawFd, OwnedFd, RawFd};
 use std::time::Duration;
 
 use hashbrown::HashMap;
+use rustix::event::Timespec;
 use rustix::event::epoll::{self, EventData, EventFlags};
-use rustix::event::{EventfdFlags, Timespec, eventfd};
 use rustix::io::Errno;
 
 use super::idleness::{Busy, IdleLimits, Pace};
 use super::open_cnxn::OpenCnxn;
 use crate::common::millis::ElapsedMs;
+use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
 
@@ -63,8 +64,7 @@ impl ParkedCnxn {
 /// The set. Any thread may add connections; one thread waits for them.
 pub(super) struct ParkedCnxns {
     epoll: OwnedFd,
-    /// Readable after the end.
-    end: OwnedFd,
+    end: StopSignal,
     /// By descriptor. The connections that the waiting thread is handling are missing. `None`
     /// after the end.
     cnxns: Mutex<Option<HashMap<RawFd, ParkedCnxn>>>,
@@ -74,8 +74,8 @@ impl ParkedCnxns {
     /// An empty set.
     pub(super) fn new() -> io::Result<ParkedCnxns> {
         let epoll = epoll::create(epoll::CreateFlags::CLOEXEC)?;
-        let end = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
-        epoll::add(&epoll, &end, EventData::new_u64(END), EventFlags::IN)?;
+        let end = StopSignal::default();
+        epoll::add(&epoll, end.descriptor()?, EventData::new_u64(END), EventFlags::IN)?;
         let cnxns = Mutex::new(Rank::Leaf, Some(HashMap::new()));
         Ok(ParkedCnxns { epoll, end, cnxns })
     }
@@ -167,7 +167,7 @@ impl ParkedCnxns {
     /// Ends the set, and with it all its connections.
     pub(super) fn end(&self) {
         let cnxns = self.cnxns.lock().take();
-        let _ = rustix::io::write(&self.end, &1u64.to_ne_bytes()); // Full means ended already.
+        self.end.stop();
         drop(cnxns);
     }
 

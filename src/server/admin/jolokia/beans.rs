@@ -10,8 +10,8 @@ use super::attributes::{self, Attributes, OwnSettings};
 use super::object_name::ObjectName;
 use super::protocol::{Attribute, BeanServer, Failure, Operation};
 use super::{operations, writable};
+use crate::common::sync::stop_signal::StopSignal;
 use crate::common::time;
-use crate::http::Interest;
 use crate::proto::ServerId;
 use crate::server::admin::process_view::ProcessView;
 use crate::server::cnxn::server_cnxn::ServerCnxn;
@@ -48,7 +48,7 @@ pub(super) struct Beans<'a> {
     beans: Vec<Bean>,
     /// `None` if the client may change attributes, otherwise the reason why not.
     refusal: Option<&'static str>,
-    interest: Interest,
+    end: StopSignal,
 }
 
 impl<'a> Beans<'a> {
@@ -56,7 +56,7 @@ impl<'a> Beans<'a> {
     pub(super) fn new(
         process: &'a ProcessView,
         refusal: Option<&'static str>,
-        interest: &Interest,
+        end: &StopSignal,
     ) -> Beans<'a> {
         let server = process.current_server.get().filter(|server| server.is_running());
         let ensemble = process.member().map(|member| member.ensemble_report());
@@ -78,7 +78,7 @@ impl<'a> Beans<'a> {
             names: Vec::new(),
             beans: Vec::new(),
             refusal,
-            interest: interest.clone(),
+            end: end.clone(),
         };
         beans.find_all();
         beans
@@ -263,7 +263,7 @@ impl BeanServer for Beans<'_> {
     }
 
     fn is_wanted(&self) -> bool {
-        !self.interest.is_lost()
+        !self.end.is_stopped()
     }
 }
 

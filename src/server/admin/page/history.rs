@@ -6,11 +6,9 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crossbeam_channel::{RecvTimeoutError, Sender, bounded};
-
 use super::json_response::json_response;
 use crate::common::sync::{Mutex, Rank};
-use crate::common::thread::{self, OwnedThread};
+use crate::common::thread::{self, StoppableThread};
 use crate::common::time;
 use crate::http::Response;
 use crate::metrics::{RecentQuantiles, ServerMetrics, WriteStage, WriteTotals};
@@ -46,9 +44,7 @@ type Sample = [i64; COLUMNS.len()];
 /// The samples, and the thread that takes them. Dropping this ends it.
 pub(super) struct History {
     samples: Arc<Mutex<Samples>>,
-    // Declared before the thread, because that waits for it.
-    _stop: Sender<()>,
-    _thread: OwnedThread,
+    _thread: StoppableThread,
 }
 
 #[derive(Default)]
@@ -83,19 +79,18 @@ impl History {
         server: &Arc<CurrentServer>,
     ) -> io::Result<History> {
         let samples = Arc::new(Mutex::new(Rank::Leaf, Samples::default()));
-        let (stop, stopped) = bounded::<()>(0);
         let (taken, metrics, server) =
             (Arc::clone(&samples), Arc::clone(metrics), Arc::clone(server));
-        let thread = thread::spawn("PageHistory", thread::STACK_BYTES, move || {
+        let thread = StoppableThread::spawn("PageHistory", thread::STACK_BYTES, move |stop| {
             let mut sampler = Sampler::default();
             sampler.next(&metrics, 0); // Earlier totals belong to no interval.
-            while stopped.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            for () in stop.ticks(INTERVAL) {
                 let connections = server.get().map_or(0, |server| server.cnxns().len());
                 let sample = sampler.next(&metrics, connections as i64);
                 taken.lock().add(sample);
             }
         })?;
-        Ok(History { samples, _stop: stop, _thread: thread })
+        Ok(History { samples, _thread: thread })
     }
 
     /// The samples after number `since`.

@@ -6,8 +6,9 @@ use std::io::{self, BufReader, ErrorKind, Read};
 use crossbeam_channel::{Receiver, Sender, bounded};
 
 use crate::common::os::memory;
+use crate::common::sync::stop_signal::StopSignal;
 use crate::common::thread;
-use crate::http::{Interest, Request};
+use crate::http::Request;
 use crate::persistence::{Sessions, SnapReader, SnapshotSink, StreamMode, read_snapshot};
 use crate::tree::{DataTree, TreeError, TreeOptions};
 
@@ -24,15 +25,15 @@ const SESSION_BYTES: u64 = 64;
 /// Reads the whole snapshot, plain or compressed. Errors: it is damaged or too long, or the client has
 /// gone.
 pub(super) fn read(request: &mut Request<'_>, options: TreeOptions) -> io::Result<DataTree> {
-    let interest = request.interest().clone();
-    read_within(request.body(), options, memory::free_bytes() / FREE_MEMORY_DIVISOR, interest)
+    let end = request.interest().clone();
+    read_within(request.body(), options, memory::free_bytes() / FREE_MEMORY_DIVISOR, end)
 }
 
 fn read_within(
     body: &mut dyn Read,
     options: TreeOptions,
     bytes_max: u64,
-    interest: Interest,
+    end: StopSignal,
 ) -> io::Result<DataTree> {
     // Each side owns its end of the channel. So however it ends, the other one ends too.
     let (sender, pieces) = bounded(4);
@@ -40,7 +41,7 @@ fn read_within(
     let (tree, received) = thread::run_beside(
         "RestoreReader",
         thread::COMPRESSING_STACK_BYTES,
-        move || decode(pieces, options, bytes_max, interest),
+        move || decode(pieces, options, bytes_max, end),
         move || receive(body, sender, bytes_max),
     )?;
     received.and(tree)
@@ -72,10 +73,10 @@ fn decode(
     pieces: Pieces,
     options: TreeOptions,
     bytes_max: u64,
-    interest: Interest,
+    end: StopSignal,
 ) -> io::Result<DataTree> {
     let stream = SnapReader::by_content(BufReader::new(pieces))?;
-    let mut expanded = Expanded { stream, bytes_max, interest };
+    let mut expanded = Expanded { stream, bytes_max, end };
     // The table of sessions has no limit of its own.
     let mut head = [0; HEAD_BYTES];
     expanded.read_exact(&mut head)?;
@@ -104,12 +105,12 @@ fn too_long(bytes_max: u64) -> io::Error {
 struct Expanded {
     stream: SnapReader,
     bytes_max: u64,
-    interest: Interest,
+    end: StopSignal,
 }
 
 impl Read for Expanded {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.interest.is_lost() {
+        if self.end.is_stopped() {
             return Err(ErrorKind::ConnectionAborted.into());
         }
         let count = self.stream.read(buffer)?;
@@ -173,7 +174,7 @@ mod tests {
     use super::*;
 
     fn refusal(mut body: impl Read) -> String {
-        let read = read_within(&mut body, TreeOptions::default(), 1 << 20, Interest::default());
+        let read = read_within(&mut body, TreeOptions::default(), 1 << 20, StopSignal::default());
         read.err().unwrap().to_string()
     }
 
