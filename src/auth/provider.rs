@@ -8,6 +8,7 @@ use std::net::SocketAddr;
 
 use thiserror::Error;
 
+use crate::common::hash_order::{self, string_hash};
 use crate::jute::Buffer;
 use crate::proto::{Code, Id};
 
@@ -80,23 +81,18 @@ pub fn add_auth_info(ids: &mut Vec<Id>, id: Id) {
     if !ids.contains(&id) {
         ids.push(id);
         // The table starts with 16 bins, and doubles when it is three quarters full.
-        let mut bins = 16u32;
-        while ids.len() as u64 >= u64::from(bins) * 3 / 4 && bins < 1 << 30 {
+        let mut bins = hash_order::DEFAULT_CAPACITY;
+        while ids.len() >= bins * 3 / 4 {
             bins *= 2;
         }
-        ids.sort_by_cached_key(|id| java_bin(id, bins));
+        ids.sort_by_cached_key(|id| hash_order::bucket(hash_code(id), bins));
     }
 }
 
-/// `ConcurrentHashMap.spread` of `Id.hashCode`, in a table of `bins`.
-fn java_bin(id: &Id, bins: u32) -> u32 {
-    let text = |text: &str| {
-        text.encode_utf16()
-            .fold(0u32, |hash, unit| hash.wrapping_mul(31).wrapping_add(u32::from(unit)))
-    };
-    let hash = 17u32.wrapping_mul(37).wrapping_add(text(&id.scheme));
-    let hash = hash.wrapping_mul(37).wrapping_add(text(&id.id));
-    (hash ^ (hash >> 16)) & (bins - 1)
+/// `Id.hashCode`.
+fn hash_code(id: &Id) -> i32 {
+    let add = |hash: i32, text| hash.wrapping_mul(37).wrapping_add(string_hash(text));
+    add(add(17, &id.scheme), &id.id)
 }
 
 /// The queries that providers may make to the server.

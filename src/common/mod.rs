@@ -2,6 +2,7 @@
 //! logging.
 
 pub mod config;
+pub(crate) mod hash_order;
 pub mod log;
 pub mod millis;
 pub mod net;

@@ -8,7 +8,7 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
 use super::ToolError;
-use super::hash_order;
+use crate::common::hash_order;
 use crate::common::progress::Progress;
 use crate::jute::{Input, Jute};
 use crate::persistence::{SnapReader, StreamMode};

@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::java_order::hash_map_order;
 use super::members::{Members, id_after_dot, number};
 use crate::common::config::ConfigError;
+use crate::common::hash_order::{DEFAULT_CAPACITY, sorted_longs};
 use crate::proto::ServerId;
 
 /// Decides by groups and weights.
@@ -110,16 +110,16 @@ impl QuorumHierarchical {
     /// The lines `group.N` and `weight.N`.
     pub(super) fn write_groups(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut servers: BTreeMap<i64, Vec<String>> = BTreeMap::new();
-        for sid in hash_map_order(self.server_group.keys().map(|sid| sid.0)) {
+        for sid in sorted_longs(self.server_group.keys().map(|sid| sid.0), DEFAULT_CAPACITY) {
             if let Some(group) = self.server_group.get(&ServerId(sid)) {
                 servers.entry(*group).or_default().push(sid.to_string());
             }
         }
-        for group in hash_map_order(servers.keys().copied()) {
+        for group in sorted_longs(servers.keys().copied(), DEFAULT_CAPACITY) {
             let servers = servers.get(&group).map(|servers| servers.join(":"));
             writeln!(f, "group.{group}={}", servers.unwrap_or_default())?;
         }
-        for sid in hash_map_order(self.server_weight.keys().map(|sid| sid.0)) {
+        for sid in sorted_longs(self.server_weight.keys().map(|sid| sid.0), DEFAULT_CAPACITY) {
             writeln!(f, "weight.{sid}={}", self.weight(ServerId(sid)))?;
         }
         Ok(())

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::java_order::{BUCKETS, buckets_of_copy, order_in};
 use crate::common::config::{ConfigError, QuorumServer};
+use crate::common::hash_order::{DEFAULT_CAPACITY, capacity_of_copy, sorted_longs};
 use crate::common::text::java_number::parse_long;
 use crate::proto::{ServerId, Zxid};
 
@@ -21,7 +21,7 @@ pub struct Members {
     pub version: Zxid,
     /// The buckets of Java's map of them, which decide the order of the text; `None` if it was
     /// filled from empty.
-    pub(super) buckets: Option<u64>,
+    pub(super) buckets: Option<usize>,
 }
 
 impl Members {
@@ -42,7 +42,7 @@ impl Members {
     /// had `copied` members, and the copy has had up to `len_max`.
     #[must_use]
     pub fn in_order_of_copy(self, copied: usize, len_max: usize) -> Self {
-        Self { buckets: Some(buckets_of_copy(copied, len_max)), ..self }
+        Self { buckets: Some(capacity_of_copy(copied, len_max)), ..self }
     }
 
     /// Reads the keys `server.N` and `version`.
@@ -64,8 +64,8 @@ impl Members {
     }
 
     pub(super) fn write_servers(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let buckets = self.buckets.unwrap_or(BUCKETS);
-        for id in order_in(buckets, self.all.keys().map(|id| id.0)) {
+        let buckets = self.buckets.unwrap_or(DEFAULT_CAPACITY);
+        for id in sorted_longs(self.all.keys().map(|id| id.0), buckets) {
             if let Some(server) = self.all.get(&ServerId(id)) {
                 writeln!(f, "server.{id}={server}")?;
             }

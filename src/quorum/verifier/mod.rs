@@ -5,7 +5,6 @@
 //! [`QuorumVerifier::from_config_text`] and `Display`.
 
 mod hierarchical;
-mod java_order;
 mod maj;
 mod members;
 #[cfg(test)]
