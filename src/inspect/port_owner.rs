@@ -5,6 +5,8 @@ use std::fs;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 
+use crate::common::os::procfs;
+
 /// The process that has a port, or its user.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Owner {
@@ -21,9 +23,7 @@ const LISTENS: &str = "0A";
 
 /// The process that keeps others from listening at this address. `None` if the system does not tell.
 pub(super) fn port_owner(address: SocketAddr) -> Option<Owner> {
-    let tables = ["/proc/net/tcp", "/proc/net/tcp6"];
-    let tables: Vec<String> =
-        tables.iter().filter_map(|path| fs::read_to_string(path).ok()).collect();
+    let tables = ["net/tcp", "net/tcp6"].map(|table| procfs::text(&procfs::path(table)));
     let mut sockets: Vec<Socket> =
         tables.iter().flat_map(|table| sockets_at(table, address)).collect();
     if sockets.iter().any(|socket| socket.listens) {
@@ -37,15 +37,12 @@ pub(super) fn port_owner(address: SocketAddr) -> Option<Owner> {
     }
     let links: Vec<PathBuf> =
         sockets.iter().map(|socket| format!("socket:[{}]", socket.inode).into()).collect();
-    let processes = fs::read_dir("/proc").ok()?.flatten();
-    let mut ids = processes.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    let id = ids.find(|id: &u32| {
-        let files = fs::read_dir(format!("/proc/{id}/fd")).into_iter().flatten().flatten();
-        files.filter_map(|file| fs::read_link(file.path()).ok()).any(|link| links.contains(&link))
+    let owner = procfs::processes().find(|(_, process)| {
+        let files = process.descriptors().into_iter().flatten();
+        files.filter_map(|file| fs::read_link(file).ok()).any(|link| links.contains(&link))
     });
-    let Some(id) = id else { return Some(Owner::User(sockets.first()?.user)) };
-    let name = fs::read_to_string(format!("/proc/{id}/comm")).unwrap_or_default();
-    Some(Owner::Process(id, name.trim_end().to_owned()))
+    let Some((id, process)) = owner else { return Some(Owner::User(sockets.first()?.user)) };
+    Some(Owner::Process(id, process.name()))
 }
 
 /// A socket in a table of the kernel.

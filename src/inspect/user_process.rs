@@ -8,6 +8,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use crate::common::config::ServerConfig;
+use crate::common::os::procfs::{self, Process};
 use crate::common::text::properties;
 use crate::persistence::VERSION_DIR;
 use crate::persistence::file_names::LOG_FILE_PREFIX;
@@ -43,8 +44,7 @@ impl Directories {
     /// A process, other than this one, that writes a log there, or was started with the directories
     /// or with a configuration that names them.
     pub(super) fn user(&self) -> Option<User> {
-        let processes = fs::read_dir("/proc").ok()?.flatten();
-        let ids = processes.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
+        let ids = procfs::processes().map(|(id, _)| id);
         let mut possible = None;
         for id in ids.filter(|id| *id != std::process::id()) {
             match self.is_used_by(id, is_server) {
@@ -65,18 +65,17 @@ impl Directories {
     /// Whether this process uses them; `None` if it cannot be seen. Only one with the arguments of a
     /// server does.
     fn is_used_by(&self, id: u32, is_server: fn(&[&str]) -> bool) -> Option<bool> {
-        let process = Path::new("/proc").join(id.to_string());
+        let process = Process::with_id(id);
         if self.log_dir.as_ref().is_some_and(|dir| writes_log(&process, dir)) {
             return Some(true);
         }
-        let line = fs::read(process.join("cmdline")).unwrap_or_default();
-        let line = String::from_utf8_lossy(&line);
+        let line = process.text("cmdline");
         let args: Vec<&str> = line.split('\0').filter(|arg| !arg.is_empty()).collect();
         if !is_server(&args) {
             return Some(false);
         }
         // `cwd` is a link, so paths through it are those that the process means.
-        let there = process.join("cwd");
+        let there = process.path("cwd");
         let is_hidden =
             fs::read_link(&there).is_err_and(|error| error.kind() == ErrorKind::PermissionDenied);
         serves(&args, (!is_hidden).then_some(&there), &self.dirs)
@@ -85,18 +84,15 @@ impl Directories {
 
 /// Whether one of the arguments of this process is the file, seen from its working directory.
 pub(super) fn is_started_with(id: u32, file: &Path) -> bool {
-    let process = Path::new("/proc").join(id.to_string());
+    let process = Process::with_id(id);
     let Ok(file) = file.canonicalize() else { return false };
-    let Ok(there) = fs::read_link(process.join("cwd")) else { return false };
-    let arguments = fs::read(process.join("cmdline")).unwrap_or_default();
-    let mut arguments = arguments.split(|byte| *byte == 0).skip(1);
-    arguments.any(|argument| {
-        let path = std::str::from_utf8(argument).ok().filter(|text| !text.is_empty());
-        path.and_then(|path| there.join(path).canonicalize().ok()).as_ref() == Some(&file)
-    })
+    let Ok(there) = fs::read_link(process.path("cwd")) else { return false };
+    let arguments = process.text("cmdline");
+    let mut paths = arguments.split('\0').skip(1).filter(|argument| !argument.is_empty());
+    paths.any(|path| there.join(path).canonicalize().is_ok_and(|path| path == file))
 }
 
-fn writes_log(process: &Path, log_dir: &Path) -> bool {
+fn writes_log(process: &Process, log_dir: &Path) -> bool {
     let is_log = |file: &Path| {
         let name = file.file_name().and_then(|name| name.to_str()).unwrap_or_default();
         file.parent() == Some(log_dir) && name.starts_with(LOG_FILE_PREFIX)
@@ -104,10 +100,8 @@ fn writes_log(process: &Path, log_dir: &Path) -> bool {
     // The link has the rights with which the file was opened. A backup only reads.
     let writes =
         |link: &Path| fs::symlink_metadata(link).is_ok_and(|link| link.mode() & 0o200 != 0);
-    let links = fs::read_dir(process.join("fd")).into_iter().flatten().flatten();
-    links
-        .map(|link| link.path())
-        .any(|link| fs::read_link(&link).is_ok_and(|file| is_log(&file)) && writes(&link))
+    let mut links = process.descriptors().into_iter().flatten();
+    links.any(|link| fs::read_link(&link).is_ok_and(|file| is_log(&file)) && writes(&link))
 }
 
 /// Whether a server with these arguments uses one of the directories. One that has logged nothing

@@ -1,12 +1,12 @@
 //! The system's limits of files, threads and memory mappings: whether they suffice for the clients.
 //! Each client takes a file, and a thread while it is busy.
 
-use std::fs;
 use std::path::Path;
 
 use rustix::process::{Resource, getrlimit};
 
 use super::finding::{Finding, error, note, warning};
+use crate::common::os::procfs::{self, Process};
 
 /// A thread with its stack takes so many memory mappings.
 const MAPPINGS_PER_THREAD: u64 = 4;
@@ -54,10 +54,14 @@ fn limits() -> Vec<Limit> {
     let found = [
         ("the limit of open files (ulimit -Hn)", getrlimit(Resource::Nofile).maximum, 1),
         ("the limit of processes (ulimit -u)", processes, 1),
-        ("kernel.threads-max", number("/proc/sys/kernel/threads-max"), 1),
-        ("kernel.pid_max", number("/proc/sys/kernel/pid_max"), 1),
+        ("kernel.threads-max", procfs::number(&procfs::path("sys/kernel/threads-max")), 1),
+        ("kernel.pid_max", procfs::number(&procfs::path("sys/kernel/pid_max")), 1),
         ("pids.max of the control group", control_group_pids(), 1),
-        ("vm.max_map_count", number("/proc/sys/vm/max_map_count"), MAPPINGS_PER_THREAD),
+        (
+            "vm.max_map_count",
+            procfs::number(&procfs::path("sys/vm/max_map_count")),
+            MAPPINGS_PER_THREAD,
+        ),
     ];
     let limit = |(name, value, per_client): (&str, Option<u64>, u64)| {
         let value = value?;
@@ -66,14 +70,9 @@ fn limits() -> Vec<Limit> {
     found.into_iter().filter_map(limit).collect()
 }
 
-/// `None` if the file has no number, such as `max`, or does not exist.
-fn number(path: impl AsRef<Path>) -> Option<u64> {
-    fs::read_to_string(path).ok()?.trim().parse().ok()
-}
-
 /// The lowest limit from this process's control group up to the root.
 fn control_group_pids() -> Option<u64> {
-    let groups = fs::read_to_string("/proc/self/cgroup").ok()?;
+    let groups = Process::own().text("cgroup");
     let lowest = |line: &str| {
         let (root, group) = match line.split_once("::") {
             Some((_, group)) => ("/sys/fs/cgroup", group),
@@ -83,7 +82,7 @@ fn control_group_pids() -> Option<u64> {
         let parents = Path::new(group).ancestors();
         let dirs =
             parents.filter_map(|dir| Some(Path::new(root).join(dir.strip_prefix("/").ok()?)));
-        dirs.filter_map(|dir| number(dir.join("pids.max"))).min()
+        dirs.filter_map(|dir| procfs::number(&dir.join("pids.max"))).min()
     };
     groups.lines().filter_map(lowest).min()
 }
