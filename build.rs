@@ -1,23 +1,122 @@
-//! Puts the date of the build into the version line, as Java's build does.
+//! Refuses other systems than Linux, and puts the commit and its date into the version line.
+//!
+//! Each run of this script makes cargo compile the crate again. So a debug build looks at git only
+//! when the sources have changed, and names the commit of that moment. A release build also looks
+//! after each commit.
 
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
+use std::{env, fs};
+
+/// What the binary is made of. With a change in these the commit is called dirty.
+const SOURCES: [&str; 4] = ["src", "build.rs", "Cargo.toml", "Cargo.lock"];
+/// `git archive` writes the hash and the time of its commit into this file.
+const ARCHIVE_STAMP: &str = "packaging/commit";
+const HASH_DIGITS: usize = 12;
+
+struct Commit {
+    hash: String,
+    /// Since 1970.
+    seconds: Option<i64>,
+    is_dirty: bool,
+}
 
 fn main() {
+    let system = env::var("CARGO_CFG_TARGET_OS").unwrap_or_default();
+    if system != "linux" {
+        println!(
+            "cargo::error=zabkeeper runs on Linux only, and this build is for {system}. Use a \
+             virtual machine, or the container image of packaging/docker/Dockerfile."
+        );
+        return;
+    }
+    SOURCES.iter().chain([&ARCHIVE_STAMP]).for_each(|path| watch(Path::new(path)));
+    let commit = named_commit().or_else(archive_commit).or_else(git_commit).or_else(cargo_commit);
+    let suffix = commit.as_ref().map_or(String::new(), |commit| {
+        format!("-g{}{}", commit.hash, if commit.is_dirty { "-dirty" } else { "" })
+    });
+    println!("cargo::rustc-env=ZABKEEPER_COMMIT_SUFFIX={suffix}");
+
     // SOURCE_DATE_EPOCH makes builds reproducible; else the commit's time; else now.
-    println!("cargo::rerun-if-env-changed=SOURCE_DATE_EPOCH");
-    println!("cargo::rerun-if-changed=Cargo.toml");
-    let seconds = std::env::var("SOURCE_DATE_EPOCH")
-        .ok()
-        .or_else(commit_time)
+    let seconds = variable("SOURCE_DATE_EPOCH")
         .and_then(|text| text.trim().parse().ok())
+        .or_else(|| commit?.seconds)
         .unwrap_or_else(now);
     println!("cargo::rustc-env=ZABKEEPER_BUILT_ON={}", format_utc(seconds));
 }
 
-fn commit_time() -> Option<String> {
-    let output = Command::new("git").args(["log", "-1", "--format=%ct"]).output().ok()?;
-    output.status.success().then(|| String::from_utf8(output.stdout).ok())?
+/// The commit of a copy without `.git`, such as the one in a container's build.
+fn named_commit() -> Option<Commit> {
+    let text = variable("ZABKEEPER_BUILD_COMMIT").filter(|text| !text.is_empty())?;
+    let commit = parse_commit(&text);
+    if commit.is_none() {
+        println!("cargo::error=ZABKEEPER_BUILD_COMMIT needs {HASH_DIGITS} or more hex digits");
+    }
+    commit
+}
+
+fn archive_commit() -> Option<Commit> {
+    parse_commit(&fs::read_to_string(ARCHIVE_STAMP).ok()?)
+}
+
+fn git_commit() -> Option<Commit> {
+    // Otherwise git would answer for some repository around the sources.
+    fs::metadata(".git").ok()?;
+    if env::var("PROFILE").is_ok_and(|profile| profile == "release") {
+        watch_head();
+    }
+    let commit = parse_commit(&git(&["log", "-1", "--no-show-signature", "--format=%H %ct"])?)?;
+    let changes = git(&[&["status", "--porcelain", "--"], &SOURCES[..]].concat())?;
+    Some(Commit { is_dirty: !changes.is_empty(), ..commit })
+}
+
+/// The commit of a checkout by `cargo install --git`, which needs no installed git.
+fn cargo_commit() -> Option<Commit> {
+    fs::metadata(".cargo-ok").ok()?;
+    let read = |name: &str| fs::read_to_string(Path::new(".git").join(name.trim())).ok();
+    let head = read("HEAD")?;
+    parse_commit(&head.strip_prefix("ref: ").and_then(read).unwrap_or(head))
+}
+
+/// `HASH` or `HASH SECONDS`.
+fn parse_commit(text: &str) -> Option<Commit> {
+    let mut parts = text.split_whitespace();
+    let hash = parts.next().filter(|hash| hash.bytes().all(|byte| byte.is_ascii_hexdigit()))?;
+    let seconds = parts.next().and_then(|seconds| seconds.parse().ok());
+    Some(Commit { hash: hash.get(..HASH_DIGITS)?.to_lowercase(), seconds, is_dirty: false })
+}
+
+/// Watches all that git writes when `HEAD` comes to mean another commit.
+fn watch_head() {
+    let path = |name: &str| git(&["rev-parse", "--git-path", name]).map(PathBuf::from);
+    let tables =
+        git(&["rev-parse", "--git-common-dir"]).map(|dir| Path::new(&dir).join("reftable"));
+    [path("HEAD"), path("reftable"), tables].iter().flatten().for_each(|path| watch(path));
+    // A packed branch has no file until it moves.
+    if let Some(branch) = git(&["symbolic-ref", "-q", "HEAD"]).and_then(|name| path(&name)) {
+        branch.ancestors().find(|path| path.exists()).into_iter().for_each(watch);
+    }
+}
+
+fn watch(path: &Path) {
+    // A missing file would count as changed in every build.
+    if path.exists() {
+        println!("cargo::rerun-if-changed={}", path.display());
+    }
+}
+
+fn variable(name: &str) -> Option<String> {
+    println!("cargo::rerun-if-env-changed={name}");
+    env::var(name).ok()
+}
+
+fn git(arguments: &[&str]) -> Option<String> {
+    let mut git = Command::new("git");
+    // Hooks set these, possibly for another repository.
+    git.env_remove("GIT_DIR").env_remove("GIT_WORK_TREE").env_remove("GIT_INDEX_FILE");
+    let output = git.arg("--no-optional-locks").args(arguments).output().ok()?;
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
 fn now() -> i64 {

@@ -5,6 +5,8 @@
 FROM rust:1.95-slim-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends build-essential libssl-dev pkg-config
 COPY . /source
+# The copy has no .git. For the commit in the version line: --build-arg ZABKEEPER_BUILD_COMMIT=$(git rev-parse HEAD)
+ARG ZABKEEPER_BUILD_COMMIT
 RUN /source/scripts/package.sh --output /packages \
     && mkdir /zabkeeper \
     && tar -xzf /packages/zabkeeper-*.tar.gz -C /zabkeeper --strip-components=1

@@ -4,11 +4,14 @@
 /// The release of Apache ZooKeeper that this server ports.
 pub const ZOOKEEPER_VERSION: &str = "3.9.4";
 
-/// `Version.getFullVersion`: `3.9.4-zabkeeper-0.1.0, built on …`.
+/// `Version.getFullVersion`: `3.9.4-zabkeeper-0.2.0-g0123456789ab, built on …`. The commit is left
+/// out if the build did not know it. Clients accept only letters, digits, `.` and `-` before the
+/// comma.
 pub fn full() -> String {
     format!(
-        "{ZOOKEEPER_VERSION}-zabkeeper-{}, built on {}",
+        "{ZOOKEEPER_VERSION}-zabkeeper-{}{}, built on {}",
         env!("CARGO_PKG_VERSION"),
+        env!("ZABKEEPER_COMMIT_SUFFIX"),
         env!("ZABKEEPER_BUILT_ON")
     )
 }
