@@ -88,7 +88,7 @@ impl Implementation {
         }
     }
 
-    /// The release: Java's from the name of the server's jar, zabkeeper's from this program.
+    /// The release: Java's from the name of the server's jar, zabkeeper's from its binary.
     pub fn version(&self) -> Option<String> {
         match self {
             Implementation::Java { home } => {
@@ -98,7 +98,10 @@ impl Implementation {
                     version.starts_with('3').then(|| version.to_owned())
                 })
             }
-            Implementation::Zabkeeper { .. } => Some(env!("CARGO_PKG_VERSION").to_owned()),
+            Implementation::Zabkeeper { binary } => {
+                let output = Command::new(binary).arg("version").output().ok()?;
+                Some(release_of(str::from_utf8(&output.stdout).ok()?.split_once("version ")?.1))
+            }
         }
     }
 
@@ -127,6 +130,15 @@ impl Implementation {
             }
         }
     }
+}
+
+/// The release in a version line: zabkeeper's own with its commit, or else Java's.
+fn release_of(line: &str) -> String {
+    let (text, end) = match line.split_once("-zabkeeper-") {
+        Some((_, own)) => (own, ','),
+        None => (line, '-'),
+    };
+    text.chars().take_while(|c| ![',', end].contains(c)).collect()
 }
 
 /// `java` with ZooKeeper's class path, and options for a fast start.
@@ -402,7 +414,7 @@ impl Server {
     pub fn log_tail(&self) -> String {
         let log = self.log();
         let lines: Vec<&str> = log.lines().collect();
-        let tail = lines.get(lines.len().saturating_sub(40)..).unwrap_or_default();
+        let (_, tail) = lines.split_at(lines.len().saturating_sub(40));
         format!("--- the log of {} ends with\n{}\n---", self.implementation, tail.join("\n"))
     }
 }

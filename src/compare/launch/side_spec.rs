@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::protection::Protection;
 use super::side::{Side, SideInfo};
-use super::{Implementation, LaunchError, Server, Setup};
+use super::{Implementation, LaunchError, Server, Setup, release_of};
 use crate::client::four_letter_word;
 
 /// A server to compare, with the settings for connecting to it.
@@ -135,10 +135,8 @@ impl SideSpec {
 pub fn side_info(side: &Side, spec: &SideSpec) -> SideInfo {
     let srvr =
         four_letter_word(side.endpoint(), "srvr", Duration::from_secs(5)).unwrap_or_default();
-    let version = srvr
-        .lines()
-        .find_map(|line| line.strip_prefix("Zookeeper version: "))
-        .map(|version| version.split(['-', ',']).next().unwrap_or_default().to_owned());
+    let version =
+        srvr.lines().find_map(|line| line.strip_prefix("Zookeeper version: ")).map(release_of);
     let how = match spec.server {
         ServerSpec::At(_) => spec.to_string(),
         _ => "started for the comparison".into(),
@@ -168,5 +166,12 @@ mod tests {
         for text in ["", "perl", "127.0.0.1", "127.0.0.1:x", "tls=a.pem", "ssl=a,java"] {
             assert!(text.parse::<SideSpec>().is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn zabkeeper_is_named_by_its_own_release() {
+        let ours = "3.9.4-zabkeeper-0.2.0-g0123456789ab, built on 2026-12-26 04:00 UTC";
+        assert_eq!(release_of(ours), "0.2.0-g0123456789ab");
+        assert_eq!(release_of("3.9.4-7246445e, built on 2025-08-19 19:53 UTC"), "3.9.4");
     }
 }

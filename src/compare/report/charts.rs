@@ -81,7 +81,7 @@ pub(super) fn panels(figures: &[Figure]) -> String {
     let mut rest = figures;
     while let Some(first) = rest.first() {
         let count = rest.iter().take_while(|figure| figure.row == first.row).count();
-        let (group, after) = rest.split_at_checked(count).unwrap_or((rest, &[]));
+        let (group, after) = rest.split_at(count);
         rest = after;
         let title = TITLES.iter().find(|(row, _)| *row == first.row);
         let title = title.map_or(first.row.as_str(), |(_, title)| title);

@@ -32,10 +32,11 @@ pub fn page(report: &Report, bench: Option<&Value>) -> String {
         escape(right),
         escape_style(STYLE),
     );
-    out.push_str(&summary(report));
-    out.push_str("<h2 id=\"compared\">What was compared</h2>\n");
-    out.push_str(&rows(report));
+    out.push_str(&head(report));
     out.push_str(&unexplained(report));
+    out.push_str("<h2 id=\"compared\">What was compared</h2>\n");
+    out.push_str(&totals(report));
+    out.push_str(&rows(report));
     out.push_str(&on_purpose(report));
     if let Some(bench) = bench {
         out.push_str(&performance(bench));
@@ -48,7 +49,8 @@ pub fn page(report: &Report, bench: Option<&Value>) -> String {
     out
 }
 
-fn summary(report: &Report) -> String {
+/// The two servers and the verdict.
+fn head(report: &Report) -> String {
     let class = if report.is_equal() { "good" } else { "bad" };
     let mut out = String::new();
     for side in [&report.left, &report.right] {
@@ -61,6 +63,10 @@ fn summary(report: &Report) -> String {
         ));
     }
     out.push_str(&format!("<p class=\"verdict {class}\">{}</p>\n", escape(&verdict(report))));
+    out
+}
+
+fn totals(report: &Report) -> String {
     let same: u64 = report.rows.iter().map(|row| row.same).sum();
     let seconds = report.took_ms as f64 / 1000.0;
     let cards = [
@@ -72,7 +78,7 @@ fn summary(report: &Report) -> String {
     ];
     let rate =
         report.random_rate().map(|rate| (grouped(rate), "random operations per second, each pair"));
-    out.push_str("<div class=\"cards\">\n");
+    let mut out = String::from("<div class=\"cards\">\n");
     for (value, label) in cards.into_iter().chain(rate) {
         out.push_str(&format!("<div class=\"card\"><b>{value}</b><span>{label}</span></div>\n"));
     }
@@ -283,7 +289,7 @@ fn cut(text: &str) -> String {
         return text.to_owned();
     }
     let at = text.floor_char_boundary(TEXT_BYTES_MAX);
-    let (head, rest) = text.split_at_checked(at).unwrap_or((text, ""));
+    let (head, rest) = text.split_at(at);
     format!("{head}\n({} more bytes)", rest.len())
 }
 
@@ -347,6 +353,13 @@ mod tests {
             assert!(text.contains(part), "{part} is not in the page");
         }
         assert!(!page(&sample(), Some(&bench())).contains("/<b>"));
+    }
+
+    #[test]
+    fn differences_follow_the_verdict() {
+        let page = page(&sample(), None);
+        let parts = ["class=\"verdict", "<details open", "class=\"cards", "<table"];
+        assert!(parts.map(|part| page.find(part).unwrap()).is_sorted());
     }
 
     #[test]
