@@ -135,10 +135,11 @@ fn fill(report: &mut Report, file: &str, replay: &Replay, replayed: &Replayed, a
 }
 
 /// The last steps up to this one, without waits.
+#[expect(clippy::indexing_slicing, reason = "`to` is at most the number of steps")]
 fn steps_before(script: &Script, step: usize) -> Vec<String> {
     let to = script.steps.len().min(step.saturating_add(1));
     let from = to.saturating_sub(STEPS_SHOWN);
-    let shown = script.steps.get(from..to).unwrap_or_default();
+    let shown = &script.steps[from..to];
     let mut lines = Vec::new();
     if from > 0 {
         lines.push(format!("({from} steps before)"));

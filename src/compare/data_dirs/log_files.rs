@@ -129,6 +129,7 @@ pub(super) fn last_logged(version_dir: &Path) -> anyhow::Result<Option<i64>> {
 }
 
 /// Damages the last record of the newest log that has one. Returns its zxid.
+#[expect(clippy::indexing_slicing, reason = "the last record lies inside the bytes")]
 pub(super) fn tear_tail(version_dir: &Path, how: Tear) -> anyhow::Result<i64> {
     for (_, path) in log_files(version_dir)?.into_iter().rev() {
         let mut bytes = fs::read(&path)?;
@@ -138,21 +139,18 @@ pub(super) fn tear_tail(version_dir: &Path, how: Tear) -> anyhow::Result<i64> {
             at = record.end;
         }
         let Some((from, to, zxid)) = last else { continue };
+        ensure!(to <= bytes.len(), "{} ends inside its last record", path.display());
         let middle = from + (to - from) / 2;
         match how {
             Tear::Cut => File::options().write(true).open(&path)?.set_len(middle as u64)?,
             Tear::Zeros => {
-                if let Some(lost) = bytes.get_mut(middle..) {
-                    lost.fill(0);
-                }
+                bytes[middle..].fill(0);
                 fs::write(&path, bytes)?;
             }
             Tear::Sector => {
                 let sector = from.next_multiple_of(SECTOR_BYTES);
                 ensure!(sector + SECTOR_BYTES < to, "the last record has no whole sector");
-                if let Some(lost) = bytes.get_mut(sector..sector + SECTOR_BYTES) {
-                    lost.fill(0);
-                }
+                bytes[sector..sector + SECTOR_BYTES].fill(0);
                 fs::write(&path, bytes)?;
             }
             Tear::Flip => {

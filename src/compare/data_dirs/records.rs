@@ -63,10 +63,11 @@ pub fn record_lines(records: Vec<LogRecord>) -> Vec<String> {
             paths_to_delete.sort();
         }
         let header = entry.header;
-        if !sessions.contains(&header.client_id.0) {
+        let known = sessions.iter().position(|id| *id == header.client_id.0);
+        let session = known.unwrap_or_else(|| {
             sessions.push(header.client_id.0);
-        }
-        let session = sessions.iter().position(|id| *id == header.client_id.0).unwrap_or_default();
+            sessions.len() - 1
+        });
         let digest = match entry.digest {
             None => "no digest".into(),
             Some(digest) => format!("digest version {}", digest.version),

@@ -80,14 +80,14 @@ pub fn numbers_masked(line: &str) -> String {
                 .skip(1)
                 .find(|(_, c)| !c.is_ascii_digit() && *c != '.')
                 .map_or(rest.len(), |(end, _)| end);
-            let number = rest.get(..digits).unwrap_or_default().trim_end_matches('.');
+            let number = rest[..digits].trim_end_matches('.');
             out.push_str(if number == "127.0.0.1" { number } else { "#" });
             number.len()
         } else {
             out.push(first);
             first.len_utf8()
         };
-        rest = rest.get(taken..).unwrap_or_default();
+        rest = &rest[taken..];
     }
     out
 }

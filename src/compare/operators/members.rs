@@ -233,6 +233,10 @@ fn setup(admin: &Port, metrics: Option<&Port>, more: &[String]) -> Setup {
 }
 
 /// Sends a request with this head, without its last line break, and reads the answer to its end.
+#[expect(
+    clippy::indexing_slicing,
+    reason = "the content begins with the empty line that was found"
+)]
 fn ask(port: &Port, head: &str, content: &[u8]) -> anyhow::Result<Answer> {
     const END: &[u8] = b"\r\n\r\n";
     let mut connection = RawConnection::connect(port.addr(), TIMEOUT)?;
@@ -246,6 +250,6 @@ fn ask(port: &Port, head: &str, content: &[u8]) -> anyhow::Result<Answer> {
     Ok(Answer {
         status: status.split(' ').nth(1).unwrap_or_default().to_owned(),
         headers: headers.to_owned(),
-        content: content.get(END.len()..).unwrap_or_default().to_vec(),
+        content: content[END.len()..].to_vec(),
     })
 }

@@ -41,12 +41,13 @@ impl FrameSplitter {
     }
 
     /// Adds bytes. Returns the pieces that they complete, in order.
+    #[expect(clippy::indexing_slicing, reason = "`from` passes only whole frames")]
     pub fn push(&mut self, bytes: &[u8]) -> Vec<Piece> {
         let mut pieces = Vec::new();
         self.buffered.extend_from_slice(bytes);
         let mut from = 0;
         while !self.is_raw {
-            let rest = self.buffered.get(from..).unwrap_or_default();
+            let rest = &self.buffered[from..];
             let Some((prefix, rest)) = rest.split_first_chunk::<4>() else { break };
             let length = u32::from_be_bytes(*prefix) as usize;
             if length > FRAME_BYTES_MAX {

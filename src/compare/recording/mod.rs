@@ -135,6 +135,7 @@ impl<W: Write> RecordingWriter<W> {
 
     /// Appends records with one write. Times may run backwards between two threads; the file then
     /// repeats the last one.
+    #[expect(clippy::indexing_slicing, reason = "`from` is an earlier length of the buffer")]
     pub fn append<'a>(&mut self, records: impl IntoIterator<Item = &'a Record>) -> io::Result<()> {
         self.encoded.clear();
         for record in records {
@@ -144,7 +145,7 @@ impl<W: Write> RecordingWriter<W> {
             put_varint(&mut self.encoded, record.at_us.saturating_sub(self.last_us));
             put_varint(&mut self.encoded, record.payload.len() as u64);
             self.encoded.extend(&record.payload);
-            let checksum = crc32fast::hash(self.encoded.get(from..).unwrap_or_default());
+            let checksum = crc32fast::hash(&self.encoded[from..]);
             self.encoded.extend(checksum.to_be_bytes());
             self.last_us = self.last_us.max(record.at_us);
         }

@@ -299,6 +299,7 @@ fn pass_on(client: &Arc<TcpStream>, recorder: ConnectionRecorder) -> io::Result<
 
 /// Forwards one direction until it ends. Passes on its end in the same form: a FIN ends one
 /// direction, a reset both.
+#[expect(clippy::indexing_slicing, reason = "a read returns at most the length of its buffer")]
 fn pump(
     end: End,
     from: &TcpStream,
@@ -311,7 +312,7 @@ fn pump(
     let is_reset = loop {
         let bytes = match (&*from).read(&mut chunk) {
             Ok(0) => break false,
-            Ok(count) => chunk.get(..count).unwrap_or_default(),
+            Ok(count) => &chunk[..count],
             Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
             Err(_) => break true,
         };

@@ -449,7 +449,7 @@ fn delete_container(case: &Case<'_>) -> bool {
 /// Another client has asked for this session with a wrong password.
 fn thrown_out(case: &Case<'_>) -> bool {
     let Some(step) = case.script.steps.get(case.step) else { return false };
-    let before = case.script.steps.get(..case.step).unwrap_or_default();
+    let (before, _) = case.script.steps.split_at(case.step);
     let is_attempt = |one: &Step| {
         matches!(&one.action, Action::Take { from, hello }
             if *from == step.who && one.who != step.who && hello.passwd != Passwd::Right)

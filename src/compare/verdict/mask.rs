@@ -205,6 +205,7 @@ impl<A: Masked, B: Masked> Masked for (A, B) {
 }
 
 /// The entries of a step, in the order of comparison.
+#[expect(clippy::indexing_slicing, reason = "both are partition points, in rising order")]
 pub fn in_order(transcript: &Transcript, step: usize) -> Vec<&Entry> {
     let zxid_of = |entry: &Entry| match &entry.seen {
         Seen::Packet(packet) if entry.seen.is_event() => Some(packet.header.zxid),
@@ -213,8 +214,7 @@ pub fn in_order(transcript: &Transcript, step: usize) -> Vec<&Entry> {
     // Entries are in the order of steps.
     let from = transcript.entries.partition_point(|entry| entry.step < step);
     let to = transcript.entries.partition_point(|entry| entry.step <= step);
-    let mut entries: Vec<&Entry> =
-        transcript.entries.get(from..to).unwrap_or_default().iter().collect();
+    let mut entries: Vec<&Entry> = transcript.entries[from..to].iter().collect();
     let is_run =
         |a: &&Entry, b: &&Entry| zxid_of(a).is_some() && zxid_of(a) == zxid_of(b) && a.who == b.who;
     for run in entries.chunk_by_mut(is_run) {

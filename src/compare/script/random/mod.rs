@@ -64,7 +64,7 @@ struct SequenceGenerator {
     model: TreeModel,
     script: Script,
     /// The approximate number of transactions so far.
-    zxids: i64,
+    zxids: usize,
     /// Whether a hard limit was set.
     has_hard_quota: bool,
 }
@@ -78,6 +78,7 @@ enum PipelinePosition {
 }
 
 impl SequenceGenerator {
+    #[expect(clippy::indexing_slicing, reason = "there is at least one session")]
     fn write(&mut self, plan: Plan) {
         let names: Vec<String> = (0..plan.sessions.max(1)).map(|n| format!("s{n}")).collect();
         for name in &names {
@@ -92,7 +93,7 @@ impl SequenceGenerator {
         }
         let mut written = 0;
         while written < plan.ops {
-            let who = names.get(self.rng.below(names.len())).cloned().unwrap_or_default();
+            let who = names[self.rng.below(names.len())].clone();
             match self.rng.below(80) {
                 0 => self.reconnect(&who),
                 1 => self.close(&who),
@@ -233,8 +234,7 @@ impl SequenceGenerator {
 
     /// A zxid from the past, sometimes from the future.
     fn zxid_offset(&mut self) -> i64 {
-        let past = usize::try_from(self.zxids).unwrap_or_default();
-        i64::try_from(self.rng.below(past + 3)).unwrap_or_default()
+        self.rng.below(self.zxids + 3) as i64
     }
 
     fn flags(&mut self) -> i32 {

@@ -16,14 +16,13 @@ impl SplitMix64 {
         let mut x = self.0;
         x = (x ^ (x >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
         x = (x ^ (x >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        let bound = u64::try_from(bound).unwrap_or(u64::MAX).max(1);
-        usize::try_from((x ^ (x >> 31)) % bound).unwrap_or_default()
+        ((x ^ (x >> 31)) % bound.max(1) as u64) as usize
     }
 
-    /// A random element; the default if the list is empty.
-    pub fn one_of<T: Copy + Default>(&mut self, list: &[T]) -> T {
-        let at = self.below(list.len());
-        list.get(at).copied().unwrap_or_default()
+    /// A random element. Panics if the list is empty.
+    #[expect(clippy::indexing_slicing, reason = "the lists are the generator's own tables")]
+    pub fn one_of<T: Copy>(&mut self, list: &[T]) -> T {
+        list[self.below(list.len())]
     }
 
     /// True once in `bound` calls, on average.

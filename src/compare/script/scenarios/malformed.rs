@@ -68,8 +68,9 @@ fn scenario(name: &str, script: Script) -> Scenario {
     on(PLAIN, name, script)
 }
 
-fn mangled() -> &'static Flavor {
-    Flavor::named("mangled").unwrap_or(PLAIN)
+#[expect(clippy::expect_used, reason = "the names are constants of this file")]
+fn flavor(name: &str) -> &'static Flavor {
+    Flavor::named(name).expect("a flavor of the table")
 }
 
 fn on(flavor: &'static Flavor, name: &str, script: Script) -> Scenario {
@@ -145,6 +146,7 @@ impl MalformedScriptBuilder {
     }
 }
 
+#[expect(clippy::indexing_slicing, reason = "a connect request has 45 bytes")]
 fn first_packets() -> Scenario {
     let mut s = MalformedScriptBuilder::default();
     s.throw(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", false);
@@ -157,11 +159,11 @@ fn first_packets() -> Scenario {
     s.throw(&frame(&[0; 10]), false);
     let connect = new_session_request(5000).to_bytes();
     for cut in [4, 12, 16, 24, 28, 40] {
-        s.throw(&frame(connect.get(..cut).unwrap_or_default()), false);
+        s.throw(&frame(&connect[..cut]), false);
     }
     // A password longer than the packet, and one with a negative length.
     for length in [1000, -7] {
-        let mut bytes = connect.get(..24).unwrap_or_default().to_vec();
+        let mut bytes = connect[..24].to_vec();
         bytes.put_i32(length);
         bytes.extend([0; 17]);
         s.throw(&frame(&bytes), false);
@@ -185,13 +187,14 @@ fn long_first_packet() -> Scenario {
     scenario("long_first_packet", s.script)
 }
 
+#[expect(clippy::indexing_slicing, reason = "a connect request has 45 bytes")]
 fn connections_that_end_early() -> Scenario {
     let mut s = MalformedScriptBuilder::default();
     let connect = frame(&new_session_request(5000).to_bytes());
     s.throw(&[], true);
     s.throw(&[0, 0], true);
     s.throw(&44i32.to_be_bytes(), true);
-    s.throw(connect.get(..20).unwrap_or_default(), true);
+    s.throw(&connect[..20], true);
     scenario("connections_that_end_early", s.script)
 }
 
@@ -237,7 +240,7 @@ fn undecodable_bodies(op: OpCode) -> Scenario {
         }
     }
     let is_write = Request::Any { op: op.as_i32(), body: Vec::new() }.is_write();
-    let flavor = if is_write { mangled() } else { PLAIN };
+    let flavor = if is_write { flavor("mangled") } else { PLAIN };
     on(flavor, &format!("undecodable_{}", op.name()), s.script)
 }
 
@@ -280,7 +283,7 @@ fn null_strings_and_lists() -> Scenario {
         s.request(op.as_i32(), lists);
     }
     // A null path means the root.
-    on(Flavor::named("fresh").unwrap_or(PLAIN), "null_strings_and_lists", s.script)
+    on(flavor("fresh"), "null_strings_and_lists", s.script)
 }
 
 fn null_lists_and_paths() -> Scenario {
@@ -300,7 +303,7 @@ fn null_lists_and_paths() -> Scenario {
     null_acl.extend([0xff; 4]);
     null_acl.put_i32(0);
     s.request(OpCode::Create.as_i32(), null_acl);
-    on(mangled(), "null_lists_and_paths", s.script)
+    on(flavor("mangled"), "null_lists_and_paths", s.script)
 }
 
 fn null_acl_in_a_multi() -> Scenario {
@@ -312,7 +315,7 @@ fn null_acl_in_a_multi() -> Scenario {
     body.put_i32(0);
     MultiHeader { op: -1, done: true, err: -1 }.encode(&mut body);
     s.request(OpCode::Multi.as_i32(), body);
-    on(mangled(), "null_acl_in_a_multi", s.script)
+    on(flavor("mangled"), "null_acl_in_a_multi", s.script)
 }
 
 fn characters_beyond_the_bmp() -> Scenario {
@@ -374,6 +377,6 @@ fn limits_of_frames() -> Scenario {
         connect.resize(bytes, 0);
         s.throw(&frame(&connect), false);
     }
-    let small = Flavor::named("small").unwrap_or(PLAIN);
+    let small = flavor("small");
     on(small, "limits_of_frames", s.script)
 }

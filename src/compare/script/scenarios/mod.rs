@@ -53,6 +53,7 @@ pub fn about(group: &str) -> &'static str {
 }
 
 /// Parses the scenarios in a text.
+#[expect(clippy::indexing_slicing, reason = "the heads are rising indices of lines")]
 pub fn read(group: &'static str, text: &str) -> Result<Vec<Scenario>, ScriptError> {
     let mut scenarios = Vec::new();
     let lines: Vec<&str> = text.lines().collect();
@@ -60,7 +61,7 @@ pub fn read(group: &'static str, text: &str) -> Result<Vec<Scenario>, ScriptErro
         (0..lines.len()).filter(|n| lines.get(*n).is_some_and(|l| l.starts_with("== "))).collect();
     for (at, &head) in heads.iter().enumerate() {
         let end = heads.get(at + 1).copied().unwrap_or(lines.len());
-        let line = lines.get(head).copied().unwrap_or_default();
+        let line = lines[head];
         let bad =
             |why: &str| ScriptError { line: head + 1, why: format!("{group}: {why}: {line}") };
         let (name, flavor) = line
@@ -68,7 +69,7 @@ pub fn read(group: &'static str, text: &str) -> Result<Vec<Scenario>, ScriptErro
             .split_once(" on ")
             .ok_or_else(|| bad("`== NAME on FLAVOUR` expected"))?;
         let flavor = Flavor::named(flavor).ok_or_else(|| bad("unknown flavour"))?;
-        let body = lines.get(head + 1..end).unwrap_or_default().join("\n");
+        let body = lines[head + 1..end].join("\n");
         let script: Script = body.parse().map_err(|e: ScriptError| ScriptError {
             line: e.line + head + 1,
             why: format!("{group}: {}", e.why),
