@@ -75,6 +75,10 @@ impl AdminServer {
                 );
                 return Ok(None);
             }
+            Err(error) if error.kind() == ErrorKind::AddrInUse => {
+                let advice = "Set admin.serverPort to a free port, or admin.enableServer=false";
+                return Err(named(io::Error::new(error.kind(), format!("{error}. {advice}"))));
+            }
             bound => bound.map_err(named)?,
         };
         let commands = Commands {
