@@ -3,7 +3,14 @@
 #
 # The two benchmarks also set rows_all, the defaults of the options, and for each run pair and work (a
 # directory of their own). They have the functions make_quick, which applies --quick, and own_option.
+#
+# Example: root=$PWD; . scripts/bench-common.sh; find_zabkeeper; "$bin" version
 # shellcheck shell=bash disable=SC2034,SC2154 # They set those, and read these.
+
+if ! (return 0 2>/dev/null); then # Run, not sourced.
+    sed -n -E '/^$/q; /^#!|^# shellcheck/d; s/^# ?//p' "$0"
+    exit 0
+fi
 
 die() {
     echo "$(basename "$0"): $*" >&2
@@ -62,11 +69,22 @@ parse_options() {
     command -v jq >/dev/null || die "jq is needed to read the reports"
 }
 
+# choose_binary DEFAULT: sets bin to what ZABKEEPER or ZABKEEPER_BIN names, which must exist, or else to
+# the default.
+choose_binary() {
+    bin=${ZABKEEPER:-${ZABKEEPER_BIN:-}}
+    if [[ -z $bin ]]; then
+        bin=$1
+    elif [[ ! -f $bin || ! -x $bin ]]; then
+        type -P "$bin" >/dev/null || die "no such binary: $bin"
+        bin=$(type -P "$bin")
+    fi
+}
+
 # Sets bin to the binary that is measured, built when missing.
 find_zabkeeper() {
-    bin=${ZABKEEPER:-$root/target/release/zabkeeper}
+    choose_binary "$root/target/release/zabkeeper"
     if [[ ! -x $bin ]]; then
-        [[ -z ${ZABKEEPER:-} ]] || die "no such binary: $bin"
         (cd "$root" && cargo build --release --bin zabkeeper)
     fi
 }

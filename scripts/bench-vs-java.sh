@@ -25,7 +25,9 @@ Java is found by, in this order:
   ZK_JAVA           a launcher, called as: $ZK_JAVA server CONF (JAVA_OPTS has the heap size)
   ZOOKEEPER_HOME    a directory with lib/*.jar
   /usr/share/java/zookeeper.jar (Debian's package)
-ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built when missing.
+ZABKEEPER or ZABKEEPER_BIN is the binary; by default target/release/zabkeeper, built when missing.
+
+Example: ZOOKEEPER_HOME=/opt/apache-zookeeper-3.9.4-bin scripts/bench-vs-java.sh --quick --rows get8,set8
 EOF
 }
 

@@ -30,9 +30,11 @@ Usage: scripts/compare-with-java.sh [OPTION]...
   --left SIDE       compare other servers: java[:HOME], zabkeeper[:BINARY] or HOST:PORT of an empty
   --right SIDE      one that runs (default: Java on the left, zabkeeper on the right)
 
-ZABKEEPER is the binary to compare; by default target/release/zabkeeper, built when missing.
+ZABKEEPER or ZABKEEPER_BIN is the binary; by default target/release/zabkeeper, built when missing.
 Exit code: 0 when nothing differs but what is meant to, 1 when something does, 2 when it could not
 be compared.
+
+Example: scripts/compare-with-java.sh --zookeeper /opt/apache-zookeeper-3.9.4-bin --quick --no-bench
 USAGE
 }
 
@@ -110,9 +112,8 @@ else
     export ZABKEEPER_NO_INSTALL=1
 fi
 
-bin=${ZABKEEPER:-$target/release/zabkeeper}
+choose_binary "$target/release/zabkeeper"
 if [[ ! -x $bin ]]; then
-    [[ -z ${ZABKEEPER:-} ]] || die "no such binary: $bin"
     if ! { ensure_compiler && ensure_rust; }; then
         die "building zabkeeper needs a C compiler and Rust: see README.md, or run with --install"
     fi

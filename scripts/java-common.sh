@@ -1,5 +1,12 @@
 # Where Java's server is; not to be run by itself. The caller has a function die.
+#
+# Example: . scripts/java-common.sh; find_java -Xmx1g; "${java_command[@]}" zoo.cfg
 # shellcheck shell=bash
+
+if ! (return 0 2>/dev/null); then # Run, not sourced.
+  sed -n -E '/^$/q; /^#!|^# shellcheck/d; s/^# ?//p' "$0"
+  exit 0
+fi
 
 # find_java OPTION...: sets java_command, which starts a server when a configuration file is added, with
 # these options of the Java machine.

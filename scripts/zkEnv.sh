@@ -5,9 +5,16 @@
 # sourcing without any; a leading "--config DIR" is taken off them here, as Java's zkEnv.sh does.
 #
 # Read from the environment: ZOOCFGDIR, ZOOCFG, ZOO_LOG_DIR, SERVER_JVMFLAGS, CLIENT_JVMFLAGS,
-# JVMFLAGS, ZABKEEPER_BIN, ZABKEEPER_NO_INSTALL. Sourced when there: $ZOOCFGDIR/zookeeper-env.sh
-# and $ZOOCFGDIR/java.env. The heap sizes (ZK_SERVER_HEAP, ZK_CLIENT_HEAP), CLASSPATH and JAVA_HOME
-# have no meaning here.
+# JVMFLAGS, ZABKEEPER_BIN (or ZABKEEPER), ZABKEEPER_NO_INSTALL. Sourced when there:
+# $ZOOCFGDIR/zookeeper-env.sh and $ZOOCFGDIR/java.env. The heap sizes (ZK_SERVER_HEAP,
+# ZK_CLIENT_HEAP), CLASSPATH and JAVA_HOME have no meaning here.
+#
+# Example: ZOOBINDIR=/usr/share/zookeeper/bin; . "$ZOOBINDIR/zkEnv.sh"; echo "$ZOOCFG"
+
+if ! (return 0 2>/dev/null); then # Run, not sourced.
+  sed -n -E '/^$/q; /^#!|^# shellcheck/d; s/^# ?//p' "$0"
+  exit 0
+fi
 
 ZOOBINDIR="${ZOOBINDIR:-/usr/bin}"
 ZOOKEEPER_PREFIX="$(cd "$ZOOBINDIR/.." && pwd -P)"
@@ -128,13 +135,16 @@ check_directory_name() { # KEY DIRECTORY
   return 1
 }
 
-# Sets ZABKEEPER_BIN to an executable, or leaves it empty: the variable itself, then the release
-# build beside the scripts, then the search path.
+# Sets ZABKEEPER_BIN to an executable, or leaves it empty: the variable itself, then ZABKEEPER,
+# then the release build beside the scripts, then the search path.
 find_binary() {
   if [ -n "${ZABKEEPER_BIN:-}" ]; then
     return 0
   fi
-  if [ -x "$ZOOKEEPER_PREFIX/target/release/zabkeeper" ]; then
+  # People also use that name for the directory of the installation.
+  if [ -n "${ZABKEEPER:-}" ] && [ ! -d "$ZABKEEPER" ]; then
+    ZABKEEPER_BIN="$ZABKEEPER"
+  elif [ -x "$ZOOKEEPER_PREFIX/target/release/zabkeeper" ]; then
     ZABKEEPER_BIN="$ZOOKEEPER_PREFIX/target/release/zabkeeper"
   elif [ -x "$ZOOBINDIR/zabkeeper" ]; then
     ZABKEEPER_BIN="$ZOOBINDIR/zabkeeper"
@@ -149,7 +159,7 @@ require_binary() {
   find_binary
   if [ -n "$ZABKEEPER_BIN" ]; then
     if ! type -P "$ZABKEEPER_BIN" >/dev/null; then
-      echo "Error: ZABKEEPER_BIN is set to $ZABKEEPER_BIN, which cannot be executed." >&2
+      echo "Error: ZABKEEPER_BIN or ZABKEEPER is set to $ZABKEEPER_BIN, which cannot be executed." >&2
       return 1
     fi
     return 0
