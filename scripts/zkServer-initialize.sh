@@ -2,14 +2,15 @@
 # Makes empty data directories for a new server: Java's bin/zkServer-initialize.sh, word for word as
 # seen from outside. See docs/TOOLS.md.
 #
-# Deliberate difference: the file that lets the empty server vote is also made in dataLogDir, where
-# the server looks for it; a directory that cannot be made ends the script.
+# Deliberate differences: the file that lets the empty server vote is also made in dataLogDir, where
+# the server looks for it; a directory that cannot be made ends the script; --help has an example,
+# and ends with code 0.
 
 ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 # shellcheck source=scripts/zkEnv.sh
 . "$ZOOBINDIR/zkEnv.sh"
 
-usage() {
+print_usage() {
   printf 'usage: %s <parameters>
   Optional parameters:
      -h                                                    Display this message
@@ -18,6 +19,10 @@ usage() {
      --myid=#                                              Set the myid to be used, if any (1-255)
      --force                                               Force creation of the data/txnlog dirs
 ' "$0" "$ZOOCFG"
+}
+
+usage() {
+  print_usage
   exit 1
 }
 
@@ -88,7 +93,11 @@ while [ -n "${1:-}" ]; do
     --configfile=?*) ZOOCFG="${1#*=}"; shift ;;
     --myid=?*) myid="${1#*=}"; shift ;;
     --force) force=1; shift ;;
-    -h | --help) usage ;;
+    -h | --help)
+      print_usage
+      printf '\nExample: %s --configfile=conf/zoo.cfg --myid=1\n' "$0"
+      exit 0
+      ;;
     *)
       echo "Unknown option: $1"
       usage

@@ -197,7 +197,6 @@ fn directories_are_initialized_as_by_java() {
          zkServer-initialize.sh\n\
          zkServer-initialize.sh --force\n\
          zkServer-initialize.sh --myid 3 --configfile conf/other.cfg\n\
-         zkServer-initialize.sh --help\n\
          zkServer-initialize.sh --what",
     );
 }
