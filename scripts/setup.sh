@@ -5,6 +5,13 @@
 # distribution's packages (sudo only when not root) except for the Rust toolchain, which comes
 # through rustup when the distribution's is missing or too old. ZABKEEPER_NO_INSTALL=1 forbids
 # installing: what is missing is then named, and the function fails. Messages go to stderr.
+#
+# Example: . scripts/setup.sh; ensure_compiler; ensure_rust
+
+if ! (return 0 2>/dev/null); then # Run, not sourced.
+  sed -n -E '/^$/q; /^#!|^# shellcheck/d; s/^# ?//p' "$0"
+  exit 0
+fi
 
 setup_top="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)"
 
@@ -158,6 +165,11 @@ ensure_fault_tools() {
   fi
   unshare --user --map-root-user --mount --net sh -ec 'mount -t tmpfs tmpfs /run; mkdir /run/netns
     ip netns add n1; ip link add b1 type bridge; ip link add p1 type veth peer name eth0 netns n1' >&2
+}
+
+# Debian's checker of packages.
+ensure_lintian() {
+  type -P lintian >/dev/null || apt_install lintian
 }
 
 ensure_shellcheck() {

@@ -9,6 +9,8 @@
 # - JMX variables are accepted and have no effect. Lines about JMX are printed only when asked for.
 # - "start" prints the machine's limits to stderr when they are too low for 10,000 connections.
 # - A server that belongs to another user counts as running, and "stop" says that it cannot end it.
+# - "start" appends to the log, which Java's empties. The server limits its size.
+# - "--help" explains the commands.
 # - "check-config" shows the settings that a start would have, and what is wrong with them.
 
 ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
@@ -17,6 +19,33 @@ ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 
 usage() {
   echo "Usage: $0 [--config <conf-dir>] {start|start-foreground|stop|version|restart|status|print-cmd|check-config}" >&2
+}
+
+print_help() {
+  cat <<HELP
+Usage: $0 [--config DIR] COMMAND [CONFIG]
+
+  start             start the server in the background
+  start-foreground  run it in this terminal
+  stop              stop it, and wait for its end
+  restart           stop, then start
+  status            print its mode; exit code 1 if it does not serve
+  version           print the version
+  print-cmd         print the command that starts it
+  check-config      show the settings, and what is wrong with them. The options of
+                    "zabkeeper check-config" may follow, such as --all and --json
+
+CONFIG is a path, or the name of a file in DIR; by default $ZOOCFG.
+
+Environment:
+  ZOOCFGDIR, ZOOCFG          the defaults of DIR and CONFIG
+  ZOO_LOG_DIR                where the log of "start" is ($ZOO_LOG_DIR)
+  ZOOPIDFILE                 the file with the process id (zookeeper_server.pid in dataDir)
+  SERVER_JVMFLAGS, JVMFLAGS  settings as -Dname=value
+  ZABKEEPER_BIN, ZABKEEPER   the binary
+
+Example: $0 start-foreground zoo_sample.cfg
+HELP
 }
 
 # Sets ZOOCFG from the second argument: a plain name is looked up in the configuration directory, a
@@ -153,7 +182,7 @@ do_start() {
   fi
   require_binary || { echo SERVER DID NOT START; exit 1; }
   warn_about_limits
-  if ! : >"$_ZOO_DAEMON_OUT"; then
+  if ! : >>"$_ZOO_DAEMON_OUT"; then
     echo FAILED TO START
     echo "This user cannot write the log there. ZOO_LOG_DIR names another directory." >&2
     exit 1
@@ -162,7 +191,7 @@ do_start() {
     *-Dzookeeper.log.maxfilesize=*) ;;
     *) server_flags+=("-Dzookeeper.log.maxfilesize=256MB") ;; # As in Java's logback.xml.
   esac
-  # Appending, so that programs that copy the file and then cut it leave no hole.
+  # Appending keeps the reason of a crash, and leaves no hole when a program copies and cuts the file.
   nohup "$ZABKEEPER_BIN" server "$ZOOCFG" "${server_flags[@]}" \
     >>"$_ZOO_DAEMON_OUT" 2>&1 </dev/null &
   pid=$!
@@ -340,7 +369,7 @@ name_log_directory() {
   esac
 }
 
-# Changes nothing. Its options follow the configuration: check-config zoo.cfg --all
+# Changes nothing.
 do_check_config() { # [OPTION...]
   if [ -n "${ZOO_DATADIR_AUTOCREATE_DISABLE:-}" ]; then
     server_flags+=("-Dzookeeper.datadir.autocreate=false")
@@ -352,6 +381,15 @@ do_check_config() { # [OPTION...]
 
 command="${1:-}"
 server_flags=()
+
+for argument in "$@"; do
+  case "$argument" in
+    -h | --help)
+      print_help
+      exit 0
+      ;;
+  esac
+done
 
 case "$command" in
   version)
@@ -367,10 +405,20 @@ case "$command" in
 esac
 
 describe_jmx
-choose_config "${2:-}"
 if [ "$command" = check-config ]; then
-  do_check_config "${@:3}"
+  # The configuration is the first argument that is no option.
+  config='' options=()
+  for argument in "${@:2}"; do
+    if [ -z "$config" ] && [[ "$argument" != -* ]]; then
+      config="$argument"
+    else
+      options+=("$argument")
+    fi
+  done
+  choose_config "$config"
+  do_check_config "${options[@]}"
 fi
+choose_config "${2:-}"
 check_data_directories
 
 case "$command" in

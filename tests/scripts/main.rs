@@ -627,3 +627,96 @@ fn a_configuration_is_checked_beside_its_server_and_before() {
     assert!(outcome.stdout.starts_with('{') && outcome.code == 2, "{outcome:?}");
     operator.expect(&["stop"], 0, "Stopping zookeeper ... STOPPED\n");
 }
+
+#[test]
+fn options_of_check_config_are_not_taken_for_the_file() {
+    let operator = Operator::real();
+    operator.configure("other.cfg", "");
+    for (arguments, file) in [
+        (&["check-config", "--all"][..], "zoo.cfg"),
+        (&["check-config", "--all", "other.cfg"], "other.cfg"),
+        (&["check-config", "other.cfg", "--all"], "other.cfg"),
+    ] {
+        let outcome = operator.run(arguments);
+        assert!(outcome.stderr.contains(&format!("conf/{file}\n")), "{outcome:?}");
+        assert!(outcome.code == 1 && outcome.stdout.contains("snapCount"), "{outcome:?}");
+    }
+}
+
+#[test]
+fn a_start_keeps_the_old_log_within_its_limit() {
+    let mut operator = Operator::real();
+    let log = |suffix: &str| format!("logs/zookeeper-operator-server-host.out{suffix}");
+    fs::create_dir(operator.path("logs")).unwrap();
+    fs::write(operator.path(&log("")), "why it crashed\n".repeat(100_000)).unwrap();
+    fs::write(operator.path(&log(".1")), "older\n").unwrap();
+    operator.set("JVMFLAGS", "-Dzookeeper.log.maxfilesize=1MB -Dzookeeper.log.maxbackupindex=1");
+    for command in ["start", "restart"] {
+        assert_eq!(operator.run(&[command]).code, 0);
+        operator.wait_until_it_serves();
+    }
+    operator.expect(&["stop"], 0, "Stopping zookeeper ... STOPPED\n");
+    let new = operator.server_output();
+    assert_eq!(new.matches("Exiting normally").count(), 2, "{new}");
+    assert!(!new.contains("why it crashed"));
+    assert!(fs::read_to_string(operator.path(&log(".1"))).unwrap().starts_with("why it crashed"));
+    assert!(!operator.path(&log(".2")).exists());
+}
+
+#[test]
+fn a_taken_admin_port_names_the_keys_to_set() {
+    let operator = Operator::real();
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = taken.local_addr().unwrap().port();
+    let text = format!(
+        "dataDir=data\nclientPort={}\nclientPortAddress=127.0.0.1\n\
+         admin.serverAddress=127.0.0.1\nadmin.serverPort={port}\n",
+        operator.port.number()
+    );
+    fs::write(operator.path("conf/zoo.cfg"), text).unwrap();
+    let outcome = operator.run(&["start-foreground"]);
+    let advice = "Set admin.serverPort to a free port, or admin.enableServer=false";
+    assert!(outcome.code == 4 && outcome.stdout.contains(advice), "{outcome:?}");
+}
+
+#[test]
+fn the_binary_is_named_by_either_variable() {
+    let operator = Operator::new();
+    let version = |variables: &[(&str, &Path)]| {
+        let mut command = operator.command();
+        command.env_remove("ZABKEEPER_BIN").envs(variables.iter().copied());
+        Outcome::from(command.arg("version").output().unwrap()).stdout
+    };
+    let (stub, missing) = (operator.binary.as_path(), Path::new("/no/such/binary"));
+    let expected = "Apache ZooKeeper, version 3.9.4\n";
+    assert_eq!(version(&[("ZABKEEPER", stub)]), expected);
+    assert_eq!(version(&[("ZABKEEPER", missing), ("ZABKEEPER_BIN", stub)]), expected);
+
+    for script in ["compare-with-java.sh", "bench-vs-java.sh"] {
+        for name in ["ZABKEEPER", "ZABKEEPER_BIN"] {
+            let mut command = Command::new(operator.script.with_file_name(script));
+            // The benchmark looks for jq first.
+            let path =
+                format!("{}:{}", operator.home.path().display(), std::env::var("PATH").unwrap());
+            let _ = symlink("/bin/true", operator.path("jq")); // Or it is there from the last turn.
+            command.env("PATH", path).env_remove("ZABKEEPER").env(name, missing);
+            let outcome = Outcome::from(command.output().unwrap());
+            assert!(outcome.stderr.contains("no such binary: /no/such/binary"), "{outcome:?}");
+        }
+    }
+}
+
+#[test]
+fn scripts_explain_themselves_with_an_example() {
+    let operator = Operator::new();
+    let names = "zkServer zkServer-initialize zkEnv package compare-with-java bench-vs-java \
+                 bench-common java-common setup";
+    for name in names.split(' ') {
+        let script = operator.script.with_file_name(format!("{name}.sh"));
+        let outcome =
+            Outcome::from(Command::new("bash").arg(script).arg("--help").output().unwrap());
+        assert!(outcome.code == 0 && outcome.stdout.contains("\nExample: "), "{name}: {outcome:?}");
+    }
+    assert!(operator.run(&["start", "--help"]).stdout.starts_with("Usage: "));
+    assert!(!operator.path("data").exists());
+}
