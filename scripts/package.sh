@@ -6,10 +6,13 @@
 #
 # --binary FILE  package this binary instead of building the release
 # --output DIR   where the packages go; target/package without it
-# --quick        do not compress: for tests
+# --quick        hardly compress: for tests
 #
-# Environment: DEBFULLNAME and DEBEMAIL name the maintainer of the packages. SOURCE_DATE_EPOCH as for all
-# reproducible builds; without it the time of the last commit counts.
+# Environment: DEBFULLNAME and DEBEMAIL name the maintainer of the Debian packages; without DEBEMAIL they
+# say that they have none. SOURCE_DATE_EPOCH as for all reproducible builds; without it the time of the
+# last commit counts.
+#
+# Example: scripts/package.sh --binary target/optimized/zabkeeper --output dist
 set -euo pipefail
 # The same permissions and the same order of names, whoever builds.
 umask 022
@@ -20,6 +23,8 @@ target="${CARGO_TARGET_DIR:-$top/target}"
 . "$top/scripts/setup.sh"
 # The longest binary without debug information that people should have to download.
 binary_bytes_max=15000000
+
+usage() { sed -n -E '2,/^set /{/^#/s/^# ?//p}' "$0"; }
 
 binary='' output="$target/package" quick=''
 while [ "$#" -gt 0 ]; do
@@ -33,8 +38,12 @@ while [ "$#" -gt 0 ]; do
       shift
       ;;
     --quick) quick=1 ;;
+    -h | --help)
+      usage
+      exit 0
+      ;;
     *)
-      sed -n -E '2,/^set /{/^#/s/^# ?//p}' "$0" >&2
+      usage >&2
       exit 2
       ;;
   esac
@@ -52,10 +61,11 @@ output="$(cd "$output" && pwd -P)"
 stage="$(mktemp -d "$output/.stage.XXXXXX")"
 trap 'rm -rf "$stage"' EXIT
 
-# "Apache ZooKeeper, version 3.9.4-zabkeeper-0.1.0, built on …"
+# "Apache ZooKeeper, version 3.9.4-zabkeeper-0.2.0-g0123456789ab, built on …"
 full_version="$("$binary" version)"
 zookeeper_version="$(sed -E 's/.* ([0-9.]+)-zabkeeper-.*/\1/' <<<"$full_version")"
-version="$(sed -E 's/.*-zabkeeper-([^,]+),.*/\1/' <<<"$full_version")"
+build="$(sed -E 's/.*-zabkeeper-([^,]+),.*/\1/' <<<"$full_version")"
+version="$(sed -E 's/-g[0-9a-f]+(-dirty)?$//' <<<"$build")"
 machine="$(uname -m)"
 name="zabkeeper-$version-linux-$machine"
 SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(git -C "$top" log -1 --format=%ct 2>/dev/null || date +%s)}"
@@ -102,23 +112,52 @@ third_party_licences() {
   done < <(for hash in "${!users[@]}"; do printf '%s\t%s\n' "${users[$hash]}" "$hash"; done | sort)
 }
 
-# Installs the scripts with the names of Apache ZooKeeper's. zkCluster.sh belongs to the source tree.
 install_scripts() { # DIRECTORY
-  local script
   mkdir -p "$1"
-  for script in "$top"/scripts/zk*.sh; do
-    case "$script" in
-      */zkCluster.sh) ;;
-      *) install -m 755 "$script" "$1" ;;
-    esac
-  done
+  install -m 755 "$top"/scripts/zk*.sh "$1"
   chmod 644 "$1/zkEnv.sh"
 }
 
-install_docs() { # DIRECTORY
-  mkdir -p "$1/images"
-  install -m 644 "$top"/docs/*.md "$1"
-  install -m 644 "$top"/docs/images/* "$1/images"
+# Installs the manual: the pages of the top directory, and docs/ in DOCS, which is "docs" or ".". Its links
+# and the paths of the scripts become those of the package, so the files that it links to must be there.
+install_docs() { # DIRECTORY DOCS PATH_OF_THE_SCRIPTS
+  local file
+  mkdir -p "$1/$2"
+  while IFS= read -r -d '' file; do
+    install -D -m 644 "$top/$file" "$1/$(packaged_path "$file" "$2")"
+  done < <(manual_files)
+  while IFS= read -r -d '' file; do
+    [[ $file != *.md ]] || adapt_page "$file" "$@"
+  done < <(manual_files)
+}
+
+manual_files() { (cd "$top" && find ./*.md docs -type f -printf '%p\0' | sed -z 's,^\./,,'); }
+
+packaged_path() { # FILE DOCS
+  if [[ $1 == docs || $1 == docs/* ]]; then echo "$2${1#docs}"; else echo "$1"; fi
+}
+
+adapt_page() { # FILE DIRECTORY DOCS PATH_OF_THE_SCRIPTS
+  local page text link label target anchor file
+  local pattern='\[([^][]*)\]\(([^():# ]+)(#[^()]*)?\)'
+  page="$2/$(packaged_path "$1" "$3")"
+  text="$(<"$page")"
+  while IFS= read -r -d '' link && [[ $link =~ $pattern ]]; do
+    label="${BASH_REMATCH[1]}" target="${BASH_REMATCH[2]}" anchor="${BASH_REMATCH[3]}"
+    [[ ! -e ${page%/*}/$target ]] || continue
+    file="$(realpath -ms --relative-to="$top" "$top/$(dirname "$1")/$target")"
+    target="$2/$(packaged_path "$file" "$3")"
+    if [ -e "$target" ]; then
+      text="${text//"$link"/"[$label]($(realpath -ms --relative-to="${page%/*}" "$target")$anchor)"}"
+    elif [ -e "$top/$file" ]; then
+      text="${text//"$link"/"$label"}" # Only the source tree has it.
+    fi
+  done < <(grep -z -o -E "$pattern" "$page" | sort -z -u)
+  printf '%s\n' "$text" | sed -E "s,(^|[^/[:alnum:]])(\./)?scripts/zk,\1$4/zk,g" >"$page"
+  if grep -q -E '(^|[^/[:alnum:]])(scripts|target|src|tests)/' "$page"; then
+    # shellcheck disable=SC2016 # Markdown.
+    sed -i '1a\\n> Paths in `scripts/`, `target/`, `src/` and `tests/` are those of the source tree, not of this package.' "$page"
+  fi
 }
 
 make_archive() {
@@ -127,8 +166,8 @@ make_archive() {
   install -m 755 "$stage/zabkeeper" "$tree/bin"
   mkdir "$tree/conf"
   install -m 644 "$top"/conf/* "$tree/conf"
-  install_docs "$tree/docs"
-  install -m 644 "$top"/{LICENSE,NOTICE,README.md,CHANGELOG.md} "$stage/LICENSE-THIRD-PARTY" "$tree"
+  install -m 644 "$top"/{LICENSE,NOTICE} "$stage/LICENSE-THIRD-PARTY" "$tree"
+  install_docs "$tree" docs bin
   if [ -n "$quick" ]; then compress=() suffix=.tar; fi
   tar --create "${compress[@]}" --file "$output/$name$suffix" --directory "$stage" --sort=name \
     --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" "$name"
@@ -140,15 +179,33 @@ needed_glibc() {
   objdump -T "$stage/zabkeeper" | sed -n -E 's/.*GLIBC_([0-9.]+).*/\1/p' | sort -V | tail -n 1
 }
 
+# "NAME <ADDRESS>" of whoever publishes the packages. The field must have an address, and the domain
+# "invalid" is reserved for saying that there is none (RFC 2606).
+maintainer() {
+  case "${DEBEMAIL:-}" in
+    '') echo "${DEBFULLNAME:-No maintainer (local build)} <none@unset.invalid>" ;;
+    ?*'<'*'>') echo "${DEBFULLNAME:-${DEBEMAIL%% <*}} <${DEBEMAIL##*<}" ;;
+    *) echo "${DEBFULLNAME:-Packager of zabkeeper} <$DEBEMAIL>" ;;
+  esac
+}
+
 # Makes a package of a tree: adds what all packages have, and its scripts from packaging/debian.
 make_package() { # PACKAGE TREE DEPENDS SUMMARY DESCRIPTION
-  local package="$1" tree="$2" doc="$2/usr/share/doc/$1" script compression=xz
+  local package="$1" tree="$2" doc="$2/usr/share/doc/$1" script compression=(-Zxz)
   mkdir -p "$doc" "$tree/DEBIAN"
   {
     cat "$top/NOTICE"
     echo
     echo "On Debian systems the text of this licence is in /usr/share/common-licenses/Apache-2.0."
   } >"$doc/copyright"
+  gzip -9 -n >"$doc/changelog.gz" <<CHANGELOG
+zookeeper ($deb_version) unstable; urgency=medium
+
+  * zabkeeper $build.
+    /usr/share/doc/zookeeper/CHANGELOG.md lists the changes.
+
+ -- $(maintainer)  $(date -u -R -d "@$SOURCE_DATE_EPOCH")
+CHANGELOG
   # Files of configuration: dpkg keeps what administrators have changed.
   (cd "$tree" && find etc -type f -printf '/%p\n' | sort) >"$tree/DEBIAN/conffiles"
   (cd "$tree" && find usr -type f -print0 | sort -z | xargs -0 md5sum) >"$tree/DEBIAN/md5sums"
@@ -159,9 +216,10 @@ make_package() { # PACKAGE TREE DEPENDS SUMMARY DESCRIPTION
   done
   cat >"$tree/DEBIAN/control" <<CONTROL
 Package: $package
+Source: zookeeper
 Version: $deb_version
 Architecture: $deb_architecture
-Maintainer: ${DEBFULLNAME:-The developers of zabkeeper} <${DEBEMAIL:-zabkeeper@localhost}>
+Maintainer: $(maintainer)
 Installed-Size: $(du -sk --exclude=DEBIAN "$tree" | cut -f1)
 Depends: $3
 Section: database
@@ -169,15 +227,16 @@ Priority: optional
 Description: $4
 $5
 CONTROL
-  [ -z "$quick" ] || compression=none
-  dpkg-deb --root-owner-group -Z"$compression" --build "$tree" "$output" >/dev/null
+  [ -z "$quick" ] || compression=(-Zgzip -z1)
+  dpkg-deb --root-owner-group "${compression[@]}" --build "$tree" "$output" >/dev/null
   echo "$output/${package}_${deb_version#*:}_$deb_architecture.deb"
 }
 
 make_debian_packages() {
   local deb_version deb_architecture files="$top/packaging/debian" tree="$stage/zookeeper"
   # The epoch keeps apt from going back to Java's server when Debian has a newer one.
-  deb_version="1:$zookeeper_version+zabkeeper$version"
+  # A tilde sorts 0.3.0-rc.1 before 0.3.0.
+  deb_version="1:$zookeeper_version+zabkeeper${version//-/\~}"
   deb_architecture="$(dpkg --print-architecture)"
 
   install -D -m 755 "$stage/zabkeeper" "$tree/usr/bin/zabkeeper"
@@ -189,13 +248,12 @@ make_debian_packages() {
   install -D -m 644 "$files/zoo.cfg" "$tree/etc/zookeeper/conf_default/zoo.cfg"
   mkdir -p "$tree"/var/{lib,log}/zookeeper "$tree/usr/share/man/man1"
   gzip -9 -n <"$files/zabkeeper.1" >"$tree/usr/share/man/man1/zabkeeper.1.gz"
-  install_docs "$tree/usr/share/doc/zookeeper"
-  gzip -9 -n <"$top/CHANGELOG.md" >"$tree/usr/share/doc/zookeeper/changelog.gz"
+  install_docs "$tree/usr/share/doc/zookeeper" . /usr/share/zookeeper/bin
   gzip -9 -n <"$stage/LICENSE-THIRD-PARTY" >"$tree/usr/share/doc/zookeeper/LICENSE-THIRD-PARTY.gz"
   make_package zookeeper "$tree" "adduser, libc6 (>= $(needed_glibc)), libgcc-s1, libssl3 | libssl3t64" \
     "coordination service for distributed applications (zabkeeper)" \
-    " ZooKeeper keeps configuration, names and locks of distributed applications. This
- is zabkeeper, a server with the protocol, the files and the configuration of
+    " ZooKeeper keeps configuration, names and locks of distributed applications.
+ This is zabkeeper, a server with the protocol, files and configuration of
  Apache ZooKeeper $zookeeper_version that needs no Java.
  .
  This package has the server, the shell and the tools. The package zookeeperd
@@ -218,6 +276,7 @@ third_party_licences >"$stage/LICENSE-THIRD-PARTY"
 make_archive
 if type -P dpkg-deb >/dev/null; then
   make_debian_packages
+  [ -n "${DEBEMAIL:-}" ] || echo "The Debian packages name no maintainer. To publish them, set DEBFULLNAME and DEBEMAIL." >&2
 else
   echo "No Debian packages: this machine has no dpkg-deb." >&2
 fi

@@ -2,19 +2,35 @@
 
 use std::fs;
 use std::os::unix::fs::symlink;
+use std::path::PathBuf;
 use std::process::Command;
 
 use tempfile::TempDir;
 use zabkeeper::compare::launch::port::Port;
 
-use crate::{output, package};
+use crate::{check_manual, cluster_script, output, package};
+
+/// A new directory, and the unpacked archive in it.
+fn unpack() -> (TempDir, PathBuf) {
+    let dir = TempDir::with_prefix("zabkeeper archive ").unwrap();
+    let archive = package(concat!("zabkeeper-", env!("CARGO_PKG_VERSION"), "-linux-"), ".tar");
+    output(Command::new("tar").arg("-xf").arg(&archive).arg("-C").arg(dir.path()));
+    let home = dir.path().join(archive.file_stem().unwrap());
+    (dir, home)
+}
+
+#[test]
+fn archive_runs_a_local_cluster() {
+    let (_dir, home) = unpack();
+    let mut shell = Command::new("sh");
+    shell.args(["-ec", &cluster_script("bin/zkCluster.sh", "../cluster")]).current_dir(home);
+    let table = output(shell.env_remove("ZABKEEPER_BIN").env_remove("ZABKEEPER"));
+    assert!(table.contains("leader") && table.matches("follower").count() == 2, "{table}");
+}
 
 #[test]
 fn archive_is_unpacked_and_used() {
-    let dir = TempDir::with_prefix("zabkeeper archive ").unwrap();
-    let archive = package("zabkeeper-", ".tar");
-    output(Command::new("tar").arg("-xf").arg(&archive).arg("-C").arg(dir.path()));
-    let home = dir.path().join(archive.file_stem().unwrap());
+    let (dir, home) = unpack();
     let names = |folder: &str| {
         let entries = fs::read_dir(home.join(folder)).unwrap();
         let mut names: Vec<String> =
@@ -22,8 +38,10 @@ fn archive_is_unpacked_and_used() {
         names.sort();
         names
     };
-    let expected = ["CHANGELOG.md", "LICENSE", "LICENSE-THIRD-PARTY", "NOTICE", "README.md"];
-    assert_eq!(names("."), [&expected[..], &["bin", "conf", "docs"]].concat());
+    let mut others = names(".");
+    others.retain(|name| !name.ends_with(".md"));
+    assert_eq!(others, ["LICENSE", "LICENSE-THIRD-PARTY", "NOTICE", "bin", "conf", "docs"]);
+    check_manual(&home, "docs");
     // docs/INSTALL.md says what became of Java's other two files.
     assert_eq!(names("conf"), ["zoo_sample.cfg"]);
     let licences = fs::read_to_string(home.join("LICENSE-THIRD-PARTY")).unwrap();
@@ -45,6 +63,7 @@ fn archive_is_unpacked_and_used() {
     }
     let run = |script: &str, arguments: &[&str]| {
         let mut command = Command::new(dir.path().join(script));
+        command.env_remove("ZABKEEPER");
         let names = ["ZABKEEPER_BIN", "ZOOCFGDIR", "ZOOCFG", "ZOO_LOG_DIR", "SERVER_JVMFLAGS"];
         names.iter().for_each(|name| {
             command.env_remove(name);

@@ -7,7 +7,7 @@ use std::process::Command;
 use zabkeeper::compare::launch::port::Port;
 
 use crate::tree::{Server, Tree};
-use crate::{output, package};
+use crate::{check_manual, cluster_script, output, package};
 
 const SHELL: &str = "/usr/share/zookeeper/bin/zkCli.sh";
 
@@ -138,6 +138,51 @@ fn service_is_installed_used_upgraded_and_purged() {
         assert!(!tree.path(gone).exists(), "{gone}");
     }
     assert!(tree.path("var/lib/zookeeper/version-2").exists(), "data are deleted by people only");
+}
+
+#[test]
+fn package_runs_a_local_cluster_for_any_user() {
+    let Some(tree) = Tree::open() else { return };
+    install(&tree, &packages(&tree)[..1]);
+    let script = cluster_script("/usr/share/zookeeper/bin/zkCluster.sh", "/tmp/cluster");
+    tree.write_script("try", &format!("#!/bin/sh -e\n{script}\n"));
+    let table = tree.run("setpriv --reuid=nobody --regid=nogroup --clear-groups /try");
+    assert!(table.contains("leader") && table.matches("follower").count() == 2, "{table}");
+}
+
+#[test]
+fn package_has_the_manual_and_the_version_of_the_binary() {
+    let Some(tree) = Tree::open() else { return };
+    install(&tree, &packages(&tree)[..1]);
+    check_manual(&tree.path("usr/share/doc/zookeeper"), ".");
+    let version = tree.run("dpkg-query --show --showformat='${Version}' zookeeper");
+    assert_eq!(
+        version,
+        format!("1:3.9.4+zabkeeper{}", env!("CARGO_PKG_VERSION").replace('-', "~"))
+    );
+    tree.run(&format!("dpkg --compare-versions {version} gt 1:3.9.4+zabkeeper0.1.0"));
+
+    // Each command that the binary lists has a paragraph.
+    let page = tree.run("zcat /usr/share/man/man1/zabkeeper.1.gz").replace("\\-", "-");
+    let help = tree.run("zabkeeper --help");
+    let lines = help.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+    let commands: Vec<&str> = lines.filter(|name| name.starts_with(char::is_lowercase)).collect();
+    assert!(commands.len() > 10, "{help}");
+    for command in commands.iter().filter(|name| **name != "zabkeeper") {
+        assert!(page.contains(&format!(".TP\n\\fB{command}")), "{command}");
+    }
+}
+
+#[test]
+fn lintian_finds_no_error() {
+    if Command::new("lintian").arg("--version").output().is_err() {
+        return crate::skip::skip_unless_required(
+            "LINTIAN",
+            "no lintian: scripts/test.sh installs it",
+        );
+    }
+    let packages = ["zookeeper_", "zookeeperd_"].map(|name| package(name, ".deb"));
+    output(Command::new("lintian").args(["--allow-root", "--fail-on", "error"]).args(packages));
 }
 
 /// Java's server is not started: its packages are enough to see what happens to the files.
