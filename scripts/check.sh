@@ -33,9 +33,10 @@ step "cargo clippy"
 cargo clippy --workspace --all-targets --locked -- -D warnings
 if [ -z "$quick" ]; then
   step "cargo doc"
-  # Written for those who work on it: private items are in, and links to them fine.
+  # Written for those who work on it: private items are in, and links to them fine. Without the
+  # feature the insides are hidden.
   RUSTDOCFLAGS="-D warnings -A rustdoc::private-intra-doc-links" \
-    cargo doc --no-deps --document-private-items --locked
+    cargo doc --no-deps --document-private-items --features testing --locked
 fi
 
 # cargo-deny is used when it is there: building it takes longer than all other checks.

@@ -18,6 +18,9 @@ pub(crate) mod waiting;
 #[cfg(test)]
 pub(crate) mod written;
 
+// Users of `client` name the type of a connection by this path.
+pub use net::wire;
+
 /// The building blocks of hand-made synchronisation, beside the locks of [`sync`]. `tests/model`
 /// compiles the files that import them from here a second time, with a model checker's versions.
 pub mod primitives {

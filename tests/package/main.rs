@@ -15,6 +15,8 @@ mod certificates;
 mod container;
 mod debian;
 mod image;
+mod interface;
+mod library;
 mod operator;
 #[path = "../support/skip.rs"]
 mod skip;
