@@ -1,5 +1,6 @@
 //! Errors of the disk. In `org.apache.zookeeper.server.persistence` they are plain `IOException`s;
-//! here each kind names the place that an operator has to check.
+//! here each kind names the place that an operator has to check. The repair of a damaged log depends
+//! on the other files and members, so it is left to `zabkeeper doctor`.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -38,8 +39,8 @@ pub enum PersistenceError {
     /// A synced record is no longer readable. Going on would silently drop acknowledged
     /// transactions.
     #[error(
-        "{path}: transaction log is damaged at offset {offset}, {}: {what}. {}", describe_position(*last_zxid),
-        how_to_repair(path, *offset, *last_zxid, &how_to_keep_all(path, what)), path = path.display()
+        "{path}: transaction log is damaged at offset {offset}, {}: {what}",
+        describe_position(*last_zxid), path = path.display()
     )]
     DamagedLog {
         /// The log file.
@@ -53,10 +54,9 @@ pub enum PersistenceError {
     },
     /// The beginning of a log is older than its end.
     #[error(
-        "{path}: this looks like a copy made while the server was writing: the part before offset {offset} is older than the rest. {}If the file is not a copy, \
-         the disk has lost a write, and acknowledged transactions with it. {}",
-        how_to_use_copy(path, *offset, *last_zxid),
-        how_to_repair(path, *offset, *last_zxid, ""), path = path.display()
+        "{path}: this looks like a copy made while the server was writing: the part before offset {offset} \
+         ({}) is older than the rest. If it is no copy, the disk has lost a write",
+        describe_position(*last_zxid), path = path.display()
     )]
     OlderThanRest {
         /// The log file.
@@ -69,8 +69,8 @@ pub enum PersistenceError {
     /// A log ends within a record, and the transactions after it do not fit the tree. So
     /// transactions are missing between them. Zxids cannot show that at the border of two epochs.
     #[error(
-        "{path}: transactions are missing from offset {offset} on, {}: the log continues with {found}, whose digest does not match the tree. {}",
-        describe_position(*last_zxid), how_to_repair(path, *offset, *last_zxid, ""), path = path.display()
+        "{path}: transactions are missing from offset {offset} on, {}: the log continues with {found}, whose digest does not match the tree",
+        describe_position(*last_zxid), path = path.display()
     )]
     HiddenGap {
         /// The log file with the incomplete end.
@@ -160,20 +160,6 @@ pub enum PersistenceError {
 /// The damage to a record that is otherwise readable.
 pub(super) const WRONG_CHECKSUM: &str = "the record is whole, but its checksum is wrong";
 
-/// Advice for the repair that loses nothing, if there is one. Java writes such records when its
-/// padding falls into a batch that it has not written yet.
-fn how_to_keep_all(path: &Path, what: &str) -> String {
-    if what != WRONG_CHECKSUM {
-        return String::new();
-    }
-    let file = path.display();
-    format!(
-        "If a readable snapshot is newer than the damaged records, this loses nothing: with the server \
-         stopped zkTxnLogToolkit.sh -r -y {file} writes {file}.fixed; move the damaged file out of the \
-         folder, and give the new one its name. "
-    )
-}
-
 /// The position after the last readable transaction of a log, in a sentence.
 pub fn describe_position(last: Zxid) -> String {
     match last {
@@ -189,35 +175,6 @@ pub fn followed(after: Zxid, found: Zxid) -> String {
         true => format!("the first one is {found}"),
         false => format!("{after} is followed by {found}"),
     }
-}
-
-/// Advice for the operator who has copied the log of a running server.
-fn how_to_use_copy(path: &Path, offset: u64, last_zxid: Zxid) -> String {
-    if last_zxid == Zxid::NONE {
-        return "The older part has no transaction. ".to_owned();
-    }
-    format!(
-        "The copy can be used as it was at zxid {last_zxid}: with the server stopped cut the file \
-         (truncate -s {offset} {}) and move later logs and snapshots away. ",
-        path.display()
-    )
-}
-
-/// Advice for the operator of a server that refuses to start with this log. `first` is the first
-/// thing to try.
-fn how_to_repair(path: &Path, offset: u64, last_zxid: Zxid, first: &str) -> String {
-    let (file, dir) = (path.display(), path.parent().unwrap_or(path).display());
-    let lost = match last_zxid {
-        Zxid::NONE => "all transactions of this log".to_owned(),
-        last => format!("every transaction after {last}"),
-    };
-    format!(
-        "Nothing was changed. {first}A member of an ensemble that serves without it: move {dir} away, and the \
-         version-2 folder of dataDir if that is another, and start again; the leader sends everything. A \
-         standalone server: put the file back from a copy. Or, if no later snapshot is readable (zabkeeper doctor tells), give up {lost}: \
-         with the server stopped cut the file (truncate -s {offset} {file}) and move later \
-         logs and snapshots away"
-    )
 }
 
 /// The program that packed a file which begins with these four bytes.

@@ -5,6 +5,7 @@ use std::fmt::Display;
 use crate::auth::AuthConfigError;
 use crate::common::config::ServerConfig;
 use crate::common::os::exit_code::ExitCode;
+use crate::common::text::shell::quote;
 use crate::persistence::PersistenceError;
 use crate::tls::tls_error::TlsError;
 
@@ -32,14 +33,11 @@ pub(super) fn persistence_failure(error: PersistenceError, config: &ServerConfig
 
 /// Adds the tool that says what is damaged, and how to repair it.
 pub(super) fn with_doctor(error: impl Display, config: &ServerConfig) -> String {
-    let (data_dir, log_dir) = (config.data_dir.display(), config.data_log_dir.display());
-    let log_dir = match config.data_log_dir == config.data_dir {
-        true => String::new(),
-        false => format!(":{log_dir}"),
-    };
-    format!(
-        "{error}. To see all damage and the right repair, run: zabkeeper doctor {data_dir}{log_dir}"
-    )
+    let mut dirs = quote(&config.data_dir);
+    if config.data_log_dir != config.data_dir {
+        dirs = format!("{dirs}:{}", quote(&config.data_log_dir));
+    }
+    format!("{error}. To see all damage and the right repair, run: zabkeeper doctor {dirs}")
 }
 
 /// The text and the code for wrong settings of TLS. Java starts, and fails at each connection.

@@ -87,6 +87,10 @@ fn list_damage(log: &Path, out: &mut Output) -> Result<(), ToolError> {
     }
     if let Some(broken) = broken {
         out.println(format_args!("{broken}\n{}", chop_hint(&name, last_zxid)));
+    } else if wrong == 0 {
+        out.println(format_args!(
+            "To see the right repair, run zabkeeper doctor with the server's zoo.cfg or dataDir"
+        ));
     }
     Ok(())
 }

@@ -33,7 +33,10 @@ fn damaged_server() -> TestServer {
     fs::write(log, bytes).unwrap();
     assert!(server.try_restart().is_err());
     let log = server.log();
-    assert!(log.contains("log.1: transaction log is damaged"), "{log}");
+    let cause = log.lines().find_map(|line| line.split_once("log.1: transaction log is damaged"));
+    let (_, rest) = cause.unwrap_or_else(|| panic!("{log}"));
+    // One remedy, right after the cause.
+    assert!(rest.find("run: zabkeeper doctor ").is_some_and(|at| at < 160), "{log}");
     server
 }
 

@@ -3,5 +3,6 @@
 pub mod java_number;
 pub mod krb5_conf;
 pub mod properties;
+pub mod shell;
 pub mod text_file;
 pub mod text_lines;

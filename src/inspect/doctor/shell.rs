@@ -1,24 +1,11 @@
 //! Commands for an operator's shell. The doctor prints them in backticks, and the tests run them as
 //! they are printed.
 
-use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-/// Quotes a path as one shell argument.
-pub(super) fn quote(path: &Path) -> String {
-    let Some(text) = path.to_str().map(str::to_owned) else {
-        let bytes = path.as_os_str().as_bytes().iter();
-        let escaped: String = bytes.map(|byte| format!("\\{byte:03o}")).collect();
-        return format!("\"$(printf '{escaped}')\"");
-    };
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-+:,@%=".contains(c);
-    match !text.is_empty() && text.chars().all(is_plain) {
-        true => text,
-        false => format!("'{}'", text.replace('\'', r"'\''")),
-    }
-}
+pub(super) use crate::common::text::shell::quote;
 
-/// Several of them.
+/// Quotes several paths.
 pub(super) fn quote_all(paths: &[PathBuf]) -> String {
     paths.iter().map(|path| quote(path)).collect::<Vec<_>>().join(" ")
 }
@@ -39,6 +26,8 @@ pub(super) fn set_aside(paths: &[PathBuf]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::ffi::OsStrExt;
+
     use super::*;
 
     #[test]

@@ -385,35 +385,13 @@ fn a_header_that_is_lost_before_records_is_damage() {
 }
 
 #[test]
-fn the_error_says_where_the_damage_is_and_how_to_repair_it() {
+fn the_error_says_where_and_what_the_damage_is() {
     let mut batch = Batch::new(Writer::Here, Data::Letters, &[&[10], &[10], &[10]]);
     batch.after[batch.ends[1] + 30] ^= 4;
     let error = read(&batch.after).0.unwrap_err();
     let (path, offset) = ("/data/version-2/log.1", batch.ends[1]);
-    for text in [
-        format!("{path}: transaction log is damaged at offset {offset}, after zxid 0x1"),
-        "move /data/version-2 away".to_owned(),
-        format!("truncate -s {offset} {path}"),
-    ] {
-        assert!(error.contains(&text), "{text}: {error}");
-    }
-}
-
-#[test]
-fn the_error_names_the_repair_first_that_may_lose_nothing() {
-    let batch = Batch::new(Writer::Java, Data::Letters, &[&[10], &[10], &[10]]);
-    let error_at = |place: usize| {
-        let mut damaged = batch.after.clone();
-        damaged[batch.ends[1] + place] ^= 4;
-        read(&damaged).0.unwrap_err()
-    };
-    let error = error_at(30);
-    let places = ["zkTxnLogToolkit.sh -r -y /data/version-2/log.1 ", "move /data", "truncate"];
-    assert!(places.map(|text| error.find(text).unwrap_or(0)).is_sorted(), "{error}");
-    assert!(error.contains(places[0]), "{error}");
-    // This takes a whole record.
-    let error = error_at(11);
-    assert!(error.contains("damaged") && !error.contains(places[0]), "{error}");
+    let place = format!("{path}: transaction log is damaged at offset {offset}, after zxid 0x1");
+    assert_eq!(error, format!("{place}: it had been synced, as the end of the file tells"));
 }
 
 #[test]
@@ -429,8 +407,8 @@ fn a_copy_made_while_the_server_wrote_is_named_and_usable_once_it_is_cut() {
         image[..kept].copy_from_slice(&old.after[..kept]);
         for is_newest in [true, false] {
             let error = read_as(&image, is_newest).0.unwrap_err();
-            let command = format!("truncate -s {} /data/version-2/log.1", old.end());
-            for text in ["a copy made while the server was writing", "zxid 0x4", &command] {
+            let place = format!("before offset {} ", old.end());
+            for text in ["a copy made while the server was writing", "zxid 0x4", &place] {
                 assert!(error.contains(text), "{border} {text}: {error}");
             }
         }
