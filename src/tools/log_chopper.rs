@@ -9,8 +9,9 @@ use std::path::Path;
 use super::ToolError;
 use super::new_file::NewFile;
 use super::output::Output;
-use super::txn_records::{TxnRecord, TxnRecords, header_line};
+use super::txn_records::{TxnRecords, header_line};
 use crate::jute::{Input, Jute};
+use crate::persistence::RawRecord;
 use crate::proto::file::TXNLOG_MAGIC;
 use crate::proto::{TxnHeader, Zxid};
 
@@ -48,12 +49,11 @@ pub(super) fn chop(
         let has_zxid = previous == Some(zxid);
         let found = match records.next_record() {
             Ok(None) => {
-                records.progress.clear();
                 out.println(format_args!("EOF reached after {count} txns."));
                 return Ok(false);
             }
             Ok(Some(record)) => read_zxid(&record).map(|next| (record, next)),
-            Err(error) => Err(error.into()),
+            Err(error) => Err(ToolError::unexpected(error)),
         };
         let (record, next) = match found {
             Ok(found) => found,
@@ -84,7 +84,7 @@ pub(super) fn chop(
 }
 
 /// The transaction's zxid, if the record is complete.
-fn read_zxid(record: &TxnRecord<'_>) -> Result<Zxid, ToolError> {
+fn read_zxid(record: &RawRecord<'_>) -> Result<Zxid, ToolError> {
     if !record.is_sound() {
         let (stored, right) = (record.stored_checksum, record.checksum);
         return Err(ToolError::unexpected(format!("CRC doesn't match {stored} vs {right}")));

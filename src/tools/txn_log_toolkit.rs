@@ -16,11 +16,12 @@ use super::log_chopper::{chop, chop_hint};
 use super::new_file::NewFile;
 use super::output::Output;
 use super::scanner::Scanner;
-use super::txn_records::{TxnRecord, header_line, open_log};
+use super::txn_records::{header_line, open_log};
 use super::txn_text::txn_text;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number;
 use crate::jute::{Input, Jute};
+use crate::persistence::RawRecord;
 use crate::proto::{TxnHeader, TxnLogEntry, Zxid};
 
 const USAGE: &str = "\
@@ -184,8 +185,7 @@ impl TxnLogToolkit<'_> {
             }
             count += 1;
         }
-        let rest = if self.is_recovery { records.data_after()? } else { None };
-        records.progress.clear();
+        let rest = if self.is_recovery { records.scan.data_after()? } else { None };
         out.println(format_args!("EOF reached after {count} txns."));
         if let Some(copy) = copy {
             copy.finish()?;
@@ -217,7 +217,7 @@ impl TxnLogToolkit<'_> {
     /// Prints a record if the user wants it. Returns the checksum for the copy.
     fn examine(
         &self,
-        record: &TxnRecord<'_>,
+        record: &RawRecord<'_>,
         last_zxid: Zxid,
         repairs: &mut Repairs,
         out: &mut Output,

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use super::ToolError;
 use super::log_chopper::chop_hint;
 use super::output::Output;
-use super::txn_records::{TxnFileError, open_log};
+use super::txn_records::open_log;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::progress::Progress;
 use crate::jute::{Input, Jute, JuteError};
-use crate::persistence::TxnLogIterator;
 use crate::persistence::disk::Disk;
 use crate::persistence::real_disk::RealDisk;
+use crate::persistence::{ScanError, TxnLogIterator};
 use crate::proto::{Txn, TxnHeader, Zxid};
 
 /// Prints the damage. The exit code is 0 if a server would start.
@@ -63,8 +63,8 @@ fn list_damage(log: &Path, out: &mut Output) -> Result<(), ToolError> {
         let record = match records.next_record() {
             Ok(Some(record)) => record,
             Ok(None) => break None,
-            Err(error @ TxnFileError::Length { .. }) => break Some(error.to_string()),
-            Err(error) => return Err(error.into()),
+            Err(error @ ScanError::Length { .. }) => break Some(error.to_string()),
+            Err(ScanError::Io(error)) => return Err(error.into()),
         };
         let (offset, is_sound) = (record.offset, record.is_sound());
         let zxid = match decode(record.payload) {
@@ -74,7 +74,6 @@ fn list_damage(log: &Path, out: &mut Output) -> Result<(), ToolError> {
         };
         if !is_sound {
             wrong += 1;
-            records.progress.clear();
             out.println(format_args!("offset {offset}: zxid 0x{:x}: wrong checksum", zxid.0));
         }
         last_zxid = zxid;

@@ -179,6 +179,19 @@ fn damaged_files_cost_neither_a_crash_nor_memory() {
 }
 
 #[test]
+fn a_log_is_read_from_a_pipe_as_from_a_file() {
+    let dir = directory(&vec![("log.1".to_owned(), damaged_log())]);
+    let dump = |line: &str| {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", line, env!("CARGO_BIN_EXE_zabkeeper")]).current_dir(dir.path());
+        told(shell.output().unwrap())
+    };
+    let piped = dump("cat log.1 | \"$0\" txn-log-toolkit /dev/stdin");
+    assert!(piped.code == 0 && piped.stdout.ends_with("after 16 txns.\n"), "{piped:?}");
+    assert_eq!(piped.stdout, dump("\"$0\" txn-log-toolkit log.1").stdout);
+}
+
+#[test]
 fn a_reader_that_has_seen_enough_ends_a_dump_quietly() {
     // Longer than all buffers between the two.
     let log = log();
