@@ -95,7 +95,7 @@ pub fn find_logs(disk: &dyn Disk, dir: &Path) -> Result<Vec<ZxidFile>, Persisten
 /// ascending.
 pub fn log_files_from(files: &[ZxidFile], zxid: Zxid) -> &[ZxidFile] {
     let start = files.iter().rposition(|file| file.zxid <= zxid).unwrap_or(0);
-    files.get(start..).unwrap_or_default()
+    files.split_at(start).1
 }
 
 #[cfg(test)]

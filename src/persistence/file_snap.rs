@@ -372,7 +372,7 @@ fn read_trailer(stream: &mut SnapReader) -> io::Result<SnapshotTrailer> {
             at = end + SEAL_BYTES;
         }
     }
-    if let Ok(zxid) = Zxid::decode(&mut Input::unbounded(rest.get(at..).unwrap_or_default()))
+    if let Ok(zxid) = Zxid::decode(&mut Input::unbounded(rest.split_at(at).1))
         && is_sealed(checksum, &rest, at + ZXID_BYTES)
     {
         trailer.last_processed_zxid = Some(zxid);

@@ -82,8 +82,9 @@ impl<'a> LogFeed<'a> {
             })
         };
         match thread::run_beside("TxnLogReader", thread::STACK_BYTES, read, take) {
-            // The last batch has the end, and a panic of the reader goes on in this thread.
-            Ok(((), end)) => end.unwrap_or(Ok(())),
+            // A panic of the reader goes on in this thread.
+            #[expect(clippy::expect_used, reason = "the last batch has the end")]
+            Ok(((), end)) => end.expect("the transactions of a log stop before its end"),
             Err(error) => {
                 log::debug!("Reading the logs on one thread: {error}");
                 loop {

@@ -34,7 +34,7 @@ pub(super) struct LogReader {
     /// The next record; after the end of the file, the length of the readable part.
     pub(super) offset: u64,
     /// The part of the file in memory.
-    pub(super) window: Vec<u8>,
+    window: Vec<u8>,
     /// Offset of the window's first byte.
     window_start: u64,
     /// The last transaction read; `Zxid::NONE` before the first.
@@ -122,7 +122,14 @@ impl LogReader {
     pub(super) fn bytes(&mut self, offset: u64, bytes: usize) -> Result<&[u8], PersistenceError> {
         let left = usize::try_from(self.size.saturating_sub(offset)).unwrap_or(usize::MAX);
         let range = self.load(offset, bytes.min(left))?;
-        Ok(range.and_then(|range| self.window.get(range)).unwrap_or_default())
+        // None if the file has become shorter.
+        Ok(range.map_or(&[], |range| self.loaded(range)))
+    }
+
+    /// The bytes at a place in the window that the last reading has returned.
+    #[expect(clippy::indexing_slicing, reason = "`load` returns only places in the window")]
+    pub(super) fn loaded(&self, place: Range<usize>) -> &[u8] {
+        &self.window[place]
     }
 
     /// Like [`bytes`](Self::bytes), for callers that read backwards: loads the bytes before as

@@ -62,11 +62,7 @@ pub(super) fn put_record(
     let start = out.len();
     out.extend_from_slice(&[0; RECORD_HEAD_BYTES]);
     entry.encode(out);
-    let (head, payload) = out
-        .get_mut(start..)
-        .unwrap_or_default()
-        .split_at_mut_checked(RECORD_HEAD_BYTES)
-        .unwrap_or_default();
+    let (head, payload) = out.split_at_mut(start).1.split_at_mut(RECORD_HEAD_BYTES);
     let length = i32::try_from(payload.len()).unwrap_or(0);
     if length == 0 {
         out.truncate(start);

@@ -56,7 +56,7 @@ pub fn find_log_rest(
             let Some(left) = bytes_left.checked_sub(head.length as u64) else { return Ok(None) };
             bytes_left = left;
             if let Some(payload) = reader.record_at(at)? {
-                let bytes = reader.window.get(payload).unwrap_or_default();
+                let bytes = reader.loaded(payload);
                 // Servers read the whole transaction, not only its header.
                 let entry = TxnLogEntry::decode(bytes);
                 let next = at + (RECORD_HEAD_BYTES + head.length + 1) as u64;

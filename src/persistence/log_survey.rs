@@ -106,7 +106,7 @@ fn last_hidden(disk: &dyn Disk, file: &ZxidFile, from: u64) -> Result<Zxid, Pers
             at += 1;
             continue;
         };
-        let bytes = reader.window.get(payload).unwrap_or_default();
+        let bytes = reader.loaded(payload);
         if let Ok(header) = TxnHeader::decode(&mut Input::unbounded(bytes)) {
             last = last.max(header.zxid);
         }
@@ -121,7 +121,7 @@ impl LogSurvey {
         while !reader.is_torn && reader.offset >= FILE_HEADER_BYTES && !reader.is_at_horizon() {
             let start = reader.offset;
             if let Some(payload) = reader.record_at(start)? {
-                let bytes = reader.window.get(payload.clone()).unwrap_or_default();
+                let bytes = reader.loaded(payload.clone());
                 let header = TxnHeader::decode(&mut Input::unbounded(bytes));
                 let header = header.map_err(|source| PersistenceError::Record {
                     path: reader.path.clone(),

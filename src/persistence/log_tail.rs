@@ -8,7 +8,7 @@ use super::file_names::ZxidFile;
 use super::log_reader::{FILE_HEADER_BYTES, LogReader, RECORD_HEAD_BYTES};
 use crate::jute::{Input, Jute};
 use crate::proto::file::{FileHeader, TXNLOG_MAGIC};
-use crate::proto::{TxnHeader, Zxid};
+use crate::proto::{TxnHeader, TxnLogEntry, Zxid};
 
 /// A whole record whose checksum is right.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,21 +52,30 @@ impl LogTail {
         }
         let offset = self.reader.offset;
         let Some(payload) = self.reader.record_at(offset)? else { return Ok(None) };
-        let bytes = self.reader.window.get(payload.clone()).unwrap_or_default();
+        let bytes = self.reader.loaded(payload.clone());
         let checksum = simd_adler32::adler32(&bytes);
         let header = TxnHeader::decode(&mut Input::unbounded(bytes)).map_err(|source| {
             PersistenceError::Record { path: self.reader.path.clone(), offset, source }
         })?;
-        self.record = payload.start.saturating_sub(RECORD_HEAD_BYTES)..payload.end + 1;
+        self.record = payload.start - RECORD_HEAD_BYTES..payload.end + 1;
         self.reader.offset += self.record.len() as u64;
         self.reader.last_zxid = header.zxid;
         Ok(Some(LogRecord { zxid: header.zxid, time_ms: header.time, checksum, offset }))
     }
 
-    /// The bytes of the last record that `next_record` has returned, with its head and its last
+    /// The bytes of the record that `next_record` has just returned, with its head and its last
     /// byte.
     pub fn bytes(&self) -> &[u8] {
-        self.reader.window.get(self.record.clone()).unwrap_or_default()
+        self.reader.loaded(self.record.clone())
+    }
+
+    /// The transaction of that record.
+    pub fn entry(&self) -> Result<TxnLogEntry, PersistenceError> {
+        let payload = self.record.start + RECORD_HEAD_BYTES..self.record.end - 1;
+        TxnLogEntry::decode(self.reader.loaded(payload)).map_err(|source| {
+            let offset = self.reader.offset - self.record.len() as u64;
+            PersistenceError::Record { path: self.reader.path.clone(), offset, source }
+        })
     }
 
     /// Called when `next_record` has returned `None`. Fails if the log is damaged here. The remains

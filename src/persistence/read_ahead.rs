@@ -51,23 +51,26 @@ impl ReadAhead {
     }
 
     /// The checksum of the bytes that were consumed.
+    #[expect(clippy::indexing_slicing, reason = "taken <= filled <= the length of the block")]
     pub(super) fn checksum(&self) -> u32 {
         let mut adler = Adler32::from_checksum(self.block.before);
-        adler.write(self.block.bytes.get(..self.taken).unwrap_or_default());
+        adler.write(&self.block.bytes[..self.taken]);
         adler.finish()
     }
 
     /// The next bytes; empty at the end.
+    #[expect(clippy::indexing_slicing, reason = "taken <= filled <= the length of the block")]
     pub(super) fn fill_buf(&mut self) -> io::Result<&[u8]> {
         if self.taken >= self.block.filled && !self.is_over {
             self.next_block()?;
         }
-        Ok(self.block.bytes.get(self.taken..self.block.filled).unwrap_or_default())
+        Ok(&self.block.bytes[self.taken..self.block.filled])
     }
 
     /// `count` is at most what the last `fill_buf` returned.
     pub(super) fn consume(&mut self, count: usize) {
-        self.taken = self.block.filled.min(self.taken + count);
+        self.taken += count;
+        assert!(self.taken <= self.block.filled, "more bytes were consumed than were read");
     }
 
     fn next_block(&mut self) -> io::Result<()> {
@@ -90,7 +93,7 @@ fn read(mut source: impl Read, ready: &Sender<io::Result<Block>>, returned: &Rec
         bytes.resize(BLOCK_BYTES, 0);
         let (filled, error) = fill(&mut source, &mut bytes);
         let before = adler.finish();
-        adler.write(bytes.get(..filled).unwrap_or_default());
+        adler.write(bytes.split_at(filled).0);
         let is_last = filled == 0;
         // The bytes before an error are good.
         if (error.is_none() || !is_last) && ready.send(Ok(Block { bytes, filled, before })).is_err()
@@ -117,7 +120,7 @@ pub(super) fn fill(source: &mut impl Read, out: &mut [u8]) -> (usize, Option<io:
         }
         match source.read(left) {
             Ok(0) => break None,
-            Ok(count) => left = left.get_mut(count..).unwrap_or_default(),
+            Ok(count) => left = left.split_at_mut(count).1,
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             Err(error) => break Some(error),
         }

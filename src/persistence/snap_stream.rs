@@ -100,8 +100,7 @@ pub fn verify_last_seal(disk: &dyn Disk, path: &Path) -> Result<bool, Persistenc
         let count = chunk.len();
         stream.consume(count);
         let certain = tail.len().saturating_sub(SEAL_BYTES);
-        adler.write(tail.get(..certain).unwrap_or_default());
-        tail.drain(..certain);
+        adler.write(tail.drain(..certain).as_slice());
     }
     Ok(tail == seal(adler.finish()))
 }
@@ -410,7 +409,7 @@ impl BufRead for SnapReader {
                 // The last `fill_buf` left these bytes in place, so this call returns them again
                 // without reading.
                 if let Ok(bytes) = stream.fill_buf() {
-                    adler.write(bytes.get(..count).unwrap_or(bytes));
+                    adler.write(bytes.split_at(count).0);
                 }
                 stream.consume(count);
             }
@@ -496,12 +495,12 @@ impl<R: Read> SnappyReader<R> {
                 4 => {}
                 _ => return Err(io::ErrorKind::UnexpectedEof.into()),
             }
-            let [m0, m1, m2, m3, ..] = SNAPPY_MAGIC;
+            let [m0, m1, m2, m3, magic_rest @ ..] = SNAPPY_MAGIC;
             if head == [m0, m1, m2, m3] {
                 // A header, at the start or between two streams that were joined.
                 let mut rest = [0; SNAPPY_HEADER_BYTES - 4];
                 self.source.read_exact(&mut rest)?;
-                if !rest.starts_with(SNAPPY_MAGIC.get(4..).unwrap_or_default()) {
+                if !rest.starts_with(&magic_rest) {
                     return Err(damaged("invalid snappy header"));
                 }
                 self.has_header = true;
@@ -537,7 +536,7 @@ impl<R: Read> BufRead for SnappyReader<R> {
             self.block.clear();
             self.taken = 0;
         }
-        Ok(self.block.get(self.taken..).unwrap_or_default())
+        Ok(self.block.split_at(self.taken).1)
     }
 
     fn consume(&mut self, count: usize) {

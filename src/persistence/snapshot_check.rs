@@ -43,8 +43,7 @@ impl SnapshotCheck {
         }
         self.end.extend_from_slice(last);
         let certain = self.end.len().saturating_sub(END_BYTES_MAX);
-        self.adler.write(self.end.get(..certain).unwrap_or_default());
-        self.end.drain(..certain);
+        self.adler.write(self.end.drain(..certain).as_slice());
     }
 
     /// Takes the rest, and ends as [`finish`](Self::finish). `None` also if it cannot be read.

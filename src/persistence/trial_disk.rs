@@ -289,7 +289,7 @@ impl InputFile for GapInput {
     fn read_at(&mut self, offset: u64, out: &mut [u8]) -> io::Result<usize> {
         if let Some(left) = self.gap.start.checked_sub(offset).filter(|left| *left > 0) {
             let count = usize::try_from(left).unwrap_or(usize::MAX).min(out.len());
-            return self.file.read_at(offset, out.get_mut(..count).unwrap_or_default());
+            return self.file.read_at(offset, out.split_at_mut(count).0);
         }
         self.file.read_at(offset.saturating_add(self.gap.end - self.gap.start), out)
     }
@@ -314,7 +314,7 @@ impl InputFile for CutInput {
     fn read_at(&mut self, offset: u64, out: &mut [u8]) -> io::Result<usize> {
         if let Some(left) = self.bytes.checked_sub(offset).filter(|left| *left > 0) {
             let count = usize::try_from(left).unwrap_or(usize::MAX).min(out.len());
-            return self.file.read_at(offset, out.get_mut(..count).unwrap_or_default());
+            return self.file.read_at(offset, out.split_at_mut(count).0);
         }
         let from = usize::try_from(offset - self.bytes).unwrap_or(usize::MAX);
         io::Read::read(&mut self.end.get(from..).unwrap_or_default(), out)

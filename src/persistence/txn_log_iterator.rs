@@ -140,7 +140,7 @@ impl TxnLogIterator {
     /// The torn tail before `zxid`, the transaction just returned, if transactions may be missing
     /// between them. None if `zxid` is exactly the one that had to follow.
     pub(super) fn take_doubt(&mut self, zxid: Zxid) -> Option<TornTail> {
-        let new = self.torn_tails.get(self.settled_tails..).unwrap_or_default();
+        let new = self.torn_tails.split_at(self.settled_tails).1;
         let is_gap = |tail: &&TornTail| tail.offset >= FILE_HEADER_BYTES && tail.next_zxid < zxid;
         let found = new.iter().find(is_gap).cloned();
         self.settled_tails = self.torn_tails.len();
@@ -239,12 +239,11 @@ impl LogReader {
     }
 
     /// Goes to the last record that `index` knows and that is not after `zxid`, if it is still there.
-    #[expect(clippy::indexing_slicing, reason = "record_at has put the payload into the window")]
     fn skip_towards(&mut self, zxid: Zxid, index: &LogIndex) -> Result<(), PersistenceError> {
         if self.offset == FILE_HEADER_BYTES
             && let Some(known) = index.find(self.first_zxid, zxid)
             && let Some(payload) = self.record_at(known.offset)?
-            && TxnHeader::decode(&mut Input::unbounded(&self.window[payload]))
+            && TxnHeader::decode(&mut Input::unbounded(self.loaded(payload)))
                 .is_ok_and(|header| header.zxid == known.zxid)
         {
             self.offset = known.offset;
@@ -268,14 +267,14 @@ impl LogReader {
                 continue;
             };
             let start = self.offset;
-            let payload = self.window.get(range).unwrap_or_default();
+            self.offset += (RECORD_HEAD_BYTES + range.len() + 1) as u64;
             let decode_error = |source| PersistenceError::Record {
                 path: self.path.clone(),
                 offset: start,
                 source,
             };
-            self.offset += (RECORD_HEAD_BYTES + payload.len() + 1) as u64;
-            let header = TxnHeader::decode(&mut Input::unbounded(payload)).map_err(decode_error)?;
+            let header = TxnHeader::decode(&mut Input::unbounded(self.loaded(range.clone())));
+            let header = header.map_err(decode_error)?;
             self.last_zxid = header.zxid;
             if let Some(index) = index
                 && start >= self.indexed_offset + SPACING_BYTES
@@ -284,7 +283,7 @@ impl LogReader {
                 index.add(self.first_zxid, LogPosition { zxid: header.zxid, offset: start });
             }
             if header.zxid >= self.from {
-                return Ok(Some(TxnLogEntry::decode(payload).map_err(decode_error)?));
+                return Ok(Some(TxnLogEntry::decode(self.loaded(range)).map_err(decode_error)?));
             }
         }
     }

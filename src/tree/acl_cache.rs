@@ -57,8 +57,6 @@ pub(super) struct ReferenceCountedAclCache {
     acl_index: i64,
     /// The latest slot. The next node mostly needs the same one.
     latest: u32,
-    /// The ACL of slots that do not exist.
-    nobody: Arc<[Acl]>,
 }
 
 impl ReferenceCountedAclCache {
@@ -74,7 +72,6 @@ impl ReferenceCountedAclCache {
             walks: Arc::default(),
             acl_index: 0,
             latest: OPEN_SLOT,
-            nobody: nobody(),
         }
     }
 
@@ -110,32 +107,33 @@ impl ReferenceCountedAclCache {
 
     /// The ACL in a slot (`convertLong`).
     #[inline]
+    #[expect(clippy::indexing_slicing, reason = "slots are never taken out of the list")]
     pub(super) fn acl(&self, slot: u32) -> &Arc<[Acl]> {
-        self.slots.get(slot as usize).map_or(&self.nobody, |slot| &slot.acl)
+        &self.slots[slot as usize].acl
     }
 
     /// The id of a slot in snapshots.
+    #[expect(clippy::indexing_slicing, reason = "slots are never taken out of the list")]
     pub(super) fn id(&self, slot: u32) -> i64 {
-        self.slots.get(slot as usize).map_or(OPEN_ID, |slot| slot.id)
+        self.slots[slot as usize].id
     }
 
     /// Counts one more node with this ACL.
+    #[expect(clippy::indexing_slicing, reason = "slots are never taken out of the list")]
     pub(super) fn add_usage(&mut self, slot: u32) {
-        if let Some(slot) = self.slots.get_mut(slot as usize) {
-            slot.uses += 1;
-        }
+        self.slots[slot as usize].uses += 1;
     }
 
     /// Counts one node less with this ACL, and drops the ACL after the last one.
+    #[expect(clippy::indexing_slicing, reason = "slots are never taken out of the list")]
     pub(super) fn remove_usage(&mut self, slot: u32) {
         if slot == OPEN_SLOT {
             return;
         }
-        if let Some(entry) = self.slots.get_mut(slot as usize) {
-            entry.uses = entry.uses.saturating_sub(1);
-            if entry.uses == 0 {
-                self.drop_slot(slot);
-            }
+        let entry = &mut self.slots[slot as usize];
+        entry.uses = entry.uses.saturating_sub(1);
+        if entry.uses == 0 {
+            self.drop_slot(slot);
         }
     }
 
@@ -146,6 +144,7 @@ impl ReferenceCountedAclCache {
     }
 
     /// Adds an ACL that a snapshot declares.
+    #[expect(clippy::indexing_slicing, reason = "slots are never taken out of the list")]
     pub(super) fn declare(&mut self, id: i64, acl: Vec<Acl>) {
         if id == OPEN_ID {
             return;
@@ -154,11 +153,8 @@ impl ReferenceCountedAclCache {
         let acl: Arc<[Acl]> = acl.into();
         let slot = match self.by_id.get(&id) {
             Some(slot) => {
-                let slot = *slot;
-                if let Some(entry) = self.slots.get_mut(slot as usize) {
-                    entry.acl = Arc::clone(&acl);
-                }
-                slot
+                self.slots[*slot as usize].acl = Arc::clone(&acl);
+                *slot
             }
             None => self.add(id, Arc::clone(&acl)),
         };
@@ -258,13 +254,12 @@ impl ReferenceCountedAclCache {
         }
     }
 
+    #[expect(clippy::indexing_slicing, reason = "slots are never taken out of the list")]
     fn add(&mut self, id: i64, acl: Arc<[Acl]>) -> u32 {
         let entry = Slot { id, acl, uses: 0 };
         let slot = match self.free.pop() {
             Some(slot) => {
-                if let Some(place) = self.slots.get_mut(slot as usize) {
-                    *place = entry;
-                }
+                self.slots[slot as usize] = entry;
                 slot
             }
             None => {
@@ -276,23 +271,23 @@ impl ReferenceCountedAclCache {
         slot
     }
 
+    #[expect(clippy::indexing_slicing, reason = "slots are never taken out of the list")]
     fn drop_slot(&mut self, slot: u32) {
-        if let Some(entry) = self.slots.get_mut(slot as usize) {
-            let acl = std::mem::replace(&mut entry.acl, Arc::from([]));
-            self.by_id.remove(&entry.id);
-            // Walks begin under a shared guard, so none can begin now.
-            if Arc::strong_count(&self.walks) > 1 {
-                self.dropped.insert(entry.id, (self.drops, Arc::clone(&acl)));
-                self.drops += 1;
-            } else if !self.dropped.is_empty() {
-                self.dropped = BTreeMap::new();
-            }
-            // Two ids of a snapshot may have equal lists.
-            if self.by_acl.get(&*acl) == Some(&slot) {
-                self.by_acl.remove(&*acl);
-            }
-            self.free.push(slot);
+        let entry = &mut self.slots[slot as usize];
+        let acl = std::mem::replace(&mut entry.acl, Arc::from([]));
+        self.by_id.remove(&entry.id);
+        // Walks begin under a shared guard, so none can begin now.
+        if Arc::strong_count(&self.walks) > 1 {
+            self.dropped.insert(entry.id, (self.drops, Arc::clone(&acl)));
+            self.drops += 1;
+        } else if !self.dropped.is_empty() {
+            self.dropped = BTreeMap::new();
         }
+        // Two ids of a snapshot may have equal lists.
+        if self.by_acl.get(&*acl) == Some(&slot) {
+            self.by_acl.remove(&*acl);
+        }
+        self.free.push(slot);
     }
 }
 

@@ -69,17 +69,20 @@ impl Chunk {
     }
 
     #[inline]
-    fn get(&self, slot: u16) -> Option<&[u8]> {
+    #[expect(clippy::indexing_slicing, reason = "only slots that were taken have an address")]
+    fn get(&self, slot: u16) -> &[u8] {
         let start = self.start(slot);
-        self.bytes.get(start..start + usize::from(self.size))
+        &self.bytes[start..start + usize::from(self.size)]
     }
 
-    fn get_mut(&mut self, slot: u16) -> Option<&mut [u8]> {
+    #[expect(clippy::indexing_slicing, reason = "only slots that were taken have an address")]
+    fn get_mut(&mut self, slot: u16) -> &mut [u8] {
         let start = self.start(slot);
-        self.bytes.get_mut(start..start + usize::from(self.size))
+        &mut self.bytes[start..start + usize::from(self.size)]
     }
 
     /// Takes a slot. One must be free.
+    #[expect(clippy::indexing_slicing, reason = "no slot is shorter than a number")]
     fn take(&mut self) -> u16 {
         let slot = if self.free == NO_SLOT {
             // All slots that were ever used have strings.
@@ -87,21 +90,20 @@ impl Chunk {
             self.live
         } else {
             let slot = self.free;
-            let next = self.get(slot).and_then(|bytes| bytes.first_chunk());
-            self.free = next.map_or(NO_SLOT, |next| u16::from_le_bytes(*next));
+            let next = self.get(slot);
+            self.free = u16::from_le_bytes([next[0], next[1]]);
             slot
         };
         self.live += 1;
         slot
     }
 
+    #[expect(clippy::indexing_slicing, reason = "no slot is shorter than a number")]
     fn give_back(&mut self, slot: u16) {
         let next = self.free.to_le_bytes();
-        if let Some(place) = self.get_mut(slot).and_then(|bytes| bytes.first_chunk_mut()) {
-            *place = next;
-            self.free = slot;
-            self.live -= 1;
-        }
+        self.get_mut(slot)[..next.len()].copy_from_slice(&next);
+        self.free = slot;
+        self.live -= 1;
     }
 }
 
@@ -155,27 +157,25 @@ impl ByteStore {
 
     /// The slot of a string: its length rounded up.
     #[inline]
+    #[expect(clippy::indexing_slicing, reason = "`insert` has made the address")]
     pub(super) fn get(&self, place: SlotAddress) -> &[u8] {
-        let chunk = self.chunks.get(place.chunk() as usize);
-        chunk.and_then(|chunk| chunk.get(place.slot())).unwrap_or_default()
+        self.chunks[place.chunk() as usize].get(place.slot())
     }
 
     /// As [`get`](Self::get), for changes.
+    #[expect(clippy::indexing_slicing, reason = "`insert` has made the address")]
     pub(super) fn get_mut(&mut self, place: SlotAddress) -> &mut [u8] {
-        let chunk = self.chunks.get_mut(place.chunk() as usize);
-        chunk.and_then(|chunk| chunk.get_mut(place.slot())).unwrap_or_default()
+        self.chunks[place.chunk() as usize].get_mut(place.slot())
     }
 
     /// Removes a string. Call this once for each.
+    #[expect(clippy::indexing_slicing, reason = "`insert` has made the address")]
     pub(super) fn remove(&mut self, place: SlotAddress) {
         let number = place.chunk();
-        let Some(chunk) = self.chunks.get_mut(number as usize) else { return };
+        let chunk = &mut self.chunks[number as usize];
         let was_full = chunk.live == chunk.slots;
         chunk.give_back(place.slot());
-        let Some(size) = self.sizes.get_mut((usize::from(chunk.size) / GRAIN).wrapping_sub(1))
-        else {
-            return;
-        };
+        let size = &mut self.sizes[usize::from(chunk.size) / GRAIN - 1];
         if was_full {
             chunk.listed_at = size.with_free_slots.len() as u32;
             size.with_free_slots.push(number);
@@ -190,9 +190,8 @@ impl ByteStore {
             self.memory_bytes -= bytes;
             size.bytes -= bytes;
             size.with_free_slots.swap_remove(listed_at as usize);
-            let moved = size.with_free_slots.get(listed_at as usize).copied();
-            if let Some(moved) = moved.and_then(|moved| self.chunks.get_mut(moved as usize)) {
-                moved.listed_at = listed_at;
+            if let Some(moved) = size.with_free_slots.get(listed_at as usize) {
+                self.chunks[*moved as usize].listed_at = listed_at;
             }
         }
     }
@@ -255,7 +254,6 @@ mod tests {
             assert_eq!(store.get(place).len(), slot_bytes, "{length}");
         }
         assert_eq!(store.insert(513), None);
-        assert!(store.get(SlotAddress(u32::MAX >> 1)).is_empty());
     }
 
     #[test]

@@ -134,9 +134,10 @@ impl Contents {
     }
 
     /// Replaces the data. The content may get another place, which is returned.
+    #[expect(clippy::expect_used, reason = "freed nodes get no data")]
     pub(super) fn set_data(&mut self, id: ContentId, data: Data<'_>) -> ContentId {
         let Some(place) = id.short() else {
-            let Some(long) = self.long.get_mut(id.0 & !LONG) else { return id };
+            let long = self.long.get_mut(id.0 & !LONG).expect("a content that was removed");
             if short_length(&long.name, data).is_none() {
                 self.long_bytes -= long.bytes();
                 long.data = data.to_buffer();
@@ -156,13 +157,8 @@ impl Contents {
             return id;
         }
         let mut name = [0; STRING_BYTES_MAX];
-        let name = match name.get_mut(..name_length) {
-            Some(copy) => {
-                copy.copy_from_slice(read_name(slot));
-                &*copy
-            }
-            None => return id, // No short name is that long.
-        };
+        let (name, _) = name.split_at_mut(name_length);
+        name.copy_from_slice(read_name(slot));
         self.remove(id);
         self.insert(name, data)
     }
@@ -189,45 +185,39 @@ fn short_length(name: &[u8], data: Data<'_>) -> Option<usize> {
 }
 
 /// | length of the name | number of unused bytes | name | data | unused bytes |
+#[expect(clippy::indexing_slicing, reason = "the slot was chosen for this name and data")]
 fn write(slot: &mut [u8], name: &[u8], data: Data<'_>) {
-    if let [length, _, rest @ ..] = slot
-        && let Some(place) = rest.get_mut(..name.len())
-    {
-        *length = name.len() as u8;
-        place.copy_from_slice(name);
-        write_data(slot, name.len(), data);
-    }
+    slot[0] = name.len() as u8;
+    slot[HEAD_BYTES..][..name.len()].copy_from_slice(name);
+    write_data(slot, name.len(), data);
 }
 
+#[expect(clippy::indexing_slicing, reason = "the slot was chosen for this name and data")]
 fn write_data(slot: &mut [u8], name_length: usize, data: Data<'_>) {
-    let [_, unused, rest @ ..] = slot else { return };
-    let bytes = data.bytes();
-    *unused = match bytes {
-        Some(bytes) => (rest.len() - name_length).saturating_sub(bytes.len()) as u8,
-        None => NULL,
+    let Some(bytes) = data.bytes() else {
+        slot[1] = NULL;
+        return;
     };
-    let bytes = bytes.unwrap_or_default();
-    if let Some(place) = rest.get_mut(name_length..name_length + bytes.len()) {
-        place.copy_from_slice(bytes);
-    }
+    let (place, unused) = slot[HEAD_BYTES + name_length..].split_at_mut(bytes.len());
+    place.copy_from_slice(bytes);
+    slot[1] = unused.len() as u8;
 }
 
 #[inline]
+#[expect(clippy::indexing_slicing, reason = "`write` has filled the slot")]
 fn read_name(slot: &[u8]) -> &[u8] {
-    match slot {
-        [length, _, rest @ ..] => rest.get(..usize::from(*length)).unwrap_or_default(),
-        _ => &[],
-    }
+    &slot[HEAD_BYTES..][..usize::from(slot[0])]
 }
 
 #[inline]
+#[expect(clippy::indexing_slicing, reason = "`write` has filled the slot")]
 fn read_data(slot: &[u8]) -> Data<'_> {
-    let [length, unused, rest @ ..] = slot else { return Data::Null };
-    if *unused == NULL {
-        return Data::Null;
+    match slot[1] {
+        NULL => Data::Null,
+        unused => {
+            Data::Own(&slot[HEAD_BYTES + usize::from(slot[0])..slot.len() - usize::from(unused)])
+        }
     }
-    let end = rest.len().saturating_sub(usize::from(*unused));
-    Data::Own(rest.get(usize::from(*length)..end).unwrap_or_default())
 }
 
 #[cfg(test)]

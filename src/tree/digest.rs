@@ -65,7 +65,7 @@ impl DigestCalculator {
         let parts = [path.as_bytes(), data, &stat];
         // Hashing one long piece is several times faster than three short ones.
         match gather(&mut buffer, &parts) {
-            Some(length) => crc.update(buffer.get(..length).unwrap_or_default()),
+            Some(whole) => crc.update(whole),
             None => parts.iter().for_each(|part| crc.update(part)),
         }
         crc.finalize()
@@ -81,14 +81,9 @@ impl DigestCalculator {
         }
         // The difference from pzxid to the end, see `stat_bytes`.
         let mut difference = [0; STAT_BYTES - 16];
-        let mut put = |at: usize, bytes: &[u8]| {
-            if let Some(place) = difference.get_mut(at..at + bytes.len()) {
-                place.copy_from_slice(bytes);
-            }
-        };
-        put(0, &(before.pzxid.0 ^ after.pzxid.0).to_be_bytes());
-        put(28, &(before.cversion ^ after.cversion).to_be_bytes());
-        put(32, &(before.aversion ^ after.aversion).to_be_bytes());
+        difference[..8].copy_from_slice(&(before.pzxid.0 ^ after.pzxid.0).to_be_bytes());
+        difference[28..32].copy_from_slice(&(before.cversion ^ after.cversion).to_be_bytes());
+        difference[32..36].copy_from_slice(&(before.aversion ^ after.aversion).to_be_bytes());
         // A CRC begins with all bits set, and inverts them at the end. The difference has neither.
         let mut crc = crc32fast::Hasher::new_with_initial(u32::MAX);
         crc.update(&difference);
@@ -137,14 +132,14 @@ impl DigestCalculator {
 }
 
 /// Concatenates `parts`; `None` if they do not fit.
-fn gather(buffer: &mut [u8], parts: &[&[u8]]) -> Option<usize> {
+fn gather<'b>(buffer: &'b mut [u8], parts: &[&[u8]]) -> Option<&'b [u8]> {
     let mut at = 0;
     for part in parts {
         let end = at + part.len();
         buffer.get_mut(at..end)?.copy_from_slice(part);
         at = end;
     }
-    Some(at)
+    buffer.get(..at)
 }
 
 fn stat_bytes(stat: &StatPersisted) -> [u8; STAT_BYTES] {

@@ -211,8 +211,8 @@ impl DataTree {
             drop(ready);
         };
         match thread::run_beside("SnapshotLinker", thread::STACK_BYTES, link, decode) {
-            // The last batch has the end.
-            Ok((end, ())) => end.unwrap_or(Ok(())),
+            #[expect(clippy::expect_used, reason = "the last batch has the end")]
+            Ok((end, ())) => end.expect("the nodes of a snapshot stop before its end"),
             Err(error) => {
                 log::debug!("Loading a snapshot on one thread: {error}");
                 loop {
@@ -368,7 +368,7 @@ impl<R: BufRead> Decoder<'_, R> {
                 consumed = bytes.len() - input.rest().len();
             }
             *last_path = last.0.to_vec();
-            batch.bytes.extend_from_slice(bytes.get(..consumed).unwrap_or_default());
+            batch.bytes.extend_from_slice(bytes.split_at(consumed).0);
             end.map(|at_end| (consumed, at_end))
         };
         let (consumed, at_end) = match reader.fill_buf() {

@@ -28,9 +28,9 @@ pub struct NodeRef<'a> {
 
 impl<'a> NodeRef<'a> {
     /// The last name of the path; "" for the root.
+    #[expect(clippy::expect_used, reason = "names are pieces of checked paths, cut at slashes")]
     pub fn name(&self) -> &'a str {
-        // Names are pieces of a text, so this loses nothing.
-        std::str::from_utf8(self.name_bytes()).unwrap_or_default()
+        std::str::from_utf8(self.name_bytes()).expect("a name that is not UTF-8")
     }
 
     /// The name in UTF-8, for callers that copy many names.

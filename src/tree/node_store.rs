@@ -84,8 +84,9 @@ impl NodeHashMap {
     }
 
     /// The node in a slot, for changes. Its statistics belong to the digest.
+    #[expect(clippy::expect_used, reason = "only this store gives out ids")]
     pub(super) fn node_mut(&mut self, id: NodeId) -> &mut DataNode {
-        self.nodes.get_mut(id.0).unwrap_or(&mut self.nothing)
+        self.nodes.get_mut(id.0).expect("a change of a node that never existed")
     }
 
     /// The rest of a node.
@@ -347,9 +348,10 @@ impl NodeHashMap {
     }
 }
 
-/// Names are pieces of a text, so this loses nothing.
+/// A path that was put together from names.
+#[expect(clippy::expect_used, reason = "names are pieces of checked paths, cut at slashes")]
 pub(super) fn to_text(bytes: Vec<u8>) -> String {
-    String::from_utf8(bytes).unwrap_or_default()
+    String::from_utf8(bytes).expect("a path that is not UTF-8")
 }
 
 /// The ids of a subtree in pre-order.
@@ -478,9 +480,14 @@ mod tests {
         let hash = store.hash("");
         store.remove(NodeId::ROOT, hash);
         store.remove(NodeId(77), hash);
-        store.node_mut(NodeId(77)).version = 3;
         assert_eq!(store.len(), 1);
         assert!(store.node(NodeId(77)).is_freed());
+    }
+
+    #[test]
+    #[should_panic(expected = "never existed")]
+    fn a_change_of_an_unknown_node_is_not_dropped_in_silence() {
+        store().node_mut(NodeId(77)).version = 3;
     }
 
     #[test]

@@ -92,10 +92,9 @@ impl PathIndex {
     }
 
     /// Adds an id that is not there.
+    #[expect(clippy::indexing_slicing, reason = "there is a shard for every hash")]
     pub(super) fn insert(&mut self, hash: PathHash, id: u32) {
-        if let Some(shard) = self.shards.get_mut(hash.shard()) {
-            shard.insert(hash.entry(id));
-        }
+        self.shards[hash.shard()].insert(hash.entry(id));
     }
 
     /// Adds the ids from `first` on, with their hashes. Fails with one of two ids for which
@@ -148,10 +147,9 @@ impl PathIndex {
     }
 
     /// Removes an id with its hash.
+    #[expect(clippy::indexing_slicing, reason = "there is a shard for every hash")]
     pub(super) fn remove(&mut self, hash: PathHash, id: u32) {
-        if let Some(shard) = self.shards.get_mut(hash.shard()) {
-            shard.remove(hash.entry(id));
-        }
+        self.shards[hash.shard()].remove(hash.entry(id));
     }
 
     /// The bytes of all shards.
@@ -195,42 +193,39 @@ impl Shard {
         None
     }
 
+    #[expect(
+        clippy::indexing_slicing,
+        reason = "every home is a place, and so is the gap after it"
+    )]
     fn insert(&mut self, entry: u64) {
         self.count += 1;
         if self.count * FULL.1 > self.range * FULL.0 {
             self.grow();
         }
         let home = self.home(entry);
-        let following = self.places.get(home..).unwrap_or_default();
+        let following = &self.places[home..];
         // Entries with the same hash may have any order.
         let place = home + following.iter().take_while(|other| **other < entry).count();
-        let following = self.places.get(place..).unwrap_or_default();
+        let following = &self.places[place..];
         let gap = place + following.iter().take_while(|other| **other != GAP).count();
         if gap == self.places.len() {
             self.places.reserve_exact(TAIL_MAX);
             self.places.push(GAP);
         }
-        if let Some(moved) = self.places.get_mut(place..=gap) {
-            moved.rotate_right(1);
-            if let Some(first) = moved.first_mut() {
-                *first = entry;
-            }
-        }
+        self.places[place..=gap].rotate_right(1);
+        self.places[place] = entry;
     }
 
+    #[expect(clippy::indexing_slicing, reason = "`find` has returned the place")]
     fn remove(&mut self, entry: u64) {
         let Some((place, _)) = self.find(entry, |other| other == entry) else { return };
         self.count -= 1;
         // Those that were displaced move up by one place.
-        let following = self.places.get(place + 1..).unwrap_or_default().iter().zip(place + 1..);
+        let following = self.places[place + 1..].iter().zip(place + 1..);
         let is_displaced = |(other, at): &(&u64, usize)| **other != GAP && self.home(**other) < *at;
         let end = place + following.take_while(is_displaced).count();
-        if let Some(moved) = self.places.get_mut(place..=end) {
-            moved.rotate_left(1);
-            if let Some(last) = moved.last_mut() {
-                *last = GAP;
-            }
-        }
+        self.places[place..=end].rotate_left(1);
+        self.places[end] = GAP;
     }
 
     /// Reserves capacity for `count` entries.

@@ -33,7 +33,7 @@ impl DataTree {
         for (id, hash) in ids.iter_mut().zip(&hashes).take(count) {
             *id = self.nodes.likely(*hash);
         }
-        self.load_into_caches(ids.get(..count).unwrap_or_default());
+        self.load_into_caches(ids.split_at(count).0);
     }
 
     /// As [`prefetch`](Self::prefetch), for nodes that were found before.
@@ -44,7 +44,7 @@ impl DataTree {
             *id = found.id;
             count += 1;
         }
-        self.load_into_caches(ids.get(..count).unwrap_or_default());
+        self.load_into_caches(ids.split_at(count).0);
     }
 
     fn load_into_caches(&self, ids: &[NodeId]) {

@@ -82,11 +82,12 @@ impl<T> PrefixTable<T> {
         let ends = slashes.map(|(at, _)| at).chain([path.len()]);
         let (mut start, mut hash) = (0, 0);
         ends.map(move |end| {
+            let (prefix, _) = path.split_at(end);
             let mut hasher = self.hasher.build_hasher();
             hasher.write_u64(hash);
-            hasher.write(path.as_bytes().get(start..end).unwrap_or_default());
+            hasher.write(prefix.as_bytes().split_at(start).1);
             (start, hash) = (end, hasher.finish());
-            (path.get(..end).unwrap_or_default(), hash)
+            (prefix, hash)
         })
     }
 }

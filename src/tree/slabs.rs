@@ -88,11 +88,10 @@ impl<T: Default> Pool<T> {
     }
 
     /// Adds an item and returns its number.
+    #[expect(clippy::expect_used, reason = "only `remove` lists free places")]
     pub(super) fn insert(&mut self, item: T) -> u32 {
         let Some(number) = self.free.pop() else { return self.items.push(item) };
-        if let Some(place) = self.items.get_mut(number) {
-            *place = item;
-        }
+        *self.items.get_mut(number).expect("a free place that does not exist") = item;
         number
     }
 

@@ -92,10 +92,10 @@ impl OpenHistory {
         let mut buffer = vec![0; PIECE_BYTES];
         loop {
             let count = input.read_at(copy.bytes(), &mut buffer).map_err(at("read", &from))?;
-            match buffer.get(..count) {
-                Some(piece) if !piece.is_empty() => copy.write(piece)?,
-                _ => return copy.sync(),
+            if count == 0 {
+                return copy.sync();
             }
+            copy.write(buffer.split_at(count).0)?;
         }
     }
 

@@ -3,14 +3,9 @@
 use super::error::BackupError;
 use super::restore_point::RestorePoint;
 use super::store::{Store, read_listed};
-use crate::persistence::{
-    PersistenceError, RECORD_HEAD_BYTES, RestoreTarget, Sessions, SnapReader, read_snapshot,
-};
-use crate::proto::{ExtendedTypes, TxnLogEntry};
+use crate::persistence::{RestoreTarget, Sessions, SnapReader, read_snapshot};
+use crate::proto::ExtendedTypes;
 use crate::tree::{DataTree, TreeOptions};
-
-/// Bytes of a record after its payload.
-const RECORD_TRAILER_BYTES: usize = 1;
 
 /// Builds the tree as a server does that starts from these files. Checks all digests of the backup;
 /// [`DataTree::digest_mismatches`] counts the wrong digests in the log.
@@ -40,15 +35,7 @@ pub(super) fn load(
             if record.zxid <= snapshot.zxid {
                 continue;
             }
-            let bytes = log.bytes();
-            let payload = RECORD_HEAD_BYTES..bytes.len().saturating_sub(RECORD_TRAILER_BYTES);
-            let entry = TxnLogEntry::decode(bytes.get(payload).unwrap_or_default());
-            let entry = entry.map_err(|source| PersistenceError::Record {
-                path: path.clone(),
-                offset: record.offset,
-                source,
-            })?;
-            RestoreTarget::process_txn(&mut tree, &entry, &mut sessions);
+            RestoreTarget::process_txn(&mut tree, &log.entry()?, &mut sessions);
             tree.notes().write();
         }
     }

@@ -90,7 +90,7 @@ impl SourceDirectories {
         loop {
             let offset = copy.bytes();
             let count = input.read_at(offset, &mut buffer).map_err(at("read", &file.path))?;
-            let piece = buffer.get(..count).unwrap_or_default();
+            let (piece, _) = buffer.split_at(count);
             if piece.is_empty() {
                 break;
             }
@@ -207,8 +207,9 @@ impl SourceLog {
     }
 
     /// The bytes of the last record.
+    #[expect(clippy::expect_used, reason = "callers have just got a record")]
     pub(super) fn bytes(&self) -> &[u8] {
-        self.open.as_ref().map_or(&[], |(_, tail)| tail.bytes())
+        self.open.as_ref().expect("no record was read").1.bytes()
     }
 }
 

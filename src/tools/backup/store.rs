@@ -32,7 +32,7 @@ use crate::persistence::file_names::{
 };
 use crate::persistence::{LogRecord, LogTail, PersistenceError, StreamMode};
 use crate::proto::file::{FILE_VERSION, FileHeader, TXNLOG_MAGIC};
-use crate::proto::{Epoch, Zxid};
+use crate::proto::{Epoch, TxnLogEntry, Zxid};
 
 const MANIFEST_PREFIX: &str = "manifest.";
 const FOLDER_PREFIX: &str = "history.";
@@ -362,6 +362,11 @@ impl StoredSegment {
     pub(super) fn bytes(&self) -> &[u8] {
         self.tail.bytes()
     }
+
+    /// Its transaction.
+    pub(super) fn entry(&self) -> Result<TxnLogEntry, PersistenceError> {
+        self.tail.entry()
+    }
 }
 
 /// A file that is written front to back, with its digest.
@@ -466,9 +471,9 @@ pub(super) fn read_listed(
     let mut offset = 0;
     while offset < bytes {
         let left = usize::try_from(bytes - offset).unwrap_or(usize::MAX).min(PIECE_BYTES);
-        let piece = buffer.get_mut(..left).unwrap_or_default();
+        let (piece, _) = buffer.split_at_mut(left);
         let count = input.read_at(offset, piece).map_err(at("read", path))?;
-        let piece = buffer.get(..count).unwrap_or_default();
+        let (piece, _) = buffer.split_at(count);
         if piece.is_empty() {
             let what = format!("has {offset} bytes, the manifest lists {bytes}");
             return Err(BackupError::Damaged { path: path.to_owned(), what });

@@ -57,8 +57,7 @@ impl DataTree {
             let path = self.nodes.path(id);
             let real = path.strip_prefix(QUOTA_ZOOKEEPER).unwrap_or_default();
             // Compat: traverseNode uses the first occurrence of the name.
-            let end = real.find(&format!("/{LIMIT_NODE}")).unwrap_or(real.len());
-            let real = real.get(..end).unwrap_or_default();
+            let real = real.split_once(&format!("/{LIMIT_NODE}")).map_or(real, |(real, _)| real);
             if !real.is_empty() {
                 quotas.push(real.to_owned());
             }

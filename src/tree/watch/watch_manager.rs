@@ -116,9 +116,10 @@ impl Default for WatchManager {
 impl WatchManager {
     /// Adds a mode to the watches of `watcher` on `path`. Returns false if it has that mode
     /// already.
+    #[expect(clippy::indexing_slicing, reason = "the index has only the numbers of entries")]
     pub fn add_watch(&mut self, path: &str, watcher: WatcherId, mode: WatcherMode) -> bool {
         let id = self.find(path).unwrap_or_else(|| self.insert_path(path));
-        let Some(entry) = self.entries.get_mut(id as usize) else { return false };
+        let entry = &mut self.entries[id as usize];
         let stats = entry.watchers.get(watcher);
         let new_stats = stats.add_mode(mode);
         if new_stats == stats {
@@ -162,6 +163,7 @@ impl WatchManager {
 
     /// Removes one mode, or with `None` all, from `watcher` on `path`. Returns false if there was
     /// none.
+    #[expect(clippy::indexing_slicing, reason = "the index has only the numbers of entries")]
     pub fn remove_watch(
         &mut self,
         path: &str,
@@ -169,7 +171,7 @@ impl WatchManager {
         mode: Option<WatcherMode>,
     ) -> bool {
         let Some(id) = self.find(path) else { return false };
-        let Some(entry) = self.entries.get_mut(id as usize) else { return false };
+        let entry = &mut self.entries[id as usize];
         let stats = entry.watchers.get(watcher);
         let new_stats = mode.map_or(WatchStats::NONE, |mode| stats.remove_mode(mode));
         if new_stats == stats {
@@ -362,13 +364,15 @@ impl WatchManager {
         self.by_path.get(shard)?.find(wanted.table_hash(), is_path).map(|at| at.id)
     }
 
+    #[expect(
+        clippy::indexing_slicing,
+        reason = "free entries stay in the list, and every hash has a shard"
+    )]
     fn insert_path(&mut self, path: &str) -> PathId {
         let entry = PathEntry { path: path.into(), watchers: Watchers::None };
         let id = match self.free.pop() {
             Some(id) => {
-                if let Some(place) = self.entries.get_mut(id as usize) {
-                    *place = entry;
-                }
+                self.entries[id as usize] = entry;
                 id
             }
             None => {
@@ -377,20 +381,19 @@ impl WatchManager {
             }
         };
         let (shard, place) = self.place(path);
-        if let Some(shard) = self.by_path.get_mut(shard) {
-            let entry = Indexed { id, ..place };
-            shard.insert_unique(entry.table_hash(), entry, |entry| entry.table_hash());
-            self.paths += 1;
-            self.path_bytes += path.len();
-        }
+        let entry = Indexed { id, ..place };
+        self.by_path[shard].insert_unique(entry.table_hash(), entry, |entry| entry.table_hash());
+        self.paths += 1;
+        self.path_bytes += path.len();
         id
     }
 
     /// Called when a path has lost a recursive watch. The path still exists.
+    #[expect(clippy::indexing_slicing, reason = "the caller has just changed the entry")]
     fn drop_recursive(&mut self, id: PathId) {
         self.recursive -= 1;
         self.last_above = AncestorWatches::default();
-        let Some(entry) = self.entries.get(id as usize) else { return };
+        let entry = &self.entries[id as usize];
         let is_it = |at: &RecursivePath| at.id == id;
         if let Some(at) = self.recursive_paths.find_mut(&entry.path, is_it) {
             at.watches -= 1;
@@ -400,16 +403,15 @@ impl WatchManager {
         }
     }
 
+    #[expect(clippy::indexing_slicing, reason = "the caller has just changed the entry")]
     fn drop_path_if_unwatched(&mut self, id: PathId) {
-        let Some(entry) = self.entries.get_mut(id as usize) else { return };
+        let entry = &mut self.entries[id as usize];
         if !entry.watchers.is_empty() {
             return;
         }
         let path = std::mem::take(&mut entry.path);
         let (shard, place) = self.place(&path);
-        if let Some(shard) = self.by_path.get_mut(shard)
-            && let Ok(found) = shard.find_entry(place.table_hash(), |at| at.id == id)
-        {
+        if let Ok(found) = self.by_path[shard].find_entry(place.table_hash(), |at| at.id == id) {
             found.remove();
             self.paths -= 1;
             self.path_bytes -= path.len();
