@@ -5,13 +5,27 @@ use std::time::{Duration, Instant};
 
 /// The time between two updates of the progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
-/// The number of bytes to read between two checks of the clock.
-const PROGRESS_BYTES: u64 = 4 << 20;
+
+/// What is counted.
+#[derive(Clone, Copy)]
+struct Unit {
+    name: &'static str,
+    /// The count that is shown as 1.
+    size: u64,
+    /// The count between two checks of the clock.
+    step: u64,
+}
+
+const BYTES: Unit = Unit { name: "MiB", size: 1 << 20, step: 4 << 20 };
+const NODES: Unit = Unit { name: "nodes", size: 1, step: 100 };
 
 /// A line on the terminal that shows how much of a file was read. It vanishes at the end.
 pub struct Progress {
     out: Option<Box<dyn Write + Send>>,
+    unit: Unit,
     total: u64,
+    /// The last reported offset.
+    done: u64,
     /// The next offset at which to check the clock.
     next: u64,
     shown: Option<Instant>,
@@ -25,26 +39,40 @@ impl Progress {
         Progress::on(is_shown.then(|| Box::new(io::stderr()) as Box<dyn Write + Send>), total)
     }
 
+    /// For work on `total` nodes.
+    pub fn of_nodes(total: u64) -> Progress {
+        let mut progress = Progress::new(total, false);
+        (progress.unit, progress.next) = (NODES, NODES.step);
+        progress
+    }
+
     fn on(out: Option<Box<dyn Write + Send>>, total: u64) -> Progress {
-        let next = if out.is_some() { PROGRESS_BYTES } else { u64::MAX };
-        Progress { out, total, next, shown: None }
+        let next = if out.is_some() { BYTES.step } else { u64::MAX };
+        Progress { out, unit: BYTES, total, done: 0, next, shown: None }
+    }
+
+    /// Reports that so much more is done.
+    pub fn add(&mut self, count: u64) {
+        self.advance(self.done.saturating_add(count));
     }
 
     /// Reports that the file was read up to `offset`.
     pub fn advance(&mut self, offset: u64) {
+        self.done = offset;
         if offset < self.next {
             return;
         }
-        self.next = offset.saturating_add(PROGRESS_BYTES);
+        self.next = offset.saturating_add(self.unit.step);
         if self.shown.is_some_and(|shown| shown.elapsed() < PROGRESS_INTERVAL) {
             return;
         }
         self.shown = Some(Instant::now());
         if let Some(out) = &mut self.out {
             let percent = offset.saturating_mul(100) / self.total.max(1);
-            let (done, total) = (offset >> 20, self.total >> 20);
+            let Unit { name, size, .. } = self.unit;
+            let (done, total) = (offset / size, self.total.max(offset) / size);
             // If the progress cannot be shown, go on without it.
-            let _ = write!(out, "\r{:>3} %  {done} of {total} MiB", percent.min(100));
+            let _ = write!(out, "\r{:>3} %  {done} of {total} {name}", percent.min(100));
             let _ = out.flush();
         }
     }

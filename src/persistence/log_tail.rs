@@ -78,6 +78,11 @@ impl LogTail {
         })
     }
 
+    /// The length of the file after the last record, with the padding.
+    pub fn bytes_left(&self) -> u64 {
+        self.reader.size.saturating_sub(self.reader.offset)
+    }
+
     /// Called when `next_record` has returned `None`. Fails if the log is damaged here. The remains
     /// of a crash are no damage. Returns false if the server has finished a record meanwhile, which
     /// the next `next_record` returns.

@@ -4,7 +4,8 @@ use super::error::BackupError;
 use super::manifest::Manifest;
 use super::restore_point::{Range, RestorePoint, RestoreSelector};
 use super::restored_tree;
-use super::store::{Store, Survey, read_listed};
+use super::store::{Store, Survey};
+use crate::common::progress::Progress;
 use crate::proto::Zxid;
 use crate::tools::output::Output;
 
@@ -95,17 +96,16 @@ pub(super) fn verify_edition(store: &Store, number: u32) -> Result<(), BackupErr
 
 /// Compares all files of a history with the manifest, and the records of its logs with each other.
 fn verify_files(store: &Store, number: u32, manifest: &Manifest) -> Result<(), BackupError> {
-    let (disk, folder) = (store.disk.as_ref(), store.folder(number));
+    let mut progress = Progress::new(manifest.bytes(), false);
     for snapshot in &manifest.snapshots {
-        let listed = (snapshot.bytes, &snapshot.sha);
-        read_listed(disk, &folder.join(&snapshot.name), listed, &mut |_| Ok(()))?;
+        store.check_snapshot(number, snapshot, &mut progress)?;
     }
     let mut last: Option<Zxid> = manifest.snapshots.first().map(|base| base.zxid);
     for segment in &manifest.segments {
-        let path = folder.join(segment.name());
-        read_listed(disk, &path, (segment.bytes, &segment.sha), &mut |_| Ok(()))?;
-        let mut log = store.open_segment(number, segment)?;
+        let path = store.folder(number).join(segment.name());
+        let mut log = store.open_checked(number, segment)?;
         while let Some(record) = log.next_record()? {
+            progress.add(log.bytes().len() as u64);
             let zxid = record.zxid;
             // The log may begin before the snapshot.
             if last.is_some_and(|last| zxid > last && !zxid.may_be_logged_after(last)) {

@@ -17,6 +17,7 @@ use super::manifest::first_of;
 use super::restore_point::RestorePoint;
 use super::source::ACCEPTED_EPOCH_FILE;
 use super::store::{DigestedFile, SegmentWriter, Store, read_listed};
+use crate::common::progress::Progress;
 use crate::persistence::disk::Disk;
 use crate::persistence::file_names::make_log_name;
 use crate::persistence::{FileTxnLog, TxnLogOptions, VERSION_DIR, begin_restore, end_restore};
@@ -116,16 +117,14 @@ pub(super) fn restore(
     let disk = target.disk.as_ref();
     let time_ms = time_of_last(store, point)?;
     target.begin(first_of(epoch), time_ms)?;
+    let mut progress = Progress::new(point.bytes(), false);
     for segment in &point.segments {
         let path = folder.join(segment.name());
-        // Reads the file twice, the second time from the cache: nothing is copied that is not
-        // verified.
-        let listed = (segment.bytes, &segment.sha);
-        read_listed(store.disk.as_ref(), &path, listed, &mut |_| Ok(()))?;
-        let mut log = store.open_segment(point.history, segment)?;
+        let mut log = store.open_checked(point.history, segment)?;
         let mut copy = SegmentWriter::create(disk, &target.log_dir, segment.first, i64::MIN)?;
         while let Some(record) = log.next_record()?.filter(|record| record.zxid <= point.last) {
             copy.append(&record, log.bytes())?;
+            progress.add(log.bytes().len() as u64);
         }
         let copied = copy.flush()?.last;
         if copied != segment.last.min(point.last) {
@@ -140,7 +139,10 @@ pub(super) fn restore(
     let mut copy = DigestedFile::create(disk, temporary.clone())?;
     let listed = (snapshot.bytes, &snapshot.sha);
     let from = folder.join(&snapshot.name);
-    read_listed(store.disk.as_ref(), &from, listed, &mut |piece| copy.write(piece))?;
+    read_listed(store.disk.as_ref(), &from, listed, &mut |piece| {
+        progress.add(piece.len() as u64);
+        copy.write(piece)
+    })?;
     copy.sync()?;
     disk.rename(&temporary, &path).map_err(at("rename", &temporary))?;
     disk.sync_dir(&target.snap_dir).map_err(at("sync", &target.snap_dir))

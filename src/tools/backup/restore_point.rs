@@ -57,6 +57,11 @@ impl RestorePoint {
         Some(RestorePoint { history: number, last, time_ms: None, snapshot, segments, is_member })
     }
 
+    /// The length of its files.
+    pub(super) fn bytes(&self) -> u64 {
+        self.snapshot.bytes + self.segments.iter().map(|part| part.bytes).sum::<u64>()
+    }
+
     /// Finds the state, in the history with this number if one is given. Otherwise a state at some
     /// time comes from the history that was current then, any other from the newest that has it.
     pub(super) fn find(

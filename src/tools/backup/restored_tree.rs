@@ -2,7 +2,8 @@
 
 use super::error::BackupError;
 use super::restore_point::RestorePoint;
-use super::store::{Store, read_listed};
+use super::store::Store;
+use crate::common::progress::Progress;
 use crate::persistence::{RestoreTarget, Sessions, SnapReader, read_snapshot};
 use crate::proto::ExtendedTypes;
 use crate::tree::{DataTree, TreeOptions};
@@ -20,18 +21,17 @@ pub(super) fn load(
     let mut sessions = Sessions::new();
 
     let snapshot = &point.snapshot;
-    let path = store.folder(point.history).join(&snapshot.name);
-    read_listed(disk, &path, (snapshot.bytes, &snapshot.sha), &mut |_| Ok(()))?;
+    let mut progress = Progress::new(point.bytes(), false);
+    let path = store.check_snapshot(point.history, snapshot, &mut progress)?;
     let mut stream = SnapReader::open(disk, &path)?;
     let trailer = read_snapshot(&mut stream, &mut tree, &mut sessions)
         .map_err(|error| BackupError::Damaged { path, what: error.to_string() })?;
     tree.snapshot_loaded(snapshot.zxid, trailer.digest);
 
     for segment in &point.segments {
-        let path = store.folder(point.history).join(segment.name());
-        read_listed(disk, &path, (segment.bytes, &segment.sha), &mut |_| Ok(()))?;
-        let mut log = store.open_segment(point.history, segment)?;
+        let mut log = store.open_checked(point.history, segment)?;
         while let Some(record) = log.next_record()?.filter(|record| record.zxid <= point.last) {
+            progress.add(log.bytes().len() as u64);
             if record.zxid <= snapshot.zxid {
                 continue;
             }

@@ -2,12 +2,14 @@
 //! snapshots. Only reads files, and expects that they grow, are cut or vanish meanwhile.
 
 use std::collections::VecDeque;
+use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::error::{BackupError, at, is_gone};
 use super::manifest::{Snapshot, SourceLogPosition};
 use super::store::{DigestedFile, PIECE_BYTES, Store};
+use crate::common::progress::Progress;
 use crate::common::text::java_number::parse_long;
 use crate::persistence::disk::{Disk, read_file};
 use crate::persistence::file_names::{
@@ -53,7 +55,7 @@ impl SourceDirectories {
         let name_of =
             |file: &ZxidFile| file.path.file_name().is_some_and(|name| *name == *mark.file);
         let Some(place) = logs.iter().position(name_of) else { return Ok(None) };
-        let mut log = SourceLog::new(self, logs.into_iter().skip(place).collect());
+        let mut log = SourceLog::new(self, logs.into_iter().skip(place).collect(), mark.offset);
         log.open_next(mark.offset)?;
         // In another file of this name the offset may lie within a record. That is no damage.
         let Some((name, tail)) = &mut log.open else { return Ok(None) };
@@ -65,7 +67,7 @@ impl SourceDirectories {
     /// Reads the log from the file on that can hold `zxid`.
     pub(super) fn read_from(&self, zxid: Zxid) -> Result<SourceLog, BackupError> {
         let logs = find_logs(self.disk.as_ref(), &self.log_dir)?;
-        Ok(SourceLog::new(self, log_files_from(&logs, zxid).iter().cloned().collect()))
+        Ok(SourceLog::new(self, log_files_from(&logs, zxid).iter().cloned().collect(), 0))
     }
 
     /// Copies a snapshot into a history of the backup, durably. `None` if it has vanished, or is
@@ -87,6 +89,7 @@ impl SourceDirectories {
         let mut copy = DigestedFile::create(store.disk.as_ref(), temporary.clone())?;
         let mut check = SnapshotCheck::default();
         let mut buffer = vec![0; PIECE_BYTES];
+        let mut progress = Progress::new(input.size().map_err(at("stat", &file.path))?, false);
         loop {
             let offset = copy.bytes();
             let count = input.read_at(offset, &mut buffer).map_err(at("read", &file.path))?;
@@ -98,6 +101,7 @@ impl SourceDirectories {
                 check.push(piece);
             }
             copy.write(piece)?;
+            progress.add(count as u64);
         }
         copy.sync()?;
         let (bytes, sha) = copy.summary();
@@ -137,13 +141,20 @@ pub(super) struct SourceLog {
     previous: Option<(Arc<str>, LogRecord)>,
     /// Whether it is the first one that was read of that file.
     pub(super) is_first_in_file: bool,
+    progress: Progress,
 }
 
 impl SourceLog {
-    fn new(source: &SourceDirectories, files: VecDeque<ZxidFile>) -> SourceLog {
+    /// The reading will begin at `offset` in the first file.
+    fn new(source: &SourceDirectories, files: VecDeque<ZxidFile>, offset: u64) -> SourceLog {
         let disk = Arc::clone(&source.disk);
+        // Only a terminal shows the total, and a service should not open all files at each poll.
+        let is_shown = io::stderr().is_terminal();
+        let size = |file: &ZxidFile| disk.open(&file.path).and_then(|file| file.size()).ok();
+        let total: u64 = files.iter().filter(|_| is_shown).filter_map(size).sum();
+        let progress = Progress::new(total.saturating_sub(offset), false);
         let (last, previous) = (None, None);
-        SourceLog { disk, files, open: None, last, previous, is_first_in_file: false }
+        SourceLog { disk, files, open: None, last, previous, is_first_in_file: false, progress }
     }
 
     /// Opens the next file; false if there is none.
@@ -172,6 +183,7 @@ impl SourceLog {
         loop {
             if let Some((name, tail)) = &mut self.open {
                 if let Some(record) = tail.next_record()? {
+                    self.progress.add(tail.bytes().len() as u64);
                     self.previous = self.last.replace((Arc::clone(name), record));
                     let previous = self.previous.as_ref();
                     self.is_first_in_file = previous.is_none_or(|(previous, _)| previous != name);
@@ -183,6 +195,7 @@ impl SourceLog {
                 if !tail.check_end()? {
                     continue;
                 }
+                self.progress.add(tail.bytes_left());
             }
             if !self.open_next(0)? {
                 return Ok(None);

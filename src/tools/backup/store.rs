@@ -23,7 +23,8 @@ use sha2::{Digest, Sha256};
 
 use super::edition::{ManifestEdition, is_edition, is_edition_of, is_newest};
 use super::error::{BackupError, at};
-use super::manifest::{Manifest, Segment, Sha};
+use super::manifest::{Manifest, Segment, Sha, Snapshot};
+use crate::common::progress::Progress;
 use crate::jute::Jute;
 use crate::persistence::disk::{Disk, OutputFile, read_file};
 use crate::persistence::file_names::{
@@ -313,6 +314,33 @@ impl Store {
     pub(super) fn remove_remnant(&self, number: u32) -> Result<(), BackupError> {
         self.remove_files(number, |_| true)?;
         self.settle(number)
+    }
+
+    /// Compares a snapshot of a history with its digest, and returns its path.
+    pub(super) fn check_snapshot(
+        &self,
+        number: u32,
+        snapshot: &Snapshot,
+        progress: &mut Progress,
+    ) -> Result<PathBuf, BackupError> {
+        let path = self.folder(number).join(&snapshot.name);
+        read_listed(self.disk.as_ref(), &path, (snapshot.bytes, &snapshot.sha), &mut |piece| {
+            progress.add(piece.len() as u64);
+            Ok(())
+        })?;
+        Ok(path)
+    }
+
+    /// Like [`open_segment`](Store::open_segment), after comparing the file with its digest. So it
+    /// is read twice, the second time from the cache.
+    pub(super) fn open_checked(
+        &self,
+        number: u32,
+        segment: &Segment,
+    ) -> Result<StoredSegment, BackupError> {
+        let path = self.folder(number).join(segment.name());
+        read_listed(self.disk.as_ref(), &path, (segment.bytes, &segment.sha), &mut |_| Ok(()))?;
+        self.open_segment(number, segment)
     }
 
     /// Opens a part of a history's log to read its records.
