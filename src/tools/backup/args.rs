@@ -81,9 +81,12 @@ pub(super) struct RestoreArgs {
     /// The server's dataLogDir, if it is another directory.
     #[arg(long, value_name = "DIR", requires = "to_data_dir")]
     pub(super) to_log_dir: Option<PathBuf>,
-    /// The last transaction to restore, as 0x1000000a3. Without it and --to-time: the newest one.
+    /// The last transaction to restore, as 0x1000000a3. By default the newest one.
     #[arg(long, value_name = "ZXID", value_parser = zxid)]
     pub(super) to_zxid: Option<Zxid>,
+    /// Restore the state right before this transaction; see `zabkeeper backup log`.
+    #[arg(long, value_name = "ZXID", value_parser = zxid, conflicts_with_all = ["to_zxid", "to_time"])]
+    pub(super) before_zxid: Option<Zxid>,
     /// Restore the state at this time: 2026-12-21T09:30:00Z, or local without the Z.
     #[arg(long, value_name = "TIME", value_parser = parse_time, conflicts_with = "to_zxid")]
     pub(super) to_time: Option<i64>,
@@ -107,6 +110,10 @@ pub(super) struct RestoreArgs {
     /// For --to-server: over TLS, with the settings zookeeper.ssl.* in CLIENT_JVMFLAGS.
     #[arg(long, requires = "to_server")]
     pub(super) secure: bool,
+    /// Write nothing. Check the backup and the target, and print what would be done; with
+    /// --to-server node by node.
+    #[arg(long)]
+    pub(super) dry_run: bool,
 }
 
 fn zxid(text: &str) -> Result<Zxid, String> {

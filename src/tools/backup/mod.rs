@@ -8,7 +8,7 @@
 //! | [`relation`] | compares the server's log with the backup |
 //! | [`open_history`], [`store`], [`manifest`], [`edition`] | the backup's files |
 //! | [`retention`] | decides which files may be removed |
-//! | [`restore_point`], [`mod@restore`], [`restored_tree`], [`subtree`] | restoring |
+//! | [`restore_command`], [`restore_point`], [`mod@restore`], [`restored_tree`], [`subtree`], [`to_server`] | restoring |
 //! | [`restored_epochs`] | gives each restore an epoch of its own |
 //! | [`inspection`] | list and verify |
 //!
@@ -25,6 +25,7 @@ mod manifest;
 mod open_history;
 mod relation;
 mod restore;
+mod restore_command;
 mod restore_point;
 mod restored_epochs;
 mod restored_tree;
@@ -33,6 +34,7 @@ mod shipper;
 mod source;
 mod store;
 mod subtree;
+mod to_server;
 
 use std::collections::HashSet;
 use std::fs::{File, TryLockError};
@@ -42,22 +44,17 @@ use std::time::Duration;
 
 use clap::Parser;
 
-use self::args::{BackupArgs, BackupCommand, RestoreArgs, ShipArgs};
+use self::args::{BackupArgs, BackupCommand, ShipArgs};
 use self::error::{BackupError, at};
-use self::manifest::first_of;
-use self::restore::RestoreDirectories;
-use self::restore_point::{Range, RestorePoint, RestoreSelector};
-use self::restored_epochs::RestoreRecord;
+use self::restore_point::Range;
 use self::shipper::Shipper;
 use self::source::SourceDirectories;
 use self::store::Store;
+use super::ToolError;
 use super::java_flags::system_properties;
 use super::output::Output;
-use super::{ToolError, reconfig};
 use crate::common::config::Configuration;
-use crate::common::millis::WallMs;
 use crate::common::os::exit_code::ExitCode;
-use crate::common::path_utils::validate_path;
 use crate::common::time;
 use crate::persistence::VERSION_DIR;
 use crate::persistence::disk::Disk;
@@ -223,90 +220,10 @@ fn remove_empty_folders(dir: &Path) {
     }
 }
 
-/// Names a directory of this machine.
-fn place(dir: &Path) -> String {
-    let dir = std::fs::canonicalize(dir).unwrap_or_else(|_| dir.to_owned());
-    format!("{:?} {dir:?}", rustix::system::uname().nodename())
-}
-
 /// Runs `zabkeeper restore`.
 pub(super) fn restore(arguments: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
-    let args: RestoreArgs = match parse("zabkeeper restore", arguments) {
-        Ok(args) => args,
-        Err(code) => return Ok(code),
-    };
-    let store = open(args.from.clone());
-    let wanted = match (args.to_zxid, args.to_time) {
-        (Some(zxid), _) => RestoreSelector::Zxid(zxid),
-        (None, Some(time_ms)) => RestoreSelector::Time(time_ms),
-        (None, None) => RestoreSelector::Newest,
-    };
-    if let Some(path) = &args.subtree {
-        validate_path(path).map_err(|error| {
-            ToolError::new(ExitCode::InvalidInvocation, format!("--subtree {path}: {error}"))
-        })?;
+    match parse("zabkeeper restore", arguments) {
+        Ok(args) => restore_command::run(&args, out).map(|()| ExitCode::ExecutionFinished),
+        Err(code) => Ok(code),
     }
-    let point = RestorePoint::find(&store, wanted, args.history)?;
-    let (number, last) = (point.history, point.last);
-    let newest = store.numbers()?.last().copied();
-    if wanted == RestoreSelector::Newest && args.history.is_none() && newest != Some(number) {
-        out.note("The newest history has no state to restore yet, so this is an older one");
-    }
-    let time = point.time_ms.map_or_else(String::new, |time_ms| {
-        format!(", whose last transaction is of {}", time::rfc3339(WallMs(time_ms)))
-    });
-    if let (Some(servers), Some(path)) = (&args.to_server, &args.subtree) {
-        let (tree, _) = restored_tree::load(&store, &point)?;
-        if tree.node(path).is_none() {
-            return Err(ToolError::unexpected(format!("{path} did not exist at that time")));
-        }
-        let mut zk = reconfig::open_session(servers, args.secure, args.auth_file.as_deref(), out)?;
-        let changes = subtree::write_to_server(&tree, path, &mut zk)?;
-        let _ = zk.close(); // Everything is written.
-        let subtree::Changes { created, changed, same, ephemerals } = changes;
-        out.println(format_args!(
-            "{path} is as it was after {last} of history {number}{time}: {created} nodes created, {changed} changed, \
-             {same} the same, {ephemerals} ephemeral ones left out"
-        ));
-        return Ok(ExitCode::ExecutionFinished);
-    }
-    let Some(data_dir) = &args.to_data_dir else {
-        return Err(ToolError::new(ExitCode::InvalidInvocation, "--to-data-dir is missing"));
-    };
-    let log_dir = args.to_log_dir.as_ref().unwrap_or(data_dir);
-    let part = match &args.subtree {
-        None => None,
-        Some(path) => {
-            let (mut tree, _) = restored_tree::load(&store, &point)?;
-            subtree::prune(&mut tree, path)?;
-            Some(tree)
-        }
-    };
-    // From here on nothing should fail, because the directories count as unfinished.
-    let target = RestoreDirectories::create(Arc::new(RealDisk), data_dir, log_dir)?;
-    let restored = RestoreRecord::plan(&store, &point, args.subtree.as_deref(), &place(data_dir))?;
-    let epoch = restored.epoch;
-    match part {
-        None => restore::restore(&store, &point, &target, epoch)?,
-        Some(mut tree) => subtree::write(&mut tree, &target, first_of(epoch), point.is_member)?,
-    }
-    if let Some(error) = restored.finish(&store, &target)? {
-        out.note(&format!(
-            "{error}. So the next restore from this backup may use the epoch {epoch} once more: make \
-             sure that no member keeps the data of this one then"
-        ));
-    }
-    out.println(format_args!(
-        "{} has the state after {last} of history {number}{time}. New transactions begin after {}",
-        data_dir.display(),
-        first_of(epoch)
-    ));
-    if point.is_member {
-        out.note(
-            "To take an ensemble back to this state, restore all of its members before any of them \
-             starts. A member that has only lost its disk needs no restore: start it with an empty \
-             directory, and it gets everything from its leader",
-        );
-    }
-    Ok(ExitCode::ExecutionFinished)
 }

@@ -36,16 +36,14 @@ pub(super) struct RestoreDirectories {
 }
 
 impl RestoreDirectories {
-    /// Creates the directories of a server, with the files that keep servers from starting there.
-    /// Refuses directories that hold something.
-    pub(super) fn create(
+    /// The directories of a server, which need not exist. Refuses those that hold something.
+    pub(super) fn find_empty(
         disk: Arc<dyn Disk>,
         data_dir: &Path,
         data_log_dir: &Path,
     ) -> Result<RestoreDirectories, BackupError> {
         let (snap_dir, log_dir) = (data_dir.join(VERSION_DIR), data_log_dir.join(VERSION_DIR));
-        for (parent, dir) in [(data_dir, &snap_dir), (data_log_dir, &log_dir)] {
-            disk.create_dir_all(parent).map_err(at("create", parent))?;
+        for dir in [&snap_dir, &log_dir] {
             if disk.exists(dir) && !disk.list(dir).map_err(at("list", dir))?.is_empty() {
                 let dir = dir.display();
                 return Err(BackupError::Refused(format!(
@@ -53,7 +51,18 @@ impl RestoreDirectories {
                 )));
             }
         }
-        for dir in [&snap_dir, &log_dir] {
+        Ok(RestoreDirectories { disk, snap_dir, log_dir })
+    }
+
+    /// Creates such directories, with the files that keep servers from starting there.
+    pub(super) fn create(
+        disk: Arc<dyn Disk>,
+        data_dir: &Path,
+        data_log_dir: &Path,
+    ) -> Result<RestoreDirectories, BackupError> {
+        let RestoreDirectories { disk, snap_dir, log_dir } =
+            RestoreDirectories::find_empty(disk, data_dir, data_log_dir)?;
+        for dir in [data_dir, data_log_dir, &snap_dir, &log_dir] {
             disk.create_dir_all(dir).map_err(at("create", dir))?;
         }
         begin_restore(disk.as_ref(), &snap_dir)?;

@@ -21,6 +21,8 @@ pub(super) enum RestoreSelector {
     Newest,
     /// The state right after this transaction.
     Zxid(Zxid),
+    /// The state right before this transaction.
+    Before(Zxid),
     /// The state before the first transaction that is later than this, in milliseconds since 1970.
     Time(i64),
 }
@@ -57,6 +59,21 @@ impl RestorePoint {
         Some(RestorePoint { history: number, last, time_ms: None, snapshot, segments, is_member })
     }
 
+    /// The state of a history before its transaction `zxid`. That follows the previous transaction
+    /// in the log, whose zxid is not one less if an epoch begins there.
+    pub(super) fn before((number, manifest): (u32, &Manifest), zxid: Zxid) -> Option<RestorePoint> {
+        let segment =
+            manifest.segments.iter().find(|part| part.first <= zxid && zxid <= part.last)?;
+        let last = if zxid > segment.first {
+            Zxid(zxid.0 - 1)
+        } else {
+            let ends = manifest.segments.iter().map(|part| part.last);
+            let base = manifest.snapshots.first().map(|base| base.zxid);
+            ends.chain(base).filter(|end| *end < zxid).max()?
+        };
+        RestorePoint::of((number, manifest), last)
+    }
+
     /// The length of its files.
     pub(super) fn bytes(&self) -> u64 {
         self.snapshot.bytes + self.segments.iter().map(|part| part.bytes).sum::<u64>()
@@ -80,6 +97,10 @@ impl RestorePoint {
             RestoreSelector::Zxid(zxid) => {
                 let mut newest = survey.sound.iter().rev();
                 newest.find_map(|history| RestorePoint::of(as_ref(history), zxid))
+            }
+            RestoreSelector::Before(zxid) => {
+                let mut newest = survey.sound.iter().rev();
+                newest.find_map(|history| RestorePoint::before(as_ref(history), zxid))
             }
             RestoreSelector::Time(time_ms) => {
                 let found = RestorePoint::at(store, &survey.sound, time_ms)?;
@@ -106,6 +127,7 @@ impl RestorePoint {
         let wanted = match wanted {
             RestoreSelector::Newest => "a state to restore".to_owned(),
             RestoreSelector::Zxid(zxid) => format!("the state after {zxid}"),
+            RestoreSelector::Before(zxid) => format!("the state before a transaction {zxid}"),
             RestoreSelector::Time(time_ms) => {
                 format!("the state at {}", time::rfc3339(WallMs(time_ms)))
             }
@@ -237,6 +259,23 @@ mod tests {
             (point.snapshot.zxid.0, segments)
         });
         assert_eq!(found, want.map(|(snapshot, logs)| (snapshot, logs.to_vec())), "{last}");
+    }
+
+    #[test]
+    fn the_state_before_a_transaction_is_the_one_after_the_previous_in_the_log() {
+        let manifest = Manifest {
+            snapshots: vec![snapshot(4, 4)],
+            segments: vec![segment(5, 10), segment(11, 15), segment(0x3_0000_0001, 0x3_0000_0009)],
+            ..Manifest::default()
+        };
+        let before = |zxid| Some(RestorePoint::before((1, &manifest), Zxid(zxid))?.last.0);
+        assert_eq!([5, 6, 11, 0x3_0000_0001].map(before), [4, 5, 10, 15].map(Some));
+        assert_eq!(before(0x3_0000_0009), Some(0x3_0000_0008));
+        // The log has none of these, so what came before them is a guess.
+        assert_eq!([0, 4, 16, 0x3_0000_0000, 0x3_0000_000a].map(before), [None; 5]);
+        let fuzzy = Manifest { snapshots: vec![snapshot(4, 7)], ..manifest.clone() };
+        let found = [7, 8].map(|zxid| RestorePoint::before((1, &fuzzy), Zxid(zxid)).is_some());
+        assert_eq!(found, [false, true]);
     }
 
     #[test]

@@ -1,17 +1,16 @@
-//! Restores a part of the tree: into a data directory of its own, or into a running ensemble.
+//! Restores a part of the tree into a data directory of its own.
 //!
-//! Ephemeral nodes are left out in both cases, because their sessions are gone.
+//! Ephemeral nodes are left out, because their sessions are gone.
 
 use std::sync::Arc;
 
 use super::error::BackupError;
 use super::restore::RestoreDirectories;
-use crate::client::{ClientError, ZooKeeper};
 use crate::persistence::{FileSnap, Sessions, StreamMode, TreeSnapshot};
 use crate::proto::txn::DeleteTxn;
-use crate::proto::{Code, CreateMode, EphemeralType, SessionId, Txn, Zxid};
+use crate::proto::{SessionId, Txn, Zxid};
 use crate::tree::quotas::{PROC_ZOOKEEPER, QUOTA_ZOOKEEPER};
-use crate::tree::{DataTree, NoWatches, NodeRef};
+use crate::tree::{DataTree, NoWatches};
 
 /// Removes all nodes but `path`, the nodes above and below it, `/zookeeper`, and the quotas of the
 /// remaining nodes. The others keep everything, also their versions and the numbers of sequential
@@ -78,107 +77,6 @@ pub(super) fn write(
     Ok(())
 }
 
-/// Counts the nodes that a restore into a running ensemble has written.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Changes {
-    /// Created nodes.
-    pub(super) created: u64,
-    /// Nodes that got other data or another ACL.
-    pub(super) changed: u64,
-    /// Nodes that were the same already.
-    pub(super) same: u64,
-    /// Ephemeral nodes of the backup, which are left out.
-    pub(super) ephemerals: u64,
-}
-
-/// Writes a node and everything below it into a running ensemble, parents first. Creates missing
-/// nodes, and sets data and ACLs that differ. Deletes nothing. May be repeated after a failure.
-pub(super) fn write_to_server(
-    tree: &DataTree,
-    path: &str,
-    zk: &mut ZooKeeper,
-) -> Result<Changes, BackupError> {
-    let failed = |path: &str, error: ClientError| {
-        let text =
-            format!("{path}: {error}. The nodes before it are written; run the command again");
-        BackupError::Refused(text)
-    };
-    let mut changes = Changes::default();
-    for path in above(path) {
-        if let Some(node) = tree.node(&path)
-            && create(node, &path, zk).map_err(|error| failed(&path, error))?
-        {
-            changes.created += 1;
-        }
-    }
-    let mut left = vec![path.to_owned()];
-    while let Some(path) = left.pop() {
-        let Some(node) = tree.node(&path) else { continue };
-        if node.ephemeral_type() == EphemeralType::Normal {
-            changes.ephemerals += 1;
-            continue;
-        }
-        write_node(node, &path, zk, &mut changes).map_err(|error| failed(&path, error))?;
-        let base = if path == "/" { "" } else { &path };
-        let children = node.children().map(|name| format!("{base}/{name}"));
-        left.extend(children.filter(|child| child != PROC_ZOOKEEPER));
-    }
-    Ok(changes)
-}
-
-/// The nodes above a path, from the top, without the root.
-fn above(path: &str) -> Vec<String> {
-    let ends = path.match_indices('/').map(|(at, _)| at).filter(|at| *at > 0);
-    ends.filter_map(|end| path.get(..end)).map(str::to_owned).collect()
-}
-
-/// Creates a node; false if it exists.
-fn create(node: NodeRef<'_>, path: &str, zk: &mut ZooKeeper) -> Result<bool, ClientError> {
-    let (data, acl) = (node.data(), node.acl());
-    let created = match node.ephemeral_type() {
-        _ if path == "/" => return Ok(false),
-        EphemeralType::Container => zk.create_container(path, data, acl).map(drop),
-        EphemeralType::Ttl => {
-            let ttl_ms = EphemeralType::ttl_of(node.ephemeral_owner());
-            zk.create_ttl(path, data, acl, CreateMode::PersistentWithTtl, ttl_ms).map(drop)
-        }
-        EphemeralType::Void | EphemeralType::Normal => {
-            zk.create(path, data, acl, CreateMode::Persistent).map(drop)
-        }
-    };
-    match created {
-        Ok(()) => Ok(true),
-        Err(ClientError::Code(Code::NodeExists)) => Ok(false),
-        Err(error) => Err(error),
-    }
-}
-
-/// Creates a node, or gives it the data and the ACL of the backup.
-fn write_node(
-    node: NodeRef<'_>,
-    path: &str,
-    zk: &mut ZooKeeper,
-    changes: &mut Changes,
-) -> Result<(), ClientError> {
-    if create(node, path, zk)? {
-        changes.created += 1;
-        return Ok(());
-    }
-    let (data, acl) = (node.data(), node.acl());
-    let (present, _) = zk.get(path, false)?;
-    let (present_acl, _) = zk.acl(path)?;
-    let has_data = present.as_deref().unwrap_or_default() == data.unwrap_or_default();
-    let has_acl = present_acl.as_slice() == &**acl;
-    if !has_data {
-        zk.set(path, data, -1)?;
-    }
-    if !has_acl {
-        zk.set_acl(path, acl, -1)?;
-    }
-    *(if has_data && has_acl { &mut changes.same } else { &mut changes.changed }) += 1;
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -236,11 +134,5 @@ mod tests {
         assert_eq!(tree.node("/a").unwrap().stat_persisted(), stat);
         prune(&mut tree, "/").unwrap();
         assert_eq!(paths(&tree).len(), 7);
-    }
-
-    #[test]
-    fn the_nodes_above_come_from_the_top() {
-        assert_eq!(above("/a/bc/d"), ["/a", "/a/bc"]);
-        assert!(above("/a").is_empty() && above("/").is_empty());
     }
 }

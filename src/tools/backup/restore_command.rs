@@ -1,0 +1,195 @@
+//! `zabkeeper restore`: finds the state, gives it to its target, and reports. With `--dry-run` it
+//! makes the checks that need no write, and reports what it would do.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use super::args::RestoreArgs;
+use super::error::{BackupError, at};
+use super::manifest::first_of;
+use super::restore::{self, RestoreDirectories};
+use super::restore_point::{RestorePoint, RestoreSelector};
+use super::restored_epochs::RestoreRecord;
+use super::store::Store;
+use super::to_server::{self, NodeCounts};
+use super::{restored_tree, subtree};
+use crate::common::millis::WallMs;
+use crate::common::os::exit_code::ExitCode;
+use crate::common::path_utils::validate_path;
+use crate::common::progress::Progress;
+use crate::common::time;
+use crate::persistence::real_disk::RealDisk;
+use crate::tools::output::Output;
+use crate::tools::{ToolError, reconfig};
+use crate::tree::DataTree;
+
+/// A restore whose state was found.
+struct Restore<'a> {
+    args: &'a RestoreArgs,
+    store: Store,
+    point: RestorePoint,
+    /// The state, for people: "after 0x5 of history 1".
+    state: String,
+}
+
+pub(super) fn run(args: &RestoreArgs, out: &mut Output) -> Result<(), ToolError> {
+    let store = super::open(args.from.clone());
+    let wanted = match (args.to_zxid, args.before_zxid, args.to_time) {
+        (Some(zxid), ..) => RestoreSelector::Zxid(zxid),
+        (_, Some(zxid), _) => RestoreSelector::Before(zxid),
+        (.., Some(time_ms)) => RestoreSelector::Time(time_ms),
+        (None, None, None) => RestoreSelector::Newest,
+    };
+    if let Some(path) = &args.subtree {
+        validate_path(path).map_err(|error| {
+            ToolError::new(ExitCode::InvalidInvocation, format!("--subtree {path}: {error}"))
+        })?;
+    }
+    let point = RestorePoint::find(&store, wanted, args.history)?;
+    let (number, last) = (point.history, point.last);
+    let newest = store.numbers()?.last().copied();
+    if wanted == RestoreSelector::Newest && args.history.is_none() && newest != Some(number) {
+        out.note("The newest history has no state to restore yet, so this is an older one");
+    }
+    let detail = match (args.before_zxid, point.time_ms) {
+        (Some(zxid), _) => format!(", right before {zxid}"),
+        (None, Some(time_ms)) => {
+            format!(", whose last transaction is of {}", time::rfc3339(WallMs(time_ms)))
+        }
+        (None, None) => String::new(),
+    };
+    let state = format!("after {last} of history {number}{detail}");
+    let restore = Restore { args, store, point, state };
+    match (&args.to_server, &args.subtree, &args.to_data_dir) {
+        (Some(servers), Some(path), _) => restore.write_to_server(servers, path, out),
+        (.., Some(data_dir)) => {
+            let log_dir = args.to_log_dir.as_ref().unwrap_or(data_dir);
+            Ok(match args.dry_run {
+                true => restore.preview_directories(data_dir, log_dir, out),
+                false => restore.write_directories(data_dir, log_dir, out),
+            }?)
+        }
+        _ => Err(ToolError::new(ExitCode::InvalidInvocation, "--to-data-dir is missing")),
+    }
+}
+
+impl Restore<'_> {
+    fn write_to_server(
+        &self,
+        servers: &str,
+        path: &str,
+        out: &mut Output,
+    ) -> Result<(), ToolError> {
+        let Restore { args, state, .. } = self;
+        let (tree, _) = restored_tree::load(&self.store, &self.point)?;
+        if tree.node(path).is_none() {
+            return Err(ToolError::unexpected(format!("{path} did not exist at that time")));
+        }
+        let mut zk = reconfig::open_session(servers, args.secure, args.auth_file.as_deref(), out)?;
+        let counts = match args.dry_run {
+            true => to_server::preview(&tree, path, &mut zk, out),
+            false => to_server::write(&tree, path, &mut zk),
+        };
+        let _ = zk.close(); // The session owns nothing.
+        let NodeCounts { created, changed, same, ephemerals, kept } = counts?;
+        let counts = format!(
+            "{created} nodes created, {changed} changed, {same} the same, {ephemerals} ephemeral ones left out"
+        );
+        match args.dry_run {
+            true => out.println(format_args!(
+                "Dry run, nothing was written. {path} would be as it was {state}: {counts}. None would be \
+                 deleted: {kept} that only the server has would stay, with all below them"
+            )),
+            false => out.println(format_args!("{path} is as it was {state}: {counts}")),
+        }
+        Ok(())
+    }
+
+    /// The tree with only the wanted part; `None` if all is wanted.
+    fn load_part(&self) -> Result<Option<DataTree>, BackupError> {
+        let Some(path) = &self.args.subtree else { return Ok(None) };
+        let (mut tree, _) = restored_tree::load(&self.store, &self.point)?;
+        subtree::prune(&mut tree, path)?;
+        Ok(Some(tree))
+    }
+
+    fn write_directories(
+        &self,
+        data_dir: &Path,
+        log_dir: &Path,
+        out: &mut Output,
+    ) -> Result<(), BackupError> {
+        let Restore { args, store, point, state } = self;
+        let part = self.load_part()?;
+        // From here on nothing should fail, because the directories count as unfinished.
+        let target = RestoreDirectories::create(Arc::new(RealDisk), data_dir, log_dir)?;
+        let restored =
+            RestoreRecord::plan(store, point, args.subtree.as_deref(), &place(data_dir))?;
+        let epoch = restored.epoch;
+        match part {
+            None => restore::restore(store, point, &target, epoch)?,
+            Some(mut tree) => subtree::write(&mut tree, &target, first_of(epoch), point.is_member)?,
+        }
+        if let Some(error) = restored.finish(store, &target)? {
+            out.note(&format!(
+                "{error}. So the next restore from this backup may use the epoch {epoch} once more: make \
+                 sure that no member keeps the data of this one then"
+            ));
+        }
+        out.println(format_args!(
+            "{} has the state {state}. New transactions begin after {}",
+            data_dir.display(),
+            first_of(epoch)
+        ));
+        if point.is_member {
+            out.note(
+                "To take an ensemble back to this state, restore all of its members before any of them \
+                 starts. A member that has only lost its disk needs no restore: start it with an empty \
+                 directory, and it gets everything from its leader",
+            );
+        }
+        Ok(())
+    }
+
+    fn preview_directories(
+        &self,
+        data_dir: &Path,
+        log_dir: &Path,
+        out: &mut Output,
+    ) -> Result<(), BackupError> {
+        let Restore { store, point, state, .. } = self;
+        let target = RestoreDirectories::find_empty(Arc::new(RealDisk), data_dir, log_dir)?;
+        for dir in [&target.snap_dir, &target.log_dir] {
+            // A relative path may have no part that exists.
+            let existing = dir.ancestors().find(|dir| dir.exists()).unwrap_or(Path::new("."));
+            if !existing.is_dir() || !target.disk.can_write(existing) {
+                let why = format!("{} is no directory that can be written", existing.display());
+                return Err(at("create", dir)(std::io::Error::other(why)));
+            }
+        }
+        let content = match self.load_part()? {
+            Some(tree) => format!("a snapshot of {} nodes", tree.node_count()),
+            None => {
+                let mut progress = Progress::new(point.bytes(), false);
+                store.check_snapshot(point.history, &point.snapshot, &mut progress)?;
+                for segment in &point.segments {
+                    store.open_checked(point.history, segment)?;
+                    progress.add(segment.bytes);
+                }
+                let (logs, mib) = (point.segments.len(), point.bytes().div_ceil(1 << 20));
+                format!("{} and {logs} logs, up to {mib} MiB", point.snapshot.name)
+            }
+        };
+        out.println(format_args!(
+            "Dry run, nothing was written. {} would get the state {state}: {content}",
+            data_dir.display()
+        ));
+        Ok(())
+    }
+}
+
+/// Names a directory of this machine.
+fn place(dir: &Path) -> String {
+    let dir = std::fs::canonicalize(dir).unwrap_or_else(|_| dir.to_owned());
+    format!("{:?} {dir:?}", rustix::system::uname().nodename())
+}
