@@ -38,6 +38,40 @@ pub(super) enum BackupCommand {
         #[arg(long)]
         tree: bool,
     },
+    /// Print who changed a node or anything below it, and when.
+    ///
+    /// Each line has zxid, time, session, operation and path. Parts of a multi and ephemeral nodes
+    /// that went with their session have lines of their own. The list ends with the command that
+    /// restores the state before the last change.
+    Log(LogArgs),
+}
+
+#[derive(Debug, Args)]
+pub(super) struct LogArgs {
+    /// The folder of the backup.
+    #[arg(long, value_name = "DIR")]
+    pub(super) from: PathBuf,
+    /// The node.
+    #[arg(long, value_name = "PATH", default_value = "/")]
+    pub(super) path: String,
+    /// Only changes at this time or later: 2026-12-21T09:30:00Z, or local without the Z.
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    pub(super) since: Option<i64>,
+    /// Only changes at this time or earlier.
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    pub(super) until: Option<i64>,
+    /// Only this transaction and later ones, as 0x1000000a3.
+    #[arg(long, value_name = "ZXID", value_parser = zxid)]
+    pub(super) since_zxid: Option<Zxid>,
+    /// Only this transaction and earlier ones.
+    #[arg(long, value_name = "ZXID", value_parser = zxid)]
+    pub(super) until_zxid: Option<Zxid>,
+    /// Only in this history; see `zabkeeper backup list`.
+    #[arg(long, value_name = "N")]
+    pub(super) history: Option<u32>,
+    /// Print one JSON object, for scripts.
+    #[arg(long)]
+    pub(super) json: bool,
 }
 
 #[derive(Debug, Args)]

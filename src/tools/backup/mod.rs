@@ -11,6 +11,7 @@
 //! | [`restore_command`], [`restore_point`], [`mod@restore`], [`restored_tree`], [`subtree`], [`to_server`] | restoring |
 //! | [`restored_epochs`] | gives each restore an epoch of its own |
 //! | [`inspection`] | list and verify |
+//! | [`log_command`], [`changes`] | lists the changes of a part of the tree |
 //!
 //! A snapshot of ZooKeeper is fuzzy: it holds parts of transactions that came while it was written.
 //! So it only counts with the log that covers it, and a state can only be restored if no
@@ -18,9 +19,11 @@
 //! backup has several if the server's log had a gap, or if the server has replaced transactions.
 
 mod args;
+mod changes;
 mod edition;
 mod error;
 mod inspection;
+mod log_command;
 mod manifest;
 mod open_history;
 mod relation;
@@ -77,17 +80,13 @@ pub(super) fn backup(arguments: &[String], out: &mut Output) -> Result<ExitCode,
         Ok(args) => args,
         Err(code) => return Ok(code),
     };
-    match args.command {
-        None => ship(&args.ship, out),
-        Some(BackupCommand::List { dir }) => {
-            let is_sound = inspection::list(&open(dir), out)?;
-            Ok(if is_sound { ExitCode::ExecutionFinished } else { ExitCode::UnexpectedError })
-        }
-        Some(BackupCommand::Verify { dir, tree }) => {
-            let is_sound = inspection::verify(&open(dir), tree, out)?;
-            Ok(if is_sound { ExitCode::ExecutionFinished } else { ExitCode::UnexpectedError })
-        }
-    }
+    let is_sound = match args.command {
+        None => return ship(&args.ship, out),
+        Some(BackupCommand::List { dir }) => inspection::list(&open(dir), out)?,
+        Some(BackupCommand::Verify { dir, tree }) => inspection::verify(&open(dir), tree, out)?,
+        Some(BackupCommand::Log(args)) => log_command::run(&open(args.from.clone()), &args, out)?,
+    };
+    Ok(if is_sound { ExitCode::ExecutionFinished } else { ExitCode::UnexpectedError })
 }
 
 /// Parses a command line. For a mistake, or a request for help, prints the text and returns the
