@@ -36,6 +36,13 @@ usage: TxnLogToolkit [-dhrvc] <txn_log_file_name> (-z <zxid>)
     --verify       Verify mode. Print what is damaged only, and how to repair it.
 ";
 
+/// Follows the usage for `--help`. `-h` prints only what Java prints.
+const EXAMPLES: &str = "
+Examples:
+  zabkeeper txn-log-toolkit data/version-2/log.100000001
+  zabkeeper txn-log-toolkit --verify data/version-2/log.100000001
+";
+
 const fn option(short: &'static str, long: &'static str) -> CliOption {
     CliOption { short, long, has_arg: false, is_required: false }
 }
@@ -68,6 +75,9 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
         Some(log) if !line.has_option("h") => Path::new(log),
         _ => {
             out.print(format_args!("{USAGE}"));
+            if args.iter().any(|arg| arg == "--help") {
+                out.print(format_args!("{EXAMPLES}"));
+            }
             let is_asked = line.has_option("h");
             return Ok(if is_asked {
                 ExitCode::ExecutionFinished

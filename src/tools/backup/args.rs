@@ -10,12 +10,46 @@ use jiff::{Timestamp, civil};
 use super::manifest::parse_zxid;
 use crate::proto::Zxid;
 
+const BACKUP_HELP: &str = "\
+Example:
+  zabkeeper backup --conf conf/zoo.cfg --to /mnt/backup --follow --keep 30d
+
+Exit codes: 0 the backup has the server's last state; 1 it has not, or a history is damaged;
+2 wrong arguments.";
+
+const LIST_HELP: &str = "\
+Example:
+  zabkeeper backup list /mnt/backup
+
+Exit codes: 0 listed; 1 the folder or a manifest cannot be read; 2 wrong arguments.";
+
+const VERIFY_HELP: &str = "\
+Example:
+  zabkeeper backup verify --tree /mnt/backup
+
+Exit codes: 0 sound; 1 damaged, or there is no backup; 2 wrong arguments.";
+
+const LOG_HELP: &str = "\
+Example:
+  zabkeeper backup log --from /mnt/backup --path /app --since 2026-12-21T09:00:00Z
+
+Exit codes: 0 the list is complete, even if it is empty; 1 changes may be missing from it, or
+there is no backup; 2 wrong arguments.";
+
+const RESTORE_HELP: &str = "\
+Examples:
+  zabkeeper restore --from /mnt/backup --to-time 2026-12-21T09:30:00Z --to-data-dir /var/lib/zookeeper
+  zabkeeper restore --from /mnt/backup --before-zxid 0x3000004c5 --subtree /app --to-server zk1:2181 --dry-run
+
+Exit codes: 0 restored, or the dry run found no obstacle; 1 not restored, or only in part;
+2 wrong arguments.";
+
 /// Copy the snapshots and the log of a server, which may be running, as it writes them.
 ///
-/// With `zabkeeper restore` any state in between can be had again. Run it on one member of an
+/// `zabkeeper restore` gives back any state in between. Run it on one member of an
 /// ensemble, and keep the backup on another disk or machine.
 #[derive(Debug, Parser)]
-#[command(name = "zabkeeper backup", args_conflicts_with_subcommands = true)]
+#[command(name = "zabkeeper backup", args_conflicts_with_subcommands = true, after_help = BACKUP_HELP)]
 pub(super) struct BackupArgs {
     #[command(subcommand)]
     pub(super) command: Option<BackupCommand>,
@@ -26,11 +60,13 @@ pub(super) struct BackupArgs {
 #[derive(Debug, Subcommand)]
 pub(super) enum BackupCommand {
     /// Print which states a backup has.
+    #[command(after_help = LIST_HELP)]
     List {
         /// The folder of the backup.
         dir: PathBuf,
     },
     /// Read all files of a backup, and compare them with their digests.
+    #[command(after_help = VERIFY_HELP)]
     Verify {
         /// The folder of the backup.
         dir: PathBuf,
@@ -43,6 +79,7 @@ pub(super) enum BackupCommand {
     /// Each line has zxid, time, session, operation and path. Parts of a multi and ephemeral nodes
     /// that went with their session have lines of their own. The list ends with the command that
     /// restores the state before the last change.
+    #[command(after_help = LOG_HELP)]
     Log(LogArgs),
 }
 
@@ -102,9 +139,9 @@ pub(super) struct ShipArgs {
 /// Make a data directory with an earlier state, from which any ZooKeeper server starts.
 ///
 /// All members of an ensemble have to begin with the same state: stop all of them, and restore it
-/// on each. See "Backup" in docs/OPERATIONS.md.
+/// on each.
 #[derive(Debug, Parser)]
-#[command(name = "zabkeeper restore")]
+#[command(name = "zabkeeper restore", after_help = RESTORE_HELP)]
 pub(super) struct RestoreArgs {
     /// The folder of the backup.
     #[arg(long, value_name = "DIR")]
