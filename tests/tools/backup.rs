@@ -1,6 +1,8 @@
 //! `zabkeeper backup` beside a busy server, both killed again and again, and what
 //! `zabkeeper restore` makes of it. Java's server starts from it, too.
 
+mod undo;
+
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::Path;
