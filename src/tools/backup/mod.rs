@@ -47,7 +47,7 @@ use std::time::Duration;
 
 use clap::Parser;
 
-use self::args::{BackupArgs, BackupCommand, ShipArgs};
+use self::args::{BackupArgs, BackupCommand, RestoreArgs, ShipArgs};
 use self::error::{BackupError, at};
 use self::restore_point::Range;
 use self::shipper::Shipper;
@@ -221,8 +221,10 @@ fn remove_empty_folders(dir: &Path) {
 
 /// Runs `zabkeeper restore`.
 pub(super) fn restore(arguments: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
-    match parse("zabkeeper restore", arguments) {
-        Ok(args) => restore_command::run(&args, out).map(|()| ExitCode::ExecutionFinished),
-        Err(code) => Ok(code),
-    }
+    let args: RestoreArgs = match parse("zabkeeper restore", arguments) {
+        Ok(args) => args,
+        Err(code) => return Ok(code),
+    };
+    restore_command::run(open(args.from.clone()), &args, out)?;
+    Ok(ExitCode::ExecutionFinished)
 }

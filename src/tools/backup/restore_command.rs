@@ -32,8 +32,7 @@ struct Restore<'a> {
     state: String,
 }
 
-pub(super) fn run(args: &RestoreArgs, out: &mut Output) -> Result<(), ToolError> {
-    let store = super::open(args.from.clone());
+pub(super) fn run(store: Store, args: &RestoreArgs, out: &mut Output) -> Result<(), ToolError> {
     let wanted = match (args.to_zxid, args.before_zxid, args.to_time) {
         (Some(zxid), ..) => RestoreSelector::Zxid(zxid),
         (_, Some(zxid), _) => RestoreSelector::Before(zxid),
