@@ -1,5 +1,5 @@
-//! The server: connections, the processor chain, the four letter words. See ARCHITECTURE.md for the
-//! threads.
+//! The server: connections, the processor chain, the four letter words.
+//! `docs/internals/THREADS.md` describes the threads.
 //!
 //! The folders are floors. Each sees only those below it:
 //!
