@@ -696,7 +696,7 @@ fn a_log_that_goes_backwards_ends_the_process() {
     process.factory.shutdown();
 }
 
-/// Recovery relies on it: see `docs/LOGS.md`.
+/// Recovery relies on it: see `docs/internals/STORAGE.md`.
 #[test]
 fn a_sync_covers_no_more_transactions_than_allowed() {
     let mut process = Process::start(|_| {});
