@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the simulator of whole ensembles; see docs/SIMULATOR.md.
+# Runs the simulator of whole ensembles; see docs/internals/TESTING.md.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 

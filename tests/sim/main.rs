@@ -1,5 +1,6 @@
 //! The simulator: runs whole ensembles of the product's cores in one thread, from one seed. See
-//! `docs/SIMULATOR.md`; `scripts/simulate.sh` runs many seeds, replays one and prints traces.
+//! `docs/internals/TESTING.md`; `scripts/simulate.sh` runs many seeds, replays one and prints
+//! traces.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test: failing is its work")]
 
 mod chain;
