@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the fastest binary: the compiler sees a profile of servers under load (profile-guided
-# optimization). docs/PERFORMANCE.md says what that saves.
+# optimization). See docs/internals/PROFILING.md.
 set -euo pipefail
 
 usage() {
