@@ -23,7 +23,7 @@
 //! `quorum` · `inspect` · `run`. Beside them stand [`client`], `bench`, `compare` and `tools`.
 //! `tests/tidy.rs` has the exact table.
 //!
-//! `ARCHITECTURE.md` describes the threads, the locks and the flow of a request. Start reading at
+//! `ARCHITECTURE.md` describes the layers, the invariants and the way of a request. Start reading at
 //! `server`.
 #![deny(
     unreachable_pub,
