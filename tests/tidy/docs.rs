@@ -108,9 +108,11 @@ fn no_file_uses_a_private_word() {
     let mut findings = Vec::new();
     for (path, text) in texts() {
         // Also as parts of names in snake case, and over the end of a line.
-        let text = text.to_ascii_lowercase();
-        let tokens: Vec<&str> =
-            text.split(|c: char| !c.is_ascii_alphabetic()).filter(|t| !t.is_empty()).collect();
+        let text = text.to_ascii_lowercase().replace('.', " . ");
+        let tokens: Vec<&str> = text
+            .split(|c: char| !c.is_ascii_alphabetic() && c != '.')
+            .filter(|t| !t.is_empty())
+            .collect();
         let text = format!(" {} ", tokens.join(" "));
         for (word, better) in PRIVATE_WORDS {
             if text.contains(&format!(" {word} ")) || text.contains(&format!(" {word}s ")) {
