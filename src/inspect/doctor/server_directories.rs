@@ -16,6 +16,9 @@ use crate::proto::ServerId;
 use crate::quorum::membership::CurrentMembership;
 use crate::quorum::verifier::QuorumVerifier;
 
+/// The start of the names of the folders into which the doctor moves files.
+pub(super) const SET_ASIDE_PREFIX: &str = "set-aside-";
+
 /// The files that only members of an ensemble have.
 const EPOCH_FILES: [&str; 2] = ["currentEpoch", "acceptedEpoch"];
 

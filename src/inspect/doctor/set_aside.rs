@@ -7,13 +7,11 @@ use std::path::{Path, PathBuf};
 
 use super::repair::Repair;
 use super::server::Server;
+use super::server_directories::SET_ASIDE_PREFIX;
 use crate::common::time;
 use crate::persistence::disk::Disk;
 use crate::persistence::file_names::{LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, zxid_from_name};
 use crate::persistence::real_disk::RealDisk;
-
-/// The first part of the folder's name.
-pub(super) const FOLDER_PREFIX: &str = "set-aside-";
 
 /// The files to move for these repairs, in the order of the moves. `others_serve`: the operator has
 /// said that the other members have a quorum.
@@ -35,7 +33,7 @@ pub(super) fn plan(server: &Server, repairs: &[Repair], others_serve: bool) -> V
 /// Everything but what was set aside before.
 fn everything_in(dir: &Path) -> Vec<PathBuf> {
     let names = RealDisk.list(dir).unwrap_or_default().into_iter();
-    names.filter(|name| !name.starts_with(FOLDER_PREFIX)).map(|name| dir.join(name)).collect()
+    names.filter(|name| !name.starts_with(SET_ASIDE_PREFIX)).map(|name| dir.join(name)).collect()
 }
 
 /// Snapshots first, the newest before the others, and logs last. So if this is interrupted, a
@@ -57,7 +55,7 @@ pub(super) fn move_files(files: &[PathBuf]) -> io::Result<Vec<PathBuf>> {
     let mut folders = Vec::new();
     for file in files {
         let (Some(dir), Some(name)) = (file.parent(), file.file_name()) else { continue };
-        let folder = dir.join(format!("{FOLDER_PREFIX}{now}"));
+        let folder = dir.join(format!("{SET_ASIDE_PREFIX}{now}"));
         if !folders.contains(&folder) {
             RealDisk.create_dir_all(&folder).map_err(|error| at(&folder, error))?;
             folders.push(folder.clone());

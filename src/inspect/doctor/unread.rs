@@ -8,8 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::finding::{Finding, Kind};
-use super::server_directories::ServerDirectories;
-use super::set_aside::FOLDER_PREFIX;
+use super::server_directories::{SET_ASIDE_PREFIX, ServerDirectories};
 use crate::persistence::file_names::{
     LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, ZxidFile, is_log_file_name, is_snapshot_file_name,
     zxid_from_name,
@@ -121,7 +120,7 @@ pub(super) fn other_folders(place: &ServerDirectories) -> Vec<PathBuf> {
     let outer = outer_dirs(place);
     // Somebody has set those aside on purpose.
     let children = outer.iter().flat_map(|dir| entries(dir));
-    let children = children.filter(|child| !name_of(child).starts_with(FOLDER_PREFIX));
+    let children = children.filter(|child| !name_of(child).starts_with(SET_ASIDE_PREFIX));
     let mut folders: Vec<PathBuf> = children.map(|child| child.join(VERSION_DIR)).collect();
     folders.extend(outer);
     let is_data = |path: &PathBuf| {
