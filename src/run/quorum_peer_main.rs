@@ -18,6 +18,7 @@ use crate::common::config::{
     AuditSettings, ConfigError, Configuration, LoggingSettings, QuorumSettings, SystemProperties,
 };
 use crate::common::log::logging;
+use crate::common::net::hosts_file;
 use crate::common::os::console;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::krb5_conf;
@@ -83,6 +84,7 @@ fn initialize_and_run(args: impl IntoIterator<Item = String>) -> ExitCode {
     let line = CommandLine::read(args);
     let system = &line.system;
     let args: Vec<_> = line.arguments.iter().filter(|arg| !arg.starts_with('-')).cloned().collect();
+    hosts_file::install(system.get(hosts_file::PROPERTY));
     let krb5_conf = krb5_conf::set_environment(system);
     logging::init(&LoggingSettings::of_properties(system));
     if let Err(error) = krb5_conf {

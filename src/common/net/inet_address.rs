@@ -6,10 +6,12 @@
 
 use std::fmt;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6, ToSocketAddrs};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
 
 use rustix::net::netdevice::name_to_index;
 use rustix::net::{AddressFamily, SocketType, socket};
+
+use super::hosts_file;
 
 /// An address, and the interface if it is valid on one link only. An IPv4 address is never stored
 /// as a mapped IPv6 one.
@@ -36,7 +38,7 @@ impl InetAddress {
         if host.contains([':', '[', ']']) {
             return Err(io::Error::other("invalid IPv6 address literal"));
         }
-        let all: Vec<SocketAddr> = (host_or_localhost(host), 0).to_socket_addrs()?.collect();
+        let all = hosts_file::addresses(host_or_localhost(host), 0)?;
         let first = all.iter().find(|address| address.is_ipv4()).or(all.first());
         first.map(|address| (*address).into()).ok_or_else(|| io::Error::other("no address"))
     }
@@ -55,8 +57,8 @@ impl InetAddress {
 /// so only one that leads back to the address counts. Blocks on DNS.
 #[must_use]
 pub fn host_name(address: IpAddr) -> Option<String> {
-    let name = dns_lookup::lookup_addr(&address).ok()?;
-    let mut addresses = (name.as_str(), 0).to_socket_addrs().ok()?;
+    let name = hosts_file::name(address)?;
+    let mut addresses = hosts_file::addresses(&name, 0).ok()?.into_iter();
     addresses.any(|found| found.ip().to_canonical() == address).then_some(name)
 }
 

@@ -6,10 +6,11 @@
 
 use std::fmt;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, ToSocketAddrs};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 
 use socket2::{Domain, Socket, Type};
 
+use crate::common::net::hosts_file;
 use crate::common::net::inet_address::{Literal, host_or_localhost};
 
 /// A host, by name or address, and a port.
@@ -39,7 +40,7 @@ impl HostPort {
         if let Some(literal) = Literal::parse(host) {
             return Ok(vec![literal.with_port(self.port)?]);
         }
-        let mut addresses: Vec<SocketAddr> = (host, self.port).to_socket_addrs()?.collect();
+        let mut addresses = hosts_file::addresses(host, self.port)?;
         addresses.sort_by_key(SocketAddr::is_ipv6);
         addresses.dedup();
         if addresses.is_empty() {

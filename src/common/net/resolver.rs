@@ -9,12 +9,13 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io::{self, ErrorKind};
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 
+use super::hosts_file;
 use super::inet_address::{Literal, host_name};
 use super::net_utils::HostPort;
 use crate::common::sync::stop_signal::StopSignal;
@@ -29,9 +30,8 @@ const IN_FLIGHT_MAX: usize = 32;
 /// The number of answers to keep.
 const ANSWERS_MAX: usize = 1024;
 
-static SYSTEM: LazyLock<Resolver> = LazyLock::new(|| {
-    Resolver::new(|host| (host, 0).to_socket_addrs().map(Iterator::collect::<Vec<_>>))
-});
+static SYSTEM: LazyLock<Resolver> =
+    LazyLock::new(|| Resolver::new(|host| hosts_file::addresses(host, 0)));
 
 static NAMES: LazyLock<Arc<Lookups<IpAddr, Option<String>>>> =
     LazyLock::new(|| Lookups::new(|address| Ok(host_name(*address))));

@@ -1,0 +1,70 @@
+//! Looks up names: in the file that `jdk.net.hosts.file` names, or else by the system (Java:
+//! `InetAddress.HostsFileResolver`).
+//!
+//! As in Java, the file takes the place of the system's lookup, and is read for each name.
+
+use std::io::{self, ErrorKind};
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+use crate::common::text::text_file;
+
+/// The system property that names the file.
+pub const PROPERTY: &str = "jdk.net.hosts.file";
+
+static FILE: OnceLock<PathBuf> = OnceLock::new();
+
+/// Makes this process look up all names in `file`, if there is one. Only the first file counts.
+pub fn install(file: Option<&str>) {
+    if let Some(file) = file {
+        FILE.get_or_init(|| file.into());
+    }
+}
+
+/// The addresses of a host, with this port. Blocks on DNS.
+pub(super) fn addresses(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    let Some(file) = FILE.get().filter(|_| host.parse::<IpAddr>().is_err()) else {
+        return Ok((host, port).to_socket_addrs()?.collect());
+    };
+    let text = read(file)?;
+    let found = entries(&text).filter(|(_, name)| name.eq_ignore_ascii_case(host));
+    let found: Vec<SocketAddr> = found.map(|(address, _)| (address, port).into()).collect();
+    if found.is_empty() {
+        let why = format!("{host} is not in the hosts file {}", file.display());
+        return Err(io::Error::new(ErrorKind::NotFound, why));
+    }
+    Ok(found)
+}
+
+/// The name of an address. Blocks on DNS.
+pub(super) fn name(address: IpAddr) -> Option<String> {
+    let Some(file) = FILE.get() else { return dns_lookup::lookup_addr(&address).ok() };
+    let text = read(file).ok()?;
+    entries(&text).find(|(found, _)| *found == address).map(|(_, name)| name.to_owned())
+}
+
+fn read(file: &Path) -> io::Result<String> {
+    text_file::read(file).map_err(|error| io::Error::other(error.to_string()))
+}
+
+/// Each name with its address, in the order of the file.
+fn entries(text: &str) -> impl Iterator<Item = (IpAddr, &str)> {
+    text.lines().flat_map(|line| {
+        let mut tokens = line.split_once('#').map_or(line, |(entry, _)| entry).split_whitespace();
+        let address = tokens.next().and_then(|address| address.parse().ok());
+        tokens.filter_map(move |name| Some((address?, name)))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_has_an_address_and_its_names() {
+        let text = "# 10.0.0.1 a\n 10.0.0.2\tb c # d\nno address\n::1 e\n";
+        let found = entries(text).map(|(address, name)| format!("{address} {name}"));
+        assert_eq!(found.collect::<Vec<_>>(), ["10.0.0.2 b", "10.0.0.2 c", "::1 e"]);
+    }
+}
