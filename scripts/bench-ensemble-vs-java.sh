@@ -80,6 +80,8 @@ start_cluster() {
     remove_cluster
     # One connection of a generator may open hundreds of sessions.
     local options=(-n "$count" --conf maxClientCnxns=0 --wait 60 "$@")
+    # Nothing but the servers' own work is measured.
+    options+=(--no-relay --conf admin.enableServer=false)
     [[ $kind == ours ]] || options+=(--java all)
     zk_cluster start "${options[@]}" >"$work/start.log" 2>&1 || {
         cat "$work/start.log" >&2

@@ -110,7 +110,7 @@ load_one_server() {
 load_three_servers() {
     local workload servers
     ZABKEEPER_BIN=$bin "$root/scripts/zkCluster.sh" start -n 3 --conf maxClientCnxns=0 \
-        --dir "$work/cluster" >&2
+        --no-relay --conf admin.enableServer=false --dir "$work/cluster" >&2
     servers=$(awk -F '\t' '{ printf "%s127.0.0.1:%s", (NR > 1 ? "," : ""), $4 }' "$work/cluster/nodes.tsv")
     for workload in set create mixed; do
         load "$servers" "$workload"

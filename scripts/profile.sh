@@ -143,7 +143,7 @@ start_one() {
 
 start_ensemble() { # HOW_MANY
     ZABKEEPER_BIN=$bin "$root/scripts/zkCluster.sh" start -n "$1" --conf maxClientCnxns=0 \
-        --dir "$cluster" >"$work/start.log" 2>&1 || {
+        --no-relay --conf admin.enableServer=false --dir "$cluster" >"$work/start.log" 2>&1 || {
         cat "$work/start.log" >&2
         die "the ensemble does not start"
     }

@@ -20,7 +20,7 @@
 //!
 //! Each layer sees only those before it: [`jute`] · [`proto`] · `common` · `tls`, `sasl`,
 //! `http`, `metrics` · `tree` · `persistence` · `session`, `auth` · `server` ·
-//! `quorum` · `inspect` · `run`. Beside them stand [`client`], `bench`, `compare` and `tools`.
+//! `quorum` · `inspect` · `run`. Beside them stand [`client`], `bench`, `cluster`, `compare` and `tools`.
 //! `tests/tidy.rs` has the exact table.
 //!
 //! `ARCHITECTURE.md` describes the layers, the invariants and the way of a request. Start reading at
@@ -41,6 +41,8 @@ pub mod proto;
 pub mod auth;
 #[cfg_attr(not(feature = "testing"), doc(hidden))]
 pub mod bench;
+#[cfg_attr(not(feature = "testing"), doc(hidden))]
+pub mod cluster;
 #[cfg_attr(not(feature = "testing"), doc(hidden))]
 pub mod common;
 #[cfg_attr(not(feature = "testing"), doc(hidden))]

@@ -32,6 +32,7 @@ const LAYERS: &[(&str, &str)] = &[
         "jute proto common tls sasl http metrics tree persistence session auth server quorum inspect",
     ),
     ("client", "jute proto common tls sasl"),
+    ("cluster", "proto common client"),
     ("bench", "jute proto common tls sasl client"),
     ("tools", "jute proto common tree persistence client"),
     ("compare", "jute proto common tls sasl metrics tree persistence client bench"),
@@ -55,9 +56,10 @@ const UNSAFE_ALLOWED: [&str; 6] = [
 
 /// The files that may name a socket's type: the connection itself, a listener that reads first
 /// messages without waiting, and test tools, which measure or record TCP and do not need TLS.
-const SOCKETS_ALLOWED: [&str; 4] = [
+const SOCKETS_ALLOWED: [&str; 5] = [
     "src/common/net/wire.rs",
     "src/quorum/election/listener.rs",
+    "src/cluster/relay.rs",
     "src/compare/recording/proxy.rs",
     "src/bench/",
 ];

@@ -71,7 +71,8 @@ fn scripts() -> Vec<PathBuf> {
 }
 
 /// The scripts for operators that call the product, with arguments, and what the product then gets.
-const OPERATORS: [(&str, &[&str], &str); 10] = [
+const OPERATORS: [(&str, &[&str], &str); 11] = [
+    ("zkCluster.sh", &["start", "--dir", "a b"], "cluster\nstart\n--dir\na b\n"),
     ("zkCli.sh", &["ls", "/"], "cli\nls\n/\n"),
     ("zkTxnLogToolkit.sh", &["a b"], "txn-log-toolkit\na b\n"),
     ("zkSnapShotToolkit.sh", &["a b"], "snapshot-formatter\na b\n"),
@@ -126,7 +127,6 @@ fn scripts_for_developers_print_their_usage_from_anywhere() {
         ("compare-with-java.sh", "Usage: "),
         ("profile.sh", "Usage: "),
         ("optimize.sh", "Usage: "),
-        ("zkCluster.sh", "Usage: "),
         ("bench-vs-java.sh", "Usage: "),
         ("bench-ensemble-vs-java.sh", "Usage: "),
         ("compare-mutants.sh", "compare-mutants.sh [--left SIDE]"),

@@ -85,7 +85,7 @@ fn faults(command: &str) -> Vec<String> {
     ];
     let failed = checks.iter().filter(|(is_right, _)| !is_right);
     let mut found: Vec<String> = failed.map(|(_, fault)| format!("{command}: {fault}")).collect();
-    // The commands of the shell and of the cluster script have no help of their own.
+    // The commands of the shell have no help of their own, and `cluster cli` passes options on.
     if ["bench", "compare", "membership"].contains(&command) {
         let subcommands = commands(&help.out);
         assert!(subcommands.len() > 3, "{help:?}");

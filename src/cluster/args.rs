@@ -1,0 +1,343 @@
+//! The command line of `zabkeeper cluster`.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+
+use super::error::{Result, refused};
+use super::model::{ID_MAX, NodeId, Role};
+
+const AFTER_HELP: &str = "\
+Examples:
+  zabkeeper cluster start --port 2181               three nodes on 2181, 2182 and 2183
+  zabkeeper cluster start --tls --sasl --java 2     secured, and node 2 is Apache ZooKeeper
+  zabkeeper cluster cli create /hello world
+  zabkeeper cluster partition 1,2/3
+  zabkeeper cluster heal
+  zabkeeper cluster clean
+
+IDS are numbers, separated by blanks or commas. zkCluster.sh is another name for this command.
+
+Environment:
+  ZABKEEPER_BIN     the binary of zabkeeper's nodes (this one)
+  ZK_JAVA           starts Java's server, called as: $ZK_JAVA server CONF
+  ZOOKEEPER_HOME    otherwise an unpacked release; otherwise /usr/share/java/zookeeper.jar is used
+  JAVA_OPTS         options of the JVM (-Xmx512m)
+  SERVER_JVMFLAGS   flags for both kinds of nodes";
+
+const EXIT_CODES: &str =
+    "Exit codes: 0 done; 1 failed, or not all nodes serve; 2 refused, and nothing has changed.";
+
+/// Runs an ensemble on this machine: nodes of zabkeeper, of Apache ZooKeeper, or of both, on
+/// loopback addresses, with all their files in one directory.
+#[derive(Debug, Parser)]
+#[command(name = "cluster", bin_name = "zabkeeper cluster", after_help = AFTER_HELP)]
+#[command(args_override_self = true)]
+pub(super) struct CommandLine {
+    /// The cluster's directory [default: $TMPDIR/zabkeeper-cluster-UID]
+    #[arg(long, global = true, display_order = 100)]
+    pub dir: Option<PathBuf>,
+    #[command(subcommand)]
+    pub command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Make a cluster, or start the nodes that do not run; wait until they serve
+    #[command(after_help = "Examples:
+  zabkeeper cluster start -n 5 --observers 1 --conf maxClientCnxns=0
+  zabkeeper cluster start --tls --sasl --java 2=/opt/zookeeper-3.8.4 --port 2181
+  zabkeeper cluster start 3")]
+    Start {
+        #[command(flatten)]
+        nodes: Nodes,
+        #[command(flatten)]
+        kinds: Kinds,
+        /// First remove the cluster that is in the directory
+        #[arg(long)]
+        fresh: bool,
+        #[command(flatten)]
+        shape: Shape,
+    },
+    /// Send SIGTERM, and wait for the end
+    #[command(after_help = "Example: zabkeeper cluster stop 2,3")]
+    Stop(Nodes),
+    /// Restart one node after the other, each until it serves again
+    #[command(after_help = "Example: zabkeeper cluster restart 2 --ours 2")]
+    Restart {
+        #[command(flatten)]
+        nodes: Nodes,
+        #[command(flatten)]
+        kinds: Kinds,
+    },
+    /// Send SIGKILL to the named nodes
+    #[command(after_help = "Example: zabkeeper cluster kill 3")]
+    Kill(Nodes),
+    /// Send SIGSTOP to the named nodes
+    #[command(after_help = "Example: zabkeeper cluster pause 3")]
+    Pause(Nodes),
+    /// Send SIGCONT to the named nodes
+    #[command(after_help = "Example: zabkeeper cluster resume 3")]
+    Resume(Nodes),
+    /// Print a table; the exit code is 0 only if one node leads and all serve
+    #[command(after_help = "Example: zabkeeper cluster status --json --wait 30")]
+    Status {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+        /// Wait at most so many seconds for exit code 0
+        #[arg(long, value_name = "S", default_value_t = 0)]
+        wait: u32,
+    },
+    /// Print the ends of the logs
+    #[command(after_help = "Example: zabkeeper cluster logs -f 2")]
+    Logs {
+        /// The nodes [default: all]
+        ids: Vec<String>,
+        /// Follow the logs
+        #[arg(short, long)]
+        follow: bool,
+    },
+    /// Run the shell, connected to the cluster or to one node, with TLS and SASL set up
+    #[command(after_help = "Examples:
+  zabkeeper cluster cli
+  zabkeeper cluster cli 2 ls -R /")]
+    Cli {
+        /// A node's id, if only that one is meant; then the shell's options and command
+        #[arg(value_name = "[ID] COMMAND", trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
+    /// Kill what runs, and remove the cluster's files
+    #[command(after_help = "Example: zabkeeper cluster clean --dir ./cluster")]
+    Clean(Wait),
+    /// Let new nodes join: add [IDS] [voter|observer]
+    #[command(after_help = "Examples:
+  zabkeeper cluster add
+  zabkeeper cluster add 5 observer --java 5")]
+    Add {
+        #[command(flatten)]
+        nodes: Nodes,
+        #[command(flatten)]
+        kinds: Kinds,
+    },
+    /// Let the named nodes leave, and remove their files
+    #[command(after_help = "Example: zabkeeper cluster remove 4")]
+    Remove(Nodes),
+    /// Put a new node of the same kind in the place of each named one
+    #[command(after_help = "Example: zabkeeper cluster replace 1")]
+    Replace {
+        #[command(flatten)]
+        nodes: Nodes,
+        #[command(flatten)]
+        kinds: Kinds,
+    },
+    /// Change the role of the named nodes: role IDS voter|observer
+    #[command(after_help = "Example: zabkeeper cluster role 4 observer")]
+    Role(Nodes),
+    /// Drop all traffic between groups of nodes; clients still reach every node
+    #[command(after_help = "Examples:
+  zabkeeper cluster partition 1,2/3
+  zabkeeper cluster partition 3 --wait 0")]
+    Partition {
+        /// IDS/IDS...; the nodes that are not named form one more side
+        #[arg(required = true)]
+        sides: Vec<String>,
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// End the partition
+    #[command(after_help = "Example: zabkeeper cluster heal")]
+    Heal(Wait),
+    /// Forwards the traffic between the nodes
+    #[command(hide = true)]
+    Relay,
+    /// Runs a program in a session of its own
+    #[command(hide = true)]
+    Detach {
+        program: OsString,
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<OsString>,
+    },
+}
+
+// The nodes that a command is for.
+#[derive(Debug, Args)]
+pub(super) struct Nodes {
+    /// The nodes; for start, stop and restart all by default
+    ids: Vec<String>,
+    #[command(flatten)]
+    pub wait: Wait,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Wait {
+    /// How many seconds to wait for the nodes; 0 does not wait until they serve [default: 60]
+    #[arg(long, value_name = "S")]
+    wait: Option<u32>,
+}
+
+// Which implementation runs where.
+#[derive(Debug, Default, Args)]
+pub(super) struct Kinds {
+    /// These nodes, or "all", run Apache ZooKeeper from their next start; with =HOME the release
+    /// that is unpacked there. May be repeated
+    #[arg(long, value_name = "IDS[=HOME]", value_parser = java_choice)]
+    pub java: Vec<Choice>,
+    /// These nodes, or "all", run zabkeeper from their next start
+    #[arg(long, value_name = "IDS", value_parser = choice)]
+    pub ours: Vec<Choice>,
+}
+
+/// The value of `--java` or `--ours`.
+#[derive(Debug, Clone)]
+pub(super) struct Choice {
+    /// `None`: all.
+    pub ids: Option<Vec<NodeId>>,
+    /// An absolute path.
+    pub home: Option<String>,
+}
+
+// What only a new cluster can be given.
+#[derive(Debug, Default, PartialEq, Eq, Args)]
+#[command(next_help_heading = "Options of a new cluster")]
+pub(super) struct Shape {
+    /// The number of voters [default: 3]
+    #[arg(short = 'n', long = "nodes", value_name = "N", value_parser = voter_count)]
+    pub voters: Option<u16>,
+    /// The number of observers beside them [default: 0]
+    #[arg(long, value_name = "K", value_parser = node_count)]
+    pub observers: Option<u16>,
+    /// The client port of node 1; node 2 gets N+1, and so on [default: free ports]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
+    pub port: Option<u16>,
+    /// TLS for clients and between members, with a new CA and certificates
+    #[arg(long)]
+    pub tls: bool,
+    /// SASL (DIGEST-MD5) for clients and between members, with new passwords
+    #[arg(long)]
+    pub sasl: bool,
+    /// tickTime [default: 2000]
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(i32).range(1..))]
+    pub tick: Option<i32>,
+    /// A line for every node's zoo.cfg. May be repeated
+    #[arg(long, value_name = "LINE")]
+    pub conf: Vec<String>,
+    /// Voting groups, with a weight of 1 for each voter
+    #[arg(long, value_name = "IDS/IDS...")]
+    pub groups: Option<String>,
+    /// Members connect directly: for measurements. Such a cluster cannot be partitioned
+    #[arg(long)]
+    pub no_relay: bool,
+}
+
+impl Nodes {
+    /// The ids; there may be none.
+    pub(super) fn ids(&self) -> Result<Vec<NodeId>> {
+        parse_ids(&self.ids.join(",")).map_err(refused)
+    }
+
+    /// The ids, and the role that stands among them.
+    pub(super) fn ids_and_role(&self) -> Result<(Vec<NodeId>, Option<Role>)> {
+        let mut roles = self.ids.iter().filter_map(|token| Role::parse(token));
+        let role = roles.next();
+        if roles.next().is_some() {
+            return Err(refused("more than one role"));
+        }
+        let ids = self.ids.iter().filter(|token| Role::parse(token).is_none());
+        let ids = parse_ids(&ids.cloned().collect::<Vec<_>>().join(","));
+        Ok((ids.map_err(refused)?, role))
+    }
+}
+
+impl Wait {
+    pub(super) fn timeout(&self) -> Duration {
+        self.given().unwrap_or(Duration::from_secs(60))
+    }
+
+    /// For commands that do not wait unless they are told to.
+    pub(super) fn given(&self) -> Option<Duration> {
+        self.wait.map(|seconds| Duration::from_secs(seconds.into()))
+    }
+}
+
+impl CommandLine {
+    /// Reads the arguments after `cluster`. Ends the process after the help or an error.
+    pub(super) fn read(args: impl Iterator<Item = OsString>) -> CommandLine {
+        let with_exit_codes = |command: clap::Command| {
+            let examples = command.get_after_help().map_or(String::new(), ToString::to_string);
+            command.after_help(format!("{examples}\n\n{EXIT_CODES}"))
+        };
+        let command = with_exit_codes(CommandLine::command()).mut_subcommands(with_exit_codes);
+        let matches = command.no_binary_name(true).get_matches_from(args);
+        let line = CommandLine::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+        line.with_trailing_dir()
+    }
+
+    /// `--dir` may end any command line, also that of `cli`, whose other arguments are the shell's.
+    fn with_trailing_dir(mut self) -> CommandLine {
+        if let Command::Cli { arguments } = &mut self.command
+            && let Some(at) = arguments.iter().position(|argument| argument == "--dir")
+            && at + 1 < arguments.len()
+        {
+            self.dir = arguments.drain(at..at + 2).next_back().map(PathBuf::from);
+        }
+        self
+    }
+}
+
+/// Reads `1,2 3`. An id that is named twice counts once.
+pub(super) fn parse_ids(text: &str) -> std::result::Result<Vec<NodeId>, String> {
+    let mut ids = Vec::new();
+    for token in text.split([',', ' ', '\t', '\n']).filter(|token| !token.is_empty()) {
+        let id = token.parse().ok().filter(|id| (1..=ID_MAX).contains(id));
+        let id = id.ok_or_else(|| format!("not an id: {token}"))?;
+        if !ids.contains(&id) {
+            ids.push(id);
+        }
+    }
+    Ok(ids)
+}
+
+/// Reads `1,2/3`. No node may be in two sets.
+pub(super) fn parse_sets(text: &str) -> Result<Vec<Vec<NodeId>>> {
+    let mut sets: Vec<Vec<NodeId>> = Vec::new();
+    for part in text.split('/') {
+        let ids = parse_ids(part).map_err(refused)?;
+        if ids.is_empty() {
+            return Err(refused(format!("{text}: expected IDS/IDS, such as 1,2/3")));
+        }
+        if let Some(id) = sets.iter().flatten().find(|id| ids.contains(id)) {
+            return Err(refused(format!("{text}: node {id} is named twice")));
+        }
+        sets.push(ids);
+    }
+    Ok(sets)
+}
+
+fn choice(text: &str) -> std::result::Result<Choice, String> {
+    let ids = if text == "all" { None } else { Some(parse_ids(text)?) };
+    if ids.as_ref().is_some_and(Vec::is_empty) {
+        return Err("which nodes?".to_owned());
+    }
+    Ok(Choice { ids, home: None })
+}
+
+fn java_choice(text: &str) -> std::result::Result<Choice, String> {
+    let Some((ids, home)) = text.split_once('=') else { return choice(text) };
+    // Not every shell expands a tilde after the equals sign.
+    let home = match (home.strip_prefix("~/"), std::env::home_dir()) {
+        (Some(rest), Some(users)) => users.join(rest),
+        _ => std::path::absolute(home).map_err(|error| error.to_string())?,
+    };
+    Ok(Choice { home: Some(home.to_string_lossy().into_owned()), ..choice(ids)? })
+}
+
+fn node_count(text: &str) -> std::result::Result<u16, &'static str> {
+    text.parse().ok().filter(|count| *count < 100).ok_or("not a number of nodes")
+}
+
+fn voter_count(text: &str) -> std::result::Result<u16, &'static str> {
+    node_count(text).ok().filter(|count| *count > 0).ok_or("not a number of nodes")
+}

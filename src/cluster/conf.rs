@@ -1,0 +1,202 @@
+//! The text of a cluster's configuration: `common.cfg`, each node's `zoo.cfg`, and the members' lines.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use super::error::{Result, refused};
+use super::model::{Cluster, Node, NodeId, Role};
+use super::network::member_host;
+use crate::common::text::properties::{self, escape_value};
+
+/// The settings of a file, without blanks around the values.
+pub(super) type Settings = BTreeMap<String, String>;
+
+/// The ports that only one node can have. With 0 the system chooses one for each.
+const PORT_KEYS: [&str; 4] =
+    ["secureClientPort", "admin.serverPort", "metricsProvider.httpPort", "observerMasterPort"];
+const ADDRESS_KEYS: [&str; 3] =
+    ["secureClientPortAddress", "admin.serverAddress", "metricsProvider.httpHost"];
+
+pub(super) fn parse(text: &[u8]) -> Result<Settings> {
+    let settings = properties::load(text).map_err(refused)?;
+    Ok(settings.into_iter().map(|(key, value)| (key, value.trim().to_owned())).collect())
+}
+
+/// The settings of `--conf`. Refuses those that the cluster must make itself.
+pub(super) fn parse_extra(lines: &[String], has_tls: bool) -> Result<Settings> {
+    if let Some(line) = lines.iter().find(|line| line.ends_with('\\')) {
+        return Err(refused(format!("--conf {line}: the backslash would take the next line")));
+    }
+    let extra = parse(lines.join("\n").as_bytes()).map_err(|error| error.and("in --conf"))?;
+    for (key, value) in &extra {
+        let is_loopback = value.parse().is_ok_and(|address: IpAddr| address.is_loopback());
+        let why = match key.as_str() {
+            _ if lines.iter().any(|line| line.trim() == key) => "expected KEY=VALUE",
+            "clientPort" => "each node has its own; see --port",
+            "dataDir" | "dynamicConfigFile" => "each node has its own; see --dir",
+            "clientPortAddress" if value != "127.0.0.1" => "clients connect to 127.0.0.1",
+            "secureClientPort" | "ssl.keyStore.location" | "ssl.quorum.keyStore.location"
+                if has_tls =>
+            {
+                "--tls sets it for each node"
+            }
+            "quorumListenOnAllIPs" if value != "false" => "a local cluster listens on loopback",
+            key if ADDRESS_KEYS.contains(&key) && !is_loopback => {
+                "a local cluster listens on loopback, such as 127.0.0.1"
+            }
+            key if key.starts_with("server.") && key.ends_with(|c: char| c.is_ascii_digit()) => {
+                "the cluster names its members itself; see -n"
+            }
+            _ => continue,
+        };
+        return Err(refused(format!("--conf {key}: {why}")));
+    }
+    Ok(extra)
+}
+
+/// Refuses settings that several nodes cannot share.
+pub(super) fn check_shared(settings: &Settings) -> Result {
+    let is_fixed = |key: &&str| settings.get(*key).is_some_and(|port| port != "0");
+    let has_default_port =
+        has_prometheus(settings) && !settings.contains_key("metricsProvider.httpPort");
+    let key = PORT_KEYS.into_iter().find(is_fixed);
+    let key = key.or(has_default_port.then_some("metricsProvider.httpPort"));
+    let hint = match key.or(settings.contains_key("dataLogDir").then_some("dataLogDir")) {
+        None => return Ok(()),
+        Some("secureClientPort") => "secureClientPort; use --tls",
+        Some("admin.serverPort") => "admin.serverPort; each has a page of its own already",
+        Some("metricsProvider.httpPort") => "metricsProvider.httpPort; set it to 0",
+        Some(key) => key,
+    };
+    Err(refused(format!("--conf: the nodes would collide on {hint}")))
+}
+
+/// Whether the nodes get an admin server.
+pub(super) fn has_admin_server(settings: &Settings) -> bool {
+    settings.get("admin.enableServer").is_none_or(|value| value != "false")
+}
+
+/// What all nodes of a new cluster share.
+pub(super) struct Common<'a> {
+    pub dir: &'a str,
+    pub tick_ms: i32,
+    /// The digest of the super user, who may change the members.
+    pub super_digest: &'a str,
+    /// The lines of `--conf`, which replace ours.
+    pub lines: &'a [String],
+    pub extra: &'a Settings,
+}
+
+/// The text of `common.cfg`.
+pub(super) fn common_cfg(cluster: &Cluster, common: &Common<'_>) -> String {
+    let (tick_ms, ca) = (common.tick_ms.to_string(), format!("{}/tls/ca.pem", common.dir));
+    let mut settings = vec![
+        ("tickTime", tick_ms.as_str()),
+        ("initLimit", "10"),
+        ("syncLimit", "5"),
+        ("4lw.commands.whitelist", "*"),
+        ("reconfigEnabled", "true"),
+        ("standaloneEnabled", "false"),
+        ("DigestAuthenticationProvider.superDigest", common.super_digest),
+    ];
+    if has_admin_server(common.extra) {
+        settings.extend([("admin.serverAddress", "127.0.0.1"), ("admin.page.enabled", "true")]);
+    }
+    if has_prometheus(common.extra) {
+        settings.push(("metricsProvider.httpHost", "127.0.0.1"));
+    }
+    if cluster.has_tls || common.extra.contains_key("secureClientPort") {
+        settings.push(("secureClientPortAddress", "127.0.0.1"));
+    }
+    if cluster.has_tls {
+        settings.extend([
+            ("serverCnxnFactory", "org.apache.zookeeper.server.NettyServerCnxnFactory"),
+            ("sslQuorum", "true"),
+            ("ssl.trustStore.location", &ca),
+            ("ssl.quorum.trustStore.location", &ca),
+        ]);
+    }
+    if cluster.has_sasl {
+        settings.extend([
+            ("authProvider.sasl", "org.apache.zookeeper.server.auth.SASLAuthenticationProvider"),
+            ("sessionRequireClientSASLAuth", "true"),
+            // Java does not log in by DIGEST-MD5 in its FIPS mode, which is the default.
+            ("fips-mode", "false"),
+            ("quorum.auth.enableSasl", "true"),
+            ("quorum.auth.learnerRequireSasl", "true"),
+            ("quorum.auth.serverRequireSasl", "true"),
+        ]);
+    }
+    let lines: String = common.lines.iter().map(|line| format!("{line}\n")).collect();
+    unless_set(&settings, common.extra) + &lines
+}
+
+/// The text of a node's `zoo.cfg`, which its server rewrites later.
+pub(super) fn zoo_cfg(
+    cluster: &Cluster,
+    node: &Node,
+    (dir, common_cfg): (&str, &str),
+    members: &[String],
+) -> Result<String> {
+    let (data, key) = (format!("{dir}/{}/data", node.id), format!("{dir}/{}/key.pem", node.id));
+    let client_port = node.client_port.to_string();
+    let admin_port = node.admin_port.map(|port| port.to_string());
+    let mut settings = vec![("dataDir", data.as_str())];
+    if cluster.has_tls {
+        settings.extend([
+            ("secureClientPort", client_port.as_str()),
+            ("ssl.keyStore.location", &key),
+            ("ssl.quorum.keyStore.location", &key),
+        ]);
+    } else {
+        settings.extend([("clientPort", client_port.as_str()), ("clientPortAddress", "127.0.0.1")]);
+    }
+    settings.extend(admin_port.as_deref().map(|port| ("admin.serverPort", port)));
+    if node.lacks_reconfig() {
+        // 3.4 leaves logs without a snapshot to the release that runs next.
+        settings.push(("snapshot.trust.empty", "true"));
+        settings.extend((node.role == Role::Observer).then_some(("peerType", "observer")));
+    }
+    let own = unless_set(&settings, &parse(common_cfg.as_bytes())?);
+    Ok(format!("{common_cfg}{own}{}\n", members.join("\n")))
+}
+
+/// A node as a member. The admin pages find the other members by their client addresses, but a
+/// line cannot name a port for TLS, and 3.4 knows no such address.
+pub(super) fn member_line(cluster: &Cluster, node: &Node) -> String {
+    let Node { id, quorum_port, election_port, client_port, .. } = node;
+    let role = if node.role == Role::Voter { "participant" } else { "observer" };
+    let line = format!("server.{id}={}:{quorum_port}:{election_port}:{role}", member_host(cluster));
+    let is_bare = cluster.has_tls || cluster.nodes.iter().any(Node::lacks_reconfig);
+    if is_bare { line } else { format!("{line};127.0.0.1:{client_port}") }
+}
+
+/// The id and the role in a member's line.
+pub(super) fn member_of(line: &str) -> Option<(NodeId, Role)> {
+    let (id, addresses) = line.strip_prefix("server.")?.split_once('=')?;
+    let role = if addresses.contains(":observer") { Role::Observer } else { Role::Voter };
+    Some((id.parse().ok()?, role))
+}
+
+pub(super) fn group_lines(groups: &[Vec<NodeId>]) -> impl Iterator<Item = String> {
+    groups.iter().zip(1_usize..).map(|(ids, number)| {
+        let ids: Vec<String> = ids.iter().map(NodeId::to_string).collect();
+        format!("group.{number}={}", ids.join(":"))
+    })
+}
+
+/// The lines about voting groups among these settings.
+pub(super) fn groups_in(settings: &Settings) -> Vec<String> {
+    let is_one = |key: &str| key.starts_with("group.") || key.starts_with("weight.");
+    let groups = settings.iter().filter(|(key, _)| is_one(key));
+    groups.map(|(key, value)| format!("{key}={value}")).collect()
+}
+
+fn has_prometheus(settings: &Settings) -> bool {
+    settings.get("metricsProvider.className").is_some_and(|name| name.contains("Prometheus"))
+}
+
+fn unless_set(settings: &[(&str, &str)], others: &Settings) -> String {
+    let settings = settings.iter().filter(|(key, _)| !others.contains_key(*key));
+    settings.map(|(key, value)| format!("{key}={}\n", escape_value(value))).collect()
+}

@@ -1,0 +1,157 @@
+//! Finds Apache ZooKeeper's server on this machine, and says what that release can do.
+
+use std::env;
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use super::error::{Result, at, refused};
+use super::model::{Cluster, Release};
+use super::quoting::java_tool_options;
+
+const MAIN_CLASS: &str = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
+const DEBIAN_JARS: &str = "/usr/share/java";
+const DEBIAN_ENVIRONMENT: &str = "/etc/zookeeper/conf/environment";
+
+/// A way to start Java's server.
+#[derive(Debug, Clone)]
+pub(super) enum JavaServer {
+    /// The program that `ZK_JAVA` names. Nothing is known of its release.
+    Script(PathBuf),
+    Jars(Jars),
+}
+
+/// A release, and the JVM for it.
+#[derive(Debug, Clone)]
+pub(super) struct Jars {
+    java: PathBuf,
+    class_path: String,
+    options: Vec<String>,
+    /// The names of the jar files.
+    names: Vec<String>,
+}
+
+impl JavaServer {
+    /// The release in `home`, or else the one that the environment names.
+    pub(super) fn find(home: Option<&str>) -> Result<JavaServer> {
+        if let (None, Some(script)) = (home, variable("ZK_JAVA")) {
+            let found = find_program(&script).map(JavaServer::Script);
+            return found.ok_or_else(|| refused(format!("ZK_JAVA: cannot run {script}")));
+        }
+        let jars = match home.map(str::to_owned).or_else(|| variable("ZOOKEEPER_HOME")) {
+            Some(home) => Jars::unpacked(&home),
+            None if Path::new(DEBIAN_JARS).join("zookeeper.jar").is_file() => Jars::of_debian(),
+            None => Err(refused(
+                "no Java ZooKeeper: name an unpacked release with --java IDS=HOME or \
+                 ZOOKEEPER_HOME, set ZK_JAVA, or install Debian's libzookeeper-java",
+            )),
+        };
+        jars.map(JavaServer::Jars)
+    }
+
+    pub(super) fn release(&self) -> Option<Release> {
+        let JavaServer::Jars(jars) = self else { return None };
+        jars.names.iter().find_map(|name| Release::parse(name.strip_prefix("zookeeper-")?))
+    }
+
+    /// What this release lacks for the cluster.
+    pub(super) fn lack(&self, cluster: &Cluster) -> Option<String> {
+        let JavaServer::Jars(jars) = self else { return None };
+        let older_than = |first| self.release().filter(|release| *release < first);
+        if let Some(release) = older_than(Release(3, 5, 5)).filter(|_| cluster.has_tls) {
+            return Some(format!("ZooKeeper {release} has no TLS; --tls needs 3.5.5 or later"));
+        }
+        if let Some(release) = older_than(Release(3, 6, 0)).filter(|_| cluster.has_sasl) {
+            return Some(format!("ZooKeeper {release} cannot require SASL; --sasl needs 3.6"));
+        }
+        let has_netty = jars.names.iter().any(|name| name.starts_with("netty"));
+        (cluster.has_tls && !has_netty).then(|| "--tls needs Netty among Java's jars".to_owned())
+    }
+
+    /// Whether the JVM knows `jdk.net.hosts.file`, which came with Java 9. Starts a JVM.
+    pub(super) fn reads_hosts_file(&self) -> Result<bool> {
+        let JavaServer::Jars(Jars { java, .. }) = self else { return Ok(true) };
+        let output = Command::new(java).arg("-version").stdin(Stdio::null()).output();
+        Ok(!String::from_utf8_lossy(&output.map_err(at(java))?.stderr).contains("version \"1."))
+    }
+
+    /// The command that runs a server with the file `conf` and these further flags.
+    pub(super) fn command(&self, conf: &Path, flags: &[String]) -> Command {
+        let options = variable("JAVA_OPTS").unwrap_or_else(|| "-Xmx512m".to_owned());
+        let options = format!("{options} {}", variable("SERVER_JVMFLAGS").unwrap_or_default());
+        match self {
+            JavaServer::Script(script) => {
+                let mut command = Command::new(script);
+                command.arg("server").arg(conf).env("JAVA_OPTS", options.trim());
+                if !flags.is_empty() {
+                    command.env("JAVA_TOOL_OPTIONS", java_tool_options(flags));
+                }
+                command
+            }
+            JavaServer::Jars(jars) => {
+                let mut command = Command::new(&jars.java);
+                // Java digests paths in the encoding of the locale, zabkeeper always in UTF-8.
+                command.arg("-Dfile.encoding=UTF-8").args(options.split_whitespace());
+                command.args(&jars.options).args(flags);
+                command.args(["-cp", &jars.class_path, MAIN_CLASS]).arg(conf);
+                command
+            }
+        }
+    }
+}
+
+impl Jars {
+    /// 3.4 has its own jar beside `lib`, later releases have it inside.
+    fn unpacked(home: &str) -> Result<Jars> {
+        let names = [jar_names(&format!("{home}/lib")), jar_names(home)].concat();
+        if !names.iter().any(|name| name.contains("zookeeper")) {
+            return Err(refused(format!("no jars of ZooKeeper in {home}/lib")));
+        }
+        let logging = format!("{home}/log4j2.properties");
+        let logging = Path::new(&logging).is_file().then_some(&logging);
+        let options =
+            Vec::from_iter(logging.map(|file| format!("-Dlog4j2.configurationFile={file}")));
+        let class_path = format!("{home}/conf:{home}/lib/*:{home}/*");
+        Ok(Jars { java: find_java()?, class_path, options, names })
+    }
+
+    fn of_debian() -> Result<Jars> {
+        let script = format!(". {DEBIAN_ENVIRONMENT} && printf %s \"$CLASSPATH\"");
+        let output = Command::new("sh").args(["-c", &script]).stdin(Stdio::null()).output();
+        let class_path = output.ok().and_then(|output| String::from_utf8(output.stdout).ok());
+        let class_path = class_path.filter(|class_path| class_path.contains("zookeeper.jar"));
+        let class_path = class_path.unwrap_or_else(|| format!("{DEBIAN_JARS}/*"));
+        let names = jar_names(DEBIAN_JARS);
+        Ok(Jars { java: find_java()?, class_path, options: Vec::new(), names })
+    }
+}
+
+/// A variable of the environment that is not empty.
+pub(super) fn variable(name: &str) -> Option<String> {
+    env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+/// The executable file that a shell would run for this name.
+pub(super) fn find_program(name: &str) -> Option<PathBuf> {
+    let is_executable = |path: &PathBuf| {
+        fs::metadata(path)
+            .is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
+    };
+    if name.contains('/') {
+        return Some(PathBuf::from(name)).filter(is_executable);
+    }
+    env::split_paths(&env::var_os("PATH")?).map(|folder| folder.join(name)).find(is_executable)
+}
+
+fn find_java() -> Result<PathBuf> {
+    let name = variable("JAVA_HOME").map_or("java".to_owned(), |home| format!("{home}/bin/java"));
+    let why = || refused(format!("cannot run {name}: install Java, or set JAVA_HOME"));
+    find_program(&name).ok_or_else(why)
+}
+
+fn jar_names(folder: &str) -> Vec<String> {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
+    names.filter(|name| name.ends_with(".jar")).collect()
+}

@@ -1,0 +1,156 @@
+//! Finds the programs of nodes, makes their folders, and starts them.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+
+use super::directory::{self, Directory};
+use super::error::{Result, refused};
+use super::java::{JavaServer, find_program, variable};
+use super::model::{Cluster, Kind, Node, NodeId};
+use super::{conf, credentials, network, ports, process, relay_control};
+
+/// A node that is ready to start.
+#[derive(Debug)]
+pub(super) struct Launch {
+    /// The node as it will be after its start.
+    pub node: Node,
+    server: Server,
+}
+
+#[derive(Debug, Clone)]
+enum Server {
+    Zabkeeper(PathBuf),
+    Java(JavaServer),
+}
+
+/// Finds the programs of these nodes. Refuses those that are missing or do not suit the cluster.
+/// Changes nothing.
+pub(super) fn prepare(dir: &Directory, cluster: &Cluster, ids: &[NodeId]) -> Result<Vec<Launch>> {
+    let (mut launches, mut after) = (Vec::new(), cluster.clone());
+    let mut found: BTreeMap<_, (Server, bool)> = BTreeMap::new();
+    for id in ids {
+        let node = cluster.node(*id)?;
+        let key = (node.kind == Kind::Java).then_some(&node.java_home);
+        let (server, has_own_address) = match found.get(&key) {
+            Some(known) => known.clone(),
+            None => find_server(dir, cluster, node)
+                .map_err(|why| refused(format!("node {id}: {why}")))?,
+        };
+        found.insert(key, (server.clone(), has_own_address));
+        let release = match &server {
+            Server::Zabkeeper(_) => None,
+            Server::Java(java) => java.release(),
+        };
+        let node = Node { release, has_own_address, ..node.clone() };
+        after.update(&node);
+        launches.push(Launch { node, server });
+    }
+    network::check_partition(&after)?;
+    Ok(launches)
+}
+
+/// Refuses nodes whose client port somebody else has. That server would answer in their place.
+pub(super) fn check_ports(launches: &[Launch]) -> Result {
+    launches.iter().try_for_each(|launch| ports::check_free(launch.node.client_port))
+}
+
+/// Makes the folder of a new node, with these lines about the members.
+pub(super) fn create_node(
+    dir: &Directory,
+    cluster: &Cluster,
+    node: &Node,
+    members: &[String],
+) -> Result {
+    let data = dir.node(node.id).join("data");
+    directory::create_folder(&data)?;
+    directory::write(data.join("myid"), &format!("{}\n", node.id))?;
+    if cluster.has_tls {
+        credentials::create_node_key(dir, node.id)?;
+    }
+    write_zoo_cfg(dir, cluster, node, members)
+}
+
+/// Records these nodes in the cluster, and starts them. They must not run.
+pub(super) fn start(dir: &Directory, cluster: &mut Cluster, launches: &[Launch]) -> Result {
+    launches.iter().for_each(|launch| cluster.update(&launch.node));
+    dir.save(cluster)?;
+    relay_control::update(dir, cluster)?;
+    launches.iter().try_for_each(|launch| spawn(dir, cluster, launch))
+}
+
+/// The server of a node, and whether it gets an address of its own.
+fn find_server(dir: &Directory, cluster: &Cluster, node: &Node) -> Result<(Server, bool)> {
+    if node.kind == Kind::Java {
+        let java = JavaServer::find(node.java_home.as_deref())?;
+        if let Some(lack) = java.lack(cluster) {
+            return Err(refused(lack));
+        }
+        if !dir.path().is_ascii() {
+            // It rewrites zoo.cfg in one encoding, and reads it in another.
+            return Err(refused("Java's server needs a --dir whose name is ASCII"));
+        }
+        let has_own_address = cluster.has_relay && java.reads_hosts_file()?;
+        return Ok((Server::Java(java), has_own_address));
+    }
+    let own = process::own_binary()?;
+    let Some(name) = variable("ZABKEEPER_BIN") else {
+        return Ok((Server::Zabkeeper(own), cluster.has_relay));
+    };
+    let binary = find_program(&name);
+    let binary = binary.ok_or_else(|| refused(format!("ZABKEEPER_BIN: cannot run {name}")))?;
+    // The hosts file came with this command.
+    let reads_hosts_file = || {
+        let help = Command::new(&binary).args(["cluster", "--help"]).stdin(Stdio::null()).output();
+        help.is_ok_and(|help| help.status.success())
+    };
+    let is_own = fs::canonicalize(&binary).is_ok_and(|binary| binary == own);
+    let has_own_address = cluster.has_relay && (is_own || reads_hosts_file());
+    Ok((Server::Zabkeeper(binary), has_own_address))
+}
+
+fn spawn(dir: &Directory, cluster: &Cluster, Launch { node, server }: &Launch) -> Result {
+    let folder = dir.node(node.id);
+    let mut flags = Vec::new();
+    if node.has_own_address {
+        let (hosts, machine) = (folder.join("hosts"), rustix::system::uname());
+        directory::write(
+            &hosts,
+            &network::hosts_file(node, &machine.nodename().to_string_lossy()),
+        )?;
+        flags.push(format!("-Djdk.net.hosts.file={}", hosts.display()));
+    }
+    if cluster.has_sasl {
+        let logins = dir.file(credentials::SERVER_LOGINS);
+        flags.push(format!("-Djava.security.auth.login.config={logins}"));
+    }
+    if node.lacks_reconfig() {
+        make_static(dir, cluster, node)?;
+    }
+    let conf = folder.join("zoo.cfg");
+    match server {
+        Server::Java(java) => process::spawn(&folder, &java.command(&conf, &flags)),
+        Server::Zabkeeper(binary) => {
+            process::spawn(&folder, Command::new(binary).arg("server").arg(conf).args(flags))
+        }
+    }
+}
+
+/// Brings the members back into `zoo.cfg`, if a later release has moved them to a dynamic file.
+fn make_static(dir: &Directory, cluster: &Cluster, node: &Node) -> Result {
+    let settings = dir.settings_of(node.id)?;
+    let is_static = !settings.contains_key("dynamicConfigFile");
+    if is_static
+        && !settings.iter().any(|(key, line)| key.starts_with("server.") && line.contains(';'))
+    {
+        return Ok(());
+    }
+    let members = cluster.nodes.iter().map(|member| conf::member_line(cluster, member));
+    write_zoo_cfg(dir, cluster, node, &Vec::from_iter(members.chain(conf::groups_in(&settings))))
+}
+
+fn write_zoo_cfg(dir: &Directory, cluster: &Cluster, node: &Node, members: &[String]) -> Result {
+    let text = conf::zoo_cfg(cluster, node, (dir.path(), &dir.common_cfg()?), members)?;
+    directory::write_secret(dir.node(node.id).join("zoo.cfg"), &text)
+}

@@ -1,0 +1,47 @@
+//! `zabkeeper cluster`: an ensemble on this machine, of our nodes and Java's, for trying and testing.
+//!
+//! No daemon keeps its state. Each command reads the cluster's `directory`, works out the new cluster
+//! in `plan`, and only then changes files and processes. `commands` is the place to start reading;
+//! `network` explains partitions.
+
+mod args;
+mod certificates;
+mod commands;
+mod conf;
+mod credentials;
+mod directory;
+mod error;
+mod java;
+mod launch;
+mod lifecycle;
+mod members;
+mod model;
+mod network;
+mod plan;
+mod ports;
+mod probe;
+mod process;
+mod quoting;
+mod reconfig;
+mod relay;
+mod relay_control;
+mod status;
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use args::CommandLine;
+use directory::Directory;
+
+/// Runs the command with the arguments after `cluster`.
+pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
+    let CommandLine { dir, command } = CommandLine::read(args);
+    match Directory::new(dir).and_then(|dir| commands::execute(&dir, command)) {
+        Ok(true) => ExitCode::SUCCESS,
+        Ok(false) => ExitCode::FAILURE,
+        Err(error) => {
+            eprintln!("zabkeeper cluster: {error}");
+            ExitCode::from(error.exit_code())
+        }
+    }
+}

@@ -1,0 +1,260 @@
+//! What is known of a cluster, and the text of its two files.
+//!
+//! Scripts read `nodes.tsv`, so it keeps its six columns: id, role, kind, client port, quorum port,
+//! election port. The rest is in `cluster.json`. The clusters of 0.1.0 lack that file.
+
+use std::fmt;
+
+use serde_json::{Map, Value, json};
+
+use super::error::{Result, refused};
+
+pub(super) type NodeId = u16;
+
+/// The highest id of a node.
+pub(super) const ID_MAX: NodeId = 999;
+
+/// A cluster on this machine.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Cluster {
+    pub nodes: Vec<Node>,
+    pub has_tls: bool,
+    pub has_sasl: bool,
+    /// Whether the members' lines name a host that each node resolves in its own way.
+    pub has_relay: bool,
+    /// The client port of node 1, if the client ports follow the ids.
+    pub first_port: Option<u16>,
+    /// The sides of a partition. Invariant: empty, or each node is on exactly one.
+    pub sides: Vec<Vec<NodeId>>,
+}
+
+/// A server of a cluster.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Node {
+    pub id: NodeId,
+    pub role: Role,
+    pub kind: Kind,
+    pub client_port: u16,
+    pub quorum_port: u16,
+    pub election_port: u16,
+    pub admin_port: Option<u16>,
+    /// The unpacked release that it runs as a Java node. `None`: the environment decides.
+    pub java_home: Option<String>,
+    /// The Java release of its last start, if known.
+    pub release: Option<Release>,
+    /// Whether its last start gave it a loopback address of its own.
+    pub has_own_address: bool,
+}
+
+/// The part of a node in the ensemble.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Role {
+    #[default]
+    Voter,
+    Observer,
+}
+
+/// The implementation that a node runs.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Kind {
+    #[default]
+    Zabkeeper,
+    Java,
+}
+
+/// A version of Apache ZooKeeper.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Release(pub u16, pub u16, pub u16);
+
+impl Cluster {
+    /// Reads the two files. Errors: what is wrong with them.
+    pub(super) fn parse(table: &str, details: Option<&str>) -> std::result::Result<Self, String> {
+        let details: Value = serde_json::from_str(details.unwrap_or("{}"))
+            .map_err(|error| format!("cluster.json: {error}"))?;
+        let mut nodes = Vec::new();
+        for (line, number) in table.lines().zip(1_usize..).filter(|(line, _)| !line.is_empty()) {
+            let node = Node::parse(line, &details);
+            nodes.push(node.ok_or_else(|| format!("line {number} of nodes.tsv is no node"))?);
+        }
+        if nodes.is_empty() {
+            return Err("nodes.tsv is empty".to_owned());
+        }
+        let flag = |name| details.get(name) == Some(&Value::Bool(true));
+        let sides = details.get("sides").cloned().map_or(Ok(Vec::new()), serde_json::from_value);
+        Ok(Cluster {
+            nodes,
+            has_tls: flag("tls"),
+            has_sasl: flag("sasl"),
+            has_relay: flag("relay"),
+            first_port: details.get("first_port").and_then(port),
+            sides: sides.map_err(|error| format!("cluster.json: sides: {error}"))?,
+        })
+    }
+
+    /// The text of `nodes.tsv`.
+    pub(super) fn table(&self) -> String {
+        let line = |node: &Node| {
+            let Node { id, role, kind, client_port, quorum_port, election_port, .. } = node;
+            format!("{id}\t{role}\t{kind}\t{client_port}\t{quorum_port}\t{election_port}\n")
+        };
+        self.nodes.iter().map(line).collect()
+    }
+
+    /// The text of `cluster.json`.
+    pub(super) fn details(&self) -> String {
+        let entry = |node: &Node| {
+            let details = json!({
+                "admin_port": node.admin_port,
+                "java_home": node.java_home,
+                "release": node.release.map(|release| release.to_string()),
+                "own_address": node.has_own_address,
+            });
+            (node.id.to_string(), details)
+        };
+        let details = json!({
+            "tls": self.has_tls,
+            "sasl": self.has_sasl,
+            "relay": self.has_relay,
+            "first_port": self.first_port,
+            "sides": self.sides,
+            "nodes": self.nodes.iter().map(entry).collect::<Map<_, _>>(),
+        });
+        format!("{details:#}\n")
+    }
+
+    pub(super) fn ids(&self) -> Vec<NodeId> {
+        self.nodes.iter().map(|node| node.id).collect()
+    }
+
+    pub(super) fn node(&self, id: NodeId) -> Result<&Node> {
+        let node = self.nodes.iter().find(|node| node.id == id);
+        node.ok_or_else(|| refused(format!("no node {id}: the nodes are {}", list(&self.ids()))))
+    }
+
+    /// These nodes, or all if there are no ids. Errors: one is unknown.
+    pub(super) fn select(&self, ids: &[NodeId]) -> Result<Vec<NodeId>> {
+        if ids.is_empty() {
+            return Ok(self.ids());
+        }
+        ids.iter().map(|id| Ok(self.node(*id)?.id)).collect()
+    }
+
+    /// Puts a node in the place of the one with its id.
+    pub(super) fn update(&mut self, node: &Node) {
+        self.nodes.iter_mut().filter(|old| old.id == node.id).for_each(|old| old.clone_from(node));
+    }
+
+    pub(super) fn voters(&self) -> impl Iterator<Item = &Node> {
+        self.nodes.iter().filter(|node| node.role == Role::Voter)
+    }
+
+    /// The ports of all nodes.
+    pub(super) fn ports(&self) -> impl Iterator<Item = u16> {
+        self.nodes.iter().flat_map(|node| {
+            let ports = [node.client_port, node.quorum_port, node.election_port];
+            ports.into_iter().chain(node.admin_port)
+        })
+    }
+}
+
+impl Node {
+    fn parse(line: &str, details: &Value) -> Option<Node> {
+        let cells: Vec<&str> = line.split_whitespace().collect();
+        let [id, role, kind, client, quorum, election] = cells.as_slice() else { return None };
+        let detail = |name| details.get("nodes")?.get(*id)?.get(name);
+        Some(Node {
+            id: id.parse().ok().filter(|id| (1..=ID_MAX).contains(id))?,
+            role: Role::parse(role)?,
+            kind: [Kind::Zabkeeper, Kind::Java].into_iter().find(|one| one.to_string() == *kind)?,
+            client_port: client.parse().ok()?,
+            quorum_port: quorum.parse().ok()?,
+            election_port: election.parse().ok()?,
+            admin_port: detail("admin_port").and_then(port),
+            java_home: detail("java_home").and_then(Value::as_str).map(str::to_owned),
+            release: detail("release").and_then(Value::as_str).and_then(Release::parse),
+            has_own_address: detail("own_address") == Some(&Value::Bool(true)),
+        })
+    }
+
+    /// Whether it runs a release from before dynamic configurations.
+    pub(super) fn lacks_reconfig(&self) -> bool {
+        self.release.is_some_and(|release| release < Release(3, 5, 0))
+    }
+}
+
+impl Role {
+    pub(super) fn parse(text: &str) -> Option<Role> {
+        [Role::Voter, Role::Observer].into_iter().find(|role| role.to_string() == text)
+    }
+}
+
+impl Release {
+    /// Reads the start of a text such as `3.9.4.jar` or `3.5.4-beta`.
+    pub(super) fn parse(text: &str) -> Option<Release> {
+        let mut numbers = text.split(['.', '-', ',']).map(|number| number.parse().ok());
+        Some(Release(numbers.next()??, numbers.next()??, numbers.next()??))
+    }
+}
+
+impl fmt::Display for Role {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Role::Voter => "voter",
+            Role::Observer => "observer",
+        })
+    }
+}
+
+impl fmt::Display for Kind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Kind::Zabkeeper => "zabkeeper",
+            Kind::Java => "java",
+        })
+    }
+}
+
+impl fmt::Display for Release {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}.{}", self.0, self.1, self.2)
+    }
+}
+
+/// Ids as people type them: `1,2`.
+pub(super) fn list(ids: &[NodeId]) -> String {
+    ids.iter().map(NodeId::to_string).collect::<Vec<_>>().join(",")
+}
+
+/// The connect string for these nodes.
+pub(super) fn connect_string<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> String {
+    let addresses = nodes.into_iter().map(|node| format!("127.0.0.1:{}", node.client_port));
+    addresses.collect::<Vec<_>>().join(",")
+}
+
+fn port(value: &Value) -> Option<u16> {
+    value.as_u64()?.try_into().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_table_alone_is_a_plain_cluster_and_details_are_read_back() {
+        let table = "1\tvoter\tzabkeeper\t1\t2\t3\n7\tobserver\tjava\t4\t5\t6\n";
+        let mut cluster = Cluster::parse(table, None).unwrap();
+        assert!(!cluster.has_relay && cluster.nodes[1].kind == Kind::Java);
+        assert_eq!(cluster.table(), table);
+        cluster.sides = vec![vec![1], vec![7]];
+        cluster.nodes[1].java_home = Some("/opt/a \"b\"".to_owned());
+        cluster.nodes[1].release = Release::parse("3.8.4.jar");
+        assert_eq!(Cluster::parse(table, Some(&cluster.details())), Ok(cluster));
+    }
+
+    #[test]
+    fn other_tables_are_no_cluster() {
+        for table in ["", "host\tport\n", "..\tvoter\tjava\t1\t2\t3\n"] {
+            assert!(Cluster::parse(table, None).is_err(), "{table}");
+        }
+    }
+}

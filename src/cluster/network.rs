@@ -1,0 +1,175 @@
+//! Which address each node has, which ways lead through the relay, and which of them a partition cuts.
+//!
+//! After a reconfiguration all members share one text of addresses, so that text cannot tell the
+//! callers apart. Their name lookup can: every member's host is `localhost`, and each node has a
+//! hosts file (`-Djdk.net.hosts.file`) in which that is a loopback address of its own. Node 1 listens
+//! on 127.1.0.1, and it also looks for node 2 on 127.1.0.1, at node 2's port. There the relay listens,
+//! and forwards to 127.1.0.2. So the relay knows both ends of a connection without reading it, which
+//! keeps TLS and SASL intact.
+//!
+//! A node that cannot read a hosts file (Java 8, zabkeeper 0.1.0) stays on 127.0.0.1.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::net::{Ipv4Addr, SocketAddrV4};
+
+use super::error::{Result, refused};
+use super::model::{Cluster, Node, NodeId, Release, list};
+
+/// A way through the relay: one line of its file of routes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Route {
+    pub listen: SocketAddrV4,
+    pub target: SocketAddrV4,
+    /// Whether the target is a quorum port, which opens only after an election.
+    pub is_quorum: bool,
+    pub is_cut: bool,
+}
+
+/// The address of a node's quorum and election ports.
+pub(super) fn address(node: &Node) -> Ipv4Addr {
+    let [high, low] = node.id.to_be_bytes();
+    if node.has_own_address { Ipv4Addr::new(127, 1, high, low) } else { Ipv4Addr::LOCALHOST }
+}
+
+/// The host in the members' lines.
+pub(super) fn member_host(cluster: &Cluster) -> &'static str {
+    if cluster.has_relay { "localhost" } else { "127.0.0.1" }
+}
+
+/// The hosts file of a node. A JVM also looks up the name of its machine.
+pub(super) fn hosts_file(node: &Node, machine: &str) -> String {
+    let mut text = format!("{} localhost\n", address(node));
+    if !machine.eq_ignore_ascii_case("localhost") {
+        text += &format!("127.0.0.1 {machine}\n");
+    }
+    text
+}
+
+/// All ways through the relay.
+pub(super) fn routes(cluster: &Cluster) -> Vec<Route> {
+    let mut routes = BTreeMap::new();
+    for (from, to) in pairs(cluster).filter(|(from, to)| address(from) != address(to)) {
+        for (port, is_quorum) in [(to.quorum_port, true), (to.election_port, false)] {
+            let listen = SocketAddrV4::new(address(from), port);
+            let target = SocketAddrV4::new(address(to), port);
+            let is_cut = are_separated(cluster, from, to);
+            routes.insert(listen, Route { listen, target, is_quorum, is_cut });
+        }
+    }
+    routes.into_values().collect()
+}
+
+/// The cluster with this partition. The nodes that are not named form one more side.
+pub(super) fn partitioned(cluster: &Cluster, mut sides: Vec<Vec<NodeId>>) -> Result<Cluster> {
+    let named = cluster.select(&sides.concat())?;
+    let rest: Vec<NodeId> = cluster.ids().into_iter().filter(|id| !named.contains(id)).collect();
+    sides.extend((!rest.is_empty()).then_some(rest));
+    if sides.len() < 2 {
+        return Err(refused("a partition needs two sides, and all nodes are on one"));
+    }
+    if !cluster.has_relay {
+        return Err(refused(
+            "the members of this cluster connect directly (it was made with --no-relay, with more \
+             than 20 nodes, or by zabkeeper 0.1.0); make a new one with `start --fresh`",
+        ));
+    }
+    let cluster = Cluster { sides, ..cluster.clone() };
+    check_partition(&cluster)?;
+    Ok(cluster)
+}
+
+/// Refuses a partition that some connection would bypass.
+pub(super) fn check_partition(cluster: &Cluster) -> Result {
+    for (low, high) in pairs(cluster).filter(|(low, high)| low.id < high.id) {
+        if !are_separated(cluster, low, high) {
+            continue;
+        }
+        let both = format!("nodes {} and {} cannot be on different sides", low.id, high.id);
+        if address(low) == address(high) {
+            return Err(refused(format!(
+                "{both}: neither runs on Java 9 or later, or on zabkeeper 0.2.0 or later"
+            )));
+        }
+        // In an election the higher id calls back, at the address that the lower one has named.
+        // Until ZOOKEEPER-3860 that was a number, which no hosts file changes.
+        let names_its_number = Release(3, 5, 0)..Release(3, 8, 2);
+        if let Some(release) = low.release.filter(|release| names_its_number.contains(release)) {
+            return Err(refused(format!(
+                "{both}: ZooKeeper {release} has nodes with higher ids call it directly. Use 3.8.2 \
+                 or later, or give that release to the node with the highest id"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// The sides as people type them: `1,2/3`.
+pub(super) fn sides_text(cluster: &Cluster) -> String {
+    cluster.sides.iter().map(|side| list(side)).collect::<Vec<_>>().join("/")
+}
+
+fn pairs(cluster: &Cluster) -> impl Iterator<Item = (&Node, &Node)> {
+    cluster.nodes.iter().flat_map(|from| cluster.nodes.iter().map(move |to| (from, to)))
+}
+
+fn are_separated(cluster: &Cluster, one: &Node, other: &Node) -> bool {
+    cluster.sides.iter().any(|side| side.contains(&one.id) != side.contains(&other.id))
+}
+
+impl Route {
+    pub(super) fn parse(line: &str) -> Option<Route> {
+        let mut cells = line.split(' ');
+        Some(Route {
+            listen: cells.next()?.parse().ok()?,
+            target: cells.next()?.parse().ok()?,
+            is_quorum: cells.next()? == "quorum",
+            is_cut: cells.next()? == "cut",
+        })
+    }
+}
+
+impl fmt::Display for Route {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let port = if self.is_quorum { "quorum" } else { "election" };
+        let state = if self.is_cut { "cut" } else { "open" };
+        write!(f, "{} {} {port} {state}", self.listen, self.target)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn three() -> Cluster {
+        let node = |id| Node {
+            id,
+            quorum_port: 10 + id,
+            election_port: 20 + id,
+            has_own_address: true,
+            ..Node::default()
+        };
+        Cluster { nodes: (1..=3).map(node).collect(), has_relay: true, ..Cluster::default() }
+    }
+
+    #[test]
+    fn only_routes_between_the_sides_are_cut() {
+        let routes = routes(&partitioned(&three(), vec![vec![3]]).unwrap());
+        assert_eq!((routes.len(), routes.iter().filter(|route| route.is_cut).count()), (12, 8));
+        assert_eq!(routes[0].to_string(), "127.1.0.1:12 127.1.0.2:12 quorum open");
+        assert_eq!(routes[3].to_string(), "127.1.0.1:23 127.1.0.3:23 election cut");
+        assert!(routes.iter().all(|route| Route::parse(&route.to_string()) == Some(*route)));
+    }
+
+    #[test]
+    fn a_partition_that_a_connection_would_bypass_is_refused() {
+        let mut shared = three();
+        shared.nodes[..2].iter_mut().for_each(|node| node.has_own_address = false);
+        let mut old = three();
+        old.nodes[1].release = Some(Release(3, 8, 0));
+        assert!(partitioned(&shared, vec![vec![3]]).is_ok());
+        assert!(partitioned(&shared, vec![vec![1]]).is_err());
+        assert!(partitioned(&old, vec![vec![1]]).is_ok());
+        assert!(partitioned(&old, vec![vec![3]]).is_err());
+    }
+}

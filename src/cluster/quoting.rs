@@ -1,0 +1,26 @@
+//! Quotes for text that a shell or a JVM splits.
+
+/// A text as one argument of a POSIX shell.
+pub(super) fn for_shell(text: &str) -> String {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-,:=+".contains(c);
+    if text.chars().all(is_plain) {
+        return text.to_owned();
+    }
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
+
+/// Flags as the value of `JAVA_TOOL_OPTIONS`. That variable knows quotes, but no escapes; those of
+/// Java's scripts know neither.
+pub(super) fn for_jvm(flags: &[String]) -> String {
+    let quoted = |flag: &String| match flag.contains([' ', '"', '\'']) {
+        true => format!("\"{}\"", flag.replace('"', "\"'\"'\"")),
+        false => flag.clone(),
+    };
+    flags.iter().map(quoted).collect::<Vec<_>>().join(" ")
+}
+
+/// `JAVA_TOOL_OPTIONS` of the environment, followed by these flags.
+pub(super) fn java_tool_options(flags: &[String]) -> String {
+    let inherited = std::env::var("JAVA_TOOL_OPTIONS").unwrap_or_default();
+    format!("{inherited} {}", for_jvm(flags)).trim_start().to_owned()
+}

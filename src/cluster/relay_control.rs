@@ -1,0 +1,76 @@
+//! Starts, updates and ends the relay of a cluster.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use rustix::process::Signal;
+
+use super::directory::{self, Directory};
+use super::error::{Result, failed};
+use super::model::Cluster;
+use super::network;
+use super::process::{self, Process};
+
+const TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+pub(super) fn folder(dir: &Directory) -> PathBuf {
+    dir.file("relay").into()
+}
+
+pub(super) fn find(dir: &Directory) -> Option<Process> {
+    process::find(&folder(dir))
+}
+
+/// Whether nodes run that need the relay to reach each other.
+pub(super) fn is_needed(dir: &Directory, cluster: &Cluster) -> bool {
+    cluster.nodes.iter().any(|node| process::find(&dir.node(node.id)).is_some())
+        && !network::routes(cluster).is_empty()
+}
+
+/// Makes the relay serve the routes of this cluster, and waits until it does.
+pub(super) fn update(dir: &Directory, cluster: &Cluster) -> Result {
+    let routes: String =
+        network::routes(cluster).iter().map(|route| format!("{route}\n")).collect();
+    if routes.is_empty() {
+        return end(dir, cluster);
+    }
+    let folder = folder(dir);
+    directory::create_folder(&folder)?;
+    directory::write(folder.join("routes"), &routes)?;
+    match find(dir) {
+        Some(Process { is_paused: true, .. }) => process::signal(&folder, Signal::CONT)?,
+        Some(_) => {}
+        None => {
+            directory::remove(folder.join("applied"))?;
+            let mut relay = Command::new(process::own_binary()?);
+            process::spawn(&folder, relay.args(["cluster", "relay", "--dir", dir.path()]))?;
+        }
+    }
+    let deadline = Instant::now() + TIMEOUT;
+    while !fs::read_to_string(folder.join("applied")).is_ok_and(|applied| applied == routes) {
+        if find(dir).is_none() || Instant::now() >= deadline {
+            return Err(failed(format!("the relay does not work; {}", process::log_tail(&folder))));
+        }
+        sleep(POLL_INTERVAL);
+    }
+    Ok(())
+}
+
+/// Lets the relay run exactly as long as it is needed. Restarts one that has died.
+pub(super) fn reconcile(dir: &Directory, cluster: &Cluster) -> Result {
+    if !is_needed(dir, cluster) {
+        return end(dir, cluster);
+    }
+    if find(dir).is_none() {
+        eprintln!("The relay between the nodes has ended; starting it again");
+    }
+    update(dir, cluster)
+}
+
+pub(super) fn end(dir: &Directory, cluster: &Cluster) -> Result {
+    if cluster.has_relay { process::end(&folder(dir), Signal::KILL, TIMEOUT) } else { Ok(()) }
+}

@@ -1,0 +1,143 @@
+//! Starting and ending nodes, and the directories that earlier releases left.
+
+use std::fs;
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::os::unix::fs::PermissionsExt;
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::Command;
+
+use zabkeeper::compare::launch::port::Port;
+
+use super::{BINARY, Cluster, WAIT, cell, column, expect, java, leader};
+
+#[test]
+fn cluster_is_started_broken_repaired_and_removed() {
+    let cluster = Cluster::new();
+    let table = cluster.run("start -n 3 --observers 1 --tick 500");
+    assert_eq!(cell(&table, "4", "role"), "observer");
+    assert_eq!(column(&table, "epoch"), ["1"; 4]);
+    assert_eq!(column(&table, "kind"), ["zabkeeper"; 4]);
+    for page in column(&table, "page") {
+        let address = page.strip_prefix("http://").unwrap().trim_end_matches('/');
+        let (mut socket, mut answer) = (TcpStream::connect(address).unwrap(), String::new());
+        write!(socket, "GET / HTTP/1.0\r\nHost: {address}\r\n\r\n").unwrap();
+        socket.read_to_string(&mut answer).unwrap();
+        assert!(answer.contains(" 200 ") && answer.contains("text/html"), "{page}");
+    }
+
+    let leader = leader(&table);
+    cluster.expect(&format!("kill {leader}"), 0);
+    assert_eq!(cell(&cluster.expect("status", 1), &leader, "role"), "stopped");
+    // Node 4 survives a command that fails for the other node.
+    cluster.expect(&format!("kill 4 {leader}"), 1);
+    assert_eq!(cell(&cluster.expect("status", 1), "4", "pid"), cell(&table, "4", "pid"));
+    cluster.run(&format!("start {leader}"));
+    cluster.run("start");
+
+    cluster.expect("pause 4", 0);
+    assert_eq!(cell(&cluster.expect("status", 1), "4", "role"), "paused");
+    // One that is paused is ended as well.
+    cluster.expect("stop 4", 0);
+    let pids = column(&cluster.run("start"), "pid");
+    cluster.run("restart 1,4");
+    let later = column(&cluster.run("status"), "pid");
+    assert!(pids[0] != later[0] && pids[1] == later[1] && pids[3] != later[3]);
+    assert!(cluster.expect("logs 2", 0).contains("myid:2"));
+
+    cluster.expect("stop", 0);
+    assert_eq!(column(&cluster.expect("status", 1), "role"), ["stopped"; 4]);
+    assert!(cluster.json()["relay"]["pid"].is_null());
+    cluster.expect("clean", 0);
+    assert_eq!(fs::read_dir(cluster.home.path()).unwrap().count(), 0);
+}
+
+#[test]
+fn a_node_changes_its_server_and_keeps_the_old_one_if_the_new_one_fails() {
+    let (cluster, (java, kind)) = (Cluster::new(), java("2"));
+    let table = cluster.run(&format!("start {java}"));
+    assert_eq!(column(&table, "kind"), ["zabkeeper", kind, "zabkeeper"]);
+    cluster.run("restart 2 --ours 2");
+    let mut broken = cluster.command(&format!("restart 2 --java 2 {WAIT}"));
+    assert!(expect(broken.env("ZK_JAVA", "false"), 1).contains("node 2 has ended"));
+    assert_eq!(column(&cluster.run("status"), "kind"), ["zabkeeper"; 3]);
+}
+
+#[test]
+fn two_starts_at_once_make_one_cluster() {
+    let cluster = Cluster::new();
+    let start = || cluster.run("start");
+    let (one, other) = std::thread::scope(|scope| {
+        let other = scope.spawn(start);
+        (start(), other.join().unwrap())
+    });
+    assert_eq!(column(&one, "pid"), column(&other, "pid"));
+}
+
+#[test]
+fn the_binary_alone_serves_an_ordinary_user_on_the_port_of_their_choice() {
+    let cluster = Cluster::new();
+    let (home, port) = (cluster.home.path(), Port::claim().unwrap());
+    let binary = home.join("zabkeeper");
+    // Another test's child could inherit a file that this process writes, and keep it from running.
+    expect(Command::new("cp").arg(BINARY).arg(&binary), 0);
+    fs::set_permissions(home, fs::Permissions::from_mode(0o777)).unwrap();
+    let run = |line: &str| -> crate::Outcome {
+        let mut command = Command::new(&binary);
+        command.arg("cluster").args(line.split(' ')).current_dir("/");
+        if rustix::process::geteuid().is_root() {
+            command.uid(65534).gid(65534);
+        }
+        command.env_clear().env("TMPDIR", home).output().unwrap().into()
+    };
+    let start = format!("start -n 1 --port {} {WAIT}", port.number());
+    let listener = TcpListener::bind(port.addr()).unwrap();
+    let taken = run(&start);
+    drop(listener);
+    let outcomes = [&start, &format!("{start} --fresh"), "cli create /a", "clean"].map(run);
+    assert!(taken.code == 2 && taken.stderr.contains("is not available"), "{taken:?}");
+    assert!(outcomes.iter().all(|outcome| outcome.code == 0), "{outcomes:?}");
+    assert_eq!(column(&outcomes[1].stdout, "client"), [port.number().to_string()]);
+}
+
+/// The files are those that the script of 0.1.0 wrote. Node 1 runs as that script started it.
+#[test]
+fn a_cluster_of_the_first_release_is_taken_over() {
+    const COMMON: &str = "tickTime=500\ninitLimit=10\nsyncLimit=5\nadmin.enableServer=false\n\
+        4lw.commands.whitelist=*\nreconfigEnabled=true\n\
+        DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU=\n";
+    let cluster = Cluster::new();
+    let write = |name: &str, text: &str| {
+        let path = cluster.dir().join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    };
+    let claimed: Vec<Port> = (0..6).map(|_| Port::claim().unwrap()).collect();
+    let [c1, q1, e1, c2, q2, e2] = std::array::from_fn(|at| claimed[at].number());
+    let table =
+        format!("1\tvoter\tzabkeeper\t{c1}\t{q1}\t{e1}\n2\tvoter\tzabkeeper\t{c2}\t{q2}\t{e2}\n");
+    write("nodes.tsv", &table);
+    write("common.cfg", COMMON);
+    write("super", "digest super:test\n");
+    for (id, port) in [(1, c1), (2, c2)] {
+        let own = format!(
+            "dataDir={}/{id}/data\nclientPort={port}\nclientPortAddress=127.0.0.1\n\
+             server.1=127.0.0.1:{q1}:{e1}\nserver.2=127.0.0.1:{q2}:{e2}\n",
+            cluster.dir().display()
+        );
+        write(&format!("{id}/zoo.cfg"), &format!("{COMMON}{own}"));
+        write(&format!("{id}/data/myid"), &format!("{id}\n"));
+    }
+    let launch = r#"setsid nohup "$0" server "$1/zoo.cfg" >>"$1/log" 2>&1 </dev/null &
+        echo "$! $(sed -e 's/.*) //' "/proc/$!/stat" | cut -d ' ' -f20)" >"$1/pid""#;
+    expect(Command::new("bash").args(["-c", launch, BINARY]).arg(cluster.dir().join("1")), 0);
+    let pid = fs::read_to_string(cluster.dir().join("1/pid")).unwrap();
+
+    assert_eq!(cell(&cluster.run("start"), "1", "pid"), pid.split(' ').next().unwrap());
+    assert_eq!(column(&cluster.run("add"), "id"), ["1", "2", "3"]);
+    assert!(fs::read_to_string(cluster.dir().join("nodes.tsv")).unwrap().starts_with(&table));
+    cluster.refuses("partition 3", "connect directly");
+    cluster.expect("clean", 0);
+    assert!(!Path::exists(&cluster.dir()));
+}
