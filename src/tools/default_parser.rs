@@ -41,6 +41,18 @@ impl CommandLine {
         self.options.iter().map(|(name, _)| *name)
     }
 
+    /// The token at `index` of those that are no options. The caller has checked their number.
+    #[expect(clippy::indexing_slicing, reason = "the caller has checked their number")]
+    pub(super) fn arg(&self, index: usize) -> &str {
+        &self.args[index]
+    }
+
+    /// The first value of an option that is required, or known to be there.
+    #[expect(clippy::expect_used, reason = "the parser refuses an option without its value")]
+    pub(super) fn required(&self, short: &str) -> &str {
+        self.value(short).expect("the option was given")
+    }
+
     /// The first value given for an option.
     pub(super) fn value(&self, short: &str) -> Option<&str> {
         self.options.iter().find(|(name, _)| *name == short)?.1.as_deref()
@@ -145,7 +157,7 @@ impl DefaultParser<'_> {
         }
         if let Some(option) = self.long_prefix(text).filter(|option| option.has_arg) {
             self.handle_option(option)?;
-            self.add_value(text.get(option.long.len()..).unwrap_or_default());
+            self.add_value(text.split_at(option.long.len()).1);
             return Ok(());
         }
         self.handle_concatenated_options(token)
@@ -154,13 +166,11 @@ impl DefaultParser<'_> {
     /// `-rv`, `-z5`.
     fn handle_concatenated_options(&mut self, token: &str) -> Result<(), String> {
         for (at, letter) in token.char_indices().skip(1) {
-            let letter_end = at + letter.len_utf8();
-            let name = token.get(at..letter_end).unwrap_or_default();
+            let (name, rest) = token.split_at(at).1.split_at(letter.len_utf8());
             let Some(option) = self.short_option(name) else {
                 return self.handle_unknown_token(token);
             };
             self.handle_option(option)?;
-            let rest = token.get(letter_end..).unwrap_or_default();
             if option.has_arg && !rest.is_empty() {
                 self.add_value(rest);
                 break;
@@ -184,10 +194,10 @@ impl DefaultParser<'_> {
         Ok(())
     }
 
+    #[expect(clippy::expect_used, reason = "`handle_option` comes first")]
     fn add_value(&mut self, value: &str) {
-        if let Some((_, last)) = self.line.options.last_mut() {
-            *last = Some(value.to_owned());
-        }
+        let (_, last) = self.line.options.last_mut().expect("a value follows its option");
+        *last = Some(value.to_owned());
         self.is_waiting = false;
     }
 
@@ -205,12 +215,12 @@ impl DefaultParser<'_> {
         if !token.starts_with('-') || token == "-" || java_number::parse_double(token).is_some() {
             return true;
         }
-        let name = token.split('=').next().unwrap_or_default();
+        let name = token.split_once('=').map_or(token, |(name, _)| name);
         let letter: String = name.chars().skip(1).take(1).collect();
         let is_long = !self.matching_options(name).is_empty()
             || (!token.starts_with("--") && self.long_prefix(strip_hyphens(token)).is_some());
         let is_short = |name: &str| self.short_option(name).is_some();
-        !is_long && !is_short(&letter) && !is_short(name.get(1..).unwrap_or_default())
+        !is_long && !is_short(&letter) && !is_short(name.split_at(1).1)
     }
 
     fn short_option(&self, name: &str) -> Option<CliOption> {

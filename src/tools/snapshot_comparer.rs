@@ -53,7 +53,7 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
         }
     };
     let threshold = |name| {
-        let text = line.value(name).unwrap_or_default();
+        let text = line.required(name);
         let number = java_number::parse_int(text).map(i64::from);
         number.ok_or_else(|| ToolError::unexpected(format!("'{text}' is no number")))
     };
@@ -61,8 +61,8 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
     let (is_debug, is_interactive) = (line.has_option("d"), line.has_option("i"));
     out.println(format_args!("Successfully parsed options!"));
     out.flush();
-    let left = TreeInfo::load(Path::new(line.value("l").unwrap_or_default()), out)?;
-    let right = TreeInfo::load(Path::new(line.value("r").unwrap_or_default()), out)?;
+    let left = TreeInfo::load(Path::new(line.required("l")), out)?;
+    let right = TreeInfo::load(Path::new(line.required("r")), out)?;
     left.print(out);
     right.print(out);
     let mut comparer =
@@ -111,6 +111,8 @@ impl TreeInfo {
         Ok(info)
     }
 
+    #[expect(clippy::expect_used, reason = "a walk leaves only nodes that it has entered")]
+    #[expect(clippy::indexing_slicing, reason = "the numbers are indices of `nodes`")]
     fn of(tree: &DataTree) -> TreeInfo {
         let mut nodes: Vec<TreeNode> = Vec::with_capacity(tree.node_count());
         let mut at_depths: Vec<Vec<usize>> = Vec::new();
@@ -132,10 +134,9 @@ impl TreeInfo {
                     above.push(number);
                 }
                 Step::Up(_) => {
-                    let done = above.pop().and_then(|number| nodes.get(number));
-                    let Some(node) = done else { return false };
+                    let node = &nodes[above.pop().expect("the node was entered")];
                     let (size, count) = (node.descendant_size, node.descendant_count);
-                    if let Some(parent) = node.parent.and_then(|parent| nodes.get_mut(parent)) {
+                    if let Some(parent) = node.parent.map(|parent| &mut nodes[parent]) {
                         parent.descendant_size += size;
                         parent.descendant_count += count + 1;
                     }
@@ -151,8 +152,13 @@ impl TreeInfo {
         info
     }
 
+    #[expect(clippy::indexing_slicing, reason = "the numbers are indices of `nodes`")]
+    fn node(&self, number: usize) -> &TreeNode {
+        &self.nodes[number]
+    }
+
     fn label(&self, number: usize) -> &str {
-        self.nodes.get(number).map_or("", |node| &node.label)
+        &self.node(number).label
     }
 
     fn print(&self, out: &mut Output) {
@@ -166,6 +172,7 @@ impl TreeInfo {
         out.println(format_args!(""));
     }
 
+    /// Empty below the deepest node: the other tree may be deeper.
     fn layer(&self, depth: usize) -> Vec<usize> {
         self.at_depths.get(depth).cloned().unwrap_or_default()
     }
@@ -176,7 +183,7 @@ impl TreeInfo {
         let layer = self.at_depths.get(depth)?;
         let place = layer.binary_search_by(|number| compare_strings(self.label(*number), path));
         let parent = layer.get(place.ok()?).copied();
-        let is_child = |number: &usize| self.nodes.get(*number).is_some_and(|n| n.parent == parent);
+        let is_child = |number: &usize| self.node(*number).parent == parent;
         Some(self.layer(depth + 1).into_iter().filter(is_child).collect())
     }
 }
@@ -276,8 +283,8 @@ impl SnapshotComparer<'_> {
     fn compare_nodes(&mut self, left: &[usize], right: &[usize]) {
         let (mut left, mut right) = (left.iter().peekable(), right.iter().peekable());
         while !self.out.is_closed() {
-            let left_node = left.peek().and_then(|number| self.left.nodes.get(**number));
-            let right_node = right.peek().and_then(|number| self.right.nodes.get(**number));
+            let left_node = left.peek().map(|number| self.left.node(**number));
+            let right_node = right.peek().map(|number| self.right.node(**number));
             let order = match (left_node, right_node) {
                 (None, None) => break,
                 (Some(_), None) => Ordering::Less,

@@ -30,7 +30,7 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
     let invalid = |message: &str| ToolError::new(ExitCode::InvalidInvocation, message);
     let is_option = |arg: &&String| *arg == "-d" || *arg == "-json";
     let options: Vec<&String> = args.iter().take_while(is_option).collect();
-    let [file] = args.get(options.len()..).unwrap_or_default() else { return Err(invalid(USAGE)) };
+    let [file] = args.split_at(options.len()).1 else { return Err(invalid(USAGE)) };
     validate_file_input(file).map_err(|message| invalid(&message))?;
     let has = |name| options.iter().any(|option| *option == name);
     let (dumps_data, dumps_json) = (has("-d"), has("-json"));
@@ -117,19 +117,19 @@ fn print_json(tree: &DataTree, out: &mut Output) {
         "[1,0,{{\"progname\":\"SnapshotFormatter.java\",\"progver\":\"0.01\",\"timestamp\":{}}}",
         time::wall_ms().0
     ));
-    let mut inodes = FIRST_INODE..;
+    let mut inode = FIRST_INODE;
     walk(tree, "/", |path, step| {
         match step {
             Step::Down(node) => {
                 let name = if path == "/" { path } else { node.name() };
                 let list = if node.child_count() > 0 { "[" } else { "" };
                 let size = node.data_len();
-                let inode = inodes.next().unwrap_or_default();
                 out.print(format_args!(
                     ",{list}{{\"name\":\"{}\",\"asize\":{size},\"dsize\":{size},\"dev\":0,\
                      \"ino\":{inode}}}",
                     json_text(name)
                 ));
+                inode += 1;
             }
             Step::Up(node) if node.child_count() > 0 => out.print(format_args!("]")),
             Step::Up(_) => {}

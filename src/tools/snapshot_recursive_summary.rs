@@ -52,6 +52,8 @@ struct Line {
 }
 
 /// The nodes with children, parents first; `None` if `start` does not exist.
+#[expect(clippy::expect_used, reason = "a walk leaves only nodes that it has entered")]
+#[expect(clippy::indexing_slicing, reason = "`sums` has indices of `lines`, which only grows")]
 fn summarize(tree: &DataTree, start: &str, depth_max: i32) -> Option<Vec<Line>> {
     let mut lines: Vec<Line> = Vec::new();
     // The node of the walk and those above it, each with the sums of nodes and bytes, and its line.
@@ -68,8 +70,8 @@ fn summarize(tree: &DataTree, start: &str, depth_max: i32) -> Option<Vec<Line>> 
                 sums.push((0, node.data_len() as u64, line));
             }
             Step::Up(_) => {
-                let Some((nodes, bytes, line)) = sums.pop() else { return false };
-                if let Some(line) = line.and_then(|line| lines.get_mut(line)) {
+                let (nodes, bytes, line) = sums.pop().expect("the node was entered");
+                if let Some(line) = line.map(|line| &mut lines[line]) {
                     (line.nodes, line.bytes) = (nodes, bytes);
                 }
                 if let Some((parent_nodes, parent_bytes, _)) = sums.last_mut() {

@@ -20,7 +20,7 @@ pub(super) fn get_acl(line: &CommandLine, context: &mut Context<'_>) -> Result<(
 
 /// `SetAclCommand`
 pub(super) fn set_acl(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
-    let text = line.args.get(2).map_or("", String::as_str);
+    let text = line.arg(2);
     let acl = texts::parse_acl(text, |line| context.complain(&line));
     let version = version(line)?;
     if !line.has_option("R") {

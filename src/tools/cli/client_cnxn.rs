@@ -172,9 +172,9 @@ impl ClientCnxn {
     }
 
     /// The state of the session.
+    #[expect(clippy::indexing_slicing, reason = "only the numbers of states are stored")]
     pub(super) fn state(&self) -> State {
-        let value = usize::from(self.state.load(Ordering::Acquire));
-        State::ALL.get(value).copied().unwrap_or(State::Closed)
+        State::ALL[usize::from(self.state.load(Ordering::Acquire))]
     }
 
     /// Waits for the first connection.

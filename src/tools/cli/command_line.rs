@@ -70,7 +70,7 @@ pub(super) fn tokenize(line: &str) -> Vec<String> {
     let mut tokens = Vec::new();
     let mut rest = line.trim_start_matches(is_blank);
     while let Some(first) = rest.chars().next() {
-        let remainder = rest.get(first.len_utf8()..).unwrap_or_default();
+        let remainder = rest.split_at(first.len_utf8()).1;
         let (token, left) = if first == '"' || first == '\'' {
             match remainder.split_once(first) {
                 Some(quoted) => quoted,

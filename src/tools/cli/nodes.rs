@@ -13,7 +13,7 @@ use crate::tools::default_parser::CommandLine;
 
 /// The second token; the table of the commands promises it to most.
 pub(super) fn path(line: &CommandLine) -> &str {
-    line.args.get(1).map_or("", String::as_str)
+    line.arg(1)
 }
 
 /// `-v`, or -1 for any.
@@ -101,7 +101,7 @@ pub(super) fn get(line: &CommandLine, context: &mut Context<'_>) -> Result<(), F
 
 /// `SetCommand`
 pub(super) fn set(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
-    let text = line.args.get(2).map_or("", String::as_str);
+    let text = line.arg(2);
     let data = match line.has_option("b") {
         true => texts::from_base64(text)?,
         false => text.as_bytes().to_vec(),

@@ -48,7 +48,7 @@ pub(super) fn set_quota(line: &CommandLine, context: &mut Context<'_>) -> Result
         context.complain(&format!("cannot set a quota under the path: {QUOTA_ZOOKEEPER}"));
         return Ok(());
     }
-    match limit_value(limit, line.value(limit).unwrap_or_default()) {
+    match limit_value(limit, line.required(limit)) {
         Ok(value) => create_quota(context, path, limit, value),
         // Compat: these mistakes do not count as failures.
         Err(why) => {
@@ -164,8 +164,7 @@ fn refuse_below(zk: &ZooKeeper, path: &str) -> Result<(), Failure> {
             && let Some(below) = quota.strip_suffix(LIMIT_NODE)
             && below.len() > own.len() + 1
         {
-            let below = below.trim_end_matches('/').strip_prefix(QUOTA_ZOOKEEPER);
-            let below = below.unwrap_or_default();
+            let below = below.split_at(QUOTA_ZOOKEEPER.len()).1.trim_end_matches('/');
             let why = format!("{path} has a child {below} which has a quota");
             return Err(CallError::Argument(why));
         }
@@ -179,10 +178,8 @@ fn refuse_below(zk: &ZooKeeper, path: &str) -> Result<(), Failure> {
 
 /// Refuses a quota below another one.
 fn refuse_above(zk: &ZooKeeper, path: &str) -> Result<(), Failure> {
-    let mut end = path.len();
-    while let Some(above) = path.get(..end).and_then(|path| path.rfind('/')).filter(|at| *at > 0) {
-        end = above;
-        let parent = path.get(..end).unwrap_or_default();
+    for (end, _) in path.rmatch_indices('/').filter(|(end, _)| *end > 0) {
+        let parent = path.split_at(end).0;
         if zk.exists(&limit_path(parent), false)?.is_some() {
             let why = format!("{path} has a parent {parent} which has a quota");
             return Err(Failure::new(why));
