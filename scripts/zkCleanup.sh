@@ -6,6 +6,16 @@ ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 # shellcheck source=scripts/zkEnv.sh
 . "$ZOOBINDIR/zkEnv.sh"
 
+# The help needs no configuration.
+for argument in "$@"; do
+  case "$argument" in
+    --help | -h)
+      require_binary || exit 1
+      exec "$ZABKEEPER_BIN" purge-txn-log --help
+      ;;
+  esac
+done
+
 if [ ! -f "$ZOOCFG" ] || [ ! -r "$ZOOCFG" ]; then
   echo "$ZOOCFG: no such file, or it cannot be read" >&2
   exit 1

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use super::ToolError;
+use super::{ToolError, help};
 use super::java_flags::{NO_FILE, client_properties};
 use super::output::Output;
 use crate::client::{Endpoint, Security, four_letter_word};
@@ -14,6 +14,20 @@ use crate::common::config::TlsSettings;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number;
 
+const HELP: &str = "\
+Usage: zabkeeper four-letter-word HOST PORT WORD [true]
+
+Sends a four letter word (srvr, ruok, mntr, conf, ...) to a server and prints the answer.
+With `true` it uses TLS, with the settings zookeeper.ssl.* in CLIENT_JVMFLAGS.
+
+Example:
+  zabkeeper four-letter-word localhost 2181 srvr
+
+Exit codes: 0 answered; 1 no connection, no answer, the word is not in the server's
+4lw.commands.whitelist, or the server is not serving requests; 2 wrong usage.
+";
+
+/// Java's, for mistakes.
 const USAGE: &str = "Usage: FourLetterWordMain <host> <port> <cmd> <secure(optional)>";
 /// The timeout of the connection, and of each part of the answer.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -22,6 +36,9 @@ const STATUS_FLAGS: [&str; 3] = ["CLIENT_JVMFLAGS", "SERVER_JVMFLAGS", "JVMFLAGS
 
 /// Runs the tool.
 pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
+    if help::print_if_asked(args, HELP, out) {
+        return Ok(ExitCode::ExecutionFinished);
+    }
     let (host, port, word, is_secure) = match args {
         [host, port, word] => (host, port, word, false),
         [host, port, word, secure] => (host, port, word, java_number::parse_boolean(secure)),

@@ -13,6 +13,7 @@ mod default_parser;
 mod error;
 mod four_letter_word_main;
 mod hash_order;
+mod help;
 mod java_flags;
 mod log_chopper;
 mod new_file;

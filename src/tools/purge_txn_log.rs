@@ -5,7 +5,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::ToolError;
+use super::{ToolError, help};
 use super::output::Output;
 use crate::common::millis::WallMs;
 use crate::common::os::exit_code::ExitCode;
@@ -17,6 +17,21 @@ use crate::persistence::{
     FileTxnSnapLog, RETAIN_COUNT_MIN, SnapLogOptions, VERSION_DIR, find_purgeable,
 };
 
+const HELP: &str = "\
+Usage: zabkeeper purge-txn-log DATALOGDIR [DATADIR] -n COUNT
+       zkCleanup.sh [--config DIR] -n COUNT
+
+Keeps the newest COUNT snapshots (at least 3) and the logs that they need, and removes
+older ones. The server may be running. The directories are those that contain version-2;
+zkCleanup.sh takes them from zoo.cfg.
+
+Example:
+  zabkeeper purge-txn-log /var/lib/zookeeper -n 5
+
+Exit codes: 0 done, 1 wrong usage, not a data directory, or a file could not be removed.
+";
+
+/// Java's, for mistakes.
 const USAGE: &str = "\
 Usage:
 PurgeTxnLog dataLogDir [snapDir] -n count
@@ -27,6 +42,9 @@ PurgeTxnLog dataLogDir [snapDir] -n count
 
 /// Runs the tool.
 pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
+    if help::print_if_asked(args, HELP, out) {
+        return Ok(ExitCode::ExecutionFinished);
+    }
     match parse(args) {
         Ok(purge) => purge.run(out),
         Err(message) => {

@@ -7,7 +7,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use super::ToolError;
+use super::{ToolError, help};
 use super::client_login::with_login;
 use super::default_parser::{self, CliOption, CommandLine};
 use super::java_flags::{NO_FILE, client_properties};
@@ -37,6 +37,12 @@ Prints the members of the ensemble, or changes them:
   -secure           over TLS, with the settings zookeeper.ssl.* in CLIENT_JVMFLAGS
 
 With -Djava.security.auth.login.config=FILE in CLIENT_JVMFLAGS it authenticates by SASL.
+
+Examples:
+  zabkeeper reconfig localhost:2181
+  zabkeeper reconfig localhost:2181 -authFile admin -add 'server.4=zk4:2888:3888;2181' -remove 1
+
+Exit codes: 0 done, 1 refused or no connection, 2 wrong usage.
 ";
 
 const SESSION_TIMEOUT_MS: i32 = 10_000;
@@ -59,6 +65,9 @@ const OPTIONS: [CliOption; 7] = [
 
 /// Runs the tool.
 pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
+    if help::print_if_asked(args, USAGE, out) {
+        return Ok(ExitCode::ExecutionFinished);
+    }
     let wrong = |why: &str| ToolError::new(ExitCode::InvalidInvocation, format!("{why}\n{USAGE}"));
     let line = default_parser::parse(&OPTIONS, args).map_err(|why| wrong(&why))?;
     let [servers] = line.args.as_slice() else { return Err(wrong("Which server?")) };

@@ -6,7 +6,7 @@ use std::io::BufRead;
 use std::path::Path;
 use std::time::Instant;
 
-use super::ToolError;
+use super::{ToolError, help};
 use super::default_parser::{self, CliOption};
 use super::output::Output;
 use super::scanner::Scanner;
@@ -15,6 +15,27 @@ use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number;
 use crate::tree::DataTree;
 
+const HELP: &str = "\
+Usage: zabkeeper snapshot-comparer -l SNAPSHOT -r SNAPSHOT -b BYTES -n NODES [-d] [-i]
+       zkSnapshotComparer.sh -l SNAPSHOT -r SNAPSHOT -b BYTES -n NODES [-d] [-i]
+
+Prints, depth by depth, the subtrees whose sizes differ between two snapshots.
+
+  -l, --left SNAPSHOT    the older one
+  -r, --right SNAPSHOT   the newer one
+  -b, --bytes BYTES      print subtrees that differ by more than this many bytes,
+  -n, --nodes NODES      or by more than this many nodes
+  -d, --debug            print every comparison
+  -i, --interactive      ask for each depth or path
+
+Example:
+  zabkeeper snapshot-comparer -l snapshot.1a4 -r snapshot.9f2 -b 1000000 -n 100
+
+Exit codes: 0 compared, whether or not they differ; 1 not a readable snapshot or not a
+number; 2 wrong usage.
+";
+
+/// Java's, for mistakes.
 const USAGE: &str = "\
 usage: java -cp <classPath> org.apache.zookeeper.server.SnapshotComparer
  -b,--bytes <BYTETHRESHOLD>   (Required) The node data delta size threshold, in bytes, for printing the node.
@@ -44,6 +65,9 @@ const OPTIONS: [CliOption; 6] = [
 
 /// Runs the tool.
 pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
+    if help::print_if_asked(args, HELP, out) {
+        return Ok(ExitCode::ExecutionFinished);
+    }
     let line = match default_parser::parse(&OPTIONS, args) {
         Ok(line) => line,
         Err(message) => {

@@ -7,7 +7,7 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::ToolError;
+use super::{ToolError, help};
 use super::output::Output;
 use super::snapshot_file::{SnapshotFile, Step, walk};
 use crate::common::millis::WallMs;
@@ -17,6 +17,22 @@ use crate::persistence::file_names::{SNAPSHOT_FILE_PREFIX, zxid_from_name};
 use crate::proto::Zxid;
 use crate::tree::{DataTree, NodeRef};
 
+const HELP: &str = "\
+Usage: zabkeeper snapshot-formatter [-d | -json] SNAPSHOT
+       zkSnapShotToolkit.sh [-d | -json] SNAPSHOT
+
+Prints the nodes and sessions of a snapshot, compressed or not.
+
+  -d      with the data of each node, in base64
+  -json   the names and sizes, in the format of ncdu
+
+Example:
+  zabkeeper snapshot-formatter -d data/version-2/snapshot.1a4
+
+Exit codes: 0 printed, 1 not a readable snapshot, 2 wrong usage or no such file.
+";
+
+/// Java's, for mistakes.
 const USAGE: &str = "\
 USAGE: SnapshotFormatter [-d|-json] snapshot_file
        -d dump the data for each znode
@@ -27,6 +43,9 @@ const FIRST_INODE: u64 = 1001;
 
 /// Runs the tool.
 pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
+    if help::print_if_asked(args, HELP, out) {
+        return Ok(ExitCode::ExecutionFinished);
+    }
     let invalid = |message: &str| ToolError::new(ExitCode::InvalidInvocation, message);
     let is_option = |arg: &&String| *arg == "-d" || *arg == "-json";
     let options: Vec<&String> = args.iter().take_while(is_option).collect();

@@ -3,13 +3,28 @@
 
 use std::path::Path;
 
-use super::ToolError;
+use super::{ToolError, help};
 use super::output::Output;
 use super::snapshot_file::{SnapshotFile, Step, walk};
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number;
 use crate::tree::DataTree;
 
+const HELP: &str = "\
+Usage: zabkeeper snapshot-recursive-summary SNAPSHOT NODE DEPTH
+       zkSnapshotRecursiveSummaryToolkit.sh SNAPSHOT NODE DEPTH
+
+Prints the number of nodes and the bytes of data below NODE, and below each of its
+descendants that has children. DEPTH limits the levels that are printed, not those that
+are counted; 0 prints all.
+
+Example:
+  zabkeeper snapshot-recursive-summary data/version-2/snapshot.1a4 / 2
+
+Exit codes: 0 printed, 1 not a readable snapshot or no such node, 2 wrong usage.
+";
+
+/// Java's, for mistakes.
 const USAGE: &str = "\
 USAGE:
 
@@ -26,6 +41,9 @@ level of details displayed, NOT the calculation.";
 
 /// Runs the tool.
 pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
+    if help::print_if_asked(args, HELP, out) {
+        return Ok(ExitCode::ExecutionFinished);
+    }
     let usage = || ToolError::new(ExitCode::InvalidInvocation, USAGE);
     let [file, start, depth_max] = args else { return Err(usage()) };
     let depth_max = java_number::parse_int(depth_max).ok_or_else(usage)?;
