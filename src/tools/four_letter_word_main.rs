@@ -2,7 +2,8 @@
 //! prints the answer.
 //!
 //! For TLS the `-D` settings `zookeeper.ssl.*` in `CLIENT_JVMFLAGS` name the files, as for Java's
-//! scripts. Difference: without a trust store Java trusts the CAs that come with it.
+//! scripts. Differences: without a trust store Java trusts the CAs that come with it. Java ends with
+//! 0 after its usage, and if the server does not carry out the word.
 
 use std::time::Duration;
 
@@ -41,10 +42,19 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
     }
     let (host, port, word, is_secure) = match args {
         [host, port, word] => (host, port, word, false),
-        [host, port, word, secure] => (host, port, word, java_number::parse_boolean(secure)),
+        [host, port, word, secure] => {
+            let is_secure = java_number::parse_boolean(secure);
+            if !is_secure && !secure.eq_ignore_ascii_case("false") {
+                out.complain(&format!("Warning: `{secure}` counts as false; TLS needs `true`"));
+            }
+            (host, port, word, is_secure)
+        }
         _ => {
             out.println(format_args!("{USAGE}"));
-            return Ok(ExitCode::ExecutionFinished);
+            return Err(ToolError::new(
+                ExitCode::InvalidInvocation,
+                "Host and port are separate arguments: zabkeeper four-letter-word localhost 2181 srvr",
+            ));
         }
     };
     let port = java_number::parse_int(port).and_then(|port| u16::try_from(port).ok());
@@ -65,5 +75,26 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
         out.println(format_args!("{line}"));
     }
     out.println(format_args!(""));
-    Ok(ExitCode::ExecutionFinished)
+    match refusal(&answer) {
+        Some(why) => Err(at_host(&why)),
+        None => Ok(ExitCode::ExecutionFinished),
+    }
+}
+
+/// Why the server has not carried out the word, if its answer says so.
+fn refusal(answer: &str) -> Option<&'static str> {
+    let first = answer.lines().next();
+    match first {
+        // A port with TLS answers plain text with an alert, or not at all.
+        _ if answer.is_empty() || answer.starts_with("\x15\x03") => {
+            Some("no answer: the server does not know the word, or the port expects TLS")
+        }
+        Some("This ZooKeeper instance is not currently serving requests") => {
+            Some("the server is starting, or has no quorum")
+        }
+        Some(line) if line.ends_with("is not executed because it is not in the whitelist.") => {
+            Some("the word is not in the server's 4lw.commands.whitelist")
+        }
+        _ => None,
+    }
 }

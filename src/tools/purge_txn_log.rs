@@ -1,7 +1,10 @@
 //! `zkCleanup.sh`: the `main` of `org.apache.zookeeper.server.PurgeTxnLog`. Removes the logs and
 //! snapshots that the newest snapshots do not need.
 //! [`persistence`](crate::persistence::find_purgeable) selects them, as for the server's own purge.
+//!
+//! Differences: Java ends with 0 if a file cannot be removed, and in a directory that no server uses.
 
+use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -94,14 +97,20 @@ impl Purge<'_> {
     fn run(&self, out: &mut Output) -> Result<ExitCode, ToolError> {
         let disk: Arc<dyn Disk> = Arc::new(RealDisk);
         // Java creates missing directories here, owned by the user who cleans up.
-        if [self.data_log_dir, self.snap_dir].iter().any(|dir| !dir.join(VERSION_DIR).exists()) {
-            return Ok(ExitCode::ExecutionFinished);
+        for dir in [self.data_log_dir, self.snap_dir] {
+            if let Err(error) = dir.join(VERSION_DIR).metadata() {
+                return Err(ToolError::unexpected(format!(
+                    "Nothing removed: {} is not a server's data directory: {VERSION_DIR}: {error}",
+                    dir.display()
+                )));
+            }
         }
         // Refuses swapped directories, as a server does.
         let options = SnapLogOptions::default();
         let store =
             FileTxnSnapLog::new(Arc::clone(&disk), self.data_log_dir, self.snap_dir, options)?;
         let (log_dir, snap_dir) = (store.data_log_dir(), store.snap_dir());
+        let mut exit_code = ExitCode::ExecutionFinished;
         for path in find_purgeable(&disk, log_dir, snap_dir, self.count)? {
             let modified_ms = disk.modified_s(&path).unwrap_or(0).saturating_mul(1000);
             out.println(format_args!(
@@ -109,11 +118,14 @@ impl Purge<'_> {
                 time::java_medium_date_time(WallMs(modified_ms)),
                 path.display()
             ));
-            if disk.remove(&path).is_err() {
-                out.flush();
-                eprintln!("Failed to remove {}", path.display());
+            // The server's own purge may have been faster.
+            if let Err(error) = disk.remove(&path)
+                && error.kind() != ErrorKind::NotFound
+            {
+                out.complain(&format!("Failed to remove {}: {error}", path.display()));
+                exit_code = ExitCode::UnexpectedError;
             }
         }
-        Ok(ExitCode::ExecutionFinished)
+        Ok(exit_code)
     }
 }
