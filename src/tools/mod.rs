@@ -20,6 +20,7 @@ mod new_file;
 mod output;
 mod purge_txn_log;
 mod reconfig;
+mod reconfig_options;
 mod scanner;
 mod snapshot_comparer;
 mod snapshot_file;

@@ -2,7 +2,7 @@
 //! members of a running ensemble, or prints them.
 //!
 //! Differences: the credentials come from a file, because other users can read command lines. Host
-//! names keep their case. The leader alone checks a file with members.
+//! names keep their case. A request that no leader would accept is not sent.
 
 use std::path::Path;
 use std::time::Duration;
@@ -12,6 +12,7 @@ use super::client_login::with_login;
 use super::default_parser::{self, CliOption, CommandLine};
 use super::java_flags::{NO_FILE, client_properties};
 use super::output::Output;
+use super::reconfig_options::{self, OptionError};
 use crate::client::{ClientError, Endpoint, Security, ZooKeeper};
 use crate::common::config::TlsSettings;
 use crate::common::config::jvm_flags::CLIENT_VARIABLES;
@@ -19,7 +20,7 @@ use crate::common::os::exit_code::ExitCode;
 use crate::common::text::krb5_conf;
 use crate::common::text::text_file;
 use crate::proto::messages::ReconfigRequest;
-use crate::proto::{Code, Zxid};
+use crate::proto::Code;
 use crate::tree::quotas::CONFIG_NODE;
 
 const USAGE: &str = "\
@@ -68,10 +69,9 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
     if help::print_if_asked(args, USAGE, out) {
         return Ok(ExitCode::ExecutionFinished);
     }
-    let wrong = |why: &str| ToolError::new(ExitCode::InvalidInvocation, format!("{why}\n{USAGE}"));
     let line = default_parser::parse(&OPTIONS, args).map_err(|why| wrong(&why))?;
     let [servers] = line.args.as_slice() else { return Err(wrong("Which server?")) };
-    let request = request(&line, &wrong)?;
+    let request = request(&line)?;
     let mut zk = open_session(servers, line.has_option("secure"), line.value("authFile"), out)?;
     let answer = match &request {
         Some(request) => zk.reconfigure(request).map_err(|error| explained(&error, servers)),
@@ -122,45 +122,29 @@ pub(super) fn open_session(
     Ok(zk)
 }
 
-/// `None` if nothing is to be changed.
-fn request(
-    line: &CommandLine,
-    wrong: &dyn Fn(&str) -> ToolError,
-) -> Result<Option<ReconfigRequest>, ToolError> {
-    let text = |option| line.value(option).map(str::to_owned);
-    let cur_config_id = match line.value("v") {
-        Some(version) => Zxid::from_hex(version)
-            .ok_or_else(|| wrong(&format!("-v {version}: not a hexadecimal number")))?,
-        None => Zxid::NONE,
-    };
-    let (joining_servers, leaving_servers) = (text("add"), text("remove"));
-    let is_incremental = joining_servers.is_some() || leaving_servers.is_some();
-    let new_members = match (text("members"), line.value("file")) {
-        (Some(_), Some(_)) => return Err(wrong("-members and -file exclude each other")),
-        (members, None) => members,
-        (None, Some(file)) => {
-            Some(read(file)?.lines().map(str::trim).collect::<Vec<_>>().join("\n"))
-        }
-    };
-    if is_incremental && new_members.is_some() {
-        return Err(wrong("-add and -remove cannot stand beside -members or -file"));
-    }
-    if !is_incremental && new_members.is_none() {
-        return if cur_config_id == Zxid::NONE {
-            Ok(None)
-        } else {
-            Err(wrong("-v needs a change"))
-        };
-    }
-    Ok(Some(ReconfigRequest { joining_servers, leaving_servers, new_members, cur_config_id }))
+fn wrong(why: &str) -> ToolError {
+    ToolError::new(ExitCode::InvalidInvocation, format!("{why}\n{USAGE}"))
 }
 
-fn read(file: &str) -> Result<String, ToolError> {
-    text_file::read(Path::new(file)).map_err(ToolError::unexpected)
+/// `None` if nothing is to be changed.
+fn request(line: &CommandLine) -> Result<Option<ReconfigRequest>, ToolError> {
+    if let Some(why) = reconfig_options::repeated(line) {
+        return Err(wrong(&why));
+    }
+    match reconfig_options::request(line) {
+        Ok(Some(request)) => {
+            reconfig_options::check(&request).map_err(ToolError::unexpected)?;
+            Ok(Some(request))
+        }
+        Ok(None) if line.has_option("v") => Err(wrong("-v needs a change")),
+        Ok(None) => Ok(None),
+        Err(OptionError::Usage(why)) => Err(wrong(why)),
+        Err(error) => Err(ToolError::unexpected(error)),
+    }
 }
 
 fn read_credentials(file: &str) -> Result<(String, String), ToolError> {
-    let text = read(file)?;
+    let text = text_file::read(Path::new(file)).map_err(ToolError::unexpected)?;
     let tokens = text.trim().split_once(char::is_whitespace);
     let (scheme, credentials) = tokens.ok_or_else(|| {
         ToolError::unexpected(format!("{file}: expected a scheme and credentials"))
@@ -204,7 +188,8 @@ fn explained(error: &ClientError, servers: &str) -> ToolError {
             "only the super user may do this, unless /zookeeper/config has another ACL; see -authFile"
         }
         ClientError::Code(Code::BadArguments | Code::MarshallingError) => {
-            "the leader's log has the reason"
+            "the lines are well-formed, but make no valid ensemble (too few voters, an address \
+             used twice, -add or -remove with groups, ...); the leader's log has the reason"
         }
         ClientError::Code(_) | ClientError::UnknownCode(_) => "refused",
         _ => {
@@ -220,11 +205,12 @@ fn explained(error: &ClientError, servers: &str) -> ToolError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::proto::Zxid;
 
     fn parse(tokens: &str) -> Result<Option<ReconfigRequest>, String> {
         let tokens: Vec<String> = tokens.split_whitespace().map(str::to_owned).collect();
         let line = default_parser::parse(&OPTIONS, &tokens)?;
-        request(&line, &|why| ToolError::unexpected(why)).map_err(|error| error.to_string())
+        request(&line).map_err(|error| error.to_string())
     }
 
     #[test]
@@ -241,12 +227,21 @@ mod tests {
         let request = parse("h:1 -members server.1=h:1:2").unwrap().unwrap();
         assert_eq!(request.new_members.as_deref(), Some("server.1=h:1:2"));
         for (tokens, part) in [
-            ("h:1 -members a -remove 1", "cannot stand beside"),
-            ("h:1 -members a -file b", "exclude each other"),
+            ("h:1 -members a -remove 1", "together with -add or -remove"),
+            ("h:1 -members a -file b", "-file and -members together"),
             ("h:1 -file /no/such/file", "/no/such/file: "),
             ("h:1 -v 5", "-v needs a change"),
-            ("h:1 -v x -remove 1", "not a hexadecimal number"),
+            ("h:1 -v x -remove 1", "-v must be followed by a long"),
             ("h:1 -wings", "-wings"),
+            ("h:1 -remove 1 -remove 2", "Only the first -remove counts"),
+            ("h:1 -remove 1,server.2", "-remove: `server.2` is not the number of a server"),
+            ("h:1 -add server.5=foo:1", "-add server.5=foo:1: foo:1 does not have the form"),
+            ("h:1 -add server.5=foo:1:2", "the client port is missing"),
+            ("h:1 -add foo:1:2;3", "expected server.N="),
+            ("h:1 -add server.x=foo:1:2;3", "`x` is not the number"),
+            ("h:1 -add 4=a:1:2;3,5=b:1:2:voter;3", "-add 5=b:1:2:voter;3: Unrecognised peertype"),
+            ("h:1 -members server.1=a:1:2,server.2=b:1", "-members: server.2: b:1 does not"),
+            ("h:1 -members 1=a:1:2", "-members: 1: expected server.N"),
         ] {
             let error = parse(tokens).unwrap_err();
             assert!(error.contains(part), "{tokens}: {error}");

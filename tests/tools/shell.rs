@@ -18,6 +18,8 @@ use crate::support::shell::Shell;
 
 /// No session of a one-shot command expires while the test runs.
 const SESSION_TICK_MS: u32 = 60_000;
+/// The starts of lines on standard error that Java has only in its log, or not at all.
+const OUR_LINES: &[&str] = &["Cause: "];
 const CLASS: &str = "org.apache.zookeeper.ZooKeeperMain";
 
 #[test]
@@ -260,6 +262,8 @@ fn shown(target: Target, output: &Output, server: &str, is_one_shot: bool) -> St
     let mut stderr = String::from_utf8_lossy(&output.stderr).replace(server, "SERVER");
     assert!(!stderr.contains("panicked"), "{stderr}");
     stderr = without_trace(&stderr);
+    let is_javas = |line: &&str| !OUR_LINES.iter().any(|start| line.starts_with(start));
+    stderr = stderr.split_inclusive('\n').filter(is_javas).collect();
     let mut text = format!("exit code {}\n", output.status.code().unwrap());
     let events = without_order(&events);
     for (mark, stream) in [("|", &stdout), ("*", &events), ("!", &stderr)] {

@@ -1,18 +1,16 @@
 //! The commands about the session and the ensemble: close, config, reconfig, sync and version.
 
-use std::path::Path;
-
 use super::context::Context;
 use super::failure::{CallError, Failure, KeeperException};
 use super::nodes::path;
 use super::texts;
 use crate::common::config::QuorumServer;
 use crate::common::text::properties;
-use crate::common::text::text_file;
 use crate::proto::messages::ReconfigRequest;
-use crate::proto::{Code, ServerId, Zxid};
+use crate::proto::{Code, ServerId};
 use crate::tools::default_parser::CommandLine;
 use crate::tools::hash_order;
+use crate::tools::reconfig_options::{self, OptionError};
 
 /// `CloseCommand`
 pub(super) fn close(_: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
@@ -75,7 +73,17 @@ fn client_config(text: &str) -> String {
 /// `ReconfigCommand`
 pub(super) fn reconfig(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
     let request = reconfig_request(line)?;
-    let (config, stat) = context.zk.reconfigure(&request)?;
+    if let Some(warning) = reconfig_options::repeated(line) {
+        context.complain(&warning);
+    }
+    // As in Java the leader decides, and its refusal is the message.
+    let (config, stat) = context.zk.reconfigure(&request).inspect_err(|error| {
+        if matches!(error.code(), Some(Code::BadArguments | Code::MarshallingError))
+            && let Err(why) = reconfig_options::check(&request)
+        {
+            context.complain(&format!("Cause: {why}"));
+        }
+    })?;
     let config = String::from_utf8_lossy(config.as_deref().unwrap_or_default());
     context.out.println(format_args!("Committed new configuration:\n{config}"));
     if line.has_option("s") {
@@ -85,64 +93,29 @@ pub(super) fn reconfig(line: &CommandLine, context: &mut Context<'_>) -> Result<
 }
 
 fn reconfig_request(line: &CommandLine) -> Result<ReconfigRequest, Failure> {
-    let [file, members, add, remove] =
-        ["file", "members", "add", "remove"].map(|option| line.value(option));
-    if [file, members, add, remove] == [None; 4] {
-        return Err(Failure::new(
+    let request = reconfig_options::request(line).map_err(|error| {
+        Failure::new(match error {
+            OptionError::Usage(why) => why.to_owned(),
+            // Compat: Java names the file twice.
+            OptionError::Unreadable { file, why } => {
+                format!("Error processing {file}{file} ({why})")
+            }
+            OptionError::Content { file, why } => format!("Error processing {file}: {why}"),
+        })
+    })?;
+    let mut request = request.ok_or_else(|| {
+        Failure::new(
             "reconfig [-s] [-v version] [[-file path] | [-members \
              serverID=host:port1:port2;port3[,...]*]] | [-add \
              serverId=host:port1:port2;port3[,...]]* [-remove serverId[,...]*]",
-        ));
-    }
-    let version = line.value("v").map_or(Some(Zxid::NONE), Zxid::from_hex);
-    let cur_config_id = version
-        .ok_or_else(|| Failure::new("-v must be followed by a long (configuration version)"))?;
-    let is_whole = file.is_some() || members.is_some();
-    if is_whole && (add.is_some() || remove.is_some()) {
-        return Err(Failure::new(
-            "Can't use -file or -members together with -add or -remove (mixing incremental and \
-             non-incremental modes is not allowed)",
-        ));
-    }
-    if file.is_some() && members.is_some() {
-        return Err(Failure::new(
-            "Can't use -file and -members together (conflicting non-incremental modes)",
-        ));
-    }
-    let lower = |text: Option<&str>| text.map(str::to_lowercase);
-    Ok(ReconfigRequest {
-        joining_servers: lower(add),
-        leaving_servers: lower(remove),
-        new_members: match file {
-            Some(file) => Some(read_members(file)?),
-            None => lower(members),
-        },
-        cur_config_id,
-    })
-}
-
-/// The lines of a file that describe members. The leader checks how they fit together.
-fn read_members(file: &str) -> Result<String, Failure> {
-    let wrong = |why: String| Failure::new(format!("Error processing {file}{why}"));
-    let bytes = text_file::read_bytes(Path::new(file), text_file::BYTES_MAX).map_err(|error| {
-        let why = error.cause.to_string();
-        let why = why.split(" (os error").next().unwrap_or_default();
-        wrong(format!("{file} ({why})"))
+        )
     })?;
-    let members = properties::load(&bytes).map_err(|error| wrong(format!(": {error}")))?;
-    let mut text = String::new();
-    for (key, value) in &members {
-        let value = value.trim();
-        if key.starts_with("server.") {
-            QuorumServer::parse(ServerId(-1), value, true)
-                .map_err(|error| wrong(format!(": {key}: {error}")))?;
-        }
-        text.push_str(&format!("{key}={value}\n"));
+    // Compat: Java sends all but a file in lower case.
+    let members = request.new_members.as_mut().filter(|_| !line.has_option("file"));
+    for text in [request.joining_servers.as_mut(), members].into_iter().flatten() {
+        *text = text.to_lowercase();
     }
-    if !members.keys().any(|key| key.starts_with("server.")) {
-        return Err(wrong(": it names no server".to_owned()));
-    }
-    Ok(text)
+    Ok(request)
 }
 
 /// A lost connection, as the shell reports it before it can do anything.
