@@ -177,6 +177,11 @@ impl Endpoint {
 }
 
 impl Security {
+    /// Whether connections use TLS.
+    pub(crate) fn has_tls(&self) -> bool {
+        self.tls.is_some()
+    }
+
     /// Uses TLS with these options. A key store is needed only for servers that ask for a
     /// certificate. Reads the files.
     pub fn tls(settings: &TlsSettings) -> Result<Security, TlsError> {

@@ -259,7 +259,7 @@ impl RawConnection {
         loop {
             match self.wire.read(&mut chunk) {
                 Ok(count) => {
-                    self.received.extend_from_slice(chunk.get(..count).unwrap_or_default());
+                    self.received.extend_from_slice(chunk.split_at(count).0);
                     return Ok(count);
                 }
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}

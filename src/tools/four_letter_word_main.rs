@@ -7,9 +7,9 @@
 
 use std::time::Duration;
 
-use super::{ToolError, help};
 use super::java_flags::{NO_FILE, client_properties};
 use super::output::Output;
+use super::{ToolError, help};
 use crate::client::{Endpoint, Security, four_letter_word};
 use crate::common::config::TlsSettings;
 use crate::common::os::exit_code::ExitCode;
@@ -83,12 +83,8 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
 
 /// Why the server has not carried out the word, if its answer says so.
 fn refusal(answer: &str) -> Option<&'static str> {
-    let first = answer.lines().next();
-    match first {
-        // A port with TLS answers plain text with an alert, or not at all.
-        _ if answer.is_empty() || answer.starts_with("\x15\x03") => {
-            Some("no answer: the server does not know the word, or the port expects TLS")
-        }
+    match answer.lines().next() {
+        None => Some("no answer: the server does not know the word, or the port expects TLS"),
         Some("This ZooKeeper instance is not currently serving requests") => {
             Some("the server is starting, or has no quorum")
         }

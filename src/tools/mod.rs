@@ -9,6 +9,7 @@
 mod backup;
 pub mod cli;
 mod client_login;
+mod connect_failure;
 mod default_parser;
 mod error;
 mod four_letter_word_main;

@@ -64,6 +64,15 @@ impl Output {
         self.error = result.err();
     }
 
+    /// Prints bytes as they are. On a terminal they are shown as a line of text.
+    pub(super) fn print_bytes(&mut self, bytes: &[u8]) {
+        if self.is_terminal {
+            self.println(format_args!("{}", String::from_utf8_lossy(bytes)));
+        } else if !self.is_closed() {
+            self.error = self.out.write_all(bytes).err();
+        }
+    }
+
     /// Prints a text and a newline.
     pub(super) fn println(&mut self, text: fmt::Arguments<'_>) {
         self.print(format_args!("{text}\n"));
@@ -120,7 +129,7 @@ pub(super) fn is_colored() -> bool {
 }
 
 /// Escapes the control characters in `text`, except for newlines and tabs.
-fn visible(text: &str) -> Cow<'_, str> {
+pub(super) fn visible(text: &str) -> Cow<'_, str> {
     let is_hidden = |c: char| c.is_control() && c != '\n' && c != '\t';
     if !text.contains(is_hidden) {
         return Cow::Borrowed(text);

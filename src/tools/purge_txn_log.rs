@@ -8,8 +8,8 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::{ToolError, help};
 use super::output::Output;
+use super::{ToolError, help};
 use crate::common::millis::WallMs;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number;

@@ -7,20 +7,20 @@
 use std::path::Path;
 use std::time::Duration;
 
-use super::{ToolError, help};
 use super::client_login::with_login;
 use super::default_parser::{self, CliOption, CommandLine};
 use super::java_flags::{NO_FILE, client_properties};
 use super::output::Output;
 use super::reconfig_options::{self, OptionError};
-use crate::client::{ClientError, Endpoint, Security, ZooKeeper};
+use super::{ToolError, connect_failure, help};
+use crate::client::{ClientError, Security, ZooKeeper};
 use crate::common::config::TlsSettings;
 use crate::common::config::jvm_flags::CLIENT_VARIABLES;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::krb5_conf;
 use crate::common::text::text_file;
-use crate::proto::messages::ReconfigRequest;
 use crate::proto::Code;
+use crate::proto::messages::ReconfigRequest;
 use crate::tree::quotas::CONFIG_NODE;
 
 const USAGE: &str = "\
@@ -158,7 +158,10 @@ fn connect(servers: &str, security: &Security) -> Result<ZooKeeper, ToolError> {
     for server in servers.split(',').filter(|server| !server.is_empty()) {
         match connect_to(server, security) {
             Ok(zk) => return Ok(zk),
-            Err(error) => errors.push(format!("{server}: {error}")),
+            Err(error) => {
+                let cause = connect_failure::cause(&error, security.has_tls());
+                errors.push(format!("{server}: {cause}"));
+            }
         }
     }
     Err(ToolError::unexpected(errors.join("\n")))
@@ -169,7 +172,7 @@ fn connect_to(server: &str, security: &Security) -> Result<ZooKeeper, ClientErro
     let (host, port) = server.rsplit_once(':').ok_or_else(no_port)?;
     let port = port.parse().map_err(|_| no_port())?;
     let host = host.trim_start_matches('[').trim_end_matches(']');
-    let endpoint = Endpoint::resolve(host, port)?.with(security);
+    let endpoint = connect_failure::resolve(host, port)?.with(security);
     ZooKeeper::connect(endpoint, SESSION_TIMEOUT_MS, TIMEOUT)
 }
 

@@ -33,8 +33,8 @@ pub(super) fn request(line: &CommandLine) -> Result<Option<ReconfigRequest>, Opt
         return Ok(None);
     }
     let version = line.value("v").map_or(Some(Zxid::NONE), Zxid::from_hex);
-    let cur_config_id =
-        version.ok_or(OptionError::Usage("-v must be followed by a long (configuration version)"))?;
+    let cur_config_id = version
+        .ok_or(OptionError::Usage("-v must be followed by a long (configuration version)"))?;
     if (file.is_some() || members.is_some()) && (add.is_some() || remove.is_some()) {
         return Err(OptionError::Usage(
             "Can't use -file or -members together with -add or -remove (mixing incremental and \

@@ -6,11 +6,11 @@ use std::io::BufRead;
 use std::path::Path;
 use std::time::Instant;
 
-use super::{ToolError, help};
 use super::default_parser::{self, CliOption};
 use super::output::Output;
 use super::scanner::Scanner;
 use super::snapshot_file::{SnapshotFile, Step, walk};
+use super::{ToolError, help};
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number;
 use crate::tree::DataTree;

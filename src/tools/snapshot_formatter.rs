@@ -7,9 +7,9 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::{ToolError, help};
 use super::output::Output;
 use super::snapshot_file::{SnapshotFile, Step, walk};
+use super::{ToolError, help};
 use crate::common::millis::WallMs;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::time;

@@ -3,9 +3,9 @@
 
 use std::path::Path;
 
-use super::{ToolError, help};
 use super::output::Output;
 use super::snapshot_file::{SnapshotFile, Step, walk};
+use super::{ToolError, help};
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number;
 use crate::tree::DataTree;

@@ -1,39 +1,57 @@
 //! The commands about permissions: getAcl, setAcl, addauth and whoami.
 
+use serde_json::{Value, json};
+
+use super::client_cnxn::State;
 use super::context::Context;
-use super::failure::{CallError, Failure};
-use super::nodes::{path, version};
+use super::failure::{CallError, Failure, KeeperException};
+use super::nodes::{acl, path, version};
+use super::report::Format;
 use super::{subtree, texts};
+use crate::proto::{Acl, ClientInfo, Code};
 use crate::tools::default_parser::CommandLine;
 
 /// `GetAclCommand`
 pub(super) fn get_acl(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
     let (acl, stat) = context.zk.acl(path(line))?;
     for entry in &acl {
-        context.out.println(format_args!("{}", texts::acl_entry(entry)));
+        match context.report.format {
+            // As `setAcl` takes it.
+            Format::Quiet => {
+                let (scheme, id) = (&*entry.id.scheme, &*entry.id.id);
+                context.report.line(format_args!("{scheme}:{id}:{}", texts::permissions(entry)));
+            }
+            Format::Java | Format::Json => context.report.line(texts::acl_entry(entry)),
+        }
     }
+    let object = |entry: &Acl| {
+        let (scheme, id) = (&*entry.id.scheme, &*entry.id.id);
+        json!({"scheme": scheme, "id": id, "perms": texts::permissions(entry)})
+    };
+    context.report.field("acl", acl.iter().map(object).collect::<Value>());
     if line.has_option("s") {
-        context.out.print(format_args!("{}", texts::stat(&stat)));
+        context.report.stat(&stat);
     }
     Ok(())
 }
 
 /// `SetAclCommand`
 pub(super) fn set_acl(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
-    let text = line.arg(2);
-    let acl = texts::parse_acl(text, |line| context.complain(&line));
+    let acl = acl(line.arg(2), context)?;
     let version = version(line)?;
     if !line.has_option("R") {
         let stat = context.zk.set_acl(path(line), &acl, version)?;
         if line.has_option("s") {
-            context.out.print(format_args!("{}", texts::stat(&stat)));
+            context.report.stat(&stat);
         }
         return Ok(());
     }
     subtree::visit(context.zk, path(line), false, |path| {
         match context.zk.set_acl(path, &acl, version) {
             // Compat: Java goes on, and prints the errors in one line.
-            Err(CallError::Keeper(error)) => context.out.print(format_args!("{}", error.message())),
+            Err(CallError::Keeper(error)) if !context.report.is_strict => {
+                context.report.out.print(format_args!("{}", error.message()));
+            }
             result => drop(result?),
         }
         Ok(true)
@@ -43,15 +61,21 @@ pub(super) fn set_acl(line: &CommandLine, context: &mut Context<'_>) -> Result<(
 /// `AddAuthCommand`
 pub(super) fn add_auth(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
     context.zk.add_auth_info(path(line), line.args.get(2).map(String::as_bytes));
+    // Compat: Java only prints the event.
+    if context.report.is_strict && context.zk.state() == State::AuthFailed {
+        return Err(KeeperException::new(Code::AuthFailed, "").into());
+    }
     Ok(())
 }
 
 /// `WhoAmICommand`
 pub(super) fn who_am_i(_: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
     let clients = context.zk.who_am_i()?;
-    context.out.println(format_args!("Auth scheme: User"));
+    context.report.chatter("Auth scheme: User");
     for client in &clients {
-        context.out.println(format_args!("{}: {}", client.auth_scheme, client.user));
+        context.report.line(format_args!("{}: {}", client.auth_scheme, client.user));
     }
+    let object = |client: &ClientInfo| json!({"scheme": client.auth_scheme, "id": client.user});
+    context.report.field("identities", clients.iter().map(object).collect::<Value>());
     Ok(())
 }

@@ -3,9 +3,9 @@
 //! second thread reads.
 //!
 //! Differences from Java: requests that wait for a connection fail only after every server of the list
-//! has refused one, not after the first.
+//! has refused one, not after the first. The cause of a failed connection goes to the user, once.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::io::Write as _;
 use std::net::Shutdown;
 use std::sync::Arc;
@@ -14,16 +14,19 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded, unbounded};
 
+use super::notices::{Event, Notice};
 use super::watch_manager::{Change, Registration, WatchManager};
 use crate::client::{
-    AUTH_XID, ClientError, EVENT_XID, Endpoint, NO_SESSION, PING_XID, RawConnection, Reply,
-    SET_WATCHES_XID, Security, new_session_request, request_frame,
+    AUTH_XID, ClientError, EVENT_XID, NO_SESSION, PING_XID, RawConnection, Reply, SET_WATCHES_XID,
+    Security, new_session_request, request_frame,
 };
+use crate::common::net::net_utils::delimited_host;
 use crate::common::net::wire::Wire;
 use crate::common::thread::{self, OwnedThread};
 use crate::jute::Jute;
-use crate::proto::messages::{AuthPacket, ConnectRequest, WatcherEvent};
+use crate::proto::messages::{AuthPacket, ConnectRequest, ConnectResponse, WatcherEvent};
 use crate::proto::{Code, OpCode, SessionId, WatcherType, Zxid};
+use crate::tools::connect_failure::{self, explained};
 
 /// `ZooKeeper.States`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -83,15 +86,6 @@ pub(super) struct Target {
     pub chroot: String,
 }
 
-/// A message of the session for the user.
-#[derive(Debug)]
-pub(super) enum Notice {
-    /// An event, as Java prints it.
-    Event(String),
-    /// Print all earlier notices, then drop the sender.
-    Flush(Sender<()>),
-}
-
 /// The change of the watches when a request succeeds.
 #[derive(Debug)]
 pub(super) enum Effect {
@@ -140,12 +134,13 @@ pub(super) struct ClientCnxn {
     state: Arc<AtomicU8>,
     thread: Option<OwnedThread>,
     request_timeout: Option<Duration>,
+    events: Sender<Notice>,
     /// Ends with the first connection, or with the session.
     connecting: Receiver<()>,
 }
 
 impl ClientCnxn {
-    /// Starts to connect. `events` receives each event as Java prints it.
+    /// Starts to connect. `events` receives the events, and the causes of failures.
     pub(super) fn start(target: Target, events: Sender<Notice>) -> std::io::Result<ClientCnxn> {
         let (sender, messages) = unbounded();
         let (not_connected, connecting) = bounded(1);
@@ -153,7 +148,7 @@ impl ClientCnxn {
         let request_timeout = target.request_timeout;
         let driver = Driver {
             target,
-            events,
+            events: events.clone(),
             state: state.clone(),
             sender: sender.clone(),
             messages,
@@ -165,10 +160,11 @@ impl ClientCnxn {
             not_connected: Some(not_connected),
             refused: 0,
             generation: 0,
+            told: BTreeSet::new(),
         };
         let thread = thread::spawn("main-SendThread", thread::STACK_BYTES, move || driver.run())?;
         let thread = Some(thread);
-        Ok(ClientCnxn { messages: sender, state, thread, request_timeout, connecting })
+        Ok(ClientCnxn { messages: sender, state, thread, request_timeout, events, connecting })
     }
 
     /// The state of the session.
@@ -193,7 +189,12 @@ impl ClientCnxn {
         let answer = self.send(op, body, effect, deadline);
         let Some(deadline) = deadline else { return answer.recv().unwrap_or(Err(self.end())) };
         // Compat: Java drops the connection after a late request, which then fails for that reason.
-        answer.recv_deadline(deadline).unwrap_or_else(|_| Err(self.end()))
+        let result = answer.recv_deadline(deadline).unwrap_or_else(|_| Err(self.end()));
+        if result.is_err() && deadline <= Instant::now() {
+            let line = "Cause: timeout: no answer within zookeeper.request.timeout".to_owned();
+            let _ = self.events.send(Notice::Problem(line)); // The shell may have gone.
+        }
+        result
     }
 
     /// Sends a request. The reply comes through the channel.
@@ -271,6 +272,9 @@ const CONNECT_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 /// The longest time without a ping (`MAX_SEND_PING_INTERVAL`).
 const PING_INTERVAL_MAX: Duration = Duration::from_secs(10);
 
+/// How many different failures to report in a row. A cause may quote what the other side sends.
+const TOLD_MAX: usize = 100;
+
 /// The state of the thread that owns the session.
 struct Driver {
     target: Target,
@@ -290,6 +294,8 @@ struct Driver {
     refused: usize,
     /// Counts the connections, to tell their readers apart.
     generation: u64,
+    /// The failures that the user knows of since the last connection: at most [`TOLD_MAX`].
+    told: BTreeSet<String>,
 }
 
 /// A connection with an open session.
@@ -314,7 +320,7 @@ impl Drop for Connection {
 
 /// The reason why a connection has ended.
 enum ConnectionEnd {
-    Lost,
+    Lost(ClientError),
     /// The user has closed the session. The end of the sender tells the caller.
     Closed(Sender<()>),
     AuthFailed,
@@ -326,7 +332,13 @@ impl Driver {
     /// Serves the session until it ends, or until nobody holds it any more.
     fn run(mut self) {
         loop {
-            let mut connection = match self.connect() {
+            let (host, port) = self.next_server();
+            let server = format!("{}:{port}", delimited_host(&host));
+            let connected = self.connect(&host, port).inspect_err(|error| {
+                let cause = connect_failure::cause(error, self.target.security.has_tls());
+                self.tell_once(format!("Cannot connect to {server}: {cause}"));
+            });
+            let mut connection = match connected {
                 Ok(connection) => connection,
                 Err(ClientError::SessionExpired) => {
                     self.set_state(State::Closed);
@@ -350,9 +362,11 @@ impl Driver {
                 }
             };
             self.refused = 0;
+            self.told.clear();
             // All callers that wait for a reply check the state when the connection is dropped.
             match self.serve(&mut connection) {
-                ConnectionEnd::Lost => {
+                ConnectionEnd::Lost(error) => {
+                    self.tell_once(format!("Lost the connection to {server}: {error}"));
                     self.set_state(State::Connecting);
                     self.tell("Disconnected", "None", None, Zxid(-1));
                     for (_, request) in std::mem::take(&mut connection.pending) {
@@ -379,40 +393,51 @@ impl Driver {
         self.state.store(state as u8, Ordering::Release);
     }
 
-    fn tell(&self, state: &str, kind: &str, path: Option<&str>, zxid: Zxid) {
-        let path = path.unwrap_or("null");
-        let zxid = zxid.0;
-        // The shell may have gone.
-        let _ = self.events.send(Notice::Event(format!(
-            "WatchedEvent state:{state} type:{kind} path:{path} zxid: {zxid}"
-        )));
+    fn tell(&self, state: &'static str, kind: &'static str, path: Option<&str>, zxid: Zxid) {
+        let is_first = self.not_connected.is_some();
+        let is_routine = state == "Closed"
+            || (is_first
+                && matches!(state, "SyncConnected" | "ConnectedReadOnly" | "SaslAuthenticated"));
+        let event = Event { state, kind, path: path.map(str::to_owned), zxid, is_routine };
+        let _ = self.events.send(Notice::Event(event)); // The shell may have gone.
     }
 
-    /// Connects to the next server, and begins or continues the session there.
-    fn connect(&mut self) -> Result<Connection, ClientError> {
-        let servers = &self.target.servers;
-        let next = (self.generation as usize) % servers.len();
+    /// Reports a failure, unless it is the same as in an earlier round over the servers.
+    fn tell_once(&mut self, line: String) {
+        if self.told.len() < TOLD_MAX && self.told.insert(line.clone()) {
+            let _ = self.events.send(Notice::Problem(line)); // The shell may have gone.
+        }
+    }
+
+    #[expect(clippy::indexing_slicing, reason = "the index is a remainder of the length")]
+    fn next_server(&mut self) -> (String, u16) {
+        let next = (self.generation as usize) % self.target.servers.len();
         self.generation += 1;
-        let Some((host, port)) = servers.get(next) else { return Err(ClientError::Closed) };
+        self.target.servers[next].clone()
+    }
+
+    /// Connects to a server, and begins or continues the session there.
+    fn connect(&mut self, host: &str, port: u16) -> Result<Connection, ClientError> {
+        let servers = &self.target.servers;
         let session_timeout =
             Duration::from_millis(u64::try_from(self.target.timeout_ms).unwrap_or(0).max(1));
         // Java waits for a single server as long as the session lives. If the server accepts the
         // connection and never answers, there is no second attempt.
         let attempts = u32::try_from(servers.len()).unwrap_or(u32::MAX).max(ATTEMPTS_MIN);
         let timeout = (session_timeout / attempts).max(CONNECT_TIMEOUT_MIN);
-        let server = Endpoint::resolve(host, *port).map_err(ClientError::Io)?;
+        let server = connect_failure::resolve(host, port)?;
         let mut connection = RawConnection::connect(server.with(&self.target.security), timeout)?;
         let (session_id, passwd) = self.session;
-        let response = connection.handshake(&ConnectRequest {
-            last_zxid_seen: self.last_zxid,
-            session_id,
-            passwd: Some(passwd[..].into()),
-            read_only: Some(self.target.read_only),
-            ..new_session_request(self.target.timeout_ms)
-        })?;
-        if response.session_id == NO_SESSION {
-            return Err(ClientError::SessionExpired);
-        }
+        let response = handshake(
+            &mut connection,
+            &ConnectRequest {
+                last_zxid_seen: self.last_zxid,
+                session_id,
+                passwd: Some(passwd[..].into()),
+                read_only: Some(self.target.read_only),
+                ..new_session_request(self.target.timeout_ms)
+            },
+        )?;
         self.session = (response.session_id, response.passwd);
         let granted = Duration::from_millis(u64::try_from(response.timeout_ms).unwrap_or(0));
         let mut connection = self.read(connection, granted * 2 / 3)?;
@@ -513,18 +538,20 @@ impl Driver {
             let message = match self.messages.recv_timeout(connection.until_ping_or_deadline()) {
                 Ok(message) => message,
                 Err(RecvTimeoutError::Timeout) if connection.is_late() => {
-                    return ConnectionEnd::Lost;
+                    return ConnectionEnd::Lost(ClientError::Timeout);
                 }
                 Err(RecvTimeoutError::Timeout) => {
-                    let is_silent = connection.last_heard.elapsed() >= connection.read_timeout;
-                    if is_silent || connection.ping().is_err() {
-                        return ConnectionEnd::Lost;
+                    if connection.last_heard.elapsed() >= connection.read_timeout {
+                        return ConnectionEnd::Lost(ClientError::Timeout);
+                    }
+                    if let Err(error) = connection.ping() {
+                        return ConnectionEnd::Lost(error);
                     }
                     continue;
                 }
                 Err(RecvTimeoutError::Disconnected) => return ConnectionEnd::Left,
             };
-            let is_sent = match message {
+            let sent = match message {
                 Message::Request(request) => {
                     self.last_xid = self.last_xid.wrapping_add(1).max(1);
                     let frame = request_frame(self.last_xid, request.op.as_i32(), &request.body);
@@ -556,8 +583,8 @@ impl Driver {
                 Message::Received(..) => Ok(()),
                 Message::Leave => return ConnectionEnd::Left,
             };
-            if is_sent.is_err() {
-                return closing.map_or(ConnectionEnd::Lost, ConnectionEnd::Closed);
+            if let Err(error) = sent {
+                return closing.map_or(ConnectionEnd::Lost(error), ConnectionEnd::Closed);
             }
         }
     }
@@ -614,7 +641,7 @@ impl Driver {
     }
 
     /// Removes watches here, and reports it to the user. Returns false if there were none.
-    fn unwatch(&mut self, path: &str, kind: WatcherType, state: &str) -> bool {
+    fn unwatch(&mut self, path: &str, kind: WatcherType, state: &'static str) -> bool {
         let events = self.watches.remove(path, kind);
         for event in &events {
             self.tell(state, event, Some(self.client_path(path)), Zxid(-1));
@@ -643,6 +670,23 @@ impl Driver {
             _ => path,
         }
     }
+}
+
+/// Opens the session and logs in. Some servers refuse a login by closing the connection.
+fn handshake(
+    connection: &mut RawConnection,
+    request: &ConnectRequest,
+) -> Result<ConnectResponse, ClientError> {
+    connection.send_connect(request)?;
+    let response = connection.read_connect_response()?;
+    if response.session_id == NO_SESSION {
+        return Err(ClientError::SessionExpired);
+    }
+    connection.authenticate().map_err(|error| match error {
+        ClientError::Closed => explained("SASL: the server closed the connection during the login"),
+        error => error,
+    })?;
+    Ok(response)
 }
 
 impl Connection {

@@ -34,7 +34,7 @@ pub(super) struct ClientConfig {
 pub(super) fn settings(file: Option<&str>) -> Result<SystemProperties, Failure> {
     let entries = file.map(read_file).transpose()?.unwrap_or_default();
     client_properties(CLIENT_VARIABLES, (file.unwrap_or_default(), &entries)).map_err(|error| {
-        Failure { exit_code: error.exit_code().value(), message: error.to_string() }
+        Failure { exit_code: error.exit_code().value(), message: error.to_string(), code: None }
     })
 }
 
@@ -76,6 +76,7 @@ fn read_file(file: &str) -> Result<Vec<Entry>, Failure> {
     let wrong = |why: String| Failure {
         exit_code: ExitCode::InvalidInvocation.value(),
         message: format!("Error while processing {file}\n{why}"),
+        code: None,
     };
     let bytes = match text_file::read_bytes(Path::new(file), text_file::BYTES_MAX) {
         Ok(bytes) => bytes,

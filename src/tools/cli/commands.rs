@@ -66,7 +66,7 @@ pub(super) const COMMANDS: &[Command] = &[
     command(
         "create",
         "[-s] [-e] [-c] [-t ttl] path [data] [acl]",
-        &[flag("e"), flag("s"), flag("c"), value("t")],
+        &[flag("e"), flag("s"), flag("c"), value("t"), flag("p")],
         2..=ANY,
         nodes::create,
     ),
@@ -213,7 +213,8 @@ impl Command {
         (self.run)(&line, context)
     }
 
-    fn parse(&self, tokens: &[String]) -> Result<CommandLine, Failure> {
+    /// Reads the tokens of a line.
+    pub(super) fn parse(&self, tokens: &[String]) -> Result<CommandLine, Failure> {
         // Java does not parse the arguments of these two.
         let is_free = matches!(self.name, "close" | "whoami");
         let line = if is_free {

@@ -11,9 +11,6 @@ const COLUMNS: usize = 80;
 /// Far above any `jute.maxbuffer` in use.
 const LINE_BYTES_MAX: usize = 256 << 20;
 
-/// Prints one event.
-pub(super) type Printer = Box<dyn FnMut(String) + Send>;
-
 /// The source of the shell's lines.
 pub(super) trait Console {
     /// The next line; `None` at the end. Errors: the line is no text, and must not run.
@@ -23,19 +20,26 @@ pub(super) trait Console {
 /// Standard input that is no terminal.
 ///
 /// Difference: Java shows a last line without a line end, but does not run it.
-pub(super) struct Pipe(TextLines<StdinLock<'static>>);
+pub(super) struct Pipe {
+    lines: TextLines<StdinLock<'static>>,
+    /// Whether prompts and lines are printed.
+    is_echoed: bool,
+}
 
 impl Pipe {
-    pub(super) fn stdin() -> Pipe {
-        Pipe(TextLines::new(io::stdin().lock(), LINE_BYTES_MAX))
+    pub(super) fn stdin(is_echoed: bool) -> Pipe {
+        Pipe { lines: TextLines::new(io::stdin().lock(), LINE_BYTES_MAX), is_echoed }
     }
 }
 
 impl Console for Pipe {
     fn read_line(&mut self, prompt: &str, out: &mut Output) -> Option<Result<String, Cause>> {
+        if !self.is_echoed {
+            return self.lines.next();
+        }
         out.print(format_args!("{prompt}"));
         out.flush();
-        let line = self.0.next()?;
+        let line = self.lines.next()?;
         out.println(format_args!("{}", folded(prompt, line.as_deref().unwrap_or(""))));
         // Another thread prints the events that the command causes.
         out.flush();

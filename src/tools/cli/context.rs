@@ -1,14 +1,15 @@
 //! `Context`: the session and the output that all commands use.
 
+use super::failure::Failure;
+use super::report::{Report, Stream};
 use super::zoo_keeper::ZooKeeper;
-use crate::tools::output::Output;
 
 /// The session and the output.
 pub(super) struct Context<'s> {
     /// The session. It is alive.
     pub zk: &'s ZooKeeper,
-    /// Standard output.
-    pub out: &'s mut Output,
+    /// For the results.
+    pub report: &'s mut Report,
     /// The version of this program.
     pub version: &'s str,
 }
@@ -16,6 +17,11 @@ pub(super) struct Context<'s> {
 impl Context<'_> {
     /// Prints a line to standard error, after everything that was printed so far.
     pub(super) fn complain(&mut self, line: &str) {
-        self.out.complain(line);
+        self.report.out.complain(line);
+    }
+
+    /// [`Report::tolerate`] for a line that Java prints to standard error.
+    pub(super) fn tolerate(&mut self, line: impl Into<String>) -> Result<(), Failure> {
+        self.report.tolerate(Stream::Stderr, Failure::new(line))
     }
 }

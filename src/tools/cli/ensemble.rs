@@ -3,7 +3,7 @@
 use super::context::Context;
 use super::failure::{CallError, Failure, KeeperException};
 use super::nodes::path;
-use super::texts;
+use super::report::{Format, Stream};
 use crate::common::config::QuorumServer;
 use crate::common::text::properties;
 use crate::proto::messages::ReconfigRequest;
@@ -20,17 +20,19 @@ pub(super) fn close(_: &CommandLine, context: &mut Context<'_>) -> Result<(), Fa
 
 /// `VersionCommand`
 pub(super) fn version(_: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
-    context.out.println(format_args!("ZooKeeper CLI version: {}", context.version));
+    let label = if context.report.format == Format::Java { "ZooKeeper CLI version: " } else { "" };
+    context.report.line(format_args!("{label}{}", context.version));
+    context.report.field("version", context.version);
     Ok(())
 }
 
 /// `SyncCommand`
 pub(super) fn sync(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
     match context.zk.sync(path(line)) {
-        Ok(()) => context.out.println(format_args!("Sync is OK")),
+        Ok(()) => context.report.chatter("Sync is OK"),
         Err(CallError::Keeper(KeeperException { code, .. })) => {
-            // Compat: this does not count as a failure.
-            context.out.println(format_args!("Sync has failed. rc={}", code.as_i32()));
+            let failure = Failure::new(format!("Sync has failed. rc={}", code.as_i32()));
+            context.report.tolerate(Stream::Stdout, failure.with_code(code))?;
         }
         Err(error) => return Err(error.into()),
     }
@@ -42,9 +44,10 @@ pub(super) fn config(line: &CommandLine, context: &mut Context<'_>) -> Result<()
     let (data, stat) = context.zk.config(line.has_option("w"))?;
     let text = String::from_utf8_lossy(data.as_deref().unwrap_or(b"null"));
     let text = if line.has_option("c") { client_config(&text) } else { text.into_owned() };
-    context.out.println(format_args!("{text}"));
+    context.report.line(&text);
+    context.report.field("config", text);
     if line.has_option("s") {
-        context.out.print(format_args!("{}", texts::stat(&stat)));
+        context.report.stat(&stat);
     }
     Ok(())
 }
@@ -74,7 +77,7 @@ fn client_config(text: &str) -> String {
 pub(super) fn reconfig(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
     let request = reconfig_request(line)?;
     if let Some(warning) = reconfig_options::repeated(line) {
-        context.complain(&warning);
+        context.tolerate(warning)?;
     }
     // As in Java the leader decides, and its refusal is the message.
     let (config, stat) = context.zk.reconfigure(&request).inspect_err(|error| {
@@ -85,9 +88,11 @@ pub(super) fn reconfig(line: &CommandLine, context: &mut Context<'_>) -> Result<
         }
     })?;
     let config = String::from_utf8_lossy(config.as_deref().unwrap_or_default());
-    context.out.println(format_args!("Committed new configuration:\n{config}"));
+    context.report.chatter("Committed new configuration:");
+    context.report.line(&config);
+    context.report.field("config", config);
     if line.has_option("s") {
-        context.out.print(format_args!("{}", texts::stat(&stat)));
+        context.report.stat(&stat);
     }
     Ok(())
 }
@@ -120,7 +125,7 @@ fn reconfig_request(line: &CommandLine) -> Result<ReconfigRequest, Failure> {
 
 /// A lost connection, as the shell reports it before it can do anything.
 pub(super) fn connection_loss() -> Failure {
-    Failure::new(KeeperException { code: Code::ConnectionLoss, path: None }.message())
+    KeeperException { code: Code::ConnectionLoss, path: None }.into()
 }
 
 #[cfg(test)]

@@ -16,18 +16,25 @@ pub(super) struct Failure {
     pub exit_code: u8,
     /// For standard error.
     pub message: String,
+    /// ZooKeeper's code, if the failure has one.
+    pub code: Option<Code>,
 }
 
 impl Failure {
     /// Exit code 1.
     pub(super) fn new(message: impl Into<String>) -> Failure {
-        Failure { exit_code: FAILED, message: message.into() }
+        Failure { exit_code: FAILED, message: message.into(), code: None }
+    }
+
+    /// The same with ZooKeeper's code.
+    pub(super) fn with_code(self, code: Code) -> Failure {
+        Failure { code: Some(code), ..self }
     }
 
     /// Compat: Java prints it twice.
     pub(super) fn not_found(command: &str) -> Failure {
         let message = format!("Command not found: Command not found {command}");
-        Failure { exit_code: NOT_FOUND, message }
+        Failure { exit_code: NOT_FOUND, message, code: None }
     }
 
     /// A mistake in the options. Java prints the class of the parser's exception with it.
@@ -118,10 +125,16 @@ impl KeeperException {
     }
 }
 
-/// Uses the friendlier texts of `CliWrapperException`.
 impl From<KeeperException> for Failure {
     fn from(error: KeeperException) -> Failure {
-        let text = match error.code {
+        Failure::new(error.friendly_message()).with_code(error.code)
+    }
+}
+
+impl KeeperException {
+    /// The texts of `CliWrapperException`.
+    fn friendly_message(&self) -> String {
+        let text = match self.code {
             Code::NoNode => "Node does not exist: ",
             Code::NoChildrenForEphemerals => "Ephemerals cannot have children: ",
             Code::NodeExists => "Node already exists: ",
@@ -133,21 +146,21 @@ impl From<KeeperException> for Failure {
             Code::BadVersion => "version No is not valid : ",
             Code::QuotaExceeded => "Quota has exceeded : ",
             Code::ReconfigInProgress => {
-                return Failure::new(
+                return String::from(
                     "Another reconfiguration is in progress -- concurrent reconfigs not supported \
                      (yet)",
                 );
             }
             Code::NewConfigNoQuorum => {
-                return Failure::new(
+                return String::from(
                     "No quorum of new config is connected and up-to-date with the leader of last \
                      commmitted config - try invoking reconfiguration after new servers are \
                      connected and synced",
                 );
             }
-            _ => return Failure::new(error.message()),
+            _ => return self.message(),
         };
-        Failure::new(format!("{text}{}", error.path.as_deref().unwrap_or("null")))
+        format!("{text}{}", self.path.as_deref().unwrap_or("null"))
     }
 }
 

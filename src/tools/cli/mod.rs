@@ -3,20 +3,25 @@
 //! them, and `docs/TOOLS.md` lists the differences.
 //!
 //! From top to bottom: [`shell`] runs the commands of the table in [`commands`], which call
-//! [`zoo_keeper`]; [`client_cnxn`] keeps the session on a thread of its own.
+//! [`zoo_keeper`]; [`client_cnxn`] keeps the session on a thread of its own. Results leave through
+//! [`report`], events through [`notices`].
 
 mod acls;
 mod client_cnxn;
 mod client_config;
 mod command_line;
 mod commands;
+mod completion;
 mod connect_string;
 mod console;
 mod context;
 mod ensemble;
 mod failure;
+mod history_file;
 mod nodes;
+mod notices;
 mod quota_commands;
+mod report;
 mod shell;
 mod subtree;
 mod terminal;

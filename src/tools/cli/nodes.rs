@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use super::context::Context;
 use super::failure::{CallError, Failure, KeeperException};
+use super::report::{Encoding, Format};
 use super::zoo_keeper::{Pending, ZooKeeper};
 use super::{subtree, texts};
 use crate::common::text::java_number::{parse_int, parse_long};
@@ -22,16 +23,29 @@ pub(super) fn version(line: &CommandLine) -> Result<i32, Failure> {
     version.unwrap_or(Ok(-1))
 }
 
-/// `CreateCommand`
+/// Reads an ACL. Java goes on without the entries that it cannot read.
+pub(super) fn acl(text: &str, context: &mut Context<'_>) -> Result<Vec<Acl>, Failure> {
+    let mut mistakes = Vec::new();
+    let acl = texts::parse_acl(text, |line| mistakes.push(line));
+    mistakes.into_iter().try_for_each(|line| context.tolerate(line))?;
+    Ok(acl)
+}
+
+/// `CreateCommand`. Java has no `-p`.
 pub(super) fn create(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
     let (mode, ttl_ms) = create_mode(line)?;
     let path = path(line);
     let data = line.args.get(2).map(String::as_bytes);
     let acl = match line.args.get(3) {
-        Some(text) => texts::parse_acl(text, |line| context.complain(&line)),
+        Some(text) => acl(text, context)?,
         None => Acl::open_unsafe(),
     };
-    let created = context.zk.create(path, data, &acl, mode, ttl_ms);
+    let mut created = context.zk.create(path, data, &acl, mode, ttl_ms);
+    // After a first attempt, so that a refused path or ACL leaves no parents.
+    if line.has_option("p") && created.as_ref().is_err_and(|e| e.code() == Some(Code::NoNode)) {
+        create_parents(context.zk, path, &acl)?;
+        created = context.zk.create(path, data, &acl, mode, ttl_ms);
+    }
     match &created {
         Err(CallError::Keeper(error)) if error.code == Code::InvalidAcl => {
             context.complain(&error.message());
@@ -42,7 +56,29 @@ pub(super) fn create(line: &CommandLine, context: &mut Context<'_>) -> Result<()
         _ => {}
     }
     let created = created?;
-    context.out.note(&format!("Created {created}"));
+    context.report.note(&format!("Created {created}"));
+    context.report.field("path", created);
+    Ok(())
+}
+
+/// Creates the missing nodes above `path`: persistent and without data. They get the node's ACL,
+/// because whoever may delete in a parent can remove the node.
+fn create_parents(zk: &ZooKeeper, path: &str, acl: &[Acl]) -> Result<(), CallError> {
+    for (end, _) in path.match_indices('/').skip(1) {
+        let parent = path.split_at(end).0;
+        let created = match zk.exists(parent, false) {
+            Ok(Some(_)) => continue,
+            // It exists, but we may not read it.
+            Err(error) if error.code() == Some(Code::NoAuth) => continue,
+            Err(error) => return Err(error),
+            Ok(None) => zk.create(parent, None, acl, CreateMode::Persistent, 0),
+        };
+        match created {
+            // Another client was faster.
+            Err(error) if error.code() == Some(Code::NodeExists) => {}
+            result => drop(result?),
+        }
+    }
     Ok(())
 }
 
@@ -84,17 +120,16 @@ fn create_mode(line: &CommandLine) -> Result<(CreateMode, i64), Failure> {
 /// `GetCommand`
 pub(super) fn get(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
     let (data, stat) = context.zk.data(path(line), line.has_option("w"))?;
-    let data = data.as_deref().unwrap_or(b"null");
-    let text = if line.has_option("x") {
-        texts::hex_dump(data)
+    let encoding = if line.has_option("x") {
+        Encoding::Hex
     } else if line.has_option("b") {
-        texts::base64(data)
+        Encoding::Base64
     } else {
-        String::from_utf8_lossy(data).into_owned()
+        Encoding::Plain
     };
-    context.out.println(format_args!("{text}"));
+    context.report.data(data.as_deref(), encoding, !line.has_option("s"));
     if line.has_option("s") {
-        context.out.print(format_args!("{}", texts::stat(&stat)));
+        context.report.stat(&stat);
     }
     Ok(())
 }
@@ -108,7 +143,7 @@ pub(super) fn set(line: &CommandLine, context: &mut Context<'_>) -> Result<(), F
     };
     let stat = context.zk.set_data(path(line), &data, version(line)?)?;
     if line.has_option("s") {
-        context.out.print(format_args!("{}", texts::stat(&stat)));
+        context.report.stat(&stat);
     }
     Ok(())
 }
@@ -118,32 +153,36 @@ pub(super) fn stat(line: &CommandLine, context: &mut Context<'_>) -> Result<(), 
     let path = path(line);
     let stat = context.zk.exists(path, line.has_option("w"))?;
     let stat = stat.ok_or_else(|| KeeperException::new(Code::NoNode, path))?;
-    context.out.print(format_args!("{}", texts::stat(&stat)));
+    context.report.stat(&stat);
     Ok(())
 }
 
 /// `LsCommand`
 pub(super) fn ls(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
-    let out = &mut *context.out;
+    let report = &mut *context.report;
     if line.has_option("?") {
-        out.print(format_args!(
-            "usage: ls [options] path\n -?   help\n -R   recurse\n -s   stat\n -w   watch\n"
-        ));
+        report.line("usage: ls [options] path\n -?   help\n -R   recurse\n -s   stat\n -w   watch");
     }
     if line.args.len() < 2 {
         return Err(Failure::new("ls [-s] [-w] [-R] path"));
     }
     let (path, watch) = (path(line), line.has_option("w"));
     if line.has_option("R") {
-        return subtree::visit(context.zk, path, watch, |path| {
-            out.println(format_args!("{path}"));
-            Ok(!out.is_closed())
-        });
+        let mut paths = Vec::new();
+        subtree::visit::<Failure>(context.zk, path, watch, |path| {
+            match report.format {
+                Format::Json => paths.push(path.to_owned()),
+                Format::Java | Format::Quiet => report.line(path),
+            }
+            Ok(!report.out.is_closed())
+        })?;
+        report.field("paths", paths);
+        return Ok(());
     }
     let (children, stat) = context.zk.children(path, watch)?;
-    out.println(format_args!("{}", texts::list(&subtree::sorted(children))));
+    report.list("children", subtree::sorted(children));
     if line.has_option("s") {
-        out.print(format_args!("{}", texts::stat(&stat)));
+        report.stat(&stat);
     }
     Ok(())
 }
@@ -152,10 +191,10 @@ pub(super) fn ls(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Fa
 pub(super) fn delete(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
     if line.args.len() > 2 {
         // Compat: Java prints this, and ignores the version.
-        context.complain(
+        context.tolerate(
             "'delete path [version]' has been deprecated. Please use 'delete [-v version] path' \
              instead.",
-        );
+        )?;
     }
     Ok(context.zk.delete(path(line), version(line)?)?)
 }
@@ -175,7 +214,7 @@ pub(super) fn delete_all(line: &CommandLine, context: &mut Context<'_>) -> Resul
     match usize::try_from(batch) {
         Ok(batch) if batch > 0 => {
             if !delete_in_batches(context.zk, &tree, batch)? {
-                context.complain("Failed to delete some node(s) in the subtree!");
+                context.tolerate("Failed to delete some node(s) in the subtree!")?;
             }
         }
         _ => {
@@ -218,7 +257,7 @@ fn has_succeeded(reply: &Pending) -> bool {
 pub(super) fn get_ephemerals(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
     let prefix = line.args.get(1).map_or("/", String::as_str);
     let ephemerals = context.zk.ephemerals(prefix)?;
-    context.out.println(format_args!("{}", texts::list(&ephemerals)));
+    context.report.list("paths", ephemerals);
     Ok(())
 }
 
@@ -228,6 +267,7 @@ pub(super) fn get_all_children_number(
     context: &mut Context<'_>,
 ) -> Result<(), Failure> {
     let number = context.zk.all_children_number(path(line))?;
-    context.out.println(format_args!("{number}"));
+    context.report.line(number);
+    context.report.field("count", number);
     Ok(())
 }

@@ -1,9 +1,12 @@
 //! The commands about quotas: setquota, listquota and delquota. Quotas are nodes below
 //! `/zookeeper/quota`.
 
+use serde_json::json;
+
 use super::context::Context;
 use super::failure::{CallError, Failure, KeeperException};
 use super::nodes::path;
+use super::report::Stream;
 use super::subtree;
 use super::zoo_keeper::ZooKeeper;
 use crate::common::text::java_number::parse_long;
@@ -45,16 +48,11 @@ pub(super) fn set_quota(line: &CommandLine, context: &mut Context<'_>) -> Result
     }
     let path = path(line);
     if path.starts_with(QUOTA_ZOOKEEPER) {
-        context.complain(&format!("cannot set a quota under the path: {QUOTA_ZOOKEEPER}"));
-        return Ok(());
+        return context.tolerate(format!("cannot set a quota under the path: {QUOTA_ZOOKEEPER}"));
     }
     match limit_value(limit, line.required(limit)) {
         Ok(value) => create_quota(context, path, limit, value),
-        // Compat: these mistakes do not count as failures.
-        Err(why) => {
-            context.complain(why);
-            Ok(())
-        }
+        Err(why) => context.tolerate(why),
     }
 }
 
@@ -149,7 +147,7 @@ fn warn(context: &mut Context<'_>, quota: &StatsTrack, usage: &StatsTrack) {
         ("bytes", bytes, [quota.bytes(), quota.byte_hard_limit()].map(|l| is_less(l, bytes))),
     ] {
         if is_over.contains(&true) {
-            context.out.println(format_args!(
+            context.report.warn(Stream::Stdout, &format!(
                 "[Warning]: the {what} quota you create is less than the existing {what}:{value}"
             ));
         }
@@ -192,19 +190,35 @@ fn refuse_above(zk: &ZooKeeper, path: &str) -> Result<(), Failure> {
 pub(super) fn list_quota(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
     let path = path(line);
     let limits = limit_path(path);
-    context.out.note(&format!("absolute path is {limits}"));
+    context.report.note(&format!("absolute path is {limits}"));
     for (what, node) in [("quota", limits), ("stat", stat_path(path))] {
         match context.zk.data(&node, false) {
             Err(error) if error.code() == Some(Code::NoNode) => {
-                context.complain(&format!("quota for {path} does not exist."));
-                return Ok(());
+                return context.report.tolerate(Stream::Stderr, no_quota(path));
             }
             result => drop(result?),
         }
         let track = read(context.zk, &node)?;
-        context.out.println(format_args!("Output {what} for {path} {track}"));
+        context.report.line(format_args!("Output {what} for {path} {track}"));
+        let (count, bytes) = (track.count(), track.bytes());
+        if what == "quota" {
+            let limit = |limit: i64| (limit >= 0).then_some(limit);
+            let quota = json!({
+                "count": limit(count),
+                "bytes": limit(bytes),
+                "countHardLimit": limit(track.count_hard_limit()),
+                "byteHardLimit": limit(track.byte_hard_limit()),
+            });
+            context.report.field("quota", quota);
+        } else {
+            context.report.field("usage", json!({"count": count, "bytes": bytes}));
+        }
     }
     Ok(())
+}
+
+fn no_quota(path: &str) -> Failure {
+    Failure::new(format!("quota for {path} does not exist.")).with_code(Code::NoNode)
 }
 
 /// `DelQuotaCommand`
@@ -213,8 +227,8 @@ pub(super) fn del_quota(line: &CommandLine, context: &mut Context<'_>) -> Result
     let (zk, path) = (context.zk, path(line));
     let limits = limit_path(path);
     if zk.exists(&limits, false)?.is_none() {
-        context.out.println(format_args!("Quota does not exist for {path}"));
-        return Ok(());
+        let failure = Failure::new(format!("Quota does not exist for {path}"));
+        return context.report.tolerate(Stream::Stdout, failure.with_code(Code::NoNode));
     }
     if let Some(limit) = limit {
         let mut quota = read(zk, &limits)?;
@@ -224,8 +238,7 @@ pub(super) fn del_quota(line: &CommandLine, context: &mut Context<'_>) -> Result
     }
     match remove(zk, &format!("{QUOTA_ZOOKEEPER}{path}")) {
         Err(CallError::Keeper(KeeperException { code: Code::NoNode, .. })) => {
-            context.complain(&format!("quota for {path} does not exist."));
-            Ok(())
+            context.report.tolerate(Stream::Stderr, no_quota(path))
         }
         result => Ok(result?),
     }

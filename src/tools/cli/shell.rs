@@ -1,98 +1,117 @@
 //! The loop of the shell (`ZooKeeperMain`).
 //!
 //! Differences from Java: a mistake that ends Java with a stack trace, a wrong number for example, is
-//! an error of that command only, with the same exit code; lines of blanks are skipped.
+//! an error of that command only, with the same exit code; comments and lines of blanks are skipped.
 
-use std::io::{self, IsTerminal, Write as _};
+use std::io::{self, IsTerminal};
 use std::rc::Rc;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use crossbeam_channel::{Receiver, Sender, bounded};
+use serde_json::{Value, json};
 
-use super::client_cnxn::{Notice, State, Target};
+use super::client_cnxn::{State, Target};
 use super::client_config::{ClientConfig, settings};
-use super::command_line::{MyCommandOptions, tokenize};
-use super::commands::{COMMANDS, LOCAL_COMMANDS, usage};
+use super::command_line::{HELP, MyCommandOptions, is_comment, tokenize};
+use super::commands::{self, COMMANDS, LOCAL_COMMANDS, usage};
 use super::connect_string::ConnectString;
-use super::console::{Console, Pipe, Printer, expanded};
+use super::console::{Console, Pipe, expanded};
 use super::context::Context;
 use super::ensemble;
 use super::failure::Failure;
+use super::notices::{Notice, Notices, Printer};
+use super::report::{Format, Report, Stream};
 use super::terminal::Terminal;
 use super::zoo_keeper::{Session, ZooKeeper};
+use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number::{decode_int, parse_int};
 use crate::common::text::krb5_conf;
-use crate::common::thread;
 use crate::tools::output::Output;
 
-/// How many events may wait for a slow terminal. Then the session waits too.
-const NOTICES_MAX: usize = 10_000;
 /// How long the first prompt waits for a connection, to show that there is one.
 const PROMPT_WAIT: Duration = Duration::from_millis(300);
-/// How long the end of the shell waits for a terminal that does not take the last events.
-const LAST_EVENTS_WAIT: Duration = Duration::from_secs(1);
 /// The number of lines that `history` shows before its own.
 const HISTORY_SHOWN: usize = 10;
 
-/// The exit code of the process, as a number.
-pub(super) struct Code(u8);
-
-impl From<Code> for std::process::ExitCode {
-    fn from(code: Code) -> Self {
-        Self::from(code.0)
+/// Runs the shell until its end, and returns the exit code.
+pub(super) fn run(args: &[String], version: &str) -> u8 {
+    let options = match MyCommandOptions::parse(args) {
+        Ok(options) => options,
+        Err(mistake) => {
+            eprintln!("{mistake}\nSee `zabkeeper cli --help`.");
+            return ExitCode::InvalidInvocation.value();
+        }
+    };
+    let mut report = match Output::stdout() {
+        Ok(out) => Report::new(out, options.format, options.is_strict()),
+        Err(error) => {
+            eprintln!("standard output: {error}");
+            return ExitCode::UnexpectedError.value();
+        }
+    };
+    let code = if options.wants_help {
+        report.out.print(format_args!("{HELP}"));
+        for (name, usage) in commands::all() {
+            report.out.println(format_args!("{}", format!("  {name} {usage}").trim_end()));
+        }
+        0
+    } else {
+        run_commands(options, version, &mut report).unwrap_or_else(|failure| {
+            report.finish(None, Some(&failure));
+            failure.exit_code
+        })
+    };
+    match report.out.finish() {
+        Err(error) if report.is_strict => {
+            eprintln!("standard output: {error}");
+            code.max(1)
+        }
+        // Compat: Java does not report a full disk.
+        _ => code,
     }
 }
 
-/// Runs the shell until its end.
-pub(super) fn run(args: &[String], version: &str) -> Code {
-    let options = MyCommandOptions::parse(args);
+/// Returns the exit code. Errors: the shell could not start.
+fn run_commands(
+    options: MyCommandOptions,
+    version: &str,
+    report: &mut Report,
+) -> Result<u8, Failure> {
     let settings = settings(options.client_configuration.as_deref());
     if let Ok(settings) = &settings
         && let Err(error) = krb5_conf::set_environment(settings)
     {
         eprintln!("java.security.krb5.conf has no effect: {error}");
     }
-    let mut out = match Output::stdout() {
-        Ok(out) => out,
-        Err(error) => {
-            eprintln!("standard output: {error}");
-            return Code(1);
-        }
-    };
-    if let Some(option) = &options.without_value {
-        out.complain(&format!("Error: no argument found for option {option}"));
-    }
-    out.println(format_args!("Connecting to {}", options.server));
-    out.flush();
+    options.warnings.iter().for_each(|warning| report.out.complain(warning));
+    report.chatter(format_args!("Connecting to {}", options.server));
+    report.out.flush();
     let is_typed =
         options.command.is_empty() && io::stdin().is_terminal() && io::stdout().is_terminal();
     let session = Session::default();
     let mut terminal = if is_typed { Terminal::open(&session) } else { None };
-    let printer = terminal.as_mut().and_then(Terminal::printer);
-    let config = settings.and_then(|settings| ClientConfig::read(&settings));
-    let result = config
-        .and_then(|config| Shell::start(options, version, config, session, printer, &mut out));
-    let code = result.map(|mut shell| {
-        if shell.options.command.is_empty() {
-            match terminal {
-                Some(mut terminal) => shell.talk(&mut terminal, &mut out),
-                None => shell.talk(&mut Pipe::stdin(), &mut out),
-            }
-        } else {
-            let tokens = shell.options.command.clone();
-            shell.process(&tokens, &mut out);
+    match (&options.history, &mut terminal) {
+        (Some(file), Some(terminal)) => {
+            let kept = terminal.keep_history(file);
+            kept.map_err(|error| Failure::new(format!("--history {file}: {error}")))?;
         }
-        shell.print_events();
-        shell.exit_code
-    });
-    let code = code.unwrap_or_else(|failure: Failure| {
-        out.complain(&failure.message);
-        failure.exit_code
-    });
-    let _ = out.finish(); // As in Java, a full disk on standard output is not reported.
-    Code(code)
+        (Some(_), None) => report.out.note("--history keeps only lines typed at a terminal"),
+        (None, _) => {}
+    }
+    let printer = terminal.as_mut().and_then(Terminal::printer);
+    let config = ClientConfig::read(&settings?)?;
+    let mut shell = Shell::start(options, version, config, session, printer, report)?;
+    if shell.options.command.is_empty() {
+        match terminal {
+            Some(mut terminal) => shell.talk(&mut terminal, report),
+            None => shell.talk(&mut Pipe::stdin(report.format == Format::Java), report),
+        }
+    } else {
+        let tokens = shell.options.command.clone();
+        shell.process(&tokens, report);
+    }
+    shell.notices.flush();
+    Ok(shell.exit_code)
 }
 
 struct Shell<'v> {
@@ -103,9 +122,8 @@ struct Shell<'v> {
     /// The servers of the session, as the user wrote them.
     host: String,
     session: Session,
-    notices: Sender<Notice>,
-    print_watches: Arc<AtomicBool>,
-    /// The non-empty lines, by number.
+    notices: Notices,
+    /// The lines with commands, by number.
     history: Vec<String>,
     exit_code: u8,
     is_over: bool,
@@ -119,24 +137,21 @@ impl<'v> Shell<'v> {
         config: ClientConfig,
         session: Session,
         printer: Option<Printer>,
-        out: &mut Output,
+        report: &mut Report,
     ) -> Result<Shell<'v>, Failure> {
         if let Some(warning) = &config.warning {
-            out.complain(warning);
+            report.out.complain(warning);
         }
         let timeout = &options.timeout;
         let timeout_ms = parse_int(timeout).ok_or_else(|| Failure::number(timeout))?;
-        let (notices, received) = bounded(NOTICES_MAX);
-        let print_watches = Arc::new(AtomicBool::new(true));
-        print_notices(received, print_watches.clone(), printer.unwrap_or_else(|| Box::new(print)))?;
+        let notices = Notices::start(options.format, printer);
         let mut shell = Shell {
             version,
             config,
             timeout_ms,
             host: String::new(),
             session,
-            notices,
-            print_watches,
+            notices: notices.map_err(|error| Failure::new(error.to_string()))?,
             history: Vec::new(),
             exit_code: 0,
             is_over: false,
@@ -163,7 +178,7 @@ impl<'v> Shell<'v> {
         if let Some(zk) = self.session.take().filter(|zk| zk.state().is_alive()) {
             zk.close();
         }
-        let zk = ZooKeeper::connect(target, self.notices.clone());
+        let zk = ZooKeeper::connect(target, self.notices.sender.clone());
         let zk = Rc::new(zk.map_err(|error| Failure::new(error.to_string()))?);
         host.clone_into(&mut self.host);
         self.session.replace(Some(zk.clone()));
@@ -171,8 +186,12 @@ impl<'v> Shell<'v> {
             let timeout = u64::try_from(self.timeout_ms).unwrap_or(0);
             zk.wait_for_connection(Duration::from_millis(timeout));
             if !zk.is_connected() {
+                if zk.state() == State::Connecting {
+                    let line = format!("Cause: timeout: no connection within {timeout} ms");
+                    let _ = self.notices.sender.send(Notice::Problem(line)); // Its thread never ends.
+                }
                 zk.close();
-                self.print_events();
+                self.notices.flush();
                 return Err(ensemble::connection_loss());
             }
         }
@@ -184,35 +203,31 @@ impl<'v> Shell<'v> {
     }
 
     /// Reads lines and runs them until the end.
-    fn talk(&mut self, console: &mut dyn Console, out: &mut Output) {
-        out.println(format_args!("Welcome to ZooKeeper!"));
+    fn talk(&mut self, console: &mut dyn Console, report: &mut Report) {
+        report.chatter("Welcome to ZooKeeper!");
         // Compat: scripts that skip the first lines count this one.
-        out.println(format_args!("JLine support is enabled"));
+        report.chatter("JLine support is enabled");
         if let Some(zk) = self.session.borrow().as_ref() {
             zk.wait_for_connection(PROMPT_WAIT);
         }
         let mut has_refused_line = false;
+        let mut number = 0_u64;
         while !self.is_over {
             let state = self.state().name();
             let prompt = format!("[zk: {}({state}) {}] ", self.host, self.history.len());
-            let mut line = match console.read_line(&prompt, out) {
-                Some(Ok(line)) => line,
+            match console.read_line(&prompt, &mut report.out) {
+                Some(Ok(line)) => self.execute_line(line, report),
                 Some(Err(cause)) => {
-                    out.complain(&format!("Not run: standard input: {cause}"));
+                    let failure = Failure::new(format!("Not run: standard input: {cause}"));
+                    report.finish(None, Some(&failure));
                     has_refused_line = true;
-                    continue;
                 }
                 None => break,
-            };
-            if let Some(expanded) = expanded(&line, self.history.last().map(String::as_str)) {
-                out.println(format_args!("{expanded}"));
-                line = expanded;
             }
-            let tokens = tokenize(&line);
-            if !tokens.is_empty() {
-                self.history.push(line);
-                self.process(&tokens, out);
-                out.flush();
+            number += 1;
+            if self.options.stops_on_error && (has_refused_line || self.exit_code != 0) {
+                report.out.complain(&format!("Stopped at line {number}"));
+                break;
             }
         }
         if has_refused_line {
@@ -220,26 +235,45 @@ impl<'v> Shell<'v> {
         }
     }
 
-    /// Runs a command, reports its error, and keeps its exit code.
-    fn process(&mut self, tokens: &[String], out: &mut Output) {
-        // `quit` ends with the code of the command before it.
-        let last = self.exit_code;
-        self.exit_code = match self.process_zk_cmd(tokens, out) {
-            Ok(()) if self.is_over => last,
-            Ok(()) => 0,
-            Err(failure) => {
-                out.complain(&failure.message);
-                failure.exit_code
-            }
-        };
+    fn execute_line(&mut self, mut line: String, report: &mut Report) {
+        if is_comment(&line) {
+            return;
+        }
+        if let Some(expanded) = expanded(&line, self.history.last().map(String::as_str)) {
+            report.chatter(&expanded);
+            line = expanded;
+        }
+        let tokens = tokenize(&line);
+        if !tokens.is_empty() {
+            self.history.push(line);
+            self.process(&tokens, report);
+        }
     }
 
-    fn process_zk_cmd(&mut self, tokens: &[String], out: &mut Output) -> Result<(), Failure> {
-        // ZooKeeper 3.10 has `exit`. The usage stays that of 3.9.
-        let name = tokens.first().map_or("", |name| if name == "exit" { "quit" } else { name });
+    /// Runs a command, reports its result, and keeps its exit code.
+    fn process(&mut self, tokens: &[String], report: &mut Report) {
+        let failure = self.process_zk_cmd(tokens, report).err();
+        if failure.is_some() {
+            // Its cause comes first.
+            report.out.flush();
+            self.notices.flush();
+        }
+        report.finish(Some(name(tokens)), failure.as_ref());
+        match failure {
+            Some(failure) => self.exit_code = failure.exit_code,
+            // `quit` ends with the code of the command before it.
+            None if self.is_over => {}
+            None => self.exit_code = 0,
+        }
+    }
+
+    fn process_zk_cmd(&mut self, tokens: &[String], report: &mut Report) -> Result<(), Failure> {
+        let name = name(tokens);
         let command = COMMANDS.iter().find(|command| command.name == name);
         if command.is_none() && !LOCAL_COMMANDS.iter().any(|(local, _)| *local == name) {
-            out.note(&usage());
+            if !report.is_strict || name == "help" {
+                report.out.note(&usage());
+            }
             return Err(Failure::not_found(name));
         }
         match (name, tokens.get(1)) {
@@ -250,16 +284,25 @@ impl<'v> Shell<'v> {
                 self.is_over = true;
                 return Ok(());
             }
-            ("redo", Some(number)) => self.redo(number, out)?,
-            ("history", _) => self.show_history(out),
+            ("redo", Some(number)) => {
+                let tokens = self.redo(number)?;
+                if report.is_strict {
+                    return self.process_zk_cmd(&tokens, report);
+                }
+                // Compat: the failure of the repeated command does not count.
+                self.process(&tokens, report);
+            }
+            ("redo", None) if report.is_strict => return Err(Failure::new("redo cmdno")),
+            ("history", _) => self.show_history(report),
             ("printwatches", None) => {
-                let state = if self.print_watches.load(Ordering::Relaxed) { "on" } else { "off" };
-                out.println(format_args!("printwatches is {state}"));
+                let is_on = self.notices.shows_events.load(Ordering::Relaxed);
+                report.line(format_args!("printwatches is {}", if is_on { "on" } else { "off" }));
+                report.field("printwatches", is_on);
             }
             ("printwatches", Some(token)) => {
                 // Events from before this command are still subject to the old choice.
-                self.print_events();
-                self.print_watches.store(token == "on", Ordering::Relaxed);
+                self.notices.flush();
+                self.notices.shows_events.store(token == "on", Ordering::Relaxed);
             }
             ("connect", host) => {
                 let host = host.unwrap_or(&self.host).clone();
@@ -268,17 +311,13 @@ impl<'v> Shell<'v> {
             _ => {}
         }
         let zk = self.session.borrow().clone().filter(|zk| zk.state().is_alive());
-        let Some(zk) = zk else {
-            if !self.is_over {
-                out.println(format_args!("Not connected"));
+        match (command, zk) {
+            (Some(command), Some(zk)) => {
+                command.execute(tokens, &mut Context { zk: &zk, report, version: self.version })
             }
-            return Ok(());
-        };
-        match command {
-            Some(command) => {
-                command.execute(tokens, &mut Context { zk: &zk, out, version: self.version })
-            }
-            None => Ok(()),
+            (None, Some(_)) => Ok(()),
+            (None, None) if self.is_over || report.is_strict => Ok(()),
+            (_, None) => report.tolerate(Stream::Stdout, Failure::new("Not connected")),
         }
     }
 
@@ -287,62 +326,36 @@ impl<'v> Shell<'v> {
         self.history.len().saturating_sub(1)
     }
 
-    fn redo(&mut self, number: &str, out: &mut Output) -> Result<(), Failure> {
+    /// The tokens of an earlier line, which takes the place of the running one in the history.
+    fn redo(&mut self, number: &str) -> Result<Vec<String>, Failure> {
         let index = decode_int(number).ok_or_else(|| Failure::number(number))?;
         let index = usize::try_from(index).ok().filter(|index| *index < self.command_count());
         let line = index.and_then(|index| self.history.get(index)).cloned();
         let line = line.ok_or_else(|| Failure::new("Command index out of range"))?;
         let tokens = tokenize(&line);
-        if tokens.first().is_some_and(|name| name == "redo") {
+        if name(&tokens) == "redo" {
             return Err(Failure::new("No redoing redos"));
         }
-        if let Some(last) = self.history.last_mut() {
-            *last = line;
-        }
-        self.process(&tokens, out);
-        Ok(())
+        self.history.pop();
+        self.history.push(line);
+        Ok(tokens)
     }
 
-    fn show_history(&self, out: &mut Output) {
+    fn show_history(&self, report: &mut Report) {
         let count = self.command_count();
+        let mut lines = Vec::new();
         for number in count.saturating_sub(HISTORY_SHOWN)..=count {
-            let line = self.history.get(number).map_or("null", String::as_str);
-            out.println(format_args!("{number} - {line}"));
+            // A command of the command line is not in the history.
+            let line = self.history.get(number).map(String::as_str);
+            report.line(format_args!("{number} - {}", line.unwrap_or("null")));
+            lines.extend(line.map(|line| json!({"number": number, "line": line})));
         }
-    }
-
-    /// Waits until the events so far are printed.
-    fn print_events(&self) {
-        let (printed, wait) = bounded::<()>(1);
-        if self.notices.send_timeout(Notice::Flush(printed), LAST_EVENTS_WAIT).is_ok() {
-            let _ = wait.recv_timeout(LAST_EVENTS_WAIT); // Its end is the answer.
-        }
+        report.field("history", Value::Array(lines));
     }
 }
 
-/// Starts the thread that prints events. It ends with the process, because a terminal may hold it up.
-fn print_notices(
-    notices: Receiver<Notice>,
-    is_wanted: Arc<AtomicBool>,
-    mut print: Printer,
-) -> Result<(), Failure> {
-    let thread = thread::spawn("main-EventThread", thread::STACK_BYTES, move || {
-        for notice in notices {
-            match notice {
-                Notice::Event(event) if is_wanted.load(Ordering::Relaxed) => {
-                    print(format!("\nWATCHER::\n\n{event}\n"));
-                }
-                Notice::Event(_) => {}
-                Notice::Flush(printed) => drop(printed),
-            }
-        }
-    });
-    std::mem::forget(thread.map_err(|error| Failure::new(error.to_string()))?);
-    Ok(())
-}
-
-fn print(event: String) {
-    let mut stdout = io::stdout().lock();
-    // In one piece, so that it does not mix with the output of a command.
-    let _ = stdout.write_all(event.as_bytes()).and_then(|()| stdout.flush()); // As `Output`.
+/// The name of the command. ZooKeeper 3.10 has `exit`; the usage stays that of 3.9.
+#[expect(clippy::indexing_slicing, reason = "a line without tokens is not run")]
+fn name(tokens: &[String]) -> &str {
+    if tokens[0] == "exit" { "quit" } else { &tokens[0] }
 }

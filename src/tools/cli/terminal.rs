@@ -1,37 +1,52 @@
-//! Lines typed at a terminal: with editing, a history for the session, and completion of commands and
-//! paths (`JLineZNodeCompleter`). The history has no file, because lines may hold passwords.
+//! Lines typed at a terminal: with editing, a history, and [`completion`] of commands and paths.
 
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 
-use rustyline::completion::Completer;
+use rustyline::completion::{Completer, Pair};
 use rustyline::error::ReadlineError;
 use rustyline::highlight::Highlighter;
 use rustyline::hint::Hinter;
 use rustyline::history::MemHistory;
+use rustyline::line_buffer::LineBuffer;
 use rustyline::validate::Validator;
-use rustyline::{CompletionType, Config, Context, Editor, ExternalPrinter, Helper};
+use rustyline::{Changeset, CompletionType, Config, Context, Editor, ExternalPrinter, Helper};
 
-use super::commands;
-use super::console::{Console, Printer};
-use super::subtree::sorted;
+use super::completion::{self, Candidate, open_quote};
+use super::console::Console;
+use super::history_file::HistoryFile;
+use super::notices::Printer;
 use super::zoo_keeper::Session;
 use crate::common::text::text_file::Cause;
 use crate::tools::output::{Output, is_colored};
 
+/// The number of lines that the arrow keys reach.
+const HISTORY_LINES: usize = 1000;
+
 /// A terminal.
 pub(super) struct Terminal {
     editor: Editor<Completion, MemHistory>,
+    history: Option<HistoryFile>,
 }
 
 impl Terminal {
     /// `None` if this terminal cannot be used.
     pub(super) fn open(session: &Session) -> Option<Terminal> {
-        let config =
-            Config::builder().auto_add_history(true).completion_type(CompletionType::List).build();
+        let config = Config::builder().max_history_size(HISTORY_LINES).ok()?;
+        let config = config.auto_add_history(true).completion_type(CompletionType::List).build();
         let history = MemHistory::with_config(&config);
         let mut editor = Editor::with_history(config, history).ok()?;
         editor.set_helper(Some(Completion { session: session.clone() }));
-        Some(Terminal { editor })
+        Some(Terminal { editor, history: None })
+    }
+
+    /// Brings back the lines in this file, and adds new ones to it.
+    pub(super) fn keep_history(&mut self, path: &str) -> io::Result<()> {
+        let (file, lines) = HistoryFile::open(path)?;
+        for line in lines {
+            self.editor.add_history_entry(line).map_err(io::Error::other)?;
+        }
+        self.history = Some(file);
+        Ok(())
     }
 
     /// Prints events above the line that is being typed.
@@ -52,7 +67,13 @@ impl Console for Terminal {
         };
         loop {
             match self.editor.readline(&(prompt, shown.as_str())) {
-                Ok(line) => return Some(Ok(line)),
+                Ok(line) => {
+                    if let Some(Err(error)) = self.history.as_mut().map(|file| file.add(&line)) {
+                        out.complain(&format!("The history is not kept any more: {error}"));
+                        self.history = None;
+                    }
+                    return Some(Ok(line));
+                }
                 // Ctrl-C drops the line.
                 Err(ReadlineError::Interrupted) => {}
                 // So does a pasted byte that is not UTF-8.
@@ -63,23 +84,36 @@ impl Console for Terminal {
     }
 }
 
-/// Completes the last token: a path if it begins with a slash, else a command.
+/// Completion for the editor, with the nodes of the session.
 struct Completion {
     session: Session,
 }
 
 impl Completer for Completion {
-    type Candidate = String;
+    type Candidate = Pair;
 
     fn complete(
         &self,
         line: &str,
         cursor: usize,
         _: &Context<'_>,
-    ) -> rustyline::Result<(usize, Vec<String>)> {
-        let before = line.get(..cursor).unwrap_or_default();
+    ) -> rustyline::Result<(usize, Vec<Pair>)> {
         let list = |path: &str| self.children(path).unwrap_or_default();
-        Ok(candidates(before, list))
+        let (start, found) = completion::candidates(line.split_at(cursor).0, list);
+        let pair = |Candidate { name, token }| Pair { display: name, replacement: token };
+        Ok((start, found.into_iter().map(pair).collect()))
+    }
+
+    /// The common prefix of several quoted paths gets a closing quote, with the cursor before it.
+    /// The shell drops an open quote, and would take the part up to the first blank for the path.
+    fn update(&self, line: &mut LineBuffer, start: usize, elected: &str, changes: &mut Changeset) {
+        let (before, after) = line.as_str().split_at(line.pos());
+        let is_inside = open_quote(before.split_at(start).1).is_some_and(|q| after.starts_with(q));
+        let end = line.pos() + usize::from(is_inside);
+        let mut token = elected.to_owned();
+        token.extend(open_quote(elected));
+        line.replace(start..end, &token, changes);
+        line.set_pos(start + elected.len());
     }
 }
 
@@ -94,22 +128,6 @@ impl Completion {
     }
 }
 
-/// The start of the completed part, and the tokens that may stand there. `list` returns the
-/// children of a node.
-fn candidates(before: &str, list: impl Fn(&str) -> Vec<String>) -> (usize, Vec<String>) {
-    let start = before.rfind(' ').map_or(0, |blank| blank + 1);
-    let token = before.get(start..).unwrap_or_default();
-    let (start, names) = match token.rsplit_once('/') {
-        Some((above, name)) if token.starts_with('/') => {
-            let above = if above.is_empty() { "/" } else { above };
-            (before.len() - name.len(), sorted(list(above)))
-        }
-        _ => (start, commands::all().iter().map(|(name, _)| (*name).to_owned()).collect()),
-    };
-    let typed = before.get(start..).unwrap_or_default();
-    (start, names.into_iter().filter(|name| name.starts_with(typed)).collect())
-}
-
 impl Hinter for Completion {
     type Hint = String;
 }
@@ -117,32 +135,3 @@ impl Hinter for Completion {
 impl Highlighter for Completion {}
 impl Validator for Completion {}
 impl Helper for Completion {}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn check(before: &str, want: (usize, &[&str])) {
-        let list = |path: &str| match path {
-            "/" => vec!["zookeeper".to_owned(), "app".to_owned()],
-            "/app" => vec!["b".to_owned(), "a".to_owned()],
-            _ => Vec::new(),
-        };
-        let (start, names) = candidates(before, list);
-        assert_eq!(
-            (start, names.iter().map(String::as_str).collect::<Vec<_>>()),
-            (want.0, want.1.to_vec()),
-            "{before}"
-        );
-    }
-
-    #[test]
-    fn paths_and_commands_are_completed() {
-        check("del", (0, &["delete", "deleteall", "delquota"]));
-        check("ls /", (4, &["app", "zookeeper"]));
-        check("ls /z", (4, &["zookeeper"]));
-        check("ls /app/", (8, &["a", "b"]));
-        check("get -s /none/x", (13, &[]));
-        check("ls ver", (3, &["version"]));
-    }
-}

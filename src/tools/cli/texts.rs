@@ -56,6 +56,14 @@ pub(super) fn hex_dump(data: &[u8]) -> String {
     text
 }
 
+/// Two digits for each byte.
+pub(super) fn hex(data: &[u8]) -> String {
+    data.iter().fold(String::new(), |mut text, byte| {
+        let _ = write!(text, "{byte:02x}"); // A string takes everything.
+        text
+    })
+}
+
 /// Base64 with padding.
 pub(super) fn base64(data: &[u8]) -> String {
     general_purpose::STANDARD.encode(data)
@@ -80,8 +88,8 @@ pub(super) fn list(names: &[String]) -> String {
     format!("[{}]", names.join(", "))
 }
 
-/// An entry of an ACL over two lines, because Java ends the text of an id with a newline.
-pub(super) fn acl_entry(acl: &Acl) -> String {
+/// The letters of the permissions in an entry of an ACL.
+pub(super) fn permissions(acl: &Acl) -> String {
     let letters = [
         ('c', perms::CREATE),
         ('d', perms::DELETE),
@@ -90,10 +98,14 @@ pub(super) fn acl_entry(acl: &Acl) -> String {
         ('a', perms::ADMIN),
     ];
     let granted = letters.iter().filter(|(_, perm)| acl.perms & perm != 0);
-    let granted: String = granted.map(|(letter, _)| letter).collect();
+    granted.map(|(letter, _)| letter).collect()
+}
+
+/// An entry of an ACL over two lines, because Java ends the text of an id with a newline.
+pub(super) fn acl_entry(acl: &Acl) -> String {
     let mut text = String::new();
     put_id(&mut text, &acl.id);
-    text + "\n: " + &granted
+    text + "\n: " + &permissions(acl)
 }
 
 /// Reads `scheme:id:perms,...`. Leaves out entries that it cannot read, and passes them to

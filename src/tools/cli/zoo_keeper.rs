@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use crossbeam_channel::Sender;
 
-use super::client_cnxn::{ClientCnxn, Effect, Notice, State, Target};
+use super::client_cnxn::{ClientCnxn, Effect, State, Target};
 use super::failure::{CallError, KeeperException};
+use super::notices::Notice;
 use super::watch_manager::{Registration, WatchKind};
 use crate::client::operation::{self, Operation};
 use crate::client::{ClientError, Reply};
@@ -36,7 +37,7 @@ pub(super) type Session = Rc<RefCell<Option<Rc<ZooKeeper>>>>;
 pub(super) type Pending = crossbeam_channel::Receiver<Result<Reply, ClientError>>;
 
 impl ZooKeeper {
-    /// Starts to connect. `events` receives the events as Java prints them.
+    /// Starts to connect. `events` receives the events, and the causes of failures.
     pub(super) fn connect(target: Target, events: Sender<Notice>) -> std::io::Result<ZooKeeper> {
         let chroot = target.chroot.clone();
         Ok(ZooKeeper { cnxn: ClientCnxn::start(target, events)?, chroot })

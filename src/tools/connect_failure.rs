@@ -1,0 +1,106 @@
+//! Says why a client has got no session, and what to change. Java's shell has this only in its log,
+//! as stack traces.
+
+use std::io::{self, ErrorKind};
+
+use rustls::AlertDescription;
+
+use crate::client::{ClientError, Endpoint};
+use crate::proto::Code;
+
+const KEY_STORE: &str = "zookeeper.ssl.keyStore.location";
+const NOT_SERVING: &str = "have no quorum, or have reached maxClientCnxns";
+
+/// Resolves a name. The error says that DNS is the cause.
+pub(super) fn resolve(host: &str, port: u16) -> Result<Endpoint, ClientError> {
+    Endpoint::resolve(host, port)
+        .map_err(|error| explained(format!("DNS cannot resolve the name ({error})")))
+}
+
+/// An error that [`cause`] passes on as it is.
+pub(super) fn explained(cause: impl Into<String>) -> ClientError {
+    ClientError::Io(io::Error::other(cause.into()))
+}
+
+/// The cause of an error between the first packet and the open session.
+pub(super) fn cause(error: &ClientError, has_tls: bool) -> String {
+    match error {
+        ClientError::Io(error) => of_socket(error, has_tls),
+        ClientError::Timeout => {
+            "timeout: the server accepts the connection, but does not answer".to_owned()
+        }
+        // With TLS 1.3 the server checks our certificate after our side of the handshake is over.
+        ClientError::Closed if has_tls => format!(
+            "the server closed the connection: it may want a client certificate that it trusts \
+             ({KEY_STORE}), {NOT_SERVING}"
+        ),
+        ClientError::Closed => {
+            format!(
+                "the server closed the connection: it may expect TLS on this port (secureClientPort), \
+             {NOT_SERVING}"
+            )
+        }
+        ClientError::Code(Code::AuthFailed | Code::SessionClosedRequireSaslAuth) => {
+            "SASL: the server refused the login; check the user and the password or keytab in the \
+             JAAS file"
+                .to_owned()
+        }
+        ClientError::FrameLength(_) | ClientError::BadReply(_) | ClientError::Jute(_) => {
+            format!("the answer is not ZooKeeper's ({error}); is this the client port?")
+        }
+        ClientError::Code(_)
+        | ClientError::UnknownCode(_)
+        | ClientError::SessionExpired
+        | ClientError::Sasl(_) => error.to_string(),
+    }
+}
+
+fn of_socket(error: &io::Error, has_tls: bool) -> String {
+    if let Some(error) = error.get_ref().and_then(|inner| inner.downcast_ref()) {
+        return of_tls(error);
+    }
+    match error.kind() {
+        ErrorKind::ConnectionRefused => "connection refused: nothing listens on this port".into(),
+        ErrorKind::TimedOut | ErrorKind::WouldBlock => {
+            "timeout: no answer; the host may be down, or a firewall may drop the packets".into()
+        }
+        ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe
+            if has_tls =>
+        {
+            "the server closed the connection in the TLS handshake: this port may have no TLS \
+             (use its secureClientPort)"
+                .into()
+        }
+        // Our own check of the server's certificate has the reason in its text.
+        ErrorKind::InvalidData if has_tls => format!("TLS: {error}"),
+        _ => error.to_string(),
+    }
+}
+
+fn of_tls(error: &rustls::Error) -> String {
+    use AlertDescription as Alert;
+    let hint = match error {
+        rustls::Error::AlertReceived(Alert::CertificateRequired) => {
+            format!(
+                "the server requires a client certificate from a CA that it trusts: set {KEY_STORE}"
+            )
+        }
+        rustls::Error::AlertReceived(
+            Alert::BadCertificate
+            | Alert::CertificateExpired
+            | Alert::CertificateRevoked
+            | Alert::CertificateUnknown
+            | Alert::UnknownCA
+            | Alert::UnsupportedCertificate,
+        ) => format!("the server refused the client certificate, or got none: see {KEY_STORE}"),
+        rustls::Error::AlertReceived(Alert::HandshakeFailure | Alert::ProtocolVersion) => format!(
+            "the server has no protocol or cipher suite in common with us, or requires a client \
+             certificate ({KEY_STORE})"
+        ),
+        rustls::Error::InvalidMessage(_) => {
+            "this port has no TLS: use the server's secureClientPort".to_owned()
+        }
+        _ => return format!("TLS: {error}"),
+    };
+    format!("TLS: {hint} ({error})")
+}
