@@ -30,10 +30,14 @@ impl Shell {
     /// On a terminal of 24 lines with 80 columns, which util-linux's `script` makes. Connected at the
     /// first prompt.
     pub fn on_terminal(servers: &str) -> Shell {
-        let shell = format!(
-            "stty rows 24 cols 80
-             exec '{BINARY}' cli -waitforconnection -timeout {SESSION_TIMEOUT_MS} -server {servers}"
-        );
+        Shell::command_on_terminal(&format!(
+            "cli -waitforconnection -timeout {SESSION_TIMEOUT_MS} -server {servers}"
+        ))
+    }
+
+    /// Any command of the binary on such a terminal. `arguments` are for `sh`.
+    pub fn command_on_terminal(arguments: &str) -> Shell {
+        let shell = format!("stty rows 24 cols 80\nexec '{BINARY}' {arguments}");
         let mut terminal = Command::new("script");
         terminal.args(["--quiet", "--return", "--flush", "--command", &shell, "/dev/null"]);
         terminal.env("SHELL", "/bin/sh").env("TERM", "xterm").env_remove("NO_COLOR");

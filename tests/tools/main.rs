@@ -17,6 +17,8 @@ mod sasl;
 mod scripts;
 mod session;
 mod shell;
+mod shell_causes;
+mod shell_scripting;
 mod snapshots;
 #[path = "../support/mod.rs"]
 mod support;

@@ -7,7 +7,9 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use crate::session::{directory, stored};
+use zabkeeper::compare::launch::port::Port;
+
+use crate::session::{directory, run, stored, zabkeeper};
 
 const SCRIPTS: [&str; 6] = [
     "zkTxnLogToolkit.sh",
@@ -119,4 +121,51 @@ fn cleanup_finds_the_directories_in_the_configuration() {
     fs::remove_file(dir.path().join("conf/zoo.cfg")).unwrap();
     let (code, _, stderr) = script(dir.path(), SCRIPTS[4], &["-n", "3"]);
     assert!(code == 1 && stderr.contains("conf/zoo.cfg: no such file"), "{stderr}");
+}
+
+#[test]
+fn help_has_an_example_and_needs_no_configuration() {
+    let dir = directory(&Vec::new());
+    for option in ["--help", "-h"] {
+        for name in SCRIPTS[1..5].iter().chain(&["zkCli.sh"]) {
+            let (code, stdout, stderr) = script(dir.path(), name, &[option]);
+            assert_eq!((code, &*stderr), (0, ""), "{name}");
+            assert!(stdout.contains(name) && stdout.contains("\nExample"), "{name}: {stdout}");
+        }
+        for tool in ["reconfig", "four-letter-word"] {
+            let output = zabkeeper(dir.path(), &run(&format!("{tool} {option}")));
+            let stdout = String::from_utf8(output.stdout).unwrap();
+            assert!(output.status.success() && stdout.contains("\nExample"), "{tool}: {stdout}");
+        }
+    }
+}
+
+#[test]
+fn wrong_usage_and_failed_work_do_not_end_with_0() {
+    let snapshot = stored("golden/storage/plain/snapshot.f");
+    let mut files: Vec<(String, Vec<u8>)> =
+        (2..=5).map(|n| (format!("data/version-2/snapshot.{n}"), snapshot.clone())).collect();
+    // Not even root can unlink a directory.
+    files.push(("data/version-2/snapshot.1/file".into(), Vec::new()));
+    let dir = directory(&files);
+    let closed = Port::claim().unwrap();
+    let port = closed.number();
+    for (line, code, part) in [
+        ("four-letter-word".to_owned(), 2, "separate arguments"),
+        (format!("four-letter-word 127.0.0.1:{port} srvr"), 2, "separate arguments"),
+        ("four-letter-word 127.0.0.1 port srvr".to_owned(), 1, "not a number"),
+        (format!("four-letter-word 127.0.0.1 {port} srvr"), 1, "refused"),
+        (format!("reconfig 127.0.0.1:{port}"), 1, "nothing listens"),
+        (
+            format!("reconfig 127.0.0.1:{port} -add server.5=foo:1"),
+            1,
+            "foo:1 does not have the form",
+        ),
+        ("purge-txn-log data/version-2 -n 3".to_owned(), 1, "not a server's data directory"),
+        ("purge-txn-log data -n 3".to_owned(), 1, "Failed to remove data/version-2/snapshot.1"),
+    ] {
+        let output = zabkeeper(dir.path(), &run(&line));
+        let stderr = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.code() == Some(code) && stderr.contains(part), "{line}: {stderr}");
+    }
 }

@@ -13,13 +13,16 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::sync::{Arc, Mutex};
 
+use zabkeeper::compare::launch::port::Port;
+
 use crate::support::server::{Setup, Target, TestServer, java_command, java_home, targets};
 use crate::support::shell::Shell;
 
 /// No session of a one-shot command expires while the test runs.
 const SESSION_TICK_MS: u32 = 60_000;
 /// The starts of lines on standard error that Java has only in its log, or not at all.
-const OUR_LINES: &[&str] = &["Cause: "];
+const OUR_LINES: &[&str] =
+    &["Cause: ", "Cannot connect to ", "Lost the connection to ", "Warning: ignoring the unknown "];
 const CLASS: &str = "org.apache.zookeeper.ZooKeeperMain";
 
 #[test]
@@ -35,7 +38,11 @@ fn quotas_lists_and_watches_answer_as_in_java() {
 #[test]
 fn one_shot_commands_answer_as_in_java() {
     let lines = fs::read_to_string(folder("shell/one_shot.txt")).unwrap();
-    check("one_shot", false, &standalone(), |target, server| one_shot(target, server, &lines));
+    let port = Port::claim().unwrap();
+    let closed = port.addr().to_string();
+    check("one_shot", false, &standalone(), |target, server| {
+        one_shot(target, server, &lines.replace("CLOSED", &closed)).replace(&closed, "CLOSED")
+    });
 }
 
 /// A valid file for `-client-configuration`, at a server that answers and at one that never does.

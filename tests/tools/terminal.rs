@@ -1,13 +1,17 @@
 //! The shell on a terminal, as its user sees it: completion, earlier lines, events above the line that is
-//! being typed, colours, and the whole list of a large node.
+//! being typed, colours, the whole list of a large node, and the file of the history. The progress of
+//! the snapshot tools.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 
 use zabkeeper::client::ZooKeeper;
 use zabkeeper::proto::{Acl, CreateMode};
 
-use crate::support::TIMEOUT;
 use crate::support::peer::op_create;
 use crate::support::server::{Setup, Target, TestServer};
 use crate::support::shell::Shell;
+use crate::support::{TIMEOUT, wait_until};
 
 const CHILDREN: usize = 3_000;
 
@@ -68,4 +72,90 @@ fn a_terminal_has_editing_completion_and_colours() {
     shell.enter("\x04");
     assert_eq!(shell.wait(), Some(0));
     assert!(zk.exists("/zoo", false).unwrap().is_some());
+}
+
+#[test]
+fn completion_quotes_names_with_blanks() {
+    let server = TestServer::start(Target::Zabkeeper, &Setup::default());
+    let address = server.connect_string();
+    let mut zk = ZooKeeper::connect(server.addr(), 10_000, TIMEOUT).unwrap();
+    for path in ["/my", "/my config", "/my config/it's", "/my config2", "/say \"hi\""] {
+        let data = format!("<{path}>");
+        zk.create(path, Some(data.as_bytes()), &Acl::open_unsafe(), CreateMode::Persistent)
+            .unwrap();
+    }
+    let mut shell = Shell::on_terminal(&address);
+    let lines = [
+        ("get /s\t\r", "/say \"hi\""),
+        // The common prefix of two names.
+        ("get \"/my c\t\r", "/my config"),
+        ("get \"/my c\t2\t\r", "/my config2"),
+        ("get \"/my c\t/\t\r", "/my config/it's"),
+        ("get '/my config'/\t\r", "/my config/it's"),
+    ];
+    for (number, (keys, path)) in lines.into_iter().enumerate() {
+        prompt(&mut shell, &address, number);
+        shell.enter(keys);
+        shell.wait_for(&format!("\r\n<{path}>\r\n"));
+    }
+}
+
+#[test]
+fn the_history_is_kept_on_request_and_without_secrets() {
+    let server = TestServer::start(Target::Zabkeeper, &Setup::default());
+    let (address, dir) = (server.connect_string(), tempfile::tempdir().unwrap());
+    let file = dir.path().join("history");
+    let mode = || fs::metadata(&file).unwrap().permissions().mode() & 0o777;
+    let start = || Shell::on_terminal(&format!("{address} --history '{}'", file.display()));
+    let mut shell = start();
+    let lines = [
+        "create /a secret",
+        "ls /",
+        "addauth digest u:secret",
+        "adauth digest u:secret",
+        "setAcl /a auth:u:secret:cdrwa",
+        "exit",
+    ];
+    for (number, line) in lines.iter().enumerate() {
+        prompt(&mut shell, &address, number);
+        shell.enter(&format!("{line}\r"));
+    }
+    assert_eq!(shell.wait(), Some(0));
+    assert_eq!((&*fs::read_to_string(&file).unwrap(), mode()), ("ls /\n", 0o600));
+
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o644)).unwrap();
+    let mut shell = start();
+    prompt(&mut shell, &address, 0);
+    shell.enter("\x1b[A\r");
+    shell.wait_for("[a, zookeeper]");
+    assert_eq!(mode(), 0o600);
+}
+
+#[test]
+fn the_snapshot_tools_show_their_progress() {
+    let server = TestServer::start(Target::Zabkeeper, &Setup::new(&["snapCount=20"], &[]));
+    let mut zk = ZooKeeper::connect(server.addr(), 30_000, TIMEOUT).unwrap();
+    for n in 0..5 {
+        let (path, data) = (format!("/{n}"), vec![1; 1_000_000]);
+        zk.create(&path, Some(&data), &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
+    }
+    let is_large = |entry: &fs::DirEntry| {
+        entry.file_name().to_string_lossy().starts_with("snapshot.")
+            && entry.path().extension().is_some_and(|ending| ending != "tmp")
+            && entry.metadata().is_ok_and(|metadata| metadata.len() > 5_000_000)
+    };
+    let snapshot = wait_until(TIMEOUT, || {
+        zk.set("/", None, -1).unwrap();
+        fs::read_dir(server.dir().join("data/version-2")).unwrap().flatten().find(is_large)
+    });
+    let file = snapshot.unwrap().path().display().to_string();
+    for arguments in [
+        format!("snapshot-formatter '{file}'"),
+        format!("snapshot-recursive-summary '{file}' / 1"),
+        format!("snapshot-comparer -l '{file}' -r '{file}' -b 0 -n 0"),
+    ] {
+        let mut tool = Shell::command_on_terminal(&arguments);
+        tool.wait_for(" of 4 MiB");
+        tool.wait_for("\r\x1b[K");
+    }
 }

@@ -1,0 +1,83 @@
+//! The shell names the cause of a failed connection on standard error, once.
+
+use std::net::TcpListener;
+use std::process::Command;
+
+use zabkeeper::compare::launch::port::Port;
+
+use crate::support::certificates::Certificates;
+use crate::support::server::{Setup, Target, TestServer};
+
+/// Runs `ls /`, which must fail with one line about the connection. That line has `cause`.
+fn check(server: &str, flags: &[&str], options: &[&str], cause: &str) {
+    let mut shell = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
+    shell.args(["cli", "-q", "-server", server]).args(options).args(["ls", "/"]);
+    let output = shell.env("CLIENT_JVMFLAGS", flags.join(" ")).output().unwrap();
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    assert_eq!((output.status.code(), &*output.stdout), (Some(1), &b""[..]), "{stderr}");
+    let start = format!("Cannot connect to {server}: ");
+    let lines: Vec<&str> = stderr.lines().filter(|line| line.starts_with(&start)).collect();
+    assert!(matches!(*lines, [line] if line.contains(cause)), "{cause}: {stderr}");
+}
+
+#[test]
+fn causes_in_the_network_are_named() {
+    let port = Port::claim().unwrap();
+    // Long enough for several attempts.
+    let options = ["-waitforconnection", "-timeout", "1700"];
+    check(&port.addr().to_string(), &[], &options, "nothing listens on this port");
+    // The resolver refuses an empty label without a query.
+    check("no..name:2181", &[], &[], "DNS cannot resolve the name");
+    let mute = TcpListener::bind("127.0.0.1:0").unwrap();
+    check(&mute.local_addr().unwrap().to_string(), &[], &["-timeout", "1000"], "timeout: ");
+}
+
+#[test]
+fn causes_in_tls_are_named() {
+    let ours = Certificates::generated("P-256", "/CN=server");
+    let other = Certificates::new("both");
+    let port = Port::claim().unwrap();
+    let [key_store, trust_store] = ours.conf("ssl.");
+    let setup = Setup::new(
+        &[&format!("secureClientPort={}", port.number()), &key_store, &trust_store],
+        &[],
+    );
+    let server = TestServer::start(Target::Zabkeeper, &setup);
+    let (plain, secure) = (server.connect_string(), port.addr().to_string());
+    let tls = "-Dzookeeper.client.secure=true";
+    let [key, trust] = ours.conf("-Dzookeeper.ssl.");
+    let [other_key, other_trust] = other.conf("-Dzookeeper.ssl.");
+
+    check(&secure, &[], &[], "expect TLS");
+    check(&plain, &[tls, &key, &trust], &[], "secureClientPort");
+    check(&secure, &[tls, &key, &other_trust], &[], "its issuer is unknown");
+    check(&secure, &[tls, &trust], &[], "client certificate");
+    check(&secure, &[tls, &other_key, &trust], &[], "client certificate");
+}
+
+#[test]
+fn a_wrong_host_name_is_named() {
+    let certificates = Certificates::generated("P-256", "/CN=server");
+    let port = Port::claim().unwrap();
+    let [key_store, trust_store] = certificates.conf("ssl.");
+    let secure = format!("secureClientPort={}", port.number());
+    // The certificate is for 127.0.0.1.
+    let lines = [&secure, "secureClientPortAddress=127.0.0.2", &key_store, &trust_store];
+    let _server = TestServer::start(Target::Zabkeeper, &Setup::new(&lines, &[]));
+    let [key, trust] = certificates.conf("-Dzookeeper.ssl.");
+    let flags = ["-Dzookeeper.client.secure=true", &key, &trust];
+    check(&format!("127.0.0.2:{}", port.number()), &flags, &[], "wrong host: it is for");
+}
+
+#[test]
+fn a_refused_login_is_named() {
+    let login = concat!(
+        "java.security.auth.login.config=",
+        env!("CARGO_MANIFEST_DIR"),
+        "/tests/support/jaas.conf"
+    );
+    let provider = "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
+    let server = TestServer::start(Target::Zabkeeper, &Setup::new(&[provider], &[login]));
+    let flags = [&format!("-D{login}"), "-Dzookeeper.sasl.clientconfig=UnknownPeer"];
+    check(&server.connect_string(), &flags, &[], "SASL: ");
+}
