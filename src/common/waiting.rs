@@ -1,13 +1,16 @@
-//! For unit tests: waits that fail instead of hanging.
+//! Waiting in unit tests, so that they fail instead of hanging.
 
 use std::time::{Duration, Instant};
 
-/// Calls `is_done` until it returns true. Panics if a minute passes first.
+/// Long enough for an overloaded machine.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Calls `is_done` until it returns true, for at most [`TIMEOUT`].
 #[track_caller]
 pub(crate) fn wait_until(mut is_done: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(60);
+    let deadline = Instant::now() + TIMEOUT;
     while !is_done() {
-        assert!(Instant::now() < deadline, "the condition did not come true within a minute");
+        assert!(Instant::now() < deadline, "the event has not come");
         std::thread::yield_now();
     }
 }

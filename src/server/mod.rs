@@ -38,8 +38,6 @@ pub mod running_server;
 pub mod server_cnxn_factory;
 pub mod standalone;
 pub mod state;
-#[cfg(test)]
-mod test_deadline;
 pub mod throttle;
 pub mod timers;
 pub mod version;

@@ -187,10 +187,10 @@ mod tests {
     use crate::auth::ProviderRegistry;
     use crate::common::config::AuthSettings;
     use crate::common::net::wire::tests::pair;
+    use crate::common::waiting::{TIMEOUT, wait_until};
     use crate::jute::{Input, Jute};
     use crate::proto::messages::{ReplyHeader, WatcherEvent};
     use crate::server::cnxn::outbox::Flush;
-    use crate::server::test_deadline::{TIMEOUT, wait_until};
 
     /// Connections with the ids from 0 on. Their clients read nothing.
     struct Watchers {

@@ -113,12 +113,12 @@ mod tests {
     use crate::common::config::ServerConfig;
     use crate::common::millis::ElapsedMs;
     use crate::common::net::wire;
+    use crate::common::waiting::{TIMEOUT, wait_until};
     use crate::proto::SessionId;
     use crate::server::cnxn::cnxn_handler::{CnxnHandler, InlineBatch};
     use crate::server::cnxn::disconnect::Disconnect;
     use crate::server::cnxn::frame::split_frame;
     use crate::server::cnxn::server_cnxn::ServerCnxn;
-    use crate::server::test_deadline::{TIMEOUT, wait_until};
     use crate::session::Session;
 
     const PING: &[u8] = b"\0\0\0\x08\xff\xff\xff\xfe\0\0\0\x0b";

@@ -403,7 +403,7 @@ mod tests {
 
     use super::*;
     use crate::common::net::wire::tests::pair;
-    use crate::server::test_deadline::{TIMEOUT, wait_until};
+    use crate::common::waiting::{TIMEOUT, wait_until};
     use crate::tls::test_certificates::encrypted_pair;
 
     fn data(bytes: &[u8]) -> Segment {

@@ -6,6 +6,8 @@ pub mod millis;
 pub mod net;
 pub mod primitives;
 pub mod sync;
+#[path = "../../../src/common/waiting.rs"]
+pub mod waiting;
 
 pub mod config {
     /// The defaults, except for the values that a model changes.

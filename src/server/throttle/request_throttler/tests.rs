@@ -4,7 +4,7 @@ use std::thread;
 
 use super::*;
 use crate::common::config::AdmissionSettings;
-use crate::server::test_deadline::{TIMEOUT, wait_until};
+use crate::common::waiting::{TIMEOUT, wait_until};
 
 fn admission(change: impl FnOnce(&mut AdmissionSettings)) -> Arc<Admission> {
     let mut settings = AdmissionSettings::default();
