@@ -56,7 +56,7 @@ impl Request<'_> {
 
     /// Stopped when the server closes the connection, for example because it stops. Long work for
     /// the answer should end then.
-    pub fn interest(&self) -> &StopSignal {
+    pub fn end_signal(&self) -> &StopSignal {
         self.wire.end_signal()
     }
 

@@ -33,7 +33,7 @@ impl Service for Echo {
             }
             "/big" => Response::new(200, "", vec![b'x'; BIG]),
             "/endless" => {
-                request.interest().wait_for(Duration::from_secs(600));
+                request.end_signal().wait_for(Duration::from_secs(600));
                 Response::new(200, "", "")
             }
             "/panic" => panic!("as asked"),

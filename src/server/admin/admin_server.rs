@@ -188,7 +188,7 @@ impl Commands {
             return Some(Response::status_page(400));
         };
         // Its beans grow with the number of clients.
-        let Some(_permit) = self.long_commands.acquire(request.interest()) else {
+        let Some(_permit) = self.long_commands.acquire(request.end_signal()) else {
             return Some(Response::status_page(503));
         };
         Some(jolokia::answer(&self.process, &self.authorizer, &path, request, &body))
@@ -230,12 +230,12 @@ impl Commands {
         if request.method() != command.method {
             return Response::new(405, "", "");
         }
-        let mut json = Json::while_wanted(request.interest());
-        let _permit = match command.is_long.then(|| self.long_commands.acquire(request.interest()))
-        {
-            Some(None) => return refusal(503, name, "Other commands take too long"),
-            permit => permit,
-        };
+        let mut json = Json::while_wanted(request.end_signal());
+        let _permit =
+            match command.is_long.then(|| self.long_commands.acquire(request.end_signal())) {
+                Some(None) => return refusal(503, name, "Other commands take too long"),
+                permit => permit,
+            };
         let done = match (command.action, server) {
             (Action::Anytime(run), _) => {
                 let context = Context { server, properties: &self.config.system_properties };

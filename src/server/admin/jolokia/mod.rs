@@ -41,9 +41,9 @@ pub(super) fn answer(
     let now = time::wall_ms();
     let answer = if request.method() == "POST" {
         let refusal = authorizer.authorize(request).err().map(|(_, why)| why);
-        protocol::answer_body(&Beans::new(process, refusal, request.interest()), body, now)
+        protocol::answer_body(&Beans::new(process, refusal, request.end_signal()), body, now)
     } else {
-        let beans = Beans::new(process, Some("Writing needs a POST"), request.interest());
+        let beans = Beans::new(process, Some("Writing needs a POST"), request.end_signal());
         let parameter = |name: &str| request.parameter(name).map(str::to_owned);
         protocol::answer_path(&beans, path, &parameter, now)
     };

@@ -25,7 +25,7 @@ const SESSION_BYTES: u64 = 64;
 /// Reads the whole snapshot, plain or compressed. Errors: it is damaged or too long, or the client has
 /// gone.
 pub(super) fn read(request: &mut Request<'_>, options: TreeOptions) -> io::Result<DataTree> {
-    let end = request.interest().clone();
+    let end = request.end_signal().clone();
     read_within(request.body(), options, memory::free_bytes() / FREE_MEMORY_DIVISOR, end)
 }
 
