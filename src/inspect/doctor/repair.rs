@@ -1,5 +1,5 @@
 //! The repairs that the doctor knows. Commands stand in backticks, and the tests run them as they are printed.
-//! `docs/TOOLS.md` lists the repairs.
+//! `docs/RECOVERY.md` lists the repairs.
 
 use std::path::{Path, PathBuf};
 
