@@ -7,13 +7,12 @@ use super::tls_settings::{ClientAuth, TlsSettings, TlsSide};
 options! {
     /// The HTTP server for operators.
     pub struct AdminSettings for "both" {
-        /// the HTTP server with the admin commands. In Java only the exact text false turns it off
+        /// run the HTTP server for admin commands
         is_enabled: bool = true => "admin.enableServer", by unless_false, after "jdk.tls.rejectClientInitiatedRenegotiation";
         /// bind host
         server_address: String = "0.0.0.0".to_owned() => "admin.serverAddress";
-        /// port; 0 lets the system choose one, which the log names. If it is set and cannot be bound, a
-        /// standalone server ends with code 4. If it is not set, or in an ensemble, the server warns and
-        /// goes on without the admin server
+        /// port; 0 = any free one. If it is taken the server only warns, but a standalone server
+        /// for which it was set ends with code 4
         server_port: i32 = 8080 => "admin.serverPort";
         /// how long a client may be silent
         idle_timeout_ms: i32 = 30_000 => "admin.idleTimeout", note "ms";
@@ -25,21 +24,20 @@ options! {
         force_https: bool = false => "admin.forceHttps";
         /// refuse TLS clients without a certificate
         need_client_auth: bool = false => "admin.needClientAuth";
-        /// one snapshot and one restore by command per interval. As in Java 3.9.4 and its next release the
-        /// number counts as microseconds for snapshots, so the default is 0.3 s for them and 5 minutes for
-        /// restores
+        /// least time between two snapshot commands, and two restore commands. As in Java, it
+        /// counts as microseconds for snapshots
         rate_limiter_interval_ms: i32 = 300_000 => "admin.rateLimiterIntervalInMS";
         /// the snapshot command (503 when off)
         snapshot_enabled: bool = true => "admin.snapshot.enabled";
-        /// a page for people at the path / of the admin server: the ensemble, charts, clients, and the tree
-        /// as far as the viewer may read it. Not in Java
+        /// serve a web page at / with the ensemble, charts, clients and the readable part of the
+        /// tree. Not in Java
         page_enabled: bool = false => "admin.page.enabled";
         /// the restore command (503 when off)
         restore_enabled: bool = true => "admin.restore.enabled";
-        /// the beans of Java's server as JSON, in the protocol of Jolokia, at /jolokia of the admin port
+        /// serve Java's JMX beans as JSON at /jolokia
         jolokia_enabled: bool = false => "admin.jolokia.enabled";
-        /// the address of a client of the admin server is the last one in X-Forwarded-For. Only behind
-        /// a proxy that sets or extends this header
+        /// an admin client's address is the last one in X-Forwarded-For; safe only if a proxy sets
+        /// or extends that header
         use_x_forwarded_for: bool = false => "IPAuthenticationProvider.usexforwardedfor",
             after "messageTracker.Enabled";
     }

@@ -16,14 +16,12 @@ options! {
         is_enabled: bool = false => "audit.enable", after "admin.httpVersion";
         /// only the default exists; the server refuses to start with another one
         impl_class: String = SLF4J_AUDIT_LOGGER.to_owned() => "audit.impl.class";
-        /// file for the audit log, relative to zookeeper.log.dir; unset = among the other log lines.
-        /// Java has this name in logback.xml
+        /// file of the audit log, relative to zookeeper.log.dir; unset = the server's log
         file: Option<PathBuf> = None => "auditlog.file", shown "unset", by file;
-        /// size at which the file is renamed and a new one begins, with KB, MB or GB; 10MB in Java's
-        /// logback.xml
+        /// size (KB, MB, GB) at which the audit log rolls
         file_bytes_max: u64 = 10 << 20 => "auditlog.maxFileSize", kind "size", shown "10MB",
             by size;
-        /// renamed files kept: auditlog.file with .1 (the newest), .2 …; 10 in Java's logback.xml
+        /// rolled audit logs kept; .1 is the newest
         backups_max: i32 = 10 => "auditlog.maxBackupIndex";
     }
 }

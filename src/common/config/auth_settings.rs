@@ -41,15 +41,14 @@ options! {
         /// comma list of names accepted by scheme ensemble; else the connection is closed
         ensemble_auth_name: Option<String> = None => "ensembleAuthName", shown "unset",
             after "letAnySaslUserDoX";
-        /// class of an extra auth provider (here: map known class names to built-ins)
+        /// class of a further auth provider; only Java's built-in classes are known
         auth_providers: Vec<String> = Vec::new() => "authProvider.<n>", shown "-";
         /// the distinguished name of a client certificate that may do everything
         x509_super_user: Option<String> = None => "X509AuthenticationProvider.superUser",
             shown "unset", after "kerberos.canonicalizeHostNames";
-        /// file with a secret of at least 16 bytes, the same on all servers. It protects the
-        /// passwords of sessions, which otherwise follow from the session's id, as in Java. A client
-        /// loses its session if it moves between a server with the secret and one without it, or a
-        /// Java one
+        /// file with a secret of at least 16 bytes, equal on all servers, that makes session
+        /// passwords unguessable. A client that moves to or from a server without it (or Java)
+        /// loses its session
         session_password_secret: Option<Secret> = None => "session.passwordSecretPath",
             shown "empty",
             after "allowSaslFailedClients";

@@ -13,8 +13,8 @@ options! {
         client_tcp_keep_alive: bool = false => "clientTcpKeepAlive", after "serverCnxnFactory";
         /// close connections without session; also expiry bucket size
         sessionless_cnxn_timeout_ms: i32 = 10_000 => "nio.sessionlessCnxnTimeout", note "ms";
-        /// a client that is silent for so long gives up its thread until it sends again; 0 or less
-        /// = never. Not in Java
+        /// a connection that is idle for this long releases its thread; 0 or less = never. Not in
+        /// Java
         idle_connection_park_ms: i32 = 1000 => "idleConnectionParkMs", note "ms";
         /// selector threads
         num_selector_threads: i32 = 1 => "nio.numSelectorThreads", shown "max(1, sqrt(cores/2))",

@@ -34,6 +34,6 @@ options! {
         /// delete containers that never had children after this age
         max_never_used_interval_ms: i64 = 0 =>
             "znode.container.maxNeverUsedIntervalMs" = "znode.container.maxNeverUsedIntervalMs",
-            note "= never (master: 300000)";
+            note "= never";
     }
 }

@@ -10,9 +10,8 @@ use crate::common::log::log_levels::parse_level;
 options! {
     /// The options of the server's log.
     pub struct LoggingSettings for "both" {
-        /// lines of this level and above are logged: OFF, ERROR, WARN, INFO, DEBUG or TRACE. The environment
-        /// variables RUST_LOG and ZK_LOG_LEVEL take precedence over it,
-        /// -Dzookeeper.console.threshold and -Dzookeeper.root.logger=INFO,CONSOLE do not
+        /// OFF, ERROR, WARN, INFO, DEBUG or TRACE. If it is unset, zookeeper.console.threshold and
+        /// then zookeeper.root.logger count
         level: Option<LevelFilter> = None => "log.level", kind "text", shown "INFO", by root_level,
             after "auditlog.maxBackupIndex";
         /// level of one logger: a class as the log lines show it, or a package of Java such as
@@ -21,11 +20,11 @@ options! {
             by levels;
         /// text for Java's layout, json for one JSON object a line
         is_json: bool = false => "log.format", kind "text or json", shown "text", by is_json;
-        /// size at which the log file is renamed and a new one begins, with KB, MB or GB. Only if standard
-        /// output is a file. zkServer.sh start sets 256MB, as Java's logback.xml
+        /// size (KB, MB, GB) at which the log rolls, if standard output is a file; zkServer.sh
+        /// start sets 256MB
         file_bytes_max: Option<u64> = None => "log.maxfilesize", kind "size", shown "unset (no limit)",
             by file_size;
-        /// renamed log files kept: with .1 (the newest), .2 …
+        /// rolled logs kept; .1 is the newest
         backups_max: i32 = 20 => "log.maxbackupindex";
         /// log each request that takes at least so long, with the time of each stage; -1 = none
         slow_request_ms: i64 = -1 => "log.slowRequestMs", note "(off)";

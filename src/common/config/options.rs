@@ -112,29 +112,32 @@ pub fn options_markdown() -> String {
     use std::fmt::Write;
 
     let mut text = String::from(
-        "| Key | System property | Type | Default | For | Status | Meaning |\n\
-         |---|---|---|---|---|---|---|\n",
+        "| Key | Set in | Type | Default | For | Meaning |\n\
+         |---|---|---|---|---|---|\n",
     );
     for option in OPTIONS.iter() {
-        let status = match option.status {
-            Status::InEffect => "in effect".to_owned(),
+        let meaning = match option.status {
             Status::NoEffect(reason) => format!("no effect: {reason}"),
-            Status::OtherVersion => "not in 3.9.4".to_owned(),
-            Status::Client => "clients".to_owned(),
-            Status::Scripts => "scripts".to_owned(),
+            Status::OtherVersion => "no effect: not in 3.9.4".to_owned(),
+            Status::InEffect | Status::Client | Status::Scripts => option.meaning.to_owned(),
         };
-        let property = option.property.map_or("–".to_owned(), |name| format!("`{name}`"));
+        let place = match option.property {
+            None if option.status == Status::Scripts => "env".to_owned(),
+            None => "file".to_owned(),
+            Some(name) if name == option.key => "-DKEY".to_owned(),
+            Some(name) if name == format!("zookeeper.{}", option.key) => "file, -D".to_owned(),
+            Some(name) => format!("file, `-D{name}`"),
+        };
         // Writing to a `String` cannot fail.
         let _ = writeln!(
             text,
-            "| `{}` | {} | {} | {} | {} | {} | {} |",
+            "| `{}` | {} | {} | {} | {} | {} |",
             option.key,
-            property,
+            place,
             option.kind,
             cell(&option.default),
             option.scope,
-            status,
-            cell(option.meaning)
+            cell(&meaning)
         );
     }
     text

@@ -25,8 +25,7 @@ file_options! {
         local_sessions_enabled: bool = false => "localSessionsEnabled",
             after "maxSessionTimeout";
         /// allow upgrade of a local session when it creates an ephemeral; else error -120
-        local_sessions_upgrading_enabled: bool = false => "localSessionsUpgradingEnabled",
-            note "from config (field default in QuorumPeer is true)";
+        local_sessions_upgrading_enabled: bool = false => "localSessionsUpgradingEnabled";
         /// ticks for connect+sync to leader and for the leader to gather epoch/ack quorums
         init_limit: i32 = 0 => "initLimit", note "(required in quorum mode)";
         /// ticks a learner may lag (socket timeout after sync, ack deadline, oldest unacked
@@ -61,13 +60,11 @@ file_options! {
         quorum_cnxn_threads_size: i32 = 20 => "quorum.cnxn.threads.size",
             note "(smaller values ignored)", by threads_size,
             after "quorum.auth.kerberos.servicePrincipal";
-        /// port on which every follower serves observers, and which observers dial, at the quorum
-        /// addresses of the voters. If no follower serves it, an observer follows the leader
+        /// port on which followers serve observers; if none does, an observer follows the leader
         observer_master_port: Option<u16> = None => "observerMasterPort", shown "0", note "(off)",
             by observer_master_port, after "fips-mode";
-        /// several addresses per server; switches election hello to protocol version -65535.
-        /// QuorumServer reads the system property only, so the zoo.cfg key alone does not let a
-        /// server line list two addresses
+        /// allow several addresses per server. As in Java, a line with several needs the -D flag;
+        /// the key in zoo.cfg is not enough
         multi_address_enabled: bool = false =>
             "multiAddress.enabled" = "zookeeper.multiAddress.enabled",
             after "metricsProvider.prometheusMetricsSummaryRotateIntervalSeconds";
@@ -128,9 +125,8 @@ options! {
 options! {
     /// The options of followers and observers.
     pub struct LearnerSettings for "ensemble" {
-        /// if a member's tree differs from a quorum's, it takes the leader's snapshot and moves its
-        /// own files to version-2/replaced. A Java leader's digests have no such effect. false: it only
-        /// logs the difference, as Java does
+        /// a member whose tree differs from a quorum's takes the leader's snapshot (unless that is
+        /// Java), and moves its files to version-2/replaced; false = only log it
         digest_repair_enabled: bool = true => "digest.repair.enabled", after "digest.enabled";
         /// learner queues packets to the leader in a sender thread; also read without prefix
         async_sending: bool = false => "learner.asyncSending", by async_sending,

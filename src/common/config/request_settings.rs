@@ -48,9 +48,8 @@ options! {
         jute_maxbuffer_extrasize: i32 = 0xf_ffff => "jute.maxbuffer.extrasize",
             shown "= jute.maxbuffer (min 1024)", or |settings| settings.jute_maxbuffer,
             by extra_size;
-        /// longest reply to a multiRead; the children of one node, or the ephemerals of a session,
-        /// may take four times as many bytes; beyond it the answer is MARSHALLINGERROR. No limit in
-        /// Java
+        /// longest reply to a multiRead; lists of children or ephemerals may be four times as long.
+        /// Longer ones get MARSHALLINGERROR. Not in Java
         reply_max_bytes: i32 = REPLY_MAX_BYTES => "replyMaxBytes",
             shown "4 * jute.maxbuffer, at least 16 MiB",
             or |settings| settings.reply_max_bytes_by_default(), by reply_max_bytes;

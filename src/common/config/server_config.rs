@@ -112,8 +112,8 @@ file_options! {
     pub struct PurgeSettings for "both" {
         /// snapshots kept by purge; values under 3 become 3
         snap_retain_count: i32 = 3 => "autopurge.snapRetainCount", after "electionAlg";
-        /// the time between purges; the first runs at the start. A bare number is hours. The units ms,
-        /// s, m, h and d (30m) are those of Java 3.10; earlier releases do not start with one
+        /// time between purges, the first at the start: hours, or with a unit (ms, s, m, h, d),
+        /// which Java accepts only from 3.10 on
         interval: PurgeInterval = PurgeInterval::default() => "autopurge.purgeInterval", note "(off)";
     }
 }
@@ -121,12 +121,12 @@ file_options! {
 file_options! {
     /// The options of the pause monitor.
     pub struct PauseSettings for "both" {
-        /// process pause monitor on/off (here: thread that sleeps and measures overshoot)
+        /// run a thread that sleeps and measures how late it wakes
         is_enabled: bool = false => "jvm.pause.monitor",
             after "quorum.auth.kerberos.servicePrincipal";
-        /// overshoot logged at info
+        /// delay that is logged as INFO
         info_threshold_ms: i64 = 1000 => "jvm.pause.info-threshold.ms";
-        /// overshoot logged at warn
+        /// delay that is logged as WARN
         warn_threshold_ms: i64 = 10_000 => "jvm.pause.warn-threshold.ms";
         /// sleep per probe
         sleep_time_ms: i64 = 500 => "jvm.pause.sleep.time.ms";

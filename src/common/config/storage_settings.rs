@@ -25,17 +25,18 @@ options! {
         /// log file growth step; 0 or less = no padding
         pre_alloc_size_kb: i64 = 65536 => "preAllocSize", note "(KB)", by pre_alloc_size,
             after "multiAddress.reachabilityCheckTimeoutMs";
-        /// txns between snapshots: fires when count > snapCount/2 + random(0..snapCount/2)
+        /// txns after which a snapshot is due: a random count from half of this to all of it.
+        /// Setting the key gives Java's rule, where that count alone triggers it; otherwise
+        /// snapshotLogFactor delays it
         snap_count: i32 = 100_000 => "snapCount", note "(min 2)", by snap_count;
-        /// log bytes between snapshots, same random rule; 0 or less = off
+        /// log size between snapshots, with the random rule of snapCount; 0 or less = off
         snap_size_limit_kb: i64 = 4_194_304 => "snapSizeLimitInKb";
-        /// a snapshot also waits until the log since the last one is this many times as large as that
-        /// one, plus up to a half at random. It also waits for the end of a bulk load.
-        /// 0: only snapCount counts, as in Java
+        /// a snapshot waits until the log since the last one is this many times its size (plus up
+        /// to half at random), and for the end of a bulk load; 0 = Java's rule
         snapshot_log_factor: f64 = 1.0 => "snapshotLogFactor",
             shown "1.0, but 0 if snapCount is set", by snapshot_log_factor;
-        /// txns between snapshots at most, unless snapshotLogFactor is 0; same random rule. Limits
-        /// the replay at a start; 0 or less = off
+        /// txns between snapshots at most, which bounds the replay at a start; unused if
+        /// snapshotLogFactor is 0; 0 or less = off
         snapshot_txns_max: i64 = 5_000_000 => "snapshotTxnsMax";
         /// committed proposals kept in memory for DIFF sync
         commit_log_count: i32 = 500 => "commitLogCount", for "ensemble",

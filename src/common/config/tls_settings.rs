@@ -164,13 +164,13 @@ macro_rules! tls_options {
 }
 
 tls_options! {
-    /// the version of TLS, unless `enabledProtocols` names some: TLSv1.3 or TLSv1.2. Between servers
-    /// TLSv1.3 stands for both, as in Java
+    /// TLSv1.3 or TLSv1.2, unless enabledProtocols is set. Between servers TLSv1.3 means both, as
+    /// in Java
     protocol: Option<String> = None => "protocol", shown "both";
     /// comma list of the accepted versions, TLSv1.3 and TLSv1.2
     enabled_protocols: Option<String> = None => "enabledProtocols", shown "= protocol";
-    /// comma list of cipher suites by their names in Java. Those with CBC or without a forward
-    /// secret do not exist here; if no other is left, the server refuses to start
+    /// comma list of suites by Java's names. Those with CBC or without forward secrecy are dropped;
+    /// one must remain
     ciphersuites: Option<String> = None => "ciphersuites",
         shown "all of TLS 1.3, and ECDHE with GCM or ChaCha20 of TLS 1.2";
     /// the file with the server's key and certificates
@@ -191,17 +191,16 @@ tls_options! {
     /// JKS, PEM or PKCS12
     trust_store_type: Option<String> = None => "trustStore.type",
         shown "by extension (.jks .pem .p12)";
-    /// check the other side's host name. For servers only with fips-mode=false, as in Java
+    /// check the peer's host name; servers do so only with fips-mode=false
     hostname_verification: bool = true => "hostnameVerification", shown "true";
     /// the accepting side checks the host name as well
     client_hostname_verification: Option<bool> = None => "clientHostnameVerification",
         shown "client: false, quorum: true (and hostnameVerification)";
-    /// if a certificate does not name the other side's address, the name that reverse DNS returns
-    /// for that address may count. Anybody who answers for the address can choose that name
+    /// accept a certificate for the reverse DNS name of the peer's address, which whoever controls
+    /// that zone can choose
     allow_reverse_dns_lookup: Option<bool> = None => "allowReverseDnsLookup",
         shown "client: false, quorum: true";
-    /// refuse revoked certificates, by the CRLs that they name. These are fetched over HTTP; if a
-    /// CRL cannot be had, the certificate is refused
+    /// refuse certificates that their CRL lists, or whose CRL cannot be fetched over HTTP
     crl: bool = false => "crl", shown "false";
     /// as crl, but ask the certificate's OCSP responder first
     ocsp: bool = false => "ocsp", shown "false";
@@ -211,7 +210,7 @@ tls_options! {
     handshake_detection_timeout_ms: i32 = 5000 => "handshakeDetectionTimeoutMillis", shown "5000",
         without effect for clients: "a client has 10 s for its first bytes and the handshake; \
                                      Java ignores the option too";
-    /// a Java class that builds the context. The server refuses to start with one
+    /// not supported: setting it ends the start
     context_supplier_class: Option<String> = None => "context.supplier.class", shown "unset";
 }
 
@@ -221,8 +220,7 @@ options! {
         /// the plain port for clients takes TLS as well
         port_unification: bool = false => "client.portUnification",
             after "netty.server.outstandingHandshake.limit";
-        /// connections whose handshake is in progress; more are closed at once. Without it one per
-        /// client connection that `maxCnxns` allows
+        /// concurrent TLS handshakes; further connections are closed at once
         outstanding_handshake_limit: i32 = -1 => "netty.server.outstandingHandshake.limit",
             note "(off)", after "netty.advancedFlowControl.enabled";
         /// close connections to `secureClientPort` before their handshake while no server is running
@@ -230,7 +228,7 @@ options! {
         /// the authentication scheme that checks client certificates
         auth_provider: String = "x509".to_owned() => "ssl.authProvider",
             after "ssl.quorum.context.supplier.class";
-        /// servers do not check each other's host names, as in Java. Nothing else depends on it here
+        /// true: servers do not check each other's host names, as in Java. It has no other effect
         fips_mode: bool = true => "fips-mode", after "ssl.authProvider";
     }
 }
