@@ -249,6 +249,8 @@ make_debian_packages() {
   mkdir -p "$tree"/var/{lib,log}/zookeeper "$tree/usr/share/man/man1"
   gzip -9 -n <"$files/zabkeeper.1" >"$tree/usr/share/man/man1/zabkeeper.1.gz"
   install_docs "$tree/usr/share/doc/zookeeper" . /usr/share/zookeeper/bin
+  # zoo.cfg names this page. For any change of that file dpkg stops to ask all who have edited theirs.
+  ln -s MONITORING.md "$tree/usr/share/doc/zookeeper/OPERATIONS.md"
   gzip -9 -n <"$stage/LICENSE-THIRD-PARTY" >"$tree/usr/share/doc/zookeeper/LICENSE-THIRD-PARTY.gz"
   make_package zookeeper "$tree" "adduser, libc6 (>= $(needed_glibc)), libgcc-s1, libssl3 | libssl3t64" \
     "coordination service for distributed applications (zabkeeper)" \
