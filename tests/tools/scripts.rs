@@ -99,11 +99,11 @@ fn initialize_makes_directories_that_a_server_starts_with() {
     assert!(code == 0 && stdout.starts_with("Force enabled, "), "{stdout}");
     assert_eq!(fs::read_dir(data.join("version-2")).unwrap().count(), 0);
 
-    for (args, first) in
-        [(&["-h"][..], "usage: "), (&["--what"], "Unknown option: --what\nusage: ")]
+    for (args, want, first) in
+        [(&["-h"][..], 0, "usage: "), (&["--what"], 1, "Unknown option: --what\nusage: ")]
     {
         let (code, stdout, _) = initialize(args);
-        assert!(code == 1 && stdout.starts_with(first), "{stdout}");
+        assert!(code == want && stdout.starts_with(first), "{stdout}");
     }
 }
 
