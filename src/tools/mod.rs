@@ -1,6 +1,6 @@
 //! The offline tools, and the clients for four letter words and reconfigurations, each under the name
 //! of Java's script: `scripts/zk*.sh` call the subcommands in [`TOOLS`]. Their output and exit codes
-//! are Java's, except that wrong usage and failed work never end with 0.
+//! are Java's, unless the tool's file names a difference.
 //! `docs/TOOLS.md` has examples and lists the differences.
 //!
 //! The files may be damaged or malicious. So memory grows with the bytes that a file holds, never

@@ -41,6 +41,9 @@ const EXAMPLES: &str = "
 Examples:
   zabkeeper txn-log-toolkit data/version-2/log.100000001
   zabkeeper txn-log-toolkit --verify data/version-2/log.100000001
+
+Exit codes: 0 done; 1 wrong usage, an unreadable log, or damage found by --verify. As in Java,
+a failed --chop prints its error and ends with 0.
 ";
 
 const fn option(short: &'static str, long: &'static str) -> CliOption {
