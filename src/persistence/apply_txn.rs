@@ -1,5 +1,5 @@
-//! The only way in which a transaction changes the tree and the table of sessions: a running server
-//! uses it, and the replay of a log.
+//! Applies a transaction to the tree and to the table of sessions, for a running server and for the
+//! replay of a log alike.
 
 use std::ops::DerefMut;
 
