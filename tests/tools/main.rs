@@ -12,6 +12,7 @@ mod guide;
 mod logs;
 mod members;
 mod membership;
+mod readme;
 mod repair;
 mod sasl;
 mod scripts;

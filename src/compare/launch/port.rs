@@ -17,9 +17,15 @@ pub struct Port {
 impl Port {
     /// Reserves a free port.
     pub fn claim() -> io::Result<Port> {
+        Port::claim_number(0)
+    }
+
+    /// Reserves this port, unless anybody has bound it. With 0 the system chooses.
+    pub fn claim_number(number: u16) -> io::Result<Port> {
         let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+        socket.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, number)).into())?;
+        // Only now, so that the port is not one that somebody else has reserved.
         socket.set_reuse_address(true)?;
-        socket.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, 0)).into())?;
         let addr = socket.local_addr()?.as_socket();
         let number = addr.ok_or_else(|| io::Error::other("a socket without an address"))?.port();
         Ok(Port { number, _bound: socket })
