@@ -599,7 +599,13 @@ fn licence_expressions_are_understood() {
 const PURE: &[(&str, &[&str])] = &[
     (
         "src/quorum/verifier/",
-        &["common::config", "common::text::java_number", "common::text::properties", "proto"],
+        &[
+            "common::config",
+            "common::hash_order",
+            "common::text::java_number",
+            "common::text::properties",
+            "proto",
+        ],
     ),
     (
         "src/quorum/zab/",
@@ -643,7 +649,7 @@ const PURE_STD: &[&str] =
 /// The paths in code that is to decide, and nothing else, that the tables above do not allow.
 fn impure_uses(sources: &[Source]) -> Vec<String> {
     let manifest = fs::read_to_string(root().join("Cargo.toml")).unwrap();
-    let (_, dependencies) = manifest.split_once("\n[dependencies]\n").unwrap();
+    let (_, dependencies) = manifest.split_once(".dependencies]\n").unwrap();
     let dependencies = dependencies.split("\n[").next().unwrap().lines();
     let crates: BTreeSet<String> =
         dependencies.filter_map(|line| Some(line.split_once(" =")?.0.replace('-', "_"))).collect();
