@@ -13,7 +13,6 @@ mod connect_failure;
 mod default_parser;
 mod error;
 mod four_letter_word_main;
-mod hash_order;
 mod help;
 mod java_flags;
 mod log_chopper;

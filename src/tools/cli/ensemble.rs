@@ -5,11 +5,11 @@ use super::failure::{CallError, Failure, KeeperException};
 use super::nodes::path;
 use super::report::{Format, Stream};
 use crate::common::config::QuorumServer;
+use crate::common::hash_order;
 use crate::common::text::properties;
 use crate::proto::messages::ReconfigRequest;
 use crate::proto::{Code, ServerId};
 use crate::tools::default_parser::CommandLine;
-use crate::tools::hash_order;
 use crate::tools::reconfig_options::{self, OptionError};
 
 /// `CloseCommand`
