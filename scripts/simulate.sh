@@ -58,12 +58,9 @@ failed=0
 for patch in "${patches[@]}"; do
     rm -rf "$copy"
     mkdir -p "$copy"
-    git ls-files -z -- src docs fuzz tests/sim tests/compare Cargo.toml Cargo.lock build.rs |
-        xargs -0 cp --parents --preserve=timestamps -t "$copy"
-    # Only the simulator's tests are there.
-    awk '/^\[\[test\]\]/ { skip = 1 } /^\[dependencies\]/ { skip = 0 } !skip' Cargo.toml |
-        sed 's|^\[dependencies\]|[[test]]\nname = "sim"\npath = "tests/sim/main.rs"\n\n&|' \
-            > "$copy/Cargo.toml"
+    # `fuzz` is a link to `.fuzz`, a member of the workspace.
+    git ls-files -z -- src docs fuzz .fuzz tests/sim Cargo.toml Cargo.lock build.rs |
+        xargs -0 cp --parents --no-dereference --preserve=timestamps -t "$copy"
     patch --quiet -p1 -d "$copy" < "tests/sim/mutants/$patch.patch"
     # The newest files: the build must see them.
     sed -n 's|^+++ b/||p' "tests/sim/mutants/$patch.patch" | (cd "$copy" && xargs touch)
