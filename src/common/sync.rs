@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Rank {
-    /// The file `activatedConfig`. The only lock that is held while a file is written.
+    /// The file `activatedConfig`. The only ranked lock that is held while a file is written.
     ActivatedConfig = 10,
     /// The latest committed transactions.
     CommittedLog = 20,

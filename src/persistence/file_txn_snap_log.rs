@@ -515,7 +515,7 @@ struct HiddenGap {
     /// another reason, for example because Java encoded paths with another `file.encoding`, and
     /// prove nothing here.
     has_fitted: bool,
-    /// Whether the digests of all transactions describe_position it have differed from the tree's.
+    /// Whether the digests of all transactions after it have differed from the tree's.
     has_differed: bool,
 }
 

@@ -1,7 +1,7 @@
 //! The server: connections, the processor chain, the four letter words.
 //! `docs/internals/THREADS.md` describes the threads.
 //!
-//! The folders are floors. Each sees only those below it:
+//! The folders are layers. Each imports only those below it:
 //!
 //! ```text
 //! standalone, running_server, server_cnxn_factory

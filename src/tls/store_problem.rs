@@ -10,7 +10,7 @@ use super::library;
 /// 10,000 times; 600,000 are advised today.
 const ITERATIONS_MAX: u64 = 5_000_000;
 
-/// The reason, with advice where the remedy is not obvious.
+/// The reason, with advice where the fix is not obvious.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StoreProblem {
     /// The file, its type, its encryption or its key cannot be used.

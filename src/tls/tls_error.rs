@@ -3,7 +3,7 @@
 use crate::common::config::TlsSettings;
 
 /// The reason, for the operator. The text names the key of the option, its value unless that is
-/// secret, and the remedy.
+/// secret, and the fix.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct TlsError(pub(super) String);

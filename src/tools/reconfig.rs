@@ -176,7 +176,7 @@ fn connect_to(server: &str, security: &Security) -> Result<ZooKeeper, ClientErro
     ZooKeeper::connect(endpoint, SESSION_TIMEOUT_MS, TIMEOUT)
 }
 
-/// Adds the remedy to a refusal.
+/// Adds advice to a refusal.
 fn explained(error: &ClientError, servers: &str) -> ToolError {
     let hint = match error {
         ClientError::Code(Code::ReconfigDisabled) => "the leader needs reconfigEnabled=true",

@@ -1,5 +1,5 @@
 //! The set-up of `scripts/test.sh`: how it gets other servers, and how it counts tests. Files take the
-//! place of the network, and a few words that of the jars.
+//! place of the network, and short texts replace the jars.
 
 use std::fs;
 use std::path::Path;

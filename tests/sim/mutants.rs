@@ -29,7 +29,7 @@ pub enum Mutant {
     /// transactions: a commit can overtake the server's own log.
     DropUnlogged,
     /// At a first start nobody waits for servers that have yet to start, and a leader without a
-    /// quorum does not look again when it hears of a better one.
+    /// quorum starts no election when it hears of a better one.
     FirstStartAsFailOver,
     /// A server takes damage to synced data for a torn write, and cuts it off.
     DamageIsCutOff,

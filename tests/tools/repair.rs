@@ -35,7 +35,7 @@ fn damaged_server() -> TestServer {
     let log = server.log();
     let cause = log.lines().find_map(|line| line.split_once("log.1: transaction log is damaged"));
     let (_, rest) = cause.unwrap_or_else(|| panic!("{log}"));
-    // One remedy, right after the cause.
+    // One piece of advice, right after the cause.
     assert!(rest.find("run: zabkeeper doctor ").is_some_and(|at| at < 160), "{log}");
     server
 }

@@ -355,7 +355,7 @@ impl EpochNegotiation {
     }
 
     /// Called when a voter looks for a leader and names a better one than this. Returns true if a
-    /// quorum now has to connect within [`QUORUM_TIMEOUT_MS`], or this leader has to look again.
+    /// quorum now has to connect within [`QUORUM_TIMEOUT_MS`], or this leader starts an election.
     /// Its expected followers may have changed over to the other one, and Java would wait for them
     /// for `initLimit`. The leader does not give up at once, because otherwise a server that only
     /// this one can hear could keep it from leading for ever.

@@ -5,7 +5,7 @@
 //! |---|---|---|
 //! | ping, getData, exists | answered | into the chain |
 //! | getChildren, getChildren2 | answered | needs a thread |
-//! | a write other than reconfig | into the chain | into the chain |
+//! | a write other than reconfig and deleteContainer | into the chain | into the chain |
 //! | any other | needs a thread | needs a thread |
 
 use super::frame::split_frame;

@@ -67,7 +67,7 @@ pub(super) struct Survey {
 #[derive(Debug)]
 pub(super) struct LostHistory {
     pub(super) number: u32,
-    /// The fault, with its file and the remedy.
+    /// The fault, with its file and the fix.
     pub(super) why: String,
     /// The highest epoch in the names of its files.
     pub(super) epoch: Epoch,

@@ -29,7 +29,7 @@ impl Scenario {
     }
 }
 
-/// Today's form of a name of release 0.1.0, which could begin with a number such as `b27_`.
+/// The current form of a name of release 0.1.0, which may begin with a number such as `b27_`.
 fn renamed(name: &str) -> String {
     let (group, short) = name.split_at(name.find('/').map_or(0, |slash| slash + 1));
     let short = match short.as_bytes() {
