@@ -39,7 +39,7 @@ options! {
         /// an admin client's address is the last one in X-Forwarded-For; safe only if a proxy sets
         /// or extends that header
         use_x_forwarded_for: bool = false => "IPAuthenticationProvider.usexforwardedfor",
-            after "messageTracker.Enabled";
+            after "admin.jolokia.enabled";
     }
 }
 

@@ -14,7 +14,7 @@ options! {
     pub struct AuditSettings for "both" {
         /// log who changed what, one line per change
         is_enabled: bool = false => "audit.enable", after "admin.httpVersion";
-        /// only the default exists; the server refuses to start with another one
+        /// only the default exists; with audit.enable, another one ends the start
         impl_class: String = SLF4J_AUDIT_LOGGER.to_owned() => "audit.impl.class";
         /// file of the audit log, relative to zookeeper.log.dir; unset = the server's log
         file: Option<PathBuf> = None => "auditlog.file", shown "unset", by file;

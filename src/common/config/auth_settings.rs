@@ -12,9 +12,9 @@ options! {
         /// requests from connections without one of the schemes get -124 and are closed
         enforce_auth_enabled: bool = false => "enforce.auth.enabled",
             after "SASLAuthenticationProvider.superPassword";
-        /// comma list for the above; must name registered schemes
+        /// comma list of schemes for enforce.auth.enabled; each needs its provider
         enforce_auth_schemes: Option<String> = None => "enforce.auth.schemes", shown "unset";
-        /// = enforce auth with scheme sasl
+        /// the same as enforce.auth.enabled with the scheme sasl
         session_require_client_sasl_auth: bool = false => "sessionRequireClientSASLAuth";
     }
 }
@@ -29,7 +29,7 @@ options! {
         enable_eager_acl_check: bool = false => "enableEagerACLCheck", for "ensemble";
         /// scheme digest available
         digest_enabled: bool = true => "DigestAuthenticationProvider.enabled",
-            after "messageTracker.Enabled";
+            after "sessionRequireClientSASLAuth";
         /// user:base64(hash(user:password)) of the super user
         super_digest: Option<Password> = None => "DigestAuthenticationProvider.superDigest",
             shown "unset";
@@ -41,7 +41,7 @@ options! {
         /// comma list of names accepted by scheme ensemble; else the connection is closed
         ensemble_auth_name: Option<String> = None => "ensembleAuthName", shown "unset",
             after "letAnySaslUserDoX";
-        /// class of a further auth provider; only Java's built-in classes are known
+        /// class of a further auth provider; any but Java's built-in ones is skipped with a warning
         auth_providers: Vec<String> = Vec::new() => "authProvider.<n>", shown "-";
         /// the distinguished name of a client certificate that may do everything
         x509_super_user: Option<String> = None => "X509AuthenticationProvider.superUser",

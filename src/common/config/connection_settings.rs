@@ -6,12 +6,12 @@ use super::settings::{Checked, Reader, only_true, options};
 options! {
     /// The connections of clients, and the four letter words they may send.
     pub struct ConnectionSettings for "both" {
-        /// limit on all client connections of a server (per listener)
+        /// limit on the client connections of a server, over all its ports
         max_cnxns: i32 = 0 => "maxCnxns", note "(none)",
             after "connection_throttle_local_session_weight";
         /// SO_KEEPALIVE on client sockets
         client_tcp_keep_alive: bool = false => "clientTcpKeepAlive", after "serverCnxnFactory";
-        /// close connections without session; also expiry bucket size
+        /// time after which a connection without a session is closed
         sessionless_cnxn_timeout_ms: i32 = 10_000 => "nio.sessionlessCnxnTimeout", note "ms";
         /// a connection that is idle for this long releases its thread; 0 or less = never. Not in
         /// Java
@@ -19,7 +19,7 @@ options! {
         /// selector threads
         num_selector_threads: i32 = 1 => "nio.numSelectorThreads", shown "max(1, sqrt(cores/2))",
             by num_selector_threads;
-        /// comma list of enabled four letter words, * = all
+        /// comma list of further four letter words to allow, * = all
         four_lw_commands_whitelist: Option<String> = None => "4lw.commands.whitelist",
             shown "srvr only (+ isro when readonlymode.enabled)", after "client.certReload";
         /// serve read-only clients while LOOKING

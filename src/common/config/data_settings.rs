@@ -13,10 +13,10 @@ options! {
             after "serializeLastProcessedZxid.enabled";
         /// hard quota limits reject with -125, else only log
         enforce_quota: bool = false => "enforceQuota";
-        /// TTL nodes; also caps server id at 254
+        /// allow TTL nodes; server ids are then at most 254
         extended_types_enabled: bool = false => "extendedTypesEnabled",
             after "readonlymode.enabled";
-        /// understand 3.5.3 TTL encoding
+        /// read TTL nodes as ZooKeeper 3.5.3 encoded them
         emulate_353_ttl_nodes: bool = false => "emulate353TTLNodes";
     }
 }
@@ -28,7 +28,7 @@ options! {
         check_interval_ms: i32 = 60_000 =>
             "znode.container.checkIntervalMs" = "znode.container.checkIntervalMs",
             after "emulate353TTLNodes";
-        /// cap on such deletes
+        /// most deletions of such nodes per minute
         max_per_minute: i32 = 10_000 =>
             "znode.container.maxPerMinute" = "znode.container.maxPerMinute";
         /// delete containers that never had children after this age

@@ -24,7 +24,7 @@ file_options! {
             shown "all interfaces";
         /// listen() backlog of the client ports
         client_port_listen_backlog: i32 = -1 => "clientPortListenBacklog",
-            note "(4096; Java: 50)", after "fips-mode";
+            note "(4096; Java: 50)", after "secureClientPortAddress";
         /// per source IP limit on client connections, 0 = none; with command line form (port dir
         /// tick max) the default is 0
         max_client_cnxns: i32 = 60 => "maxClientCnxns";

@@ -9,15 +9,15 @@ options! {
     pub struct PathStatsSettings for "both" {
         /// sample hot request paths and log them
         is_enabled: bool = false => "pathStats.enabled", after "replyMaxBytes";
-        /// slot length
+        /// length of one slot of samples
         slot_duration_s: i32 = 15 => "pathStats.slotDuration", note "s";
-        /// slots
+        /// slots of samples that are kept
         slot_capacity: i32 = 60 => "pathStats.slotCapacity";
         /// path depth kept
         max_depth: i32 = 6 => "pathStats.maxDepth";
-        /// share of requests
+        /// share of requests that are sampled
         sample_rate: f64 = 0.1 => "pathStats.sampleRate", by sample_rate;
-        /// first report
+        /// time until the first report
         initial_delay_min: i64 = 5 => "pathStats.initialDelay", note "min";
         /// report period
         delay_min: i64 = 5 => "pathStats.delay", note "min";

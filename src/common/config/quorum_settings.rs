@@ -44,7 +44,7 @@ file_options! {
         /// participant or observer (case-insensitive); overridden, with a warning, by the role in
         /// the server list
         learner_type: LearnerType = LearnerType::Participant => "peerType", shown "participant";
-        /// observer writes txn log and snapshots
+        /// an observer writes a txn log and snapshots. As in Java, the flag wins over this key
         sync_enabled: bool = true => "syncEnabled" = "zookeeper.observer.syncEnabled";
         /// path of membership file; forbids server./group/weight keys in zoo.cfg; version comes
         /// from hex suffix of the file name
@@ -106,7 +106,7 @@ options! {
         ack_logging_frequency: i32 = 1000 => "leader.ackLoggingFrequency";
         /// SNAP syncs at once; voters are exempt, observers are refused
         max_concurrent_snap_syncs: i32 = 10 => "leader.maxConcurrentSnapSyncs";
-        /// DIFF syncs at once; same exemption
+        /// DIFF syncs at once; voters are exempt, observers are refused
         max_concurrent_diff_syncs: i32 = 100 => "leader.maxConcurrentDiffSyncs";
         /// give up leading early when one of its voters is LOOKING again
         max_time_to_wait_for_epoch_ms: i32 = -1 =>
@@ -161,10 +161,10 @@ options! {
         /// bind retries, 1 s apart, then exit code 14
         election_port_bind_retry: i32 = 3 => "electionPortBindRetry", note "(0 = forever)",
             by bind_retry;
-        /// first resend wait, doubles each time
+        /// first wait before a vote is sent again; it doubles each time
         min_notification_interval_ms: i32 = 200 => "fastleader.minNotificationInterval",
             note "ms";
-        /// cap of that wait
+        /// longest wait before a vote is sent again
         max_notification_interval_ms: i32 = 60_000 => "fastleader.maxNotificationInterval",
             note "ms";
     }

@@ -44,8 +44,7 @@ file_options! {
         /// looked for
         data_log_dir: PathBuf = PathBuf::new() => "dataLogDir", kind "path", shown "= dataDir",
             by directory;
-        /// allow the reconfig op; also switches on config file backup/rewrite and lastSeen/next
-        /// config handling
+        /// allow reconfig, which also rewrites zoo.cfg and its dynamic files
         reconfig_enabled: bool = false => "reconfigEnabled", for "ensemble",
             after "electionAlg";
         /// metrics back end: Default, Null or

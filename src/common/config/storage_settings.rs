@@ -41,10 +41,10 @@ options! {
         /// committed proposals kept in memory for DIFF sync
         commit_log_count: i32 = 500 => "commitLogCount", for "ensemble",
             note "(lower values raised to 500)", by commit_log_count;
-        /// roll the log after a flush once it exceeds this
+        /// KB after which the txn log rolls, checked after each flush
         txn_log_size_limit_kb: i64 = -1 => "txnLogSizeLimitInKb", note "(off)";
-        /// a learner that lacks more than 10,000 txns or 500 MiB gets a DIFF from the log only if that
-        /// is at most this part of the tree's size
+        /// a learner that lacks more than 10,000 txns or 500 MiB gets a DIFF from the log only if
+        /// that is at most this part of the tree's size; 0 = no limit
         snapshot_size_factor: f64 = 0.33 => "snapshotSizeFactor", for "ensemble",
             shown "0.33; >1 becomes 0.33; negative = off", by snapshot_size_factor;
         /// value no skips fsync of the txn log
@@ -54,8 +54,8 @@ options! {
             by fsync_warning_threshold;
         /// create version-2 directories when missing, else exit code 3
         datadir_autocreate: bool = true => "datadir.autocreate";
-        /// false: empty data dir without initialize file gives lastProcessedZxid -1, i.e. this
-        /// server cannot vote or lead
+        /// false: a member without data or a file named initialize does not vote or lead until it
+        /// has synchronized
         db_autocreate: bool = true => "db.autocreate", for "ensemble";
         /// allow logs without any snapshot at start (upgrade aid); also forces a snapshot after a
         /// DIFF sync

@@ -164,9 +164,9 @@ macro_rules! tls_options {
 }
 
 tls_options! {
-    /// TLSv1.3 or TLSv1.2, unless enabledProtocols is set. Between servers TLSv1.3 means both, as
-    /// in Java
-    protocol: Option<String> = None => "protocol", shown "both";
+    /// TLSv1.3 or TLSv1.2 alone, unless enabledProtocols is set. Between servers TLSv1.3 also
+    /// allows TLSv1.2, as in Java
+    protocol: Option<String> = None => "protocol", shown "TLSv1.3 and TLSv1.2";
     /// comma list of the accepted versions, TLSv1.3 and TLSv1.2
     enabled_protocols: Option<String> = None => "enabledProtocols", shown "= protocol";
     /// comma list of suites by Java's names. Those with CBC or without forward secrecy are dropped;
@@ -191,7 +191,7 @@ tls_options! {
     /// JKS, PEM or PKCS12
     trust_store_type: Option<String> = None => "trustStore.type",
         shown "by extension (.jks .pem .p12)";
-    /// check the peer's host name; servers do so only with fips-mode=false
+    /// check the peer's host name; between servers only with fips-mode=false
     hostname_verification: bool = true => "hostnameVerification", shown "true";
     /// the accepting side checks the host name as well
     client_hostname_verification: Option<bool> = None => "clientHostnameVerification",
@@ -210,7 +210,7 @@ tls_options! {
     handshake_detection_timeout_ms: i32 = 5000 => "handshakeDetectionTimeoutMillis", shown "5000",
         without effect for clients: "a client has 10 s for its first bytes and the handshake; \
                                      Java ignores the option too";
-    /// not supported: setting it ends the start
+    /// not supported: with TLS in use, setting it ends the start
     context_supplier_class: Option<String> = None => "context.supplier.class", shown "unset";
 }
 
@@ -219,7 +219,7 @@ options! {
     pub struct ClientTlsSettings for "both" {
         /// the plain port for clients takes TLS as well
         port_unification: bool = false => "client.portUnification",
-            after "netty.server.outstandingHandshake.limit";
+            after "secureClientPortAddress";
         /// concurrent TLS handshakes; further connections are closed at once
         outstanding_handshake_limit: i32 = -1 => "netty.server.outstandingHandshake.limit",
             note "(off)", after "netty.advancedFlowControl.enabled";
@@ -228,7 +228,8 @@ options! {
         /// the authentication scheme that checks client certificates
         auth_provider: String = "x509".to_owned() => "ssl.authProvider",
             after "ssl.quorum.context.supplier.class";
-        /// true: servers do not check each other's host names, as in Java. It has no other effect
+        /// true: as in Java, servers do not check each other's host names, nor does
+        /// four-letter-word check a server's. It restricts no algorithm
         fips_mode: bool = true => "fips-mode", after "ssl.authProvider";
     }
 }
