@@ -2,9 +2,10 @@
 //! `InetAddress.HostsFileResolver`).
 //!
 //! As in Java, the file takes the place of the system's lookup, and is read for each name.
+//! `localhost` is known even if the file lacks it, or cannot be read.
 
 use std::io::{self, ErrorKind};
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
@@ -24,9 +25,23 @@ pub fn install(file: Option<&str>) {
 
 /// The addresses of a host, with this port. Blocks on DNS.
 pub(super) fn addresses(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-    let Some(file) = FILE.get().filter(|_| host.parse::<IpAddr>().is_err()) else {
-        return Ok((host, port).to_socket_addrs()?.collect());
-    };
+    match FILE.get().filter(|_| host.parse::<IpAddr>().is_err()) {
+        Some(file) => addresses_in(file, host, port),
+        None => Ok((host, port).to_socket_addrs()?.collect()),
+    }
+}
+
+/// `InetAddress.getAddressesFromNameService`.
+fn addresses_in(file: &Path, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    match listed(file, host, port) {
+        Err(_) if host.eq_ignore_ascii_case("localhost") => {
+            Ok(vec![(Ipv4Addr::LOCALHOST, port).into()])
+        }
+        found => found,
+    }
+}
+
+fn listed(file: &Path, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     let text = read(file)?;
     let found = entries(&text).filter(|(_, name)| name.eq_ignore_ascii_case(host));
     let found: Vec<SocketAddr> = found.map(|(address, _)| (address, port).into()).collect();
@@ -66,5 +81,22 @@ mod tests {
         let text = "# 10.0.0.1 a\n 10.0.0.2\tb c # d\nno address\n::1 e\n";
         let found = entries(text).map(|(address, name)| format!("{address} {name}"));
         assert_eq!(found.collect::<Vec<_>>(), ["10.0.0.2 b", "10.0.0.2 c", "::1 e"]);
+    }
+
+    /// Java 17 answers the same.
+    #[test]
+    fn only_localhost_needs_no_line() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("hosts");
+        let first = |host| addresses_in(&file, host, 7).ok().map(|found| found[0].to_string());
+        let check = |localhost: &str| {
+            assert_eq!(first("LocalHost").as_deref(), Some(localhost));
+            assert_eq!(first("zk2"), None);
+        };
+        check("127.0.0.1:7"); // There is no file yet.
+        std::fs::write(&file, "10.0.0.1 zk1\n").unwrap();
+        check("127.0.0.1:7");
+        std::fs::write(&file, "127.1.0.1 localhost\n").unwrap();
+        check("127.1.0.1:7");
     }
 }
