@@ -135,8 +135,7 @@ fn assert_same(tree: &DataTree, expected: &DataTree) {
     assert_eq!(show(tree), show(expected));
 }
 
-/// Checks that a snapshot and the transactions after it give the tree, however creates are
-/// replayed.
+/// Checks that a snapshot and the transactions after it give the tree.
 fn check_replay(bytes: &[u8], zxid: Zxid, history: &History) {
     let mut tree = DataTree::load(options(), &mut &bytes[..]).unwrap();
     tree.set_last_processed_zxid(zxid);
