@@ -40,7 +40,11 @@ impl Diagnosis {
         }
         let servers: Vec<Server> = places.into_iter().map(Server::read).collect();
         let ensemble = is_ensemble.then(|| consult(&servers));
-        let has_unread_data = servers.iter().any(Server::has_unread_data);
+        // Nobody waits for the old files of a member that the others can replace.
+        let mut members = ensemble.iter().flat_map(|all| servers.iter().zip(&all.others));
+        let has_unread_data = members.any(|(server, others)| {
+            server.has_unread_data() && !matches!(others, Others::Suffice(_))
+        });
         #[expect(clippy::indexing_slicing, reason = "the comparison has an entry for each server")]
         let judge = |(index, server): (usize, Server)| {
             let (others, compared) = match (&ensemble, server.place.role) {

@@ -102,8 +102,8 @@ pub(super) fn consult(servers: &[Server]) -> EnsembleComparison {
         members.undecided.extend(&members.sound);
     }
     let must_stay = (0..servers.len()).filter(|index| {
-        let has_data = servers[*index].last_seen() > Zxid(0) || servers[*index].has_unread_data();
-        has_data && (members.foreign.contains(index) || !members.is_replaceable(*index))
+        servers[*index].may_have_data()
+            && (members.foreign.contains(index) || !members.is_replaceable(*index))
     });
     let undecided = Vec::from_iter(members.undecided.iter().copied());
     EnsembleComparison {
@@ -276,7 +276,7 @@ impl Members<'_> {
     }
 
     fn is_new(&self) -> bool {
-        self.servers.iter().all(|server| server.last_seen() <= Zxid(0))
+        !self.servers.iter().any(Server::may_have_data)
     }
 
     /// Whether the others have everything of this ensemble that the member may have.
@@ -311,9 +311,7 @@ impl Members<'_> {
 
     fn coverage(&self) -> QuorumCoverage {
         match self.later_than(self.reached(&self.sound)) {
-            _ if self.is_new() && !self.servers.iter().any(Server::has_unread_data) => {
-                QuorumCoverage::NoData
-            }
+            _ if self.is_new() => QuorumCoverage::NoData,
             _ if !self.undecided.is_empty() => QuorumCoverage::Contradiction,
             _ if !self.quorum.is_known() => QuorumCoverage::UnknownMembers,
             _ if !self.quorum.is_in(&self.sound) => QuorumCoverage::NoQuorum,

@@ -70,6 +70,11 @@ impl Server {
         !self.contents.unread.with_data.is_empty() || !self.contents.other_folders.is_empty()
     }
 
+    /// Whether it is no new server, or may be none.
+    pub(super) fn may_have_data(&self) -> bool {
+        self.last_seen() > Zxid(0) || self.has_unread_data()
+    }
+
     fn unlogged(&self) -> Option<Unlogged> {
         Unlogged::find(&self.place, &self.contents, &self.trial)
     }

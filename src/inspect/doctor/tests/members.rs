@@ -179,6 +179,24 @@ fn a_log_that_no_server_reads_belongs_to_the_history() {
 }
 
 #[test]
+fn members_wait_for_data_in_another_folder_unless_they_can_replace_them() {
+    let displace = |member: &Directory| {
+        let folder = member.data_dir().join("old");
+        fs::create_dir(&folder).unwrap();
+        fs::rename(member.data_dir().join("version-2"), folder.join("version-2")).unwrap();
+    };
+    // The two empty ones would be a quorum, and begin another history.
+    let only_copy = [Directory::member(1), empty(2), empty(3)];
+    displace(&only_copy[0]);
+    check(&only_copy, &["inspect-files"; 3], &[(0, "displaced-data")]);
+    let emptied = with(|servers| {
+        displace(&servers[0]);
+        servers[1].put("snapshot.1", b"cut");
+    });
+    check(&emptied, &["start-last", "set-aside", "start"], &[(1, "broken-snapshot")]);
+}
+
+#[test]
 fn an_unmounted_log_disk_is_looked_for_first() {
     // The snapshot was written under load, so it needs the logs.
     let unmounted = with_history(1, 2, |writer| FuzzySnapshot { writer, is_done: false }.save());
