@@ -95,7 +95,10 @@ impl UnreadFiles {
             Some(FileContent::Packed) if is_inner || is_alike => "a packed file",
             None if is_alike => "an unreadable file",
             Some(FileContent::Other) if is_inner && is_alike => {
-                return self.add(Kind::StrayFile, path, "neither a log nor a snapshot");
+                if survey(place, path).last_hidden == Zxid::NONE {
+                    return self.add(Kind::StrayFile, path, "neither a log nor a snapshot");
+                }
+                "a log with a damaged header"
             }
             _ => return,
         };
@@ -149,10 +152,14 @@ fn has_wrong_name(log: &LogSurvey) -> bool {
     log.txns > 0 && log.first != log.file.zxid && (log.wrong_checksums == 0 || is_continued)
 }
 
+/// Reads a file as a log, whatever its name.
+fn survey(place: &ServerDirectories, path: &Path) -> LogSurvey {
+    survey_log(place.disk.as_ref(), &ZxidFile { zxid: Zxid(0), path: path.to_owned() }, true)
+}
+
 /// Whether a file is a whole log, and the logs that a server reads have each of its transactions.
 fn is_duplicate(place: &ServerDirectories, path: &Path) -> bool {
-    let file = ZxidFile { zxid: Zxid(0), path: path.to_owned() };
-    let log = survey_log(place.disk.as_ref(), &file, true);
+    let log = survey(place, path);
     let Ok(own) = TxnLogIterator::new(&place.disk, &place.log_dir(), log.first) else {
         return false;
     };

@@ -41,6 +41,10 @@ fn data_under_a_name_that_no_server_reads_stop_all_repairs() {
     check_unread(with(|dir| dir.rename("snapshot.9", "snapshot.old")), "unread-data");
     check_unread(with(|dir| dir.put("log.old.gz", gzip(&dir.read("log.a")))), "unread-data");
     check_unread(with(|dir| dir.put("log.a.gz", gzip(&dir.read("log.a")))), "log-copy");
+    // Somebody has renamed it because a start refused it.
+    let refused = with(|dir| dir.change("log.a", |log| log[0] = b'x'));
+    refused.rename("log.a", "log.a-broken");
+    check_unread(refused, "unread-data");
     // Without the old log the doctor would offer to give up all that follows the gap.
     let gap = with(|dir| dir.remove(&["snapshot.9"]));
     gap.rename("log.6", "log.old");
