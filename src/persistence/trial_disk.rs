@@ -2,6 +2,7 @@
 //! a tool can run the server's own recovery to see what a start would do. Java has nothing like it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::io::{self, ErrorKind};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -29,11 +30,14 @@ pub enum TrialChange {
 }
 
 /// The disk. Only recovery can run on it, not a server: it creates no log.
-#[derive(Debug)]
 pub struct TrialDisk {
     base: Arc<dyn Disk>,
     state: Mutex<State>,
+    on_read: Option<OnRead>,
 }
+
+/// Gets the number of bytes of each read, on the thread that reads.
+type OnRead = Arc<dyn Fn(u64) + Send + Sync>;
 
 #[derive(Debug, Default)]
 struct State {
@@ -45,8 +49,8 @@ struct State {
 
 #[derive(Debug, Clone)]
 enum TrialFile {
-    /// A file of the other disk, without the bytes in `gap`. If it was cut: the bytes that are left of
-    /// it, and those after them.
+    /// A file of the other disk. If it was cut: the bytes that are left of it, which skip `gap`, and
+    /// those after them.
     Base { path: PathBuf, gap: Range<u64>, cut: Option<(u64, Vec<u8>)> },
     /// Written here. Recovery only writes the snapshot of an empty tree.
     Written(Arc<Mutex<Vec<u8>>>),
@@ -55,7 +59,15 @@ enum TrialFile {
 impl TrialDisk {
     /// A disk with the files of `base`.
     pub fn new(base: Arc<dyn Disk>) -> TrialDisk {
-        TrialDisk { base, state: Mutex::new(Rank::Leaf, State::default()) }
+        TrialDisk { base, state: Mutex::new(Rank::Leaf, State::default()), on_read: None }
+    }
+
+    /// The same, and it reports the number of bytes of each read from `base`.
+    pub fn observed(
+        base: Arc<dyn Disk>,
+        on_read: impl Fn(u64) + Send + Sync + 'static,
+    ) -> TrialDisk {
+        TrialDisk { on_read: Some(Arc::new(on_read)), ..TrialDisk::new(base) }
     }
 
     /// All changes so far, oldest first.
@@ -105,6 +117,12 @@ impl TrialDisk {
     }
 }
 
+impl fmt::Debug for TrialDisk {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "TrialDisk({:?})", self.base)
+    }
+}
+
 impl Disk for TrialDisk {
     fn create_log(&self, path: &Path, _pre_alloc_bytes: i64) -> io::Result<Box<dyn LogFile>> {
         let text = format!("{}: nothing is logged during a trial", path.display());
@@ -123,17 +141,17 @@ impl Disk for TrialDisk {
         Ok(match self.find(path)? {
             TrialFile::Base { path, gap, cut } => {
                 let mut file = self.base.open(&path)?;
-                if !gap.is_empty() {
-                    file = Box::new(GapInput { file, gap });
+                if let Some(on_read) = self.on_read.clone() {
+                    file = Box::new(ObservedInput { file, on_read });
                 }
                 match cut {
                     None => file,
-                    Some((bytes, end)) => Box::new(CutInput { file, bytes, end }),
+                    Some((bytes, end)) => Box::new(CutInput { file: Some(file), gap, bytes, end }),
                 }
             }
             TrialFile::Written(content) => {
                 let end = content.lock().clone();
-                Box::new(CutInput { file: Box::new(EmptyFile), bytes: 0, end })
+                Box::new(CutInput { file: None, gap: 0..0, bytes: 0, end })
             }
         })
     }
@@ -279,42 +297,43 @@ impl OutputFile for TrialOutput {
     }
 }
 
-/// A file without some of its bytes.
-struct GapInput {
+struct ObservedInput {
     file: Box<dyn InputFile>,
-    gap: Range<u64>,
+    on_read: OnRead,
 }
 
-impl InputFile for GapInput {
+impl InputFile for ObservedInput {
     fn read_at(&mut self, offset: u64, out: &mut [u8]) -> io::Result<usize> {
-        if let Some(left) = self.gap.start.checked_sub(offset).filter(|left| *left > 0) {
-            let count = usize::try_from(left).unwrap_or(usize::MAX).min(out.len());
-            return self.file.read_at(offset, out.split_at_mut(count).0);
-        }
-        self.file.read_at(offset.saturating_add(self.gap.end - self.gap.start), out)
+        self.file.read_at(offset, out).inspect(|count| (self.on_read)(*count as u64))
     }
 
     fn size(&self) -> io::Result<u64> {
-        Ok(self.file.size()?.saturating_sub(self.gap.end - self.gap.start))
+        self.file.size()
     }
 
     fn next_data(&mut self, offset: u64) -> io::Result<Option<u64>> {
-        Ok((offset < self.size()?).then_some(offset))
+        self.file.next_data(offset)
     }
 }
 
-/// The first bytes of a file, and others after them.
+/// The first `bytes` of a file, not counting those in `gap`, and `end` after them.
 struct CutInput {
-    file: Box<dyn InputFile>,
+    /// `None` if there is only `end`.
+    file: Option<Box<dyn InputFile>>,
+    gap: Range<u64>,
     bytes: u64,
     end: Vec<u8>,
 }
 
 impl InputFile for CutInput {
     fn read_at(&mut self, offset: u64, out: &mut [u8]) -> io::Result<usize> {
-        if let Some(left) = self.bytes.checked_sub(offset).filter(|left| *left > 0) {
-            let count = usize::try_from(left).unwrap_or(usize::MAX).min(out.len());
-            return self.file.read_at(offset, out.split_at_mut(count).0);
+        if let Some(file) = self.file.as_mut().filter(|_| offset < self.bytes) {
+            let (skipped, until) = match offset < self.gap.start {
+                true => (0, self.gap.start.min(self.bytes)),
+                false => (self.gap.end.saturating_sub(self.gap.start), self.bytes),
+            };
+            let count = usize::try_from(until - offset).unwrap_or(usize::MAX).min(out.len());
+            return file.read_at(offset + skipped, out.split_at_mut(count).0);
         }
         let from = usize::try_from(offset - self.bytes).unwrap_or(usize::MAX);
         io::Read::read(&mut self.end.get(from..).unwrap_or_default(), out)
@@ -326,23 +345,6 @@ impl InputFile for CutInput {
 
     fn next_data(&mut self, offset: u64) -> io::Result<Option<u64>> {
         Ok((offset < self.size()?).then_some(offset))
-    }
-}
-
-/// An empty file.
-struct EmptyFile;
-
-impl InputFile for EmptyFile {
-    fn read_at(&mut self, _offset: u64, _out: &mut [u8]) -> io::Result<usize> {
-        Ok(0)
-    }
-
-    fn size(&self) -> io::Result<u64> {
-        Ok(0)
-    }
-
-    fn next_data(&mut self, _offset: u64) -> io::Result<Option<u64>> {
-        Ok(None)
     }
 }
 
@@ -411,6 +413,14 @@ mod tests {
         trial.cut_log(&path("log.2"), 17, b"").unwrap();
         assert_eq!(read_file(&trial, &path("log.2")).unwrap(), b"0123456789abcdefT");
         assert!(trial.copy_records(&path("none"), &(16..17), &path("log.3")).is_err());
+    }
+
+    #[test]
+    fn reads_through_another_trial_disk_are_observed() {
+        let (sender, counts) = std::sync::mpsc::channel();
+        let observed = TrialDisk::observed(Arc::new(disk().0), move |n| sender.send(n).unwrap());
+        read_file(&TrialDisk::new(Arc::new(observed)), Path::new("/d/a")).unwrap();
+        assert_eq!(counts.iter().sum::<u64>(), 10);
     }
 
     #[test]

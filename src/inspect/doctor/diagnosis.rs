@@ -11,7 +11,9 @@ use super::finding::Severity;
 use super::others::Others;
 use super::server::Server;
 use super::server_directories::{Role, ServerDirectories};
-use super::watched_disk::WatchedDisk;
+use crate::common::progress::Progress;
+use crate::common::sync::{Mutex, Rank};
+use crate::persistence::TrialDisk;
 use crate::persistence::file_names::{LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, sort_data_dir};
 use crate::persistence::real_disk::RealDisk;
 
@@ -27,10 +29,13 @@ impl Diagnosis {
     pub(super) fn make(places: Vec<ServerDirectories>) -> Diagnosis {
         let mut places = each_once(places);
         let is_ensemble = places.len() > 1;
-        let disk =
-            WatchedDisk::new(places.iter().map(|place| bytes_to_read(place, is_ensemble)).sum());
+        let total = places.iter().map(|place| bytes_to_read(place, is_ensemble)).sum();
+        let progress = Arc::new(Mutex::new(Rank::Leaf, Progress::new(total, false)));
         for place in &mut places {
-            place.disk = Arc::new(disk.clone());
+            let progress = Arc::clone(&progress);
+            let on_read = move |bytes| progress.lock().add(bytes);
+            // No call on this disk can change a file.
+            place.disk = Arc::new(TrialDisk::observed(Arc::new(RealDisk), on_read));
             if is_ensemble {
                 place.is_role_guessed = false;
                 if place.role == Role::Standalone {
@@ -64,7 +69,7 @@ impl Diagnosis {
             (server, verdict)
         };
         let servers = servers.into_iter().enumerate().map(judge).collect();
-        disk.finish();
+        progress.lock().clear();
         Diagnosis { servers, ensemble }
     }
 

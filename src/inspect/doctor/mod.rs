@@ -27,7 +27,6 @@ mod shell;
 mod trial;
 mod unread;
 mod voters;
-mod watched_disk;
 
 #[cfg(test)]
 mod tests;
