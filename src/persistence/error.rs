@@ -170,7 +170,7 @@ pub fn describe_position(last: Zxid) -> String {
 
 /// Two transactions with a gap between them, in a sentence. `after` is 0 or less if there is none
 /// before the gap.
-pub fn followed(after: Zxid, found: Zxid) -> String {
+fn followed(after: Zxid, found: Zxid) -> String {
     match after <= Zxid(0) {
         true => format!("the first one is {found}"),
         false => format!("{after} is followed by {found}"),

@@ -44,7 +44,7 @@ mod trial_disk;
 mod txn_log_iterator;
 
 pub use apply_txn::{apply_txn, change_sessions};
-pub use error::{PersistenceError, describe_position, followed, packed_with};
+pub use error::{PersistenceError, describe_position, packed_with};
 pub use file_content::FileContent;
 pub use file_snap::{
     FileSnap, LoadedSnapshot, Sessions, SnapshotInfo, SnapshotSink, SnapshotSource,

@@ -120,8 +120,8 @@ pub(super) fn examine(
     }
     match &trial.restored {
         Err(error) => {
-            let (kind, text, repair) = Failure { place, contents, trial, others }.judge(error);
-            verdict.add(kind, text);
+            let (finding, repair) = Failure { place, contents, trial, others }.judge(error);
+            verdict.findings.push(finding);
             verdict.repair(repair);
         }
         Ok(_) => check_restored(place, contents, trial, others, &mut verdict),
