@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::statvfs;
 
-use super::server_directories::ServerDirectories;
-use super::unread::UnreadFiles;
+use super::server_directories::{ServerDirectories, entries};
+use super::unread::{UnreadFiles, is_left_over};
 use crate::inspect::user_process::{Directories, User};
 use crate::persistence::disk::Disk;
 use crate::persistence::file_names::{
@@ -17,9 +17,6 @@ use crate::persistence::file_names::{
 use crate::persistence::snap_stream::{is_valid_snapshot, verify_last_seal};
 use crate::persistence::{LogSurvey, StreamMode, survey_log};
 use crate::proto::Zxid;
-
-/// The end of the names of files that Java's server writes before it renames them.
-const TMP_EXTENSION: &str = ".tmp";
 
 /// A snapshot.
 #[derive(Debug)]
@@ -63,13 +60,7 @@ impl Contents {
         let logs = find_logs(disk, &log_dir).unwrap_or_default();
         let mut log_copies = sort_data_dir(disk, &log_dir, LOG_FILE_PREFIX).unwrap_or_default();
         log_copies.retain(|file| !logs.contains(file));
-        let left_overs = disk
-            .list(&snap_dir)
-            .unwrap_or_default()
-            .into_iter()
-            .filter(|name| name.starts_with("snapshot.") && name.ends_with(TMP_EXTENSION));
-        let mut left_overs: Vec<PathBuf> = left_overs.map(|name| snap_dir.join(name)).collect();
-        left_overs.sort();
+        let left_overs = entries(&snap_dir).into_iter().filter(|path| is_left_over(path)).collect();
         let newest = logs.last().map(|file| file.zxid);
         let survey = |file: &ZxidFile| survey_log(disk, file, Some(file.zxid) == newest);
         let snapshots: Vec<SnapshotFile> =
@@ -127,6 +118,11 @@ impl Contents {
         newest.bytes.saturating_mul(factor).saturating_add(later_logs.map(|log| log.bytes).sum())
     }
 
+    /// The logs, and the copies beside them.
+    pub(super) fn log_files(&self) -> impl Iterator<Item = &ZxidFile> {
+        self.logs.iter().map(|log| &log.file).chain(&self.log_copies)
+    }
+
     /// The log at this path.
     pub(super) fn log(&self, path: &Path) -> Option<&LogSurvey> {
         self.logs.iter().find(|log| log.file.path == path)
@@ -153,8 +149,7 @@ fn inaccessible(place: &ServerDirectories) -> Vec<PathBuf> {
     let Some(user) = place.user() else { return Vec::new() };
     let mut found = Vec::new();
     for dir in place.version_dirs() {
-        let entries = fs::read_dir(&dir).into_iter().flatten().flatten();
-        let files = entries.map(|entry| entry.path()).filter(|path| path.is_file());
+        let files = entries(&dir).into_iter().filter(|path| path.is_file());
         found.extend(std::iter::once(dir.clone()).chain(files).filter(|path| {
             fs::metadata(path).is_ok_and(|file| !may_use(user, &Access::of(&file)))
         }));

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use super::contents::Contents;
-use super::server_directories::ServerDirectories;
+use super::server_directories::{ServerDirectories, name_of};
 use super::shell;
 use super::trial::{NewLog, Preparation, Trial};
 use crate::persistence::file_names::{ZxidFile, make_log_name};
@@ -58,8 +58,8 @@ impl Cut {
         let first_gone = log.map(|zxid| if end.is_some() { zxid.next() } else { zxid });
         let (mut snapshots, newer): (Vec<_>, Vec<_>) =
             contents.snapshots.iter().partition(|snapshot| snapshot.file.zxid <= last);
-        let logs = contents.logs.iter().map(|log| &log.file).chain(&contents.log_copies);
-        let logs = logs.filter(|log| first_gone.is_some_and(|first| log.zxid >= first));
+        let logs =
+            contents.log_files().filter(|log| first_gone.is_some_and(|first| log.zxid >= first));
         let mut without: Vec<PathBuf> = logs.map(|log| log.path.clone()).collect();
         without.extend(newer.iter().map(|snapshot| snapshot.file.path.clone()));
         loop {
@@ -113,8 +113,8 @@ impl Cut {
         let others = contents.snapshots.iter().map(|other| &other.file);
         let mut without: Vec<PathBuf> =
             others.filter(|other| *other != snapshot).map(|other| other.path.clone()).collect();
-        let logs = contents.logs.iter().map(|log| &log.file).chain(&contents.log_copies);
-        let mut logs: Vec<&ZxidFile> = logs.filter(|log| !later.contains(&log.path)).collect();
+        let mut logs: Vec<_> =
+            contents.log_files().filter(|log| !later.contains(&log.path)).collect();
         // The damaged one is the last to go. Until then no server starts.
         let damaged = log_after(contents, snapshot.zxid);
         logs.sort_by_key(|log| Some(*log) == damaged);
@@ -234,6 +234,5 @@ fn first_damage(error: &PersistenceError) -> Option<(&Path, u64)> {
 
 /// A name beside a log or snapshot that no server takes for one.
 fn unfinished(path: &Path) -> PathBuf {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    path.with_file_name(format!("unfinished-{name}"))
+    path.with_file_name(format!("unfinished-{}", name_of(path)))
 }

@@ -154,7 +154,10 @@ impl Members<'_> {
     /// A member whose log contradicts a majority does not count.
     fn drop_outvoted(&mut self) {
         for index in 0..self.servers.len() {
-            let Some((against, zxid)) = self.histories.against(index) else { continue };
+            let difference = |other: &usize| self.histories.difference(index, *other);
+            let against: BTreeSet<usize> =
+                (0..self.servers.len()).filter(|other| difference(other).is_some()).collect();
+            let Some(zxid) = against.iter().filter_map(difference).min() else { continue };
             if !self.quorum.is_majority(&against) || !self.histories.agree(&against) {
                 continue;
             }
@@ -196,7 +199,8 @@ impl Members<'_> {
             };
             let rest = self.sound_without(first).into_iter();
             let relations: Vec<_> = rest.map(|index| (index, relation(index))).collect();
-            let against = relations.iter().filter(|(_, relation)| relation.contradicts());
+            let against =
+                relations.iter().filter(|(_, relation)| *relation != HistoryRelation::Agrees);
             let against: BTreeSet<usize> = against.map(|(index, _)| *index).collect();
             if !self.quorum.is_majority(&against) || self.histories.contradict(&against) {
                 let has_quorum = self.quorum.is_in(&(&self.sound - &against));

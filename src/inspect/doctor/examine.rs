@@ -13,7 +13,7 @@ use super::others::Others;
 use super::repair::Repair;
 use super::server::Server;
 use super::server_directories::{Role, ServerDirectories};
-use super::trial::{Preparation, Trial};
+use super::trial::{Preparation, RestoredTree, Trial};
 use super::unread::is_backup_folder;
 use crate::inspect::user_process::User;
 use crate::persistence::{LogSurvey, REPLACED_DIR, REPLACING_DIR, TrialChange};
@@ -79,11 +79,12 @@ impl Verdict {
 /// Judges a server. `compared` has the findings of the comparison with the other members.
 /// `is_undecided`: it contradicts them, and neither side has a majority.
 pub(super) fn examine(
-    Server { place, contents, trial }: &Server,
+    server: &Server,
     others: &Others,
     compared: Vec<Finding>,
     is_undecided: bool,
 ) -> Verdict {
+    let Server { place, contents, trial } = server;
     let mut verdict = Verdict::default();
     for finding in &compared {
         match finding.kind {
@@ -124,7 +125,7 @@ pub(super) fn examine(
             verdict.findings.push(finding);
             verdict.repair(repair);
         }
-        Ok(_) => check_restored(place, contents, trial, others, &mut verdict),
+        Ok(restored) => check_restored(server, restored, others, &mut verdict),
     }
     verdict.findings.extend(contents.unread.findings.iter().cloned());
     check_epochs(place, trial, &mut verdict);
@@ -211,16 +212,10 @@ fn check_system(place: &ServerDirectories, contents: &Contents, verdict: &mut Ve
 }
 
 /// The server starts, but its data may still have faults.
-fn check_restored(
-    place: &ServerDirectories,
-    contents: &Contents,
-    trial: &Trial,
-    others: &Others,
-    verdict: &mut Verdict,
-) {
-    let Ok(restored) = &trial.restored else { return };
-    if contents.last_seen() == Zxid(0) && !restored.has_data {
-        return check_empty(place, contents, trial, others, verdict);
+fn check_restored(server: &Server, tree: &RestoredTree, others: &Others, verdict: &mut Verdict) {
+    let Server { place, contents, trial } = server;
+    if contents.last_seen() == Zxid(0) && !tree.has_data {
+        return check_empty(server, others, verdict);
     }
     if !place.log_dir().exists() {
         report_missing_log_dir(place, verdict);
@@ -231,7 +226,7 @@ fn check_restored(
         );
         verdict.add(Kind::TreeNotBuilt, text);
     }
-    let mut aside = find_wrong_snapshots(place, contents, trial);
+    let mut aside = find_wrong_snapshots(server);
     for snapshot in &aside {
         let text = format!(
             "{}: its tree is not the one that the leader had. Other files have everything that was in it",
@@ -239,15 +234,15 @@ fn check_restored(
         );
         verdict.add(Kind::BrokenSnapshot, text);
     }
-    if restored.digest_mismatches > 0 && aside.is_empty() {
+    if tree.digest_mismatches > 0 && aside.is_empty() {
         let text = format!(
             "After {} of the transactions the tree is not the one that the leader had. A start goes on with it",
-            restored.digest_mismatches
+            tree.digest_mismatches
         );
         verdict.add(Kind::WrongTree, text);
         verdict.repair(others.help(Repair::Restore(None)));
     }
-    if let Some(zxid) = restored.report.uncovered_snapshot_zxid {
+    if let Some(zxid) = tree.report.uncovered_snapshot_zxid {
         let text = format!(
             "The snapshot was written while transactions up to {zxid} were applied, and the logs end at {}: \
              it may hold a part of them",
@@ -256,12 +251,12 @@ fn check_restored(
         verdict.add(Kind::IncompleteTree, text);
         verdict.repair(others.help(Repair::Restore(None)));
     } else if place.log_dir().exists()
-        && let Some(unlogged) = Unlogged::find(place, contents, trial)
+        && let Some(unlogged) = server.unlogged()
     {
-        report_missing_log(place, contents, unlogged, others, verdict);
+        report_missing_log(server, unlogged, others, verdict);
     }
     check_changes(trial, verdict);
-    aside.extend(check_files(place, contents, &restored.report.broken_snapshots, verdict));
+    aside.extend(check_files(server, &tree.report.broken_snapshots, verdict));
     let mut old = find_old_damage(contents);
     old.retain(|file| !aside.contains(file));
     let all: Vec<PathBuf> = aside.iter().chain(&old).cloned().collect();
@@ -275,12 +270,8 @@ fn check_restored(
 
 /// Reports the faults of single files that do not stop a start, which has skipped the snapshots in
 /// `broken`. Returns the files to set aside.
-fn check_files(
-    place: &ServerDirectories,
-    contents: &Contents,
-    broken: &[PathBuf],
-    verdict: &mut Verdict,
-) -> Vec<PathBuf> {
+fn check_files(server: &Server, broken: &[PathBuf], verdict: &mut Verdict) -> Vec<PathBuf> {
+    let Server { place, contents, .. } = server;
     let mut aside = contents.unread.duplicates.clone();
     let mut set_aside = |kind, file: &PathBuf, text: &str| {
         verdict.add(kind, format!("{}: {text}", file.display()));
@@ -316,11 +307,7 @@ fn check_files(
 }
 
 /// The snapshots without which a start has the tree of the leader. Empty if it has that anyway, or never.
-fn find_wrong_snapshots(
-    place: &ServerDirectories,
-    contents: &Contents,
-    trial: &Trial,
-) -> Vec<PathBuf> {
+fn find_wrong_snapshots(Server { place, contents, trial }: &Server) -> Vec<PathBuf> {
     /// Each attempt builds the tree.
     const TRIALS_MAX: usize = 3;
     let has_wrong_tree = |trial: &Trial| {
@@ -362,8 +349,7 @@ fn find_old_damage(contents: &Contents) -> Vec<PathBuf> {
         return Vec::new();
     };
     let end = last.last.max(last.last_hidden);
-    let logs = logs.iter().map(|log| &log.file).chain(&contents.log_copies);
-    let logs = logs.filter(|log| log.zxid <= last.file.zxid);
+    let logs = contents.log_files().filter(|log| log.zxid <= last.file.zxid);
     let snapshots = contents.snapshots.iter().map(|snapshot| &snapshot.file);
     let snapshots = snapshots.filter(|file| file.zxid < end && file.zxid.next() < next.file.zxid);
     snapshots.chain(logs).map(|file| file.path.clone()).collect()
@@ -378,8 +364,7 @@ fn report_missing_log_dir(place: &ServerDirectories, verdict: &mut Verdict) {
 
 /// No log reaches the newest snapshot.
 fn report_missing_log(
-    place: &ServerDirectories,
-    contents: &Contents,
+    Server { place, contents, .. }: &Server,
     Unlogged { snapshot, is_sent, .. }: Unlogged,
     others: &Others,
     verdict: &mut Verdict,
@@ -425,18 +410,10 @@ fn report_missing_log(
 }
 
 /// A directory without transactions.
-fn check_empty(
-    place: &ServerDirectories,
-    contents: &Contents,
-    trial: &Trial,
-    others: &Others,
-    verdict: &mut Verdict,
-) {
+fn check_empty(server: &Server, others: &Others, verdict: &mut Verdict) {
+    let Server { place, contents, trial } = server;
     let data_dir = place.config.data_dir.display();
-    let epoch = match &trial.epochs {
-        Some(Ok(epochs)) => epochs.current.in_file.map_or(0, |epoch| epoch.0),
-        _ => 0,
-    };
+    let epoch = trial.stored_epoch().map_or(0, |epoch| epoch.0);
     // A new ensemble has a first leader, and no transaction before its first client.
     let had_data = if contents.is_empty() { epoch > 0 } else { epoch > 1 };
     if !place.config.data_dir.exists() {

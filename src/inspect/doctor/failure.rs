@@ -94,9 +94,7 @@ impl Failure<'_> {
 
     /// Whether a directory is a link to something that does not exist.
     fn leads_nowhere(&self) -> bool {
-        let config = &self.place.config;
-        let mut dirs = self.place.version_dirs();
-        dirs.extend([config.data_dir.clone(), config.data_log_dir.clone()]);
+        let dirs = [self.place.version_dirs(), self.place.outer_dirs()].concat();
         dirs.iter().any(|dir| dir.is_symlink() && !dir.exists())
     }
 

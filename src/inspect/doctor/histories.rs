@@ -76,21 +76,6 @@ impl Histories {
         self.pair(one, other).has_common
     }
 
-    /// The members that contradict this one, and the first transaction that differs.
-    pub(super) fn against(&self, index: usize) -> Option<(BTreeSet<usize>, Zxid)> {
-        let pairs = self.0.iter().filter_map(|((one, other), pair)| {
-            let opponent = match index {
-                _ if index == *one => *other,
-                _ if index == *other => *one,
-                _ => return None,
-            };
-            Some((opponent, pair.differs_from?))
-        });
-        let found: Vec<(usize, Zxid)> = pairs.collect();
-        let first = found.iter().map(|(_, zxid)| *zxid).min()?;
-        Some((found.into_iter().map(|(opponent, _)| opponent).collect(), first))
-    }
-
     /// Whether two of these contradict each other.
     pub(super) fn contradict(&self, members: &BTreeSet<usize>) -> bool {
         self.0.iter().any(|((one, other), pair)| {
@@ -139,26 +124,15 @@ pub(super) enum HistoryRelation {
     Differs(String),
 }
 
-impl HistoryRelation {
-    /// Whether one of the two lacks something that the other one has.
-    pub(super) fn contradicts(&self) -> bool {
-        !matches!(self, HistoryRelation::Agrees)
-    }
-}
-
 /// Compares a server with the newest one after the snapshots of both.
 pub(super) fn compare(newest: &Server, other: &Server) -> HistoryRelation {
-    let digest = |server: &Server| server.trial.restored.as_ref().map_or(0, |tree| tree.digest);
+    let (zxid, digests) = (newest.trial.reached, [newest.trial.digest(), other.trial.digest()]);
+    let has_other_tree =
+        zxid == other.trial.reached && digests[0] != digests[1] && !digests.contains(&0);
     match compare_logs(newest, other) {
         // A log that a start can read does not fail here, unless the disk does.
         Err(error) => HistoryRelation::Differs(error.to_string()),
-        Ok(HistoryRelation::Agrees)
-            if newest.trial.reached == other.trial.reached
-                && digest(newest) != digest(other)
-                && digest(newest) != 0
-                && digest(other) != 0 =>
-        {
-            let zxid = newest.trial.reached;
+        Ok(HistoryRelation::Agrees) if has_other_tree => {
             HistoryRelation::Differs(format!("At {zxid} the tree is another one than elsewhere"))
         }
         Ok(relation) => relation,

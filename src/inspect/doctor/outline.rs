@@ -1,7 +1,7 @@
 //! A recovery that does not build the tree. It reads the same files and notices the same gaps, but
 //! compares no digests. Its memory does not grow with the data.
 
-use std::io::{self, BufRead, ErrorKind, Read};
+use std::io::{self, ErrorKind, Read};
 
 use crate::persistence::{
     RestoreTarget, Sessions, SnapReader, SnapshotSink, SnapshotSource, change_sessions,
@@ -140,25 +140,12 @@ fn read_short(stream: &mut SnapReader, bytes_max: u64) -> io::Result<Option<Vec<
         skip(stream, length)?;
         return Ok(None);
     }
-    let mut bytes = Vec::new();
-    stream.take(length).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 == length {
-        Ok(Some(bytes))
-    } else {
-        Err(ErrorKind::UnexpectedEof.into())
-    }
+    let mut bytes = vec![0; length as usize];
+    stream.read_exact(&mut bytes)?;
+    Ok(Some(bytes))
 }
 
 fn skip(stream: &mut SnapReader, bytes: u64) -> io::Result<()> {
-    let mut left = bytes;
-    while left > 0 {
-        let here = stream.fill_buf()?.len();
-        if here == 0 {
-            return Err(ErrorKind::UnexpectedEof.into());
-        }
-        let count = usize::try_from(left).unwrap_or(usize::MAX).min(here);
-        stream.consume(count);
-        left -= count as u64;
-    }
-    Ok(())
+    let skipped = io::copy(&mut stream.take(bytes), &mut io::sink())?;
+    if skipped == bytes { Ok(()) } else { Err(ErrorKind::UnexpectedEof.into()) }
 }

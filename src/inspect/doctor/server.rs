@@ -75,7 +75,8 @@ impl Server {
         self.last_seen() > Zxid(0) || self.has_unread_data()
     }
 
-    fn unlogged(&self) -> Option<Unlogged> {
+    /// The newest snapshot, if no log reaches it.
+    pub(super) fn unlogged(&self) -> Option<Unlogged> {
         Unlogged::find(&self.place, &self.contents, &self.trial)
     }
 
@@ -93,19 +94,14 @@ impl Server {
     /// Whether another server has the same tree in the same epoch, and no transaction lies between the
     /// ends of the two.
     pub(super) fn ends_like(&self, other: &Server) -> bool {
-        let epoch = |server: &Server| match &server.trial.epochs {
-            Some(Ok(epochs)) => epochs.current.in_file,
-            _ => None,
-        };
-        let digest = |server: &Server| server.trial.restored.as_ref().map_or(0, |tree| tree.digest);
-        let (one, two) = (self.trial.reached, other.trial.reached);
+        let (one, two) = (&self.trial, &other.trial);
         // An epoch begins with counter 0, which is no transaction. Then the digests have to prove that
         // there is none before it.
-        let is_same_end = one == two || (one.max(two).counter() == 0 && digest(self) != 0);
-        epoch(self).is_some()
-            && epoch(self) == epoch(other)
-            && is_same_end
-            && digest(self) == digest(other)
+        let is_same_end = one.reached == two.reached
+            || (one.reached.max(two.reached).counter() == 0 && one.digest() != 0);
+        let is_same_epoch =
+            one.stored_epoch().is_some() && one.stored_epoch() == two.stored_epoch();
+        is_same_epoch && is_same_end && one.digest() == two.digest()
     }
 
     /// The vote of this server, as the election compares it.

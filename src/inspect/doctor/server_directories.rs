@@ -98,45 +98,34 @@ impl ServerDirectories {
     ) -> Result<ServerDirectories, String> {
         let read = Configuration::from_args(&[file.to_owned()], system).and_then(|read| {
             let membership = read.quorum.as_ref().map(CurrentMembership::configured).transpose()?;
-            let taken_ports = ports_of_others(&read, Path::new(file));
-            Ok((read.server, membership.map(|membership| membership.load()), taken_ports))
+            let membership = membership.map(|membership| membership.load());
+            let role = match membership.as_ref().map(|membership| membership.learner_type()) {
+                None => Role::Standalone,
+                Some(LearnerType::Participant) => Role::Voter,
+                Some(LearnerType::Observer) => Role::Observer,
+            };
+            Ok(ServerDirectories {
+                members: membership.map(|membership| Arc::clone(membership.committed())),
+                taken_ports: ports_of_others(&read, Path::new(file)),
+                ..ServerDirectories::new(read.server, role)
+            })
         });
-        match read {
-            Ok((config, None, taken_ports)) => Ok(ServerDirectories {
-                taken_ports,
-                ..ServerDirectories::new(config, Role::Standalone)
-            }),
-            Ok((config, Some(membership), taken_ports)) => {
-                let role = match membership.learner_type() {
-                    LearnerType::Participant => Role::Voter,
-                    LearnerType::Observer => Role::Observer,
-                };
-                let members = Some(Arc::clone(membership.committed()));
-                Ok(ServerDirectories {
-                    members,
-                    taken_ports,
-                    ..ServerDirectories::new(config, role)
-                })
-            }
-            Err(error) => {
-                let refusal = error.to_string();
-                let text = std::fs::read(file).map_err(|error| format!("{file}: {error}"))?;
-                let keys = properties::load(&text).unwrap_or_default();
-                let data_dir = keys.get("dataDir").map(|dir| dir.trim()).unwrap_or_default();
-                if data_dir.is_empty() {
-                    return Err(refusal);
-                }
-                let log_dir = keys.get("dataLogDir").map_or(data_dir, |dir| dir.trim());
-                let place = ServerDirectories::of_argument(data_dir);
-                let config = ServerConfig { data_log_dir: log_dir.into(), ..place.config };
-                let is_member = keys.keys().filter(|key| key.starts_with("server.")).count() > 1;
-                let role = if is_member { Role::Voter } else { place.role };
-                Ok(ServerDirectories {
-                    refusal: Some(refusal),
-                    ..ServerDirectories::new(config, role)
-                })
-            }
+        read.or_else(|error| ServerDirectories::of_refused_file(file, error.to_string()))
+    }
+
+    fn of_refused_file(file: &str, refusal: String) -> Result<ServerDirectories, String> {
+        let text = std::fs::read(file).map_err(|error| format!("{file}: {error}"))?;
+        let keys = properties::load(&text).unwrap_or_default();
+        let data_dir = keys.get("dataDir").map(|dir| dir.trim()).unwrap_or_default();
+        if data_dir.is_empty() {
+            return Err(refusal);
         }
+        let log_dir = keys.get("dataLogDir").map_or(data_dir, |dir| dir.trim());
+        let place = ServerDirectories::of_argument(data_dir);
+        let config = ServerConfig { data_log_dir: log_dir.into(), ..place.config };
+        let is_member = keys.keys().filter(|key| key.starts_with("server.")).count() > 1;
+        let role = if is_member { Role::Voter } else { place.role };
+        Ok(ServerDirectories { refusal: Some(refusal), ..ServerDirectories::new(config, role) })
     }
 
     /// The directory of the snapshots and epochs.
@@ -149,11 +138,16 @@ impl ServerDirectories {
         self.config.data_log_dir.join(VERSION_DIR)
     }
 
-    /// Both, once if they are the same.
-    pub(super) fn version_dirs(&self) -> Vec<PathBuf> {
-        let mut dirs = vec![self.snap_dir(), self.log_dir()];
+    /// `dataDir` and `dataLogDir`, once if they are the same.
+    pub(super) fn outer_dirs(&self) -> Vec<PathBuf> {
+        let mut dirs = vec![self.config.data_dir.clone(), self.config.data_log_dir.clone()];
         dirs.dedup();
         dirs
+    }
+
+    /// `version-2` in each of those.
+    pub(super) fn version_dirs(&self) -> Vec<PathBuf> {
+        self.outer_dirs().iter().map(|dir| dir.join(VERSION_DIR)).collect()
     }
 
     /// The file `myid`.
@@ -188,13 +182,9 @@ impl ServerDirectories {
 
     /// The files in both directories, with their lengths.
     pub(super) fn files(&self) -> Vec<(PathBuf, u64)> {
-        let dirs = self.version_dirs();
-        let list = |dir: &PathBuf| std::fs::read_dir(dir).into_iter().flatten().flatten();
         let length = |path: &Path| std::fs::metadata(path).map_or(0, |file| file.len());
-        let paths = dirs.iter().flat_map(list).map(|entry| entry.path());
-        let mut files: Vec<_> = paths.map(|path| (path.clone(), length(&path))).collect();
-        files.sort();
-        files
+        let paths = self.version_dirs().into_iter().flat_map(|dir| entries(&dir));
+        paths.map(|path| (path.clone(), length(&path))).collect()
     }
 
     /// The server for readers: its id if it is a member, and its directory.
@@ -205,6 +195,19 @@ impl ServerDirectories {
             _ => dir.to_string(),
         }
     }
+}
+
+/// The paths in a directory, sorted. Empty if it cannot be listed, which the trial of a start reports.
+pub(super) fn entries(dir: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
+    let mut paths: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
+    paths.sort();
+    paths
+}
+
+/// The last part of a path.
+pub(super) fn name_of(path: &Path) -> String {
+    path.file_name().map_or_else(String::new, |name| name.to_string_lossy().into_owned())
 }
 
 fn parent_of_version(dir: &str) -> PathBuf {

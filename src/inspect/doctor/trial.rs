@@ -18,7 +18,7 @@ use crate::persistence::{
     FileTxnSnapLog, PersistenceError, ReplayedTxn, RestoreReport, Sessions, SnapLogOptions,
     TrialChange, TrialDisk,
 };
-use crate::proto::Zxid;
+use crate::proto::{Epoch, Zxid};
 use crate::quorum::epoch_files::StartEpochs;
 use crate::server::state::restore;
 use crate::tree::quotas::CONFIG_NODE;
@@ -130,6 +130,16 @@ impl Trial {
     /// Whether a server starts with neither nodes of clients nor sessions.
     pub(super) fn finds_no_data(&self) -> bool {
         self.restored.as_ref().is_ok_and(|restored| !restored.has_data)
+    }
+
+    /// The digest of the tree; 0 if there is none, or it was not built.
+    pub(super) fn digest(&self) -> u64 {
+        self.restored.as_ref().map_or(0, |tree| tree.digest)
+    }
+
+    /// The number in `currentEpoch`, if the epochs can be read.
+    pub(super) fn stored_epoch(&self) -> Option<Epoch> {
+        self.epochs.as_ref()?.as_ref().ok()?.current.in_file
     }
 
     /// Whether a server starts without these files, and has as much as with them.

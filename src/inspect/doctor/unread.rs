@@ -4,11 +4,10 @@
 //! may hold the newest transactions, or those that a leader has removed. So an operator decides, and
 //! until then the doctor proposes nothing that changes the data.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::finding::{Finding, Kind};
-use super::server_directories::{SET_ASIDE_PREFIX, ServerDirectories};
+use super::server_directories::{SET_ASIDE_PREFIX, ServerDirectories, entries, name_of};
 use crate::persistence::file_names::{
     LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, ZxidFile, is_log_file_name, is_snapshot_file_name,
     zxid_from_name,
@@ -52,7 +51,7 @@ impl UnreadFiles {
             }
         }
         let inner = place.version_dirs();
-        for dir in inner.iter().chain(&outer_dirs(place)) {
+        for dir in inner.iter().chain(&place.outer_dirs()) {
             let files = entries(dir).into_iter().filter(|path| path.is_file());
             let files = files.filter(|path| copies.iter().all(|copy| copy.path != *path));
             files.for_each(|path| found.look_at(place, &path, inner.contains(dir)));
@@ -70,7 +69,6 @@ impl UnreadFiles {
         let is_read_as = |prefix| is_inner && zxid_from_name(&name, prefix).is_some();
         let (as_log, as_snapshot) = (is_read_as(LOG_FILE_PREFIX), is_read_as(SNAPSHOT_FILE_PREFIX));
         let is_alike = is_log_file_name(&name) || is_snapshot_file_name(&name);
-        let is_left_over = is_inner && is_snapshot_file_name(&name) && name.ends_with(".tmp");
         let what = match content {
             Some(FileContent::Log) if as_log => return,
             Some(FileContent::Log) if is_duplicate(place, path) => {
@@ -78,7 +76,7 @@ impl UnreadFiles {
                 return self.add(Kind::StrayFile, path, text);
             }
             Some(FileContent::Log) => "a log with transactions that the others may lack",
-            _ if is_left_over => return,
+            _ if is_inner && is_left_over(path) => return,
             Some(FileContent::Snapshot(mode))
                 if as_snapshot && mode == StreamMode::of_file(&name) =>
             {
@@ -120,7 +118,7 @@ impl UnreadFiles {
 /// The folders near a server's own that hold logs or snapshots: the data directories themselves, and
 /// `version-2` one level too deep.
 pub(super) fn other_folders(place: &ServerDirectories) -> Vec<PathBuf> {
-    let outer = outer_dirs(place);
+    let outer = place.outer_dirs();
     // Somebody has set those aside on purpose.
     let children = outer.iter().flat_map(|dir| entries(dir));
     let children = children.filter(|child| !name_of(child).starts_with(SET_ASIDE_PREFIX));
@@ -171,21 +169,8 @@ fn is_duplicate(place: &ServerDirectories, path: &Path) -> bool {
         })
 }
 
-/// `dataDir` and `dataLogDir`, once if they are the same.
-fn outer_dirs(place: &ServerDirectories) -> Vec<PathBuf> {
-    let mut dirs = vec![place.config.data_dir.clone(), place.config.data_log_dir.clone()];
-    dirs.dedup();
-    dirs
-}
-
-/// Sorted. Empty if the directory cannot be listed, which the trial of a start reports.
-fn entries(dir: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
-    let mut paths: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
-    paths.sort();
-    paths
-}
-
-fn name_of(path: &Path) -> String {
-    path.file_name().map_or_else(String::new, |name| name.to_string_lossy().into_owned())
+/// Whether Java's server writes a snapshot under this name before it renames it.
+pub(super) fn is_left_over(path: &Path) -> bool {
+    let name = name_of(path);
+    is_snapshot_file_name(&name) && name.ends_with(".tmp")
 }
