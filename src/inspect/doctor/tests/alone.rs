@@ -4,7 +4,9 @@ use std::fs;
 use std::io::Read;
 use std::path::Path;
 
-use super::directory::{Directory, HEADER_BYTES, Writer, codes, diagnose, files_of, records};
+use super::directory::{
+    Directory, HEADER_BYTES, Writer, codes, diagnose, files_of, in_record, records,
+};
 use crate::inspect::config_check::TakenPort;
 use crate::inspect::doctor::examine::examine;
 use crate::inspect::doctor::finding::Severity;
@@ -28,7 +30,7 @@ const ALL_OF_MEMBER: i64 = (2 << 32) + 4;
 /// after transaction `whole`.
 #[track_caller]
 pub(super) fn check(directory: Directory, kinds: &str, repair: &str, whole: i64) {
-    let diagnosis = diagnose(&[&directory]);
+    let diagnosis = diagnose(&directory);
     let (found, repairs) = codes(&diagnosis, 0);
     let kinds: Vec<&str> = kinds.split_whitespace().collect();
     let findings = &diagnosis.servers[0].1.findings;
@@ -54,7 +56,7 @@ pub(super) fn check(directory: Directory, kinds: &str, repair: &str, whole: i64)
     put_back(&copy, &root);
     if carry_out(&diagnosis, &directory) {
         assert_eq!(directory.start().unwrap(), directory.state(whole), "after the repair");
-        let (found, repairs) = codes(&diagnose(&[&directory]), 0);
+        let (found, repairs) = codes(&diagnose(&directory), 0);
         assert!(["start", "start-last"].contains(&repairs[0]), "{found:?} {repairs:?}");
     }
 }
@@ -194,17 +196,6 @@ fn flip_in_the_middle(bytes: &mut Vec<u8>) {
     bytes[middle] ^= 4;
 }
 
-/// Changes the record with this index, which begins at the given offset.
-pub(super) fn in_record(
-    index: usize,
-    change: impl FnOnce(&mut Vec<u8>, usize),
-) -> impl FnOnce(&mut Vec<u8>) {
-    move |log| {
-        let offset = records(log)[index];
-        change(log, offset);
-    }
-}
-
 pub(super) fn gzip(bytes: &[u8]) -> Vec<u8> {
     let mut packed = Vec::new();
     flate2::read::GzEncoder::new(bytes, flate2::Compression::fast())
@@ -231,7 +222,7 @@ fn a_snapshot_without_its_log_is_doubtful() {
         written
     };
     check(snapshot_only(), "no-log", "find-logs", ALL);
-    assert_eq!(diagnose(&[&snapshot_only()]).severity(), Severity::Doubt);
+    assert_eq!(diagnose(&snapshot_only()).severity(), Severity::Doubt);
     // Some logs are there, but none as new as the snapshot.
     check(with(|dir| dir.remove(&["log.6", "log.a"])), "no-log", "find-logs", ALL);
     let empty_log = |dir: &Directory| {
@@ -247,7 +238,7 @@ fn a_snapshot_without_its_log_is_doubtful() {
         dir.remove(&old);
         fs::create_dir(dir.path("replaced")).unwrap();
     });
-    assert_eq!(codes(&diagnose(&[&replaced]), 0), (vec![], vec!["start"]));
+    assert_eq!(codes(&diagnose(&replaced), 0), (vec![], vec!["start"]));
 }
 
 #[test]
@@ -264,7 +255,7 @@ fn an_interrupted_restore_is_named() {
 #[test]
 fn without_memory_for_the_tree_the_files_are_read_all_the_same() {
     for directory in [sound(), member(|_| {}), Directory::empty(Role::Standalone)] {
-        let full = diagnose(&[&directory]);
+        let full = diagnose(&directory);
         let place =
             ServerDirectories { why_no_tree: Some("no memory".to_owned()), ..directory.place() };
         let skimmed = Diagnosis::make(vec![place]);
@@ -368,13 +359,13 @@ fn the_name_of_an_unreadable_snapshot_proves_a_loss() {
 #[test]
 fn damaged_logs_come_from_a_backup_or_are_cut() {
     let payload = 12 + 45;
-    let flip = |at: usize, bit: u8| in_record(1, move |log, offset| log[offset + at] ^= bit);
+    let flipped = |at, bits| with(|dir| dir.flip("log.a", 1, at, bits));
     // The damaged one is the last but one.
     let left = ALL - 2;
-    check(with_file("log.a", flip(payload, 4)), "wrong-checksum", "restore", left);
-    check(with_file("log.a", flip(7, 1)), "wrong-checksum", "restore", left);
-    check(with_file("log.a", flip(8, 0x40)), "damaged-log", "restore", left);
-    check(with_file("log.a", flip(0, 0x40)), "damaged-log", "restore", left);
+    check(flipped(payload, 4), "wrong-checksum", "restore", left);
+    check(flipped(7, 1), "wrong-checksum", "restore", left);
+    check(flipped(8, 0x40), "damaged-log", "restore", left);
+    check(flipped(0, 0x40), "damaged-log", "restore", left);
     let last_byte = in_record(2, |log, offset| log[offset - 1] = b'x');
     check(with_file("log.a", last_byte), "damaged-log", "restore", left);
     let lost_block = in_record(1, |log, offset| log[offset..offset + 100].fill(0));
@@ -382,7 +373,7 @@ fn damaged_logs_come_from_a_backup_or_are_cut() {
     // Later logs and snapshots have to go, too.
     let early = |dir: &Directory| {
         dir.remove(&["snapshot.9"]);
-        dir.change("log.6", flip(payload, 4));
+        dir.flip("log.6", 1, payload, 4);
     };
     check(with(early), "wrong-checksum", "restore", 6);
     check(with_file("log.a", |log| log[0] = b'x'), "damaged-log", "restore", ALL - 3);
@@ -396,7 +387,7 @@ fn a_snapshot_with_parts_of_what_is_cut_off_goes_with_it() {
         writer.append(5);
         FuzzySnapshot { writer, is_done: false }.save();
     });
-    fuzzy.change("log.1", in_record(6, |log, offset| log[offset + 60] ^= 4));
+    fuzzy.damage("log.1", 6);
     check(fuzzy, "wrong-checksum", "restore", 6);
 }
 
@@ -407,12 +398,11 @@ fn a_snapshot_makes_up_for_damaged_records() {
         writer.save();
         writer.append(4);
     });
-    written.change("log.1", in_record(3, |log, offset| log[offset + 60] ^= 4));
-    written.change("log.1", in_record(7, |log, offset| log[offset + 60] ^= 4));
+    written.damage("log.1", 3);
+    written.damage("log.1", 7);
     check(written, "wrong-checksum", "fix-checksums", ALL);
     // A start begins after this log.
-    let old = in_record(1, |log, offset| log[offset + 60] ^= 4);
-    check(with_file("log.1", old), "old-damage", "set-aside", ALL);
+    check(with(|dir| dir.damage("log.1", 1)), "old-damage", "set-aside", ALL);
 }
 
 /// Damages a record of a log.
@@ -430,9 +420,9 @@ fn a_cut_keeps_a_newer_snapshot_and_what_is_whole_after_it() {
             writer.append(3);
         });
         for (log, record) in records {
-            damaged.change(log, in_record(*record, |log, offset| log[offset + at] ^= bit));
+            damaged.flip(log, *record, at, bit);
         }
-        let diagnosis = diagnose(&[&damaged]);
+        let diagnosis = diagnose(&damaged);
         assert_eq!(codes(&diagnosis, 0).1, ["restore"], "{records:?}");
         assert!(carry_out(&diagnosis, &damaged));
         // With an older log or snapshot the history would have a gap.
@@ -443,7 +433,7 @@ fn a_cut_keeps_a_newer_snapshot_and_what_is_whole_after_it() {
         assert_eq!(names, [logs, &["snapshot.8"]].concat(), "{records:?}");
         assert_eq!(damaged.start().unwrap(), damaged.state(left), "{records:?}");
         if !logs.is_empty() {
-            assert_eq!(codes(&diagnose(&[&damaged]), 0), (vec![], vec!["start"]), "{records:?}");
+            assert_eq!(codes(&diagnose(&damaged), 0), (vec![], vec!["start"]), "{records:?}");
         }
     };
     let lengths = |records: &[Damage], left, logs: &[&str]| check(records, 8, 0x40, left, logs);
@@ -646,13 +636,10 @@ fn member(change: impl FnOnce(&mut Directory)) -> Directory {
     directory
 }
 
-const SECOND_EPOCH: &str = "log.200000001";
-
 #[test]
 fn the_leader_sends_a_member_everything() {
     check(member(|_| {}), "", "start", ALL_OF_MEMBER);
-    let flip = in_record(1, |log, offset| log[offset + 60] ^= 4);
-    check(member(|dir| dir.change(SECOND_EPOCH, flip)), "wrong-checksum", "resync", 0);
+    check(member(|dir| dir.damage("log.200000001", 1)), "wrong-checksum", "resync", 0);
     // Zxids do not show a hole between two epochs, but the digests do.
     check(member(|dir| dir.remove(&["log.100000001"])), "wrong-tree", "resync", 0);
     // The end of an epoch is lost. Only the digests show it.
@@ -680,7 +667,7 @@ fn epochs_are_raised_or_corrected() {
     check(epoch("acceptedEpoch", ""), "unreadable-epoch", "correct-epoch", ALL_OF_MEMBER);
     check(epoch("currentEpoch.tmp", "9"), "", "start", ALL_OF_MEMBER);
     for name in ["currentEpoch", "acceptedEpoch"] {
-        let last = diagnose(&[&epoch(name, "2147483647")]);
+        let last = diagnose(&epoch(name, "2147483647"));
         assert_eq!(codes(&last, 0), (vec!["unreadable-epoch"], vec!["correct-epoch"]));
     }
 }
@@ -719,12 +706,8 @@ fn a_member_needs_its_number() {
     assert_eq!((kinds, repairs), (vec!["no-myid"], vec!["write-myid"]));
     // Without a configuration this may be a copy.
     check(without, "without-myid", "start", ALL_OF_MEMBER);
-    check(
-        member(|dir| fs::write(my_id(dir), "one").unwrap()),
-        "no-myid",
-        "write-myid",
-        ALL_OF_MEMBER,
-    );
+    let wrong = member(|dir| fs::write(my_id(dir), "one").unwrap());
+    check(wrong, "no-myid", "write-myid", ALL_OF_MEMBER);
     let new = Directory::empty(Role::Voter);
     fs::write(my_id(&new), "1").unwrap();
     check(new, "no-data", "start-last", 0);

@@ -201,6 +201,16 @@ impl Directory {
         self.put(name, bytes);
     }
 
+    /// Changes a byte in the transaction of a record, so that only its checksum is wrong.
+    pub(super) fn damage(&self, log: &str, record: usize) {
+        self.flip(log, record, 60, 4);
+    }
+
+    /// Flips bits in the byte `at` of a record.
+    pub(super) fn flip(&self, log: &str, record: usize, at: usize, bits: u8) {
+        self.change(log, in_record(record, |log, offset| log[offset + at] ^= bits));
+    }
+
     pub(super) fn remove(&self, names: &[&str]) {
         names.iter().for_each(|name| fs::remove_file(self.path(name)).unwrap());
     }
@@ -289,26 +299,35 @@ pub(super) fn records(log: &[u8]) -> Vec<usize> {
     }
 }
 
-/// Runs the doctor on these directories. It must change nothing.
-pub(super) fn diagnose(directories: &[&Directory]) -> Diagnosis {
-    diagnose_members(directories, 0)
+/// Changes the record with this index, which begins at the given offset.
+pub(super) fn in_record(
+    index: usize,
+    change: impl FnOnce(&mut Vec<u8>, usize),
+) -> impl FnOnce(&mut Vec<u8>) {
+    move |log| {
+        let offset = records(log)[index];
+        change(log, offset);
+    }
 }
 
-/// The same with a configuration of so many voters; 0 for none.
-pub(super) fn diagnose_members(directories: &[&Directory], voters: usize) -> Diagnosis {
+/// Runs the doctor on a directory. It must change nothing.
+pub(super) fn diagnose(directory: &Directory) -> Diagnosis {
+    diagnose_members(std::slice::from_ref(directory), 0)
+}
+
+/// The same for several, with a configuration of so many voters; 0 for none.
+pub(super) fn diagnose_members(directories: &[Directory], voters: usize) -> Diagnosis {
     let lines: Vec<String> =
         (1..=voters).map(|id| format!("server.{id}=h{id}:1:2:participant")).collect();
     let members = (voters > 0).then(|| {
         let options = VerifierOptions::default();
         Arc::new(QuorumVerifier::from_config_text(&lines.join("\n"), &options).unwrap())
     });
-    let place = |directory: &&Directory| ServerDirectories {
-        members: members.clone(),
-        ..directory.place()
-    };
-    let before: Vec<_> = directories.iter().map(|directory| directory.files()).collect();
+    let place =
+        |directory: &Directory| ServerDirectories { members: members.clone(), ..directory.place() };
+    let before: Vec<_> = directories.iter().map(Directory::files).collect();
     let diagnosis = Diagnosis::make(directories.iter().map(place).collect());
-    let after: Vec<_> = directories.iter().map(|directory| directory.files()).collect();
+    let after: Vec<_> = directories.iter().map(Directory::files).collect();
     assert!(before == after, "the doctor has changed files");
     diagnosis
 }

@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::alone::{FuzzySnapshot, carry_out, follow};
-use super::directory::{Directory, Writer, codes, diagnose, diagnose_members, records};
+use super::directory::{Directory, Writer, codes, diagnose_members, records};
 use crate::inspect::doctor::Diagnosis;
 use crate::inspect::doctor::ensemble::{QuorumCoverage, consult};
 use crate::inspect::doctor::finding::Severity;
@@ -15,7 +15,7 @@ use crate::persistence::StreamMode::Checked;
 /// KIND`.
 #[track_caller]
 fn check(servers: &[Directory], repairs: &[&str], kinds: &[(usize, &str)]) {
-    let diagnosis = diagnose_members(&servers.iter().collect::<Vec<_>>(), 3);
+    let diagnosis = diagnose_members(servers, 3);
     let found: Vec<_> = (0..servers.len()).map(|server| codes(&diagnosis, server)).collect();
     let first: Vec<&str> = found.iter().map(|(_, repairs)| repairs[0]).collect();
     assert_eq!(first, repairs, "{found:?}");
@@ -31,19 +31,15 @@ fn with(change: impl FnOnce(&mut [Directory])) -> Vec<Directory> {
     servers
 }
 
+fn severity(servers: &[Directory]) -> Severity {
+    diagnose_members(servers, 3).severity()
+}
+
 fn never_empty(servers: &[Directory]) -> Vec<usize> {
-    diagnose_members(&servers.iter().collect::<Vec<_>>(), 3).ensemble.unwrap().must_stay
+    diagnose_members(servers, 3).ensemble.unwrap().must_stay
 }
 
 const NEWEST_LOG: &str = "log.200000001";
-
-/// Damages a synced record.
-fn damage(directory: &Directory, record: usize) {
-    directory.change(NEWEST_LOG, |log| {
-        let offset = records(log)[record];
-        log[offset + 60] ^= 4;
-    });
-}
 
 /// An empty server with its number.
 fn empty(id: i64) -> Directory {
@@ -57,7 +53,7 @@ fn a_quorum_of_sound_members_replaces_the_others() {
     let sound = with(|_| {});
     check(&sound, &["start"; 3], &[]);
     assert!(never_empty(&sound).is_empty());
-    let damaged = with(|servers| damage(&servers[1], 2));
+    let damaged = with(|servers| servers[1].damage(NEWEST_LOG, 2));
     check(&damaged, &["start", "resync", "start"], &[(1, "wrong-checksum")]);
     assert_eq!(never_empty(&damaged), [0, 2]);
     check(
@@ -78,12 +74,19 @@ fn a_member_without_logs_needs_none_if_the_others_have_everything() {
     check(&two, &["copy-from", "copy-from", "start"], &[(0, "no-log"), (1, "no-log")]);
 }
 
-/// The history of [`Directory::member`], and then this.
-fn with_history(id: i64, epoch: i64, then: impl FnOnce(&mut Writer)) -> Directory {
+/// The first epoch of [`Directory::member`], and this in the second one.
+fn with_second_epoch(id: i64, epoch: i64, write: impl FnOnce(&mut Writer)) -> Directory {
     Directory::member_with(id, epoch, |writer| {
         writer.lead(1);
         writer.append(5);
         writer.lead(2);
+        write(writer);
+    })
+}
+
+/// The history of [`Directory::member`], and then this.
+fn with_history(id: i64, epoch: i64, then: impl FnOnce(&mut Writer)) -> Directory {
+    with_second_epoch(id, epoch, |writer| {
         writer.append(4);
         then(writer);
     })
@@ -109,8 +112,6 @@ fn with_log_disk(mut member: Directory, folders: &str) -> Directory {
 
 #[test]
 fn members_that_were_just_sent_a_snapshot_need_no_logs() {
-    let severity =
-        |servers: &[Directory]| diagnose_members(&servers.iter().collect::<Vec<_>>(), 3).severity();
     let found = [(0, "snapshot-only"), (1, "snapshot-only")];
     let sound = [sent(1, 2, |_| {}), sent(2, 2, |_| {}), Directory::member(3)];
     check(&sound, &["start"; 3], &found);
@@ -131,8 +132,7 @@ fn members_that_were_just_sent_a_snapshot_need_no_logs() {
 fn members_that_may_have_lost_their_logs_are_not_trusted() {
     let check = |servers: [Directory; 3], repairs: [&str; 2]| {
         check(&servers, &[repairs[0], repairs[1], "start"], &[(0, "no-log")]);
-        let diagnosis = diagnose_members(&servers.iter().collect::<Vec<_>>(), 3);
-        assert!(diagnosis.severity() >= Severity::Doubt);
+        assert!(severity(&servers) >= Severity::Doubt);
     };
     let copied = ["copy-from"; 2];
     // They went on in an epoch that the third one does not know.
@@ -166,14 +166,14 @@ fn a_log_that_no_server_reads_belongs_to_the_history() {
         servers[1] = empty(2);
         servers[2].change(NEWEST_LOG, |log| log.truncate(records(log)[2]));
     });
-    let diagnosis = diagnose_members(&newest.iter().collect::<Vec<_>>(), 3);
+    let diagnosis = diagnose_members(&newest, 3);
     assert_eq!(codes(&diagnosis, 0).1, ["inspect-files"]);
     assert_eq!(codes(&diagnosis, 1).1, ["inspect-files"]);
     assert_eq!(diagnosis.ensemble.unwrap().assurance, QuorumCoverage::NoQuorum);
     // A copy of the third one's files would make a quorum without those transactions.
     let damaged = with(|servers| {
         servers[0].rename(NEWEST_LOG, "log.old");
-        damage(&servers[1], 1);
+        servers[1].damage(NEWEST_LOG, 1);
     });
     check(&damaged, &["inspect-files", "inspect-files", "start"], &[(1, "wrong-checksum")]);
 }
@@ -206,7 +206,7 @@ fn an_unmounted_log_disk_is_looked_for_first() {
     // The empty one gets no copy of an older member: both together would be a quorum without the
     // newest transactions.
     check(&servers, &["find-data", "start-last", "start"], &[(0, "missing-directory")]);
-    let diagnosis = diagnose_members(&servers.iter().collect::<Vec<_>>(), 3);
+    let diagnosis = diagnose_members(&servers, 3);
     let (kinds, repairs) = codes(&diagnosis, 0);
     assert!(kinds.contains(&"incomplete-tree"), "{kinds:?}");
     // A copy would go into the empty mount point, and lose what the disk has.
@@ -223,23 +223,22 @@ fn a_new_ensemble_has_no_data_in_any_epoch() {
     });
     let servers = [new(1), new(2), late];
     check(&servers, &["start"; 3], &[(2, "no-data")]);
-    let diagnosis = diagnose_members(&servers.iter().collect::<Vec<_>>(), 3);
-    assert_eq!(diagnosis.severity(), Severity::Note);
+    assert_eq!(severity(&servers), Severity::Note);
 }
 
 #[test]
 fn the_last_good_copy_is_never_emptied() {
     // The two others show no more than this one has.
-    let two = with(|servers| servers[..2].iter().for_each(|server| damage(server, 2)));
+    let two = with(|servers| servers[..2].iter().for_each(|server| server.damage(NEWEST_LOG, 2)));
     check(&two, &["copy-from", "copy-from", "start"], &[]);
     assert_eq!(never_empty(&two), [0, 1, 2]);
     // One of them does.
     let more = with(|servers| {
-        servers[..2].iter().for_each(|server| damage(server, 1));
+        servers[..2].iter().for_each(|server| server.damage(NEWEST_LOG, 1));
         servers[2].change(NEWEST_LOG, |log| log.truncate(records(log)[2] + 30));
     });
     check(&more, &["restore", "restore", "start"], &[(2, "torn-end")]);
-    let all = with(|servers| servers.iter().for_each(|server| damage(server, 2)));
+    let all = with(|servers| servers.iter().for_each(|server| server.damage(NEWEST_LOG, 2)));
     check(&all, &["restore"; 3], &[]);
     let alone = with(|servers| (servers[0], servers[1]) = (empty(1), empty(2)));
     check(&alone, &["copy-from", "copy-from", "start"], &[]);
@@ -248,10 +247,10 @@ fn the_last_good_copy_is_never_emptied() {
 #[test]
 fn damaged_members_take_over_the_files_of_the_newest() {
     let servers = with(|servers| {
-        damage(&servers[0], 2);
+        servers[0].damage(NEWEST_LOG, 2);
         servers[1] = empty(2);
     });
-    let ask = || diagnose_members(&servers.iter().collect::<Vec<_>>(), 3);
+    let ask = || diagnose_members(&servers, 3);
     for (server, verdict) in &ask().servers[..2] {
         follow(&verdict.repairs[0].steps(&server.place));
     }
@@ -263,10 +262,10 @@ fn damaged_members_take_over_the_files_of_the_newest() {
 #[test]
 fn advice_about_replaced_files_is_left_out() {
     let servers = with(|servers| {
-        servers[..2].iter().for_each(|server| damage(server, 2));
+        servers[..2].iter().for_each(|server| server.damage(NEWEST_LOG, 2));
         servers[0].put("acceptedEpoch", "two");
     });
-    let diagnosis = diagnose_members(&servers.iter().collect::<Vec<_>>(), 3);
+    let diagnosis = diagnose_members(&servers, 3);
     assert_eq!(codes(&diagnosis, 0).1, ["copy-from"]);
 }
 
@@ -279,13 +278,10 @@ fn altered_records_that_stay_are_named() {
         writer.save();
         writer.append(4);
     });
-    newest.change("log.100000001", |log| {
-        let offset = records(log)[2];
-        log[offset + 60] ^= 4;
-    });
+    newest.damage("log.100000001", 2);
     let servers = [newest, with_epoch(2, 2, 1), with_epoch(3, 2, 1)];
     check(&servers, &["fix-checksums", "start", "start"], &[]);
-    let diagnosis = diagnose_members(&servers.iter().collect::<Vec<_>>(), 3);
+    let diagnosis = diagnose_members(&servers, 3);
     let (server, verdict) = &diagnosis.servers[0];
     let text = verdict.repairs[0].steps(&server.place);
     let warning = "a member whose history ends before 0x100000003 would get them";
@@ -300,18 +296,13 @@ fn altered_records_that_stay_are_named() {
 fn a_member_does_not_keep_altered_records() {
     // The snapshot is newer, but the log would go to members that lag.
     let altered = with(|servers| {
-        servers[1].change("log.100000001", |log| {
-            let offset = records(log)[1];
-            log[offset + 60] ^= 4;
-        });
+        servers[1].damage("log.100000001", 1);
     });
     check(&altered, &["start", "resync", "start"], &[(1, "wrong-checksum")]);
 }
 
 #[test]
 fn an_empty_quorum_is_no_healthy_ensemble() {
-    let severity =
-        |servers: &[Directory]| diagnose_members(&servers.iter().collect::<Vec<_>>(), 3).severity();
     assert_eq!(severity(&with(|servers| servers[0] = empty(1))), Severity::Note);
     let two = with(|servers| (servers[0], servers[1]) = (empty(1), empty(2)));
     assert_eq!(severity(&two), Severity::Doubt);
@@ -342,10 +333,7 @@ fn a_wrong_epoch_does_not_win_over_a_quorum() {
 
 /// The same transactions as others, but for the last ones.
 fn other_history(id: i64) -> Directory {
-    Directory::member_with(id, 2, |writer| {
-        writer.lead(1);
-        writer.append(5);
-        writer.lead(2);
+    with_second_epoch(id, 2, |writer| {
         writer.append(2);
         writer.append_with(2, "other", 0);
     })
@@ -357,7 +345,7 @@ fn the_majority_decides_between_two_histories() {
     check(&one, &["resync", "start", "start"], &[(0, "diverged")]);
     let two = with(|servers| {
         servers[0] = other_history(1);
-        damage(&servers[1], 2);
+        servers[1].damage(NEWEST_LOG, 2);
     });
     check(&two, &["choose-history", "restore", "choose-history"], &[(0, "diverged")]);
 }
@@ -384,7 +372,7 @@ fn files_of_another_ensemble_never_count() {
         // What is left of the damaged log shows to which ensemble it belongs.
         let damaged = with(|servers| {
             servers[0] = foreign(1, epoch);
-            damage(&servers[1], 2);
+            servers[1].damage(NEWEST_LOG, 2);
         });
         check(&damaged, &["find-own-data", "copy-from", "start"], &[(0, "foreign-files")]);
         let lost = with(|servers| {
@@ -393,7 +381,7 @@ fn files_of_another_ensemble_never_count() {
         });
         let expected = ["choose-history", "start-last", "choose-history"];
         check(&lost, &expected, &[]);
-        let ensemble = diagnose_members(&lost.iter().collect::<Vec<_>>(), 3).ensemble.unwrap();
+        let ensemble = diagnose_members(&lost, 3).ensemble.unwrap();
         assert_eq!((ensemble.assurance, ensemble.sides.len()), (QuorumCoverage::Contradiction, 2));
     }
     // No log has a transaction of both, so nothing tells which files are the right ones.
@@ -411,14 +399,7 @@ fn files_of_another_ensemble_never_count() {
 #[test]
 fn members_with_old_backups_are_no_quorum() {
     // They come from the same epoch, but from before the last snapshot.
-    let old = |id| {
-        Directory::member_with(id, 2, |writer| {
-            writer.lead(1);
-            writer.append(5);
-            writer.lead(2);
-            writer.append(1);
-        })
-    };
+    let old = |id| with_second_epoch(id, 2, |writer| writer.append(1));
     let newest = with_history(3, 2, |writer| {
         writer.save();
         writer.append(1);
@@ -428,7 +409,7 @@ fn members_with_old_backups_are_no_quorum() {
     for servers in [before_snapshot, before_epoch] {
         let found = [(0, "older-files"), (1, "older-files")];
         check(&servers, &["copy-from", "copy-from", "start"], &found);
-        let diagnosis = diagnose_members(&servers.iter().collect::<Vec<_>>(), 3);
+        let diagnosis = diagnose_members(&servers, 3);
         assert_eq!(diagnosis.severity(), Severity::Doubt);
         for (server, verdict) in &diagnosis.servers[..2] {
             follow(&verdict.repairs[0].steps(&server.place));
@@ -476,14 +457,14 @@ fn the_tree_knows_how_many_members_there_are() {
             })
         })
         .collect();
-    let ensemble = diagnose(&servers.iter().collect::<Vec<_>>()).ensemble.unwrap();
+    let ensemble = diagnose_members(&servers, 0).ensemble.unwrap();
     assert_eq!((ensemble.assurance, ensemble.must_stay), (QuorumCoverage::NoQuorum, vec![0, 1]));
 }
 
 /// Nothing may be emptied, with a configuration of so many voters.
 #[track_caller]
 fn check_nothing_goes(servers: &[Directory], voters: usize, assurance: QuorumCoverage) {
-    let diagnosis = diagnose_members(&servers.iter().collect::<Vec<_>>(), voters);
+    let diagnosis = diagnose_members(servers, voters);
     let repairs: Vec<_> = (0..servers.len()).map(|server| codes(&diagnosis, server).1).collect();
     assert!(!repairs.concat().contains(&"resync"), "{repairs:?}");
     let ensemble = diagnosis.ensemble.unwrap();
@@ -495,7 +476,7 @@ fn check_nothing_goes(servers: &[Directory], voters: usize, assurance: QuorumCov
 fn only_known_members_are_a_quorum() {
     let damaged = |my_id: Option<&str>| {
         with(|servers| {
-            damage(&servers[0], 2);
+            servers[0].damage(NEWEST_LOG, 2);
             let file = servers[2].data_dir().join("myid");
             match my_id {
                 Some(id) => fs::write(file, id).unwrap(),
@@ -514,7 +495,7 @@ fn only_known_members_are_a_quorum() {
 
 #[test]
 fn a_directory_that_is_named_twice_is_one() {
-    let servers = with(|servers| damage(&servers[0], 2));
+    let servers = with(|servers| servers[0].damage(NEWEST_LOG, 2));
     let link = servers[0].data_dir().with_file_name("link");
     std::os::unix::fs::symlink(servers[1].data_dir(), &link).unwrap();
     let linked = crate::inspect::doctor::ServerDirectories::of_argument(link.to_str().unwrap());
@@ -524,15 +505,13 @@ fn a_directory_that_is_named_twice_is_one() {
 
 #[test]
 fn later_transactions_in_a_damaged_log_count() {
-    let log = "log.100000001";
     for (at, bit) in [(60, 4), (8, 0x40)] {
         let servers = [with_epoch(1, 5, 1), with_epoch(2, 5, 1), with_epoch(3, 7, 1)];
-        servers[2].change(log, |log| {
-            let offset = records(log)[2];
-            log[offset + at] ^= bit;
-        });
+        servers[2].flip("log.100000001", 2, at, bit);
         check(&servers, &["start", "start", "restore"], &[]);
-        let diagnosis = diagnose_members(&servers.iter().collect::<Vec<_>>(), 3);
-        assert_eq!(diagnosis.ensemble.unwrap().assurance, QuorumCoverage::LaterElsewhere(2));
+        assert_eq!(
+            diagnose_members(&servers, 3).ensemble.unwrap().assurance,
+            QuorumCoverage::LaterElsewhere(2)
+        );
     }
 }

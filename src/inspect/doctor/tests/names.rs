@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::alone::{ALL, check, gzip, in_record, sound, with};
+use super::alone::{ALL, check, gzip, sound, with};
 use super::directory::{Directory, Writer, codes, diagnose};
 use crate::inspect::doctor::finding::Severity;
 use crate::persistence::StreamMode::Checked;
@@ -27,7 +27,7 @@ fn copies_and_foreign_files_can_go() {
 /// The doctor must find these kinds, and leave everything to the operator.
 #[track_caller]
 fn check_unread(directory: Directory, kinds: &str) {
-    let diagnosis = diagnose(&[&directory]);
+    let diagnosis = diagnose(&directory);
     assert!(diagnosis.severity() > Severity::Note);
     assert_eq!(codes(&diagnosis, 0).1, ["inspect-files"]);
     check(directory, kinds, "inspect-files", 0);
@@ -52,7 +52,7 @@ fn data_under_a_name_that_no_server_reads_stop_all_repairs() {
     // Either of the two may be the good one.
     for damaged in ["log.a", "log.a.bak"] {
         let copied = with(|dir| dir.copy("log.a", "log.a.bak"));
-        copied.change(damaged, in_record(1, |log, offset| log[offset + 60] ^= 4));
+        copied.damage(damaged, 1);
         check_unread(
             copied,
             if damaged == "log.a" { "wrong-checksum log-copy" } else { "log-copy" },
@@ -98,7 +98,7 @@ fn data_in_another_folder_make_no_new_server() {
         for name in directory.backup.keys() {
             fs::rename(directory.path(name), folder.join(name)).unwrap();
         }
-        assert_eq!(codes(&diagnose(&[&directory]), 0).0, ["displaced-data"]);
+        assert_eq!(codes(&diagnose(&directory), 0).0, ["displaced-data"]);
         // A server has started without them.
         directory.put("snapshot.0", &directory.backup["snapshot.0"]);
         check_unread(directory, "displaced-data");
