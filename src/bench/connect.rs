@@ -3,14 +3,14 @@
 
 use std::io;
 
+use anyhow::{bail, ensure};
+
 use super::control::Control;
 use super::link::{Link, Received, Scratch, reply_xid_and_err};
 use super::load::CpuMeter;
 use super::outcome::Outcome;
 use super::poller::{Poller, SLEEP_NANOS_MAX};
-use crate::client::{
-    ClientError, Endpoint, SaslExchange, frame, new_session_request, request_frame,
-};
+use crate::client::{Endpoint, SaslExchange, frame, new_session_request, request_frame};
 use crate::jute::{Input, Jute};
 use crate::proto::messages::ConnectResponse;
 use crate::proto::{OpCode, SessionId};
@@ -53,11 +53,7 @@ struct ConnectAttempt {
 impl ConnectWorker {
     /// Runs until the end of the measured time.
     pub fn run(self, control: &Control) -> Outcome {
-        let mut outcome = Outcome::default();
-        if let Err(error) = self.drive(control, &mut outcome) {
-            outcome.lost(&error);
-        }
-        outcome
+        Outcome::of(|outcome| self.drive(control, outcome))
     }
 
     fn drive(&self, control: &Control, outcome: &mut Outcome) -> io::Result<()> {
@@ -103,7 +99,8 @@ impl ConnectWorker {
                 if !ready.read {
                     continue;
                 }
-                if attempt.advance(control, &mut scratch, outcome, &mut last_answer) {
+                let is_over = attempt.advance(control, &mut scratch, outcome, &mut last_answer);
+                if is_over.inspect_err(|why| outcome.lost(why)).unwrap_or(true) {
                     // Closing the socket removes it from the set.
                     *slot = None;
                     if control.now() < control.measure_until && control.take(1) == 1 {
@@ -124,74 +121,38 @@ impl ConnectWorker {
     ) -> Option<ConnectAttempt> {
         let began = control.now();
         let server = servers.next()?;
-        let sasl = match SaslExchange::new(server) {
-            Ok(sasl) => sasl,
-            Err(error) => {
-                outcome.lost(&error);
-                return None;
-            }
-        };
-        let result = connect(server).and_then(|mut link| {
-            let request = new_session_request(self.session_timeout_ms);
-            link.out().extend_from_slice(&frame(&request.to_bytes()));
-            // An unfinished connect is not an error: the poller reports when it is done.
-            let is_sent = link.flush().unwrap_or(false);
-            poller.add(link.stream(), index, !is_sent)?;
-            Ok(link)
-        });
-        match result {
-            Ok(link) => {
-                Some(ConnectAttempt { link, sasl, phase: ConnectPhase::Opening, began, opened: 0 })
-            }
-            Err(error) => {
-                outcome.lost(&error);
-                None
-            }
-        }
+        let sasl = SaslExchange::new(server).inspect_err(|error| outcome.lost(error)).ok()?;
+        let request = frame(&new_session_request(self.session_timeout_ms).to_bytes());
+        let link = connect_and_send(server, &request, poller, index);
+        let link = link.inspect_err(|error| outcome.lost(error)).ok()?;
+        Some(ConnectAttempt { link, sasl, phase: ConnectPhase::Opening, began, opened: 0 })
     }
 }
 
 impl ConnectAttempt {
-    /// Handles the server's answer. Returns true when the slot is free again.
+    /// Handles the server's answer. Returns true when the session is over. Errors: it is lost.
     fn advance(
         &mut self,
         control: &Control,
         scratch: &mut Scratch,
         outcome: &mut Outcome,
         last_answer: &mut u64,
-    ) -> bool {
+    ) -> anyhow::Result<bool> {
         let now = control.now();
         let mut frames: Vec<Vec<u8>> = Vec::new();
         let received = self.link.receive(scratch, |frame| frames.push(frame.to_vec()));
         for frame in frames {
             match self.phase {
                 ConnectPhase::Opening => {
-                    match ConnectResponse::decode(&mut Input::unbounded(&frame)) {
-                        Ok(response) if response.session_id != SessionId(0) => {}
-                        Ok(_) => {
-                            outcome.lost(&"session refused");
-                            return true;
-                        }
-                        Err(error) => {
-                            outcome.lost(&error);
-                            return true;
-                        }
-                    }
-                    let begun = self.sasl.as_mut().map_or(Ok(None), SaslExchange::begin);
-                    if let Err(error) = self.go_on(begun, now) {
-                        outcome.lost(&error);
-                        return true;
-                    }
+                    let response = ConnectResponse::decode(&mut Input::unbounded(&frame))?;
+                    ensure!(response.session_id != SessionId(0), "session refused");
+                    let request = self.sasl.as_mut().map_or(Ok(None), SaslExchange::begin)?;
+                    self.go_on(request, now)?;
                 }
                 ConnectPhase::Authenticating => {
-                    let answered = match &mut self.sasl {
-                        Some(sasl) => sasl.answer(&frame),
-                        None => Ok(None),
-                    };
-                    if let Err(error) = self.go_on(answered, now) {
-                        outcome.lost(&error);
-                        return true;
-                    }
+                    let request =
+                        self.sasl.as_mut().map_or(Ok(None), |sasl| sasl.answer(&frame))?;
+                    self.go_on(request, now)?;
                 }
                 ConnectPhase::Closing => {
                     self.phase = ConnectPhase::Closed;
@@ -206,26 +167,16 @@ impl ConnectAttempt {
             }
         }
         match (received, self.phase) {
-            (Ok(Received::Open), _) => false,
-            (_, ConnectPhase::Closed) => true,
-            (Ok(Received::Closed), _) => {
-                outcome.lost(&"closed by the server");
-                true
-            }
-            (Err(error), _) => {
-                outcome.lost(&error);
-                true
-            }
+            (Ok(Received::Open), _) => Ok(false),
+            (_, ConnectPhase::Closed) => Ok(true),
+            (Ok(Received::Closed), _) => bail!("closed by the server"),
+            (Err(error), _) => Err(error.into()),
         }
     }
 
     /// Sends the next request of SASL, or closes the session if there is none.
-    fn go_on(
-        &mut self,
-        request: Result<Option<Vec<u8>>, ClientError>,
-        now: u64,
-    ) -> Result<(), ClientError> {
-        let request = match request? {
+    fn go_on(&mut self, request: Option<Vec<u8>>, now: u64) -> io::Result<()> {
+        let request = match request {
             Some(request) => {
                 self.phase = ConnectPhase::Authenticating;
                 request
@@ -256,6 +207,21 @@ impl ConnectAttempt {
         outcome.last_answer_ns = now;
         control.progress(1);
     }
+}
+
+/// Starts to connect and to send a request, and adds the link to the poller under `index`.
+pub fn connect_and_send(
+    server: &Endpoint,
+    request: &[u8],
+    poller: &Poller,
+    index: usize,
+) -> io::Result<Link> {
+    let mut link = connect(server)?;
+    link.out().extend_from_slice(request);
+    // An unfinished connect is not an error: the poller reports when it is done.
+    let is_sent = link.flush().unwrap_or(false);
+    poller.add(link.stream(), index, !is_sent)?;
+    Ok(link)
 }
 
 /// Starts to connect. On the same machine that is often done at once.

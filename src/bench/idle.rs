@@ -33,26 +33,24 @@ struct IdleSession {
 impl IdleWorker {
     /// Runs until the end of the measured time, then closes the sessions.
     pub fn run(self, control: &Control) -> Outcome {
-        let mut outcome = Outcome::default();
-        let idle_sessions = self.sessions.into_iter().map(|session| IdleSession {
+        let sessions = self.sessions.into_iter().map(|session| IdleSession {
             link: session.link,
             pinged: VecDeque::new(),
             is_lost: false,
         });
-        let mut idle_sessions: Vec<IdleSession> = idle_sessions.collect();
-        if let Err(error) = drive(&mut idle_sessions, self.interval, control, &mut outcome) {
-            outcome.lost(&error);
-        }
+        let mut sessions: Vec<IdleSession> = sessions.collect();
+        let mut outcome =
+            Outcome::of(|outcome| drive(&mut sessions, self.interval, control, outcome));
         outcome.unanswered +=
-            idle_sessions.iter().map(|idle_session| idle_session.pinged.len() as u64).sum::<u64>();
-        let open = idle_sessions.into_iter().filter(|idle_session| !idle_session.is_lost);
-        close_sessions(open.map(|idle_session| idle_session.link));
+            sessions.iter().map(|session| session.pinged.len() as u64).sum::<u64>();
+        let open = sessions.into_iter().filter(|session| !session.is_lost);
+        close_sessions(open.map(|session| session.link));
         outcome
     }
 }
 
 fn drive(
-    idle_sessions: &mut [IdleSession],
+    sessions: &mut [IdleSession],
     interval: u64,
     control: &Control,
     outcome: &mut Outcome,
@@ -60,13 +58,13 @@ fn drive(
     let mut cpu = CpuMeter::default();
     let mut poller = Poller::new()?;
     let mut scratch = Scratch::default();
-    for (index, idle_session) in idle_sessions.iter().enumerate() {
-        idle_session.link.stream().set_nonblocking(true)?;
-        poller.add(idle_session.link.stream(), index, false)?;
+    for (index, session) in sessions.iter().enumerate() {
+        session.link.stream().set_nonblocking(true)?;
+        poller.add(session.link.stream(), index, false)?;
     }
     let ping = request_frame(PING_XID, OpCode::Ping.as_i32(), &[]);
     // Spread the pings of all sessions evenly over the interval.
-    let step = interval as f64 / idle_sessions.len().max(1) as f64;
+    let step = interval as f64 / sessions.len().max(1) as f64;
     let mut sent = 0u64;
     let mut last_answer = control.measure_from;
     loop {
@@ -76,41 +74,36 @@ fn drive(
         if is_draining {
             let is_over = now >= control.measure_until.saturating_add(DRAIN_NANOS);
             if is_over
-                || idle_sessions
-                    .iter()
-                    .all(|idle_session| idle_session.is_lost || idle_session.pinged.is_empty())
+                || sessions.iter().all(|session| session.is_lost || session.pinged.is_empty())
             {
                 return Ok(());
             }
         }
         let mut due = (sent as f64 * step) as u64;
         while due <= now && !is_draining {
-            let index = (sent % idle_sessions.len().max(1) as u64) as usize;
-            if let Some(idle_session) =
-                idle_sessions.get_mut(index).filter(|idle_session| !idle_session.is_lost)
-            {
-                idle_session.link.out().extend_from_slice(&ping);
-                idle_session.pinged.push_back(due);
+            let index = (sent % sessions.len().max(1) as u64) as usize;
+            if let Some(session) = sessions.get_mut(index).filter(|session| !session.is_lost) {
+                session.link.out().extend_from_slice(&ping);
+                session.pinged.push_back(due);
                 // If the twelve bytes do not fit into the socket, the next ping sends them.
-                if let Err(error) = idle_session.link.flush() {
-                    lose(idle_session, &poller, outcome, &error);
+                if let Err(error) = session.link.flush() {
+                    lose(session, &poller, outcome, &error);
                 }
             }
             sent += 1;
             due = (sent as f64 * step) as u64;
         }
-        if idle_sessions.iter().all(|idle_session| idle_session.is_lost) {
+        if sessions.iter().all(|session| session.is_lost) {
             return Ok(());
         }
         let sleep = if is_draining { SLEEP_NANOS_MAX } else { due.saturating_sub(now) };
         for ready in poller.wait(sleep)? {
-            let Some(idle_session) =
-                idle_sessions.get_mut(ready.index).filter(|idle_session| !idle_session.is_lost)
+            let Some(session) = sessions.get_mut(ready.index).filter(|session| !session.is_lost)
             else {
                 continue;
             };
             let now = control.now();
-            let IdleSession { link, pinged, .. } = idle_session;
+            let IdleSession { link, pinged, .. } = session;
             let received = link.receive(&mut scratch, |frame| {
                 let Some(began) = pinged.pop_front() else { return };
                 match reply_xid_and_err(frame) {
@@ -132,22 +125,20 @@ fn drive(
             });
             match received {
                 Ok(Received::Open) => {}
-                Ok(Received::Closed) => {
-                    lose(idle_session, &poller, outcome, &"closed by the server")
-                }
-                Err(error) => lose(idle_session, &poller, outcome, &error),
+                Ok(Received::Closed) => lose(session, &poller, outcome, &"closed by the server"),
+                Err(error) => lose(session, &poller, outcome, &error),
             }
         }
     }
 }
 
 fn lose(
-    idle_session: &mut IdleSession,
+    session: &mut IdleSession,
     poller: &Poller,
     outcome: &mut Outcome,
     why: &dyn std::fmt::Display,
 ) {
-    idle_session.is_lost = true;
-    poller.remove(idle_session.link.stream());
+    session.is_lost = true;
+    poller.remove(session.link.stream());
     outcome.lost(why);
 }

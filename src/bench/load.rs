@@ -140,11 +140,7 @@ impl LoadWorker {
         let is_alone = self.sessions.len() == 1 && self.rate.is_none();
         let (mut driver, first) = match Driver::new(self, control) {
             Ok(driver) => driver,
-            Err(error) => {
-                let mut outcome = Outcome::default();
-                outcome.lost(&error);
-                return outcome;
-            }
+            Err(error) => return Outcome::of(|_| Err(error)),
         };
         let result = if is_alone { driver.drive_alone() } else { driver.drive(first) };
         if let Err(error) = result {

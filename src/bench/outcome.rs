@@ -80,6 +80,15 @@ pub struct Outcome {
 }
 
 impl Outcome {
+    /// The counts of a loop. An error that ends it counts as a broken connection.
+    pub fn of(drive: impl FnOnce(&mut Outcome) -> std::io::Result<()>) -> Outcome {
+        let mut outcome = Outcome::default();
+        if let Err(error) = drive(&mut outcome) {
+            outcome.lost(&error);
+        }
+        outcome
+    }
+
     /// Adds the counts of another thread.
     pub fn add(&mut self, other: &Outcome) {
         self.completed += other.completed;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use socket2::SockRef;
 
-use super::connect::connect;
+use super::connect::connect_and_send;
 use super::control::Control;
 use super::link::{Link, Received, Scratch};
 use super::load::CpuMeter;
@@ -36,11 +36,8 @@ struct SessionSlot {
 impl ReconnectWorker {
     /// Breaks the connections, runs until all sessions are back, and closes them.
     pub fn run(self, control: &Control) -> Outcome {
-        let mut outcome = Outcome::default();
         let mut slots = Vec::new();
-        if let Err(error) = self.drive(control, &mut slots, &mut outcome) {
-            outcome.lost(&error);
-        }
+        let mut outcome = Outcome::of(|outcome| self.drive(control, &mut slots, outcome));
         let is_missing = |slot: &&SessionSlot| !slot.is_back && slot.link.is_some();
         outcome.unanswered += slots.iter().filter(is_missing).count() as u64;
         close_sessions(slots.into_iter().filter(|slot| slot.is_back).filter_map(|p| p.link));
@@ -66,11 +63,7 @@ impl ReconnectWorker {
         let mut servers = self.servers.iter().cycle();
         for (index, request) in requests.iter().enumerate() {
             let Some(server) = servers.next() else { return Ok(()) };
-            let mut link = connect(server)?;
-            link.out().extend_from_slice(request);
-            // An unfinished connect is not an error: the poller reports when it is done.
-            let is_sent = link.flush().unwrap_or(false);
-            poller.add(link.stream(), index, !is_sent)?;
+            let link = connect_and_send(server, request, &poller, index)?;
             slots.push(SessionSlot { link: Some(link), is_back: false });
         }
         let mut left = slots.len();
@@ -92,27 +85,22 @@ impl ReconnectWorker {
                     answer = ConnectResponse::decode(&mut Input::unbounded(frame)).ok();
                 });
                 let now = control.now();
-                match (answer, received) {
-                    (Some(response), _) if response.session_id.0 != 0 => {
-                        slot.is_back = true;
-                        outcome.latencies.record(now - began);
-                        outcome.completed += 1;
-                        outcome.last_answer_ns = now;
-                        control.progress(1);
-                    }
-                    (Some(_), _) => {
-                        outcome.lost(&"session expired");
-                        slot.link = None;
-                    }
+                let loss = match (answer, received) {
+                    (Some(response), _) if response.session_id.0 != 0 => None,
+                    (Some(_), _) => Some("session expired".to_owned()),
                     (None, Ok(Received::Open)) => continue,
-                    (None, Ok(Received::Closed)) => {
-                        outcome.lost(&"closed by the server");
-                        slot.link = None;
-                    }
-                    (None, Err(error)) => {
-                        outcome.lost(&error);
-                        slot.link = None;
-                    }
+                    (None, Ok(Received::Closed)) => Some("closed by the server".to_owned()),
+                    (None, Err(error)) => Some(error.to_string()),
+                };
+                if let Some(why) = loss {
+                    outcome.lost(&why);
+                    slot.link = None;
+                } else {
+                    slot.is_back = true;
+                    outcome.latencies.record(now - began);
+                    outcome.completed += 1;
+                    outcome.last_answer_ns = now;
+                    control.progress(1);
                 }
                 left -= 1;
             }

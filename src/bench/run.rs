@@ -455,7 +455,8 @@ mod tests {
     }
 
     fn check_echo(line: &str) {
-        let command_line = format!("{line} --sessions 4 --warmup 0 --duration 0.1 --json -");
+        let sessions = if line.contains("--sessions") { "" } else { "--sessions 4" };
+        let command_line = format!("{line} {sessions} --warmup 0 --duration 0.1 --json -");
         let args = command_line.split_whitespace().map(OsString::from);
         let args = BenchArgs::parse_from_bench(args).unwrap();
         let Command::Echo(echo_args) = &args.command else { panic!() };
@@ -469,6 +470,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let dir = dir.path().display();
         check_echo("echo");
+        // This one is driven without epoll.
+        check_echo("echo --sessions 1 --window 1");
         check_echo("echo --window 1 --threads 2");
         check_echo("echo --rate 1000");
         check_echo("echo --rate 1000 --window 0 --workload create");
@@ -479,16 +482,5 @@ mod tests {
         check_echo("echo --one-thread");
         check_echo(&format!("echo --fdatasync --workload set --dir {dir}"));
         check_echo(&format!("echo --fdatasync --workload connect --dir {dir}"));
-    }
-
-    #[test]
-    fn one_session_is_driven_without_epoll() {
-        let command_line = "echo --sessions 1 --window 1 --warmup 0 --duration 0.1";
-        let args = BenchArgs::parse_from_bench(command_line.split_whitespace().map(OsString::from))
-            .unwrap();
-        let Command::Echo(echo_args) = &args.command else { panic!() };
-        let report = echo(echo_args).unwrap();
-        assert!(report.outcome.completed > 0);
-        assert_eq!(report.outcome.trouble(), None);
     }
 }

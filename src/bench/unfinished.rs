@@ -39,11 +39,7 @@ impl UnfinishedWorker {
     /// Connects the clients one after the other while the load warms up. Runs until the server has
     /// dropped all of them after the measured time. Those that it keeps are unanswered.
     pub fn run(self, control: &Control) -> Outcome {
-        let mut outcome = Outcome::default();
-        if let Err(error) = self.drive(control, &mut outcome) {
-            outcome.lost(&error);
-        }
-        outcome
+        Outcome::of(|outcome| self.drive(control, outcome))
     }
 
     fn drive(&self, control: &Control, outcome: &mut Outcome) -> io::Result<()> {

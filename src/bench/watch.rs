@@ -67,11 +67,7 @@ impl WatchWorker {
         let links: Vec<Link> = sessions.map(|session| session.link).collect();
         let poller = match Poller::new() {
             Ok(poller) => poller,
-            Err(error) => {
-                let mut outcome = Outcome::default();
-                outcome.lost(&error);
-                return outcome;
-            }
+            Err(error) => return Outcome::of(|_| Err(error)),
         };
         let mut driver = Driver {
             control,
