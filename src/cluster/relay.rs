@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use socket2::{SockFilter, SockRef};
+use socket2::SockRef;
 
 use super::directory;
 use super::error::{Result, at, failed};
@@ -30,8 +30,12 @@ const POLL_TIMEOUT: Timespec = Timespec { tv_sec: 0, tv_nsec: POLL_INTERVAL.as_n
 /// the relay has accepted for a success, so the relay tries in its place.
 const QUORUM_CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const CHUNK_BYTES: usize = 64 * 1024;
-/// The socket filter `ret #0`, which drops every packet.
-const DROP_ALL: [SockFilter; 1] = [SockFilter::new(0x06, 0, 0, 0)];
+const OPEN_BACKLOG: i32 = 128;
+/// With 0 the kernel would log a SYN flood.
+const CUT_BACKLOG: i32 = 1;
+/// Linux queues one connection more than the backlog.
+const FILLERS: usize = CUT_BACKLOG as usize + 1;
+const FILL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs until the routes in this folder are gone.
 pub(super) fn run(folder: &Path) -> Result {
@@ -101,6 +105,8 @@ struct Listener {
     /// Callers whose target has not answered yet, each with its deadline.
     waiting: Vec<(TcpStream, Instant)>,
     links: Vec<Link>,
+    /// Our own connections in the accept queue of `socket`.
+    fillers: Vec<TcpStream>,
 }
 
 impl Listener {
@@ -108,23 +114,36 @@ impl Listener {
         let socket = TcpListener::bind(route.listen)?;
         socket.set_nonblocking(true)?;
         let route = Route { is_cut: false, ..route };
-        Ok(Listener { route, socket, waiting: Vec::new(), links: Vec::new() })
+        Ok(Listener { route, socket, waiting: Vec::new(), links: Vec::new(), fillers: Vec::new() })
     }
 
     fn with_cut(mut self, is_cut: bool) -> io::Result<Listener> {
-        // Without the filter the kernel would complete handshakes, though nobody accepts them.
         match (self.route.is_cut, is_cut) {
-            (false, true) => SockRef::from(&self.socket).attach_filter(&DROP_ALL)?,
-            (true, false) => SockRef::from(&self.socket).detach_filter()?,
+            (false, true) => self.fill_queue()?,
+            (true, false) => SockRef::from(&self.socket).listen(OPEN_BACKLOG)?,
             _ => {}
         }
         self.route.is_cut = is_cut;
         Ok(self)
     }
 
+    /// The kernel completes handshakes, though nobody accepts them, until the accept queue is full.
+    /// Then it drops SYNs. A socket filter would do that too, but newer kernels allow it only to root.
+    fn fill_queue(&mut self) -> io::Result<()> {
+        while self.fillers.len() < FILLERS {
+            self.fillers.push(TcpStream::connect_timeout(&self.route.listen.into(), FILL_TIMEOUT)?);
+        }
+        SockRef::from(&self.socket).listen(CUT_BACKLOG)
+    }
+
     fn accept(&mut self) -> io::Result<()> {
         match self.socket.accept() {
-            Ok((caller, _)) => {
+            Ok((caller, from)) => {
+                let is_caller = |filler: &TcpStream| filler.local_addr().is_ok_and(|at| at == from);
+                if let Some(index) = self.fillers.iter().position(is_caller) {
+                    self.fillers.remove(index);
+                    return Ok(());
+                }
                 let timeout =
                     if self.route.is_quorum { QUORUM_CONNECT_TIMEOUT } else { Duration::ZERO };
                 self.waiting.push((caller, Instant::now() + timeout));

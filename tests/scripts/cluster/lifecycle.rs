@@ -3,8 +3,6 @@
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::os::unix::fs::PermissionsExt;
-use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 
@@ -78,19 +76,7 @@ fn two_starts_at_once_make_one_cluster() {
 #[test]
 fn the_binary_alone_serves_an_ordinary_user_on_the_port_of_their_choice() {
     let cluster = Cluster::new();
-    let (home, port) = (cluster.home.path(), Port::claim().unwrap());
-    let binary = home.join("zabkeeper");
-    // Another test's child could inherit a file that this process writes, and keep it from running.
-    expect(Command::new("cp").arg(BINARY).arg(&binary), 0);
-    fs::set_permissions(home, fs::Permissions::from_mode(0o777)).unwrap();
-    let run = |line: &str| -> crate::Outcome {
-        let mut command = Command::new(&binary);
-        command.arg("cluster").args(line.split(' ')).current_dir("/");
-        if rustix::process::geteuid().is_root() {
-            command.uid(65534).gid(65534);
-        }
-        command.env_clear().env("TMPDIR", home).output().unwrap().into()
-    };
+    let (run, port) = (cluster.ordinary_user(), Port::claim().unwrap());
     let start = format!("start -n 1 --port {} {WAIT}", port.number());
     let listener = TcpListener::bind(port.addr()).unwrap();
     let taken = run(&start);

@@ -7,6 +7,8 @@ mod refusals;
 mod secured;
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -78,6 +80,23 @@ impl Cluster {
             Vec::from_iter(paths.map(|path| (path.clone(), fs::read_to_string(path).ok())));
         files.sort();
         Some(files)
+    }
+
+    /// Runs lines with a copy of the binary, without root and with no variable but `TMPDIR`.
+    fn ordinary_user(&self) -> impl Fn(&str) -> Outcome {
+        let home = self.home.path();
+        let binary = home.join("zabkeeper");
+        // Another test's child could inherit a file that this process writes, and keep it from running.
+        expect(Command::new("cp").arg(BINARY).arg(&binary), 0);
+        fs::set_permissions(home, fs::Permissions::from_mode(0o777)).unwrap();
+        move |line| {
+            let mut command = Command::new(&binary);
+            command.arg("cluster").args(line.split(' ')).current_dir("/");
+            if rustix::process::geteuid().is_root() {
+                command.uid(65534).gid(65534);
+            }
+            command.env_clear().env("TMPDIR", home).output().unwrap().into()
+        }
     }
 
     fn json(&self) -> Value {

@@ -1,10 +1,12 @@
 //! Partitions, and the relay that makes them.
 
+use std::io::ErrorKind;
+use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::{Cluster, cell, column, java, leader};
+use super::{Cluster, WAIT, cell, column, java, leader};
 
 #[test]
 fn a_partition_separates_members_and_survives_its_relay() {
@@ -34,4 +36,26 @@ fn a_partition_separates_members_and_survives_its_relay() {
     cluster.run("heal");
     assert!(cluster.expect(&format!("cli {old_leader} get /during"), 0).contains("written"));
     assert_eq!(cluster.json()["healthy"], true);
+}
+
+#[test]
+fn an_ordinary_user_cuts_the_network_so_that_new_connections_get_no_answer() {
+    let cluster = Cluster::new();
+    let run = cluster.ordinary_user();
+    let started = run(&format!("start -n 2 --tick 500 {WAIT}"));
+    assert_eq!(started.code, 0, "{started:?}");
+    // Where node 1 calls node 2.
+    let route = format!("127.1.0.1:{}", cell(&started.stdout, "2", "election")).parse().unwrap();
+    let rounds = [(); 2].map(|()| {
+        let cut = run("partition 1/2 --wait 0");
+        let call = TcpStream::connect_timeout(&route, Duration::from_millis(300));
+        (cut, call.map_err(|error| error.kind()).err(), run(&format!("heal {WAIT}")))
+    });
+    let written = run("cli 1 create /healed");
+    assert_eq!(run("clean").code, 0);
+    for (cut, call, healed) in rounds {
+        assert_eq!((cut.code, healed.code), (0, 0), "{cut:?}\n{healed:?}");
+        assert_eq!(call, Some(ErrorKind::TimedOut));
+    }
+    assert_eq!(written.code, 0, "{written:?}");
 }
