@@ -219,6 +219,11 @@ pub(super) fn create_folder(path: impl AsRef<Path>) -> Result {
     DirBuilder::new().recursive(true).mode(0o755).create(&path).map_err(at(&path))
 }
 
+/// Makes a folder that only its owner can enter.
+pub(super) fn create_secret_folder(path: impl AsRef<Path>) -> Result {
+    DirBuilder::new().recursive(true).mode(0o700).create(&path).map_err(at(&path))
+}
+
 /// Replaces a file in one step, since readers take no lock. Leaves it alone if it has this text.
 pub(super) fn write(path: impl AsRef<Path>, text: &str) -> Result {
     if fs::read(&path).is_ok_and(|old| old == text.as_bytes()) {

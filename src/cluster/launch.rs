@@ -63,6 +63,8 @@ pub(super) fn create_node(
     node: &Node,
     members: &[String],
 ) -> Result {
+    // Servers let everybody read their data, and Java's also the `zoo.cfg` that it rewrites.
+    directory::create_secret_folder(dir.node(node.id))?;
     let data = dir.node(node.id).join("data");
     directory::create_folder(&data)?;
     directory::write(data.join("myid"), &format!("{}\n", node.id))?;

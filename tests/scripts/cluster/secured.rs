@@ -23,6 +23,7 @@ fn one_command_makes_a_secured_mixed_cluster() {
     {
         assert_eq!(fs::metadata(cluster.dir().join(secret)).unwrap().mode() & 0o777, 0o600);
     }
+    assert_eq!(fs::metadata(cluster.dir().join("3")).unwrap().mode() & 0o777, 0o700);
     assert!(!table.contains(&fs::read_to_string(cluster.dir().join("sasl/password")).unwrap()));
 
     // A later node gets a certificate and the login.
