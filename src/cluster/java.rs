@@ -121,7 +121,9 @@ impl Jars {
         let output = Command::new("sh").args(["-c", &script]).stdin(Stdio::null()).output();
         let class_path = output.ok().and_then(|output| String::from_utf8(output.stdout).ok());
         let class_path = class_path.filter(|class_path| class_path.contains("zookeeper.jar"));
-        let class_path = class_path.unwrap_or_else(|| format!("{DEBIAN_JARS}/*"));
+        // SLF4J takes the first of Debian's many bindings, and most of them would log nothing.
+        let all = || format!("{DEBIAN_JARS}/slf4j-simple.jar:{DEBIAN_JARS}/*");
+        let class_path = class_path.unwrap_or_else(all);
         let names = jar_names(DEBIAN_JARS);
         Ok(Jars { java: find_java()?, class_path, options: Vec::new(), names })
     }
