@@ -107,7 +107,7 @@ fn start(dir: &Directory, nodes: &Nodes, new: (&Shape, &Kinds), is_fresh: bool) 
     let ((shape, kinds), ids, timeout) = (new, nodes.ids()?, nodes.wait.timeout());
     let (lock, is_new_directory) = dir.create_and_lock()?;
     let started = match dir.find()? {
-        Some(_) if !is_fresh && *shape != Shape::default() => Err(refused(format!(
+        Some(_) if !is_fresh && needs_new_cluster(dir, shape)? => Err(refused(format!(
             "there is a cluster in {} already, and these options are for a new one: clean it, or \
              say --fresh",
             dir.path()
@@ -127,6 +127,12 @@ fn start(dir: &Directory, nodes: &Nodes, new: (&Shape, &Kinds), is_fresh: bool) 
         return Ok(true);
     }
     status(dir, false, Duration::ZERO)
+}
+
+/// Scripts repeat their `--tick` with every `start`, which asks for nothing new.
+fn needs_new_cluster(dir: &Directory, shape: &Shape) -> Result<bool> {
+    let tick = dir.common_settings()?.get("tickTime").and_then(|tick| tick.parse().ok());
+    Ok(*shape != Shape::default() && *shape != Shape { tick, ..Shape::default() })
 }
 
 /// Returns when the nodes have stopped, which is a moment after the signal.

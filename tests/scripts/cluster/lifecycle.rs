@@ -31,7 +31,7 @@ fn cluster_is_started_broken_repaired_and_removed() {
     // Node 4 survives a command that fails for the other node.
     cluster.expect(&format!("kill 4 {leader}"), 1);
     assert_eq!(cell(&cluster.expect("status", 1), "4", "pid"), cell(&table, "4", "pid"));
-    cluster.run(&format!("start {leader}"));
+    cluster.run(&format!("start {leader} --tick 500"));
     cluster.run("start");
 
     cluster.expect("pause 4", 0);
