@@ -182,7 +182,11 @@ fn change_members(
 ) -> Result<bool> {
     locked(dir, |cluster| {
         change(&Members::new(dir, cluster, nodes.wait.timeout())?, cluster)?;
-        status(dir, false, Duration::ZERO)
+        let is_healthy = status(dir, false, Duration::ZERO)?;
+        if !is_healthy {
+            eprintln!("zabkeeper cluster: the change is made, but not all nodes serve");
+        }
+        Ok(is_healthy)
     })
 }
 

@@ -25,6 +25,9 @@ fn nodes_join_change_and_leave() {
     cluster.run("restart");
     // Waits for those that have lost their leader meanwhile.
     cluster.run("start");
+    cluster.run("stop 2");
+    let output = cluster.expect(&format!("add observer {WAIT}"), 1);
+    assert!(output.contains("the change is made") && cell(&output, "7", "role") == "observer");
 }
 
 #[test]
