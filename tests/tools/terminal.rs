@@ -75,6 +75,18 @@ fn a_terminal_has_editing_completion_and_colours() {
 }
 
 #[test]
+fn each_pasted_line_is_a_command() {
+    let server = TestServer::start(Target::Zabkeeper, &Setup::default());
+    let address = server.connect_string();
+    let mut shell = Shell::on_terminal(&address);
+    prompt(&mut shell, &address, 0);
+    // A terminal puts these brackets around a paste.
+    shell.enter("\x1b[200~# A comment\rcreate /a\rset /a one\rset /a two\rget /a\r\x1b[201~\r");
+    shell.wait_for("\r\ntwo\r\n");
+    prompt(&mut shell, &address, 4);
+}
+
+#[test]
 fn completion_quotes_names_with_blanks() {
     let server = TestServer::start(Target::Zabkeeper, &Setup::default());
     let address = server.connect_string();

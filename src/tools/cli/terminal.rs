@@ -1,5 +1,6 @@
 //! Lines typed at a terminal: with editing, a history, and [`completion`] of commands and paths.
 
+use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 
 use rustyline::completion::{Completer, Pair};
@@ -26,6 +27,8 @@ const HISTORY_LINES: usize = 1000;
 pub(super) struct Terminal {
     editor: Editor<Completion, MemHistory>,
     history: Option<HistoryFile>,
+    /// The lines that have not run yet. The editor returns all lines of a paste as one.
+    entered: VecDeque<String>,
 }
 
 impl Terminal {
@@ -36,7 +39,7 @@ impl Terminal {
         let history = MemHistory::with_config(&config);
         let mut editor = Editor::with_history(config, history).ok()?;
         editor.set_helper(Some(Completion { session: session.clone() }));
-        Some(Terminal { editor, history: None })
+        Some(Terminal { editor, history: None, entered: VecDeque::new() })
     }
 
     /// Brings back the lines in this file, and adds new ones to it.
@@ -66,14 +69,15 @@ impl Console for Terminal {
             false => prompt.to_owned(),
         };
         loop {
-            match self.editor.readline(&(prompt, shown.as_str())) {
-                Ok(line) => {
-                    if let Some(Err(error)) = self.history.as_mut().map(|file| file.add(&line)) {
-                        out.complain(&format!("The history is not kept any more: {error}"));
-                        self.history = None;
-                    }
-                    return Some(Ok(line));
+            if let Some(line) = self.entered.pop_front() {
+                if let Some(Err(error)) = self.history.as_mut().map(|file| file.add(&line)) {
+                    out.complain(&format!("The history is not kept any more: {error}"));
+                    self.history = None;
                 }
+                return Some(Ok(line));
+            }
+            match self.editor.readline(&(prompt, shown.as_str())) {
+                Ok(text) => self.entered.extend(text.split('\n').map(str::to_owned)),
                 // Ctrl-C drops the line.
                 Err(ReadlineError::Interrupted) => {}
                 // So does a pasted byte that is not UTF-8.
