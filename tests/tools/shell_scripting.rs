@@ -48,6 +48,8 @@ fn quiet_output_is_the_data_alone() {
     assert_eq!(text(&output.stdout), "bytes\nno data\nzookeeper\nworld:anyone:cdrwa\n1");
     assert!(text(&output.stderr).contains("type:NodeChildrenChanged path:/ "), "{output:?}");
     assert_eq!(output.status.code(), Some(1));
+    let output = shell(&server, "-q", "get /a\nget /a\ngetAcl /a\nget /a\nstat /a\n");
+    assert!(text(&output.stdout).starts_with("1\n1\nworld:anyone:cdrwa\n1\ncZxid"), "{output:?}");
 }
 
 #[test]

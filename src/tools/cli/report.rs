@@ -41,11 +41,13 @@ pub(super) struct Report {
     pub is_strict: bool,
     /// The JSON object of the running command.
     fields: Map<String, Value>,
+    /// Whether the output so far ends with plain data that has no line end.
+    is_line_open: bool,
 }
 
 impl Report {
     pub(super) fn new(out: Output, format: Format, is_strict: bool) -> Report {
-        Report { out, format, is_strict, fields: Map::new() }
+        Report { out, format, is_strict, fields: Map::new(), is_line_open: false }
     }
 
     /// A greeting, a heading or an echo: only Java's format has it.
@@ -58,7 +60,15 @@ impl Report {
     /// A line of the result. JSON has a [`Report::field`] in its place.
     pub(super) fn line(&mut self, line: impl Display) {
         if self.format != Format::Json {
+            self.end_open_line();
             self.out.println(format_args!("{line}"));
+        }
+    }
+
+    /// Keeps the result of a later command apart from the data before it.
+    fn end_open_line(&mut self) {
+        if std::mem::take(&mut self.is_line_open) {
+            self.out.print_bytes(b"\n");
         }
     }
 
@@ -118,8 +128,11 @@ impl Report {
                 self.line(String::from_utf8_lossy(data))
             }
             Encoding::Plain => {
+                self.end_open_line();
                 self.out.print_bytes(data);
-                if !is_last {
+                if is_last {
+                    self.is_line_open = data.last().is_some_and(|last| *last != b'\n');
+                } else {
                     self.line("");
                 }
             }
@@ -139,6 +152,7 @@ impl Report {
 
     pub(super) fn stat(&mut self, stat: &Stat) {
         if self.format != Format::Json {
+            self.end_open_line();
             return self.out.print(format_args!("{}", texts::stat(stat)));
         }
         // As texts, because many readers of JSON round numbers to 53 bits.
