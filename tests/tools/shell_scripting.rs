@@ -127,6 +127,8 @@ fn a_script_stops_at_its_first_error() {
         ("bogus", 127),
         // Java's shell counts none of these as a failure.
         ("delete /a 7", 1),
+        ("set /a two parts", 1),
+        ("deleteall /a b", 1),
         ("setAcl /a world:anyone:rz", 1),
         ("setAcl -R -v 7 /a world:anyone:r", 1),
         ("setquota -n 0 /a", 1),

@@ -196,6 +196,10 @@ impl Command {
         context: &mut Context<'_>,
     ) -> Result<(), Failure> {
         let mut line = self.parse(tokens)?;
+        if context.report.is_strict && line.args.len() > self.tokens_used() {
+            let hint = "Too many arguments; put quotes around one with blanks";
+            return Err(Failure::new(format!("{hint}: {}", self.usage_text())));
+        }
         if let Some(today) = self.legacy_watch_usage
             && line.args.len() > 2
         {
@@ -211,6 +215,17 @@ impl Command {
             line = self.parse(&tokens)?;
         }
         (self.run)(&line, context)
+    }
+
+    /// How many tokens a command that changes something looks at. Java ignores the others, so that
+    /// `set /a two parts` stores "two", and `deleteall /my app` deletes `/my`.
+    fn tokens_used(&self) -> usize {
+        match self.name {
+            "create" => 4,
+            "addauth" | "set" | "setAcl" => 3,
+            "deleteall" | "delquota" | "setquota" => 2,
+            _ => ANY,
+        }
     }
 
     /// Reads the tokens of a line.
