@@ -277,11 +277,13 @@ impl CommandLine {
 
     /// `--dir` may end any command line, also that of `cli`, whose other arguments are the shell's.
     fn with_trailing_dir(mut self) -> CommandLine {
-        if let Command::Cli { arguments } = &mut self.command
-            && let Some(at) = arguments.iter().position(|argument| argument == "--dir")
+        let Command::Cli { arguments } = &mut self.command else { return self };
+        if let Some(at) = arguments.iter().position(|argument| argument == "--dir")
             && at + 1 < arguments.len()
         {
             self.dir = arguments.drain(at..at + 2).next_back().map(PathBuf::from);
+        } else if let Some(at) = arguments.iter().position(|one| one.starts_with("--dir=")) {
+            self.dir = arguments.remove(at).strip_prefix("--dir=").map(PathBuf::from);
         }
         self
     }

@@ -81,6 +81,8 @@ fn the_binary_alone_serves_an_ordinary_user_on_the_port_of_their_choice() {
     let listener = TcpListener::bind(port.addr()).unwrap();
     let taken = run(&start);
     drop(listener);
+    let elsewhere = run("cli ls / --dir=/nowhere");
+    assert!(elsewhere.stderr.contains("no cluster in /nowhere"), "{elsewhere:?}");
     let outcomes = [&start, &format!("{start} --fresh"), "cli create /a", "clean"].map(run);
     assert!(taken.code == 2 && taken.stderr.contains("is not available"), "{taken:?}");
     assert!(outcomes.iter().all(|outcome| outcome.code == 0), "{outcomes:?}");
