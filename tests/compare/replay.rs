@@ -124,12 +124,16 @@ fn a_recording_survives_the_kill_of_its_recorder() {
     let server = Server::start(&zabkeeper(), &setup()).unwrap();
     let (mut recorder, addr) = start_recording(&server, &out);
     act(addr).unwrap();
+    let mode = std::os::unix::fs::MetadataExt::mode(&out.metadata().unwrap());
+    assert_eq!(mode & 0o077, 0, "others may read the passwords in a recording");
     // The file is written asynchronously, so the last few frames may be missing.
     let mut client = ZooKeeper::connect(addr, 20_000, SOON).unwrap();
     let open = zabkeeper::proto::Acl::open_unsafe();
     let written = || RecordingReader::open(&out).unwrap().map(Result::unwrap).count();
     let before = written();
+    let deadline = std::time::Instant::now() + 3 * SOON;
     while written() < before + 100 {
+        assert!(std::time::Instant::now() < deadline, "nothing more is recorded");
         client.create("/k-", None, &open, CreateMode::PersistentSequential).unwrap();
     }
     recorder.kill().unwrap();

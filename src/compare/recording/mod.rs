@@ -25,6 +25,7 @@ pub mod script;
 
 use std::fs::File;
 use std::io::{self, BufReader, Read, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use thiserror::Error;
@@ -110,9 +111,10 @@ pub struct RecordingWriter<W: Write> {
 }
 
 impl RecordingWriter<File> {
-    /// Creates a file. Fails if it exists, so that no recording is lost.
+    /// Creates a file. Fails if it exists, so that no recording is lost. Only its owner may read
+    /// it, because it holds data and passwords as clients sent them.
     pub fn create(path: &Path, started_ms: i64) -> io::Result<Self> {
-        let file = File::options().write(true).create_new(true).open(path)?;
+        let file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
         RecordingWriter::new(file, started_ms)
     }
 
