@@ -28,7 +28,8 @@ as_root() {
   if [ "$(id -u)" -eq 0 ]; then
     "$@"
   elif type -P sudo >/dev/null; then
-    sudo -n "$@"
+    # A person at a terminal can give the password. Elsewhere a prompt would hang.
+    if [ -t 2 ]; then sudo "$@"; else sudo -n "$@"; fi
   else
     note "needs root for: $* (no sudo here)"
     return 1
