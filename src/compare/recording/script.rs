@@ -499,7 +499,7 @@ mod tests {
     }
 
     #[test]
-    fn pipelines_stay_and_connections_take_turns() {
+    fn pipelines_stay_and_connections_alternate() {
         RecordingBuilder::default()
             .connect(1, 0, 0, 7)
             .connect(2, 0, 0, 8)

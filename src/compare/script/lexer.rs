@@ -10,8 +10,8 @@ pub struct SyntaxError(pub String);
 /// A token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Token {
-    /// A word without blanks and marks.
-    Word(String),
+    /// Text without blanks and marks.
+    Bare(String),
     /// A text in double quotes, unescaped.
     Text(String),
     /// One of `( ) [ ] ; , & *`.
@@ -32,15 +32,15 @@ fn tokens(line: &str) -> Result<Vec<Token>, SyntaxError> {
         } else if MARKS.contains(first) {
             tokens.push(Token::Mark(first));
         } else {
-            let mut word = String::from(first);
+            let mut token = String::from(first);
             while let Some(&next) = chars.peek() {
                 if next.is_whitespace() || next == '"' || MARKS.contains(next) {
                     break;
                 }
-                word.push(next);
+                token.push(next);
                 chars.next();
             }
-            tokens.push(Token::Word(word));
+            tokens.push(Token::Bare(token));
         }
     }
     Ok(tokens)
@@ -112,9 +112,9 @@ impl Tokens {
         self.is(&Token::Mark(mark))
     }
 
-    /// Takes the word if it is there.
-    pub(super) fn is_word(&mut self, word: &str) -> bool {
-        self.is(&Token::Word(word.to_owned()))
+    /// Takes the keyword if it is there.
+    pub(super) fn is_keyword(&mut self, token: &str) -> bool {
+        self.is(&Token::Bare(token.to_owned()))
     }
 
     pub(super) fn mark(&mut self, mark: char) -> Result<(), SyntaxError> {
@@ -129,12 +129,12 @@ impl Tokens {
         }
     }
 
-    pub(super) fn word(&mut self) -> Result<String, SyntaxError> {
-        let Some(Token::Word(word)) = self.peek().cloned() else {
-            return Err(self.expected("a word"));
+    pub(super) fn bare(&mut self) -> Result<String, SyntaxError> {
+        let Some(Token::Bare(token)) = self.peek().cloned() else {
+            return Err(self.expected("a name or number"));
         };
         self.at += 1;
-        Ok(word)
+        Ok(token)
     }
 
     pub(super) fn text(&mut self) -> Result<String, SyntaxError> {
@@ -147,18 +147,18 @@ impl Tokens {
 
     /// `KEY=VALUE`, if it is there.
     pub(super) fn option(&mut self) -> Option<(String, String)> {
-        let Some(Token::Word(word)) = self.peek() else { return None };
-        let (key, value) = word.split_once('=')?;
+        let Some(Token::Bare(token)) = self.peek() else { return None };
+        let (key, value) = token.split_once('=')?;
         let pair = (key.to_owned(), value.to_owned());
         self.at += 1;
         Some(pair)
     }
 
     pub(super) fn number<T: FromStr>(&mut self) -> Result<T, SyntaxError> {
-        number(&self.word()?)
+        number(&self.bare()?)
     }
 }
 
-pub(super) fn number<T: FromStr>(word: &str) -> Result<T, SyntaxError> {
-    word.parse().map_err(|_| SyntaxError(format!("no number: {word}")))
+pub(super) fn number<T: FromStr>(token: &str) -> Result<T, SyntaxError> {
+    token.parse().map_err(|_| SyntaxError(format!("no number: {token}")))
 }

@@ -40,7 +40,7 @@ impl FromStr for Step {
 
     fn from_str(line: &str) -> Result<Step, SyntaxError> {
         let mut rest = Tokens::of(line)?;
-        let who = rest.word()?;
+        let who = rest.bare()?;
         let action = action(&mut rest)?;
         match rest.next() {
             None => Ok(Step { who, action }),
@@ -51,13 +51,13 @@ impl FromStr for Step {
 
 fn action(rest: &mut Tokens) -> Result<Action, SyntaxError> {
     let verb = match rest.peek() {
-        Some(Token::Word(word)) => word.clone(),
+        Some(Token::Bare(token)) => token.clone(),
         _ => return Err(rest.expected("a verb")),
     };
     rest.next();
     Ok(match &*verb {
         "open" => Action::Open(hello(rest)?),
-        "take" => Action::Take { from: rest.word()?, hello: hello(rest)? },
+        "take" => Action::Take { from: rest.bare()?, hello: hello(rest)? },
         "raw" => Action::Raw(Buffer::parse(rest)?.unwrap_or_default().to_vec()),
         "receive" => Action::Receive,
         "ends" => Action::Ends,
@@ -80,7 +80,7 @@ fn millis(rest: &mut Tokens) -> Result<Duration, SyntaxError> {
 
 fn hello(rest: &mut Tokens) -> Result<Hello, SyntaxError> {
     let mut hello = Hello::new(TIMEOUT_MS);
-    if rest.peek().is_some() && !matches!(rest.peek(), Some(Token::Word(w)) if w.contains('=')) {
+    if rest.peek().is_some() && !matches!(rest.peek(), Some(Token::Bare(w)) if w.contains('=')) {
         hello.timeout_ms = rest.number()?;
     }
     while let Some((key, value)) = rest.option() {

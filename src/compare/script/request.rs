@@ -91,7 +91,7 @@ macro_rules! request {
 
             /// Parses a request.
             pub(super) fn parse(rest: &mut Tokens) -> Result<Request, SyntaxError> {
-                let verb = rest.word()?;
+                let verb = rest.bare()?;
                 Ok(match &*verb {
                     $($($java => Request::$name $((<$request as Value>::parse(rest)?))?,)*)*
                     "check" => Request::Check(Value::parse(rest)?),
@@ -189,7 +189,7 @@ const OP_CODES: &[OpCode] = &[
 ];
 
 fn any_op(rest: &mut Tokens) -> Result<i32, SyntaxError> {
-    match OP_CODES.iter().find(|code| rest.is_word(code.name())) {
+    match OP_CODES.iter().find(|code| rest.is_keyword(code.name())) {
         Some(code) => Ok(code.as_i32()),
         None => rest.number(),
     }

@@ -71,14 +71,14 @@ impl_values! {
     String: text => format_args!("{text:?}"), rest => rest.text();
     Arc<str>: text => format_args!("{text:?}"), rest => rest.text().map(Arc::from);
     Option<String>: text => text.as_ref().map_or("null".into(), |text| format!("{text:?}")),
-        rest => if rest.is_word("null") { Ok(None) } else { rest.text().map(Some) };
+        rest => if rest.is_keyword("null") { Ok(None) } else { rest.text().map(Some) };
     Vec<String>: list => format_args!("{list:?}"), rest => strings(rest);
     Buffer: data => data_text(data), rest => match rest.peek() {
         Some(Token::Text(_)) => Ok(Some(Arc::from(rest.text()?.as_bytes()))),
-        _ => data(&rest.word()?),
+        _ => data(&rest.bare()?),
     };
     Vec<Acl>: list => acl_text(list), rest => acl(rest);
-    ScriptZxid: zxid => zxid, rest => script_zxid(&rest.word()?);
+    ScriptZxid: zxid => zxid, rest => script_zxid(&rest.bare()?);
 }
 
 /// `watch`, or nothing.
@@ -87,7 +87,7 @@ impl Value for bool {
         out.push_str(if *self { " watch" } else { "" });
     }
     fn parse(rest: &mut Tokens) -> Result<bool, SyntaxError> {
-        Ok(rest.is_word("watch"))
+        Ok(rest.is_keyword("watch"))
     }
 }
 
@@ -104,10 +104,10 @@ fn strings(rest: &mut Tokens) -> Result<Vec<String>, SyntaxError> {
 }
 
 /// `N` or `+N`.
-pub(super) fn script_zxid(word: &str) -> Result<ScriptZxid, SyntaxError> {
-    match word.strip_prefix('+') {
+pub(super) fn script_zxid(token: &str) -> Result<ScriptZxid, SyntaxError> {
+    match token.strip_prefix('+') {
         Some(offset) => Ok(ScriptZxid::Relative(number(offset)?)),
-        None => Ok(ScriptZxid::Absolute(number(word)?)),
+        None => Ok(ScriptZxid::Absolute(number(token)?)),
     }
 }
 
@@ -131,14 +131,14 @@ pub fn data_text(buffer: &Buffer) -> String {
 }
 
 /// Parses data in any of these forms except the quoted one.
-pub(super) fn data(word: &str) -> Result<Buffer, SyntaxError> {
-    if word == "null" {
+pub(super) fn data(token: &str) -> Result<Buffer, SyntaxError> {
+    if token == "null" {
         return Ok(None);
     }
-    if let Some(digits) = word.strip_prefix("hex:") {
+    if let Some(digits) = token.strip_prefix("hex:") {
         return Ok(Some(Arc::from(hex(digits)?)));
     }
-    if let Some(count) = word.strip_prefix("fill:") {
+    if let Some(count) = token.strip_prefix("fill:") {
         let count: usize = number(count)?;
         return if count <= FILL_MAX {
             Ok(Some(vec![b'x'; count].into()))
@@ -146,7 +146,7 @@ pub(super) fn data(word: &str) -> Result<Buffer, SyntaxError> {
             Err(SyntaxError(format!("a fill of more than {FILL_MAX}")))
         };
     }
-    Err(SyntaxError(format!("no data: {word}")))
+    Err(SyntaxError(format!("no data: {token}")))
 }
 
 /// Two digits per byte.
@@ -172,16 +172,23 @@ pub(super) fn hex(digits: &str) -> Result<Vec<u8>, SyntaxError> {
     Ok(pairs.map(|pair| pair.iter().fold(0, |byte, nibble| byte << 4 | nibble)).collect())
 }
 
-/// `(31 world:anyone, 1 ip:::1)`. Ids that are not words are quoted.
+/// `(31 world:anyone, 1 ip:::1)`. Ids with blanks or marks are quoted.
 pub fn acl_text(list: &[Acl]) -> String {
     let entries: Vec<String> = list
         .iter()
-        .map(|acl| format!("{} {}:{}", acl.perms, word(&acl.id.scheme), word(&acl.id.id)))
+        .map(|acl| {
+            format!(
+                "{} {}:{}",
+                acl.perms,
+                quoted_if_needed(&acl.id.scheme),
+                quoted_if_needed(&acl.id.id)
+            )
+        })
         .collect();
     format!("({})", entries.join(", "))
 }
 
-fn word(text: &str) -> String {
+fn quoted_if_needed(text: &str) -> String {
     let is_plain = text.chars().all(|c| c.is_ascii_graphic() && !"\"\\()[];,&*".contains(c));
     if is_plain { text.to_owned() } else { format!("{text:?}") }
 }
@@ -194,16 +201,16 @@ fn acl(rest: &mut Tokens) -> Result<Vec<Acl>, SyntaxError> {
             rest.mark(',')?;
         }
         let perms = rest.number()?;
-        // SCHEME:ID. Each part is quoted if it is not a word.
+        // SCHEME:ID. Each part is quoted if it has blanks or marks.
         let (mut scheme, mut id) = (String::new(), None::<String>);
         loop {
             match rest.peek() {
-                Some(Token::Word(part)) if id.is_none() && part.contains(':') => {
+                Some(Token::Bare(part)) if id.is_none() && part.contains(':') => {
                     let (end, begin) = part.split_once(':').unwrap_or_default();
                     scheme.push_str(end);
                     id = Some(begin.to_owned());
                 }
-                Some(Token::Word(part) | Token::Text(part)) => {
+                Some(Token::Bare(part) | Token::Text(part)) => {
                     id.as_mut().unwrap_or(&mut scheme).push_str(part);
                 }
                 _ => break,

@@ -130,7 +130,7 @@ impl TreeCheck {
         leader: ToLeader<'_>,
     ) -> Result<(), TreeDiffers> {
         self.has_differed = true;
-        let remedy = self.peer.divergence().lock().tree_differs(
+        let action = self.peer.divergence().lock().tree_differs(
             self.peer.settings().learner.digest_repair_enabled,
             is_confirmed,
             time::elapsed_ms(),
@@ -139,7 +139,7 @@ impl TreeCheck {
             "The tree of this server differs from that of the leader, {}: {what}",
             leader.0
         );
-        match remedy {
+        match action {
             DivergenceAction::TakeSnapshot => {
                 log::error!(
                     "{head}. A quorum has the leader's, whose snapshot will take the place of all logs and \

@@ -443,7 +443,7 @@ fn an_observer_joins_newer_members_whose_quorum_it_completes() {
 }
 
 #[test]
-fn members_that_nobody_vouches_for_are_refused_with_the_remedy() {
+fn members_that_nobody_vouches_for_are_refused_with_advice() {
     let mut cluster = with_newer_members(Z, "200000007");
     cluster.node(3).await_log("Server 4 has newer members, of version 200000007");
     cluster.node_mut(3).stop();
