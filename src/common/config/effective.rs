@@ -91,12 +91,8 @@ const OTHER_NAMES: [(&str, &str); 4] = [
 ];
 
 /// System properties that the server reads without a row in the table.
-const NOT_IN_TABLE: [&str; 4] = [
-    "zookeeper.log.dir",
-    "zookeeper.log.file",
-    "java.security.krb5.realm",
-    "java.security.krb5.kdc",
-];
+const NOT_IN_TABLE: [&str; 3] =
+    ["zookeeper.log.dir", "java.security.krb5.realm", "java.security.krb5.kdc"];
 
 /// Environment variables that are options: they come before all other places.
 const VARIABLES: [(&str, &str); 2] = [("log.level", "RUST_LOG"), ("log.level", "ZK_LOG_LEVEL")];
@@ -206,6 +202,9 @@ impl Report<'_> {
             _ if let Some(later) = later => Effect::NotNeeded(format!("overridden by {later}")),
             _ if OTHER_NAMES.iter().any(|(_, other)| *other == name) => Effect::InEffect,
             None if NOT_IN_TABLE.contains(&name) => Effect::InEffect,
+            None if name == "zookeeper.log.file" => {
+                Effect::NotNeeded("no effect: the log goes to standard output".to_owned())
+            }
             None if name.starts_with("zookeeper.") => unknown(name),
             None if is_security_property(name) => {
                 Effect::Mistake("a security setting of the JVM, without effect here".to_owned())
