@@ -97,6 +97,8 @@ fn the_script_of_a_clone_starts_a_server() {
 
 #[test]
 fn a_checked_configuration_starts_a_server() {
-    let text = run(&format!("{}{THEN_ASK_AND_STOP}", commands(README, "replace").trim_end()));
-    assert!(text.contains("Mode: standalone"), "{text}");
+    // The check warns, with code 1, of data in the directory for temporary files.
+    let block = commands(README, "replace").trim_end().replacen('\n', " || [ $? = 1 ]\n", 1);
+    let text = run(&format!("{block}{THEN_ASK_AND_STOP}"));
+    assert!(text.contains("errors: 0, warnings: ") && text.contains("Mode: standalone"), "{text}");
 }
