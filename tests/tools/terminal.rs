@@ -21,6 +21,18 @@ fn prompt(shell: &mut Shell, server: &str, number: usize) {
 }
 
 #[test]
+fn lines_typed_ahead_all_run() {
+    let server = TestServer::start(Target::Zabkeeper, &Setup::default());
+    let address = server.connect_string();
+    let mut shell = Shell::on_terminal(&address);
+    prompt(&mut shell, &address, 0);
+    shell.enter("create /a\rcreate /b\rcreate /c\r");
+    ["Created /a", "Created /b", "Created /c"]
+        .into_iter()
+        .for_each(|line| _ = shell.wait_for(line));
+}
+
+#[test]
 fn a_terminal_has_editing_completion_and_colours() {
     let server = TestServer::start(Target::Zabkeeper, &Setup::default());
     let address = server.connect_string();
