@@ -94,7 +94,7 @@ fn our_server_knows_a_java_client() {
     if java_home().is_none() {
         return;
     }
-    in_realm("java_peer::our_server_knows_a_java_client", "", |realm| {
+    in_realm("", |realm| {
         check_server(realm, false, 2);
         // Other clients want the server's proof first.
         check_server(realm, true, 3);
@@ -106,7 +106,7 @@ fn a_java_server_knows_our_client() {
     if java_home().is_none() {
         return;
     }
-    in_realm("java_peer::a_java_server_knows_our_client", "", |realm| {
+    in_realm("", |realm| {
         let arguments = ["server", "zkquorum", "localhost"];
         let mut java = JavaPeer::start(realm, "zkquorum/localhost", false, &arguments);
         let mut client = client(realm, "kim/h.test").client("zkquorum/localhost").unwrap();

@@ -7,7 +7,7 @@ use zabkeeper::sasl::gssapi;
 
 #[test]
 fn a_client_with_a_keytab_proves_its_principal() {
-    in_realm("logins::a_client_with_a_keytab_proves_its_principal", "", |realm| {
+    in_realm("", |realm| {
         let server = server(realm, "zookeeper/a.test");
         for name in ["al", "al/h.test"] {
             let mut client = client(realm, name).client("zookeeper/a.test").unwrap();
@@ -20,7 +20,7 @@ fn a_client_with_a_keytab_proves_its_principal() {
 
 #[test]
 fn connections_share_tickets() {
-    in_realm("logins::connections_share_tickets", "", |realm| {
+    in_realm("", |realm| {
         let server = server(realm, "zookeeper/b.test");
         let client = client(realm, "bea");
         for _ in 0..3 {
@@ -38,7 +38,7 @@ fn connections_share_tickets() {
 
 #[test]
 fn new_keys_need_no_restart() {
-    in_realm("logins::new_keys_need_no_restart", "", |realm| {
+    in_realm("", |realm| {
         let principal = "zookeeper/c.test";
         let server = server(realm, principal);
         realm.keytab("zookeeper-c.test.keytab", &[principal]);
@@ -49,7 +49,7 @@ fn new_keys_need_no_restart() {
 
 #[test]
 fn a_ticket_cache_is_enough() {
-    in_realm("logins::a_ticket_cache_is_enough", "", |realm| {
+    in_realm("", |realm| {
         let server = server(realm, "zookeeper/d.test");
         with_keys(realm, "di");
         let (keys, cache) = (realm.dir().join("di.keytab"), realm.dir().join("di.cache"));

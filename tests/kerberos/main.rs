@@ -20,8 +20,8 @@ use zabkeeper::sasl::{
 };
 
 /// Runs `body` in a realm, on a thread as small as that of a connection.
-fn in_realm(test: &str, settings: &str, body: impl FnOnce(&Realm) + Send) {
-    kerberos::in_realm(test, settings, |realm| {
+fn in_realm(settings: &str, body: impl FnOnce(&Realm) + Send) {
+    kerberos::in_realm(settings, |realm| {
         std::thread::scope(|scope| {
             let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
             thread.spawn_scoped(scope, || body(realm)).unwrap().join().unwrap();

@@ -10,7 +10,7 @@ use zabkeeper::sasl::{SaslError, gssapi};
 
 #[test]
 fn replaced_keys_are_named() {
-    in_realm("refusals::replaced_keys_are_named", "", |realm| {
+    in_realm("", |realm| {
         let principal = "zookeeper/e.test";
         let server = server(realm, principal);
         realm.keytab("elsewhere.keytab", &[principal]);
@@ -22,8 +22,7 @@ fn replaced_keys_are_named() {
 
 #[test]
 fn tokens_pass_once_and_only_in_time() {
-    let name = "refusals::tokens_pass_once_and_only_in_time";
-    in_realm(name, "clockskew = 1", |realm| {
+    in_realm("clockskew = 1", |realm| {
         let login = server(realm, "zookeeper/f.test");
         let flo = client(realm, "flo");
         let token = || {
@@ -48,7 +47,7 @@ fn tokens_pass_once_and_only_in_time() {
 
 #[test]
 fn changed_tokens_are_refused() {
-    in_realm("refusals::changed_tokens_are_refused", "", |realm| {
+    in_realm("", |realm| {
         let login = server(realm, "zookeeper/g.test");
         let gus = client(realm, "gus");
         let token = gus.client("zookeeper/g.test").unwrap().evaluate(b"").unwrap().unwrap();
@@ -84,7 +83,7 @@ fn changed_tokens_are_refused() {
 
 #[test]
 fn an_offer_of_somebody_else_is_refused() {
-    in_realm("refusals::an_offer_of_somebody_else_is_refused", "", |realm| {
+    in_realm("", |realm| {
         let login = server(realm, "zookeeper/h.test");
         let hal = client(realm, "hal");
         let mut client = hal.client("zookeeper/h.test").unwrap();
@@ -98,7 +97,7 @@ fn an_offer_of_somebody_else_is_refused() {
 
 #[test]
 fn logins_that_cannot_work_fail_at_the_start() {
-    in_realm("refusals::logins_that_cannot_work_fail_at_the_start", "", |realm| {
+    in_realm("", |realm| {
         let keys = with_keys(realm, "zookeeper/i.test");
         let user = with_keys(realm, "ian");
         let check = |options: &str, expected: &str| {
@@ -121,7 +120,7 @@ fn logins_that_cannot_work_fail_at_the_start() {
 
 #[test]
 fn a_service_that_the_kdc_does_not_know_is_named() {
-    in_realm("refusals::a_service_that_the_kdc_does_not_know_is_named", "", |realm| {
+    in_realm("", |realm| {
         let client = client(realm, "joe");
         let check = |service: &str, expected: &str| {
             let error = client.client(service).unwrap().evaluate(b"").unwrap_err().to_string();
@@ -134,7 +133,7 @@ fn a_service_that_the_kdc_does_not_know_is_named() {
 
 #[test]
 fn a_silent_kdc_holds_nobody_up() {
-    in_realm("refusals::a_silent_kdc_holds_nobody_up", "", |realm| {
+    in_realm("", |realm| {
         let client = client(realm, "kay");
         let silent = TcpListener::bind("127.0.0.1:0").unwrap();
         let conf = fs::read_to_string(realm.krb5_conf()).unwrap();

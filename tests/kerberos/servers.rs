@@ -47,7 +47,7 @@ fn start_with(target: Target, properties: Vec<String>) -> TestServer {
 #[test]
 fn the_java_client_logs_in() {
     let Some(home) = java_home() else { return };
-    in_realm("servers::the_java_client_logs_in", "", |realm| {
+    in_realm("", |realm| {
         let login = login_file(realm, "Server", "zookeeper/localhost");
         let client = login_file(realm, "Client", "lea/client.test");
         for &target in targets() {
@@ -71,7 +71,7 @@ fn the_java_client_logs_in() {
 /// The shell finds `krb5.conf` by the property, and the generator by the environment.
 #[test]
 fn our_tools_log_in_inside_tls() {
-    in_realm("servers::our_tools_log_in_inside_tls", "", |realm| {
+    in_realm("", |realm| {
         let certificates = Certificates::new("both");
         let login = login_file(realm, "Server", "zookeeper/127.0.0.1");
         let client = login_file(realm, "Client", "lou");
@@ -112,7 +112,7 @@ fn our_tools_log_in_inside_tls() {
 
 #[test]
 fn our_client_logs_in() {
-    in_realm("servers::our_client_logs_in", "", |realm| {
+    in_realm("", |realm| {
         let login = login_file(realm, "Server", "zookeeper/localhost");
         let client = client(realm, "mia");
         for &target in targets() {
@@ -127,7 +127,7 @@ fn our_client_logs_in() {
 
 #[test]
 fn a_client_of_another_realm_needs_a_rule() {
-    in_realm("servers::a_client_of_another_realm_needs_a_rule", "", |realm| {
+    in_realm("", |realm| {
         realm.trust_the_other_realm();
         let login = login_file(realm, "Server", "zookeeper/localhost");
         let client = client(realm, "ned@OTHER.TEST");
@@ -161,7 +161,7 @@ fn who_am_i(server: &TestServer, properties: &[String]) -> String {
 
 #[test]
 fn the_default_realm_may_be_in_an_included_file() {
-    in_realm("servers::the_default_realm_may_be_in_an_included_file", "", |realm| {
+    in_realm("", |realm| {
         let (parts, conf) = (realm.dir().join("parts"), realm.dir().join("including.conf"));
         fs::create_dir(&parts).unwrap();
         fs::copy(realm.krb5_conf(), parts.join("realm.conf")).unwrap();
@@ -178,7 +178,7 @@ fn the_default_realm_may_be_in_an_included_file() {
 
 #[test]
 fn two_properties_take_the_place_of_krb5_conf() {
-    in_realm("servers::two_properties_take_the_place_of_krb5_conf", "", |realm| {
+    in_realm("", |realm| {
         let conf = fs::read_to_string(realm.krb5_conf()).unwrap();
         let kdc = conf.lines().find_map(|line| line.strip_prefix(" kdc = ")).unwrap();
         let properties = |section, principal| {
@@ -198,7 +198,7 @@ fn two_properties_take_the_place_of_krb5_conf() {
 
 #[test]
 fn rules_for_names_have_javas_dialect() {
-    in_realm("servers::rules_for_names_have_javas_dialect", "", |realm| {
+    in_realm("", |realm| {
         let login = login_file(realm, "Server", "zookeeper/localhost");
         let client = properties(realm, &login_file(realm, "Client", "joe"));
         let rule =
@@ -236,14 +236,14 @@ fn check_start(realm: &Realm, variable: &str, value: &Path, expected: &str) {
 
 #[test]
 fn the_property_for_krb5_conf_counts() {
-    in_realm("servers::the_property_for_krb5_conf_counts", "", |realm| {
+    in_realm("", |realm| {
         check_start(realm, "KRB5_CONFIG", Path::new("/dev/null"), "successfully logged in");
     });
 }
 
 #[test]
 fn a_missing_library_is_named_with_its_package() {
-    in_realm("servers::a_missing_library_is_named_with_its_package", "", |realm| {
+    in_realm("", |realm| {
         let libraries = realm.dir().join("libraries");
         fs::create_dir(&libraries).unwrap();
         fs::write(libraries.join("libgssapi_krb5.so.2"), "").unwrap();

@@ -20,9 +20,9 @@ pub const REALM: &str = "ZAB.TEST";
 pub const OTHER_REALM: &str = "OTHER.TEST";
 
 /// Runs `body` in a realm, in a process of its own: this program again, whose environment names the
-/// realm. For the Kerberos library reads its settings from there. `test` is the path of the calling
-/// test, `settings` are lines for the section `libdefaults` of `krb5.conf`.
-pub fn in_realm(test: &str, settings: &str, body: impl FnOnce(&Realm)) {
+/// realm. For the Kerberos library reads its settings from there. `settings` are lines for the
+/// section `libdefaults` of `krb5.conf`.
+pub fn in_realm(settings: &str, body: impl FnOnce(&Realm)) {
     if let Some(realm) = Realm::from_environment() {
         return body(&realm);
     }
@@ -32,7 +32,8 @@ pub fn in_realm(test: &str, settings: &str, body: impl FnOnce(&Realm)) {
     fs::write(realm.krb5_conf(), format!("{common}[libdefaults]\n{settings}\n")).unwrap();
     let mut command = Command::new(std::env::current_exe().unwrap());
     realm.environment(&mut command);
-    let output = command.args([test, "--exact", "--nocapture"]).output().unwrap();
+    let test = super::current_test();
+    let output = command.args([&test, "--exact", "--nocapture"]).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
     // Indented, or the inner result would be counted as that of a binary.
     let text = text.replace('\n', "\n  ");

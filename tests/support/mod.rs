@@ -42,6 +42,11 @@ use std::time::{Duration, Instant};
 /// Longest wait for anything a healthy server does at once.
 pub const TIMEOUT: Duration = Duration::from_secs(20);
 
+/// The path of the calling test, which is the name of its thread.
+pub fn current_test() -> String {
+    std::thread::current().name().expect("a test's own thread calls this").to_owned()
+}
+
 /// Polls `probe` until it answers `Some`; `None` once `limit` has passed. Asks less often the longer
 /// it takes, because a starting server that has to answer needs more time to start.
 pub fn wait_until<T>(limit: Duration, mut probe: impl FnMut() -> Option<T>) -> Option<T> {

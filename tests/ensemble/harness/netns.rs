@@ -48,9 +48,9 @@ done
 nsenter --net=/run/netns/n1 true
 "#;
 
-/// Runs `body` inside of namespaces of its own: the test of this name, `module::function`, is run
-/// once more there. Without namespaces it is skipped, with a reason.
-pub fn within(test: &str, body: impl FnOnce()) {
+/// Runs `body` inside of namespaces of its own: the calling test is run once more there.
+/// Without namespaces it is skipped, with a reason.
+pub fn within(body: impl FnOnce()) {
     if std::env::var_os(INSIDE_VARIABLE).is_some() {
         return body();
     }
@@ -58,7 +58,7 @@ pub fn within(test: &str, body: impl FnOnce()) {
         return;
     }
     let output = unshare(&std::env::current_exe().unwrap())
-        .args(["--exact", test, "--nocapture"])
+        .args(["--exact", &crate::support::current_test(), "--nocapture"])
         .env(INSIDE_VARIABLE, "1")
         .output()
         .unwrap();

@@ -51,8 +51,8 @@ fn address(id: usize, offset: u8) -> Ipv4Addr {
     [10, 99, 0, id as u8 + offset].into()
 }
 
-fn check_names(test: &str, targets: &[Target]) {
-    within(test, || {
+fn check_names(targets: &[Target]) {
+    within(|| {
         let setup = ClusterSetup::new(targets)
             .tick(200)
             .hosts()
@@ -140,14 +140,14 @@ fn write(cluster: &Cluster, path: &str) {
 
 #[test]
 fn servers_find_each_other_whenever_their_names_get_addresses() {
-    check_names("names::servers_find_each_other_whenever_their_names_get_addresses", &[Java, Z, Z]);
+    check_names(&[Java, Z, Z]);
 }
 
 /// ZOOKEEPER-4708: a leader has to find itself in the first version of the configuration. Java compares
 /// the address that its name had at the start, which was none, and leads in vain until it is restarted.
 #[test]
 fn a_leader_knows_itself_although_its_name_had_no_address() {
-    within("names::a_leader_knows_itself_although_its_name_had_no_address", || {
+    within(|| {
         set_loopback_up();
         let dir = TempDir::new().unwrap();
         let names = Names::new(dir.path().join("names"));
@@ -179,7 +179,7 @@ fn a_leader_knows_itself_although_its_name_had_no_address() {
 
 #[test]
 fn an_ensemble_survives_the_loss_of_one_of_its_two_networks() {
-    within("names::an_ensemble_survives_the_loss_of_one_of_its_two_networks", || {
+    within(|| {
         let setup = ClusterSetup::new(&[Java, Z, Z])
             .tick(200)
             .hosts()
@@ -228,7 +228,7 @@ const ELSEWHERE: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 5);
 /// CVE-2026-24281: an attacker who answers for an address can give it the name in a certificate.
 #[test]
 fn a_planted_name_does_not_make_a_certificate_fit() {
-    within("names::a_planted_name_does_not_make_a_certificate_fit", || {
+    within(|| {
         let certificates = Certificates::new("both");
         let names = Names::new(certificates.key_store().with_file_name("names"));
         fs::write(&names.0, format!("{ELSEWHERE} localhost\n")).unwrap();

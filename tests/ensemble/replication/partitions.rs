@@ -9,8 +9,8 @@ use crate::support::server::Target::Zabkeeper as Z;
 
 const IDS: [usize; 3] = [1, 2, 3];
 
-fn check(test: &str, hurt: impl FnOnce(&mut Cluster, &Load)) {
-    within(test, || {
+fn check(hurt: impl FnOnce(&mut Cluster, &Load)) {
+    within(|| {
         // Sessions outlive everything here.
         let setup = ClusterSetup::new(&[Z, Z, Z]).tick(200).conf("maxSessionTimeout=40000").hosts();
         check_unnoticed(setup, hurt);
@@ -39,28 +39,25 @@ fn others_go_on(cluster: &mut Cluster, load: &Load, cut_off: usize) {
 
 #[test]
 fn leader_that_is_cut_off_steps_down_and_has_acknowledged_nothing() {
-    check(
-        "partitions::leader_that_is_cut_off_steps_down_and_has_acknowledged_nothing",
-        |cluster, load| {
-            for _ in 0..2 {
-                let leader = cluster.await_leader(&IDS);
-                cluster.freeze(&[&[leader], &all_but(leader)]);
-                others_go_on(cluster, load, leader);
-            }
-            // Nobody is left with a quorum.
-            cluster.freeze(&[&[1], &[2], &[3]]);
-            cluster.await_that("nobody serves", || {
-                IDS.iter().all(|id| cluster.node(*id).mode().is_none()).then_some(())
-            });
-            cluster.heal();
-            cluster.await_serving(&IDS);
-        },
-    );
+    check(|cluster, load| {
+        for _ in 0..2 {
+            let leader = cluster.await_leader(&IDS);
+            cluster.freeze(&[&[leader], &all_but(leader)]);
+            others_go_on(cluster, load, leader);
+        }
+        // Nobody is left with a quorum.
+        cluster.freeze(&[&[1], &[2], &[3]]);
+        cluster.await_that("nobody serves", || {
+            IDS.iter().all(|id| cluster.node(*id).mode().is_none()).then_some(())
+        });
+        cluster.heal();
+        cluster.await_serving(&IDS);
+    });
 }
 
 #[test]
 fn leader_that_hears_nobody_is_replaced() {
-    check("partitions::leader_that_hears_nobody_is_replaced", |cluster, load| {
+    check(|cluster, load| {
         let leader = cluster.await_leader(&IDS);
         for follower in all_but(leader) {
             cluster.deafen(follower, leader);
@@ -71,7 +68,7 @@ fn leader_that_hears_nobody_is_replaced() {
 
 #[test]
 fn leader_that_nobody_hears_is_replaced() {
-    check("partitions::leader_that_nobody_hears_is_replaced", |cluster, load| {
+    check(|cluster, load| {
         let leader = cluster.await_leader(&IDS);
         for follower in all_but(leader) {
             cluster.deafen(leader, follower);
@@ -82,7 +79,7 @@ fn leader_that_nobody_hears_is_replaced() {
 
 #[test]
 fn follower_that_does_not_hear_its_leader_disturbs_nobody() {
-    check("partitions::follower_that_does_not_hear_its_leader_disturbs_nobody", |cluster, load| {
+    check(|cluster, load| {
         let leader = cluster.await_leader(&IDS);
         let [follower, other] = all_but(leader)[..] else { panic!("three servers") };
         for is_heard in [false, true] {

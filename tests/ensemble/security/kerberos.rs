@@ -37,7 +37,7 @@ fn with_kerberos(realm: &Realm, learner: &str, voters: &[Target]) -> ClusterSetu
 
 #[test]
 fn java_leads_zabkeeper_with_kerberos() {
-    in_realm("kerberos::java_leads_zabkeeper_with_kerberos", "", |realm| {
+    in_realm("", |realm| {
         mixed::check(with_kerberos(realm, SERVER, &[Z, Z, J]));
     });
 }
@@ -45,7 +45,7 @@ fn java_leads_zabkeeper_with_kerberos() {
 /// TLS comes first on every connection.
 #[test]
 fn zabkeeper_leads_java_with_kerberos_inside_tls() {
-    in_realm("kerberos::zabkeeper_leads_java_with_kerberos_inside_tls", "", |realm| {
+    in_realm("", |realm| {
         let certificates = Certificates::new("both");
         mixed::check(with_tls(with_kerberos(realm, SERVER, &[J, J, Z]), &certificates));
     });
@@ -54,7 +54,7 @@ fn zabkeeper_leads_java_with_kerberos_inside_tls() {
 /// CVE-2023-44981
 #[test]
 fn a_principal_without_the_host_of_a_server_is_refused() {
-    in_realm("kerberos::a_principal_without_the_host_of_a_server_is_refused", "", |realm| {
+    in_realm("", |realm| {
         for learner in ["member", "zkquorum/elsewhere.test"] {
             let mut cluster = Cluster::prepare(&with_kerberos(realm, learner, &[Z, Z]));
             cluster.spawn(1);
