@@ -27,9 +27,7 @@ fn lines_typed_ahead_all_run() {
     let mut shell = Shell::on_terminal(&address);
     prompt(&mut shell, &address, 0);
     shell.enter("create /a\rcreate /b\rcreate /c\r");
-    ["Created /a", "Created /b", "Created /c"]
-        .into_iter()
-        .for_each(|line| _ = shell.wait_for(line));
+    ["Created /a", "Created /b", "Created /c"].into_iter().for_each(|line| shell.wait_for(line));
 }
 
 #[test]
