@@ -112,7 +112,7 @@ pub(super) enum Command {
     /// Kill what runs, and remove the cluster's files
     #[command(after_help = "Example: zabkeeper cluster clean --dir ./cluster")]
     Clean(Wait),
-    /// Let new nodes join: add [IDS] [voter|observer]
+    #[command(about = "Let new nodes join: add [IDS] [voter|observer]")]
     #[command(after_help = "Examples:
   zabkeeper cluster add
   zabkeeper cluster add 5 observer --java 5")]
