@@ -107,13 +107,10 @@ fn the_readme_lists_every_page() {
 fn no_file_uses_a_private_word() {
     let mut findings = Vec::new();
     for (path, text) in texts() {
-        // Also as parts of names in snake case, and over the end of a line.
-        let text = text.to_ascii_lowercase().replace('.', " . ");
-        let tokens: Vec<&str> = text
-            .split(|c: char| !c.is_ascii_alphabetic() && c != '.')
-            .filter(|t| !t.is_empty())
-            .collect();
-        let text = format!(" {} ", tokens.join(" "));
+        // Also as parts of names in snake case, and over the end of a line, but within one phrase.
+        let text = text.to_ascii_lowercase().replace(['.', ',', ':'], " . ");
+        let tokens = text.split(|c: char| !c.is_ascii_alphabetic() && c != '.');
+        let text = format!(" {} ", tokens.filter(|t| !t.is_empty()).collect::<Vec<_>>().join(" "));
         for (word, better) in PRIVATE_WORDS {
             if text.contains(&format!(" {word} ")) || text.contains(&format!(" {word}s ")) {
                 findings.push(format!("{}: {word:?}, write {better:?}", path.display()));
