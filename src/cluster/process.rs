@@ -15,6 +15,7 @@ use rustix::process::{Pid, Signal, kill_process, setsid};
 
 use super::directory;
 use super::error::{ClusterError, Result, at, failed};
+use crate::common::os::procfs::{self, Stat};
 
 /// The least time that a process gets to end.
 const END_TIMEOUT_MIN: Duration = Duration::from_secs(30);
@@ -34,8 +35,10 @@ pub(super) fn find(folder: &Path) -> Option<Process> {
     let text = fs::read_to_string(folder.join("pid")).ok()?;
     let (pid, started) = text.trim().split_once(' ')?;
     let pid = Pid::from_raw(pid.parse().ok().filter(|pid| *pid > 1)?)?;
-    let stat = Stat::read(pid).filter(|stat| stat.started == started && !stat.has_ended)?;
-    Some(Process { pid, is_paused: stat.is_paused })
+    let stat = stat_of(pid).filter(|stat| started.parse() == Ok(stat.started))?;
+    // The ports stay open until the last thread has ended.
+    let has_ended = matches!(stat.state, 'Z' | 'X') && stat.threads <= 1;
+    (!has_ended).then_some(Process { pid, is_paused: matches!(stat.state, 'T' | 't') })
 }
 
 /// The binary that runs this command.
@@ -61,7 +64,7 @@ pub(super) fn spawn(folder: &Path, command: &Command) -> Result {
         .stderr(log)
         .spawn()
         .map_err(at(command.get_program()))?;
-    let stat = Stat::read(Pid::from_child(&child)).ok_or_else(|| failed("/proc is not mounted"));
+    let stat = stat_of(Pid::from_child(&child)).ok_or_else(|| failed("/proc is not mounted"));
     let written = stat.and_then(|stat| {
         directory::write(folder.join("pid"), &format!("{} {}\n", child.id(), stat.started))
     });
@@ -122,25 +125,6 @@ pub(super) fn log_tail(folder: &Path) -> String {
     format!("the end of {}:\n{}", path.display(), lines.join("\n"))
 }
 
-/// What `/proc/PID/stat` says.
-struct Stat {
-    is_paused: bool,
-    has_ended: bool,
-    /// In clock ticks since the boot.
-    started: String,
-}
-
-impl Stat {
-    fn read(pid: Pid) -> Option<Stat> {
-        let bytes = fs::read(format!("/proc/{}/stat", pid.as_raw_nonzero())).ok()?;
-        let text = String::from_utf8_lossy(&bytes);
-        let fields: Vec<&str> = text.rsplit_once(") ")?.1.split(' ').collect();
-        let (state, threads, started) = (*fields.first()?, *fields.get(17)?, *fields.get(19)?);
-        Some(Stat {
-            is_paused: matches!(state, "T" | "t"),
-            // The ports stay open until the last thread has ended.
-            has_ended: matches!(state, "Z" | "X") && matches!(threads, "0" | "1"),
-            started: started.to_owned(),
-        })
-    }
+fn stat_of(pid: Pid) -> Option<Stat> {
+    procfs::Process::with_id(pid.as_raw_nonzero().get().unsigned_abs()).stat()
 }

@@ -91,6 +91,10 @@ pub struct Stat {
     pub state: char,
     /// User and system time, in steps of 10 ms (`USER_HZ`).
     pub cpu_ms: u64,
+    /// The number of threads.
+    pub threads: u64,
+    /// The time of its start, in clock ticks since the boot.
+    pub started: u64,
 }
 
 impl Stat {
@@ -100,7 +104,9 @@ impl Stat {
         let state = fields.next()?.chars().next()?;
         let user: u64 = fields.nth(10)?.parse().ok()?;
         let system: u64 = fields.next()?.parse().ok()?;
-        Some(Stat { state, cpu_ms: (user + system) * 10 })
+        let threads = fields.nth(4)?.parse().ok()?;
+        let started = fields.nth(1)?.parse().ok()?;
+        Some(Stat { state, cpu_ms: (user + system) * 10, threads, started })
     }
 }
 
@@ -174,7 +180,10 @@ mod tests {
     #[test]
     fn fields_are_found_after_any_name() {
         let stat = Stat::parse("42 (a) R (c) S 1 2 3 4 5 6 7 8 9 10 300 20 0 0 20 0 5 0 1");
-        assert_eq!((stat, Stat::parse("")), (Some(Stat { state: 'S', cpu_ms: 3200 }), None));
+        assert_eq!(
+            (stat, Stat::parse("")),
+            (Some(Stat { state: 'S', cpu_ms: 3200, threads: 5, started: 1 }), None)
+        );
         let status = Fields("Name:\tVmRSS: 1\nVmRSS:\t  80 kB\n".to_owned());
         assert_eq!((status.number("VmRSS:"), status.number("VmHWM:")), (Some(80), None));
     }
