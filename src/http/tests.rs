@@ -243,5 +243,7 @@ fn the_end_of_the_server_ends_work_for_answers() {
     // The server has accepted it when it answers a later connection.
     assert_eq!(status(&talk(&server, b"GET / HTTP/1.0\r\n\r\n")), "200");
     drop(server);
-    assert_eq!(client.read(&mut [0]).unwrap_or(0), 0);
+    // The service hears of the end before the socket is shut down, so its answer may get out.
+    let end = client.read_to_end(&mut Vec::new()).map(drop).map_err(|error| error.kind());
+    assert!(matches!(end, Ok(()) | Err(std::io::ErrorKind::ConnectionReset)), "{end:?}");
 }
