@@ -3,6 +3,7 @@
 
 pub mod config;
 pub(crate) mod hash_order;
+pub mod hashing;
 pub mod log;
 pub mod millis;
 pub mod net;

@@ -3,19 +3,18 @@
 
 use std::collections::hash_map::Entry;
 
-use foldhash::fast::RandomState;
-
 use super::data_node::NodeId;
+use crate::common::hashing::FastState;
 use crate::proto::{EphemeralType, ExtendedTypes, SessionId};
 
-type NodeSet = std::collections::HashSet<NodeId, RandomState>;
+type NodeSet = std::collections::HashSet<NodeId, FastState>;
 
 /// Stores node ids; a node's path follows from its id.
 #[derive(Debug, Default)]
 pub(super) struct Ephemerals {
     /// A session whose last ephemeral was deleted individually stays with an empty set. Java does
     /// the same, and `dump` shows it.
-    sessions: std::collections::HashMap<SessionId, NodeSet, RandomState>,
+    sessions: std::collections::HashMap<SessionId, NodeSet, FastState>,
     containers: NodeSet,
     ttls: NodeSet,
     count: usize,

@@ -11,9 +11,8 @@
 
 use std::hash::{BuildHasher, Hasher};
 
-use foldhash::quality::RandomState;
-
 use super::slabs::Slabs;
+use crate::common::hashing::QualityState;
 use crate::common::thread;
 
 const SHARD_BITS: u32 = 10;
@@ -44,7 +43,7 @@ impl PathHash {
 
 /// Computes the hashes of one index, on any thread.
 #[derive(Debug, Clone, Default)]
-pub(super) struct PathHasher(RandomState);
+pub(super) struct PathHasher(QualityState);
 
 impl PathHasher {
     pub(super) fn hash(&self, path: &[u8]) -> PathHash {
@@ -64,7 +63,7 @@ pub(super) struct PathIndex {
 impl PathIndex {
     pub(super) fn new() -> PathIndex {
         let shards = (0..1 << SHARD_BITS).map(|_| Shard::default()).collect();
-        PathIndex { shards, hasher: PathHasher(RandomState::default()) }
+        PathIndex { shards, hasher: PathHasher(QualityState::default()) }
     }
 
     pub(super) fn hasher(&self) -> &PathHasher {

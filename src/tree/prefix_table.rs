@@ -7,20 +7,21 @@
 
 use std::hash::{BuildHasher, Hasher};
 
-use foldhash::quality::RandomState;
 use hashbrown::HashTable;
+
+use crate::common::hashing::QualityState;
 
 /// Values by path. The caller stores the path texts, and compares them: a found value has only the
 /// same hash.
 #[derive(Debug)]
 pub(super) struct PrefixTable<T> {
     entries: HashTable<(u64, T)>,
-    hasher: RandomState,
+    hasher: QualityState,
 }
 
 impl<T> Default for PrefixTable<T> {
     fn default() -> Self {
-        PrefixTable { entries: HashTable::new(), hasher: RandomState::default() }
+        PrefixTable { entries: HashTable::new(), hasher: QualityState::default() }
     }
 }
 

@@ -13,8 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use foldhash::fast::RandomState;
-
+use crate::common::hashing::FastState;
 use crate::common::time;
 use crate::proto::{Txn, TxnLogEntry, Zxid};
 use crate::server::request_body::RequestBody;
@@ -35,7 +34,7 @@ const SAVED_NS_MAX: i64 = 2_000_000_000;
 /// The last proposal for each node. All atomics are hints, so they are relaxed.
 pub(super) struct ProposedPaths {
     db: Arc<ZkDatabase>,
-    hasher: RandomState,
+    hasher: FastState,
     /// The last zxid, by the hash of the path. Only the learner's thread writes them.
     slots: Box<[AtomicI64]>,
     /// The last zxid of all.
@@ -48,7 +47,7 @@ impl ProposedPaths {
     pub(super) fn new(db: &Arc<ZkDatabase>) -> ProposedPaths {
         ProposedPaths {
             db: Arc::clone(db),
-            hasher: RandomState::default(),
+            hasher: FastState::default(),
             slots: (0..SLOTS).map(|_| AtomicI64::new(0)).collect(),
             last: AtomicI64::new(0),
             used_until_ns: AtomicI64::new(i64::MIN),

@@ -21,8 +21,7 @@
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
 
-use foldhash::quality::RandomState;
-
+use crate::common::hashing::QualityState;
 use crate::proto::SessionId;
 
 /// A request of this server.
@@ -37,7 +36,7 @@ pub trait LocalRequest {
 #[derive(Debug)]
 pub struct CommitMatcher<R> {
     /// Has no empty queues. Each begins with a write.
-    pending: HashMap<SessionId, VecDeque<R>, RandomState>,
+    pending: HashMap<SessionId, VecDeque<R>, QualityState>,
     writes: usize,
     reads: usize,
 }

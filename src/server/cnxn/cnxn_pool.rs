@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
-use hashbrown::HashMap;
 
 use super::cnxn_thread::{self, Idle, Start};
 use super::disconnect::Disconnect;
 use super::idleness::{Busy, BusyCount};
 use super::open_cnxn::OpenCnxn;
 use super::parked_cnxns::ParkedCnxns;
+use crate::common::hashing::FastMap;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 
@@ -50,7 +50,7 @@ struct State {
     /// Has no capacity, so only a waiting thread can take a job. `None` after the end.
     hand_over: Option<Sender<Job>>,
     /// By number.
-    threads: HashMap<u64, OwnedThread>,
+    threads: FastMap<u64, OwnedThread>,
     /// The threads that are ending. The next one to end joins them, because the stack of a thread
     /// stays until then.
     ended: Vec<u64>,
@@ -64,7 +64,7 @@ impl CnxnPool {
         let (hand_over, next) = bounded(0);
         let state = State {
             hand_over: Some(hand_over),
-            threads: HashMap::new(),
+            threads: FastMap::default(),
             ended: Vec::new(),
             started: 0,
         };

@@ -6,12 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
-use hashbrown::HashMap;
-
 use super::outbox::Flush;
 use super::selector_thread::SelectorHandle;
 use super::server_cnxn::ServerCnxn;
 use super::unsent::UnsentTotal;
+use crate::common::hashing::FastMap;
 use crate::common::net::inet_address::InetAddress;
 use crate::common::sync::{Mutex, Rank, RwLock};
 use crate::common::time;
@@ -39,9 +38,9 @@ pub enum CnxnLimit {
 
 /// The connections of all listeners.
 pub struct CnxnTable {
-    by_id: RwLock<HashMap<WatcherId, Arc<ServerCnxn>>>,
-    by_session: Mutex<HashMap<SessionId, Arc<ServerCnxn>>>,
-    per_address: Mutex<HashMap<IpAddr, usize>>,
+    by_id: RwLock<FastMap<WatcherId, Arc<ServerCnxn>>>,
+    by_session: Mutex<FastMap<SessionId, Arc<ServerCnxn>>>,
+    per_address: Mutex<FastMap<IpAddr, usize>>,
     next_id: AtomicU32,
     outstanding_handshakes: AtomicI64,
     unsent: Arc<UnsentTotal>,
@@ -53,9 +52,9 @@ impl CnxnTable {
     /// Connections whose sockets are full go to one of the `selectors`.
     pub fn new(replies: ReplyLimits, selectors: Vec<SelectorHandle>) -> Self {
         CnxnTable {
-            by_id: RwLock::new(Rank::Connections, HashMap::new()),
-            by_session: Mutex::new(Rank::Connections, HashMap::new()),
-            per_address: Mutex::new(Rank::Leaf, HashMap::new()),
+            by_id: RwLock::new(Rank::Connections, FastMap::default()),
+            by_session: Mutex::new(Rank::Connections, FastMap::default()),
+            per_address: Mutex::new(Rank::Leaf, FastMap::default()),
             next_id: AtomicU32::new(1),
             outstanding_handshakes: AtomicI64::new(0),
             unsent: Arc::new(UnsentTotal::new(replies)),

@@ -9,13 +9,13 @@ use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd, RawFd};
 use std::time::Duration;
 
-use hashbrown::HashMap;
 use rustix::event::Timespec;
 use rustix::event::epoll::{self, EventData, EventFlags};
 use rustix::io::Errno;
 
 use super::idleness::{Busy, IdleLimits, Pace};
 use super::open_cnxn::OpenCnxn;
+use crate::common::hashing::FastMap;
 use crate::common::millis::ElapsedMs;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
@@ -67,7 +67,7 @@ pub(super) struct ParkedCnxns {
     end: StopSignal,
     /// By descriptor. The connections that the waiting thread is handling are missing. `None`
     /// after the end.
-    cnxns: Mutex<Option<HashMap<RawFd, ParkedCnxn>>>,
+    cnxns: Mutex<Option<FastMap<RawFd, ParkedCnxn>>>,
 }
 
 impl ParkedCnxns {
@@ -76,7 +76,7 @@ impl ParkedCnxns {
         let epoll = epoll::create(epoll::CreateFlags::CLOEXEC)?;
         let end = StopSignal::default();
         epoll::add(&epoll, end.descriptor()?, EventData::new_u64(END), EventFlags::IN)?;
-        let cnxns = Mutex::new(Rank::Leaf, Some(HashMap::new()));
+        let cnxns = Mutex::new(Rank::Leaf, Some(FastMap::default()));
         Ok(ParkedCnxns { epoll, end, cnxns })
     }
 
@@ -174,6 +174,6 @@ impl ParkedCnxns {
     /// The number of parked connections of a kind.
     #[cfg(test)]
     pub(super) fn count(&self, is_of_kind: impl Fn(&ParkedCnxn) -> bool) -> usize {
-        self.cnxns.lock().iter().flat_map(HashMap::values).filter(|cnxn| is_of_kind(cnxn)).count()
+        self.cnxns.lock().iter().flat_map(FastMap::values).filter(|cnxn| is_of_kind(cnxn)).count()
     }
 }

@@ -12,13 +12,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, TryRecvError, unbounded};
-use hashbrown::HashMap;
 use rustix::event::epoll::{self, EventData, EventFlags};
 use rustix::event::{EventfdFlags, Timespec, eventfd};
 use rustix::io::Errno;
 
 use super::outbox::Flush;
 use super::server_cnxn::ServerCnxn;
+use crate::common::hashing::FastMap;
 use crate::common::thread::{self, OwnedThread};
 
 /// The interval of trying every socket. `epoll` reports a socket only when a third of its buffer is
@@ -102,8 +102,12 @@ impl SelectorThread {
         let wake = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
         let epoll = epoll::create(epoll::CreateFlags::CLOEXEC)?;
         epoll::add(&epoll, &wake, EventData::new_u64(WAKER_TOKEN), EventFlags::IN)?;
-        let blocked =
-            Blocked { epoll, cnxns: HashMap::new(), due: Vec::new(), tried_all: Instant::now() };
+        let blocked = Blocked {
+            epoll,
+            cnxns: FastMap::default(),
+            due: Vec::new(),
+            tried_all: Instant::now(),
+        };
         let waker = Arc::new(Waker { wake, is_signalled: AtomicBool::new(false) });
         let own_waker = Arc::clone(&waker);
         let name = format!("NIOServerCxnFactory.SelectorThread-{index}");
@@ -161,7 +165,7 @@ struct Blocked {
     /// Watches their sockets, and the waker.
     epoll: OwnedFd,
     /// By descriptor, which stays open as long as its connection is here.
-    cnxns: HashMap<RawFd, Arc<ServerCnxn>>,
+    cnxns: FastMap<RawFd, Arc<ServerCnxn>>,
     /// Those to try before the next wait.
     due: Vec<RawFd>,
     tried_all: Instant,

@@ -12,10 +12,10 @@ use std::hash::BuildHasher;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use foldhash::fast::RandomState;
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 
+use crate::common::hashing::FastState;
 use crate::proto::{Acl, SessionId, StatPersisted, Zxid};
 use crate::tree::{DataTree, FoundNode, NodeRef};
 
@@ -125,7 +125,7 @@ pub struct OutstandingChanges {
     first: u64,
     /// The number of each path's last record.
     by_path: HashTable<u64>,
-    hasher: RandomState,
+    hasher: FastState,
     /// The tree's digest after the last change in the queue. Meaningless if the queue is empty.
     tree_digest: u64,
     journal: Option<Journal>,

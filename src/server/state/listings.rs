@@ -8,8 +8,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use hashbrown::HashMap;
-
+use crate::common::hashing::FastMap;
 use crate::common::sync::{Mutex, Rank};
 use crate::server::cnxn::unsent::SharedBytes;
 use crate::tree::{ChildList, NodeRef};
@@ -68,7 +67,7 @@ pub struct Listings {
 #[derive(Default)]
 struct State {
     /// By [`ChildList::parent`].
-    entries: HashMap<u32, Entry>,
+    entries: FastMap<u32, Entry>,
     /// The same numbers. The first one is removed next, unless it was used meanwhile.
     queue: VecDeque<u32>,
     /// The length of all names.

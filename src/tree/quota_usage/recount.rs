@@ -3,8 +3,7 @@
 
 use std::collections::HashMap;
 
-use foldhash::fast::RandomState;
-
+use crate::common::hashing::FastState;
 use crate::tree::DataTree;
 use crate::tree::data_node::NodeId;
 use crate::tree::quotas::{LIMIT_NODE, QUOTA_ZOOKEEPER, QuotaPaths, StatsTrack, stat_path};
@@ -21,7 +20,7 @@ struct Usage {
 }
 
 /// The usage of subtrees, by their topmost node.
-type Usages = HashMap<NodeId, Usage, RandomState>;
+type Usages = HashMap<NodeId, Usage, FastState>;
 
 impl DataTree {
     /// Called when the statistics of the quota of `path` were created. Counts the usage

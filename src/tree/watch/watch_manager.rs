@@ -8,13 +8,12 @@ use std::cell::Cell;
 use std::collections::HashMap;
 use std::hash::{BuildHasher, Hasher};
 
-use foldhash::fast::RandomState as FastState;
-use foldhash::quality::RandomState;
 use hashbrown::HashTable;
 use roaring::RoaringBitmap;
 
 use super::watchers::Watchers;
 use super::{WatchStats, WatcherId, WatcherMode, WatchesSummary};
+use crate::common::hashing::{FastState, QualityState};
 use crate::tree::prefix_table::PrefixTable;
 
 /// The number of a path in the table.
@@ -60,7 +59,7 @@ pub struct WatchManager {
     paths: usize,
     /// The length of all watched paths.
     path_bytes: usize,
-    hasher: RandomState,
+    hasher: QualityState,
     /// The paths of each watcher. Compat: if the last watch of a watcher has fired, it stays with
     /// an empty set and counts as a connection in `wchs`. If it has removed its last watch, it does
     /// not.
@@ -102,7 +101,7 @@ impl Default for WatchManager {
             by_path: (0..SHARDS).map(|_| HashTable::new()).collect(),
             paths: 0,
             path_bytes: 0,
-            hasher: RandomState::default(),
+            hasher: QualityState::default(),
             by_watcher: HashMap::default(),
             watches: 0,
             recursive_paths: PrefixTable::default(),
