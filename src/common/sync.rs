@@ -104,6 +104,11 @@ mod order {
 
 use order::HeldRank;
 
+/// Called before a thread takes a ranked lock. A free lock needs no system call, so the simulator
+/// could not otherwise switch threads between two critical sections.
+#[cfg(feature = "testing")]
+pub static BEFORE_LOCK: std::sync::OnceLock<fn()> = std::sync::OnceLock::new();
+
 /// The rank as a lock stores it: nothing in release builds.
 #[derive(Clone, Copy)]
 struct StoredRank {
@@ -122,6 +127,10 @@ impl StoredRank {
 
     #[inline(always)]
     fn hold(self) -> HeldRank {
+        #[cfg(feature = "testing")]
+        if let Some(before_lock) = BEFORE_LOCK.get() {
+            before_lock();
+        }
         #[cfg(debug_assertions)]
         return HeldRank::new(self.rank);
         #[cfg(not(debug_assertions))]
