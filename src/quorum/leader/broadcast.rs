@@ -25,6 +25,7 @@ use crate::quorum::zab::JointQuorum;
 use crate::quorum::zab::ack_connections::AckStatus;
 use crate::quorum::zab::proposals::{AckSource, Forward, ProposalAction, Proposals, ProposeError};
 use crate::quorum::zab::sync_plan::LeaderHistory;
+use crate::quorum::zab::unconfirmed_syncs::{NumberedSync, UnconfirmedSyncs};
 use crate::server::state::committed_log::CommittedLog;
 use crate::server::state::server_stats::BufferStats;
 use crate::server::state::zk_database::ZkDatabase;
@@ -66,13 +67,45 @@ pub enum SyncFrom {
 pub(crate) struct State {
     peer: Arc<QuorumPeer>,
     /// `None` until the epoch is known.
-    proposals: Option<Proposals<SyncFrom>>,
+    proposals: Option<Proposals<NumberedSync<SyncFrom>>>,
+    /// The syncs that `proposals` has released.
+    syncs: UnconfirmedSyncs<SyncFrom>,
     /// The followers that receive every proposal.
     forwarding: Arc<Vec<Arc<LearnerLink>>>,
     /// The observers that receive every commit.
     observing: Arc<Vec<Arc<LearnerLink>>>,
     /// Receives the commits, once the chain exists.
     commit_processor: Option<Arc<CommitProcessor>>,
+}
+
+impl State {
+    /// Queues the answers to syncs, and adds the links that have to be flushed to `synced`. Earlier
+    /// commits must be queued already.
+    fn answer_syncs(&self, syncs: Vec<SyncFrom>, synced: &mut Vec<Arc<LearnerLink>>) {
+        for from in syncs {
+            match from {
+                SyncFrom::Learner(link) => {
+                    link.queue([OutPacket::Other(PacketType::Sync.packet(Zxid(0), None))]);
+                    synced.push(link);
+                }
+                SyncFrom::Own { session_id, cxid } => {
+                    if let Some(processor) = &self.commit_processor {
+                        processor.commit(vec![Commit::Sync { session_id, cxid }]);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Takes the syncs that the members of this moment have confirmed.
+    fn take_confirmed_syncs(&mut self) -> Vec<SyncFrom> {
+        match &mut self.proposals {
+            Some(proposals) if !self.syncs.is_empty() => self
+                .syncs
+                .take_confirmed(self.peer.membership().quorum(), proposals.ack_connections()),
+            _ => Vec::new(),
+        }
+    }
 }
 
 fn is_reconfig(entry: &Arc<TxnLogEntry>) -> bool {
@@ -114,6 +147,7 @@ impl Broadcast {
         let state = State {
             peer: Arc::clone(peer),
             proposals: None,
+            syncs: UnconfirmedSyncs::new(peer.my_id()),
             forwarding: Arc::default(),
             observing: Arc::default(),
             commit_processor: None,
@@ -313,13 +347,35 @@ impl Broadcast {
         Some((zxid, acks.to_vec()))
     }
 
-    /// Handles a sync, which waits for all proposals so far (`processSync`).
-    pub fn process_sync(&self, from: SyncFrom) {
+    /// Handles a sync, which waits for all proposals so far (`processSync`), and for a quorum's
+    /// confirmation.
+    pub fn process_sync(&self, sync: NumberedSync<SyncFrom>) {
         let mut actions = Vec::new();
         let mut state = self.state.lock();
         let Some(proposals) = &mut state.proposals else { return };
-        proposals.sync(from, &mut actions);
+        proposals.sync(sync, &mut actions);
         self.carry_out(state, actions);
+    }
+
+    /// Sends the new probe `probe` to the followers whose answers count, if syncs wait.
+    pub fn probe_for_syncs(&self, probe: u64) {
+        let oracle = self.peer.oracle().says();
+        let mut state = self.state.lock();
+        let State { proposals: Some(proposals), syncs, forwarding, .. } = &mut *state else {
+            return;
+        };
+        if syncs.is_empty() && proposals.pending_sync_count() == 0 {
+            return;
+        }
+        if forwarding.is_empty() {
+            syncs.oracle_answered(probe, oracle);
+            return self.carry_out(state, Vec::new());
+        }
+        let ack_connections = proposals.ack_connections();
+        let mut followers = Vec::clone(forwarding);
+        followers.retain(|link| ack_connections.is_following(link.sid(), link.id()));
+        drop(state);
+        followers.iter().for_each(|link| link.ask(probe, self.peer.metrics()));
     }
 
     /// Checks again for quorums, with the help of the oracle.
@@ -339,15 +395,25 @@ impl Broadcast {
     }
 
     /// Queues the results under the lock, so that every learner and the leader's own chain get
-    /// commits in the same order. Sending happens after the lock is released.
-    fn carry_out(&self, state: MutexGuard<'_, State>, actions: Vec<ProposalAction<SyncFrom>>) {
-        if actions.is_empty() {
+    /// commits in the same order. Sending happens after the lock is released. Also answers the syncs
+    /// that are confirmed by now.
+    fn carry_out(
+        &self,
+        mut state: MutexGuard<'_, State>,
+        actions: Vec<ProposalAction<NumberedSync<SyncFrom>>>,
+    ) {
+        if actions.is_empty() && state.syncs.is_empty() {
             return;
         }
         let metrics = self.peer.metrics();
         let mut committed = Vec::with_capacity(actions.len());
         let mut synced = Vec::new();
         for action in actions {
+            if !state.syncs.is_empty() && !matches!(action, ProposalAction::AnswerSync(_)) {
+                self.queue_commits(&state, &mut committed);
+                let syncs = state.syncs.take_before_commit();
+                state.answer_syncs(syncs, &mut synced);
+            }
             match action {
                 ProposalAction::Commit(entry) => committed.push(entry),
                 ProposalAction::CommitReconfig { entry, designated_leader } => {
@@ -356,24 +422,12 @@ impl Broadcast {
                     self.queue_commits(&state, &mut committed);
                     self.commit_reconfig(&state, &entry, designated_leader);
                 }
-                ProposalAction::AnswerSync(from) => {
-                    // Earlier commits must precede this answer.
-                    self.queue_commits(&state, &mut committed);
-                    match from {
-                        SyncFrom::Learner(link) => {
-                            link.queue([OutPacket::Other(PacketType::Sync.packet(Zxid(0), None))]);
-                            synced.push(link);
-                        }
-                        SyncFrom::Own { session_id, cxid } => {
-                            if let Some(processor) = &state.commit_processor {
-                                processor.commit(vec![Commit::Sync { session_id, cxid }]);
-                            }
-                        }
-                    }
-                }
+                ProposalAction::AnswerSync(sync) => state.syncs.push(sync),
             }
         }
         self.queue_commits(&state, &mut committed);
+        let syncs = state.take_confirmed_syncs();
+        state.answer_syncs(syncs, &mut synced);
         if state.proposals.as_ref().is_some_and(Proposals::is_ready_to_hand_over) {
             self.tell(LeaderEvent::HandOver);
         }
@@ -476,10 +530,12 @@ impl Broadcast {
 
     /// Called when a learner has answered a probe.
     pub fn answered(&self, link: &LearnerLink) {
-        if let Some(proposals) = &mut self.state.lock().proposals {
+        let mut state = self.state.lock();
+        if let Some(proposals) = &mut state.proposals {
             let answered = link.sid_probe().answered();
             proposals.ack_connections().answered(link.sid(), link.id(), answered);
         }
+        self.carry_out(state, Vec::new());
         self.has_answered.notify_all();
     }
 

@@ -2,7 +2,8 @@
 //! [`ack_connections`](crate::quorum::zab::ack_connections) has the rules.
 //!
 //! A probe is a PING with a negative number instead of a zxid. Learners of all versions send the
-//! number back, and do nothing else with it.
+//! number back, and do nothing else with it. The same probes confirm
+//! [syncs](crate::quorum::zab::unconfirmed_syncs).
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -10,6 +11,11 @@ use crate::proto::Zxid;
 
 /// The zxids of probes are below this one, which stands for "none".
 const NO_PROBE: i64 = Zxid::NONE.0;
+
+/// Whether a PING with this zxid is a probe, or the answer to one.
+pub(crate) fn is_probe(zxid: Zxid) -> bool {
+    zxid.0 < NO_PROBE
+}
 
 /// The probes of one connection, and the newest connection with the same id. Relaxed suffices for
 /// all fields: the lock of the leader's proposals orders the decisions.
@@ -30,7 +36,7 @@ impl DuplicateSidProbe {
 
     /// Called with the zxid of a PING from the learner. Returns true if that answers a probe.
     pub fn answer(&self, zxid: Zxid) -> bool {
-        let number = if zxid.0 < NO_PROBE { zxid.0.unsigned_abs() } else { 0 };
+        let number = if is_probe(zxid) { zxid.0.unsigned_abs() } else { 0 };
         // Nobody can answer in advance.
         let is_answer = number > 0 && number <= self.asked.load(Ordering::Relaxed);
         if is_answer {

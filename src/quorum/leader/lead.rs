@@ -322,6 +322,7 @@ fn check_quorum(leader: &Leader) -> Result<(), String> {
         return Err(membership.quorum().ack_sets(&synced));
     }
     leader.broadcast.revalidate_outstanding(oracle);
+    leader.probe_for_syncs();
     Ok(())
 }
 

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicI32, Ordering};
 
 use crossbeam_channel::Sender;
 
-use super::broadcast::{Broadcast, LeaderEvent};
+use super::broadcast::{Broadcast, LeaderEvent, SyncFrom};
 use super::duplicate_sids;
 use super::epoch_gate::EpochGate;
 use super::learner_link::{LAG_BYTES_MAX, LearnerLink};
@@ -34,6 +34,7 @@ use crate::quorum::zab::ack_connections::AckStatus;
 use crate::quorum::zab::divergence::{TreeDigest, TreeVote};
 use crate::quorum::zab::epoch::StateSummary;
 use crate::quorum::zab::sync_plan::{SyncOptions, SyncPacket};
+use crate::quorum::zab::unconfirmed_syncs::NumberedSync;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::tree::SnapshotWalk;
@@ -140,6 +141,17 @@ impl Leader {
         }
     }
 
+    /// Handles a sync. Call [`Self::probe_for_syncs`] after the last one of a batch.
+    pub fn process_sync(&self, from: SyncFrom) {
+        self.broadcast.process_sync(NumberedSync { number: self.learners.next_link_id(), from });
+    }
+
+    /// Asks the followers, or the oracle, to confirm all syncs that wait. It does not wait for the
+    /// answers to earlier probes, which would cost a sync a second round trip.
+    pub fn probe_for_syncs(&self) {
+        self.broadcast.probe_for_syncs(self.learners.next_link_id());
+    }
+
     /// Starts serving. Passes commits to `commit_processor`.
     pub fn start_serving(
         &self,
@@ -227,6 +239,8 @@ impl LearnerMaster for Leader {
                     // That is what the other connection said.
                     self.tree_poll.forget(link.sid());
                 }
+                // It has missed the probes so far, and the quorum may need it.
+                self.probe_for_syncs();
                 return Ok(true);
             }
             AckStatus::Unproven if link.sid_probe().needs_probe() => {

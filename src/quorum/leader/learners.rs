@@ -33,7 +33,7 @@ impl Default for Learners {
 }
 
 impl Learners {
-    /// A number for the next connection of a learner, or for a probe to one.
+    /// A number for the next connection of a learner, for a probe to one, or for a sync.
     pub fn next_link_id(&self) -> u64 {
         self.next_link.fetch_add(1, Ordering::Relaxed)
     }

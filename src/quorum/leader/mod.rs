@@ -2,7 +2,7 @@
 
 mod ack_request_processor;
 mod broadcast;
-mod duplicate_sid_probe;
+pub(super) mod duplicate_sid_probe;
 mod duplicate_sids;
 mod ensemble;
 mod epoch_gate;

@@ -9,6 +9,7 @@
 //! - A sync of the leader's own client waits for all proposals so far, like that of a learner's client.
 //!   In Java it waits for those of its session only, and a learner's client may know of a write that a
 //!   sync here does not show.
+//! - A sync also waits until a quorum has [confirmed](crate::quorum::zab::unconfirmed_syncs) the leader.
 
 use std::mem;
 use std::sync::Arc;
@@ -54,6 +55,7 @@ impl RequestProcessor for ProposalRequestProcessor {
         let metrics = self.leader.peer().metrics();
         let (mut own, mut found) = (Vec::new(), Vec::new());
         let (mut entries, mut of_learners) = (Vec::new(), 0);
+        let mut has_syncs = false;
         for mut request in requests.drain(..) {
             if request.body.op_code() == Some(OpCode::Sync) {
                 let from = if request.is_of_learner() {
@@ -69,7 +71,8 @@ impl RequestProcessor for ProposalRequestProcessor {
                 self.commit_processor.process_requests(&mut own);
                 self.propose(&mut entries);
                 if let Some(from) = from {
-                    self.leader.broadcast.process_sync(from);
+                    self.leader.process_sync(from);
+                    has_syncs = true;
                 }
                 continue;
             }
@@ -89,6 +92,9 @@ impl RequestProcessor for ProposalRequestProcessor {
         self.commit_processor.found(found);
         self.commit_processor.process_requests(&mut own);
         self.propose(&mut entries);
+        if has_syncs {
+            self.leader.probe_for_syncs();
+        }
     }
 
     /// Ends the log first, while commits can still pass, and then the stages that apply them.

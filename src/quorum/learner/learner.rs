@@ -30,6 +30,7 @@ use crate::persistence::PersistenceError;
 use crate::proto::quorum::LearnerInfo;
 use crate::proto::{Epoch, ServerId, TxnLogEntry, Zxid};
 use crate::quorum::config_writer::ConfigWriter;
+use crate::quorum::leader::duplicate_sid_probe::is_probe;
 use crate::quorum::message_tracker::MessageTracker;
 use crate::quorum::packet_stream::{PacketReader, PacketType, link_limits};
 use crate::quorum::peer_state::{SyncMode, ZabState};
@@ -673,11 +674,14 @@ impl Learner<'_> {
 
     /// Answers a PING with the sessions that were active since the last one.
     fn answer_ping(&mut self, zxid: Zxid) -> Result<(), FollowError> {
-        self.server()?.ping_observers();
         let mut data = Vec::new();
-        for (id, timeout_ms) in self.server()?.tracker().snapshot() {
-            data.put_i64(id.0);
-            data.put_i32(timeout_ms);
+        // A probe may come with each sync, which is too often to look at all sessions.
+        if !is_probe(zxid) {
+            self.server()?.ping_observers();
+            for (id, timeout_ms) in self.server()?.tracker().snapshot() {
+                data.put_i64(id.0);
+                data.put_i32(timeout_ms);
+            }
         }
         self.connected()?.link.send(&[PacketType::Ping.packet(zxid, Some(data.into()))]);
         Ok(())

@@ -25,7 +25,7 @@
 //! makes the port safe: an unauthenticated peer may still claim the id of a server that is not
 //! connected.
 //!
-//! Connections and probes have numbers from one sequence, so these show what came first.
+//! Connections, probes and syncs have numbers from one sequence, so these show what came first.
 
 use std::collections::BTreeMap;
 
@@ -63,6 +63,19 @@ impl AckConnections {
     /// Whether this is the server's ACK connection.
     pub fn is_ack_connection(&self, sid: ServerId, connection: u64) -> bool {
         self.0.get(&sid).is_some_and(|acking| acking.connection == connection)
+    }
+
+    /// Whether this is the server's ACK connection, and has all of its history. Only then does the
+    /// server answer probes.
+    pub fn is_following(&self, sid: ServerId, connection: u64) -> bool {
+        self.0.get(&sid).is_some_and(|one| one.connection == connection && one.is_following)
+    }
+
+    /// The servers that follow, and have answered a probe with a higher number than this.
+    pub fn answered_after(&self, number: u64) -> impl Iterator<Item = &ServerId> + Clone {
+        let answered =
+            self.0.iter().filter(move |(_, one)| one.is_following && one.answered > number);
+        answered.map(|(sid, _)| sid)
     }
 
     /// The connection to probe before the server's connection `newer` gets any history. `None`: the

@@ -24,6 +24,7 @@ pub mod sync_limit_check;
 pub mod sync_plan;
 #[cfg(test)]
 pub(crate) mod testing;
+pub mod unconfirmed_syncs;
 mod vote;
 
 pub use joint::JointQuorum;

@@ -54,7 +54,8 @@ pub enum ProposalAction<S> {
         /// The leader from now on. If it is another server, this one commits nothing more.
         designated_leader: ServerId,
     },
-    /// Send SYNC to the learner that asked.
+    /// Everything before this sync is committed. Answer it before the next commit, or as soon as it
+    /// is [confirmed](super::unconfirmed_syncs).
     AnswerSync(S),
 }
 

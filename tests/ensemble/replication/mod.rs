@@ -14,3 +14,4 @@ pub mod observer_master;
 pub mod partitions;
 pub mod read_only;
 pub mod roles;
+pub mod syncs;
