@@ -20,8 +20,8 @@
 //!
 //! Each layer sees only those before it: [`jute`] · [`proto`] · `common` · `tls`, `sasl`,
 //! `http`, `metrics` · `tree` · `persistence` · `session`, `auth` · `server` ·
-//! `quorum` · `inspect` · `run`. Beside them stand [`client`], `bench`, `cluster`, `compare` and `tools`.
-//! `tests/tidy.rs` has the exact table.
+//! `quorum` · `inspect` · `run`. Beside them stand [`client`], `bench`, `cluster`, `compare`,
+//! `tools` and `workload`. `tests/tidy.rs` has the exact table.
 //!
 //! `ARCHITECTURE.md` describes the layers, the invariants and the way of a request. Start reading at
 //! `server`.
@@ -71,3 +71,5 @@ pub mod tls;
 pub mod tools;
 #[cfg_attr(not(feature = "testing"), doc(hidden))]
 pub mod tree;
+#[cfg_attr(not(feature = "testing"), doc(hidden))]
+pub mod workload;

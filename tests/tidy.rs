@@ -32,6 +32,7 @@ const LAYERS: &[(&str, &str)] = &[
         "jute proto common tls sasl http metrics tree persistence session auth server quorum inspect",
     ),
     ("client", "jute proto common tls sasl"),
+    ("workload", "jute proto common client"),
     ("cluster", "proto common client"),
     ("bench", "jute proto common tls sasl client"),
     ("tools", "jute proto common tree persistence client"),

@@ -15,3 +15,4 @@ pub mod partitions;
 pub mod read_only;
 pub mod roles;
 pub mod syncs;
+pub mod workload;
