@@ -54,7 +54,6 @@ pub(super) struct Connection {
     pub session: SessionId,
     pub is_read_only: bool,
     pub is_after_move: bool,
-    pub next_xid: i32,
     /// The xids without a reply, and the places of their operations in the log.
     pub in_flight: VecDeque<(i32, usize)>,
     pub last_sent: Duration,
@@ -85,11 +84,12 @@ impl Connection {
         self.last_sent = recorder.now();
         let mut bytes = Vec::new();
         for (request, (op, record)) in requests {
-            self.next_xid += 1;
             let xid = match request {
                 Request::Ping => PING_XID,
                 Request::SetWatches => SET_WATCHES_XID,
-                _ => self.next_xid,
+                // As in Java's client, xids go on across connections: servers match a commit with
+                // its request by session and xid.
+                _ => recorder.log.operations.len() as i32 + 1,
             };
             bytes.extend(request_frame(xid, op.as_i32(), &record));
             self.in_flight.push_back((xid, recorder.log.operations.len()));
@@ -134,8 +134,10 @@ impl Connection {
         let next = self.in_flight.iter().position(|(sent, _)| (*sent == PING_XID) == is_ping);
         let expected = next.and_then(|next| self.in_flight.remove(next));
         let Some((_, index)) = expected.filter(|(sent, _)| *sent == xid) else {
-            let expected = expected.map(|(xid, _)| xid);
-            let text = format!("{}: xid {xid} in place of {expected:?}", self.describe(recorder));
+            let mut text = format!("{}: {:?} is not next", self.describe(recorder), reply.header);
+            for (xid, index) in expected.iter().chain(&self.in_flight) {
+                text += &format!("\n  xid {xid}: {}", recorder.log.operations[*index]);
+            }
             recorder.log.misplaced_replies.push(text);
             return Received::Lost;
         };
@@ -165,6 +167,8 @@ impl Connection {
 
     fn describe(&self, recorder: &Recorder) -> String {
         let (client, now) = (recorder.client, recorder.now());
-        format!("client {client}, session {}, {}, at {now:.4?}", self.session, self.server)
+        let Connection { session, server, .. } = self;
+        let moved = if self.is_after_move { " (after the move)" } else { "" };
+        format!("client {client}, session {session}, {server}{moved}, at {now:.4?}")
     }
 }

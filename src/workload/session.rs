@@ -74,7 +74,6 @@ impl Session {
             session: self.state.id,
             is_read_only: false,
             is_after_move: false,
-            next_xid: 0,
             in_flight: VecDeque::new(),
             last_sent: now,
             last_heard: now,
