@@ -12,12 +12,17 @@ impl Rng {
         rng
     }
 
-    fn next(&mut self) -> u64 {
+    pub fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mut x = self.0;
         x = (x ^ (x >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
         x = (x ^ (x >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
         x ^ (x >> 31)
+    }
+
+    /// Another sequence, whose use does not shift this one.
+    pub fn fork(&mut self) -> Rng {
+        Rng::new(self.next())
     }
 
     /// 0 to `sides` - 1; 0 when there is no side.
@@ -35,9 +40,20 @@ impl Rng {
         self.below(sides) == 0
     }
 
+    /// An index of a list of `length` items.
+    pub fn index(&mut self, length: usize) -> usize {
+        self.below(length as u64) as usize
+    }
+
     /// One of `list`, which is not empty.
     pub fn pick<T: Copy>(&mut self, list: &[T]) -> T {
-        list[self.below(list.len() as u64) as usize]
+        list[self.index(list.len())]
+    }
+
+    pub fn shuffle<T>(&mut self, list: &mut [T]) {
+        for last in (1..list.len()).rev() {
+            list.swap(last, self.index(last + 1));
+        }
     }
 
     /// Each power of two below `high` is as likely: mostly small, sometimes large.

@@ -1,0 +1,198 @@
+//! The servers with their faults, and the supervisor that starts them and judges their exits.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::ops::Range;
+use std::thread::JoinHandle;
+use std::time::Instant;
+
+use super::fault::Fault;
+use super::members::{Members, Sid};
+use super::server::Server;
+use super::settings::Settings;
+use crate::kernel::process::End;
+use crate::kernel::rng::Rng;
+use crate::kernel::trace::{count, fail, note};
+use crate::kernel::{self, Nanos, duration, scheduler};
+
+pub struct Ensemble {
+    pub settings: Settings,
+    pub rng: Rng,
+    pub servers: BTreeMap<Sid, Server>,
+    /// The last members that are known to be committed.
+    pub members: Members,
+    /// Changes of those that were requested, and may have been committed or yet be.
+    pub proposed: Vec<Members>,
+    /// The times in which clients may lose their sessions.
+    pub disturbances: Vec<Range<Instant>>,
+    /// Each with the time of its repair.
+    faults: Vec<(Fault, Nanos)>,
+    /// The earliest time for the next start of each server that has ended.
+    restarts: BTreeMap<Sid, Nanos>,
+}
+
+impl Ensemble {
+    /// Its members start at the next wait.
+    pub fn new(settings: Settings, mut rng: Rng) -> Ensemble {
+        let members = settings.members.clone();
+        let mut servers = BTreeMap::new();
+        for sid in 1..=settings.last_sid {
+            let mut server = Server::new(sid, &settings, &mut rng);
+            server.is_enabled = members.contains(sid) || settings.is_standalone();
+            server.configure(&settings, &members);
+            servers.insert(sid, server);
+        }
+        let (proposed, disturbances, faults, restarts) = Default::default();
+        Ensemble { settings, rng, servers, members, proposed, disturbances, faults, restarts }
+    }
+
+    pub fn server(&mut self, sid: Sid) -> &mut Server {
+        self.servers.get_mut(&sid).unwrap()
+    }
+
+    pub fn enabled(&self) -> Vec<Sid> {
+        self.servers.values().filter(|server| server.is_enabled).map(|server| server.sid).collect()
+    }
+
+    pub fn addresses(&self, sids: impl IntoIterator<Item = Sid>) -> Vec<SocketAddr> {
+        sids.into_iter().map(|sid| self.servers[&sid].address()).collect()
+    }
+
+    /// Whether these servers are a quorum of every list of members that may count.
+    pub fn is_quorum(&self, sids: &BTreeSet<Sid>) -> bool {
+        if self.settings.is_standalone() {
+            return !sids.is_empty();
+        }
+        self.proposed.iter().chain([&self.members]).all(|members| members.is_quorum(sids))
+    }
+
+    pub fn faults(&self) -> impl Iterator<Item = &Fault> {
+        self.faults.iter().map(|(fault, _)| fault)
+    }
+
+    /// Begins a fault, which is repaired after `time`.
+    pub fn inject(&mut self, fault: Fault, time: Nanos) {
+        note!("FAULT {fault:?} for {:?}", duration(time));
+        count(fault.name());
+        fault.begin(&mut self.servers);
+        self.faults.push((fault, kernel::now().saturating_add(time)));
+        self.disturb_if_faulty();
+    }
+
+    /// Ends the faults that `is_due` chooses.
+    pub fn repair(&mut self, is_due: impl Fn(&Fault, Nanos) -> bool) {
+        self.disturb_if_faulty();
+        let due: Vec<_> = self.faults.extract_if(.., |(fault, end)| is_due(fault, *end)).collect();
+        for (fault, _) in due {
+            note!("REPAIR {fault:?}");
+            // The same one may have been injected twice.
+            if self.faults().all(|other| *other != fault) {
+                fault.end(&mut self.servers);
+            }
+        }
+    }
+
+    /// Keeps all faults from being repaired by time, until the result is given to
+    /// [`Ensemble::release_faults`].
+    pub fn hold_faults(&mut self) -> Vec<Nanos> {
+        self.faults.iter_mut().map(|(_, end)| std::mem::replace(end, Nanos::MAX)).collect()
+    }
+
+    pub fn release_faults(&mut self, ends: Vec<Nanos>) {
+        self.faults.iter_mut().zip(ends).for_each(|((_, end), former)| *end = former);
+    }
+
+    /// Notes a disturbance of this moment. Those that follow each other closely are joined.
+    pub fn disturb(&mut self) {
+        let now = Instant::now();
+        match self.disturbances.last_mut() {
+            Some(last) if now - last.end < duration(self.settings.tick) => last.end = now,
+            _ => self.disturbances.push(now..now),
+        }
+    }
+
+    fn disturb_if_faulty(&mut self) {
+        if self.faults().any(Fault::is_disturbance) {
+            self.disturb();
+        }
+    }
+
+    /// Kills a server, which then stays down until it is enabled.
+    pub fn disable(&mut self, sid: Sid) {
+        note!("stops zk{sid}");
+        let server = self.server(sid);
+        server.is_enabled = false;
+        server.kill();
+        self.supervise();
+    }
+
+    /// Lets time pass, while faults are repaired and servers are started.
+    pub fn wait(&mut self, time: Nanos) {
+        self.wait_until(time, || false);
+    }
+
+    /// The same, until `is_done` says so. Returns false if it has not after `timeout`.
+    pub fn wait_until(&mut self, timeout: Nanos, mut is_done: impl FnMut() -> bool) -> bool {
+        let deadline = kernel::now().saturating_add(timeout);
+        loop {
+            self.supervise();
+            let now = kernel::now();
+            if is_done() {
+                return true;
+            }
+            if now >= deadline {
+                return false;
+            }
+            let due = self.faults.iter().map(|(_, end)| end).chain(self.restarts.values());
+            let next = due.copied().filter(|at| *at > now).fold(deadline, Nanos::min);
+            scheduler::sleep((next - now).min(self.settings.tick / 4));
+        }
+    }
+
+    /// Runs blocking `work` on another thread, while this one supervises.
+    pub fn run<T: Send + 'static>(&mut self, work: impl FnOnce() -> T + Send + 'static) -> T {
+        let thread = background(work);
+        self.wait_until(Nanos::MAX, || thread.is_finished());
+        thread.join().unwrap()
+    }
+
+    fn supervise(&mut self) {
+        let now = kernel::now();
+        self.repair(|_, end| end <= now);
+        for sid in Vec::from_iter(self.servers.keys().copied()) {
+            if let Some(end) = self.server(sid).take_end() {
+                self.on_end(sid, end);
+            }
+            let is_held = self.faults().any(|fault| fault.keeps_down(sid));
+            let server = self.servers.get_mut(&sid).unwrap();
+            let is_due = self.restarts.get(&sid).is_none_or(|at| *at <= now);
+            if server.is_enabled && server.process.is_none() && is_due && !is_held {
+                server.start(&self.settings);
+                self.disturb();
+            }
+        }
+    }
+
+    /// No crash, power failure or full disk may keep a server from starting.
+    fn on_end(&mut self, sid: Sid, end: End) {
+        self.disturb();
+        let server = &self.servers[&sid];
+        let End::Exited(code) = end else { return };
+        if code == 0 && server.was_terminated {
+            return;
+        }
+        if server.had_disk_error() {
+            count("exits after an error of the disk");
+        } else if code == 1 && server.may_be_removed {
+            count("refused starts of removed servers");
+        } else {
+            fail("no-exit", &format!("zk{sid} has exited with {code}"));
+        }
+        self.restarts.insert(sid, kernel::now() + self.settings.ticks(2));
+    }
+}
+
+/// Starts a thread of the operator.
+pub fn background<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+    std::thread::Builder::new().name("operator".into()).spawn(work).unwrap()
+}

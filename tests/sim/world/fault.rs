@@ -1,0 +1,141 @@
+//! The faults that last for a time: how each begins and ends.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+
+use super::members::Sid;
+use super::server::Server;
+use crate::kernel::disk::Disk;
+use crate::kernel::host::{HostId, PlannedCrash};
+use crate::kernel::{self, Nanos};
+
+/// Stands for the host of the clients in a link.
+pub const CLIENTS: Sid = 0;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Fault {
+    Killed(Sid),
+    Terminated(Sid),
+    PowerOff(Sid),
+    /// It dies at a later call, and is started again at once.
+    Crash(Sid, PlannedCrash),
+    Paused(Sid),
+    /// Nothing arrives from the first at the second.
+    Cut(Sid, Sid),
+    SlowLink(Sid, Sid, Nanos),
+    SlowDisk(Sid, Nanos),
+    /// With so many free bytes.
+    FullDisk(Sid, u64),
+    /// After so many calls, one fails.
+    FailingDisk(Sid, u64),
+    /// DNS does not know its host.
+    UnknownName(Sid),
+    SlowDns(Nanos),
+}
+
+impl Fault {
+    pub fn name(&self) -> &'static str {
+        match self {
+            Fault::Killed(_) => "faults: kill",
+            Fault::Terminated(_) => "faults: SIGTERM",
+            Fault::PowerOff(_) => "faults: power failure",
+            Fault::Crash(..) => "faults: crash at a system call",
+            Fault::Paused(_) => "faults: pause",
+            Fault::Cut(..) => "faults: cut link",
+            Fault::SlowLink(..) => "faults: slow link",
+            Fault::SlowDisk(..) => "faults: slow disk",
+            Fault::FullDisk(..) => "faults: full disk",
+            Fault::FailingDisk(..) => "faults: failing disk",
+            Fault::UnknownName(_) | Fault::SlowDns(_) => "faults: DNS",
+        }
+    }
+
+    pub fn keeps_down(&self, sid: Sid) -> bool {
+        matches!(self, Fault::Killed(its) | Fault::Terminated(its) | Fault::PowerOff(its) if *its == sid)
+    }
+
+    /// Whether it may cost clients their sessions. The end of a process counts by itself.
+    pub fn is_disturbance(&self) -> bool {
+        !matches!(self, Fault::SlowDisk(..) | Fault::Crash(..))
+    }
+
+    /// Whether it concerns these servers themselves, or the links between them and to the clients.
+    pub fn is_within(&self, sids: &BTreeSet<Sid>) -> bool {
+        let has = |sid: &Sid| *sid == CLIENTS || sids.contains(sid);
+        match self {
+            Fault::Cut(from, to) | Fault::SlowLink(from, to, _) => has(from) && has(to),
+            Fault::SlowDns(_) => true,
+            Fault::Killed(sid)
+            | Fault::Terminated(sid)
+            | Fault::PowerOff(sid)
+            | Fault::Crash(sid, _)
+            | Fault::Paused(sid)
+            | Fault::SlowDisk(sid, _)
+            | Fault::FullDisk(sid, _)
+            | Fault::FailingDisk(sid, _)
+            | Fault::UnknownName(sid) => has(sid),
+        }
+    }
+
+    pub(super) fn begin(&self, servers: &mut BTreeMap<Sid, Server>) {
+        if let Fault::Terminated(sid) = self {
+            return servers.get_mut(sid).unwrap().terminate();
+        }
+        if let Fault::Killed(sid) = self {
+            return servers[sid].kill();
+        }
+        let host = |sid: Sid| host_of(servers, sid);
+        kernel::with(|kernel| match *self {
+            Fault::Killed(_) | Fault::Terminated(_) => {}
+            Fault::PowerOff(sid) => kernel.cut_power(host(sid)),
+            Fault::Crash(sid, crash) => kernel.hosts[host(sid)].planned_crash = Some(crash),
+            Fault::Paused(sid) => servers[&sid].process.into_iter().for_each(|id| kernel.pause(id)),
+            Fault::Cut(from, to) => drop(kernel.network.cuts.insert((host(from), host(to)))),
+            Fault::SlowLink(from, to, time) => {
+                kernel.network.delays.insert((host(from), host(to)), time);
+            }
+            Fault::SlowDisk(sid, time) => kernel.hosts[host(sid)].disk.sync_time = time,
+            Fault::FullDisk(sid, bytes) => kernel.hosts[host(sid)].disk.free_bytes = bytes,
+            Fault::FailingDisk(sid, calls) => {
+                kernel.hosts[host(sid)].disk.calls_until_error = Some(calls);
+            }
+            Fault::UnknownName(sid) => {
+                kernel.network.names.retain(|name, _| !names_of(sid).contains(name));
+            }
+            Fault::SlowDns(time) => kernel.network.lookup_time = time,
+        });
+    }
+
+    pub(super) fn end(&self, servers: &mut BTreeMap<Sid, Server>) {
+        let host = |sid: Sid| host_of(servers, sid);
+        kernel::with(|kernel| match *self {
+            Fault::Killed(_) | Fault::Terminated(_) | Fault::PowerOff(_) => {}
+            Fault::Crash(sid, _) => kernel.hosts[host(sid)].planned_crash = None,
+            Fault::Paused(sid) => {
+                servers[&sid].process.into_iter().for_each(|id| kernel.resume(id))
+            }
+            Fault::Cut(from, to) => drop(kernel.network.cuts.remove(&(host(from), host(to)))),
+            Fault::SlowLink(from, to, _) => {
+                drop(kernel.network.delays.remove(&(host(from), host(to))))
+            }
+            Fault::SlowDisk(sid, _) => {
+                kernel.hosts[host(sid)].disk.sync_time = servers[&sid].sync_time
+            }
+            Fault::FullDisk(sid, _) => kernel.hosts[host(sid)].disk.free_bytes = Disk::PLENTY,
+            Fault::FailingDisk(sid, _) => kernel.hosts[host(sid)].disk.calls_until_error = None,
+            Fault::UnknownName(sid) => {
+                let address: Ipv4Addr = kernel.hosts[host(sid)].addresses[0];
+                kernel.network.names.extend(names_of(sid).map(|name| (name, address)));
+            }
+            Fault::SlowDns(_) => kernel.network.lookup_time = kernel::MILLISECOND,
+        });
+    }
+}
+
+fn host_of(servers: &BTreeMap<Sid, Server>, sid: Sid) -> HostId {
+    if sid == CLIENTS { 0 } else { servers[&sid].host }
+}
+
+fn names_of(sid: Sid) -> [String; 2] {
+    [format!("zk{sid}"), format!("zk{sid}.example")]
+}

@@ -1,0 +1,69 @@
+//! A round of the product's random clients, and the check of their guarantees.
+
+use zabkeeper::workload::{self, Conditions, History, Plan, Round};
+
+use super::ensemble::Ensemble;
+use super::progress;
+use crate::kernel::trace::{fail, note};
+use crate::kernel::{self, duration};
+
+pub struct Load {
+    pub plan: Plan,
+    round: Round,
+}
+
+impl Load {
+    /// `root` is the node of this round. A quorum must be healthy.
+    pub fn start(ensemble: &mut Ensemble, root: &str) -> Load {
+        let servers = ensemble.addresses(1..=ensemble.settings.last_sid);
+        let (settings, rng) = (&ensemble.settings, &mut ensemble.rng);
+        let clients = rng.between(2, 4);
+        let plan = Plan {
+            seed: rng.next(),
+            root: root.into(),
+            servers,
+            clients: clients as usize,
+            session_timeout: duration(settings.ticks(rng.pick(&[2, 4, 8]))),
+            pause: duration(settings.ticks(clients) / rng.pick(&[2, 4, 12])),
+            value_bytes_max: rng.pick(&[16, 600, 5000]),
+            has_local_sessions: settings.has_local_sessions,
+            has_read_only_servers: settings.has_read_only_mode,
+        };
+        note!("LOAD {plan:?}");
+        let (copy, timeout) = (plan.clone(), duration(2 * progress::bound(settings)));
+        match ensemble.run(move || Round::start(copy, timeout)) {
+            Ok(round) => Load { plan, round },
+            Err(error) => fail("progress", &format!("the load cannot begin: {error}")),
+        }
+    }
+
+    /// Ends the round and checks its history. All members must serve.
+    pub fn finish(self, ensemble: &mut Ensemble) -> (Plan, History) {
+        note!("LOAD ends");
+        let timeout = duration(progress::bound(&ensemble.settings)) + 4 * self.plan.session_timeout;
+        let history = ensemble
+            .run(move || self.round.finish(timeout))
+            .unwrap_or_else(|error| fail("progress", &format!("the load cannot end: {error}")));
+        let conditions = Conditions {
+            disturbances: ensemble.disturbances.clone(),
+            tick: duration(ensemble.settings.tick),
+            sync_needs_quorum: true,
+        };
+        if let Some(violation) = workload::check(&history, &conditions).first() {
+            fail(violation.rule.name(), &violation.text);
+        }
+        let counts = history.counts();
+        for (name, count) in [
+            ("acknowledged writes", counts.acknowledged_writes),
+            ("reads", counts.reads),
+            ("syncs", counts.syncs),
+            ("watch events", counts.events),
+            ("moves of sessions", counts.moves),
+            ("expired sessions", counts.expiries),
+            ("read-only connections", counts.read_only_connections),
+        ] {
+            kernel::with(|kernel| kernel.trace.count(name, count as u64));
+        }
+        (self.plan, history)
+    }
+}

@@ -1,0 +1,73 @@
+//! One run: an ensemble starts, takes load while faults and an operator disturb it, and is checked.
+
+mod ensemble;
+mod fault;
+mod load;
+pub mod log;
+mod members;
+mod nemesis;
+mod probe;
+mod progress;
+mod reconfig;
+mod server;
+mod settings;
+
+use ensemble::Ensemble;
+use fault::Fault;
+use load::Load;
+use nemesis::Nemesis;
+use reconfig::Operator;
+use settings::Settings;
+
+use crate::kernel::rng::Rng;
+use crate::kernel::trace::{self, note};
+use crate::kernel::{self, scheduler};
+
+pub fn run(seed: u64) {
+    zabkeeper::common::sync::BEFORE_LOCK.set(scheduler::step).unwrap();
+    let mut rng = Rng::new(seed);
+    let settings = Settings::choose(&mut rng);
+    note!("{settings:?}");
+    kernel::with(|kernel| settings.tune(&mut rng, kernel));
+    let mut ensemble = Ensemble::new(settings, rng.fork());
+    start(&mut ensemble);
+    let load = Load::start(&mut ensemble, "/load");
+    disturb(&mut ensemble);
+    progress::check_all(&mut ensemble);
+    load.finish(&mut ensemble);
+    trace::finish()
+}
+
+/// The servers start one after the other, and some much later than a quorum.
+fn start(ensemble: &mut Ensemble) {
+    let spread = ensemble.settings.tick / ensemble.rng.pick(&[1, 20, 1000]);
+    for sid in ensemble.enabled() {
+        let delay = ensemble.rng.below(spread);
+        ensemble.inject(Fault::Killed(sid), delay);
+    }
+    if ensemble.rng.is_one_in(4) {
+        progress::check_quorum(ensemble);
+    }
+}
+
+fn disturb(ensemble: &mut Ensemble) {
+    let nemesis = Nemesis::new(&mut ensemble.rng);
+    let mut operator = Operator::default();
+    for _ in 0..ensemble.rng.between(3, 12) {
+        let tick = ensemble.settings.tick;
+        let most = ensemble.rng.pick(&[tick / 50, tick, 4 * tick]);
+        let pause = ensemble.rng.below(most);
+        ensemble.wait(pause);
+        if ensemble.settings.has_reconfig && ensemble.rng.is_one_in(3) {
+            operator.change_members(ensemble);
+        } else {
+            nemesis.strike(ensemble);
+        }
+        if ensemble.rng.is_one_in(6) {
+            progress::check_quorum(ensemble);
+        }
+    }
+    let time = ensemble.rng.below(ensemble.settings.ticks(6));
+    ensemble.wait(time);
+    operator.finish(ensemble);
+}

@@ -1,0 +1,171 @@
+//! Chooses the faults. Each seed uses only some kinds, so that a rare kind is not always hidden by
+//! the others.
+
+use super::ensemble::Ensemble;
+use super::fault::{CLIENTS, Fault};
+use super::members::Sid;
+use super::probe;
+use crate::kernel::host::PlannedCrash;
+use crate::kernel::rng::Rng;
+use crate::kernel::trace::{count, note};
+use crate::kernel::{self, Nanos, SECOND};
+
+/// Does something to a server, for a time.
+type Kind = fn(&mut Ensemble, Sid, Nanos);
+
+const KINDS: &[Kind] = &[
+    |ensemble, sid, time| ensemble.inject(Fault::Killed(sid), time),
+    |ensemble, sid, time| ensemble.inject(Fault::Terminated(sid), time),
+    |ensemble, sid, time| ensemble.inject(Fault::PowerOff(sid), time),
+    |ensemble, sid, time| ensemble.inject(Fault::Paused(sid), time),
+    cut_all_power,
+    crash_later,
+    crash_while_joining,
+    isolate,
+    partition,
+    cut_one_link,
+    slow_link,
+    reset_connections,
+    slow_disk,
+    full_disk,
+    failing_disk,
+    jump_clock,
+    break_dns,
+];
+
+pub struct Nemesis {
+    kinds: Vec<Kind>,
+}
+
+impl Nemesis {
+    pub fn new(rng: &mut Rng) -> Nemesis {
+        let mut kinds = KINDS.to_vec();
+        rng.shuffle(&mut kinds);
+        kinds.truncate(rng.pick(&[1, 2, 3, 3, 5, 8, KINDS.len()]));
+        Nemesis { kinds }
+    }
+
+    pub fn strike(&self, ensemble: &mut Ensemble) {
+        let leader = ensemble.rng.is_one_in(2).then(|| probe::leader(ensemble)).flatten();
+        let sid = leader.unwrap_or_else(|| any_server(ensemble));
+        let settings = &ensemble.settings;
+        let times =
+            [settings.tick / 4, settings.ticks(settings.sync_limit + 2), settings.ticks(20)];
+        let most = ensemble.rng.pick(&times);
+        let time = ensemble.rng.below(most);
+        ensemble.rng.pick(&self.kinds)(ensemble, sid, time);
+    }
+}
+
+fn any_server(ensemble: &mut Ensemble) -> Sid {
+    let enabled = ensemble.enabled();
+    ensemble.rng.pick(&enabled)
+}
+
+fn cut_all_power(ensemble: &mut Ensemble, _: Sid, time: Nanos) {
+    for sid in ensemble.enabled() {
+        let time = ensemble.rng.below(time);
+        ensemble.inject(Fault::PowerOff(sid), time);
+    }
+}
+
+fn crash_later(ensemble: &mut Ensemble, sid: Sid, _: Nanos) {
+    let rng = &mut ensemble.rng;
+    let crash = PlannedCrash {
+        calls_left: rng.below(40),
+        counts_sends: rng.is_one_in(2),
+        cuts_power: !rng.is_one_in(3),
+    };
+    ensemble.inject(Fault::Crash(sid, crash), ensemble.settings.ticks(20));
+}
+
+/// Most of Java's lost writes came from a crash during a synchronisation.
+fn crash_while_joining(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
+    ensemble.inject(Fault::Killed(sid), time / 4);
+    for sid in ensemble.enabled() {
+        if ensemble.rng.is_one_in(2) {
+            crash_later(ensemble, sid, time);
+        }
+    }
+}
+
+fn cut_both_ways(ensemble: &mut Ensemble, one: Sid, other: Sid, time: Nanos) {
+    ensemble.inject(Fault::Cut(one, other), time);
+    ensemble.inject(Fault::Cut(other, one), time);
+}
+
+/// From the other servers, and at times from the clients too.
+fn isolate(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
+    let clients = ensemble.rng.is_one_in(4).then_some(CLIENTS);
+    for other in (1..=ensemble.settings.last_sid).filter(|other| *other != sid).chain(clients) {
+        cut_both_ways(ensemble, sid, other, time);
+    }
+}
+
+fn partition(ensemble: &mut Ensemble, _: Sid, time: Nanos) {
+    let (left, right): (Vec<Sid>, Vec<Sid>) =
+        ensemble.enabled().into_iter().partition(|_| ensemble.rng.is_one_in(2));
+    for one in left {
+        right.iter().for_each(|other| cut_both_ways(ensemble, one, *other, time));
+    }
+}
+
+/// Another server, or the clients.
+fn peer_of(ensemble: &mut Ensemble, sid: Sid) -> Sid {
+    Some(any_server(ensemble)).filter(|other| *other != sid).unwrap_or(CLIENTS)
+}
+
+fn cut_one_link(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
+    let other = peer_of(ensemble, sid);
+    match ensemble.rng.below(3) {
+        0 => ensemble.inject(Fault::Cut(sid, other), time),
+        1 => ensemble.inject(Fault::Cut(other, sid), time),
+        _ => cut_both_ways(ensemble, sid, other, time),
+    }
+}
+
+fn slow_link(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
+    let (other, delay) = (peer_of(ensemble, sid), ensemble.rng.below(ensemble.settings.tick));
+    let (from, to) = ensemble.rng.pick(&[(sid, other), (other, sid)]);
+    ensemble.inject(Fault::SlowLink(from, to, delay), time);
+}
+
+fn reset_connections(ensemble: &mut Ensemble, sid: Sid, _: Nanos) {
+    note!("FAULT resets connections of zk{sid}");
+    count("faults: reset connections");
+    let (host, odds) = (ensemble.servers[&sid].host, ensemble.rng.between(1, 4));
+    kernel::with(|kernel| kernel.reset_connections(host, odds));
+    ensemble.disturb();
+}
+
+fn slow_disk(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
+    let sync_time = ensemble.rng.below(ensemble.settings.tick);
+    ensemble.inject(Fault::SlowDisk(sid, sync_time), 2 * time);
+}
+
+fn full_disk(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
+    let free_bytes = ensemble.rng.skewed(16 << 10);
+    ensemble.inject(Fault::FullDisk(sid, free_bytes), 2 * time);
+}
+
+fn failing_disk(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
+    let calls = ensemble.rng.below(30);
+    ensemble.inject(Fault::FailingDisk(sid, calls), 2 * time);
+}
+
+fn jump_clock(ensemble: &mut Ensemble, sid: Sid, _: Nanos) {
+    let jump = ensemble.rng.skewed(1 << 26) as i64 * ensemble.rng.pick(&[-1, 1]);
+    note!("FAULT moves the clock of zk{sid} by {jump} s");
+    count("faults: jump of a clock");
+    let host = ensemble.servers[&sid].host;
+    kernel::with(|kernel| {
+        let start = &mut kernel.hosts[host].wall_start;
+        *start = start.saturating_add_signed(jump * SECOND as i64);
+    });
+}
+
+fn break_dns(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
+    let slow = Fault::SlowDns(ensemble.rng.below(ensemble.settings.ticks(2)));
+    let fault = ensemble.rng.pick(&[Fault::UnknownName(sid), Fault::UnknownName(sid), slow]);
+    ensemble.inject(fault, 2 * time);
+}

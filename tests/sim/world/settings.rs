@@ -1,0 +1,181 @@
+//! What a seed chooses before anything runs: the members, their options, and the machines.
+
+use super::members::{Line, Members, Sid, Spelling};
+use crate::kernel::rng::Rng;
+use crate::kernel::{Kernel, MICROSECOND, MILLISECOND, Nanos};
+
+/// Options that one of so many seeds sets for all servers, to one of these values. Files are small,
+/// so that a few hundred writes roll logs, take snapshots and purge.
+#[rustfmt::skip]
+const OPTIONS: &[(u64, &str, &[&str])] = &[
+    (1, "preAllocSize", &["8", "8", "32", "0"]),
+    (1, "snapCount", &["20", "50", "200", "100000"]),
+    (6, "snapshotLogFactor", &["0.3", "1.0"]),
+    (6, "txnLogSizeLimitInKb", &["2", "8"]),
+    (8, "snapSizeLimitInKb", &["8"]),
+    (6, "snapshot.compression.method", &["gz", "snappy"]),
+    (6, "snapshotSizeFactor", &["-1", "0"]),
+    (12, "forceSnapshotSync", &["true"]),
+    (8, "flushDelay", &["2"]),
+    (8, "maxBatchSize", &["1", "3"]),
+    (8, "globalOutstandingLimit", &["2", "20"]),
+    (12, "request_throttle_max_requests", &["3"]),
+    (2, "idleConnectionParkMs", &["20", "100", "0"]),
+    (6, "learner.asyncSending", &["true"]),
+    (8, "enableEagerACLCheck", &["true"]),
+    (8, "syncEnabled", &["false"]),
+    (8, "closeSessionTxn.enabled", &["false"]),
+    (8, "serializeLastProcessedZxid.enabled", &["false"]),
+    (8, "leader.maxTimeToWaitForEpoch", &["300"]),
+    (12, "leader.maxConcurrentDiffSyncs", &["1"]),
+    (12, "leader.maxConcurrentSnapSyncs", &["1"]),
+    (8, "observer.reconnectDelayMs", &["100"]),
+    (8, "quorumListenOnAllIPs", &["true"]),
+    (4, "tcpKeepAlive", &["true"]),
+    (8, "messageTracker.Enabled", &["true"]),
+    (12, "commitProcessor.maxReadBatchSize", &["0", "2"]),
+    (12, "commitProcessor.maxCommitBatchSize", &["3"]),
+    (12, "log.slowRequestMs", &["20"]),
+    (12, "session.passwordSecretPath", &[SECRET_FILE]),
+];
+
+pub const SECRET_FILE: &str = "/zk/conf/secret";
+pub const JAAS_FILE: &str = "/zk/conf/jaas.conf";
+pub const JAAS: &str = r#"
+QuorumServer { org.apache.zookeeper.server.auth.DigestLoginModule required user_peer="secret"; };
+QuorumLearner { org.apache.zookeeper.server.auth.DigestLoginModule required username="peer" password="secret"; };
+"#;
+
+#[derive(Debug, Clone)]
+pub struct Settings {
+    pub tick: Nanos,
+    pub init_limit: u64,
+    pub sync_limit: u64,
+    /// The first ones. None: one standalone server.
+    pub members: Members,
+    /// The ids from 1 to this have hosts, whether they are members or not.
+    pub last_sid: Sid,
+    pub has_reconfig: bool,
+    pub has_local_sessions: bool,
+    pub has_read_only_mode: bool,
+    /// More lines of `zoo.cfg`.
+    pub options: Vec<String>,
+    /// Arguments of the server.
+    pub flags: Vec<String>,
+    pub data_log_dir: &'static str,
+}
+
+impl Settings {
+    pub fn choose(rng: &mut Rng) -> Settings {
+        let tick_ms = rng.pick(&[200, 500, 2000]);
+        let voters: Sid = rng.pick(&[0, 1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5, 5]);
+        let observers: Sid = if voters > 0 { rng.pick(&[0, 0, 0, 1, 1, 2]) } else { 0 };
+        let has_reconfig = voters > 0 && rng.below(5) < 2;
+        let spelling = rng.pick(&[Spelling::Address, Spelling::Address, Spelling::ShortName]);
+        let spelling = if rng.is_one_in(12) { Spelling::Addresses } else { spelling };
+        let mut members = Members::default();
+        let mut sids: Vec<Sid> = (1..=voters + observers).collect();
+        rng.shuffle(&mut sids);
+        for (at, sid) in sids.into_iter().enumerate() {
+            members.lines.insert(sid, Line::new(at < voters.into(), spelling));
+        }
+        if voters >= 3 && !has_reconfig && rng.is_one_in(8) {
+            let groups = rng.pick(&[1, 3]);
+            let voters = members.voters().into_iter().zip(0..);
+            members.groups =
+                voters.map(|(sid, at)| (sid, (1 + at % groups, rng.between(1, 2)))).collect();
+        }
+        let mut settings = Settings {
+            tick: tick_ms * MILLISECOND,
+            init_limit: rng.pick(&[5, 10]),
+            sync_limit: rng.pick(&[2, 5]),
+            members,
+            last_sid: (voters + observers).max(1)
+                + if has_reconfig { rng.pick(&[0, 1, 2]) } else { 0 },
+            has_reconfig,
+            has_local_sessions: voters > 0 && rng.is_one_in(5),
+            has_read_only_mode: voters > 1 && rng.is_one_in(5),
+            options: Vec::new(),
+            flags: vec![format!("-Dznode.container.checkIntervalMs={}", 4 * tick_ms)],
+            data_log_dir: rng.pick(&["/zk/data", "/zk/log"]),
+        };
+        settings.choose_options(rng);
+        if spelling == Spelling::Addresses {
+            settings.flags.push("-Dzookeeper.multiAddress.enabled=true".into());
+        }
+        settings
+    }
+
+    fn choose_options(&mut self, rng: &mut Rng) {
+        let mut set = |line: &str| self.options.push(line.to_owned());
+        for (odds, key, values) in OPTIONS {
+            if rng.is_one_in(*odds) {
+                set(&format!("{key}={}", rng.pick(values)));
+            }
+        }
+        if rng.is_one_in(2) {
+            set(&format!(
+                "autopurge.purgeInterval={}ms",
+                rng.between(2, 10) * self.tick / MILLISECOND
+            ));
+        }
+        if rng.is_one_in(3) {
+            set("observerMasterPort=2191");
+        }
+        if self.has_reconfig {
+            set("reconfigEnabled=true");
+            set("skipACL=yes");
+        }
+        // The counter of zxids ends soon. Followers would refuse the gap that this option makes.
+        if self.last_sid == 1 && rng.is_one_in(2) {
+            set("testingonly.initialZxid=4294967250");
+        }
+        if self.has_local_sessions {
+            set("localSessionsEnabled=true");
+            set("localSessionsUpgradingEnabled=true");
+        }
+        if self.has_read_only_mode {
+            self.flags.push("-Dreadonlymode.enabled=true".into());
+        }
+        if rng.is_one_in(10) {
+            for key in ["enableSasl", "learnerRequireSasl", "serverRequireSasl"] {
+                set(&format!("quorum.auth.{key}=true"));
+            }
+            self.flags.push(format!("-Djava.security.auth.login.config={JAAS_FILE}"));
+        }
+    }
+
+    pub fn is_standalone(&self) -> bool {
+        self.members.lines.is_empty()
+    }
+
+    pub fn ticks(&self, count: u64) -> Nanos {
+        count * self.tick
+    }
+
+    pub fn zoo_cfg(&self, members: &Members) -> String {
+        let mut lines = vec![
+            format!("tickTime={}", self.tick / MILLISECOND),
+            format!("initLimit={}", self.init_limit),
+            format!("syncLimit={}", self.sync_limit),
+            "dataDir=/zk/data".into(),
+            format!("dataLogDir={}", self.data_log_dir),
+            "admin.enableServer=false".into(),
+            "4lw.commands.whitelist=*".into(),
+            "maxClientCnxns=0".into(),
+            if self.is_standalone() { "clientPort=2181" } else { "standaloneEnabled=false" }.into(),
+        ];
+        lines.extend(self.options.iter().cloned().chain(members.text()));
+        lines.join("\n") + "\n"
+    }
+
+    /// Chooses how the threads are scheduled, and how the network behaves without a fault.
+    pub fn tune(&self, rng: &mut Rng, kernel: &mut Kernel) {
+        kernel.scheduler.preemption_odds = rng.pick(&[8, 30, 100, 300]);
+        kernel.scheduler.stall_odds = rng.pick(&[2, 8]);
+        kernel.scheduler.stall_max = self.tick / rng.pick(&[50, 200, 2000]);
+        kernel.network.latency = rng.pick(&[50 * MICROSECOND, MILLISECOND, self.tick / 100]);
+        kernel.network.window_bytes = rng.pick(&[2 << 10, 64 << 10, 256 << 10]);
+        kernel.network.split_odds = rng.pick(&[8, 100, u64::MAX]);
+    }
+}
