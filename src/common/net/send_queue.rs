@@ -42,6 +42,10 @@ pub trait Outgoing {
     /// Drops everything, because the connection is closed.
     fn clear(&mut self);
 
+    /// The waiting packets are the last ones. A user whose adders do not ask [`Queue::is_last`]
+    /// drops later packets from now on.
+    fn seal(&mut self) {}
+
     /// Whether a packet is missing, so that nothing after it may be sent.
     fn is_broken(&self) -> bool {
         false
@@ -275,9 +279,12 @@ impl<O: Outgoing> SendQueue<O> {
         }
     }
 
-    /// Closes the connection after the packets that are queued now.
+    /// Closes the connection after the packets that are queued now. No later one is sent.
     pub fn close_after_flush(&self) {
-        self.queue.lock().is_last = true;
+        let mut queue = self.queue.lock();
+        queue.is_last = true;
+        queue.seal();
+        drop(queue);
         self.notify();
     }
 

@@ -125,6 +125,9 @@ pub struct OutboxState {
     is_established: bool,
     /// Something could not be appended, so the bytes after it must not be sent.
     must_close: bool,
+    /// The last frame is here. Java's close marker cuts off later ones too: a client that got a
+    /// reply after a missing one would take it for that one.
+    is_sealed: bool,
     unsent_share: UnsentShare,
 }
 
@@ -140,7 +143,7 @@ impl OutboxState {
         body: &[u8],
         segments: impl IntoIterator<Item = (usize, Segment)>,
     ) -> usize {
-        if self.is_overfull() {
+        if !self.takes_more() {
             return 0;
         }
         let batch = &mut self.pending;
@@ -165,7 +168,7 @@ impl OutboxState {
 
     /// Appends complete frames.
     pub fn push_bytes(&mut self, frames: &[u8]) {
-        if !self.is_overfull() {
+        if self.takes_more() {
             self.pending.bytes.extend_from_slice(frames);
             self.count();
         }
@@ -173,7 +176,7 @@ impl OutboxState {
 
     /// Appends events that other connections send as well.
     pub fn push_shared_events(&mut self, events: &Arc<SharedBytes>) {
-        if !self.is_overfull() {
+        if self.takes_more() {
             let at = self.pending.bytes.len();
             self.pending.add_segment(at, Segment::Shared(Arc::clone(events)));
             self.count();
@@ -192,11 +195,14 @@ impl OutboxState {
         (self.pending.own_bytes() + own, self.pending.shared_bytes + shared)
     }
 
-    /// Whether nothing more can be appended.
-    fn is_overfull(&mut self) -> bool {
+    /// Whether more can be appended.
+    fn takes_more(&mut self) -> bool {
+        if self.is_sealed {
+            return false;
+        }
         let held = self.pending.own_bytes() + self.pending.shared_bytes;
         self.must_close |= self.unsent_share.is_too_much(held);
-        self.must_close
+        !self.must_close
     }
 
     /// The number of unsent bytes.
@@ -245,6 +251,10 @@ impl Outgoing for OutboxState {
         self.unsent_share.settle(0, 0);
     }
 
+    fn seal(&mut self) {
+        self.is_sealed = true;
+    }
+
     fn is_broken(&self) -> bool {
         self.must_close
     }
@@ -278,6 +288,7 @@ impl Outbox {
     }
 
     /// Closes the connection after all queued frames have been sent, which ends its thread.
+    /// Frames that are appended later are dropped.
     pub fn close_after_flush(&self) {
         self.queue.close_after_flush();
     }
@@ -450,6 +461,22 @@ mod tests {
         let mut bytes = Vec::new();
         client.read_to_end(&mut bytes).unwrap();
         assert_eq!(bytes, b"\0\0\0\x02ab\0\0\0\x08cshared!\0\0\0\x02deraw");
+    }
+
+    #[test]
+    fn nothing_that_is_appended_after_the_close_is_sent() {
+        let (server, mut client) = pair();
+        let total = Arc::<UnsentTotal>::default();
+        let outbox = Outbox::new(server, Arc::clone(&total));
+        frame(&outbox, b"ab", None);
+        outbox.close_after_flush();
+        frame(&outbox, b"reply", Some(b"data"));
+        outbox.lock().push_bytes(b"raw");
+        outbox.lock().push_shared_events(&SharedBytes::new(*b"events", &total));
+        assert_eq!(outbox.flush(), Flush::Closed);
+        let mut bytes = Vec::new();
+        client.read_to_end(&mut bytes).unwrap();
+        assert_eq!(bytes, b"\0\0\0\x02ab");
     }
 
     #[test]
