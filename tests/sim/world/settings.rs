@@ -85,6 +85,7 @@ impl Settings {
             members.groups =
                 voters.map(|(sid, at)| (sid, (1 + at % groups, rng.between(1, 2)))).collect();
         }
+        let has_read_only_mode = voters > 1 && rng.is_one_in(6);
         let mut settings = Settings {
             tick: tick_ms * MILLISECOND,
             init_limit: rng.pick(&[5, 10]),
@@ -93,8 +94,9 @@ impl Settings {
             last_sid: (voters + observers).max(1)
                 + if has_reconfig { rng.pick(&[0, 1, 2]) } else { 0 },
             has_reconfig,
-            has_local_sessions: voters > 0 && rng.is_one_in(5),
-            has_read_only_mode: voters > 1 && rng.is_one_in(5),
+            // As in Java, a read-only server can open only local sessions.
+            has_local_sessions: has_read_only_mode || (voters > 0 && rng.is_one_in(8)),
+            has_read_only_mode,
             options: Vec::new(),
             flags: vec![format!("-Dznode.container.checkIntervalMs={}", 4 * tick_ms)],
             data_log_dir: rng.pick(&["/zk/data", "/zk/log"]),
