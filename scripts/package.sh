@@ -114,7 +114,7 @@ third_party_licences() {
 
 install_scripts() { # DIRECTORY
   mkdir -p "$1"
-  install -m 755 "$top"/scripts/zk*.sh "$1"
+  install -m 755 "$top"/scripts/zk*.sh "$top/scripts/soak.sh" "$1"
   chmod 644 "$1/zkEnv.sh"
 }
 
@@ -153,7 +153,7 @@ adapt_page() { # FILE DIRECTORY DOCS PATH_OF_THE_SCRIPTS
       text="${text//"$link"/"$label"}" # Only the source tree has it.
     fi
   done < <(grep -z -o -E "$pattern" "$page" | sort -z -u)
-  printf '%s\n' "$text" | sed -E "s,(^|[^/[:alnum:]])(\./)?scripts/zk,\1$4/zk,g" >"$page"
+  printf '%s\n' "$text" | sed -E "s,(^|[^/[:alnum:]])(\./)?scripts/(zk|soak\.sh),\1$4/\3,g" >"$page"
   if grep -q -E '(^|[^/[:alnum:]])(scripts|target|src|tests)/' "$page"; then
     # shellcheck disable=SC2016 # Markdown.
     sed -i '1a\\n> Paths in `scripts/`, `target/`, `src/` and `tests/` are those of the source tree, not of this package.' "$page"

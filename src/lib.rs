@@ -21,7 +21,7 @@
 //! Each layer sees only those before it: [`jute`] · [`proto`] · `common` · `tls`, `sasl`,
 //! `http`, `metrics` · `tree` · `persistence` · `session`, `auth` · `server` ·
 //! `quorum` · `inspect` · `run`. Beside them stand [`client`], `bench`, `cluster`, `compare`,
-//! `tools` and `workload`. `tests/tidy.rs` has the exact table.
+//! `soak`, `tools` and `workload`. `tests/tidy.rs` has the exact table.
 //!
 //! `ARCHITECTURE.md` describes the layers, the invariants and the way of a request. Start reading at
 //! `server`.
@@ -65,6 +65,8 @@ pub mod sasl;
 pub mod server;
 #[cfg_attr(not(feature = "testing"), doc(hidden))]
 pub mod session;
+#[cfg_attr(not(feature = "testing"), doc(hidden))]
+pub mod soak;
 #[cfg_attr(not(feature = "testing"), doc(hidden))]
 pub mod tls;
 #[cfg_attr(not(feature = "testing"), doc(hidden))]

@@ -11,7 +11,7 @@ use zabkeeper::common::os::{console, exit_code};
 use zabkeeper::inspect::{config_check, doctor, membership_tool};
 use zabkeeper::run::quorum_peer_main;
 use zabkeeper::server::version;
-use zabkeeper::{bench, cluster, compare, tools};
+use zabkeeper::{bench, cluster, compare, soak, tools};
 
 type Args = std::vec::IntoIter<OsString>;
 /// Runs the command of this name.
@@ -23,6 +23,7 @@ const COMMANDS: &[(&str, &str, Run)] = &[
     ("server", "Run a server", |_, args| quorum_peer_main::run(lossy(args)).into()),
     ("cli", "The ZooKeeper shell (zkCli.sh)", |_, args| tools::cli::run(args, &version::full())),
     ("cluster", "Run an ensemble on this machine (zkCluster.sh)", |_, args| cluster::run(args)),
+    ("soak", "Test a local cluster with hours of load and faults (soak.sh)", |_, args| soak::run(args)),
     ("check-config", "Show the effective settings, and what is wrong", |_, args| config_check::run(lossy(args)).into()),
     ("doctor", "Find damage in data directories, and the repair", |_, args| doctor::run(lossy(args)).into()),
     ("reconfig", "Print or change the members of a running ensemble", tool),

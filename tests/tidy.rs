@@ -34,6 +34,7 @@ const LAYERS: &[(&str, &str)] = &[
     ("client", "jute proto common tls sasl"),
     ("workload", "jute proto common client"),
     ("cluster", "proto common client"),
+    ("soak", "proto common client workload"),
     ("bench", "jute proto common tls sasl client"),
     ("tools", "jute proto common tree persistence client"),
     ("compare", "jute proto common tls sasl metrics tree persistence client bench"),

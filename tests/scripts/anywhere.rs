@@ -71,7 +71,8 @@ fn scripts() -> Vec<PathBuf> {
 }
 
 /// The scripts for operators that call the product, with arguments, and what the product then gets.
-const OPERATORS: [(&str, &[&str], &str); 11] = [
+const OPERATORS: [(&str, &[&str], &str); 12] = [
+    ("soak.sh", &["--dir", "a b"], "soak\n--dir\na b\n"),
     ("zkCluster.sh", &["start", "--dir", "a b"], "cluster\nstart\n--dir\na b\n"),
     ("zkCli.sh", &["ls", "/"], "cli\nls\n/\n"),
     ("zkTxnLogToolkit.sh", &["a b"], "txn-log-toolkit\na b\n"),

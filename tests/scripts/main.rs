@@ -12,6 +12,7 @@ mod java_scripts;
 mod setup;
 #[path = "../support/skip.rs"]
 mod skip;
+mod soak;
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};

@@ -1,0 +1,13 @@
+#!/usr/bin/env bash
+# Runs a local cluster under load and faults for hours, with a verdict: `zabkeeper soak`. See --help.
+
+ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
+# shellcheck source=scripts/zkEnv.sh
+. "$ZOOBINDIR/zkEnv.sh"
+
+# Exit code 1 would say that the servers have failed.
+require_binary || exit 2
+
+# java.env need not export these.
+export ZK_JAVA ZOOKEEPER_HOME JAVA_HOME JAVA_OPTS
+exec "$ZABKEEPER_BIN" soak "$@"

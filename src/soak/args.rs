@@ -1,0 +1,72 @@
+//! The command line of `zabkeeper soak`, and the times that follow from it.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Parser, value_parser};
+
+const AFTER_HELP: &str = "\
+Examples:
+  zabkeeper soak --hours 0.1
+  zabkeeper soak --hours 8 --java 2,3 --dir /data/soak
+
+Java's server is found as for `zabkeeper cluster`, whose variables all apply. Ctrl-C ends the run
+with the verdict so far.
+
+Exit codes: 0 passed; 1 failed, and the files stay; 2 wrong usage, a failed set-up, or no round done.";
+
+/// Runs a local cluster under load, with kills, pauses, partitions, reconfigurations, snapshots,
+/// purges and reconnect storms. Checks the guarantees and the growth of the servers, and ends with
+/// a verdict.
+#[derive(Debug, Parser)]
+#[command(name = "soak", bin_name = "zabkeeper soak", no_binary_name = true)]
+#[command(after_help = AFTER_HELP)]
+pub(super) struct Options {
+    /// How long to begin new rounds, such as 8 or 0.25
+    #[arg(long = "hours", value_name = "H", value_parser = hours)]
+    pub duration: Duration,
+    /// These members run Apache ZooKeeper; with =HOME the release that is unpacked there
+    #[arg(long, value_name = "IDS[=HOME]")]
+    pub java: Vec<String>,
+    /// The number of servers
+    #[arg(short = 'n', long, value_name = "N", default_value_t = 3)]
+    #[arg(value_parser = value_parser!(u16).range(3..=7))]
+    pub nodes: u16,
+    /// The source of the faults and of the clients' choices [default: random]
+    #[arg(long, value_name = "N")]
+    pub seed: Option<u64>,
+    /// A new or empty directory for the servers' files [default: $TMPDIR/zabkeeper-soak-PID]
+    #[arg(long)]
+    pub dir: Option<PathBuf>,
+    /// Multiplies the number of clients
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = value_parser!(u16).range(1..=32))]
+    pub load: u16,
+    /// The number of nodes of 100 bytes that are in the tree for the whole run
+    #[arg(long, value_name = "N", default_value_t = 10_000)]
+    pub ballast: u32,
+    /// tickTime, from which the lengths of faults and all timeouts follow
+    #[arg(long, value_name = "MS", default_value_t = 500)]
+    #[arg(value_parser = value_parser!(u32).range(100..=10_000))]
+    pub tick: u32,
+}
+
+impl Options {
+    pub(super) fn ticks(&self, count: u32) -> Duration {
+        Duration::from_millis(self.tick.into()) * count
+    }
+
+    pub(super) fn session_timeout(&self) -> Duration {
+        self.ticks(10)
+    }
+
+    /// The time for a recovery: four attempts of `initLimit` and `syncLimit`, and a process's start.
+    pub(super) fn recovery_timeout(&self) -> Duration {
+        self.ticks(4 * (10 + 5)) + Duration::from_secs(10)
+    }
+}
+
+fn hours(text: &str) -> Result<Duration, &'static str> {
+    let hours = text.parse().ok().filter(|hours: &f64| *hours > 0.0);
+    let duration = hours.and_then(|hours| Duration::try_from_secs_f64(hours * 3600.0).ok());
+    duration.ok_or("expected a number above 0, such as 8 or 0.25")
+}
