@@ -276,11 +276,6 @@ impl FileSnap {
         Err(PersistenceError::NoValidSnapshot(self.snap_dir.clone()))
     }
 
-    /// The newest snapshot that passes the quick check.
-    pub fn find_most_recent_snapshot(&self) -> Result<Option<ZxidFile>, PersistenceError> {
-        Ok(self.find_n_valid_snapshots(1)?.into_iter().next())
-    }
-
     /// Up to `n` snapshots that pass the quick check, newest first.
     pub fn find_n_valid_snapshots(&self, n: usize) -> Result<Vec<ZxidFile>, PersistenceError> {
         self.find(n, |path| is_valid_snapshot(self.disk.as_ref(), path))

@@ -124,6 +124,7 @@ impl SimDisk {
 
     /// Flips a bit of a file, even a synced one, to simulate a failing disk. Processes that have
     /// the file open see it, too.
+    #[cfg(test)]
     pub fn flip_bit(&self, path: &Path, offset: usize, bit: u32) {
         let mut state = self.0.lock();
         let Some(id) = state.names.get(path).copied() else { return };

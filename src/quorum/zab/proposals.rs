@@ -280,7 +280,7 @@ impl<S> Proposals<S> {
     }
 
     /// Called when `from` has the proposal `zxid` on its disk. Appends commits to `actions`.
-    #[cfg(any(test, feature = "testing"))]
+    #[cfg(test)]
     pub fn ack(
         &mut self,
         from: AckSource,
