@@ -481,8 +481,12 @@ impl ElectionPeer for QuorumPeer {
         Ok(if is_candidate { self.epochs.current_epoch() } else { Epoch(0) })
     }
 
+    fn is_like_java(&self) -> bool {
+        self.settings().is_like_java()
+    }
+
     fn vouches_for(&self, config: &QuorumVerifier) -> bool {
-        config.version() <= self.epochs.activated_config().version()
+        !self.is_like_java() && config.version() <= self.epochs.activated_config().version()
     }
 
     fn on_config(&self, config: &Arc<QuorumVerifier>) -> bool {
@@ -491,7 +495,7 @@ impl ElectionPeer for QuorumPeer {
 
     fn report_looking_voter(&self, voter: LookingVoter) {
         let hook = self.on_looking_voter.lock().clone();
-        if let Some(hook) = hook {
+        if let Some(hook) = hook.filter(|_| !self.is_like_java()) {
             hook(voter);
         }
     }

@@ -93,6 +93,9 @@ file_options! {
         cnx: QuorumCnxSettings;
         /// The packets between a leader and its learners that are remembered.
         messages: MessageTrackerSettings;
+        /// Only with the feature `testing`: the member behaves like Java's. As a leader it predicts
+        /// so many digests rightly, then as many wrongly, and so on; with 0, all rightly.
+        like_java: Option<i64>;
     }
 }
 
@@ -183,6 +186,11 @@ options! {
 }
 
 impl QuorumSettings {
+    /// Whether the simulator has made this member behave like Java's. Never in a release.
+    pub fn is_like_java(&self) -> bool {
+        cfg!(feature = "testing") && self.like_java.is_some()
+    }
+
     /// Reads the system properties that Java's classes read themselves, as leniently as they do.
     pub(super) fn read_system_properties(
         &mut self,
@@ -200,6 +208,9 @@ impl QuorumSettings {
         check_commit_processor(reader.system)?;
         self.leader = LeaderSettings::read(reader)?;
         self.messages = MessageTrackerSettings::read(reader)?;
+        if cfg!(feature = "testing") {
+            self.like_java = reader.system.get("likeJava").and_then(|run| run.parse().ok());
+        }
         Ok(())
     }
 }

@@ -103,6 +103,10 @@ pub trait ElectionPeer: Send + Sync {
     /// Whether this server has led or followed a serving quorum since it started. If so, this
     /// election is a fail-over, and need not wait for servers that have just stopped.
     fn has_served(&self) -> bool;
+    /// See [`QuorumSettings::is_like_java`].
+    fn is_like_java(&self) -> bool {
+        false
+    }
     /// Whether this server knows that the configuration was committed. It may have it from files that
     /// another program has written.
     fn vouches_for(&self, config: &QuorumVerifier) -> bool {

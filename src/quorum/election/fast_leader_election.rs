@@ -84,6 +84,8 @@ impl FastLeaderElection {
             settings.min_notification_interval_ms,
             settings.max_notification_interval_ms,
         );
+        #[cfg(feature = "testing")]
+        let core = if peer.is_like_java() { core.like_java() } else { core };
         let inbox = Arc::new(CircularBlockingQueue::new(INBOX_CAPACITY));
         let absent = Arc::clone(&inbox);
         let on_lost = Box::new(move |sid| absent.offer(Inbox::Lost(sid)));
@@ -297,6 +299,9 @@ impl Shared {
     ) -> Vec<ServerId> {
         self.peer.set_current_vote(*vote);
         self.peer.set_server_state(state);
+        if self.peer.is_like_java() {
+            answer.clear();
+        }
         answer.extend(self.inbox.drain().into_iter().filter_map(|item| match item {
             Inbox::Notification(Notification { sid, vote }) => {
                 (vote.state == ServerState::Looking).then_some(sid)

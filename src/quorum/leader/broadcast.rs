@@ -493,6 +493,11 @@ impl Broadcast {
     /// that got them first would forget the pending configuration because of the older one.
     pub fn queue_new_leader(&self, link: &LearnerLink, zxid: Zxid) {
         let state = self.state.lock();
+        if self.peer.settings().is_like_java() {
+            let text = self.peer.membership().last_seen().to_string().into_bytes();
+            let packet = PacketType::NewLeader.packet(zxid, Some(text.into()));
+            return link.queue([OutPacket::Other(packet)]);
+        }
         let text = self.peer.membership().for_new_leader(zxid).to_string().into_bytes();
         let packet = OutPacket::Other(PacketType::NewLeader.packet(zxid, Some(text.into())));
         match state.proposals.as_ref().and_then(Proposals::pending_reconfig) {

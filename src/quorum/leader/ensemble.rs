@@ -19,6 +19,12 @@ impl Ensemble for Leader {
         self.peer().membership().committed().version()
     }
 
+    #[cfg(feature = "testing")]
+    fn mispredicts(&self, zxid: Zxid) -> bool {
+        let run = self.peer().settings().like_java;
+        run.and_then(|run| zxid.0.checked_div(run)).is_some_and(|runs| runs % 2 == 1)
+    }
+
     fn reconfigured(
         &self,
         request: &ReconfigRequest,

@@ -188,7 +188,8 @@ impl EpochGate {
 
     /// Sets or lifts the deadline for followers. Returns true if the time begins to run.
     fn count_followers(&self, beginning: &mut GateState) -> bool {
-        if beginning.is_over || !beginning.core.cannot_reach_quorum() {
+        let waits = self.peer.settings().is_like_java();
+        if waits || beginning.is_over || !beginning.core.cannot_reach_quorum() {
             beginning.followers_deadline = None;
             return false;
         }

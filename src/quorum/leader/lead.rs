@@ -290,6 +290,7 @@ fn contradicts_itself(leader: &Leader) -> bool {
     let peer = leader.peer();
     let mismatches = leader.db().tree().mismatches_in_a_row();
     mismatches >= MISMATCHES_IN_A_ROW
+        && !peer.settings().is_like_java()
         && peer.settings().learner.digest_repair_enabled
         && peer.divergence().lock().steps_down(time::elapsed_ms())
 }

@@ -381,6 +381,7 @@ impl Learner<'_> {
                     to_commit.push(LeaderStep::Commit(entry));
                 }
                 LearnerAction::CommitSync => to_commit.extend(self.server()?.next_sync()),
+                LearnerAction::CompareTree(_) if self.peer.settings().is_like_java() => {}
                 LearnerAction::CompareTree(digest) => {
                     self.apply(&mut to_apply)?;
                     let leader = self.connected.as_ref().ok_or(FollowError::NoLeader)?.to_leader();

@@ -54,9 +54,12 @@ impl Preparation<'_, '_, '_> {
     pub(super) fn txn_digest(&self, txn: &Txn) -> Option<TxnDigest> {
         let context = &*self.context;
         let is_wanted = context.tree.options().digest_enabled && *txn != Txn::CloseSession(None);
-        is_wanted.then(|| TxnDigest {
-            version: DIGEST_VERSION,
-            tree_digest: context.changes.current_tree_digest(context.tree) as i64,
+        is_wanted.then(|| {
+            let digest = context.changes.current_tree_digest(context.tree);
+            #[cfg(feature = "testing")]
+            let digest = digest
+                ^ u64::from(context.ensemble.is_some_and(|it| it.mispredicts(self.header.zxid)));
+            TxnDigest { version: DIGEST_VERSION, tree_digest: digest as i64 }
         })
     }
 }

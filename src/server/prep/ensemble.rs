@@ -18,6 +18,12 @@ pub trait Ensemble: Send + Sync {
     /// The version of the active configuration: the zxid of its transaction.
     fn config_version(&self) -> Zxid;
 
+    /// Whether a leader that behaves like Java's predicts a wrong digest for this transaction.
+    #[cfg(feature = "testing")]
+    fn mispredicts(&self, _: Zxid) -> bool {
+        false
+    }
+
     /// Checks a request in Java's order. Returns the text of the new configuration, with `zxid` as
     /// its version.
     fn reconfigured(

@@ -2,6 +2,7 @@
 
 mod ensemble;
 mod fault;
+mod java;
 mod load;
 pub mod log;
 mod members;
@@ -11,6 +12,7 @@ mod progress;
 mod reconfig;
 mod server;
 mod settings;
+mod starts;
 
 use ensemble::Ensemble;
 use fault::Fault;
@@ -32,14 +34,21 @@ pub fn run(seed: u64) {
     let mut ensemble = Ensemble::new(settings, rng.fork());
     start(&mut ensemble);
     let load = Load::start(&mut ensemble, "/load");
+    if ensemble.rng.is_one_in(8) {
+        starts::check_fail_over(&mut ensemble);
+    }
     disturb(&mut ensemble);
     progress::check_all(&mut ensemble);
     load.finish(&mut ensemble);
+    java::check(&ensemble);
     trace::finish()
 }
 
 /// The servers start one after the other, and some much later than a quorum.
 fn start(ensemble: &mut Ensemble) {
+    if ensemble.rng.is_one_in(8) {
+        return starts::check_starts(ensemble);
+    }
     let spread = ensemble.settings.tick / ensemble.rng.pick(&[1, 20, 1000]);
     for sid in ensemble.enabled() {
         let delay = ensemble.rng.below(spread);

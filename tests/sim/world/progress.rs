@@ -70,6 +70,7 @@ pub fn expect_write(ensemble: &mut Ensemble, sids: &BTreeSet<Sid>) {
         Ok(())
     });
     if let Err(error) = result {
+        super::java::excuse_unproven_members(ensemble);
         let faults = Vec::from_iter(ensemble.faults());
         let bound = duration(bound);
         fail(

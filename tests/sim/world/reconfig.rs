@@ -81,6 +81,7 @@ impl Operator {
                 break;
             }
             if kernel::now() > deadline {
+                super::java::excuse_unproven_members(ensemble);
                 fail("progress", "no server shows the members, and there are no faults");
             }
             ensemble.wait(ensemble.settings.tick / 2);

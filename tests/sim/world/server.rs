@@ -4,6 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use zabkeeper::run::quorum_peer_main;
 
+use super::java::{self, Program};
 use super::members::{CLIENT_PORT, Members, Sid};
 use super::settings::{JAAS, JAAS_FILE, SECRET_FILE, Settings};
 use crate::kernel::disk::Disk;
@@ -25,6 +26,7 @@ pub struct Server {
     pub may_be_removed: bool,
     /// Its disk's time for a sync, without a fault.
     pub sync_time: Nanos,
+    pub program: Program,
     pub(super) was_terminated: bool,
     disk_errors_at_start: u64,
 }
@@ -53,6 +55,7 @@ impl Server {
             is_enabled: false,
             may_be_removed: false,
             sync_time,
+            program: Program::choose(settings, rng),
             was_terminated: false,
             disk_errors_at_start: 0,
         }
@@ -76,7 +79,8 @@ impl Server {
         note!("starts zk{}", self.sid);
         kernel::with(|kernel| kernel.hosts[self.host].has_power = true);
         (self.was_terminated, self.disk_errors_at_start) = (false, self.disk(|disk| disk.errors));
-        let args = [vec![ZOO_CFG.to_owned()], settings.flags.clone()].concat();
+        let java = Vec::from_iter(self.program.start(self.disk(java::has_next)));
+        let args = [vec![ZOO_CFG.to_owned()], settings.flags.clone(), java].concat();
         self.process = Some(process::spawn(self.host, || quorum_peer_main::run(args).value()));
     }
 
@@ -101,6 +105,7 @@ impl Server {
             return None;
         };
         self.process = None;
+        self.disk(|disk| self.program.clean_up(disk));
         Some(end)
     }
 

@@ -58,6 +58,8 @@ pub struct Settings {
     pub has_reconfig: bool,
     pub has_local_sessions: bool,
     pub has_read_only_mode: bool,
+    /// Whether some servers behave like Java's.
+    pub has_java: bool,
     /// More lines of `zoo.cfg`.
     pub options: Vec<String>,
     /// Arguments of the server.
@@ -97,6 +99,7 @@ impl Settings {
             // As in Java, a read-only server can open only local sessions.
             has_local_sessions: has_read_only_mode || (voters > 0 && rng.is_one_in(8)),
             has_read_only_mode,
+            has_java: voters > 0 && rng.is_one_in(6),
             options: Vec::new(),
             flags: vec![format!("-Dznode.container.checkIntervalMs={}", 4 * tick_ms)],
             data_log_dir: rng.pick(&["/zk/data", "/zk/log"]),

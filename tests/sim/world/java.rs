@@ -1,0 +1,149 @@
+//! Servers that behave like Java's, in one of six seeds.
+//!
+//! They are the product with `-DlikeJava`, which only a build with the feature `testing` reads
+//! (`QuorumSettings::is_like_java`). Such a server elects as Java does, marks no configuration as
+//! committed, and neither sends nor answers the packets that compare trees. As a leader it waits
+//! `initLimit` for followers, names a pending configuration in NEWLEADER, and may put runs of wrong
+//! digests into its transactions. This module removes the files that Java would not leave.
+
+use super::ensemble::Ensemble;
+use super::members::Sid;
+use super::server::ZOO_CFG;
+use super::settings::Settings;
+use crate::kernel::disk::{Disk, View};
+use crate::kernel::rng::Rng;
+use crate::kernel::trace::{self, count, fail, note};
+use crate::kernel::{self, Nanos, SECOND};
+
+/// Which program a host runs.
+pub struct Program {
+    is_java: bool,
+    /// Decides at each start whether the other program takes over, as in a migration.
+    swaps: Option<Rng>,
+    /// The length of the runs of wrong digests; 0 for none.
+    wrong_digests: u64,
+    /// Whether `.dynamic.next` was there when it started.
+    had_next: bool,
+    /// Whether Java's has ever run here.
+    was_java: bool,
+}
+
+const DATA: &str = "/zk/data/version-2";
+const NEXT: &str = "/zk/conf/zoo.cfg.dynamic.next";
+
+impl Program {
+    pub fn choose(settings: &Settings, rng: &mut Rng) -> Program {
+        Program {
+            is_java: settings.has_java && rng.is_one_in(2),
+            swaps: (settings.has_java && rng.is_one_in(2)).then(|| rng.fork()),
+            wrong_digests: rng.pick(&[0, 3, 12, 40]),
+            had_next: false,
+            was_java: false,
+        }
+    }
+
+    /// Called before each start. Returns one more argument for Java's.
+    pub fn start(&mut self, has_next: bool) -> Option<String> {
+        if self.swaps.as_mut().is_some_and(|rng| rng.is_one_in(3)) {
+            count("swaps between a Java-like server and ours");
+            self.is_java = !self.is_java;
+        }
+        self.had_next = has_next;
+        self.was_java |= self.is_java;
+        self.is_java.then(|| {
+            note!("it is like Java");
+            count("starts of Java-like servers");
+            format!("-DlikeJava={}", self.wrong_digests)
+        })
+    }
+
+    /// Called after each end. Leaves the files as Java would.
+    pub fn clean_up(&self, disk: &mut Disk) {
+        if !self.is_java {
+            return;
+        }
+        disk.delete(&format!("{DATA}/copiedTree"));
+        // Java deletes it once it has read it.
+        if self.had_next {
+            disk.delete(NEXT);
+        }
+        // Java writes the dynamic file before it goes on. Ours does that later, and until then this
+        // file stands for it.
+        let activated = format!("{DATA}/activatedConfig");
+        if first_number(disk, &activated) <= dynamic_version(disk) {
+            disk.delete(&activated);
+        }
+        // Any other version is an operator's decision.
+        let started_with = format!("{DATA}/startedWith");
+        if first_number(disk, &started_with) == 0 {
+            disk.delete(&started_with);
+        }
+    }
+}
+
+pub fn has_next(disk: &mut Disk) -> bool {
+    disk.read(View::Live, NEXT).is_some()
+}
+
+fn text(disk: &Disk, path: &str) -> String {
+    String::from_utf8_lossy(disk.read(View::Live, path).unwrap_or(&[])).into_owned()
+}
+
+fn first_number(disk: &Disk, path: &str) -> i64 {
+    text(disk, path).lines().next().and_then(|line| line.parse().ok()).unwrap_or(0)
+}
+
+/// The version of the file that `zoo.cfg` names; 0 if it lists the members itself.
+fn dynamic_version(disk: &Disk) -> i64 {
+    let zoo_cfg = text(disk, ZOO_CFG);
+    let suffix = zoo_cfg.lines().find_map(|line| line.split_once("zoo.cfg.dynamic."));
+    suffix.and_then(|(_, hex)| i64::from_str_radix(hex, 16).ok()).unwrap_or(0)
+}
+
+/// The log lines since `since` that contain `part`, newest first, each with its server.
+fn logged_since(since: Nanos, part: &str) -> Vec<(Sid, String)> {
+    kernel::with(|kernel| {
+        let lines = kernel.trace.text.lines().rev().filter_map(|line| {
+            let mut words = line.split_whitespace();
+            let time: f64 = words.next()?.parse().ok()?;
+            let sid: Sid = words.next()?.strip_prefix("zk")?.parse().ok()?;
+            Some((time * SECOND as f64, sid, line))
+        });
+        let recent = lines.take_while(|(time, ..)| *time >= since as f64);
+        let found = recent.filter(|(.., line)| line.contains(part));
+        found.map(|(_, sid, line)| (sid, line.to_owned())).collect()
+    })
+}
+
+/// The time that Java-like leaders may have cost since `since`: one that nobody follows waits for
+/// `initLimit`, whatever the others do.
+pub fn delay_since(ensemble: &Ensemble, since: Nanos) -> Nanos {
+    let settings = &ensemble.settings;
+    let ends = logged_since(since, "Timeout while waiting for");
+    let javas = ends.iter().filter(|(sid, _)| ensemble.servers[sid].program.is_java);
+    javas.count() as u64 * settings.ticks(settings.init_limit)
+}
+
+/// Called when there is no progress. Ends the run if a server still refuses newer members that only
+/// a Java-like server reports: as the manual says, an operator must then force the members.
+pub fn excuse_unproven_members(ensemble: &Ensemble) {
+    let since = kernel::now().saturating_sub(3 * SECOND);
+    let refusals = logged_since(since, "nothing proves that its ensemble has committed them");
+    let names_java = |line: &String| {
+        let mut javas = ensemble.servers.values().filter(|server| server.program.was_java);
+        javas.any(|server| line.contains(&format!("Server {} has newer members", server.sid)))
+    };
+    if refusals.iter().any(|(_, line)| names_java(line)) {
+        count("runs that end because only Java-like servers have activated the members");
+        trace::finish();
+    }
+}
+
+/// All trees are right, so no server may take a Java-like leader's digests for a difference.
+pub fn check(ensemble: &Ensemble) {
+    if ensemble.settings.has_java
+        && let Some((_, line)) = logged_since(0, "transactions in a row are wrong").last()
+    {
+        fail("predicted-digests", line);
+    }
+}

@@ -1,0 +1,63 @@
+//! Starts and fail-overs without other faults. No timeout of `initLimit` or `syncLimit` may be
+//! needed for these, so the bound is far lower than [`progress::bound`].
+
+use std::collections::BTreeSet;
+
+use super::ensemble::Ensemble;
+use super::fault::Fault;
+use super::members::Sid;
+use super::{java, probe, progress};
+use crate::kernel::trace::{count, fail};
+use crate::kernel::{self, MILLISECOND, Nanos, SECOND, duration};
+
+/// Starts the whole ensemble a few times, in any order. At times one server comes only after the
+/// others serve. Call it before there is any fault.
+pub fn check_starts(ensemble: &mut Ensemble) {
+    for _ in 0..ensemble.rng.between(1, 3) {
+        count("timed starts");
+        let spread = ensemble.rng.pick(&[1, 100, 250, 500, 3000]) * MILLISECOND;
+        let sids = ensemble.enabled();
+        let late = Some(ensemble.rng.pick(&sids))
+            .filter(|late| ensemble.rng.is_one_in(3) && others(ensemble, *late).is_some());
+        for sid in &sids {
+            let delay = if late == Some(*sid) { Nanos::MAX } else { ensemble.rng.below(spread) };
+            ensemble.inject(Fault::Killed(*sid), delay);
+        }
+        ensemble.wait(spread);
+        let on_time = sids.into_iter().filter(|sid| late != Some(*sid));
+        expect_soon(ensemble, "start", on_time.collect());
+        if let Some(late) = late {
+            ensemble.repair(|_, _| true);
+            expect_soon(ensemble, "start", [late].into());
+        }
+    }
+}
+
+/// Kills the leader, if the others are a quorum. Call it before there is any other fault.
+pub fn check_fail_over(ensemble: &mut Ensemble) {
+    progress::check_all(ensemble);
+    let Some(leader) = probe::leader(ensemble) else { return };
+    let Some(others) = others(ensemble, leader) else { return };
+    count("timed fail-overs");
+    ensemble.inject(Fault::Killed(leader), Nanos::MAX);
+    expect_soon(ensemble, "fail-over", others);
+    ensemble.repair(|_, _| true);
+}
+
+/// The voters other than `sid`, if they are a quorum.
+fn others(ensemble: &Ensemble, sid: Sid) -> Option<BTreeSet<Sid>> {
+    let others = ensemble.members.voters().into_iter().filter(|other| *other != sid).collect();
+    ensemble.is_quorum(&others).then_some(others)
+}
+
+/// One of these servers must soon take a write. The ticks are for the delays of disks, network and
+/// threads, which grow with `tickTime`, and for the pauses between attempts.
+fn expect_soon(ensemble: &mut Ensemble, rule: &str, sids: BTreeSet<Sid>) {
+    let since = kernel::now();
+    progress::expect_write(ensemble, &sids);
+    let bound = 3 * SECOND + ensemble.settings.ticks(2) + java::delay_since(ensemble, since);
+    let (taken, bound) = (duration(kernel::now() - since), duration(bound));
+    if taken > bound {
+        fail(rule, &format!("the first write through {sids:?} took {taken:?}, over {bound:?}"));
+    }
+}
