@@ -49,10 +49,13 @@ impl Kernel {
         self.finish(Some((rule, what)))
     }
 
+    #[expect(unsafe_code, reason = "exit")]
     fn finish(&mut self, failure: Option<(&str, &str)>) -> ! {
         SIMULATED.set(None);
         REPORTER.get().expect("a reporter")(self, failure);
-        std::process::exit(failure.is_some().into())
+        // Not `std`'s, which waits for ever if a simulated server has called it before.
+        // SAFETY: all other threads wait for their turn.
+        unsafe { libc::exit(failure.is_some().into()) }
     }
 }
 
