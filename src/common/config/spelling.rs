@@ -21,6 +21,11 @@ pub(super) fn suggest_key(wrong: &str) -> Option<&'static str> {
             && !is_pattern
             && !matches!(option.status, Status::Client | Status::Scripts)
     });
+    // Each start asks about all of its keys, and most are right.
+    let same = keys.clone().filter(|option| option.key.eq_ignore_ascii_case(wrong));
+    if let Some(key) = same.map(|option| option.key).min() {
+        return Some(key);
+    }
     // Each character that only one of two names has takes a change. That rules most keys out
     // cheaply.
     let own = character_set(lower.iter().copied());
