@@ -125,6 +125,7 @@ fn scripts_for_developers_print_their_usage_from_anywhere() {
         ("check.sh", "Usage: "),
         ("test.sh", "All tests with one command"),
         ("simulate.sh", "usage: scripts/simulate.sh"),
+        ("simulate-coverage.sh", "scripts/simulate-coverage.sh [SEEDS]"),
         ("compare-with-java.sh", "Usage: "),
         ("profile.sh", "Usage: "),
         ("optimize.sh", "Usage: "),
