@@ -4,6 +4,8 @@
 //! - `kernel` is the operating system that they run on.
 //! - `world` sets up an ensemble, disturbs it, and checks it.
 //! - `runner` gives each seed a process, and `suite` has the tests of `cargo test`.
+// With Rust's own `main`, each thread gets a stack for signals, which is a twentieth of a seed's time.
+#![no_main]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test: failing is its work")]
 
 mod kernel;
@@ -11,48 +13,40 @@ mod runner;
 mod suite;
 mod world;
 
-use std::process::ExitCode;
-
 use clap::Parser;
 use runner::{Output, Sweep};
 
-/// Runs seeds of the simulator.
+/// `scripts/simulate.sh --help` explains them.
 #[derive(Parser)]
 #[command(name = "scripts/simulate.sh")]
 struct Args {
-    /// The number of seeds
     #[arg(long, default_value_t = 500)]
     seeds: u64,
-    /// The first seed
     #[arg(long, default_value_t = 1)]
     from: u64,
-    /// So many seeds at a time [default: one for each core]
     #[arg(long)]
     jobs: Option<usize>,
-    /// Begin no seed after so many seconds
     #[arg(long)]
     seconds: Option<u64>,
-    /// Begin no seed after so many have failed
     #[arg(long, default_value_t = 10)]
     failures: usize,
-    /// Run one seed, and print its whole trace
     #[arg(long, value_name = "SEED", conflicts_with_all = ["seeds", "from", "jobs", "seconds"])]
     replay: Option<u64>,
-    /// With --replay: add the servers' debug lines
     #[arg(long, requires = "replay")]
     verbose: bool,
-    /// With --replay: print the stack of each thread at the end
     #[arg(long, requires = "replay")]
     stacks: bool,
 }
 
-fn main() -> ExitCode {
+#[expect(unsafe_code, reason = "see `no_main`")]
+#[unsafe(no_mangle)]
+extern "C" fn main() -> std::ffi::c_int {
     let args: Vec<String> = std::env::args().skip(1).collect();
     let is_clean = match args.first().map(String::as_str) {
         Some("simulate") => simulate(&Args::parse_from(&args)),
         _ => suite::run(&args),
     };
-    if is_clean { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    (!is_clean).into()
 }
 
 fn simulate(args: &Args) -> bool {

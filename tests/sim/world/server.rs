@@ -69,7 +69,7 @@ impl Server {
         kernel::with(|kernel| work(&mut kernel.hosts[self.host].disk))
     }
 
-    /// Writes `zoo.cfg` anew.
+    /// Replaces `zoo.cfg`.
     pub fn configure(&self, settings: &Settings, members: &Members) {
         self.disk(|disk| disk.put(ZOO_CFG, settings.zoo_cfg(members)));
     }

@@ -119,6 +119,8 @@ replace! {
         let inode = kernel.file(fd).expect("a file").inode;
         Ok(kernel.disk().map(inode).add(offset).cast())
     });
+    // The allocator then keeps its pages, which is faster in a process as short as this.
+    fn madvise(address: *mut c_void, length: usize, advice: c_int) -> c_int => Err(ENOSYS);
     fn munmap(address: *mut c_void, length: usize) -> c_int => {
         let is_file = with(|kernel| kernel.disk().is_mapped_at(address.addr()));
         Ok(if is_file { 0 } else { unsimulated(|| munmap(address, length)) })
