@@ -9,6 +9,8 @@
 //! Deliberate differences:
 //! - Java writes the files of a configuration while it holds the leader's lock, and acknowledges a
 //!   proposal although it could not write them.
+//! - A server that is not added yet keeps the list of its `zoo.cfg`. Java's replaces it by the active
+//!   members, and then cannot start again, although the ensemble may count on it by that time.
 //! - With `reconfigEnabled=false` configurations of other servers change nothing here, and such a server
 //!   can lead others. Java's restarts its election whenever it hears of one, and refuses its followers.
 
@@ -62,6 +64,14 @@ impl WrittenVersions {
         let (committed, last_seen) = (membership.committed().version(), membership.last_seen());
         let next = Some(last_seen.version()).filter(|version| *version > committed);
         WrittenVersions { committed, next }
+    }
+
+    /// The versions that files which are at these ones have to get. A server that joins keeps its first
+    /// list until it is a member: without a line of its own, its next start would take it for removed.
+    fn due(self, membership: &Membership) -> WrittenVersions {
+        let due = WrittenVersions::of(membership);
+        let joins = self.committed == Zxid(0) && membership.server(membership.my_id()).is_none();
+        if joins { WrittenVersions { committed: self.committed, ..due } } else { due }
     }
 }
 
@@ -250,7 +260,8 @@ impl Reconfiguration {
 
     /// Whether [`settle_files`](Self::settle_files) has anything to do.
     pub fn are_files_outdated(&self) -> bool {
-        self.is_enabled && *self.settled.lock() != WrittenVersions::of(&self.membership.load())
+        let settled = *self.settled.lock();
+        self.is_enabled && settled != settled.due(&self.membership.load())
     }
 
     /// Brings the files to the present membership. Errors are logged; see the module's head.
@@ -259,7 +270,8 @@ impl Reconfiguration {
             return;
         }
         let membership = self.membership.load();
-        let (settled, now) = (*self.settled.lock(), WrittenVersions::of(&membership));
+        let settled = *self.settled.lock();
+        let now = settled.due(&membership);
         if let Err(error) = self.write(&membership, settled, now) {
             crate::client_line!(
                 Error,
@@ -315,5 +327,22 @@ impl Reconfiguration {
     /// The address for clients in this server's own line. Without one `clientPort` stays.
     fn client_address(&self, membership: &Membership) -> Option<HostPort> {
         membership.me()?.client_addr.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::quorum::zab::testing::voters;
+
+    #[test]
+    fn files_lose_a_servers_own_line_only_when_it_is_removed() {
+        let members =
+            |version: i64, sids: &[i64]| Membership::new(ServerId(3), voters(sids, Zxid(version)));
+        let joining = WrittenVersions::of(&members(0, &[1, 2, 3])).due(&members(5, &[1, 2]));
+        assert_eq!(joining.committed, Zxid(0));
+        let added = joining.due(&members(6, &[1, 2, 3]));
+        assert_eq!(added.committed, Zxid(6));
+        assert_eq!(added.due(&members(7, &[1, 2])).committed, Zxid(7));
     }
 }
