@@ -101,6 +101,13 @@ fn lead_with(
     let start = initial_zxid(leader, start);
     database.set_last_processed_zxid(start);
     database.show_config();
+    // Without a snapshot the next start would take the skipped zxids for lost transactions.
+    if start.counter() != 0
+        && let Err(error) = database.take_snapshot_synced()
+    {
+        shut_down(leader, &mut acceptor, &error.to_string());
+        return Err(error.into());
+    }
     let log = match leader_zookeeper_server::start(leader, start, database.snap_log) {
         Ok(server) => {
             leader.peer().state().update_election_vote(start.epoch());
