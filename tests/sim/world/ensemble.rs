@@ -23,6 +23,8 @@ pub struct Ensemble {
     pub members: Members,
     /// Changes of those that were requested, and may have been committed or yet be.
     pub proposed: Vec<Members>,
+    /// The list that each server got when it last joined, until it is asked to leave.
+    pub joiners: BTreeMap<Sid, Members>,
     /// The times in which clients may lose their sessions.
     pub disturbances: Vec<Range<Instant>>,
     /// Each with the time of its repair.
@@ -42,8 +44,18 @@ impl Ensemble {
             server.configure(&settings, &members);
             servers.insert(sid, server);
         }
-        let (proposed, disturbances, faults, restarts) = Default::default();
-        Ensemble { settings, rng, servers, members, proposed, disturbances, faults, restarts }
+        let (proposed, joiners, disturbances, faults, restarts) = Default::default();
+        Ensemble {
+            settings,
+            rng,
+            servers,
+            members,
+            proposed,
+            joiners,
+            disturbances,
+            faults,
+            restarts,
+        }
     }
 
     pub fn server(&mut self, sid: Sid) -> &mut Server {
@@ -185,6 +197,10 @@ impl Ensemble {
             count("exits after an error of the disk");
         } else if code == 1 && server.may_be_removed {
             count("refused starts of removed servers");
+            // One that returns may only now have learned of its removal. Its error says what to do.
+            if let Some(members) = self.joiners.get(&sid) {
+                server.configure(&self.settings, members);
+            }
         } else {
             fail("no-exit", &format!("zk{sid} has exited with {code}"));
         }

@@ -77,6 +77,17 @@ impl Fault {
         }
     }
 
+    /// Whether it keeps one of `others` from connecting to `sid`.
+    pub fn hides(&self, sid: Sid, others: &BTreeSet<Sid>) -> bool {
+        match *self {
+            Fault::Cut(from, to) => {
+                (from == sid && others.contains(&to)) || (to == sid && others.contains(&from))
+            }
+            Fault::UnknownName(its) => its == sid,
+            _ => false,
+        }
+    }
+
     pub(super) fn begin(&self, servers: &mut BTreeMap<Sid, Server>) {
         if let Fault::Terminated(sid) = self {
             return servers.get_mut(sid).unwrap().terminate();
@@ -90,7 +101,7 @@ impl Fault {
             Fault::PowerOff(sid) => kernel.cut_power(host(sid)),
             Fault::Crash(sid, crash) => kernel.hosts[host(sid)].planned_crash = Some(crash),
             Fault::Paused(sid) => servers[&sid].process.into_iter().for_each(|id| kernel.pause(id)),
-            Fault::Cut(from, to) => drop(kernel.network.cuts.insert((host(from), host(to)))),
+            Fault::Cut(from, to) => _ = kernel.network.cuts.insert((host(from), host(to))),
             Fault::SlowLink(from, to, time) => {
                 kernel.network.delays.insert((host(from), host(to)), time);
             }
@@ -114,9 +125,9 @@ impl Fault {
             Fault::Paused(sid) => {
                 servers[&sid].process.into_iter().for_each(|id| kernel.resume(id))
             }
-            Fault::Cut(from, to) => drop(kernel.network.cuts.remove(&(host(from), host(to)))),
+            Fault::Cut(from, to) => _ = kernel.network.cuts.remove(&(host(from), host(to))),
             Fault::SlowLink(from, to, _) => {
-                drop(kernel.network.delays.remove(&(host(from), host(to))))
+                _ = kernel.network.delays.remove(&(host(from), host(to)))
             }
             Fault::SlowDisk(sid, _) => {
                 kernel.hosts[host(sid)].disk.sync_time = servers[&sid].sync_time

@@ -7,7 +7,7 @@
 //! digests into its transactions. This module removes the files that Java would not leave.
 
 use super::ensemble::Ensemble;
-use super::members::Sid;
+use super::log::logged_since;
 use super::server::ZOO_CFG;
 use super::settings::Settings;
 use crate::kernel::disk::{Disk, View};
@@ -98,21 +98,6 @@ fn dynamic_version(disk: &Disk) -> i64 {
     let zoo_cfg = text(disk, ZOO_CFG);
     let suffix = zoo_cfg.lines().find_map(|line| line.split_once("zoo.cfg.dynamic."));
     suffix.and_then(|(_, hex)| i64::from_str_radix(hex, 16).ok()).unwrap_or(0)
-}
-
-/// The log lines since `since` that contain `part`, newest first, each with its server.
-fn logged_since(since: Nanos, part: &str) -> Vec<(Sid, String)> {
-    kernel::with(|kernel| {
-        let lines = kernel.trace.text.lines().rev().filter_map(|line| {
-            let mut words = line.split_whitespace();
-            let time: f64 = words.next()?.parse().ok()?;
-            let sid: Sid = words.next()?.strip_prefix("zk")?.parse().ok()?;
-            Some((time * SECOND as f64, sid, line))
-        });
-        let recent = lines.take_while(|(time, ..)| *time >= since as f64);
-        let found = recent.filter(|(.., line)| line.contains(part));
-        found.map(|(_, sid, line)| (sid, line.to_owned())).collect()
-    })
 }
 
 /// The time that Java-like leaders may have cost since `since`: one that nobody follows waits for

@@ -2,7 +2,8 @@
 
 use log::{Level, LevelFilter, Log, Metadata, Record};
 
-use crate::kernel;
+use super::members::Sid;
+use crate::kernel::{self, Nanos, SECOND};
 
 /// What is counted, by the beginning of its line.
 const COUNTED: &[(&str, &str)] = &[
@@ -20,6 +21,21 @@ struct TraceLog;
 pub fn install(is_verbose: bool) {
     log::set_logger(&TraceLog).unwrap();
     log::set_max_level(if is_verbose { LevelFilter::Debug } else { LevelFilter::Info });
+}
+
+/// The log lines since `since` that contain `part`, newest first, each with its server.
+pub fn logged_since(since: Nanos, part: &str) -> Vec<(Sid, String)> {
+    kernel::with(|kernel| {
+        let lines = kernel.trace.text.lines().rev().filter_map(|line| {
+            let mut words = line.split_whitespace();
+            let time: f64 = words.next()?.parse().ok()?;
+            let sid: Sid = words.next()?.strip_prefix("zk")?.parse().ok()?;
+            Some((time * SECOND as f64, sid, line))
+        });
+        let recent = lines.take_while(|(time, ..)| *time >= since as f64);
+        let found = recent.filter(|(.., line)| line.contains(part));
+        found.map(|(_, sid, line)| (sid, line.to_owned())).collect()
+    })
 }
 
 impl Log for TraceLog {

@@ -4,10 +4,15 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
+use zabkeeper::client::ClientError;
+
 use super::ensemble::Ensemble;
-use super::members::Sid;
-use super::probe;
+use super::fault::Fault;
+use super::members::{Line, Sid};
+use super::server::ZOO_CFG;
 use super::settings::Settings;
+use super::{log, probe};
+use crate::kernel::disk::View;
 use crate::kernel::trace::{count, fail, note};
 use crate::kernel::{self, Nanos, SECOND, duration};
 
@@ -38,8 +43,37 @@ pub fn check_quorum(ensemble: &mut Ensemble) {
     }
     ensemble.repair(|fault, _| fault.is_within(&quorum));
     let held = ensemble.hold_faults();
-    expect_write(ensemble, &quorum);
+    let mut stopped = Vec::new();
+    while let Err(error) = try_write(ensemble, &quorum) {
+        let Some(sid) = unreachable_winner(ensemble, &quorum) else {
+            no_progress(ensemble, &quorum, &error)
+        };
+        count("excused: an unreachable server wins every election");
+        ensemble.disable(sid);
+        stopped.push(sid);
+    }
+    stopped.into_iter().for_each(|sid| ensemble.server(sid).is_enabled = true);
     ensemble.release_faults(held);
+}
+
+/// A running server outside `quorum` that some of it cannot reach, and that it still elects.
+///
+/// ZooKeeper's election has no answer to that: votes are passed on, and the best one wins whether or
+/// not its server can be reached. So the check stops that server, and begins again.
+fn unreachable_winner(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> Option<Sid> {
+    let elections = logged_lately(ensemble, "About to leave FLE instance");
+    ensemble.enabled().into_iter().find(|sid| {
+        let is_hidden = ensemble.faults().any(|fault| fault.hides(*sid, quorum));
+        let runs = ensemble.servers[sid].process.is_some();
+        let choice = format!("leader={sid},");
+        let wins = elections.iter().any(|(by, line)| quorum.contains(by) && line.contains(&choice));
+        runs && is_hidden && wins && !quorum.contains(sid)
+    })
+}
+
+/// The lines with `part` from the second half of a check that has just failed.
+fn logged_lately(ensemble: &Ensemble, part: &str) -> Vec<(Sid, String)> {
+    log::logged_since(kernel::now() - bound(&ensemble.settings) / 2, part)
 }
 
 /// Repairs everything. Each member must then take a write.
@@ -47,12 +81,58 @@ pub fn check_all(ensemble: &mut Ensemble) {
     ensemble.repair(|_, _| true);
     let members = if ensemble.settings.is_standalone() { vec![1] } else { ensemble.members.ids() };
     for sid in members {
-        expect_write(ensemble, &[sid].into());
+        while let Err(error) = try_write(ensemble, &[sid].into()) {
+            if knows_no_voter(ensemble, sid) {
+                count("excused: a member knows no voter");
+                break;
+            }
+            let Some(leader) = refused_leader(ensemble, sid) else {
+                no_progress(ensemble, &[sid].into(), &error)
+            };
+            count("excused: a member has promised a later epoch than its leader's");
+            ensemble.inject(Fault::Killed(leader), 0);
+        }
     }
+}
+
+/// The leader that a server refuses because it has accepted a later epoch, which then never began.
+///
+/// As in Java it stays out until the others elect again, so the check restarts that leader. Each
+/// election raises the epoch.
+fn refused_leader(ensemble: &Ensemble, sid: Sid) -> Option<Sid> {
+    let refusals = logged_lately(ensemble, "is less than accepted epoch");
+    refusals.iter().any(|(by, _)| *by == sid).then(|| probe::leader(ensemble)).flatten()
+}
+
+/// Whether all voters that a server knows have left or moved while it was away. As in Java it then has
+/// nobody to ask, and the manual tells its operator to give it the present list.
+fn knows_no_voter(ensemble: &Ensemble, sid: Sid) -> bool {
+    let known = ensemble.servers[&sid].disk(|disk| {
+        let read =
+            |path: &str| Some(String::from_utf8_lossy(disk.read(View::Live, path)?).into_owned());
+        let zoo_cfg = read(ZOO_CFG).unwrap();
+        let dynamic = zoo_cfg.lines().find_map(|line| line.strip_prefix("dynamicConfigFile="));
+        read("/zk/data/version-2/activatedConfig").or_else(|| read(dynamic?)).unwrap_or(zoo_cfg)
+    });
+    let is_known = |(other, line): (&Sid, &Line)| {
+        let (start, end) =
+            (format!("server.{other}="), format!(":{}:participant", line.election_port));
+        *other != sid && known.lines().any(|text| text.starts_with(&start) && text.contains(&end))
+    };
+    let members = &ensemble.members;
+    ensemble.settings.has_reconfig
+        && members.voters() != [sid]
+        && !members.lines.iter().any(is_known)
 }
 
 /// One of these servers must take a write within the bound.
 pub fn expect_write(ensemble: &mut Ensemble, sids: &BTreeSet<Sid>) {
+    if let Err(error) = try_write(ensemble, sids) {
+        no_progress(ensemble, sids, &error);
+    }
+}
+
+fn try_write(ensemble: &mut Ensemble, sids: &BTreeSet<Sid>) -> Result<(), ClientError> {
     note!("CHECK that one of {sids:?} takes a write");
     count("checks of progress");
     let (servers, bound) = (ensemble.addresses(sids.iter().copied()), bound(&ensemble.settings));
@@ -69,13 +149,18 @@ pub fn expect_write(ensemble: &mut Ensemble, sids: &BTreeSet<Sid>) {
         }
         Ok(())
     });
-    if let Err(error) = result {
-        super::java::excuse_unproven_members(ensemble);
-        let faults = Vec::from_iter(ensemble.faults());
-        let bound = duration(bound);
-        fail(
-            "progress",
-            &format!("no write through {sids:?} in {bound:?} ({error}), with {faults:?}"),
-        );
+    match 4 * (kernel::now() - start) / bound {
+        _ if result.is_err() => {}
+        0 => {}
+        1 => count("checks of progress that took over 1/4 of the bound"),
+        2 => count("checks of progress that took over 2/4 of the bound"),
+        _ => count("checks of progress that took over 3/4 of the bound"),
     }
+    result
+}
+
+fn no_progress(ensemble: &Ensemble, sids: &BTreeSet<Sid>, error: &ClientError) -> ! {
+    super::java::excuse_unproven_members(ensemble);
+    let (bound, faults) = (duration(bound(&ensemble.settings)), Vec::from_iter(ensemble.faults()));
+    fail("progress", &format!("no write through {sids:?} in {bound:?} ({error}), with {faults:?}"))
 }

@@ -45,6 +45,7 @@ impl Operator {
         }
         for sid in old.ids().into_iter().filter(|sid| !new.contains(*sid)) {
             ensemble.server(sid).may_be_removed = true;
+            ensemble.joiners.remove(&sid);
         }
         let request = request(&old, &new, self.version.unwrap(), ensemble.rng.is_one_in(3));
         note!("RECONFIG {request:?}");
@@ -180,8 +181,8 @@ fn start_joiner(ensemble: &mut Ensemble, sid: Sid, line: Line) {
     let mut members = ensemble.members.clone();
     members.lines.insert(sid, Line { is_voter: false, ..line });
     ensemble.servers[&sid].configure(&ensemble.settings, &members);
-    let server = ensemble.server(sid);
-    (server.is_enabled, server.may_be_removed) = (true, true);
+    ensemble.joiners.insert(sid, members);
+    ensemble.server(sid).is_enabled = true;
     let time = ensemble.rng.below(ensemble.settings.ticks(2));
     ensemble.wait(time);
 }

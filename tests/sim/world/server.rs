@@ -92,8 +92,9 @@ impl Server {
 
     /// Sends SIGTERM, or SIGKILL at a moment when that is not possible.
     pub fn terminate(&mut self) {
-        self.was_terminated = self.process.is_some_and(process::terminate);
-        if !self.was_terminated {
+        if self.process.is_some_and(process::terminate) {
+            self.was_terminated = true;
+        } else {
             self.kill();
         }
     }
