@@ -70,6 +70,8 @@ const SOCKETS_ALLOWED: [&str; 5] = [
 mod docs;
 #[path = "tidy/modules.rs"]
 mod modules;
+#[path = "tidy/mutants.rs"]
+mod mutants;
 
 struct Source {
     /// Relative to the package, with forward slashes.
@@ -486,7 +488,7 @@ fn no_file_names_a_path_of_one_machine() {
     report("paths of one machine", &findings);
 }
 
-/// `scripts/compare-mutants.sh` and `scripts/simulate.sh --patches` apply them to copies of the tree.
+/// `scripts/compare-mutants.sh` applies them to copies of the tree.
 #[test]
 fn patches_with_bugs_fit_the_tree() {
     let mut found = Vec::new();

@@ -1,0 +1,10 @@
+#!/usr/bin/env bash
+# Does the simulator find deliberate bugs? See docs/internals/SIMULATOR.md. `--help` lists the options.
+set -euo pipefail
+cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
+# shellcheck source=scripts/setup.sh
+. scripts/setup.sh
+
+ensure_compiler
+ensure_rust
+exec python3 tests/sim/mutants/run.py "$@"

@@ -1,0 +1,171 @@
+"""Builds the simulator once with all mutants, and finds the first seed that fails with each.
+
+A file NAME.mutant begins with a line for the table, and perhaps remarks. Each edit follows as
+
+    @ src/the/file.rs
+    - the original text, which must occur exactly once, and may be a part of a line
+    + its replacement, in which MUTANT is true if the variable SIM_MUTANT is NAME
+
+Edits are applied in the order of the names. Several mutants can change the same place if each
+replacement keeps the original text. A file without edits says why a known bug cannot occur.
+"""
+
+import argparse
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+PAGE = ROOT / "docs/internals/SIMULATOR.md"
+BEGIN, END = "<!-- mutants -->\n", "<!-- /mutants -->"
+NOT_COPIED = {".git", "target", "corpus", "artifacts"}
+
+# Takes no lock that the simulator would notice, so a seed is the same until the bug has an effect.
+SWITCH = """
+mod mutant {
+    pub(crate) fn is_on(name: &str) -> bool {
+        static CHOSEN: std::sync::OnceLock<String> = std::sync::OnceLock::new();
+        CHOSEN.get_or_init(|| std::env::var("SIM_MUTANT").unwrap_or_default()) == name
+    }
+}
+"""
+
+
+class Mutant:
+    def __init__(self, path):
+        head, *edits = path.read_text().split("\n@ ")
+        self.name, self.description, self.edits = path.stem, head.splitlines()[0], []
+        for edit in edits:
+            file, *lines = edit.splitlines()
+            old, new = ("\n".join(it[2:] for it in lines if it.startswith(sign)) for sign in "-+")
+            new = new.replace("MUTANT", f'crate::mutant::is_on("{self.name}")')
+            self.edits.append((file, old, new))
+
+
+def read_sources():
+    files = {}
+    for folder, folders, names in os.walk(ROOT, followlinks=True):
+        folders[:] = [name for name in folders if name not in NOT_COPIED]
+        for path in (Path(folder, name) for name in names if name not in NOT_COPIED):
+            files[str(path.relative_to(ROOT))] = path.read_bytes()
+    return files
+
+
+def write_copy(tree, mutants):
+    """Leaves unchanged files alone, so that cargo builds as little as possible."""
+    files, misfits = read_sources(), []
+    files["src/lib.rs"] += SWITCH.encode()
+    for mutant in mutants:
+        for file, old, new in mutant.edits:
+            count = files[file].count(old.encode())
+            if count != 1:
+                misfits.append(f"{mutant.name}: {file} has this {count} times:\n{old}")
+            files[file] = files[file].replace(old.encode(), new.encode())
+    if misfits:
+        sys.exit("\n".join(misfits))
+    for name, content in files.items():
+        path = tree / name
+        if not path.exists() or path.read_bytes() != content:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(content)
+            shutil.copymode(ROOT / name, path)
+
+
+def build(tree):
+    command = [os.environ.get("CARGO", "cargo"), "test", "--quiet", "--locked", "--no-run"]
+    command += ["--profile", "sim", "--test", "sim", "--message-format", "json-render-diagnostics"]
+    environment = {name: it for name, it in os.environ.items() if name != "CARGO_TARGET_DIR"}
+    built = subprocess.run(command, cwd=tree, env=environment, stdout=subprocess.PIPE, text=True)
+    if built.returncode != 0:
+        sys.exit("the mutants do not compile")
+    messages = [json.loads(line) for line in built.stdout.splitlines()]
+    programs = [it["executable"] for it in messages if it.get("executable") and it["profile"]["test"]]
+    return tree / "target/sim/deps" / Path(programs[0]).name
+
+
+def simulate(program, name, options, **output):
+    environment = {**os.environ, "SIM_MUTANT": name}
+    return subprocess.run([program, "simulate", *map(str, options)], env=environment, **output)
+
+
+def first_failure(program, name, seeds, jobs):
+    """The lowest of these seeds that fails, with the broken rule; None if all are clean."""
+    options = ["--from", seeds.start, "--seeds", len(seeds), "--failures", 1]
+    options += ["--jobs", jobs] if jobs else []
+    run = simulate(program, name, options, stdout=subprocess.PIPE, text=True, errors="replace")
+    found = re.findall(r"^seed (\d+) breaks the rule ([^:]+):", run.stdout, re.MULTILINE)
+    if run.returncode != (1 if found else 0):
+        sys.exit(f"the simulator has ended with {run.returncode}")
+    return min(((int(seed), rule) for seed, rule in found), default=None)
+
+
+def search(program, name, seeds, jobs):
+    """The same, but a seed that also fails without the mutant does not count."""
+    while seeds and (found := first_failure(program, name, seeds, jobs)):
+        seed = found[0]
+        if not first_failure(program, "", range(seed, seed + 1), 1):
+            return found
+        print(f"seed {seed} fails without a mutant", file=sys.stderr)
+        seeds = range(seed + 1, seeds.stop)
+    return None
+
+
+def write_table(table):
+    page = PAGE.read_text()
+    start, end = page.index(BEGIN) + len(BEGIN), page.index(END)
+    PAGE.write_text(page[:start] + "".join(row + "\n" for row in table) + page[end:])
+
+
+def parse_arguments(known):
+    parser = argparse.ArgumentParser(prog="scripts/simulate-mutants.sh", description=__doc__.split("\n")[0])
+    add = parser.add_argument
+    add("names", nargs="*", metavar="NAME", help="mutants of tests/sim/mutants [default: all]")
+    add("--seeds", type=int, default=3000, help="give up after so many seeds [default: 3000]")
+    add("--from", type=int, default=1, dest="first", metavar="SEED", help="the first seed [default: 1]")
+    add("--jobs", type=int, help="so many seeds at a time [default: one for each core]")
+    add("--replay", type=int, metavar="SEED", help="print the trace of this seed with one mutant")
+    add("--write", action="store_true", help="put the table into docs/internals/SIMULATOR.md")
+    add("--tree", type=Path, default=ROOT / "target/sim-mutants", metavar="DIR", help="the copy to build")
+    args = parser.parse_args()
+    if unknown := set(args.names) - known:
+        parser.error(f"there is no mutant {', '.join(sorted(unknown))}")
+    if args.replay is not None and len(args.names) != 1:
+        parser.error("--replay needs one name")
+    if args.write and args.names:
+        parser.error("--write needs all mutants")
+    args.tree = args.tree.resolve()
+    if args.tree.is_relative_to(ROOT) and not args.tree.is_relative_to(ROOT / "target"):
+        parser.error("--tree must be outside the sources, or below target")
+    return args
+
+
+def main():
+    mutants = [Mutant(path) for path in sorted(Path(__file__).parent.glob("*.mutant"))]
+    args = parse_arguments({mutant.name for mutant in mutants})
+    write_copy(args.tree, mutants)
+    program = build(args.tree)
+    if args.replay is not None:
+        return simulate(program, args.names[0], ["--replay", args.replay]).returncode
+
+    table, is_missing = ["| mutant | bug | first seed | broken rule |", "| --- | --- | --- | --- |"], False
+    print(*table, sep="\n", flush=True)
+    chosen = [mutant for mutant in mutants if not args.names or mutant.name in args.names]
+    for mutant in sorted(chosen, key=lambda mutant: not mutant.edits):
+        result = "- | -"
+        if mutant.edits:
+            found = search(program, mutant.name, range(args.first, args.first + args.seeds), args.jobs)
+            is_missing |= not found
+            result = f"{found[0]} | `{found[1]}`" if found else f"none of {args.seeds} | -"
+        table.append(f"| `{mutant.name}` | {mutant.description} | {result} |")
+        print(table[-1], flush=True)
+    if args.write:
+        write_table(table)
+    return int(is_missing)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
