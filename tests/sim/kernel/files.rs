@@ -129,6 +129,8 @@ pub(super) fn sync(fd: Fd) -> Sys<()> {
     }));
     change(|kernel| {
         let inode = kernel.file(fd)?.inode;
-        kernel.disk().sync(inode)
+        kernel.disk().sync(inode)?;
+        kernel.observe(|observer, kernel| observer.on_durable(kernel, kernel.current_host()));
+        Ok(())
     })
 }

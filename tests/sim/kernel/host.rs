@@ -77,6 +77,7 @@ impl Kernel {
         }
         self.forget_sockets(host);
         self.hosts[host].disk.lose_power(&mut self.rng);
+        self.observe(|observer, kernel| observer.on_durable(kernel, host));
     }
 }
 

@@ -12,6 +12,7 @@ mod files;
 pub mod host;
 mod libc;
 mod network;
+pub mod observer;
 pub mod process;
 pub mod rng;
 pub mod scheduler;
@@ -24,6 +25,7 @@ use std::time::Duration;
 use descriptors::Descriptors;
 use host::Host;
 pub use network::Network;
+use observer::Observer;
 use process::Process;
 use rng::Rng;
 use scheduler::{Scheduler, ThreadId};
@@ -44,6 +46,7 @@ pub struct Kernel {
     pub network: Network,
     pub scheduler: Scheduler,
     pub trace: Trace,
+    pub observer: Option<Box<dyn Observer>>,
     processes: Vec<Process>,
     descriptors: Descriptors,
     rng: Rng,
@@ -67,6 +70,7 @@ pub fn boot(seed: u64, main: impl FnOnce() + Send + 'static) -> ! {
         network: Network::default(),
         scheduler: Scheduler::default(),
         trace: Trace::default(),
+        observer: None,
         processes: vec![Process::new(0)],
         descriptors: Descriptors::default(),
         rng: Rng::new(!seed),

@@ -250,6 +250,8 @@ impl Kernel {
             return if bytes.is_empty() { Ok(0) } else { Err(EAGAIN) };
         }
         self.trace.mix_bytes(taken);
+        let [from, to] = [id, peer].map(|end| (self.socket(end).host, self.socket(end).local));
+        self.observe(|observer, kernel| observer.on_send(kernel, from, to, taken));
         let is_split = self.rng.is_one_in(self.network.split_odds);
         let (first, rest) = taken.split_at(if is_split { self.rng.index(taken.len()) } else { 0 });
         for part in [first, rest].into_iter().filter(|part| !part.is_empty()) {

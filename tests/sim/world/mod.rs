@@ -6,6 +6,7 @@ mod java;
 mod load;
 pub mod log;
 mod members;
+mod monitor;
 mod nemesis;
 mod probe;
 mod progress;
@@ -32,6 +33,7 @@ pub fn run(seed: u64) {
     note!("{settings:?}");
     kernel::with(|kernel| settings.tune(&mut rng, kernel));
     let mut ensemble = Ensemble::new(settings, rng.fork());
+    monitor::start(&ensemble);
     start(&mut ensemble);
     let load = Load::start(&mut ensemble, "/load");
     if ensemble.rng.is_one_in(8) {
@@ -41,6 +43,7 @@ pub fn run(seed: u64) {
     progress::check_all(&mut ensemble);
     load.finish(&mut ensemble);
     java::check(&ensemble);
+    monitor::check_at_rest(&mut ensemble);
     trace::finish()
 }
 

@@ -1,0 +1,127 @@
+//! The end of a run, without faults and load: the members agree, and have leaked nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use zabkeeper::client::four_letter_word;
+
+use super::{Verdict, require};
+use crate::kernel::trace::{count, fail, note};
+use crate::kernel::{self, duration};
+use crate::world::ensemble::Ensemble;
+use crate::world::members::{Members, Sid};
+use crate::world::progress;
+
+/// Parts of the lines that a server logs if its tree is not what a transaction or its leader says.
+const WRONG_TREE: [&str; 3] =
+    ["digest mismatch", "Digests are not matching", "differs from that of"];
+
+/// Those of a server's locks, log, client port, signals and connection to its leader.
+const OTHER_DESCRIPTORS_MAX: usize = 12;
+
+/// Does nothing if the monitor was stopped.
+pub fn check_at_rest(ensemble: &mut Ensemble) {
+    if kernel::with(|kernel| kernel.observer.is_none()) {
+        return;
+    }
+    note!("CHECK that the members agree");
+    count("checks at rest");
+    // Commits may be on their way, sessions expire, and threads end.
+    let deadline = kernel::now() + progress::bound(&ensemble.settings);
+    while let Err((rule, what)) = check_members(ensemble) {
+        if kernel::now() > deadline {
+            fail(rule, &what);
+        }
+        ensemble.wait(ensemble.settings.tick / 2);
+    }
+    // A Java-like leader puts wrong digests into its transactions.
+    let parts = if ensemble.settings.has_java { &WRONG_TREE[2..] } else { &WRONG_TREE[..] };
+    kernel::with(|kernel| {
+        if let Some(part) = parts.iter().find(|part| kernel.trace.text.contains(**part)) {
+            let line =
+                kernel.trace.text.lines().find(|line| line.contains(part)).unwrap().to_owned();
+            kernel.fail("same-tree", &line);
+        }
+    });
+}
+
+fn check_members(ensemble: &mut Ensemble) -> Verdict {
+    let members = ensemble.members.clone();
+    let sids = if ensemble.settings.is_standalone() { vec![1] } else { members.ids() };
+    for sid in &sids {
+        check_leaks(ensemble, *sid)?;
+    }
+    let (addresses, timeout) = (ensemble.addresses(sids.clone()), duration(ensemble.settings.tick));
+    let answers =
+        ensemble.run(move || Vec::from_iter(addresses.iter().map(|one| ask(*one, timeout))));
+    let (mut trees, mut leaders) = (BTreeMap::new(), 0);
+    for (sid, answer) in sids.iter().zip(&answers) {
+        let value = |key: &str| answer.lines().find_map(|line| line.strip_prefix(key));
+        let mode = value("Mode: ").unwrap_or("none");
+        let is_right = roles(&members, *sid).contains(&mode);
+        require!(is_right, "role-of-members", "zk{sid} has the role {mode} in {members:?}");
+        leaders += usize::from(matches!(mode, "leader" | "standalone"));
+        // Each has compared its digest with that of the last transaction.
+        trees.insert(sid, (value("Zxid: "), value("Node count: ")));
+        let lines = answer.lines().filter(|line| line.starts_with("server."));
+        let shown = BTreeSet::from_iter(lines.map(|line| line.replace(";0.0.0.0:", ";")));
+        let expected = members.lines.iter().map(|(sid, line)| line.text(*sid)).collect();
+        require!(shown == expected, "same-members", "zk{sid} has {shown:?}, not {expected:?}");
+    }
+    require!(leaders == 1, "role-of-members", "{leaders} servers lead");
+    let is_same = BTreeSet::from_iter(trees.values()).len() == 1;
+    require!(is_same, "same-tree", "the last zxids and numbers of nodes are {trees:?}");
+    Ok(())
+}
+
+fn ask(server: SocketAddr, timeout: Duration) -> String {
+    ["srvr", "conf"]
+        .map(|word| four_letter_word(server, word, timeout).unwrap_or_default())
+        .concat()
+}
+
+fn roles(members: &Members, sid: Sid) -> &'static [&'static str] {
+    match members.lines.get(&sid) {
+        None => &["standalone"],
+        Some(line) if line.is_voter => &["leader", "follower"],
+        Some(_) => &["observer"],
+    }
+}
+
+/// What an ended role or connection has left behind shows as one too many of its kind.
+fn check_leaks(ensemble: &Ensemble, sid: Sid) -> Verdict {
+    let Some(process) = ensemble.servers[&sid].process else { return Ok(()) };
+    let peers = ensemble.enabled().len() - 1;
+    kernel::with(|kernel| {
+        let (threads, host) =
+            (kernel.threads_of(process), &kernel.hosts[ensemble.servers[&sid].host]);
+        let mut kinds = BTreeMap::<&str, usize>::new();
+        for name in &threads {
+            *kinds.entry(name.split(['-', ':', '[', '(']).next().unwrap()).or_default() += 1;
+        }
+        let mut descriptors_max = OTHER_DESCRIPTORS_MAX;
+        for (kind, count) in kinds {
+            // The most threads of a kind, and the descriptors of each.
+            let (count_max, descriptors) = match kind {
+                "RecvWorker" | "LearnerHandler" => (peers, 1),
+                "SendWorker" | "Sender" => (peers, 0),
+                "QuorumConnectionThread" => (peers * host.addresses.len(), 1),
+                "ListenerHandler" | "LearnerCnxAcceptor" => (host.addresses.len(), 1),
+                "ParkedCnxns" => (host.cores, 2),
+                // Only this check connects. Sessions are global or local.
+                "Cnxn" | "SessionTracker" => (2, 0),
+                _ => (1, 0),
+            };
+            require!(count <= count_max, "no-leak", "zk{sid} has {count} of {kind}: {threads:?}");
+            descriptors_max += count * descriptors;
+        }
+        let count = kernel.descriptors_of(process);
+        require!(
+            count <= descriptors_max,
+            "no-leak",
+            "zk{sid} has {count} descriptors: {threads:?}"
+        );
+        Ok(())
+    })
+}

@@ -1,0 +1,87 @@
+//! What each server has durably, and the rules for its changes.
+
+use std::collections::BTreeMap;
+
+use zabkeeper::proto::{Epoch, Zxid};
+
+use super::history::History;
+use super::stored::{self, Logs};
+use super::{Verdict, require};
+use crate::kernel::disk::Disk;
+use crate::world::members::Sid;
+use crate::world::settings::Settings;
+
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Durable {
+    /// The last transaction in the logs and snapshots.
+    pub end: Zxid,
+    pub accepted_epoch: Epoch,
+    pub current_epoch: Epoch,
+    activated_config: Zxid,
+}
+
+pub struct Disks {
+    log_dir: String,
+    servers: BTreeMap<Sid, (Durable, Logs)>,
+    /// The ends of the disks that an operator has taken away.
+    forgotten: Vec<(Sid, Zxid)>,
+}
+
+impl Disks {
+    pub fn new(settings: &Settings) -> Disks {
+        let log_dir = format!("{}/version-2", settings.data_log_dir);
+        Disks { log_dir, servers: BTreeMap::new(), forgotten: Vec::new() }
+    }
+
+    pub fn of(&self, sid: Sid) -> Durable {
+        self.servers.get(&sid).map(|(durable, _)| *durable).unwrap_or_default()
+    }
+
+    pub fn ends(&self) -> Vec<(Sid, Zxid)> {
+        let present = self.servers.iter().map(|(sid, (durable, _))| (*sid, durable.end));
+        present.chain(self.forgotten.iter().copied()).collect()
+    }
+
+    pub fn forget(&mut self, sid: Sid) {
+        self.forgotten.extend(self.servers.remove(&sid).map(|(durable, _)| (sid, durable.end)));
+    }
+
+    pub fn refresh(&mut self, sid: Sid, disk: &Disk, history: &mut History) -> Verdict {
+        let (durable, logs) = self.servers.entry(sid).or_default();
+        let new = Durable {
+            end: logs.end(disk, &self.log_dir, history)?.unwrap_or(durable.end),
+            accepted_epoch: Epoch(stored::number(disk, "acceptedEpoch")?),
+            current_epoch: Epoch(stored::number(disk, "currentEpoch")?),
+            activated_config: Zxid(stored::number(disk, "activatedConfig")?),
+        };
+        let old = std::mem::replace(durable, new);
+        let Durable { end, current_epoch: epoch, .. } = new;
+        require!(
+            new.accepted_epoch >= old.accepted_epoch && epoch >= old.current_epoch,
+            "epochs-never-fall",
+            "{old:?} becomes {new:?}"
+        );
+        // Only at this moment: a later leader may cut off what this epoch has not committed.
+        if epoch > old.current_epoch {
+            if !history.has_leader(epoch) {
+                history.elect(epoch, sid, end)?; // It has told no learner yet.
+            }
+            let base = history.base(epoch);
+            require!(
+                history.has(end, base),
+                "history-before-epoch",
+                "has currentEpoch {epoch}, which began with {base}, but ends with {end}"
+            );
+        }
+        // A Java-like server leaves no such file.
+        if ![old.activated_config, Zxid(0)].contains(&new.activated_config) {
+            let is_newer = new.activated_config > old.activated_config;
+            require!(is_newer, "configs-in-order", "{old:?} becomes {new:?}");
+            history.activate(new.activated_config, &self.ends())?;
+        }
+        if !history.has(end, old.end) {
+            history.check_committed(&self.ends())?;
+        }
+        Ok(())
+    }
+}

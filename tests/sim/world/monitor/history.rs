@@ -1,0 +1,192 @@
+//! All that any leader has proposed, and the part that is committed.
+//!
+//! An epoch has one leader, who numbers its transactions without gaps. So the history that each
+//! epoch began with is enough to tell the whole history of a zxid.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use zabkeeper::proto::{Epoch, OpCode, Txn, TxnLogEntry, Zxid};
+
+use super::{Verdict, require};
+use crate::world::members::{Line, Members, Sid, Spelling};
+use crate::world::settings::Settings;
+
+/// The offsets of two fields in the header of a transaction.
+const ZXID_AT: usize = 12;
+const TYPE_AT: usize = 28;
+
+/// The last durable transaction of each disk. A server has several if its disk was replaced.
+pub type Ends = [(Sid, Zxid)];
+
+pub struct History {
+    /// The leader of each epoch, and the last transaction before the epoch.
+    epochs: BTreeMap<Epoch, (Sid, Zxid)>,
+    /// The counter of the first transaction of an epoch.
+    first_counter: i64,
+    checksums: BTreeMap<Zxid, u32>,
+    /// What each reconfiguration proposes. The first members have zxid 0.
+    configs: BTreeMap<Zxid, Members>,
+    committed: Zxid,
+    /// `committed` was committed in this epoch or an earlier one.
+    committed_in: Epoch,
+    pub has_java: bool,
+    /// Whether a leader has taken members from a file of Java's, with a transaction that is lost.
+    /// The history does not tell the quorums then, so nothing more is checked.
+    pub has_unlogged_config: bool,
+}
+
+impl History {
+    pub fn new(settings: &Settings) -> History {
+        let mut options = settings.options.iter();
+        let skipped = options.find_map(|line| line.strip_prefix("testingonly.initialZxid="));
+        History {
+            epochs: BTreeMap::new(),
+            first_counter: 1 + skipped.map_or(0, |counter| counter.parse().unwrap()),
+            checksums: BTreeMap::new(),
+            configs: [(Zxid(0), settings.members.clone())].into(),
+            committed: Zxid(0),
+            committed_in: Epoch(0),
+            has_java: settings.has_java,
+            has_unlogged_config: false,
+        }
+    }
+
+    pub fn has_leader(&self, epoch: Epoch) -> bool {
+        self.epochs.contains_key(&epoch)
+    }
+
+    /// The last transaction of the history that an epoch began with.
+    pub fn base(&self, epoch: Epoch) -> Zxid {
+        self.epochs.get(&epoch).map_or(Zxid(0), |(_, base)| *base)
+    }
+
+    /// The zxid before the first of an epoch is no transaction, and stands for the epoch's base.
+    pub fn transaction(&self, zxid: Zxid) -> Zxid {
+        let is_start = zxid.epoch() != Epoch(0) && zxid.counter() < self.first_counter;
+        if is_start { self.base(zxid.epoch()) } else { zxid.max(Zxid(0)) }
+    }
+
+    pub fn previous(&self, zxid: Zxid) -> Zxid {
+        self.transaction(Zxid(zxid.0 - 1))
+    }
+
+    /// The last transaction that the histories of both have.
+    pub fn common(&self, mut one: Zxid, mut other: Zxid) -> Zxid {
+        while one.epoch() != other.epoch() {
+            (one, other) = (one.min(other), self.base(one.max(other).epoch()));
+        }
+        one.min(other)
+    }
+
+    /// Whether the history that ends with `end` has `zxid`.
+    pub fn has(&self, end: Zxid, zxid: Zxid) -> bool {
+        self.common(end, zxid) == zxid
+    }
+
+    /// The last reconfiguration in the history that ends with `end`; 0 without one.
+    pub fn config_at(&self, end: Zxid) -> Zxid {
+        *self.configs.keys().rfind(|version| self.has(end, **version)).unwrap()
+    }
+
+    /// What the leader of this epoch must know to be committed.
+    pub fn committed_for(&self, epoch: Epoch) -> Zxid {
+        if self.committed_in <= epoch { self.committed } else { Zxid(0) }
+    }
+
+    /// Notes a transaction from a packet or a log.
+    pub fn add(&mut self, bytes: &[u8]) -> Verdict<Zxid> {
+        let zxid = Zxid(i64::from_be_bytes(*bytes[ZXID_AT..].first_chunk().unwrap()));
+        let checksum = crc32fast::hash(bytes);
+        if let Some(known) = self.checksums.insert(zxid, checksum) {
+            require!(known == checksum, "one-content-per-zxid", "{zxid} was another transaction");
+        } else if bytes[TYPE_AT..].starts_with(&(OpCode::Reconfig as i32).to_be_bytes()) {
+            let Txn::Reconfig(txn) = TxnLogEntry::decode(bytes).unwrap().txn else {
+                unreachable!()
+            };
+            self.configs.insert(zxid, members_in(&String::from_utf8_lossy(&txn.data.unwrap())));
+        }
+        Ok(zxid)
+    }
+
+    /// A server acts as the leader of an epoch that a quorum has promised. Its disk ends with `end`.
+    pub fn elect(&mut self, epoch: Epoch, leader: Sid, end: Zxid) -> Verdict {
+        if let Some((known, _)) = self.epochs.get(&epoch) {
+            require!(*known == leader, "one-leader-per-epoch", "zk{known} leads epoch {epoch}");
+            return Ok(());
+        }
+        require!(end.epoch() < epoch, "one-leader-per-epoch", "begins epoch {epoch} after {end}");
+        self.epochs.insert(epoch, (leader, end));
+        let committed = self.committed_for(epoch);
+        require!(
+            self.has(end, committed),
+            "leader-has-committed",
+            "leads epoch {epoch} with a history up to {end}, but {committed} is committed"
+        );
+        Ok(())
+    }
+
+    /// A server treats the history up to `zxid` as committed by the leader of `epoch`.
+    pub fn commit(&mut self, zxid: Zxid, epoch: Epoch, ends: &Ends) -> Verdict {
+        let committed = self.committed;
+        let is_one = self.has(zxid.max(committed), zxid.min(committed));
+        require!(is_one, "one-history", "commits {zxid}, but {committed} is committed");
+        if zxid <= committed {
+            return Ok(());
+        }
+        let versions = self.configs.range(committed.next()..=zxid).map(|(version, _)| *version);
+        for version in versions.filter(|version| self.has(zxid, *version)) {
+            let old = self.config_at(self.previous(version));
+            for config in [old, version] {
+                self.require_quorum("commit-needs-quorum", version, config, ends)?;
+            }
+        }
+        self.require_quorum("commit-needs-quorum", zxid, self.config_at(zxid), ends)?;
+        (self.committed, self.committed_in) = (zxid, self.committed_in.max(epoch));
+        Ok(())
+    }
+
+    /// A server has this configuration in effect.
+    pub fn activate(&mut self, version: Zxid, ends: &Ends) -> Verdict {
+        if version.counter() == 0 {
+            return Ok(()); // The first members.
+        }
+        let is_known = self.configs.contains_key(&version);
+        require!(is_known, "active-config-is-committed", "nobody has proposed {version}");
+        let newest = self.epochs.keys().next_back().copied().unwrap_or_default();
+        self.commit(version, newest, ends).map_err(|(_, what)| {
+            ("active-config-is-committed", format!("has the members of {version}: {what}"))
+        })
+    }
+
+    /// Call it when a disk has lost transactions.
+    pub fn check_committed(&self, ends: &Ends) -> Verdict {
+        let config = self.config_at(self.committed);
+        self.require_quorum("committed-stays-durable", self.committed, config, ends)
+    }
+
+    fn require_quorum(&self, rule: &'static str, zxid: Zxid, config: Zxid, ends: &Ends) -> Verdict {
+        let holders = ends.iter().filter(|(_, end)| self.has(*end, zxid));
+        let holders = BTreeSet::from_iter(holders.map(|(sid, _)| *sid));
+        let members = &self.configs[&config];
+        if zxid == Zxid(0) || members.is_quorum(&holders) {
+            return Ok(());
+        }
+        let voters = members.voters();
+        Err((rule, format!("{zxid} is durable on {holders:?}, no quorum of {voters:?} ({config})")))
+    }
+}
+
+/// The version in the text of a configuration.
+pub fn version_in(text: &str) -> Zxid {
+    let version = text.lines().find_map(|line| line.strip_prefix("version="));
+    version.and_then(Zxid::from_hex).unwrap_or_default()
+}
+
+/// Only the roles. No run has both groups and reconfigurations.
+pub fn members_in(text: &str) -> Members {
+    let lines = text.lines().filter_map(|line| {
+        let (sid, rest) = line.strip_prefix("server.")?.split_once('=')?;
+        Some((sid.parse().ok()?, Line::new(!rest.contains(":observer"), Spelling::Address)))
+    });
+    Members { lines: lines.collect(), ..Members::default() }
+}
