@@ -188,8 +188,12 @@ impl Ensemble {
     /// No crash, power failure or full disk may keep a server from starting.
     fn on_end(&mut self, sid: Sid, end: End) {
         self.disturb();
-        let server = &self.servers[&sid];
+        let server = self.servers.get_mut(&sid).unwrap();
         let End::Exited(code) = end else { return };
+        if server.expected_exit.take_if(|expected| *expected == code).is_some() {
+            server.is_enabled = false;
+            return;
+        }
         if code == 0 && server.was_terminated {
             return;
         }

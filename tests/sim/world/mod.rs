@@ -9,6 +9,7 @@ mod members;
 mod monitor;
 mod nemesis;
 mod probe;
+mod procedures;
 mod progress;
 mod reconfig;
 mod server;
@@ -20,7 +21,6 @@ use fault::Fault;
 use load::Load;
 use nemesis::Nemesis;
 use reconfig::Operator;
-use settings::Settings;
 
 use crate::kernel::rng::Rng;
 use crate::kernel::trace::{self, note};
@@ -29,7 +29,7 @@ use crate::kernel::{self, scheduler};
 pub fn run(seed: u64) {
     zabkeeper::common::sync::BEFORE_LOCK.set(scheduler::step).unwrap();
     let mut rng = Rng::new(seed);
-    let settings = Settings::choose(&mut rng);
+    let (settings, procedure) = procedures::choose(&mut rng);
     note!("{settings:?}");
     kernel::with(|kernel| settings.tune(&mut rng, kernel));
     let mut ensemble = Ensemble::new(settings, rng.fork());
@@ -39,11 +39,14 @@ pub fn run(seed: u64) {
     if ensemble.rng.is_one_in(8) {
         starts::check_fail_over(&mut ensemble);
     }
-    disturb(&mut ensemble);
+    disturb(&mut ensemble, procedure.is_some());
     progress::check_all(&mut ensemble);
-    load.finish(&mut ensemble);
+    let (_, history) = load.finish(&mut ensemble);
     java::check(&ensemble);
     monitor::check_at_rest(&mut ensemble);
+    if let Some(procedure) = procedure {
+        procedure.run(&mut ensemble, history);
+    }
     trace::finish()
 }
 
@@ -62,15 +65,17 @@ fn start(ensemble: &mut Ensemble) {
     }
 }
 
-fn disturb(ensemble: &mut Ensemble) {
+/// Before a procedure it is short, and the members stay.
+fn disturb(ensemble: &mut Ensemble, has_procedure: bool) {
     let nemesis = Nemesis::new(&mut ensemble.rng);
     let mut operator = Operator::default();
-    for _ in 0..ensemble.rng.between(3, 12) {
+    let (fewest, most) = if has_procedure { (0, 3) } else { (3, 12) };
+    for _ in 0..ensemble.rng.between(fewest, most) {
         let tick = ensemble.settings.tick;
         let most = ensemble.rng.pick(&[tick / 50, tick, 4 * tick]);
         let pause = ensemble.rng.below(most);
         ensemble.wait(pause);
-        if ensemble.settings.has_reconfig && ensemble.rng.is_one_in(3) {
+        if ensemble.settings.has_reconfig && !has_procedure && ensemble.rng.is_one_in(3) {
             operator.change_members(ensemble);
         } else {
             nemesis.strike(ensemble);

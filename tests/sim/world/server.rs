@@ -24,6 +24,10 @@ pub struct Server {
     pub is_enabled: bool,
     /// Whether it may have been removed from the members, and so may refuse to start.
     pub may_be_removed: bool,
+    /// A code with which it may exit once. It is then disabled.
+    pub expected_exit: Option<u8>,
+    /// Replaces `zoo.cfg` before each start.
+    pub generated_config: Option<String>,
     /// Its disk's time for a sync, without a fault.
     pub sync_time: Nanos,
     pub program: Program,
@@ -54,6 +58,8 @@ impl Server {
             process: None,
             is_enabled: false,
             may_be_removed: false,
+            expected_exit: None,
+            generated_config: None,
             sync_time,
             program: Program::choose(settings, rng),
             was_terminated: false,
@@ -79,6 +85,9 @@ impl Server {
         note!("starts zk{}", self.sid);
         kernel::with(|kernel| kernel.hosts[self.host].has_power = true);
         (self.was_terminated, self.disk_errors_at_start) = (false, self.disk(|disk| disk.errors));
+        if let Some(text) = &self.generated_config {
+            self.disk(|disk| disk.put(ZOO_CFG, text));
+        }
         let java = Vec::from_iter(self.program.start(self.disk(java::has_next)));
         let args = [vec![ZOO_CFG.to_owned()], settings.flags.clone(), java].concat();
         self.process = Some(process::spawn(self.host, || quorum_peer_main::run(args).value()));

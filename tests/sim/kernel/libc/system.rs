@@ -46,6 +46,7 @@ replace! {
         scheduler::yield_now();
         Ok(0)
     };
+    fn nice(increment: c_int) -> c_int => Ok(increment);
     fn sched_getaffinity(pid: c_int, length: usize, set: *mut libc::cpu_set_t) -> c_int => {
         let cores = with(|kernel| kernel.hosts[kernel.current_host()].cores);
         (0..cores).for_each(|core| libc::CPU_SET(core, &mut *set));

@@ -71,7 +71,6 @@ pub fn start(ensemble: &Ensemble) {
 
 /// Ends all checks for the rest of the run. For an operator who breaks the history on purpose, or
 /// changes the members without a reconfiguration.
-#[allow(dead_code, reason = "for operators' procedures")]
 pub fn stop() {
     kernel::with(|kernel| kernel.observer = None);
 }

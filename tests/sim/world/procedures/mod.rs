@@ -1,0 +1,90 @@
+//! What operators do to an ensemble, rightly and wrongly, with the outcome that the manual promises.
+//!
+//! A procedure follows a short round without changes of the members. It begins with all members
+//! serving and without faults, and uses the real tools.
+
+mod acknowledged;
+mod admin_restore;
+mod backup;
+mod copied_data;
+mod damage;
+mod duplicate_id;
+mod generated_config;
+mod lost_quorum;
+mod moved_host;
+mod oracle;
+mod steps;
+mod wrong_tree;
+
+use zabkeeper::workload::History;
+
+use self::acknowledged::Acknowledged;
+use super::ensemble::Ensemble;
+use super::monitor;
+use super::settings::Settings;
+use crate::kernel::rng::Rng;
+use crate::kernel::trace::{count, note};
+
+#[derive(Clone, Copy)]
+pub struct Procedure {
+    name: &'static str,
+    fits: fn(&Settings) -> bool,
+    steps: fn(&mut Ensemble, &mut Acknowledged),
+}
+
+const PROCEDURES: &[Procedure] = &[
+    generated_config::GROW,
+    copied_data::SECOND_ENSEMBLE,
+    backup::RESTORE_ALL,
+    backup::RESTORE_ONE,
+    lost_quorum::FORCE,
+    lost_quorum::FORGET_PENDING,
+    damage::DAMAGED_LOG,
+    damage::DAMAGED_SNAPSHOT_OR_LOST_DISK,
+    wrong_tree::MINORITY,
+    wrong_tree::COPIED,
+    duplicate_id::SECOND_PROCESS,
+    moved_host::NEW_ADDRESS,
+    oracle::ONE_OF_TWO,
+    admin_restore::OVER_HTTP,
+];
+
+/// Chooses the settings of a seed, and for one of three seeds a procedure that they fit. The
+/// manual's promises are not for Java's servers.
+pub fn choose(rng: &mut Rng) -> (Settings, Option<Procedure>) {
+    let procedure = rng.is_one_in(3).then(|| rng.pick(PROCEDURES));
+    loop {
+        let settings = Settings::choose(rng);
+        if procedure.is_none_or(|procedure| !settings.has_java && (procedure.fits)(&settings)) {
+            return (settings, procedure);
+        }
+    }
+}
+
+impl Procedure {
+    /// At the end every member must serve, and have exactly what was acknowledged.
+    pub fn run(self, ensemble: &mut Ensemble, history: History) {
+        note!("PROCEDURE {}", self.name);
+        count(self.name);
+        // Procedures replace disks, add hosts and take the history back.
+        monitor::stop();
+        let mut data = Acknowledged::new(history);
+        data.write(ensemble, &steps::members(ensemble));
+        (self.steps)(ensemble, &mut data);
+        data.write(ensemble, &steps::members(ensemble));
+        data.verify(ensemble, &steps::members(ensemble));
+    }
+}
+
+fn voter_count(settings: &Settings) -> usize {
+    settings.members.voters().len()
+}
+
+/// Whether the others are a quorum without any one voter.
+fn can_lose_a_voter(settings: &Settings) -> bool {
+    voter_count(settings) >= 3 && settings.members.groups.is_empty()
+}
+
+fn has_option(settings: &Settings, key: &str) -> bool {
+    settings.options.iter().any(|line| line.starts_with(key))
+}
