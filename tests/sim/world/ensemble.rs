@@ -199,6 +199,8 @@ impl Ensemble {
         }
         if server.had_disk_error() {
             count("exits after an error of the disk");
+        } else if code == 14 && lacked_own_name(sid) {
+            count("exits because DNS did not know the server's own name");
         } else if code == 1 && server.may_be_removed {
             count("refused starts of removed servers");
             // One that returns may only now have learned of its removal. Its error says what to do.
@@ -210,6 +212,14 @@ impl Ensemble {
         }
         self.restarts.insert(sid, kernel::now() + self.settings.ticks(2));
     }
+}
+
+/// Whether DNS has failed its last attempt to bind the election port. As in Java, it gives up after
+/// `electionPortBindRetry` of them.
+fn lacked_own_name(sid: Sid) -> bool {
+    let errors = super::log::logged_since(0, "Exception while listening to address");
+    let last = errors.iter().find(|(by, _)| *by == sid);
+    last.is_some_and(|(_, line)| line.contains("failed to lookup address"))
 }
 
 /// Starts a thread of the operator.
