@@ -17,16 +17,40 @@ usage: scripts/simulate.sh [--debug] [--seeds N] [--from SEED] [--jobs N] [--sec
   --replay SEED           run one seed, and print its trace
   --verbose               add the servers' debug lines and their packets
   --stacks                at the end, print the stack of each thread
+  --global                check only what clients see, not the packets and disks
   --debug                 use the tests' build: quicker to make, slower to run, the same traces
+
+--mutants, and --mutant NAME, call scripts/simulate-mutants.sh with the other arguments.
 EOF
 }
 
-profile=sim arguments=()
-for argument in "$@"; do
-  case "$argument" in
+# 0.1.0 had numbers of bugs in the names of mutants, and some mutants twice.
+present_name() { # NAME
+  case "$1" in
+    4646-fsync-after-newleader-ack) echo ack-newleader-before-sync ;;
+    3104-cut-and-forwarding-apart) echo cut-before-forwarding ;;
+    5088-om-unseeded-queue) echo unseeded-observer-master ;;
+    lost-ls-on-trunc-kept) echo pending-members-survive-trunc ;;
+    *) echo "${1#[0-9][0-9][0-9][0-9]-}" ;;
+  esac
+}
+
+profile=sim has_mutants='' arguments=()
+while [ "$#" -gt 0 ]; do
+  case "$1" in
+    --seeds | --from | --jobs | --seconds | --failures | --replay)
+      arguments+=("$1" "${2:?$1 needs a number}")
+      shift
+      ;;
+    --verbose | --stacks) arguments+=("$1") ;;
+    --trace) ;; # A replay always prints it.
+    --global) export SIM_GLOBAL_ONLY=1 ;;
     --debug) profile="test" ;;
-    --seeds | --from | --jobs | --seconds | --failures | --replay | --verbose | --stacks | [0-9]*)
-      arguments+=("$argument")
+    --mutants | --patches) has_mutants=1 ;;
+    --mutant | --patch)
+      has_mutants=1
+      arguments+=("$(present_name "${2:?$1 needs a name}")")
+      shift
       ;;
     --help | -h)
       usage
@@ -37,8 +61,13 @@ for argument in "$@"; do
       exit 2
       ;;
   esac
+  shift
 done
 
+if [ -n "$has_mutants" ]; then
+  [ "$profile" = sim ] || note "mutants are always built with optimisation"
+  exec scripts/simulate-mutants.sh ${arguments[@]+"${arguments[@]}"}
+fi
 ensure_compiler
 ensure_rust
 exec cargo test --locked --profile "$profile" --test sim -- simulate ${arguments[@]+"${arguments[@]}"}

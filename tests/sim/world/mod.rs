@@ -33,7 +33,10 @@ pub fn run(seed: u64) {
     note!("{settings:?}");
     kernel::with(|kernel| settings.tune(&mut rng, kernel));
     let mut ensemble = Ensemble::new(settings, rng.fork());
-    monitor::start(&ensemble);
+    // `scripts/simulate.sh --global`: a bug has to show in its consequences.
+    if std::env::var_os("SIM_GLOBAL_ONLY").is_none() {
+        monitor::start(&ensemble);
+    }
     start(&mut ensemble);
     let load = Load::start(&mut ensemble, "/load");
     if ensemble.rng.is_one_in(8) {
