@@ -61,6 +61,7 @@ leave_out() { # WHAT
 
 if [ -n "$quick" ] && [ "$#" -eq 0 ]; then
   set -- --lib --test standalone --test storage --test tools --test sim --test model --test tidy
+  export ZABKEEPER_SIM_SEEDS="${ZABKEEPER_SIM_SEEDS:-40}"
   unset ZOOKEEPER_HOME
   leave_out "the tests of ensembles, scripts, packages, foreign clients, abuse and fuzzing"
 fi
