@@ -599,7 +599,7 @@ fn licence_expressions_are_understood() {
 }
 
 /// Folders with pure decisions, and the modules and crates that they may use. They have no thread,
-/// lock, clock, file, socket or log line, so the simulator can run them and nobody waits for them.
+/// lock, clock, file, socket or log line, so unit tests can state them and nobody waits for them.
 const PURE: &[(&str, &[&str])] = &[
     (
         "src/quorum/verifier/",
