@@ -38,7 +38,7 @@ mod snapshot_check;
 mod stream_mode;
 mod sync_mark;
 #[cfg(test)]
-mod testing;
+pub(crate) mod testing;
 mod tree_snapshot;
 mod trial_disk;
 mod txn_log_iterator;

@@ -42,7 +42,7 @@ pub(super) fn create_of(zxid: i64, path: &str, data_bytes: usize) -> TxnLogEntry
     TxnLogEntry::new(txn.header(SessionId(0x77), Zxid(zxid), 9), txn, None)
 }
 
-pub(super) fn entry(zxid: i64) -> TxnLogEntry {
+pub(crate) fn entry(zxid: i64) -> TxnLogEntry {
     entry_of(zxid, 20)
 }
 

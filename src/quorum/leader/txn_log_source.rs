@@ -15,6 +15,7 @@ use std::sync::Arc;
 use crate::persistence::disk::Disk;
 use crate::persistence::{FileSnap, FileTxnSnapLog, LogIndex, PersistenceError, TxnLogIterator};
 use crate::proto::{TxnLogEntry, Zxid};
+use crate::quorum::zab::sync_plan::TxnLogSync;
 
 /// Java's `snapshotSizeFactor`.
 const DEFAULT_SNAPSHOT_SIZE_FACTOR: f64 = 0.33;
@@ -55,8 +56,11 @@ impl TxnLogSource {
         self.snapshot_size_factor >= 0.0
     }
 
-    /// Whether the log goes back to `peer`, and the transactions after it, up to `committed`, are few
-    /// enough beside a tree of `tree_bytes`. Reads them as far as it has to.
+    /// Whether the log has all transactions after `peer`, and those up to `committed` are few enough
+    /// beside a tree of `tree_bytes`. Reads them as far as it has to.
+    ///
+    /// A hole must be found here, before the DIFF begins. Later it ends the connection, and a new
+    /// leader that needs this learner for its quorum would fail in the same way in each epoch.
     pub fn is_worth_sending(
         &self,
         peer: Zxid,
@@ -68,11 +72,14 @@ impl TxnLogSource {
         if records.first.as_ref().is_none_or(|first| first.zxid() > peer) {
             return Ok(false);
         }
-        if self.snapshot_size_factor <= 0.0 {
-            return Ok(true);
-        }
+        let limit = if self.snapshot_size_factor <= 0.0 { u64::MAX } else { limit };
+        let mut trial = TxnLogSync::new(peer).with_snapshots(self.snapshots()?);
         let (mut txns, mut size) = (0, 0);
         while let Some(entry) = records.next()?.filter(|entry| entry.zxid() <= committed) {
+            if let Err(reason) = trial.record(entry.zxid(), committed) {
+                crate::client_line!(Info, "Txnlog cannot be used after {peer}: {reason:?}");
+                return Ok(false);
+            }
             if entry.zxid() > peer {
                 (txns, size) = (txns + 1, size + entry.bytes().len() as u64);
             }
@@ -81,7 +88,7 @@ impl TxnLogSource {
                 return Ok(false);
             }
         }
-        Ok(true)
+        Ok(!trial.ends_before_a_snapshot(committed))
     }
 
     /// The transactions from `zxid` on, and some before it. So the first one is after `zxid` only if
@@ -112,5 +119,42 @@ impl TxnLogRecords {
             Some(first) => Ok(Some(first)),
             None => self.entries.next_of_history(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::persistence::SnapLogOptions;
+    use crate::persistence::sim_disk::SimDisk;
+    use crate::persistence::testing::entry;
+
+    /// For a learner at 0x100000002, and a leader that has begun the epoch 3.
+    fn is_sent(logged: &[i64], snapshot: i64) -> bool {
+        let (disk, dir): (Arc<dyn Disk>, _) = (Arc::new(SimDisk::default()), Path::new("/data"));
+        let options = SnapLogOptions::default();
+        let mut files = FileTxnSnapLog::new(Arc::clone(&disk), dir, dir, options).unwrap();
+        logged.iter().for_each(|zxid| files.append(&entry(*zxid)).unwrap());
+        files.commit().unwrap();
+        disk.create(&dir.join(format!("version-2/snapshot.{snapshot:x}"))).unwrap();
+        let [limited, unlimited] = [DEFAULT_SNAPSHOT_SIZE_FACTOR, 0.0].map(|factor| {
+            let source = TxnLogSource::new(&files, factor);
+            source.is_worth_sending(Zxid(0x1_0000_0002), Zxid(0x3_0000_0000), 1000).unwrap()
+        });
+        assert_eq!(limited, unlimited);
+        limited
+    }
+
+    #[test]
+    fn a_hole_is_found_before_the_diff_begins() {
+        let (old, new) = ([0x1_0000_0001, 0x1_0000_0002], 0x2_0000_0001);
+        assert!(is_sent(&[old[0], old[1], new], old[1]));
+        assert!(is_sent(&[old[0], old[1], new], 0x3_0000_0000));
+        // Java's server leaves its older logs beside a leader's snapshot.
+        assert!(!is_sent(&[old[0], old[1], new], 0x2_0000_0000));
+        assert!(!is_sent(&[old[0], old[1], new], 0x1_0000_0009));
+        assert!(!is_sent(&old, 0x1_0000_0009));
     }
 }

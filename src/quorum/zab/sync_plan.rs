@@ -387,6 +387,12 @@ impl TxnLogSync {
         self.snapshots.iter().any(|snapshot| known < *snapshot && *snapshot < zxid)
     }
 
+    /// Whether the records so far end before a transaction up to `max` that a snapshot has.
+    pub fn ends_before_a_snapshot(&self, max: Zxid) -> bool {
+        let is_later = |zxid: &Zxid| zxid.counter() != 0 && self.last < *zxid && *zxid <= max;
+        self.snapshots.iter().any(is_later)
+    }
+
     /// Whether something was sent, so that this connection can no longer switch to a snapshot.
     pub fn has_started(&self) -> bool {
         self.has_started
