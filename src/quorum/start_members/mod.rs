@@ -148,7 +148,9 @@ impl MemberFiles<'_> {
 
 fn conflict(listed: &QuorumVerifier, stored: &QuorumVerifier, unresolved: &[String]) -> String {
     let servers = |config: &QuorumVerifier| {
-        let servers = config.all_members().iter().map(|(sid, it)| format!("{sid}={}", it.addr));
+        // These are the addresses that were compared.
+        let servers = config.all_members().iter();
+        let servers = servers.map(|(sid, it)| format!("{sid}={}", it.election_addr));
         servers.collect::<Vec<_>>().join(", ")
     };
     let mut text = format!(
