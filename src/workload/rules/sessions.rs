@@ -16,7 +16,7 @@ type Answered<'a> = (&'a Operation, &'a Answer);
 
 struct Ephemeral<'a> {
     path: &'a str,
-    is_acknowledged: bool,
+    acknowledged_at: Option<Duration>,
     first_seen: Fact<'a>,
     last_seen: Fact<'a>,
     /// The first absence after its creation.
@@ -66,7 +66,7 @@ fn ephemeral<'a>(op: &'a Operation, facts: &Facts<'a>) -> Option<Ephemeral<'a>> 
     let first_seen = present().next()?;
     Some(Ephemeral {
         path,
-        is_acknowledged: op.acknowledged_write().is_some(),
+        acknowledged_at: op.acknowledged_write().map(|answer| answer.at),
         first_seen,
         last_seen: present().max_by_key(|fact| fact.to)?,
         gone: list.iter().find(|fact| fact.value == 0 && fact.from > first_seen.from).copied(),
@@ -106,9 +106,11 @@ impl<'a> Life<'a> {
         synced: &[(&Operation, &Operation, &Answer)],
         verdict: &mut Verdict,
     ) {
-        // An unanswered create may still upgrade a local session after another server has denied it.
-        let certain = |one: &&Ephemeral<'_>| one.is_acknowledged || !self.has_local_sessions;
         for op in &self.ops {
+            // A create in flight may still upgrade a local session after another server has denied it.
+            let certain = |one: &&Ephemeral<'_>| {
+                !self.has_local_sessions || one.acknowledged_at.is_some_and(|at| at <= op.sent)
+            };
             let (zxid, mut shown) = match (&op.request, &op.answer) {
                 (Request::Close, Some(answer)) if answer.code == Code::Ok => {
                     (answer.zxid, vec![*op])
@@ -137,7 +139,10 @@ impl<'a> Life<'a> {
         // Other servers do not know a local session, and an upgrade in flight may be lost.
         let is_known_to = |op: &Operation| {
             !self.has_local_sessions
-                || self.ephemerals.iter().any(|one| one.is_acknowledged)
+                || self
+                    .ephemerals
+                    .iter()
+                    .any(|one| one.acknowledged_at.is_some_and(|at| at <= op.sent))
                 || (op.server == home && !self.ops.iter().any(|op| op.request.creates_ephemeral()))
         };
         let told = self.ops.iter().copied().filter(|op| {
