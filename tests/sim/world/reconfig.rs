@@ -37,7 +37,12 @@ impl Operator {
             return;
         }
         let (old, new) = (ensemble.members.clone(), choose_change(ensemble));
-        if new == old {
+        // If no member keeps its address, a start after a crash asks whose data these are.
+        let stays = |(sid, line): (&Sid, &Line)| {
+            let address = |line: &Line| (line.spelling, line.election_port);
+            old.lines.get(sid).map(address) == Some(address(line))
+        };
+        if new == old || !new.lines.iter().any(stays) {
             return;
         }
         for sid in new.ids().into_iter().filter(|sid| !old.contains(*sid)) {

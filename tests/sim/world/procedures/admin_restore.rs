@@ -13,7 +13,7 @@ use crate::world::progress;
 
 pub const OVER_HTTP: Procedure = Procedure {
     name: "procedures: restore over HTTP",
-    fits: |settings| !settings.has_reconfig,
+    fits: |settings| !settings.has_reconfig && !super::has_option(settings, "serializeLast"),
     steps: restore,
 };
 
