@@ -92,7 +92,8 @@ fn roles(members: &Members, sid: Sid) -> &'static [&'static str] {
 /// What an ended role or connection has left behind shows as one too many of its kind.
 fn check_leaks(ensemble: &Ensemble, sid: Sid) -> Verdict {
     let Some(process) = ensemble.servers[&sid].process else { return Ok(()) };
-    let peers = ensemble.enabled().len() - 1;
+    // A connection to a former member stays if its reset was lost.
+    let peers = ensemble.servers.len() - 1;
     kernel::with(|kernel| {
         let (threads, host) =
             (kernel.threads_of(process), &kernel.hosts[ensemble.servers[&sid].host]);

@@ -42,10 +42,11 @@ impl Link {
                     "promises epoch {epoch}, but its durable acceptedEpoch is {accepted_epoch}"
                 );
                 self.start_at(history.transaction(zxid));
-                // 0 asks for a snapshot. An observer may keep no log.
+                // 0 asks for a snapshot. An observer may keep no log, and so has more than its disk
+                // when it is promoted. That must be durable when it acknowledges NEWLEADER.
                 if self.is_follower && zxid != Zxid(0) {
                     require!(
-                        self.proposed == end,
+                        self.proposed == end || history.has(self.proposed, end),
                         "names-end-of-log",
                         "ACKEPOCH has {zxid}, but its disk ends with {end}"
                     );

@@ -12,7 +12,6 @@ mod stored;
 mod votes;
 mod wire;
 
-use std::any::Any;
 use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
 
@@ -73,18 +72,6 @@ pub fn start(ensemble: &Ensemble) {
 /// changes the members without a reconfiguration.
 pub fn stop() {
     kernel::with(|kernel| kernel.observer = None);
-}
-
-/// Call it when an operator empties or replaces the disk of a server that is down. What the server
-/// has acknowledged still counts for quorums.
-#[allow(dead_code, reason = "for operators' procedures")]
-pub fn forget_disk(sid: Sid) {
-    kernel::with(|kernel| {
-        let observer = kernel.observer.as_deref_mut().map(|observer| observer as &mut dyn Any);
-        if let Some(monitor) = observer.and_then(|any| any.downcast_mut::<Monitor>()) {
-            monitor.disks.forget(sid);
-        }
-    });
 }
 
 impl Observer for Monitor {
