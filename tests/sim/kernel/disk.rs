@@ -305,12 +305,6 @@ impl Disk {
         Some(self.inodes[self.find(view, ROOT, path).ok()?].bytes(view))
     }
 
-    /// The names in a directory; none if it is missing.
-    pub fn list(&self, view: View, path: &str) -> Vec<String> {
-        let directory = self.find(view, ROOT, path).map(|id| self.inodes[id].entries(view));
-        directory.into_iter().flat_map(BTreeMap::keys).cloned().collect()
-    }
-
     fn bind_durably(&mut self, entry: Entry, inode: Option<InodeId>) {
         self.bind(vec![(entry.clone(), inode)]);
         for change in &mut self.unsynced {

@@ -97,12 +97,11 @@ unsafe fn text<'a>(text: *const c_char) -> &'a str {
 /// # Safety
 /// `start` points to `length` items, unless that is 0.
 unsafe fn items<'a, T>(start: *const T, length: usize) -> &'a mut [T] {
-    // SAFETY: see above. Only buffers that the caller has lent for writing are written.
     if length == 0 {
-        &mut []
-    } else {
-        unsafe { std::slice::from_raw_parts_mut(start.cast_mut(), length) }
+        return &mut [];
     }
+    // SAFETY: see above. Only buffers that the caller has lent for writing are written.
+    unsafe { std::slice::from_raw_parts_mut(start.cast_mut(), length) }
 }
 
 /// # Safety

@@ -23,14 +23,12 @@ pub struct Durable {
 pub struct Disks {
     log_dir: String,
     servers: BTreeMap<Sid, (Durable, Logs)>,
-    /// The ends of the disks that an operator has taken away.
-    forgotten: Vec<(Sid, Zxid)>,
 }
 
 impl Disks {
     pub fn new(settings: &Settings) -> Disks {
         let log_dir = format!("{}/version-2", settings.data_log_dir);
-        Disks { log_dir, servers: BTreeMap::new(), forgotten: Vec::new() }
+        Disks { log_dir, servers: BTreeMap::new() }
     }
 
     pub fn of(&self, sid: Sid) -> Durable {
@@ -38,12 +36,7 @@ impl Disks {
     }
 
     pub fn ends(&self) -> Vec<(Sid, Zxid)> {
-        let present = self.servers.iter().map(|(sid, (durable, _))| (*sid, durable.end));
-        present.chain(self.forgotten.iter().copied()).collect()
-    }
-
-    pub fn forget(&mut self, sid: Sid) {
-        self.forgotten.extend(self.servers.remove(&sid).map(|(durable, _)| (sid, durable.end)));
+        self.servers.iter().map(|(sid, (durable, _))| (*sid, durable.end)).collect()
     }
 
     pub fn refresh(&mut self, sid: Sid, disk: &Disk, history: &mut History) -> Verdict {
