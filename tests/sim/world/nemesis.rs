@@ -1,19 +1,23 @@
 //! Chooses the faults. Each seed uses only some kinds, so that a rare kind is not always hidden by
 //! the others.
 
-use super::ensemble::Ensemble;
+use zabkeeper::client::four_letter_word;
+
+use super::ensemble::{Ensemble, background};
 use super::fault::{CLIENTS, Fault};
 use super::members::Sid;
 use super::probe;
 use crate::kernel::host::PlannedCrash;
 use crate::kernel::rng::Rng;
 use crate::kernel::trace::{count, note};
-use crate::kernel::{self, Nanos, SECOND};
+use crate::kernel::{self, Nanos, SECOND, duration};
 
 /// Does something to a server, for a time.
 type Kind = fn(&mut Ensemble, Sid, Nanos);
 
 const KINDS: &[Kind] = &[
+    tear_a_write,
+    ask_everything,
     |ensemble, sid, time| ensemble.inject(Fault::Killed(sid), time),
     |ensemble, sid, time| ensemble.inject(Fault::Terminated(sid), time),
     |ensemble, sid, time| ensemble.inject(Fault::PowerOff(sid), time),
@@ -168,4 +172,32 @@ fn break_dns(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
     let slow = Fault::SlowDns(ensemble.rng.below(ensemble.settings.ticks(2)));
     let fault = ensemble.rng.pick(&[Fault::UnknownName(sid), Fault::UnknownName(sid), slow]);
     ensemble.inject(fault, 2 * time);
+}
+
+/// The power fails during the sync of records that span many sectors.
+fn tear_a_write(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
+    count("faults: power failure during a long write");
+    let (tick, server) = (ensemble.settings.tick, any_server(ensemble));
+    let (server, data) = (ensemble.servers[&server].address(), vec![7; ensemble.rng.index(6000)]);
+    let victims = if ensemble.rng.is_one_in(2) { vec![sid] } else { ensemble.enabled() };
+    let Ok(mut client) = ensemble.run(move || probe::session(server, duration(tick))) else {
+        return;
+    };
+    victims.iter().for_each(|sid| ensemble.inject(Fault::SlowDisk(*sid, tick), tick / 4));
+    let write = background(move || client.set("/", Some(&data), -1).is_ok());
+    ensemble.wait(tick / 5);
+    victims.iter().for_each(|sid| ensemble.inject(Fault::PowerOff(*sid), time / 4));
+    ensemble.run(|| write.join().unwrap());
+}
+
+/// No fault, but the reports take the locks of a server in whatever state it is.
+fn ask_everything(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
+    count("rounds of four letter words");
+    let (server, tick) = (ensemble.servers[&sid].address(), ensemble.settings.tick);
+    background(move || {
+        for word in ["conf", "cons", "dump", "mntr", "stat", "wchc", "wchp", "dirs", "isro"] {
+            let _ = four_letter_word(server, word, duration(tick)); // It may be down.
+            kernel::scheduler::sleep(time / 32);
+        }
+    });
 }

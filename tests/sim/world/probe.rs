@@ -18,13 +18,18 @@ pub fn leader(ensemble: &Ensemble) -> Option<Sid> {
     })
 }
 
-/// Runs `work` in a session of its own. `timeout` applies to each call.
+/// `timeout` applies to the session, and to each call.
+pub fn session(server: SocketAddr, timeout: Duration) -> Result<ZooKeeper, ClientError> {
+    ZooKeeper::connect(server, timeout.as_millis() as i32, timeout)
+}
+
+/// Runs `work` in a session of its own.
 pub fn in_session<T>(
     server: SocketAddr,
     timeout: Duration,
     work: impl FnOnce(&mut ZooKeeper) -> Result<T, ClientError>,
 ) -> Result<T, ClientError> {
-    let mut client = ZooKeeper::connect(server, timeout.as_millis() as i32, timeout)?;
+    let mut client = session(server, timeout)?;
     let result = work(&mut client)?;
     let _ = client.close(); // Otherwise it expires.
     Ok(result)
