@@ -81,10 +81,14 @@ pub fn check_all(ensemble: &mut Ensemble) {
     ensemble.repair(|_, _| true);
     let members = if ensemble.settings.is_standalone() { vec![1] } else { ensemble.members.ids() };
     for sid in members {
+        let mut has_list = false;
         while let Err(error) = try_write(ensemble, &[sid].into()) {
-            if knows_no_voter(ensemble, sid) {
+            if knows_no_voter(ensemble, sid) && !std::mem::replace(&mut has_list, true) {
                 count("excused: a member knows no voter");
-                break;
+                ensemble.disable(sid);
+                ensemble.servers[&sid].configure(&ensemble.settings, &ensemble.members);
+                ensemble.server(sid).is_enabled = true;
+                continue;
             }
             let Some(leader) = refused_leader(ensemble, sid) else {
                 no_progress(ensemble, &[sid].into(), &error)
