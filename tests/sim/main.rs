@@ -64,6 +64,9 @@ fn simulate(args: &Args) -> bool {
         ..sweep
     }
     .run();
+    if let (Some(_), [report]) = (args.replay, &summary.reports[..]) {
+        println!("digest {}", report.digest);
+    }
     print!("{summary}");
-    summary.failures().next().is_none()
+    !summary.reports.is_empty() && summary.failures().next().is_none()
 }

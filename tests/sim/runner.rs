@@ -37,7 +37,6 @@ pub struct Sweep {
 }
 
 /// The result of a seed.
-#[derive(Debug, PartialEq, Eq)]
 pub struct Report {
     pub seed: u64,
     /// Of the order of threads, the bytes that were sent, and the text of the trace.
@@ -88,7 +87,11 @@ impl Sweep {
             if let Some((rule, details)) = &report.failure {
                 failures += 1;
                 println!("seed {} breaks the rule {rule}: {}", report.seed, details.trim_end());
-                println!("  replay it with: scripts/simulate.sh --replay {}\n", report.seed);
+                let global = std::env::var_os("SIM_GLOBAL_ONLY").map_or("", |_| " --global");
+                println!(
+                    "  replay it with: scripts/simulate.sh --replay {}{global}\n",
+                    report.seed
+                );
             }
             reports.push(report);
         }

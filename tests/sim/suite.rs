@@ -2,7 +2,6 @@
 
 use crate::runner::Sweep;
 
-/// Enough for every kind of fault to occur.
 const SEEDS: u64 = 200;
 const SEEDS_VARIABLE: &str = "ZABKEEPER_SIM_SEEDS";
 
@@ -11,11 +10,20 @@ type Test = (&'static str, fn() -> bool);
 const TESTS: &[Test] =
     &[("seeds_are_clean", seeds_are_clean), ("a_seed_gives_one_trace", a_seed_gives_one_trace)];
 
-/// Arguments select tests by parts of their names.
+/// Arguments select tests by parts of their names, as in other test programs.
 pub fn run(args: &[String]) -> bool {
-    let is_name = |arg: &&String| !arg.starts_with('-') && arg.parse::<u32>().is_err();
-    let parts: Vec<_> = args.iter().filter(is_name).collect();
-    let is_chosen = |name: &str| parts.is_empty() || parts.iter().any(|part| name.contains(*part));
+    let (mut parts, mut skipped, mut rest) = (Vec::new(), Vec::new(), args.iter());
+    while let Some(arg) = rest.next() {
+        match arg.as_str() {
+            "--skip" => skipped.extend(rest.next().map(String::as_str)),
+            "--ignored" => skipped.push(""),
+            "--test-threads" | "--format" | "--color" => _ = rest.next(),
+            option if option.starts_with('-') => {}
+            part => parts.push(part),
+        }
+    }
+    let has_any = |name: &str, parts: &[&str]| parts.iter().any(|part| name.contains(part));
+    let is_chosen = |name| (parts.is_empty() || has_any(name, &parts)) && !has_any(name, &skipped);
     let (mut passed, mut failed) = (0, 0);
     for (name, test) in TESTS.iter().filter(|(name, _)| is_chosen(name)) {
         if args.iter().any(|arg| arg == "--list") {
@@ -41,7 +49,17 @@ fn seeds_are_clean() -> bool {
     // A run in which nothing happens proves nothing.
     let counts = summary.counts();
     let is_missing = |name: &&&str| counts.get(**name).is_none_or(|count| *count == 0);
-    let expected = ["acknowledged writes", "watch events", "leaderships", "checks of progress"];
+    let expected = [
+        "acknowledged writes",
+        "syncs",
+        "watch events",
+        "moves of sessions",
+        "faults: power failure",
+        "checks of progress",
+        "checked quorum packets",
+        "checked states of disks",
+        "checks at rest",
+    ];
     let missing: Vec<_> = expected.iter().filter(is_missing).collect();
     if !missing.is_empty() {
         println!("there were no {missing:?}");
@@ -49,11 +67,22 @@ fn seeds_are_clean() -> bool {
     missing.is_empty() && summary.failures().next().is_none()
 }
 
+/// Each replay is a new process, so that its addresses differ.
 fn a_seed_gives_one_trace() -> bool {
-    let [first, second] = [1, 2].map(|jobs| Sweep { jobs, ..Sweep::new(1..4) }.run().reports);
-    let is_same = first == second && first[0].digest != first[1].digest;
-    if !is_same {
-        println!("{first:?}\n{second:?}");
+    let replay = |seed: u64| {
+        let mut program = std::process::Command::new(std::env::current_exe().unwrap());
+        let output = program.args(["simulate", "--replay", &seed.to_string()]).output().unwrap();
+        let text = String::from_utf8_lossy(&output.stdout);
+        // The last line has the real time.
+        let (trace, _) = text.trim_end().rsplit_once('\n').unwrap();
+        assert!(trace.contains("\ndigest "), "{trace}");
+        trace.to_owned()
+    };
+    let [first, second] = [(); 2].map(|()| [1, 2, 3].map(replay));
+    for (one, other) in first.iter().zip(&second) {
+        if let Some(lines) = one.lines().zip(other.lines()).find(|(one, other)| one != other) {
+            println!("the first difference: {lines:#?}");
+        }
     }
-    is_same
+    first == second && first[0] != first[1]
 }
