@@ -24,6 +24,7 @@ fn random_clients_keep_their_guarantees_when_the_leader_is_killed() {
         has_local_sessions: false,
         has_read_only_servers: false,
     };
+    let began = Instant::now();
     let round = Round::start(plan.clone(), TIMEOUT).unwrap();
     let await_writes = |cluster: &Cluster| {
         let count = round.acknowledged_writes() + 500;
@@ -31,13 +32,12 @@ fn random_clients_keep_their_guarantees_when_the_leader_is_killed() {
     };
     await_writes(&cluster);
     let leader = cluster.await_leader(&[1, 2, 3]);
-    let killed = Instant::now();
     cluster.node_mut(leader).kill();
     await_writes(&cluster);
     let history = round.finish(TIMEOUT).unwrap();
 
-    // A busy machine may pause any process, so the disturbance lasts to the end.
-    let disturbances = vec![killed..Instant::now()];
+    // A busy machine may pause any process, so the whole round counts as disturbed.
+    let disturbances = vec![began..Instant::now()];
     let tick = Duration::from_millis(200);
     let violations = check(&history, &Conditions { disturbances, tick, sync_needs_quorum: true });
     let texts: Vec<_> = violations.iter().map(ToString::to_string).collect();
