@@ -47,7 +47,6 @@ fn check(targets: &[Target; 3], voters: &[usize]) {
     let mut cluster = Cluster::prepare(&setup);
     IDS.iter().for_each(|id| join_the_first(cluster.node(*id)));
     cluster.node(1).set_conf("testingonly.initialZxid", &(END - ENOUGH).to_string());
-    // Its log needs a snapshot after the hole, too.
     cluster.node(1).set_conf("snapCount", &(ENOUGH / 4).to_string());
     cluster.start_node(1);
     create(&mut cluster.node(1).client(20_000), "/first", b"x");
