@@ -35,6 +35,21 @@ const KINDS: &[Kind] = &[
     failing_disk,
     jump_clock,
     break_dns,
+    rejoin_with_writes_in_flight,
+    restart_all_twice,
+];
+
+/// Those that matter most while a reconfiguration is pending.
+const KINDS_AT_RECONFIG: &[Kind] = &[
+    slow_other_disks,
+    slow_other_disks,
+    slow_disk,
+    slow_link,
+    isolate,
+    cut_all_power,
+    restart_all_twice,
+    |ensemble, sid, time| ensemble.inject(Fault::Paused(sid), time),
+    |ensemble, sid, _| ensemble.inject(Fault::Killed(sid), 0),
 ];
 
 pub struct Nemesis {
@@ -58,6 +73,20 @@ impl Nemesis {
         let most = ensemble.rng.pick(&times);
         let time = ensemble.rng.below(most);
         ensemble.rng.pick(&self.kinds)(ensemble, sid, time);
+    }
+}
+
+/// A reconfiguration is pending only for a moment, which faults at random times hardly ever hit.
+pub fn strike_at_reconfig(ensemble: &mut Ensemble, leader: Option<Sid>) {
+    count("faults at a reconfiguration");
+    let tick = ensemble.settings.tick;
+    for _ in 0..ensemble.rng.between(1, 3) {
+        let sid = leader.filter(|_| ensemble.rng.is_one_in(3));
+        let sid = sid.unwrap_or_else(|| any_server(ensemble));
+        let time = ensemble.rng.between(tick, 8 * tick);
+        ensemble.rng.pick(KINDS_AT_RECONFIG)(ensemble, sid, time);
+        let pause = ensemble.rng.below(tick);
+        ensemble.wait(pause);
     }
 }
 
@@ -145,6 +174,32 @@ fn reset_connections(ensemble: &mut Ensemble, sid: Sid, _: Nanos) {
 fn slow_disk(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
     let sync_time = ensemble.rng.below(ensemble.settings.tick);
     ensemble.inject(Fault::SlowDisk(sid, sync_time), 2 * time);
+}
+
+/// Proposals then stay in flight, although `sid` has acknowledged them.
+fn slow_other_disks(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
+    for other in ensemble.enabled().into_iter().filter(|other| *other != sid) {
+        slow_disk(ensemble, other, time);
+    }
+}
+
+fn rejoin_with_writes_in_flight(ensemble: &mut Ensemble, sid: Sid, _: Nanos) {
+    let tick = ensemble.settings.tick;
+    slow_other_disks(ensemble, sid, 2 * tick);
+    for _ in 0..4 {
+        let pause = ensemble.rng.below(tick);
+        ensemble.wait(pause);
+        reset_connections(ensemble, sid, 0);
+    }
+}
+
+/// The second start finds what the first has left, mostly without a leader in between.
+fn restart_all_twice(ensemble: &mut Ensemble, _: Sid, _: Nanos) {
+    for _ in 0..2 {
+        ensemble.enabled().into_iter().for_each(|sid| ensemble.inject(Fault::Killed(sid), 0));
+        let pause = ensemble.rng.below(ensemble.settings.tick / 4);
+        ensemble.wait(pause);
+    }
 }
 
 fn full_disk(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
+use std::sync::mpsc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use zabkeeper::proto::messages::ReconfigRequest;
 
 use super::ensemble::{Ensemble, background};
 use super::members::{Line, Members, Sid, Spelling};
-use super::{probe, progress};
+use super::{nemesis, probe, progress};
 use crate::kernel::trace::{count, fail, note};
 use crate::kernel::{self, duration};
 
@@ -66,11 +67,24 @@ impl Operator {
         }
         ensemble.proposed.push(new);
         let timeout = timeout(ensemble);
+        let is_aimed_at = ensemble.rng.is_one_in(2);
+        let leader = is_aimed_at.then(|| probe::leader(ensemble)).flatten();
+        // Long enough for the first fault to come between the session and the request.
+        let delay = if is_aimed_at { ensemble.settings.tick / 3 } else { 0 };
+        let (has_session, session) = mpsc::channel();
         self.requests.push(background(move || {
-            let result = probe::in_session(server, timeout, |client| client.reconfigure(&request));
+            let result = probe::in_session(server, timeout, |client| {
+                let _ = has_session.send(()); // Nobody may wait for it.
+                kernel::scheduler::sleep(delay);
+                client.reconfigure(&request)
+            });
             note!("RECONFIG ends: {:?}", result.as_ref().map(|(_, stat)| stat.mzxid));
             result.map(drop)
         }));
+        let limit = ensemble.settings.ticks(4);
+        if is_aimed_at && ensemble.wait_until(limit, || session.try_recv().is_ok()) {
+            nemesis::strike_at_reconfig(ensemble, leader);
+        }
     }
 
     /// Finds out which members count, after the faults have ended.
