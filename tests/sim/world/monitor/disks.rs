@@ -39,6 +39,12 @@ impl Disks {
         self.servers.iter().map(|(sid, (durable, _))| (*sid, durable.end)).collect()
     }
 
+    /// A Java-like server leaves no file that tells, so it may have.
+    pub fn has_activated(&self, sid: Sid, version: Zxid) -> bool {
+        let activated = self.of(sid).activated_config;
+        activated >= version || activated == Zxid(0)
+    }
+
     pub fn refresh(&mut self, sid: Sid, disk: &Disk, history: &mut History) -> Verdict {
         let (durable, logs) = self.servers.entry(sid).or_default();
         let new = Durable {

@@ -145,6 +145,24 @@ impl History {
         Ok(())
     }
 
+    /// A new commit needs the quorum from before the epoch's last reconfiguration too, unless its
+    /// new quorum has activated that. Otherwise a leader of the old members may cut it off.
+    pub fn check_old_quorum(
+        &self,
+        zxid: Zxid,
+        ends: &Ends,
+        has_activated: impl Fn(Sid, Zxid) -> bool,
+    ) -> Verdict {
+        let (rule, new) = ("old-quorum-until-activated", self.config_at(zxid));
+        if zxid <= self.committed || new == zxid || new.epoch() != zxid.epoch() {
+            return Ok(());
+        }
+        let activated =
+            Vec::from_iter(ends.iter().copied().filter(|(sid, _)| has_activated(*sid, new)));
+        self.require_quorum(rule, zxid, new, &activated)
+            .or_else(|_| self.require_quorum(rule, zxid, self.config_at(self.previous(new)), ends))
+    }
+
     /// A server has this configuration in effect.
     pub fn activate(&mut self, version: Zxid, ends: &Ends) -> Verdict {
         if version.counter() == 0 {

@@ -54,6 +54,9 @@ impl Link {
                 }
             }
             PacketType::Ack if zxid.counter() != 0 => {
+                // Java's leaders would take it for that of NEWLEADER.
+                let is_early = self.unacknowledged.is_some();
+                require!(!is_early, "newleader-ack-comes-first", "acknowledges {zxid} before it");
                 require!(
                     history.has(end, zxid),
                     "ack-is-durable",
@@ -140,7 +143,13 @@ impl Link {
         );
         self.committed = zxid;
         // A new leader sends its whole history with commits, before a quorum has it.
-        if zxid.epoch() == epoch { history.commit(zxid, epoch, &disks.ends()) } else { Ok(()) }
+        if zxid.epoch() != epoch {
+            return Ok(());
+        }
+        history.check_old_quorum(zxid, &disks.ends(), |sid, version| {
+            disks.has_activated(sid, version)
+        })?;
+        history.commit(zxid, epoch, &disks.ends())
     }
 
     fn end_history(&mut self, config: &[u8], history: &mut History, disks: &Disks) -> Verdict {
