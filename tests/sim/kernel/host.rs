@@ -24,6 +24,8 @@ pub struct Host {
     pub has_power: bool,
     /// Happens at a later call that changes the disk or sends.
     pub planned_crash: Option<PlannedCrash>,
+    /// Its connections are reset at its next log line that begins so.
+    pub resets_at_line: Option<&'static str>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,6 +47,7 @@ impl Host {
             disk: Disk::default(),
             has_power: true,
             planned_crash: None,
+            resets_at_line: None,
         }
     }
 }

@@ -19,6 +19,8 @@ pub enum Fault {
     PowerOff(Sid),
     /// It dies at a later call, and is started again at once.
     Crash(Sid, PlannedCrash),
+    /// Its connections are reset when it next logs a line that begins so.
+    ResetAt(Sid, &'static str),
     Paused(Sid),
     /// Nothing arrives from the first at the second.
     Cut(Sid, Sid),
@@ -40,6 +42,7 @@ impl Fault {
             Fault::Terminated(_) => "faults: SIGTERM",
             Fault::PowerOff(_) => "faults: power failure",
             Fault::Crash(..) => "faults: crash at a system call",
+            Fault::ResetAt(..) => "faults: reset at a log line",
             Fault::Paused(_) => "faults: pause",
             Fault::Cut(..) => "faults: cut link",
             Fault::SlowLink(..) => "faults: slow link",
@@ -69,6 +72,7 @@ impl Fault {
             | Fault::Terminated(sid)
             | Fault::PowerOff(sid)
             | Fault::Crash(sid, _)
+            | Fault::ResetAt(sid, _)
             | Fault::Paused(sid)
             | Fault::SlowDisk(sid, _)
             | Fault::FullDisk(sid, _)
@@ -100,6 +104,7 @@ impl Fault {
             Fault::Killed(_) | Fault::Terminated(_) => {}
             Fault::PowerOff(sid) => kernel.cut_power(host(sid)),
             Fault::Crash(sid, crash) => kernel.hosts[host(sid)].planned_crash = Some(crash),
+            Fault::ResetAt(sid, line) => kernel.hosts[host(sid)].resets_at_line = Some(line),
             Fault::Paused(sid) => servers[&sid].process.into_iter().for_each(|id| kernel.pause(id)),
             Fault::Cut(from, to) => _ = kernel.network.cuts.insert((host(from), host(to))),
             Fault::SlowLink(from, to, time) => {
@@ -122,6 +127,7 @@ impl Fault {
         kernel::with(|kernel| match *self {
             Fault::Killed(_) | Fault::Terminated(_) | Fault::PowerOff(_) => {}
             Fault::Crash(sid, _) => kernel.hosts[host(sid)].planned_crash = None,
+            Fault::ResetAt(sid, _) => kernel.hosts[host(sid)].resets_at_line = None,
             Fault::Paused(sid) => {
                 servers[&sid].process.into_iter().for_each(|id| kernel.resume(id))
             }

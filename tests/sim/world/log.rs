@@ -56,6 +56,12 @@ impl Log for TraceLog {
                 Level::Info => kernel.note(format_args!("{line}")),
                 level => kernel.note(format_args!("{level} {line}")),
             }
+            let host = kernel.current_host();
+            if kernel.hosts[host].resets_at_line.take_if(|start| line.starts_with(*start)).is_some()
+            {
+                kernel.note(format_args!("FAULT resets its connections"));
+                kernel.reset_connections(host, 1);
+            }
         });
     }
 

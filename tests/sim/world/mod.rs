@@ -72,13 +72,15 @@ fn start(ensemble: &mut Ensemble) {
 fn disturb(ensemble: &mut Ensemble, has_procedure: bool) {
     let nemesis = Nemesis::new(&mut ensemble.rng);
     let mut operator = Operator::default();
+    let reconfig_odds = ensemble.rng.pick(&[1, 3]);
     let (fewest, most) = if has_procedure { (0, 3) } else { (3, 12) };
     for _ in 0..ensemble.rng.between(fewest, most) {
         let tick = ensemble.settings.tick;
         let most = ensemble.rng.pick(&[tick / 50, tick, 4 * tick]);
         let pause = ensemble.rng.below(most);
         ensemble.wait(pause);
-        if ensemble.settings.has_reconfig && !has_procedure && ensemble.rng.is_one_in(3) {
+        if ensemble.settings.has_reconfig && !has_procedure && ensemble.rng.is_one_in(reconfig_odds)
+        {
             operator.change_members(ensemble);
         } else {
             nemesis.strike(ensemble);

@@ -25,6 +25,7 @@ const KINDS: &[Kind] = &[
     cut_all_power,
     crash_later,
     crash_while_joining,
+    reset_while_joining,
     isolate,
     partition,
     cut_one_link,
@@ -36,20 +37,26 @@ const KINDS: &[Kind] = &[
     jump_clock,
     break_dns,
     rejoin_with_writes_in_flight,
+    rejoin_with_writes_in_flight,
     restart_all_twice,
 ];
 
-/// Those that matter most while a reconfiguration is pending.
-const KINDS_AT_RECONFIG: &[Kind] = &[
+/// Those that keep a reconfiguration pending, or its commit from a server.
+const DELAYS: &[Kind] = &[
     slow_other_disks,
     slow_other_disks,
-    slow_disk,
+    slow_other_disks,
     slow_link,
     isolate,
-    cut_all_power,
-    restart_all_twice,
     |ensemble, sid, time| ensemble.inject(Fault::Paused(sid), time),
+];
+
+/// Those that make servers come back meanwhile.
+const INTERRUPTIONS: &[Kind] = &[
+    |_, _, _| {},
     |ensemble, sid, _| ensemble.inject(Fault::Killed(sid), 0),
+    reset_connections,
+    restart_all_twice,
 ];
 
 pub struct Nemesis {
@@ -80,14 +87,17 @@ impl Nemesis {
 pub fn strike_at_reconfig(ensemble: &mut Ensemble, leader: Option<Sid>) {
     count("faults at a reconfiguration");
     let tick = ensemble.settings.tick;
-    for _ in 0..ensemble.rng.between(1, 3) {
-        let sid = leader.filter(|_| ensemble.rng.is_one_in(3));
-        let sid = sid.unwrap_or_else(|| any_server(ensemble));
-        let time = ensemble.rng.between(tick, 8 * tick);
-        ensemble.rng.pick(KINDS_AT_RECONFIG)(ensemble, sid, time);
-        let pause = ensemble.rng.below(tick);
-        ensemble.wait(pause);
+    let mut sid =
+        leader.filter(|_| ensemble.rng.is_one_in(3)).unwrap_or_else(|| any_server(ensemble));
+    let time = ensemble.rng.between(tick, 4 * tick);
+    ensemble.rng.pick(DELAYS)(ensemble, sid, time);
+    let pause = ensemble.rng.between(tick / 4, tick);
+    ensemble.wait(pause);
+    if ensemble.rng.is_one_in(4) {
+        sid = any_server(ensemble);
     }
+    ensemble.rng.pick(INTERRUPTIONS)(ensemble, sid, time);
+    ensemble.wait(time);
 }
 
 fn any_server(ensemble: &mut Ensemble) -> Sid {
@@ -119,6 +129,20 @@ fn crash_while_joining(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
         if ensemble.rng.is_one_in(2) {
             crash_later(ensemble, sid, time);
         }
+    }
+}
+
+/// Unlike a crash, this leaves half a synchronisation in memory.
+fn reset_while_joining(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
+    ensemble.inject(Fault::Killed(sid), time / 4);
+    let line = ensemble.rng.pick(&[
+        "Getting a snapshot",
+        "Getting a snapshot",
+        "Getting a diff",
+        "Truncating log",
+    ]);
+    for sid in ensemble.enabled() {
+        ensemble.inject(Fault::ResetAt(sid, line), time / 4 + ensemble.settings.ticks(4));
     }
 }
 
@@ -179,13 +203,16 @@ fn slow_disk(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
 /// Proposals then stay in flight, although `sid` has acknowledged them.
 fn slow_other_disks(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
     for other in ensemble.enabled().into_iter().filter(|other| *other != sid) {
-        slow_disk(ensemble, other, time);
+        let sync_time = ensemble.rng.between(ensemble.settings.tick / 2, ensemble.settings.tick);
+        ensemble.inject(Fault::SlowDisk(other, sync_time), time);
     }
 }
 
 fn rejoin_with_writes_in_flight(ensemble: &mut Ensemble, sid: Sid, _: Nanos) {
     let tick = ensemble.settings.tick;
-    slow_other_disks(ensemble, sid, 2 * tick);
+    // Its own log is then ahead of the commits, or behind them.
+    let slow_down: Kind = ensemble.rng.pick(&[slow_other_disks, slow_other_disks, slow_disk]);
+    slow_down(ensemble, sid, 4 * tick);
     for _ in 0..4 {
         let pause = ensemble.rng.below(tick);
         ensemble.wait(pause);

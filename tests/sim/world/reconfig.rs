@@ -67,7 +67,7 @@ impl Operator {
         }
         ensemble.proposed.push(new);
         let timeout = timeout(ensemble);
-        let is_aimed_at = ensemble.rng.is_one_in(2);
+        let is_aimed_at = !ensemble.rng.is_one_in(4);
         let leader = is_aimed_at.then(|| probe::leader(ensemble)).flatten();
         // Long enough for the first fault to come between the session and the request.
         let delay = if is_aimed_at { ensemble.settings.tick / 3 } else { 0 };
