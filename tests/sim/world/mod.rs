@@ -55,7 +55,7 @@ pub fn run(seed: u64) {
 
 /// The servers start one after the other, and some much later than a quorum.
 fn start(ensemble: &mut Ensemble) {
-    if ensemble.rng.is_one_in(8) {
+    if ensemble.rng.is_one_in(if ensemble.settings.has_java { 2 } else { 8 }) {
         return starts::check_starts(ensemble);
     }
     let spread = ensemble.settings.tick / ensemble.rng.pick(&[1, 20, 1000]);

@@ -26,6 +26,10 @@ pub fn check_starts(ensemble: &mut Ensemble) {
         ensemble.wait(spread);
         let on_time = sids.into_iter().filter(|sid| late != Some(*sid));
         expect_soon(ensemble, "start", on_time.collect());
+        // A leader that its voters have left must not wait for them while another one serves.
+        for sid in ensemble.members.voters().into_iter().filter(|sid| late != Some(*sid)) {
+            expect_soon(ensemble, "start", [sid].into());
+        }
         if let Some(late) = late {
             ensemble.repair(|_, _| true);
             expect_soon(ensemble, "start", [late].into());
