@@ -207,11 +207,19 @@ impl Ensemble {
             if let Some(members) = self.joiners.get(&sid) {
                 server.configure(&self.settings, members);
             }
+        } else if code == 2 && self.joiners.contains_key(&sid) && asks_whose_data(sid) {
+            // It returns with old data, after the members have moved. The manual says what to do.
+            count("excused: a returning server asks whose data it has");
+            kernel::trace::finish();
         } else {
             fail("no-exit", &format!("zk{sid} has exited with {code}"));
         }
         self.restarts.insert(sid, kernel::now() + self.settings.ticks(2));
     }
+}
+
+fn asks_whose_data(sid: Sid) -> bool {
+    super::log::logged_since(0, "cannot tell which ensemble").iter().any(|(by, _)| *by == sid)
 }
 
 /// Whether DNS has failed its last attempt to bind the election port. As in Java, it gives up after

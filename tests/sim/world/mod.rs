@@ -11,6 +11,7 @@ mod nemesis;
 mod probe;
 mod procedures;
 mod progress;
+mod quiet_session;
 mod reconfig;
 mod server;
 mod settings;
@@ -38,6 +39,9 @@ pub fn run(seed: u64) {
         monitor::start(&ensemble);
     }
     start(&mut ensemble);
+    if !ensemble.settings.is_standalone() && ensemble.rng.is_one_in(10) {
+        quiet_session::check(&mut ensemble);
+    }
     let load = Load::start(&mut ensemble, "/load");
     if ensemble.rng.is_one_in(8) {
         starts::check_fail_over(&mut ensemble);

@@ -21,7 +21,7 @@ const KINDS: &[Kind] = &[
     |ensemble, sid, time| ensemble.inject(Fault::Killed(sid), time),
     |ensemble, sid, time| ensemble.inject(Fault::Terminated(sid), time),
     |ensemble, sid, time| ensemble.inject(Fault::PowerOff(sid), time),
-    |ensemble, sid, time| ensemble.inject(Fault::Paused(sid), time),
+    pause,
     cut_all_power,
     crash_later,
     crash_while_joining,
@@ -42,22 +42,12 @@ const KINDS: &[Kind] = &[
 ];
 
 /// Those that keep a reconfiguration pending, or its commit from a server.
-const DELAYS: &[Kind] = &[
-    slow_other_disks,
-    slow_other_disks,
-    slow_other_disks,
-    slow_link,
-    isolate,
-    |ensemble, sid, time| ensemble.inject(Fault::Paused(sid), time),
-];
+const DELAYS: &[Kind] =
+    &[slow_other_disks, slow_other_disks, slow_other_disks, slow_link, isolate, pause, pause];
 
 /// Those that make servers come back meanwhile.
-const INTERRUPTIONS: &[Kind] = &[
-    |_, _, _| {},
-    |ensemble, sid, _| ensemble.inject(Fault::Killed(sid), 0),
-    reset_connections,
-    restart_all_twice,
-];
+const INTERRUPTIONS: &[Kind] =
+    &[|_, _, _| {}, restart, restart, reset_connections, restart_all_twice];
 
 pub struct Nemesis {
     kinds: Vec<Kind>,
@@ -103,6 +93,14 @@ pub fn strike_at_reconfig(ensemble: &mut Ensemble, leader: Option<Sid>) {
 fn any_server(ensemble: &mut Ensemble) -> Sid {
     let enabled = ensemble.enabled();
     ensemble.rng.pick(&enabled)
+}
+
+fn pause(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
+    ensemble.inject(Fault::Paused(sid), time);
+}
+
+fn restart(ensemble: &mut Ensemble, sid: Sid, _: Nanos) {
+    ensemble.inject(Fault::Killed(sid), 0);
 }
 
 fn cut_all_power(ensemble: &mut Ensemble, _: Sid, time: Nanos) {

@@ -13,7 +13,7 @@ use super::server::ZOO_CFG;
 use super::settings::Settings;
 use super::{log, probe};
 use crate::kernel::disk::View;
-use crate::kernel::trace::{count, fail, note};
+use crate::kernel::trace::{self, count, fail, note};
 use crate::kernel::{self, Nanos, SECOND, duration};
 
 /// The default of `cnxTimeout`, after which an election gives up a connection.
@@ -163,8 +163,25 @@ fn try_write(ensemble: &mut Ensemble, sids: &BTreeSet<Sid>) -> Result<(), Client
     result
 }
 
+/// Called when there is no progress. Ends the run if a removed server refuses to start, while the others
+/// have crashed before they knew of the commit, and so still need its vote. Java's servers stall in the
+/// same way, and the log tells the operator to force the members.
+pub fn excuse_removed_voter(ensemble: &Ensemble) {
+    let refusals = logged_lately(ensemble, " has removed it");
+    let mut versions =
+        refusals.iter().filter_map(|(_, line)| line.split_once(".dynamic.")?.1.split(' ').next());
+    let is_pending = |version| {
+        !logged_lately(ensemble, &format!("{version} is pending, so a leader")).is_empty()
+    };
+    if versions.any(is_pending) {
+        count("excused: only a removed server knows that its removal is committed");
+        trace::finish();
+    }
+}
+
 fn no_progress(ensemble: &Ensemble, sids: &BTreeSet<Sid>, error: &ClientError) -> ! {
     super::java::excuse_unproven_members(ensemble);
+    excuse_removed_voter(ensemble);
     let (bound, faults) = (duration(bound(&ensemble.settings)), Vec::from_iter(ensemble.faults()));
     fail("progress", &format!("no write through {sids:?} in {bound:?} ({error}), with {faults:?}"))
 }

@@ -102,6 +102,7 @@ impl Operator {
             }
             if kernel::now() > deadline {
                 super::java::excuse_unproven_members(ensemble);
+                progress::excuse_removed_voter(ensemble);
                 fail("progress", "no server shows the members, and there are no faults");
             }
             ensemble.wait(ensemble.settings.tick / 2);
