@@ -28,7 +28,9 @@ impl Logs {
     /// The last transaction that a start would find after a power failure. None while a leader's
     /// snapshot has been moved to its place, and the files that it replaces are still there.
     pub fn end(&mut self, disk: &Disk, dir: &str, history: &mut History) -> Verdict<Option<Zxid>> {
-        if disk.read(View::Durable, &format!("{REPLACING}/plan")).is_some() {
+        // A plan that was removed has been carried out. If it comes back, a start drops it.
+        let plan = format!("{REPLACING}/plan");
+        if [View::Durable, View::Live].iter().all(|view| disk.read(*view, &plan).is_some()) {
             return Ok(newest_snapshot(disk, REPLACING).map(|zxid| history.transaction(zxid)));
         }
         let snapshot = history.transaction(newest_snapshot(disk, SNAPSHOTS).unwrap_or_default());
