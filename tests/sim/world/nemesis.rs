@@ -132,17 +132,14 @@ fn crash_while_joining(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
 }
 
 /// Unlike a crash, this leaves half a synchronisation in memory.
-fn reset_while_joining(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
-    ensemble.inject(Fault::Killed(sid), time / 4);
-    let line = ensemble.rng.pick(&[
-        "Getting a snapshot",
-        "Getting a snapshot",
-        "Getting a diff",
-        "Truncating log",
-    ]);
-    for sid in ensemble.enabled() {
-        ensemble.inject(Fault::ResetAt(sid, line), time / 4 + ensemble.settings.ticks(4));
-    }
+fn reset_while_joining(ensemble: &mut Ensemble, sid: Sid, _: Nanos) {
+    // A leader that was cut off has proposals that the others lack, and so gets no DIFF.
+    let (sid, settings) = (probe::leader(ensemble).unwrap_or(sid), &ensemble.settings);
+    let time = settings.ticks(settings.sync_limit + 2);
+    isolate(ensemble, sid, time);
+    let line = ensemble.rng.pick(&["Getting a snapshot", "Getting a"]);
+    ensemble.inject(Fault::ResetAt(sid, line), 3 * time);
+    ensemble.wait(time);
 }
 
 fn cut_both_ways(ensemble: &mut Ensemble, one: Sid, other: Sid, time: Nanos) {
@@ -227,6 +224,14 @@ fn rejoin_with_writes_in_flight(ensemble: &mut Ensemble, sid: Sid, _: Nanos) {
         let pause = ensemble.rng.below(tick);
         ensemble.wait(pause);
         reset_connections(ensemble, sid, 0);
+        // An observer may then choose this follower, which has only just begun to serve.
+        let members = &ensemble.members;
+        let observers =
+            Vec::from_iter(members.ids().into_iter().filter(|it| !members.lines[it].is_voter));
+        for observer in observers {
+            ensemble.wait(tick / 8);
+            reset_connections(ensemble, observer, 0);
+        }
     }
 }
 

@@ -13,14 +13,18 @@ use crate::kernel::{self, MILLISECOND, Nanos, SECOND, duration};
 /// Starts the whole ensemble a few times, in any order. At times one server comes only after the
 /// others serve. Call it before there is any fault.
 pub fn check_starts(ensemble: &mut Ensemble) {
-    for _ in 0..ensemble.rng.between(1, 3) {
+    for _ in 0..ensemble.rng.between(1, if ensemble.settings.has_java { 8 } else { 3 }) {
         count("timed starts");
         let spread = ensemble.rng.pick(&[1, 100, 250, 500, 3000]) * MILLISECOND;
         let sids = ensemble.enabled();
         let late = Some(ensemble.rng.pick(&sids))
             .filter(|late| ensemble.rng.is_one_in(3) && others(ensemble, *late).is_some());
-        for sid in &sids {
-            let delay = if late == Some(*sid) { Nanos::MAX } else { ensemble.rng.below(spread) };
+        let mut delays = Vec::from_iter(sids.iter().map(|_| ensemble.rng.below(spread)));
+        if ensemble.rng.is_one_in(2) {
+            delays.sort_unstable(); // Each is then a better leader than those before it.
+        }
+        for (sid, delay) in sids.iter().zip(delays) {
+            let delay = if late == Some(*sid) { Nanos::MAX } else { delay };
             ensemble.inject(Fault::Killed(*sid), delay);
         }
         ensemble.wait(spread);
