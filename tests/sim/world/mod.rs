@@ -13,6 +13,7 @@ mod procedures;
 mod progress;
 mod quiet_session;
 mod reconfig;
+mod replaced_leader;
 mod server;
 mod settings;
 mod starts;
@@ -41,6 +42,9 @@ pub fn run(seed: u64) {
     start(&mut ensemble);
     if !ensemble.settings.is_standalone() && ensemble.rng.is_one_in(10) {
         quiet_session::check(&mut ensemble);
+    }
+    if !ensemble.settings.is_standalone() && ensemble.rng.is_one_in(30) {
+        replaced_leader::check(&mut ensemble);
     }
     let load = Load::start(&mut ensemble, "/load");
     if ensemble.rng.is_one_in(8) {

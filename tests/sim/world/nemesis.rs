@@ -27,7 +27,7 @@ const KINDS: &[Kind] = &[
     crash_while_joining,
     reset_while_joining,
     isolate,
-    depose_unnoticed,
+    |ensemble, sid, _| replace_leader(ensemble, sid),
     partition,
     cut_one_link,
     slow_link,
@@ -156,14 +156,12 @@ fn isolate(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
 }
 
 /// The others restart and elect at once, while the leader waits for `syncLimit`. So there are two.
-fn depose_unnoticed(ensemble: &mut Ensemble, sid: Sid, _: Nanos) {
-    let leader = probe::leader(ensemble).unwrap_or(sid);
+pub fn replace_leader(ensemble: &mut Ensemble, leader: Sid) {
     let time = ensemble.settings.ticks(ensemble.settings.sync_limit + 1);
     for other in ensemble.enabled().into_iter().filter(|other| *other != leader) {
         cut_both_ways(ensemble, leader, other, time);
         restart(ensemble, other, 0);
     }
-    ensemble.wait(time);
 }
 
 fn partition(ensemble: &mut Ensemble, _: Sid, time: Nanos) {

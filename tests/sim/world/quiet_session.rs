@@ -24,14 +24,14 @@ pub fn check(ensemble: &mut Ensemble) {
             client.create("/quiet", None, &Acl::open_unsafe(), CreateMode::Ephemeral)?;
             for _ in 0..32 {
                 scheduler::sleep(tick / 4);
-                // A lost connection is no fault, and only then may the session expire.
                 if client.get("/quiet", false).is_err() {
-                    let line = format!("Expiring session {},", client.session_id());
-                    if let Some((_, line)) = log::logged_since(since, &line).first() {
-                        fail("quiet-session-lives", line);
-                    }
                     break;
                 }
+            }
+            // A lost connection is no fault, and only after that may the session expire.
+            let line = format!("Expiring session {},", client.session_id());
+            if let Some((_, line)) = log::logged_since(since, &line).first() {
+                fail("quiet-session-lives", line);
             }
             Ok(())
         })
