@@ -138,7 +138,7 @@ impl Connection {
             for (xid, index) in expected.iter().chain(&self.in_flight) {
                 text += &format!("\n  xid {xid}: {}", recorder.log.operations[*index]);
             }
-            recorder.log.misplaced_replies.push(text);
+            recorder.log.misplaced_replies.push((text, self.is_after_move));
             return Received::Lost;
         };
         let request = &recorder.log.operations[index].request;

@@ -199,8 +199,8 @@ pub(super) struct Log {
     pub events: Vec<Event>,
     /// Frames that could not be decoded.
     pub bad_replies: Vec<String>,
-    /// Replies whose xid was not the next one.
-    pub misplaced_replies: Vec<String>,
+    /// Replies whose xid was not the next one, and whether the session had left that connection.
+    pub misplaced_replies: Vec<(String, bool)>,
 }
 
 impl Log {

@@ -9,8 +9,11 @@ pub(super) fn check(history: &History, verdict: &mut Verdict) {
     for text in &history.log.bad_replies {
         verdict.report(Rule::ValidReply, text, &[]);
     }
-    for text in &history.log.misplaced_replies {
-        verdict.report(Rule::SessionOrder, text, &[]);
+    for (text, is_after_move) in &history.log.misplaced_replies {
+        // Java's server drops the writes of a session that has moved, and may still answer its reads.
+        if !is_after_move || verdict.sync_needs_quorum {
+            verdict.report(Rule::SessionOrder, text, &[]);
+        }
     }
     for op in &history.log.operations {
         let Some(answer) = &op.answer else { continue };

@@ -17,7 +17,8 @@ pub struct Conditions {
     /// The servers' `tickTime`.
     pub tick: Duration,
     /// True if all servers are zabkeeper's. Java's leader may answer a sync after it has been
-    /// replaced, and call a session expired before that is committed.
+    /// replaced, and call a session expired before that is committed. Java's servers may skip replies
+    /// on a connection that the session has left.
     pub sync_needs_quorum: bool,
 }
 
