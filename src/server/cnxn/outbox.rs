@@ -125,8 +125,8 @@ pub struct OutboxState {
     is_established: bool,
     /// Something could not be appended, so the bytes after it must not be sent.
     must_close: bool,
-    /// The last frame is here. Java's close marker cuts off later ones too: a client that got a
-    /// reply after a missing one would take it for that one.
+    /// The last frame is here. Later ones are dropped, which Java does not always do: a client that
+    /// got a reply after a missing one would take it for that one.
     is_sealed: bool,
     unsent_share: UnsentShare,
 }
