@@ -115,9 +115,15 @@ fn run(
 ) -> Result<(), CriticalError> {
     log::debug!("Starting quorum peer");
     let mut retries = Retries::default();
+    let mut has_log = peer.is_sync_enabled();
     while peer.is_running() {
         let state = peer.server_state();
-        let has_log = peer.is_sync_enabled();
+        let had_log = std::mem::replace(&mut has_log, peer.is_sync_enabled());
+        if has_log && !had_log {
+            // An observer has got a vote, in its last role or in an election. It may promise only what
+            // is on its disk.
+            peer.set_last_logged_zxid(database.reload()?);
+        }
         log::info!("{state}");
         database = match state {
             ServerState::Looking => {
@@ -138,8 +144,9 @@ fn run(
         }
         let has_served = peer.state().zab_state() == ZabState::Broadcast;
         if !has_log && peer.is_sync_enabled() {
-            // It has a vote now, and may promise only what is on its disk.
+            // The same, before its log is asked for the members.
             database.reload()?;
+            has_log = true;
         }
         // Do this before other servers learn that we are looking, and ask for our vote.
         let last_logged_zxid = database.fast_forward()?;
@@ -280,8 +287,12 @@ mod tests {
                 txn_type: OpCode::CreateSession.as_i32(),
             };
             let txn = Txn::CreateSession(CreateSessionTxn { timeout_ms: 4000 });
-            database.snap_log.append(&TxnLogEntry::new(next, txn, None))?;
-            database.snap_log.commit()?;
+            if self.peer.is_sync_enabled() {
+                database.snap_log.append(&TxnLogEntry::new(next, txn, None))?;
+                database.snap_log.commit()?;
+            } else {
+                database.set_last_processed_zxid(zxid.next());
+            }
             self.trace.lock().unwrap().push(format!("{name} at {zxid}"));
             Ok(database)
         }
@@ -295,6 +306,11 @@ mod tests {
                 self.peer.shutdown().stop();
                 return None;
             };
+            if next == ServerState::Following && !self.peer.is_sync_enabled() {
+                let members = b"server.1=h:1:2\nserver.9=h:5:6\nversion=100000000";
+                let reconfiguration = self.peer.reconfiguration();
+                reconfiguration.activate(&reconfiguration.read(members).unwrap()).unwrap();
+            }
             self.peer.state().set_server_state(next);
             Some(Vote::looking(ServerId(9), zxid, 1, Epoch(1)))
         }
@@ -322,17 +338,24 @@ mod tests {
     }
 
     fn member(dir: &Path) -> (Arc<QuorumPeer>, QuorumDatabase) {
-        let members = [("server.1", "h:1:2"), ("server.2", "h:3:4"), ("server.9", "h:5:6")];
+        member_with_line(dir, "h:1:2")
+    }
+
+    /// As an observer it keeps no log.
+    fn member_with_line(dir: &Path, line: &str) -> (Arc<QuorumPeer>, QuorumDatabase) {
+        let members = [("server.1", line), ("server.2", "h:3:4"), ("server.9", "h:5:6")];
         let members = members.map(|(key, line)| (key.to_owned(), line.to_owned()));
         let settings = QuorumSettings {
             server_id: ServerId(1),
             learner_type: LearnerType::Participant,
             members: members.into(),
+            sync_enabled: false,
+            config_file: dir.join("zoo.cfg"),
             learner: LearnerSettings { observer_election_delay_ms: 0, ..Default::default() },
             ..QuorumSettings::default()
         };
         let membership = CurrentMembership::configured(&settings).unwrap();
-        let config = Arc::new(ServerConfig::default());
+        let config = Arc::new(ServerConfig { reconfig_enabled: true, ..ServerConfig::default() });
         let metrics = Arc::default();
         let snap_log =
             FileTxnSnapLog::new(Arc::new(RealDisk), dir, dir, SnapLogOptions::default()).unwrap();
@@ -371,6 +394,17 @@ mod tests {
         assert!(pauses(100).iter().all(|pause| *pause == 1000));
         assert_eq!(retries.pause_after_role(true), Duration::ZERO);
         assert_eq!(retries.pause_after_role(false), Duration::ZERO);
+    }
+
+    #[test]
+    fn an_observer_without_a_log_that_is_promoted_in_an_election_follows_with_its_disk() {
+        let dir = tempfile::tempdir().unwrap();
+        let (peer, database) = member_with_line(dir.path(), "h:1:2:observer");
+        let roles = Mutex::new(vec![ServerState::Following, ServerState::Observing]);
+        let script = Arc::new(Script { peer: Arc::clone(&peer), roles, trace: Mutex::default() });
+        start(&peer, database, Arc::clone(&script) as Arc<dyn Roles>).unwrap().join();
+        let trace = script.trace.lock().unwrap();
+        assert_eq!(trace[1..4], ["observes at 0x0", "looks with 0x1", "follows at 0x0"]);
     }
 
     #[test]
