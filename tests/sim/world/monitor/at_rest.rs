@@ -51,6 +51,10 @@ fn check_members(ensemble: &mut Ensemble) -> Verdict {
     let sids = if ensemble.settings.is_standalone() { vec![1] } else { members.ids() };
     for sid in &sids {
         check_leaks(ensemble, *sid)?;
+        // After an error of the disk the file may be out of date.
+        let is_pending = ensemble.servers[sid]
+            .disk(|disk| disk.errors == 0 && crate::world::java::has_next(disk));
+        require!(!is_pending, "same-members", "zk{sid} still has pending members");
     }
     let (addresses, timeout) = (ensemble.addresses(sids.clone()), duration(ensemble.settings.tick));
     let answers =
