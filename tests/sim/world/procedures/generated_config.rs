@@ -1,4 +1,4 @@
-//! `zoo.cfg` is made anew at each start, as from a ConfigMap, and lags behind the members.
+//! `zoo.cfg` is generated at each start, as from a ConfigMap, and lags behind the members.
 
 use super::steps::{self, start, stop, without};
 use super::{Acknowledged, Procedure, voter_count};

@@ -32,9 +32,14 @@ fn outvote(ensemble: &mut Ensemble, data: &mut Acknowledged) {
     let members = steps::members(ensemble);
     // Among equal histories the highest id wins an election.
     let favourite = *ensemble.members.voters().last().unwrap();
-    let sid = if ensemble.rng.is_one_in(3) { ensemble.rng.pick(&members) } else { favourite };
+    // An observer is repaired only by a master that knows by then that a quorum has its tree. So
+    // it must come back alone, and to the leader; REPLICATION.md names that limit.
+    let has_masters = has_option(&ensemble.settings, "observerMasterPort");
+    let victims = if has_masters { ensemble.members.voters() } else { members.clone() };
+    let sid = if ensemble.rng.is_one_in(3) { ensemble.rng.pick(&victims) } else { favourite };
+    let is_alone = ensemble.rng.is_one_in(3) || !ensemble.members.lines[&sid].is_voter;
     let value = write_everywhere(ensemble, data);
-    let stopped = if ensemble.rng.is_one_in(3) { vec![sid] } else { members.clone() };
+    let stopped = if is_alone { vec![sid] } else { members.clone() };
     stop(ensemble, &stopped);
     let wrong = falsify(ensemble, sid, &value);
     start(ensemble, &stopped);
