@@ -1,7 +1,8 @@
 //! A file system in memory that knows what a power failure would keep.
 //!
-//! It promises as little as POSIX: a file's content is durable after its sync, and a name after the
-//! sync of its directory. Of the rest a power failure keeps any sectors, and any changes of names.
+//! A file's content is durable after its sync, and a name after the sync of its directory. As on ext4
+//! and XFS, that sync also covers the directory's own name. Of the rest a power failure keeps any
+//! sectors, and any changes of names.
 
 use std::collections::BTreeMap;
 
@@ -219,8 +220,10 @@ impl Disk {
         // A rename between directories takes the earlier changes of its other name along.
         let mut synced: Vec<Vec<Binding>> = Vec::new();
         for at in (0..self.unsynced.len()).rev() {
-            let is_due = self.unsynced[at].iter().any(|(entry, _)| {
-                entry.0 == id || synced.iter().flatten().any(|(later, _)| later == entry)
+            let is_due = self.unsynced[at].iter().any(|(entry, inode)| {
+                entry.0 == id
+                    || *inode == Some(id)
+                    || synced.iter().flatten().any(|(later, _)| later == entry)
             });
             if is_due {
                 synced.push(self.unsynced.remove(at));
