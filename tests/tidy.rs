@@ -602,7 +602,7 @@ fn licence_expressions_are_understood() {
 /// lock, clock, file, socket or log line, so unit tests can state them and nobody waits for them.
 const PURE: &[(&str, &[&str])] = &[
     (
-        "src/quorum/verifier/",
+        "src/common/verifier/",
         &[
             "common::config",
             "common::hash_order",

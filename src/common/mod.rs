@@ -14,6 +14,7 @@ pub mod sync;
 pub mod text;
 pub mod thread;
 pub mod time;
+pub mod verifier;
 #[cfg(test)]
 pub(crate) mod waiting;
 #[cfg(test)]

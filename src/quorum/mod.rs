@@ -30,5 +30,6 @@ pub mod reconfiguration;
 pub mod session;
 pub mod start_members;
 pub mod txn_logger;
-pub mod verifier;
 pub mod zab;
+
+pub use crate::common::verifier;
