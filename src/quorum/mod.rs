@@ -20,6 +20,7 @@ pub mod message_tracker;
 mod number_file;
 pub mod oracle;
 pub mod packet_stream;
+pub mod peer_history;
 pub mod peer_state;
 pub mod quorum_database;
 pub mod quorum_peer;

@@ -248,6 +248,11 @@ impl PeerState {
         (fields.election_since_ms, fields.election_taken_ms)
     }
 
+    /// Since when this server has been without a leader; `None` while it serves.
+    pub fn unavailable_since_ms(&self) -> Option<ElapsedMs> {
+        self.0.lock().unavailable_since_ms
+    }
+
     /// The text of `mntr`'s `peer_state`: `following - broadcast`.
     pub fn detailed(&self) -> String {
         detailed(&self.0.lock())

@@ -19,6 +19,7 @@ use super::epoch_files::EpochFiles;
 use super::link_security::LinkSecurity;
 use super::membership::{CurrentMembership, verifier_options};
 use super::oracle::Oracle;
+use super::peer_history::PeerHistory;
 use super::peer_state::{PeerState, ZabState};
 use super::quorum_database::QuorumDatabase;
 use super::reconfiguration::{Activated, Reconfiguration};
@@ -32,6 +33,7 @@ use crate::common::config::{ClientAuth, LearnerType, QuorumSettings, ServerConfi
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::ServerListener;
+use crate::common::time;
 use crate::metrics::ServerMetrics;
 use crate::persistence::real_disk::RealDisk;
 use crate::persistence::{FileSnap, PersistenceError, VERSION_DIR};
@@ -89,6 +91,7 @@ pub struct QuorumPeer {
     reconfiguration: Reconfiguration,
     oracle: Oracle,
     state: PeerState,
+    history: PeerHistory,
     epochs: EpochFiles,
     /// The peer's thread writes it before each election.
     last_logged_zxid: AtomicI64,
@@ -140,6 +143,7 @@ impl QuorumPeer {
             live: LiveQuorumSettings::new(&settings),
             settings,
             state: PeerState::new(vote),
+            history: PeerHistory::default(),
             epochs: parts.epochs,
             last_logged_zxid: AtomicI64::new(parts.last_logged_zxid.0),
             is_candidate: AtomicBool::new(true),
@@ -314,7 +318,18 @@ impl QuorumPeer {
 
     /// Sets the phase of the protocol.
     pub fn set_zab_state(&self, state: ZabState) {
+        if state == ZabState::Broadcast {
+            // A reconfiguration can change the leader without an election.
+            let since_ms = self.state.unavailable_since_ms().unwrap_or_else(time::elapsed_ms);
+            let (leader, epoch) = (self.state.current_vote().id, self.epochs.current_epoch());
+            self.history.begins_to_serve(leader, epoch, since_ms);
+        }
         self.state.set_zab_state(state, &self.metrics);
+    }
+
+    /// The last elections, and the connections to the other members.
+    pub fn history(&self) -> &PeerHistory {
+        &self.history
     }
 
     /// The epochs on disk.
@@ -491,6 +506,11 @@ impl ElectionPeer for QuorumPeer {
 
     fn on_config(&self, config: &Arc<QuorumVerifier>) -> bool {
         self.reconfiguration.activate(config).is_some_and(|it| it.has_other_members())
+    }
+
+    fn report_link(&self, sid: ServerId, is_open: bool) {
+        let membership = QuorumPeer::membership(self);
+        self.history.link_changed(sid, is_open, |sid| membership.is_member(sid));
     }
 
     fn report_looking_voter(&self, voter: LookingVoter) {

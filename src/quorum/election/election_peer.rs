@@ -125,6 +125,8 @@ pub trait ElectionPeer: Send + Sync {
     fn report_looking_voter(&self, voter: LookingVoter) {
         let _ = voter;
     }
+    /// Called at the beginning and at the end of each connection with another server.
+    fn report_link(&self, _sid: ServerId, _is_open: bool) {}
     /// Whether the server is running. False after the start of its shutdown.
     fn is_running(&self) -> bool;
     /// TLS between servers.

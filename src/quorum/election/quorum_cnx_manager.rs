@@ -745,7 +745,9 @@ impl QuorumCnxManager {
         let receive = worker(
             format!("RecvWorker:{sid}"),
             Box::new(move |manager| {
+                manager.peer.report_link(sid, true);
                 recv_worker::run(&received, &manager.recv_queue, sid, manager.my_id);
+                manager.peer.report_link(sid, false);
             }),
         );
         for thread in [send, receive] {
