@@ -252,6 +252,7 @@ pub fn run(choices: &[u8], lag: usize) -> Outcome {
         close_session_txn_enabled: choices.next() % 4 > 0,
         reconfig_enabled: false,
         txn_bytes_max: 2 * 0xf_ffff,
+        tree_max_bytes: None,
     };
     let extended_types = ExtendedTypes { enabled: choices.next() % 4 > 0, emulate_353: false };
     let mut server = Server {

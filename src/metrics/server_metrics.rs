@@ -126,9 +126,11 @@ impl ServerMetrics {
 /// one of Java 3.10.
 #[must_use]
 pub fn is_unknown_to_java(name: &str) -> bool {
-    const NAMES: [&str; 4] = [
+    const NAMES: [&str; 6] = [
         "sequence_numbers_near_end",
         "tree_differences",
+        "tree_size_bytes",
+        "tree_size_limit_bytes",
         "ttl_node_created_count",
         "ttl_node_deleted_count",
     ];

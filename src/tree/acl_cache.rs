@@ -11,6 +11,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use super::size::acl_surplus_bytes;
 use crate::jute::{Jute, OutputExt};
 use crate::proto::Acl;
 
@@ -24,6 +25,8 @@ struct Slot {
     id: i64,
     acl: Arc<[Acl]>,
     uses: u64,
+    /// See [`acl_surplus_bytes`].
+    surplus_bytes: i64,
 }
 
 /// Writes the ACL map of a snapshot: the map as it was at the start, whatever changes meanwhile.
@@ -57,11 +60,13 @@ pub(super) struct ReferenceCountedAclCache {
     acl_index: i64,
     /// The latest slot. The next node mostly needs the same one.
     latest: u32,
+    /// The sum of [`acl_surplus_bytes`] over all nodes.
+    surplus_bytes: i64,
 }
 
 impl ReferenceCountedAclCache {
     pub(super) fn new() -> Self {
-        let open = Slot { id: OPEN_ID, acl: Acl::open_unsafe().into(), uses: 0 };
+        let open = Slot { id: OPEN_ID, acl: Acl::open_unsafe().into(), uses: 0, surplus_bytes: 0 };
         ReferenceCountedAclCache {
             slots: vec![open],
             free: Vec::new(),
@@ -72,6 +77,7 @@ impl ReferenceCountedAclCache {
             walks: Arc::default(),
             acl_index: 0,
             latest: OPEN_SLOT,
+            surplus_bytes: 0,
         }
     }
 
@@ -88,6 +94,7 @@ impl ReferenceCountedAclCache {
             && *slot.acl == *acl
         {
             slot.uses += 1;
+            self.surplus_bytes += slot.surplus_bytes;
             return latest;
         }
         let slot = match self.by_acl.get(acl) {
@@ -121,7 +128,14 @@ impl ReferenceCountedAclCache {
     /// Counts one more node with this ACL.
     #[expect(clippy::indexing_slicing, reason = "slots are never taken out of the list")]
     pub(super) fn add_usage(&mut self, slot: u32) {
-        self.slots[slot as usize].uses += 1;
+        let entry = &mut self.slots[slot as usize];
+        entry.uses += 1;
+        self.surplus_bytes += entry.surplus_bytes;
+    }
+
+    /// How much more the ACLs of all nodes count than open ones would.
+    pub(super) fn surplus_bytes(&self) -> i64 {
+        self.surplus_bytes
     }
 
     /// Counts one node less with this ACL, and drops the ACL after the last one.
@@ -132,6 +146,7 @@ impl ReferenceCountedAclCache {
         }
         let entry = &mut self.slots[slot as usize];
         entry.uses = entry.uses.saturating_sub(1);
+        self.surplus_bytes -= entry.surplus_bytes;
         if entry.uses == 0 {
             self.drop_slot(slot);
         }
@@ -153,7 +168,9 @@ impl ReferenceCountedAclCache {
         let acl: Arc<[Acl]> = acl.into();
         let slot = match self.by_id.get(&id) {
             Some(slot) => {
-                self.slots[*slot as usize].acl = Arc::clone(&acl);
+                // ACLs are declared before the first node uses one, so the sum stays.
+                let entry = &mut self.slots[*slot as usize];
+                (entry.acl, entry.surplus_bytes) = (Arc::clone(&acl), acl_surplus_bytes(&acl));
                 *slot
             }
             None => self.add(id, Arc::clone(&acl)),
@@ -256,7 +273,7 @@ impl ReferenceCountedAclCache {
 
     #[expect(clippy::indexing_slicing, reason = "slots are never taken out of the list")]
     fn add(&mut self, id: i64, acl: Arc<[Acl]>) -> u32 {
-        let entry = Slot { id, acl, uses: 0 };
+        let entry = Slot { id, surplus_bytes: acl_surplus_bytes(&acl), acl, uses: 0 };
         let slot = match self.free.pop() {
             Some(slot) => {
                 self.slots[slot as usize] = entry;

@@ -15,6 +15,7 @@ use super::node_ref::Tables;
 use super::node_store::{FoundNode, NodeHashMap};
 use super::path_index::PathHash;
 use super::quotas::{CONFIG_NODE, PROC_ZOOKEEPER, QUOTA_ZOOKEEPER, QuotaPaths};
+use super::size::{PLAIN_NODE_BYTES, java_length, node_size};
 use super::watch::TreeWatches;
 use super::{AdHash, Counters, DIGEST_VERSION, DigestCalculator, NodeRef, WatchSink, ZxidDigest};
 use crate::common::log::notes::Notes;
@@ -169,6 +170,11 @@ impl DataTree {
     /// The total length of paths and data, kept up to date (`cachedApproximateDataSize`).
     pub fn cached_approximate_data_size(&self) -> i64 {
         self.node_data_size
+    }
+
+    /// The size that `treeMaxBytes` limits: the sum of [`node_size_bytes`](super::node_size_bytes).
+    pub fn size_bytes(&self) -> i64 {
+        self.nodes.len() as i64 * PLAIN_NODE_BYTES + self.node_data_size + self.acls.surplus_bytes()
     }
 
     /// About the number of bytes of all nodes, with data and index. Takes the same short time for
@@ -513,17 +519,6 @@ impl DataTree {
         self.digest.remove_digest(old.into());
         self.digest.add_digest(digest.into());
     }
-}
-
-/// The share of a node in the data size (`getNodeSize`).
-pub(super) fn node_size(path: &str, data_len: usize) -> i64 {
-    java_length(path) + data_len as i64
-}
-
-/// `String.length()`: UTF-16 units.
-pub(super) fn java_length(text: &str) -> i64 {
-    let units = if text.is_ascii() { text.len() } else { text.encode_utf16().count() };
-    units as i64
 }
 
 #[cfg(test)]

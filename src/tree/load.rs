@@ -17,9 +17,9 @@ use crossbeam_channel::{Receiver, bounded};
 
 use super::contents::Data;
 use super::data_node::{NewNode, NodeId};
-use super::data_tree::java_length;
 use super::digest::STAT_BYTES;
 use super::path_index::{PathHash, PathHasher};
+use super::size::java_length;
 use super::{DataTree, DigestCalculator, TreeError, TreeOptions};
 use crate::common::thread;
 use crate::jute::{Input, Jute, JuteError};

@@ -29,6 +29,7 @@ mod prefix_table;
 mod quota_usage;
 pub mod quotas;
 mod serialize;
+mod size;
 mod slabs;
 mod watch;
 mod watch_requests;
@@ -43,6 +44,7 @@ pub use node_store::FoundNode;
 pub use quota_usage::QuotaUsage;
 pub use quotas::StatsTrack;
 pub use serialize::SnapshotWalk;
+pub use size::node_size_bytes;
 pub use watch::{
     NoWatches, WatchManager, WatchSink, WatchStats, WatcherId, WatcherMode, WatchesSummary,
     WatchesToSet,

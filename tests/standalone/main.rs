@@ -26,6 +26,7 @@ mod signals;
 mod starts;
 mod storage_settings;
 mod tls;
+mod tree_limit;
 mod words;
 mod written;
 

@@ -202,6 +202,7 @@ fn start_chain(server: &Arc<ZooKeeperServer>, log: &LogHolder) -> io::Result<Sta
         close_session_txn_enabled: true,
         reconfig_enabled: false,
         txn_bytes_max: 2 << 20,
+        tree_max_bytes: None,
     };
     let state = PrepState::new(server.db().last_processed_zxid(), options);
     prep_request_processor::start(server, state, Arc::new(Propose { commit, proposed, logger }))

@@ -1,7 +1,12 @@
 //! The options of the tree and its nodes (Java: `ZooKeeperServer`, `EphemeralType`,
 //! `ContainerManager`).
 
-use super::settings::options;
+use super::error::ConfigError;
+use super::settings::{Checked, Reader, options};
+use crate::common::text::java_number::parse_long;
+
+/// The least `treeMaxBytes`. A lower number was probably meant in another unit.
+const TREE_MAX_BYTES_MIN: i64 = 1 << 20;
 
 options! {
     /// The options of the tree and its transactions.
@@ -13,6 +18,9 @@ options! {
             after "serializeLastProcessedZxid.enabled";
         /// hard quota limits reject with -125, else only log
         enforce_quota: bool = false => "enforceQuota";
+        /// size of the tree beyond which the leader refuses writes that add data, with
+        /// BADARGUMENTS; at least 1048576, or 0 for no limit. Not in Java
+        tree_max_bytes: Option<i64> = None => "treeMaxBytes", shown "no limit", by tree_max_bytes;
         /// allow TTL nodes; server ids are then at most 254
         extended_types_enabled: bool = false => "extendedTypesEnabled",
             after "readonlymode.enabled";
@@ -35,5 +43,18 @@ options! {
         max_never_used_interval_ms: i64 = 0 =>
             "znode.container.maxNeverUsedIntervalMs" = "znode.container.maxNeverUsedIntervalMs",
             note "= never";
+    }
+}
+
+/// A wrong value stops the start: the operator would rely on a limit that is not there.
+fn tree_max_bytes(reader: &mut Reader<'_>, property: &str, _: Option<i64>) -> Checked<Option<i64>> {
+    let Some(text) = reader.system.get(property) else { return Ok(None) };
+    match parse_long(text) {
+        Some(0) => Ok(None),
+        Some(bytes) if bytes >= TREE_MAX_BYTES_MIN => Ok(Some(bytes)),
+        _ => Err(ConfigError::config(format!(
+            "treeMaxBytes={text}: write a number of bytes without a unit, at least \
+             {TREE_MAX_BYTES_MIN}, or 0 for no limit"
+        ))),
     }
 }

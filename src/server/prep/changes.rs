@@ -17,7 +17,7 @@ use hashbrown::hash_table::Entry;
 
 use crate::common::hashing::FastState;
 use crate::proto::{Acl, SessionId, StatPersisted, Zxid};
-use crate::tree::{DataTree, FoundNode, NodeRef};
+use crate::tree::{DataTree, FoundNode, NodeRef, node_size_bytes};
 
 /// A node after the outstanding changes. Clones share the ACL.
 #[derive(Debug, Clone)]
@@ -219,6 +219,22 @@ impl OutstandingChanges {
             }
         };
         self.queue.push_back(ChangeRecord { zxid, hash, path, node, earlier });
+    }
+
+    /// What the changes after the first `skipped` ones add to [`DataTree::size_bytes`].
+    pub(super) fn growth_bytes(&self, tree: &DataTree, skipped: usize) -> i64 {
+        let size = |change: &ChangeRecord| {
+            let node = change.node.as_ref();
+            node.map_or(0, |node| node_size_bytes(&change.path, node.data_len, &node.acl))
+        };
+        let size_in_tree = |path: &str| {
+            tree.node(path).map_or(0, |node| node_size_bytes(path, node.data_len(), node.acl()))
+        };
+        let growth = |change: &ChangeRecord| {
+            let earlier = change.earlier.and_then(|number| record(&self.queue, self.first, number));
+            size(change) - earlier.map_or_else(|| size_in_tree(&change.path), size)
+        };
+        self.queue.range(skipped..).map(growth).sum()
     }
 
     /// Starts a journal, so that changes can be undone until [`commit`](Self::commit) or

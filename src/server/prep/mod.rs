@@ -15,6 +15,7 @@
 //! - Outstanding changes match exactly what applying will do. Java's records lack the new ACL of a
 //!   setACL, and the lower child count of a parent whose ephemeral children end with their session.
 //!   So its answers depend on how far the pipeline has come.
+//! - With `treeMaxBytes`, a write that the tree has no room for is refused with `BadArguments`.
 
 mod changes;
 mod create;
@@ -29,6 +30,7 @@ mod restore;
 mod session;
 mod set_acl;
 mod set_data;
+mod size_limit;
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -39,6 +41,7 @@ pub use ensemble::{Ensemble, ReconfigRefusal};
 
 use log::Level;
 use quota_log::QuotaLog;
+use size_limit::SizeLimit;
 
 use crate::auth::AclPolicy;
 use crate::common::config::{DataSettings, PacketSettings};
@@ -64,6 +67,8 @@ pub struct PrepOptions {
     pub reconfig_enabled: bool,
     /// See [`txn_bytes_max`].
     pub txn_bytes_max: usize,
+    /// `treeMaxBytes`, if it is set.
+    pub tree_max_bytes: Option<i64>,
 }
 
 impl PrepOptions {
@@ -75,6 +80,7 @@ impl PrepOptions {
             close_session_txn_enabled: data.close_session_txn_enabled,
             reconfig_enabled,
             txn_bytes_max: txn_bytes_max(packets),
+            tree_max_bytes: data.tree_max_bytes,
         }
     }
 }
@@ -151,6 +157,7 @@ pub struct PrepState {
     /// The last reconfig transaction; 0 if there was none.
     last_reconfig: Zxid,
     quota_log: QuotaLog,
+    size_limit: Option<SizeLimit>,
     /// Log lines of the rules. Write them when you hold no lock.
     pub notes: Notes,
     /// When the last warning about a parent's sequential numbers was logged (elapsed clock, ms).
@@ -166,6 +173,7 @@ impl PrepState {
         let (notes, last_acl) = (Notes::default(), Acl::open_unsafe().into());
         PrepState {
             last_zxid,
+            size_limit: options.tree_max_bytes.map(SizeLimit::new),
             options,
             last_reconfig: Zxid(0),
             quota_log,
@@ -301,7 +309,8 @@ pub fn prepare(context: &mut PrepContext<'_>, request: &PrepRequest<'_>) -> Prep
     // Refuse a transaction that nobody could read back, before anybody else sees it.
     let prepared = preparation.p_request_2_txn(request.body);
     let prepared = prepared
-        .and_then(|txn| if preparation.fits(&txn) { Ok(txn) } else { Err(Code::MarshallingError) });
+        .and_then(|txn| if preparation.fits(&txn) { Ok(txn) } else { Err(Code::MarshallingError) })
+        .and_then(|txn| preparation.take_room(request.body, queued_before).map(|()| txn));
     let mut found = None;
     let (txn, digest, error) = match prepared {
         Ok(txn) => {
@@ -385,6 +394,36 @@ impl Preparation<'_, '_, '_> {
     /// Whether other servers, and this one after a restart, can read the transaction.
     fn fits(&self, txn: &Txn) -> bool {
         txn.java_len() + ENTRY_OVERHEAD_BYTES <= self.context.state.options.txn_bytes_max
+    }
+
+    /// What the changes after the first `skipped` ones add to the tree's size; 0 without a limit.
+    fn growth_bytes(&self, skipped: usize) -> i64 {
+        let PrepContext { state, tree, changes, .. } = &*self.context;
+        if state.size_limit.is_some() { changes.growth_bytes(tree, skipped) } else { 0 }
+    }
+
+    /// Refuses to add `growth_bytes` to a tree that has no room for them.
+    fn check_room(&mut self, growth_bytes: i64) -> Result<(), Code> {
+        let PrepContext { state, tree, elapsed_ms, .. } = &mut *self.context;
+        let Some(limit) = &mut state.size_limit else { return Ok(()) };
+        limit.check(tree, growth_bytes, *elapsed_ms, &mut state.notes)
+    }
+
+    /// Counts the changes after the first `skipped` ones towards `treeMaxBytes`, or refuses them.
+    fn take_room(&mut self, body: &RequestBody, skipped: usize) -> Result<(), Code> {
+        let growth_bytes = self.growth_bytes(skipped);
+        if growth_bytes == 0 {
+            return Ok(());
+        }
+        // A full ensemble may need other members, and half a restore is worse than a large tree.
+        if !matches!(body, RequestBody::Reconfig(_) | RequestBody::Restore(_)) {
+            self.check_room(growth_bytes)?;
+        }
+        let PrepContext { state, tree, elapsed_ms, .. } = &mut *self.context;
+        if let Some(limit) = &mut state.size_limit {
+            limit.add(tree, self.header.zxid, growth_bytes, *elapsed_ms, &mut state.notes);
+        }
+        Ok(())
     }
 
     /// Whether the node belongs to a session. Such a node has no children, and is deleted with its

@@ -17,11 +17,13 @@ impl Preparation<'_, '_, '_> {
         let mut txns = Vec::with_capacity(request.ops.len());
         let mut failed = false;
         let mut bytes = 0;
+        let (mut growth_bytes, mut first_growing) = (0, None);
         for op in &request.ops {
             if failed {
                 txns.push(error(Code::RuntimeInconsistency));
                 continue;
             }
+            let queued_before = self.context.changes.len();
             match self.multi_op(op) {
                 Ok(txn) => {
                     // Check the length after each part: a few bytes of the request can produce a
@@ -30,6 +32,9 @@ impl Preparation<'_, '_, '_> {
                     if bytes > self.context.state.options.txn_bytes_max {
                         return Err(Code::MarshallingError);
                     }
+                    let grown_bytes = self.growth_bytes(queued_before);
+                    growth_bytes += grown_bytes;
+                    first_growing = first_growing.or((grown_bytes > 0).then_some(txns.len()));
                     txns.push(txn);
                 }
                 Err(code) => {
@@ -42,6 +47,17 @@ impl Preparation<'_, '_, '_> {
                     txns.push(error(code));
                 }
             }
+        }
+        // The balance counts, so that a full tree lets nodes be moved. The refusal is that of a
+        // part, because clients expect a result for each.
+        if !failed
+            && let Some(at) = first_growing
+            && let Err(code) = self.check_room(growth_bytes)
+        {
+            self.context.changes.rollback();
+            txns.truncate(at);
+            txns.push(error(code));
+            txns.resize(request.ops.len(), error(Code::RuntimeInconsistency));
         }
         Ok(Txn::Multi(txns))
     }

@@ -1,5 +1,5 @@
 //! Parts of a restored snapshot. Only this server sends these requests; see
-//! [`restore_request`](crate::server::restore_request). No ACL and no quota stops them.
+//! [`restore_request`](crate::server::restore_request). No ACL, quota or limit stops them.
 
 use std::sync::Arc;
 

@@ -5,6 +5,7 @@
 mod limits;
 mod owners;
 mod reconfig;
+mod size_limit;
 mod transcript;
 
 use std::cell::RefCell;
@@ -98,6 +99,7 @@ impl Server {
             close_session_txn_enabled: true,
             reconfig_enabled: false,
             txn_bytes_max: 2 * 0xf_ffff,
+            tree_max_bytes: None,
         };
         change(&mut options);
         let metrics = Arc::new(ServerMetrics::default());

@@ -19,6 +19,9 @@ pub fn register(server: &Arc<ZooKeeperServer>) {
     if server.role().peer_report().is_some() {
         gauges.set_member(Member { id: server.role().server_id(), role: server.server_state() });
     }
+    if let Some(limit_bytes) = server.config().data.tree_max_bytes {
+        tree_size(gauges, server.db(), limit_bytes);
+    }
     let (db, server) = (server.db(), Arc::downgrade(server));
     integers(gauges, &server);
     doubles(gauges, &server);
@@ -84,6 +87,15 @@ fn quotas(gauges: &Gauges, db: &Arc<ZkDatabase>) {
     add("quota_bytes_limit_per_namespace", |usage| usage.bytes_limit);
     add("quota_count_usage_per_namespace", |usage| usage.count_usage);
     add("quota_bytes_usage_per_namespace", |usage| usage.bytes_usage);
+}
+
+/// The gauges of `treeMaxBytes`, which Java lacks.
+fn tree_size(gauges: &Gauges, db: &Arc<ZkDatabase>, limit_bytes: i64) {
+    let db = Arc::downgrade(db);
+    gauges.register("tree_size_bytes", move || {
+        db.upgrade().map(|db| MetricValue::Integer(db.tree().size_bytes()))
+    });
+    gauges.register("tree_size_limit_bytes", move || Some(MetricValue::Integer(limit_bytes)));
 }
 
 /// The gauges that Java lacks.

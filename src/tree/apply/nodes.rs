@@ -12,7 +12,8 @@ use crate::proto::{
 use crate::tree::Counters;
 use crate::tree::contents::Data;
 use crate::tree::data_node::{NewNode, NodeId};
-use crate::tree::data_tree::{DataTree, node_size};
+use crate::tree::data_tree::DataTree;
+use crate::tree::size::node_size;
 use crate::tree::watch::{Table, WatchSink};
 
 /// The node to create.

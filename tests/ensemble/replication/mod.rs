@@ -15,4 +15,5 @@ pub mod partitions;
 pub mod read_only;
 pub mod roles;
 pub mod syncs;
+pub mod tree_limit;
 pub mod workload;

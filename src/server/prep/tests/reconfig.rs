@@ -114,3 +114,13 @@ fn the_transaction_sets_the_node_of_the_configuration() {
     let stat = reply.stat;
     assert_eq!((stat.version, stat.czxid, stat.mzxid, stat.mtime), (-1, Zxid(0), Zxid(1), 70));
 }
+
+#[test]
+fn a_full_tree_does_not_stop_it() {
+    let server = Server::with_options(0, |options| {
+        (options.reconfig_enabled, options.tree_max_bytes) = (true, Some(1));
+    });
+    let mut leader = Leader { server, members: Members::default() };
+    assert_eq!(leader.server.code(create("/a", 0)), -8);
+    assert_eq!(leader.code(-1, &[Id::new("super", "")]), 0);
+}
