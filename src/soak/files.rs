@@ -6,8 +6,10 @@ use std::fs::{self, DirEntry, File};
 use std::io::{self, BufRead, BufReader, Seek, SeekFrom};
 use std::path::PathBuf;
 
-/// Parts of the lines about a panic and about a digest mismatch, which are Java's too.
-const ALARMS: [&str; 3] = ["panicked at", "First digest mismatch", "Digests are not matching"];
+/// A part of the line about a panic.
+const PANIC: &str = "panicked at";
+/// Parts of the lines about a digest mismatch, which are Java's too.
+const MISMATCHES: [&str; 2] = ["First digest mismatch", "Digests are not matching"];
 
 #[derive(Debug, Default)]
 pub(super) struct Files {
@@ -18,11 +20,59 @@ pub(super) struct Files {
     pub purged: usize,
     present: BTreeSet<OsString>,
     log_offset: u64,
+    is_java: bool,
+    catch_up: CatchUp,
+}
+
+/// How far a Java server is with a leader's snapshot. That is fuzzy, and no leader sends a digest
+/// with it. So Java compares the digests of transactions that its tree already holds in part, and
+/// logs mismatches. All those transactions come before NEWLEADER.
+#[derive(Debug, Default, Clone, Copy)]
+enum CatchUp {
+    #[default]
+    None,
+    BeforeNewLeader,
+    /// The next snapshot that it writes names the last of them.
+    AtNewLeader,
+    /// It may still sum up the mismatches up to this zxid, when the next digest matches.
+    EndedAt(u64),
+}
+
+impl CatchUp {
+    fn after(self, line: &str) -> CatchUp {
+        let has = |part| line.contains(part);
+        match self {
+            _ if has("Getting a snapshot from leader") => CatchUp::BeforeNewLeader,
+            // It has lost its leader, or was restarted.
+            _ if has("Peer state changed: looking") || has("Reading configuration from") => {
+                CatchUp::None
+            }
+            CatchUp::BeforeNewLeader if has("received NEWLEADER") => CatchUp::AtNewLeader,
+            CatchUp::AtNewLeader => {
+                number_after(line, "Snapshotting: 0x", 16).map_or(self, CatchUp::EndedAt)
+            }
+            _ => self,
+        }
+    }
+
+    fn excuses(self, mismatch: &str) -> bool {
+        match self {
+            CatchUp::BeforeNewLeader => true,
+            CatchUp::EndedAt(last) => {
+                number_after(mismatch, "Last value:", 10).is_some_and(|zxid| zxid <= last)
+            }
+            CatchUp::None | CatchUp::AtNewLeader => false,
+        }
+    }
+}
+
+fn number_after(line: &str, label: &str, radix: u32) -> Option<u64> {
+    u64::from_str_radix(line.split_once(label)?.1.split_whitespace().next()?, radix).ok()
 }
 
 impl Files {
-    pub(super) fn new(folder: PathBuf) -> Files {
-        Files { folder, ..Files::default() }
+    pub(super) fn new(folder: PathBuf, is_java: bool) -> Files {
+        Files { folder, is_java, ..Files::default() }
     }
 
     pub(super) fn count_snapshots(&mut self) {
@@ -50,7 +100,11 @@ impl Files {
         while log.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
             self.log_offset += line.len() as u64;
             let text = String::from_utf8_lossy(&line);
-            if ALARMS.iter().any(|alarm| text.contains(alarm)) {
+            if self.is_java {
+                self.catch_up = self.catch_up.after(&text);
+            }
+            let is_mismatch = MISMATCHES.iter().any(|part| text.contains(part));
+            if text.contains(PANIC) || (is_mismatch && !self.catch_up.excuses(&text)) {
                 return Ok(Some(text.trim_end().to_owned()));
             }
             line.clear();
@@ -71,11 +125,32 @@ mod tests {
     #[test]
     fn an_alarm_is_found_once_even_if_its_line_comes_in_parts() {
         let folder = tempfile::tempdir().unwrap();
-        let mut files = Files::new(folder.path().into());
+        let mut files = Files::new(folder.path().into(), false);
         fs::write(folder.path().join("log"), "fine\nFirst digest mis").unwrap();
         assert_eq!(files.alarm().unwrap(), None);
         fs::write(folder.path().join("log"), "fine\nFirst digest mismatch\n").unwrap();
         assert_eq!(files.alarm().unwrap().unwrap(), "First digest mismatch");
         assert_eq!(files.alarm().unwrap(), None);
+    }
+
+    #[test]
+    fn only_javas_mismatches_between_a_snapshot_and_newleader_are_excused() {
+        const SNAP: &str = "Getting a snapshot from leader 0x10";
+        const FIRST: &str = "Message:Digests are not matching. Value is Zxid. Value:17";
+        const END: &str = "Learner received NEWLEADER message\nSnapshotting: 0x14 to snapshot.14";
+        let sum = |last| format!("[3 times] Message: Digests are not matching. Last value:{last}");
+        let is_alarm = |is_java, lines: &[&str]| {
+            let folder = tempfile::tempdir().unwrap();
+            fs::write(folder.path().join("log"), lines.join("\n") + "\n").unwrap();
+            Files::new(folder.path().into(), is_java).alarm().unwrap().is_some()
+        };
+        assert!(!is_alarm(true, &[SNAP, FIRST, "First digest mismatch on txn", &sum(19), END]));
+        assert!(!is_alarm(true, &[SNAP, FIRST, END, &sum(20)]));
+        assert!(is_alarm(true, &[SNAP, FIRST, END, &sum(21)]));
+        assert!(is_alarm(true, &[SNAP, END, FIRST]));
+        assert!(is_alarm(true, &[SNAP, "Peer state changed: looking", FIRST]));
+        assert!(is_alarm(true, &[SNAP, "Reading configuration from: zoo.cfg", FIRST]));
+        assert!(is_alarm(true, &[FIRST]));
+        assert!(is_alarm(false, &[SNAP, FIRST]));
     }
 }

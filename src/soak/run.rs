@@ -83,7 +83,7 @@ impl Soak<'_> {
         load::create_ballast(node.address, self.options)?;
         self.node_count = load::node_count(node.address, self.options)?;
         for (id, node) in &self.status.nodes {
-            let (files, is_kept) = (Files::new(self.servers.folder(*id)), id == kept);
+            let (files, is_kept) = (Files::new(self.servers.folder(*id), node.is_java), id == kept);
             let member = Member { is_java: node.is_java, is_kept, files, ..Member::default() };
             self.report.members.insert(*id, member);
         }
@@ -190,8 +190,8 @@ impl Soak<'_> {
                 self.servers.run(&format!("add {new} {role} --wait {wait_s}"))?;
                 self.wait(length)?;
                 self.await_healthy(Instant::now() + options.recovery_timeout())?;
-                check_log(new, &mut Files::new(self.servers.folder(new)))?;
-                self.status.nodes.remove(&new);
+                let is_java = self.status.nodes.remove(&new).is_some_and(|node| node.is_java);
+                check_log(new, &mut Files::new(self.servers.folder(new), is_java))?;
                 self.servers.run(&format!("remove {new} --wait {wait_s}"))
             }
             Kind::Storm => {
