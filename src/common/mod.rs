@@ -10,6 +10,7 @@ pub mod net;
 pub mod os;
 pub mod path_utils;
 pub mod progress;
+pub mod split_mix;
 pub mod sync;
 pub mod text;
 pub mod thread;

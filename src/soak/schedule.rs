@@ -1,6 +1,6 @@
 //! Which faults a round has, and whom they hit. All follows from the seed.
 
-use crate::workload::Random;
+use crate::common::split_mix::SplitMix64;
 
 pub(super) type NodeId = u16;
 
@@ -76,21 +76,21 @@ pub(super) struct RoundSchedule {
 }
 
 pub(super) struct Schedule {
-    random: Random,
+    random: SplitMix64,
     /// The kinds that come before any is repeated.
     remaining: Vec<Kind>,
 }
 
 impl Schedule {
     pub(super) fn new(seed: u64) -> Schedule {
-        Schedule { random: Random(seed), remaining: Vec::new() }
+        Schedule { random: SplitMix64::new(seed), remaining: Vec::new() }
     }
 
     pub(super) fn next_round(&mut self) -> RoundSchedule {
         RoundSchedule {
-            seed: self.random.next(),
+            seed: self.random.next_u64(),
             faults: (0..FAULTS_PER_ROUND).map(|_| self.next_fault()).collect(),
-            calm_ticks: if self.random.one_in(4) { 40 } else { 10 },
+            calm_ticks: if self.random.is_one_in(4) { 40 } else { 10 },
         }
     }
 
@@ -103,8 +103,8 @@ impl Schedule {
         Fault {
             kind: remaining.swap_remove(random.below(remaining.len())),
             ticks: 1 + random.below(14) as u32,
-            adds_voter: !random.one_in(3),
-            target: random.pick(&targets),
+            adds_voter: !random.is_one_in(3),
+            target: random.one_of(&targets),
             choice: random.below(420),
         }
     }

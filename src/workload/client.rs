@@ -8,11 +8,10 @@ use std::time::Duration;
 
 use super::connection::Shared;
 use super::history::{Log, Request};
-use super::plan::{
-    CONTAINED, CONTAINER, EPHEMERALS, PAIR, PARENTS, QUEUE, REGISTERS, Random, SLOTS,
-};
+use super::plan::{CONTAINED, CONTAINER, EPHEMERALS, PAIR, PARENTS, QUEUE, REGISTERS, SLOTS};
 use super::session::Session;
 use crate::client::NO_SESSION;
+use crate::common::split_mix::SplitMix64;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::proto::{CreateMode, Zxid};
 
@@ -23,7 +22,7 @@ const EPHEMERALS_PER_SESSION: usize = 2;
 pub(super) struct Client {
     shared: Arc<Shared>,
     pub session: Session,
-    random: Random,
+    random: SplitMix64,
     stop: StopSignal,
     last_value: u64,
     last_server: usize,
@@ -31,7 +30,8 @@ pub(super) struct Client {
 
 impl Client {
     pub(super) fn new(shared: &Arc<Shared>, number: usize, zxid: Zxid, stop: StopSignal) -> Client {
-        let mut random = Random(Random(shared.plan.seed).next() ^ Random(number as u64).next());
+        let spread = |seed| SplitMix64::new(seed).next_u64();
+        let mut random = SplitMix64::new(spread(shared.plan.seed) ^ spread(number as u64));
         Client {
             shared: shared.clone(),
             session: Session::new(shared, number, zxid),
@@ -75,11 +75,11 @@ impl Client {
     /// Tries the next server, and waits a little if that fails.
     pub(super) fn reconnect(&mut self) {
         let server = self.next_server();
-        self.session.is_patient = self.random.one_in(4);
+        self.session.is_patient = self.random.is_one_in(4);
         if self.session.connect(server, false) {
             return;
         }
-        if self.shared.plan.has_read_only_servers && self.random.one_in(3) {
+        if self.shared.plan.has_read_only_servers && self.random.is_one_in(3) {
             self.visit_read_only(server);
         }
         let most = self.session.timeout / 4 / self.shared.plan.servers.len() as u32;
@@ -121,7 +121,7 @@ impl Client {
             }
             3 => {
                 // Silence, with the connection open or closed.
-                let _open = self.session.connection.take().filter(|_| self.random.one_in(2));
+                let _open = self.session.connection.take().filter(|_| self.random.is_one_in(2));
                 self.stop.wait_for(timeout + self.random.up_to(timeout + Duration::from_secs(1)));
             }
             _ => self.move_session(),
@@ -129,15 +129,15 @@ impl Client {
     }
 
     fn move_session(&mut self) {
-        if self.random.one_in(2) {
+        if self.random.is_one_in(2) {
             let requests = self.requests();
             self.session.send(requests);
         }
-        let old = self.session.connection.take().filter(|_| self.random.one_in(2));
+        let old = self.session.connection.take().filter(|_| self.random.is_one_in(2));
         self.last_server = self.random.below(self.shared.plan.servers.len());
         self.reconnect();
-        if let Some(old) = old.filter(|_| self.random.one_in(2)) {
-            let request = if self.random.one_in(3) { self.read() } else { self.set() };
+        if let Some(old) = old.filter(|_| self.random.is_one_in(2)) {
+            let request = if self.random.is_one_in(3) { self.read() } else { self.set() };
             self.session.use_old(old, request);
         }
     }
@@ -158,7 +158,7 @@ impl Client {
     }
 
     fn requests(&mut self) -> Vec<Request> {
-        let count = if self.random.one_in(3) { 2 + self.random.below(7) } else { 1 };
+        let count = if self.random.is_one_in(3) { 2 + self.random.below(7) } else { 1 };
         let mut requests = Vec::new();
         for _ in 0..count {
             match self.random.below(20) {
@@ -166,10 +166,10 @@ impl Client {
                 7..=8 => requests.extend([Request::Sync, self.read()]),
                 9..=12 => requests.push(self.set()),
                 13..=14 => {
-                    let must_fail = self.random.one_in(4);
+                    let must_fail = self.random.is_one_in(4);
                     requests.push(Request::SetPair { value: self.value(), must_fail });
                 }
-                15 if self.random.one_in(3) => requests.push(Request::AddWatch),
+                15 if self.random.is_one_in(3) => requests.push(Request::AddWatch),
                 _ => requests.push(self.create_or_delete()),
             }
         }
@@ -183,20 +183,20 @@ impl Client {
 
     fn read(&mut self) -> Request {
         let random = &mut self.random;
-        let watch = random.one_in(2);
+        let watch = random.is_one_in(2);
         match random.below(10) {
-            0..=2 => Request::Get { path: random.pick(&REGISTERS).into(), watch },
-            3 => Request::Get { path: random.pick(&SLOTS).into(), watch },
-            4 => Request::Exists { path: random.pick(&SLOTS).into(), watch },
-            5 => Request::Get { path: random.pick(&PAIR).into(), watch: false },
+            0..=2 => Request::Get { path: random.one_of(&REGISTERS).into(), watch },
+            3 => Request::Get { path: random.one_of(&SLOTS).into(), watch },
+            4 => Request::Exists { path: random.one_of(&SLOTS).into(), watch },
+            5 => Request::Get { path: random.one_of(&PAIR).into(), watch: false },
             6 => Request::GetPair,
-            _ => Request::List { path: random.pick(&PARENTS).into(), watch },
+            _ => Request::List { path: random.one_of(&PARENTS).into(), watch },
         }
     }
 
     pub(super) fn set(&mut self) -> Request {
-        let path = self.random.pick(&REGISTERS);
-        let seen = self.session.seen.get(path).filter(|_| self.random.one_in(2));
+        let path = self.random.one_of(&REGISTERS);
+        let seen = self.session.seen.get(path).filter(|_| self.random.is_one_in(2));
         let version = seen.map_or(-1, |node| node.stat.version);
         Request::Set { path: path.into(), value: self.value(), version }
     }
@@ -233,8 +233,10 @@ impl Client {
                 1 => create(CONTAINED, CreateMode::Persistent),
                 _ => Request::Delete { path: CONTAINED.into() },
             },
-            _ if self.random.one_in(2) => create(self.random.pick(&SLOTS), CreateMode::Persistent),
-            _ => Request::Delete { path: self.random.pick(&SLOTS).into() },
+            _ if self.random.is_one_in(2) => {
+                create(self.random.one_of(&SLOTS), CreateMode::Persistent)
+            }
+            _ => Request::Delete { path: self.random.one_of(&SLOTS).into() },
         }
     }
 }

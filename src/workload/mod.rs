@@ -16,7 +16,6 @@ mod subtree;
 
 pub use history::{Counts, History};
 pub use plan::Plan;
-pub(crate) use plan::Random;
 pub use round::Round;
 pub use rules::{Conditions, Rule, Violation, check};
 pub use subtree::{WorkloadError, delete_subtree, verify_final_state};

@@ -1,7 +1,9 @@
-//! What a round does, the nodes that it uses, and its random numbers.
+//! What a round does, and the nodes that it uses.
 
 use std::net::SocketAddr;
 use std::time::Duration;
+
+use crate::common::split_mix::SplitMix64;
 
 /// The settings of one round.
 #[derive(Debug, Clone)]
@@ -43,35 +45,6 @@ pub(super) const PARENTS: [&str; 3] = ["slots", QUEUE, EPHEMERALS];
 pub(super) const CONTAINER: &str = "container";
 pub(super) const CONTAINED: &str = "container/child";
 
-/// SplitMix64.
-pub(crate) struct Random(pub(crate) u64);
-
-impl Random {
-    pub(crate) fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let bits = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        bits ^ (bits >> 31)
-    }
-
-    pub(crate) fn below(&mut self, end: usize) -> usize {
-        (self.next() % end as u64) as usize
-    }
-
-    pub(crate) fn one_in(&mut self, count: usize) -> bool {
-        self.below(count) == 0
-    }
-
-    pub(super) fn up_to(&mut self, time: Duration) -> Duration {
-        time * self.below(1001) as u32 / 1000
-    }
-
-    #[expect(clippy::indexing_slicing, reason = "the index is below the length")]
-    pub(crate) fn pick<T: Copy>(&mut self, items: &[T]) -> T {
-        items[self.below(items.len())]
-    }
-}
-
 impl Plan {
     pub(super) fn absolute(&self, path: &str) -> String {
         format!("{}/{path}", self.root)
@@ -84,12 +57,12 @@ impl Plan {
 
     /// The bytes of a value: its number, and padding that follows from the number.
     pub(super) fn value_bytes(&self, value: u64) -> Vec<u8> {
-        let mut random = Random(value);
-        let most = if random.one_in(8) { usize::MAX } else { 32 }.min(self.value_bytes_max);
+        let mut random = SplitMix64::new(value);
+        let most = if random.is_one_in(8) { usize::MAX } else { 32 }.min(self.value_bytes_max);
         let length = random.below(most + 1).max(8);
         let mut bytes = value.to_be_bytes().to_vec();
         while bytes.len() < length {
-            bytes.extend(random.next().to_be_bytes());
+            bytes.extend(random.next_u64().to_be_bytes());
         }
         bytes.truncate(length);
         bytes

@@ -13,8 +13,8 @@ use super::history::{build, run_random_ops};
 use super::log_files::{last_logged, remove_snapshots, snapshots, tear_tail};
 use super::session::{Credentials, Session};
 use crate::client::{four_letter_word, request_frame};
+use crate::common::split_mix::SplitMix64;
 use crate::compare::launch::{Implementation, LaunchError, Server};
-use crate::compare::script::random::SplitMix64;
 use crate::jute::Jute;
 use crate::proto::messages::{
     CreateRequest, ExistsRequest, GetEphemeralsRequest, GetEphemeralsResponse,

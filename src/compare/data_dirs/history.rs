@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::{Context, ensure};
 
 use super::session::Session;
-use crate::compare::script::random::SplitMix64;
+use crate::common::split_mix::SplitMix64;
 use crate::proto::messages::{
     CheckVersionRequest, CreateRequest, CreateTtlRequest, DeleteRequest, SetAclRequest,
     SetDataRequest,

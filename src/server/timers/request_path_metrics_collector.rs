@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 use log::info;
 
 use crate::common::config::PathStatsSettings;
+use crate::common::split_mix::SplitMix64;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, StoppableThread};
@@ -203,11 +204,9 @@ impl RequestPathMetricsCollector {
     }
 
     fn is_in_sample(&self) -> bool {
-        // SplitMix64. Relaxed: drawing a number twice does no harm.
-        let mut z = self.sample.fetch_add(0x9e37_79b9_7f4a_7c15, Ordering::Relaxed);
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        ((z ^ (z >> 31)) >> 40) as f32 / (1u32 << 24) as f32 <= self.settings.sample_rate as f32
+        // Relaxed: drawing a number twice does no harm.
+        let bits = SplitMix64::new(self.sample.fetch_add(1, Ordering::Relaxed)).next_u64();
+        (bits >> 40) as f32 / (1u32 << 24) as f32 <= self.settings.sample_rate as f32
     }
 
     fn close_slot(&self) {

@@ -1,23 +1,21 @@
 //! Random numbers, all from one seed.
 
-/// SplitMix64: the same sequence for the same seed, everywhere.
+use zabkeeper::common::split_mix::SplitMix64;
+
+/// The same sequence for the same seed, everywhere.
 #[derive(Debug, Clone)]
-pub struct Rng(u64);
+pub struct Rng(SplitMix64);
 
 impl Rng {
     pub fn new(seed: u64) -> Rng {
         // Seeds are small neighbours: spread them first.
-        let mut rng = Rng(seed.wrapping_mul(0xD134_2543_DE82_EF95) ^ 0x5EED);
+        let mut rng = Rng(SplitMix64::new(seed.wrapping_mul(0xD134_2543_DE82_EF95) ^ 0x5EED));
         rng.next();
         rng
     }
 
     pub fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mut x = self.0;
-        x = (x ^ (x >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        x = (x ^ (x >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        x ^ (x >> 31)
+        self.0.next_u64()
     }
 
     /// Another sequence, whose use does not shift this one.

@@ -7,15 +7,14 @@
 //! auth packet, which overtakes earlier replies, and each write after a hard quota was set: the
 //! quota counts only applied writes, so a pipeline could exceed it.
 
-mod split_mix;
 mod tree_model;
 
 use std::sync::Arc;
 
-pub use split_mix::SplitMix64;
 use tree_model::TreeModel;
 
 use super::{Action, Call, Hello, Passwd, Request, Script, ScriptZxid, SetWatchesAt, Step};
+use crate::common::split_mix::SplitMix64;
 use crate::compare::launch::SUPER_TOKEN;
 use crate::jute::Buffer;
 use crate::proto::messages::{
