@@ -36,18 +36,10 @@ pub struct ConfigOption {
 }
 
 impl ConfigOption {
-    /// Whether this option describes the key `name` of `zoo.cfg`.
-    pub(super) fn is_key(&self, key: &str) -> bool {
-        if self.status == Status::Scripts || self.status == Status::Client {
-            return false;
-        }
-        // Exact names come before patterns in the table.
-        let prefix = self.key.strip_suffix(".N").map(|prefix| (prefix, true));
-        let prefix = prefix.or_else(|| self.key.strip_suffix(".<n>").map(|prefix| (prefix, true)));
-        match prefix.or_else(|| self.key.strip_suffix(".*").map(|prefix| (prefix, false))) {
-            Some((prefix, _)) => key.strip_prefix(prefix).is_some_and(|rest| rest.starts_with('.')),
-            None => self.key == key,
-        }
+    /// If the key is a pattern such as `server.N`, its fixed part with the dot.
+    pub(super) fn key_prefix(&self) -> Option<&'static str> {
+        let prefix = ["N", "<n>", "*"].into_iter().find_map(|rest| self.key.strip_suffix(rest));
+        prefix.filter(|prefix| prefix.ends_with('.'))
     }
 
     /// Whether the file can set it: the parser knows the key, or the option reads a property

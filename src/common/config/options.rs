@@ -50,8 +50,18 @@ fn parse_row(row: &'static str) -> Option<ConfigOption> {
 /// Finds the option that a key of `zoo.cfg` sets.
 #[must_use]
 pub fn find(key: &str) -> Option<&'static ConfigOption> {
-    let patterns = OPTIONS.iter().filter(|option| option.is_key(key));
-    patterns.max_by_key(|option| option.key == key)
+    // A start asks hundreds of times.
+    static BY_KEY: LazyLock<BTreeMap<&str, &ConfigOption>> =
+        LazyLock::new(|| of_the_server().map(|option| (option.key, option)).collect());
+    static BY_PREFIX: LazyLock<Vec<(&str, &ConfigOption)>> = LazyLock::new(|| {
+        of_the_server().filter_map(|option| Some((option.key_prefix()?, option))).collect()
+    });
+    let by_prefix = || BY_PREFIX.iter().rfind(|(prefix, _)| key.starts_with(prefix));
+    BY_KEY.get(key).or_else(|| by_prefix().map(|(_, option)| option)).copied()
+}
+
+fn of_the_server() -> impl Iterator<Item = &'static ConfigOption> {
+    OPTIONS.iter().filter(|option| !matches!(option.status, Status::Scripts | Status::Client))
 }
 
 /// Whether the parser uses a key to decide which kind of server to start.
