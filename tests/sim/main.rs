@@ -16,6 +16,12 @@ mod world;
 use clap::Parser;
 use runner::{Output, Sweep};
 
+/// jemalloc reads these options after the server's own. One thread runs at a time, and most live
+/// briefly, so their caches of memory would cause half of all page faults.
+#[expect(unsafe_code, reason = "jemalloc reads its options from a symbol of this name")]
+#[unsafe(export_name = "_rjem_malloc_conf_2_conf_harder")]
+static ALLOCATOR_OPTIONS: &[u8; 52] = b"narenas:1,tcache_max:1024,tcache_nslots_small_max:8\0";
+
 /// `scripts/simulate.sh --help` explains them.
 #[derive(Parser)]
 #[command(name = "scripts/simulate.sh")]
