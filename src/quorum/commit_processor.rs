@@ -294,8 +294,12 @@ impl Worker {
             }
             self.pass_on();
         }
-        // Their connections are closed, so the clients never learn the outcome, as in Java.
+        // Their outcome is unknown. The end of the connection tells the client so, as in Java.
         for pending in self.matcher.into_pending() {
+            if let Some(cnxn) = &pending.request.cnxn {
+                cnxn.set_stale();
+                cnxn.close();
+            }
             self.server.intake().request_finished(&pending.request);
         }
         log::info!("CommitProcessor exited loop!");

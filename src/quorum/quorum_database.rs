@@ -132,9 +132,8 @@ impl QuorumDatabase {
         }
     }
 
-    /// Shows the active configuration in `/zookeeper/config`. Call it before a role serves, when
-    /// there are no clients, so no watch fires. Java writes the node when the role already serves,
-    /// and fires each watch twice.
+    /// Shows the active configuration in `/zookeeper/config`. Call it before a role serves. Java
+    /// writes the node when the role already serves, and fires each watch twice.
     pub fn show_config(&self) {
         let membership = self.membership.load();
         set_config_node(&mut self.db.tree_mut(), membership.committed(), &self.metrics);

@@ -30,6 +30,7 @@ use super::zab::learner_masters::LearnerMasters;
 use super::zab::{Membership, ServerState, Vote};
 use crate::auth::{AclPolicy, AuthenticationHelper};
 use crate::common::config::{ClientAuth, LearnerType, QuorumSettings, ServerConfig};
+use crate::common::millis::ElapsedMs;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::ServerListener;
@@ -39,6 +40,7 @@ use crate::persistence::real_disk::RealDisk;
 use crate::persistence::{FileSnap, PersistenceError, VERSION_DIR};
 use crate::proto::{Epoch, ServerId, Zxid};
 use crate::server::cnxn::client_ports::ClientPorts;
+use crate::server::cnxn::hold::HoldLimits;
 use crate::server::cnxn::server_slot::ServerSlot;
 use crate::server::live_settings::LiveQuorumSettings;
 use crate::server::state::server_role::ServerRole;
@@ -384,6 +386,21 @@ impl QuorumPeer {
     /// ends.
     pub fn server_slot(&self) -> &Arc<ServerSlot> {
         &self.server_slot
+    }
+
+    /// How long clients may be held from now on; `None` if their connections have to be closed.
+    /// `heard_ms` is when the leader was last heard, or on a leader its quorum.
+    pub fn hold_limits(&self, heard_ms: ElapsedMs) -> Option<HoldLimits> {
+        let hold_ms = i64::from(self.settings.maintenance.hold_time_ms);
+        let (until_ms, tick_ms) = (time::elapsed_ms() + hold_ms, self.tick_time_ms().into());
+        (hold_ms > 0 && self.is_running()).then_some(HoldLimits { until_ms, heard_ms, tick_ms })
+    }
+
+    /// Holds the clients while the present role ends in order: requests in flight are still answered.
+    pub fn pause_clients(&self) {
+        if let Some(limits) = self.hold_limits(time::elapsed_ms()) {
+            self.server_slot.pause(limits);
+        }
     }
 
     /// The parts for building the server of a role.

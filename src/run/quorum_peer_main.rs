@@ -6,6 +6,7 @@
 //! four letter words, and closes other connections, as in Java.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::quorum_roles::QuorumRoles;
 use super::server_process::{ProcessResources, Serving};
@@ -34,6 +35,7 @@ use crate::quorum::quorum_peer::{QuorumPeer, QuorumPeerParts};
 use crate::quorum::quorum_peer_thread::{self, Roles};
 use crate::quorum::start_members::{MemberFiles, StartMembers, StartMembersError};
 use crate::quorum::verifier::QuorumVerifier;
+use crate::server::cnxn::drain::drain;
 use crate::server::report::environment;
 use crate::server::server_cnxn_factory::ServerCnxnFactory;
 
@@ -171,11 +173,20 @@ struct Member {
 }
 
 impl Serving for Member {
+    fn prepare_stop(&self) {
+        let slot = self.peer.server_slot();
+        let drain_ms = self.peer.settings().maintenance.drain_time_ms;
+        slot.refuse_new_clients();
+        drain(slot.cnxns(), Duration::from_millis(drain_ms.unsigned_abs().into()));
+    }
+
     /// The role itself ends its server.
     fn shutdown(self, _factory: &mut ServerCnxnFactory) {
         self.peer.shutdown().stop();
         self.roles.stop_election();
         self.thread.join();
+        // Between two roles there may be held connections.
+        self.peer.server_slot().clear();
     }
 }
 

@@ -30,6 +30,9 @@ use crate::server::timers::pause_monitor::PauseMonitor;
 
 /// The serving part of a process: a standalone server, or a member with its roles.
 pub(super) trait Serving: Sized {
+    /// Called before a stop that an operator has asked for, while everything still runs.
+    fn prepare_stop(&self) {}
+
     /// Shuts it down in order and joins its threads. The listeners of `factory` end after it.
     fn shutdown(self, factory: &mut ServerCnxnFactory);
 }
@@ -154,6 +157,12 @@ impl<S: Serving> ServerProcess<S> {
         cleanup.start()?;
         self.services.push(Box::new(cleanup));
         Ok(())
+    }
+
+    /// Reports "not ready", and lets other members take over the work of this one.
+    pub(super) fn prepare_stop(&self) {
+        self.admin.process.shutdown_begins();
+        self.serving.prepare_stop();
     }
 
     /// Shuts everything down.

@@ -131,6 +131,7 @@ pub(super) fn serve<S: Serving>(
                     Ok(Stop::Failure(code)) => code,
                     Ok(Stop::Signal(signal)) => {
                         log::info!("Stopping on signal {signal}");
+                        process.prepare_stop();
                         ExitCode::ExecutionFinished
                     }
                     Err(_) => ExitCode::UnexpectedError,

@@ -5,6 +5,7 @@
 //!
 //! ```text
 //! standalone, running_server, server_cnxn_factory
+//! held_clients
 //! admin       commands over HTTP
 //! chain       transactions: prepared, logged, applied
 //! answer      replies and events for clients
@@ -28,6 +29,7 @@ pub mod audit;
 pub mod chain;
 pub mod cnxn;
 pub mod command;
+mod held_clients;
 pub mod live_settings;
 pub mod prep;
 pub mod report;

@@ -3,15 +3,15 @@
 //!
 //! The start:
 //! 1. The chain, last stage first, because each stage passes requests on to the next.
-//! 2. The gauges.
+//! 2. The gauges, and the connections that the last role has [held](super::held_clients).
 //! 3. The intake. Services come later, because earlier requests would be lost.
 //! 4. The role is told ([`Chain::opened`]). A leader then accepts the requests of its learners.
 //! 5. The services. They send requests to close expired sessions and to delete empty containers.
 //! 6. The clients, when everything else is there.
 //!
 //! The shutdown:
-//! 1. The clients. First wake the threads that wait for admission, or their connections would not
-//!    end.
+//! 1. The clients, who are closed or held. First wake the threads that wait for admission, or their
+//!    connections would not end.
 //! 2. The services, because they send requests.
 //! 3. The intake, then the chain, first stage first. Each stage finishes its requests before the
 //!    next one ends. So all proposals are logged, and all commits are applied.
@@ -23,16 +23,22 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::chain::request_processor::RequestProcessor;
 use super::chain::stage::Stage;
 use super::chain::sync_request_processor::LogHolder;
+use super::cnxn::hold::HoldLimits;
 use super::cnxn::server_slot::ServerSlot;
+use super::held_clients;
 use super::state::gauges;
 use super::state::zookeeper_server::{CurrentServer, Parts, State, ZooKeeperServer};
 use super::timers::container_manager::{ContainerManager, ContainerServer};
 use crate::persistence::FileTxnSnapLog;
 use crate::session::SessionExpirer;
+
+/// The pause between two checks for threads that still pass packets to a paused server.
+const WORK_POLL_INTERVAL: Duration = Duration::from_micros(200);
 
 /// A timer, a tracker or another service beside the chain. Dropping it ends it and joins its
 /// threads.
@@ -68,6 +74,8 @@ pub struct RunningServer<C: Chain> {
     /// They are dropped in the order of their start.
     services: Vec<Service>,
     log: LogHolder,
+    /// Whether its connections stay open for the next role.
+    holds_clients: bool,
 }
 
 /// A server that failed to start. All its parts have ended.
@@ -93,7 +101,15 @@ impl<C: Chain> RunningServer<C> {
             // The stages that were started have been dropped, which ends them.
             Err(error) => return Err(NotStarted { error, log: log.take().map(Box::new) }),
         };
-        let mut running = RunningServer { server, slot, current, chain, services: Vec::new(), log };
+        let mut running = RunningServer {
+            server,
+            slot,
+            current,
+            chain,
+            services: Vec::new(),
+            log,
+            holds_clients: false,
+        };
         match running.open() {
             Ok(()) => Ok(running),
             Err(error) => Err(NotStarted { error, log: running.shutdown().map(Box::new) }),
@@ -104,6 +120,7 @@ impl<C: Chain> RunningServer<C> {
         let server = &self.server;
         gauges::register(server);
         server.role().register_gauges(&server.metrics().gauges);
+        held_clients::resume(server, self.slot.stop_hold_timer());
         if let Some(sender) = self.chain.first().sender() {
             server.start_intake(sender);
         }
@@ -113,6 +130,8 @@ impl<C: Chain> RunningServer<C> {
         self.current.set(&self.server);
         if self.server.role().serves_clients() {
             self.slot.set_server(Arc::clone(&self.server));
+        } else {
+            self.slot.clear();
         }
         Ok(())
     }
@@ -154,6 +173,24 @@ impl<C: Chain> RunningServer<C> {
         self.slot.clear();
     }
 
+    /// Like [`close_clients`](Self::close_clients), but with `limits` the connections stay open for
+    /// the next role. Earlier limits of a pause stay in force.
+    pub fn hold_clients(&mut self, limits: Option<HoldLimits>) {
+        let Some(limits) = limits.filter(|_| self.server.is_running()) else {
+            return self.close_clients();
+        };
+        self.holds_clients = true;
+        self.current.remember_root_acl(self.server.db());
+        self.slot.pause(limits);
+        self.server.intake().admission().stop();
+        // Until then the server runs: a packet that finds it stopped ends its connection.
+        while self.slot.is_working() {
+            std::thread::sleep(WORK_POLL_INTERVAL);
+        }
+        self.server.set_state(State::Shutdown);
+        self.slot.remove_paused();
+    }
+
     /// Shuts everything down. Returns the closed log; `None` if there was none, or if its thread
     /// has failed, which the listener knows.
     pub fn shutdown(self) -> Option<FileTxnSnapLog> {
@@ -165,10 +202,15 @@ impl<C: Chain> RunningServer<C> {
 
 impl<C: Chain> Drop for RunningServer<C> {
     fn drop(&mut self) {
-        self.close_clients();
+        if !self.holds_clients {
+            self.close_clients();
+        }
         self.services.clear();
         self.server.intake().close();
         self.chain.end();
+        if self.holds_clients {
+            held_clients::role_has_ended(&self.server);
+        }
         self.current.remember_root_acl(self.server.db()); // The last requests may have changed it.
         self.server.snapshots().cancel();
         self.server.metrics().gauges.clear();

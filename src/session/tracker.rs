@@ -55,6 +55,12 @@ pub trait SessionTracker: Send + Sync {
     /// see it closing.
     fn remove_session(&self, id: SessionId);
 
+    /// Takes over the session of a connection that the last role has held, before this one serves.
+    /// Returns false if it cannot.
+    fn adopt_session(&self, _session: &Arc<Session>, _is_global: bool) -> bool {
+        false
+    }
+
     /// Whether the session is known (`isTrackingSession`).
     fn is_tracking_session(&self, id: SessionId) -> bool;
 

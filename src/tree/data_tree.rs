@@ -448,7 +448,7 @@ impl DataTree {
 
     /// Writes the configuration into its node. Each server does that for itself at its start
     /// (`initConfigInZKDatabase`): mzxid is the configuration's version, and the node's version is
-    /// -1.
+    /// -1. Watches fire only if the text changes, because each role writes it.
     pub fn set_config(
         &mut self,
         config: &[u8],
@@ -458,7 +458,13 @@ impl DataTree {
     ) -> Result<Stat, Code> {
         self.add_config_node();
         let data = Data::Own(config);
-        self.set_data(CONFIG_NODE, data, -1, config_version, time_ms, sink)
+        let is_same = self.node(CONFIG_NODE).is_some_and(|node| node.data() == Some(config));
+        let watches = is_same.then(|| std::mem::take(&mut self.watches));
+        let stat = self.set_data(CONFIG_NODE, data, -1, config_version, time_ms, sink);
+        if let Some(watches) = watches {
+            self.watches = watches;
+        }
+        stat
     }
 
     /// Whether the path is one of the server's own, which clients may not delete (`isSpecialPath`).

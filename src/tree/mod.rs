@@ -46,7 +46,7 @@ pub use quotas::StatsTrack;
 pub use serialize::SnapshotWalk;
 pub use size::node_size_bytes;
 pub use watch::{
-    NoWatches, WatchManager, WatchSink, WatchStats, WatcherId, WatcherMode, WatchesSummary,
-    WatchesToSet,
+    HeldChanges, NoWatches, WatchManager, WatchSink, WatchStats, WatcherId, WatcherMode,
+    WatchesSummary, WatchesToSet,
 };
 pub use watch_requests::WATCHES_AT_ONCE;

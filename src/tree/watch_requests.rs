@@ -4,10 +4,11 @@ use std::ops::Range;
 
 use parking_lot::{Mutex, MutexGuard};
 
-use super::watch::Kind;
+use super::watch::{HeldChanges, Kind};
 use super::{
     DataTree, NodeRef, WatchManager, WatcherId, WatcherMode, WatchesSummary, WatchesToSet,
 };
+
 use crate::proto::{AddWatchMode, EventType, WatcherType};
 
 /// The number of watches that are set, removed or listed while the locks are held once: half a
@@ -126,6 +127,17 @@ impl DataTree {
             has_more
         };
         remove_some(&self.watches.data) | remove_some(&self.watches.child)
+    }
+
+    /// Keeps all further events until [`take_held_changes`](Self::take_held_changes).
+    pub fn hold_changes(&mut self) {
+        self.watches.held = Some(Box::default());
+    }
+
+    /// The changes since [`hold_changes`](Self::hold_changes); `None` if they were too many, or that
+    /// was not called on this tree.
+    pub fn take_held_changes(&mut self) -> Option<Box<HeldChanges>> {
+        self.watches.held.take().filter(|changes| changes.is_complete())
     }
 
     /// The number of watches in both tables (`getWatchCount`).

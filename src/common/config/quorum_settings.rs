@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use super::error::ConfigError;
+use super::maintenance_settings::MaintenanceSettings;
 use super::quorum_server::LearnerType;
 use super::sasl_settings::QuorumAuthSettings;
 use super::settings::{
@@ -87,6 +88,8 @@ file_options! {
         tls: TlsSettings = TlsSettings::new(TlsSide::Quorum);
         /// The part of a leader.
         leader: LeaderSettings;
+        /// Changes of the leader, and planned stops.
+        maintenance: MaintenanceSettings;
         /// The part of a follower or an observer.
         learner: LearnerSettings;
         /// The connections and waits of elections.
@@ -207,9 +210,13 @@ impl QuorumSettings {
         self.cnx = QuorumCnxSettings::read(reader)?;
         check_commit_processor(reader.system)?;
         self.leader = LeaderSettings::read(reader)?;
+        self.maintenance = MaintenanceSettings::read(reader)?;
         self.messages = MessageTrackerSettings::read(reader)?;
         if cfg!(feature = "testing") {
             self.like_java = reader.system.get("likeJava").and_then(|run| run.parse().ok());
+        }
+        if self.is_like_java() {
+            (self.maintenance.hold_time_ms, self.maintenance.drain_time_ms) = (0, 0);
         }
         Ok(())
     }
@@ -220,6 +227,7 @@ pub(super) fn rows() -> impl Iterator<Item = Row> {
     let groups = [
         QuorumSettings::rows(),
         LeaderSettings::rows(),
+        MaintenanceSettings::rows(),
         LearnerSettings::rows(),
         QuorumCnxSettings::rows(),
         MessageTrackerSettings::rows(),

@@ -19,6 +19,7 @@ use super::leader_zookeeper_server;
 use super::learner_cnx_acceptor::{self, LearnerCnxAcceptor};
 use super::learner_master::{EpochMaster, LearnerError, LearnerMaster};
 use super::txn_log_source::TxnLogSource;
+use crate::common::millis::ElapsedMs;
 use crate::common::time;
 use crate::persistence::PersistenceError;
 use crate::proto::{ServerId, Zxid};
@@ -109,7 +110,7 @@ fn lead_with(
         return Err(error.into());
     }
     let log = match leader_zookeeper_server::start(leader, start, database.snap_log) {
-        Ok(server) => {
+        Ok(mut server) => {
             leader.peer().state().update_election_vote(start.epoch());
             leader.peer().set_zab_state(ZabState::Broadcast);
             let writer = ConfigWriter::start(leader.peer());
@@ -117,7 +118,11 @@ fn lead_with(
                 Ok(writer) => tick(leader, &mut acceptor, server.server(), writer, events),
                 Err(error) => error.to_string(),
             };
-            server.close_clients();
+            // Unless it has paused them already, its quorum may have been silent for this long.
+            let peer = leader.peer();
+            let silent_ms = peer.sync_timeout_ms().saturating_add(peer.ticks_ms(1));
+            let heard_ms = ElapsedMs(time::elapsed_ms().0.saturating_sub_unsigned(silent_ms));
+            server.hold_clients(peer.hold_limits(heard_ms));
             shut_down(leader, &mut acceptor, &why);
             server.shutdown()
         }
@@ -304,6 +309,7 @@ fn contradicts_itself(leader: &Leader) -> bool {
 
 /// Sends the last commits to the learners before they lose their leader.
 fn hand_over(leader: &Leader) {
+    leader.peer().pause_clients();
     let learners = leader.learners.all();
     learners.iter().for_each(|link| link.close_after_flush());
     let deadline = Instant::now() + HAND_OVER_TIMEOUT;

@@ -21,11 +21,11 @@ use super::quorum_loss_watch::QuorumLossWatch;
 use super::tree_check::{ToLeader, TreeCheck, TreeDiffers};
 use crate::common::config::QuorumServer;
 use crate::common::log::rate_logger::RateLogger;
-use crate::common::millis::WallMs;
+use crate::common::millis::{ElapsedMs, WallMs};
 use crate::common::net::wire::Wire;
 use crate::common::sync::stop_signal::StopHook;
 use crate::common::time;
-use crate::jute::{Jute, JuteError, OutputExt};
+use crate::jute::{Jute, JuteError};
 use crate::persistence::PersistenceError;
 use crate::proto::quorum::LearnerInfo;
 use crate::proto::{Epoch, ServerId, TxnLogEntry, Zxid};
@@ -133,6 +133,7 @@ pub(super) fn learn(
         tree_is_ahead: false,
         connected: None,
         is_synced: false,
+        heard_ms: time::elapsed_ms(),
         new_role_at: None,
         notes: RateLogger::default(),
     };
@@ -166,6 +167,8 @@ struct Learner<'a> {
     tree_is_ahead: bool,
     connected: Option<Connected>,
     is_synced: bool,
+    /// When the last packet of the leader was read.
+    heard_ms: ElapsedMs,
     /// The reconfiguration that ends this role.
     new_role_at: Option<Zxid>,
     /// Limits log lines about ignored packets, which may be many.
@@ -219,6 +222,9 @@ impl Learner<'_> {
         while self.peer.is_running() {
             let was_acknowledged = core.has_acknowledged();
             let outcome = read_batch(&mut reader, &mut core, &mut actions);
+            if outcome.is_ok() {
+                self.heard_ms = time::elapsed_ms();
+            }
             if core.has_leader_quorum() {
                 drop(quorum_watch.take());
             }
@@ -257,6 +263,7 @@ impl Learner<'_> {
             }
             if core.is_serving() && !self.is_synced {
                 self.is_synced = true;
+                self.report_held_sessions()?;
                 self.peer.set_zab_state(ZabState::Broadcast);
                 let metrics = self.peer.metrics();
                 let millis = i64::try_from(started.elapsed().as_millis()).unwrap_or(i64::MAX);
@@ -673,16 +680,23 @@ impl Learner<'_> {
         Ok(())
     }
 
+    /// Tells the leader of the sessions whose connections have stayed open, as a reconnect would.
+    /// Otherwise they would expire if role after role ended before its first PING.
+    fn report_held_sessions(&mut self) -> Result<(), FollowError> {
+        let sessions = self.server()?.active_sessions();
+        if !sessions.is_empty() {
+            self.connected()?.link.send(&[PacketType::Ping.packet(Zxid(0), Some(sessions.into()))]);
+        }
+        Ok(())
+    }
+
     /// Answers a PING with the sessions that were active since the last one.
     fn answer_ping(&mut self, zxid: Zxid) -> Result<(), FollowError> {
         let mut data = Vec::new();
         // A probe may come with each sync, which is too often to look at all sessions.
         if !is_probe(zxid) {
             self.server()?.ping_observers();
-            for (id, timeout_ms) in self.server()?.tracker().snapshot() {
-                data.put_i64(id.0);
-                data.put_i32(timeout_ms);
-            }
+            data = self.server()?.active_sessions();
         }
         self.connected()?.link.send(&[PacketType::Ping.packet(zxid, Some(data.into()))]);
         Ok(())
@@ -757,7 +771,7 @@ impl Learner<'_> {
                 database.snap_log.close()?;
                 *database
             }
-            Phase::Serving(server) => server.shutdown()?,
+            Phase::Serving(server) => server.shutdown(self.peer.hold_limits(self.heard_ms))?,
             Phase::Changing => {
                 let why = "the server of the role did not start".to_owned();
                 return Err(PersistenceError::Poisoned(why));

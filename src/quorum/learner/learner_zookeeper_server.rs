@@ -17,6 +17,7 @@ use super::leader_queries::{LeaderQueries, LeaderStep};
 use super::learner_role::LearnerRole;
 use super::observer_master::{self, ObserverMaster, RunningObserverMaster};
 use super::send_ack_request_processor;
+use crate::jute::OutputExt;
 use crate::persistence::PersistenceError;
 use crate::proto::{ServerId, SessionId, TxnLogEntry, Zxid};
 use crate::quorum::commit_processor::{Commit, CommitProcessor};
@@ -30,6 +31,7 @@ use crate::server::chain::final_request_processor::FinalRequestProcessor;
 use crate::server::chain::request_processor::RequestProcessor;
 use crate::server::chain::stage::Stage;
 use crate::server::chain::sync_request_processor::LogHolder;
+use crate::server::cnxn::hold::HoldLimits;
 use crate::server::running_server::{Chain, NotStarted, RunningServer};
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::session::SessionTrackerSettings;
@@ -102,15 +104,20 @@ impl LearnerZooKeeperServer {
             log::info!("Starting ObserverMaster");
             match RunningObserverMaster::start(&master, sockets) {
                 Ok(running) => server.observer_master = Some(running),
-                Err(error) => return Err((error, server.shutdown().ok().map(Box::new))),
+                Err(error) => return Err((error, server.shutdown(None).ok().map(Box::new))),
             }
         }
         Ok(server)
     }
 
-    /// The sessions.
-    pub fn tracker(&self) -> &LearnerSessionTracker {
-        &self.tracker
+    /// The sessions that were active since the last call, as the data of a PING.
+    pub fn active_sessions(&self) -> Vec<u8> {
+        let mut data = Vec::new();
+        for (id, timeout_ms) in self.tracker.snapshot() {
+            data.put_i64(id.0);
+            data.put_i32(timeout_ms);
+        }
+        data
     }
 
     /// Logs proposals in order (`logRequest`). A follower acknowledges them when they are durable.
@@ -183,12 +190,15 @@ impl LearnerZooKeeperServer {
     }
 
     /// Shuts down the server: all commits are applied, and all proposals are on the disk. Close the
-    /// link to the leader first.
+    /// link to the leader first. With `hold` the connections of clients stay open for the next role.
     ///
     /// Errors: the logging thread has died, which ends the process.
-    pub fn shutdown(self) -> Result<QuorumDatabase, PersistenceError> {
+    pub fn shutdown(
+        mut self,
+        hold: Option<HoldLimits>,
+    ) -> Result<QuorumDatabase, PersistenceError> {
         // Observers soon know more than this server, whose clients must not see that.
-        self.running.close_clients();
+        self.running.hold_clients(hold);
         drop(self.observer_master);
         let died = || PersistenceError::Poisoned("the thread that logs has died".to_owned());
         Ok(self.database.give_back(self.running.shutdown().ok_or_else(died)?))

@@ -229,6 +229,15 @@ impl SessionTracker for LeaderSessionTracker {
         self.closed(id);
     }
 
+    fn adopt_session(&self, session: &Arc<Session>, is_global: bool) -> bool {
+        if !is_global {
+            return self.local().is_some_and(|local| local.adopt(Arc::clone(session)));
+        }
+        // The connection touches its own object, not the one that was made from the database.
+        self.global.release(session.id());
+        self.global.adopt(Arc::clone(session))
+    }
+
     fn is_tracking_session(&self, id: SessionId) -> bool {
         self.is_local_session(id) || self.is_global_session(id)
     }

@@ -228,6 +228,15 @@ impl SessionTracker for LearnerSessionTracker {
         }
     }
 
+    fn adopt_session(&self, session: &Arc<Session>, is_global: bool) -> bool {
+        if !is_global {
+            let local = self.upgradeable.local();
+            return local.is_some_and(|local| local.tracker().adopt(Arc::clone(session)));
+        }
+        self.hold(Arc::clone(session));
+        true
+    }
+
     fn is_tracking_session(&self, id: SessionId) -> bool {
         self.is_local_session(id) || self.is_global_session(id)
     }

@@ -116,7 +116,7 @@ impl CnxnHandler for ZooKeeperServer {
     }
 
     fn remove_watches(&self, cnxn: &ServerCnxn) {
-        while self.db().tree().remove_watcher(cnxn.id()) {}
+        self.db().remove_watcher(cnxn.id());
     }
 }
 

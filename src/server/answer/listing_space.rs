@@ -76,6 +76,7 @@ fn wait<T>(
     let mut found = None;
     while found.is_none()
         && server.is_running()
+        && !server.intake().admission().is_stopped()
         && !cnxn.outbox().is_closed()
         && Instant::now() < deadline
     {

@@ -16,7 +16,7 @@ use super::frame::{FrameReader, NextFrame, SMALL_BYTES};
 use super::idleness::{Busy, FastPathStreak, IdleLimits, IdleTimeout};
 use super::open_cnxn::OpenCnxn;
 use super::server_cnxn::ServerCnxn;
-use super::server_slot::ServerSlot;
+use super::server_slot::{ServerSlot, Serving};
 use crate::common::net::wire::Wire;
 
 /// How long a client may take to receive the answer to a four-letter word, or its last reply before
@@ -25,6 +25,8 @@ const FINAL_REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 /// A connection that sends its last replies checks at this interval whether the server is stopping,
 /// because the end of an ensemble member's role waits for it.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// A connection that is drained checks at this interval whether its requests are answered.
+const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// How long to wait for a client to notice the end of the connection.
 const LINGER: Duration = Duration::from_millis(200);
 
@@ -75,6 +77,13 @@ pub(super) fn run(mut open: OpenCnxn, start: Start, busy: &Busy) -> Option<(Open
 /// Ends a connection: logs the reason, and sends the last replies.
 pub(super) fn end(open: OpenCnxn, reason: &Disconnect) {
     let cnxn = open.cnxn();
+    if cnxn.is_draining() {
+        while cnxn.is_in_flight() && !cnxn.outbox().is_closed() {
+            cnxn.outbox().wait_until_closed(DRAIN_POLL_INTERVAL);
+        }
+        cnxn.set_stale();
+        cnxn.close_after_flush();
+    }
     report(open.slot(), cnxn, reason);
     // The replies to earlier requests still leave, even if another thread is just sending them, and
     // even if the session was closed and the client has yet to read its last ones.
@@ -93,7 +102,7 @@ fn converse(
     busy: &Busy,
 ) -> Result<Idle, Disconnect> {
     let limits = IdleLimits::new(open.slot().config().connections.idle_connection_park_ms);
-    let idle_timeout = match start {
+    let mut idle_timeout = match start {
         Start::Accepted(security) => {
             greet(open, security, frames)?;
             IdleTimeout::new(limits)
@@ -105,7 +114,12 @@ fn converse(
         }
         Start::NotParked => IdleTimeout::endless(),
     };
-    serve_requests(open, frames, idle_timeout, busy)
+    loop {
+        match serve_requests(open, frames, &mut idle_timeout, busy)? {
+            Some(idle) => return Ok(idle),
+            None => open.await_server()?,
+        }
+    }
 }
 
 /// Handles everything up to the connect request: TLS, and four-letter words.
@@ -132,7 +146,7 @@ fn greet(
     if !server.is_running() {
         return Err(Disconnect::NotRunning);
     }
-    handshake(open, &**server, frames, deadline)
+    handshake(open, server, frames, deadline)
 }
 
 fn report(slot: &ServerSlot, cnxn: &ServerCnxn, reason: &Disconnect) {
@@ -179,20 +193,21 @@ fn finish_sending(slot: &ServerSlot, server: &dyn CnxnHandler, cnxn: &Arc<Server
 /// Handles the connect request, which is answered when the session exists.
 fn handshake(
     open: &OpenCnxn,
-    server: &dyn CnxnHandler,
+    server: &Serving,
     frames: &mut FrameReader,
     deadline: Instant,
 ) -> Result<(), Disconnect> {
     let (slot, cnxn) = (open.slot(), open.cnxn());
     let length_max = slot.config().packets.jute_maxbuffer.min(CONNECT_BYTES_MAX);
     let length = loop {
-        match next_frame(server, frames, length_max) {
+        match next_frame(&**server, frames, length_max) {
             Ok(Some(length)) => break length,
             Ok(None) => fill_until(cnxn, frames, deadline)?,
             Err(Disconnect::Length(length, _)) => return Err(Disconnect::ConnectLength(length)),
             Err(error) => return Err(error),
         }
     };
+    let _working = server.work().filter(|_| !slot.is_stopping()).ok_or(Disconnect::NotRunning)?;
     open.count_received(length);
     server.process_connect_request(cnxn, frames.frame(length))?;
     frames.advance(length);
@@ -246,14 +261,16 @@ fn next_frame(
     }
 }
 
+/// Returns `None` if a request has come for a server that is paused.
 fn serve_requests(
     open: &OpenCnxn,
     frames: &mut FrameReader,
-    mut idle_timeout: IdleTimeout,
+    idle_timeout: &mut IdleTimeout,
     busy: &Busy,
-) -> Result<Idle, Disconnect> {
+) -> Result<Option<Idle>, Disconnect> {
     let (slot, cnxn) = (open.slot(), open.cnxn());
-    let server = &**open.server().ok_or(Disconnect::NotRunning)?;
+    let serving = open.server().ok_or(Disconnect::NotRunning)?;
+    let (server, mut working) = (&**serving, None);
     let (mut scratch, mut streak) = (Vec::new(), FastPathStreak::default());
     // Whether `streak` has yet to record the received bytes.
     let mut is_news = true;
@@ -268,6 +285,7 @@ fn serve_requests(
             cnxn.wait_until_established();
         }
         let Some(length) = next? else {
+            working = None;
             shrink(&mut scratch);
             // All received frames are answered or passed on. Send all replies at once, then wait
             // for more.
@@ -276,10 +294,10 @@ fn serve_requests(
             let is_fast_path = streak.qualifies() && busy.is_one_of_many();
             let has_more = !frames.is_empty() || cnxn.wire().may_have_more();
             if is_fast_path && !has_more && idle_timeout.may_park() && cnxn.is_ready() {
-                return Ok(Idle::FastPath { sends_several: streak.sends_several() });
+                return Ok(Some(Idle::FastPath { sends_several: streak.sends_several() }));
             }
             if !fill(cnxn, frames)? && frames.is_empty() && cnxn.rest() {
-                return Ok(Idle::Silent);
+                return Ok(Some(Idle::Silent));
             }
             is_news = true;
             if idle_timeout.client_is_busy() {
@@ -287,6 +305,11 @@ fn serve_requests(
             }
             continue;
         };
+        working = working.or_else(|| serving.work());
+        if working.is_none() {
+            slot.cnxns().flush(cnxn);
+            return Ok(None);
+        }
         open.count_received(length);
         if std::mem::take(&mut is_news) {
             streak.record(frames.buffered(), open.fast_path_conditions());
@@ -296,6 +319,7 @@ fn serve_requests(
         result?;
         if cnxn.outbox().is_full() {
             // A few bytes of requests can cause any amount of replies.
+            working = None;
             shrink(&mut scratch);
             slot.cnxns().flush(cnxn);
             cnxn.outbox().wait_until_drained();

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use super::disconnect::Disconnect;
 use super::idleness::FastPathConditions;
 use super::server_cnxn::ServerCnxn;
 use super::server_slot::{ServerSlot, Serving};
@@ -34,6 +35,16 @@ impl OpenCnxn {
     /// The server that serves it; `None` after [`OpenCnxn::remove`].
     pub(super) fn server(&self) -> Option<&Serving> {
         self.serving.as_ref()
+    }
+
+    /// If its server is paused, waits for the next one. Errors: there is none in time, or it has not
+    /// taken this connection over.
+    pub(super) fn await_server(&mut self) -> Result<(), Disconnect> {
+        if self.serving.as_ref().is_some_and(Serving::is_paused) {
+            let next = self.slot.await_server().filter(|_| !self.cnxn.is_stale());
+            self.serving = Some(next.ok_or(Disconnect::NotRunning)?);
+        }
+        Ok(())
     }
 
     /// Whether one server serves both.

@@ -159,9 +159,9 @@ fn listen<'a>(parked: &ParkedCnxn, limits: IdleLimits, received: &'a mut [u8]) -
         ParkedAction::Answer if is_acceptable && !cnxn.outbox().is_full() => {
             ParkedStep::Answer(bytes)
         }
-        // The client of a closed session may have yet to read its last replies. That takes a thread,
-        // which sees the end again.
-        ParkedAction::End if !cnxn.outbox().is_closing() => {
+        // The client of a closed session or a drained connection may have yet to read its last
+        // replies. That takes a thread, which sees the end again.
+        ParkedAction::End if !cnxn.outbox().is_closing() && !cnxn.is_draining() => {
             ParkedStep::End(error.map_or(Disconnect::EndOfStream, Disconnect::of_read))
         }
         ParkedAction::Answer | ParkedAction::Wake | ParkedAction::End => ParkedStep::Serve(bytes),
@@ -178,6 +178,11 @@ impl Round {
     /// handle at once.
     fn answer(&mut self, parked: &ParkedCnxns, limits: IdleLimits, left: &mut RoundLeftovers) {
         let Round { cnxns, bytes, scratch } = self;
+        for (cnxn, _) in cnxns.iter_mut() {
+            // All connections of this thread are held together, so it may wait for them. After an
+            // error the requests stay unhandled, and the thread that gets them ends the connection.
+            let _ = cnxn.open.await_server();
+        }
         let mut rest = &**bytes;
         while let Some((first, _)) = cnxns.first() {
             // All have one server, except while a role is ending.
@@ -199,7 +204,9 @@ impl Round {
                 reason = "only the answer to a four-letter word removes it early"
             )]
             let server = first.open.server().expect("a parked connection has its server");
-            server.handle_at_once(&mut batches, scratch);
+            if let Some(_working) = server.work() {
+                server.handle_at_once(&mut batches, scratch);
+            }
             let unhandled: Vec<(usize, bool)> = batches
                 .iter()
                 .map(|batch| (batch.frames.len(), batch.waits_for_capacity))

@@ -1,23 +1,28 @@
 //! `ServerSlot`: the listener's side of a server (`ServerCnxnFactory` and its `zkServer`).
 //!
 //! The listener lives as long as the process, a server only as long as its role. A connection is
-//! served to its end by the server that was in the slot when it arrived. Without a server only
-//! four-letter words are answered, as in Java. The slot owns the table of connections. So the
+//! served by the server that was in the slot when it arrived. If that one is paused, the connection's
+//! next request waits for the next server, as long as the [hold](super::hold) lasts. Without a server
+//! only four-letter words are answered, as in Java. The slot owns the table of connections. So the
 //! limits per address and in total hold across changes of the role, and no number of a connection
 //! is used twice in a tree's watches.
 
 use std::ops::Deref;
-use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU16, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+
+use crossbeam_utils::CachePadded;
 
 use super::client_tls::ClientTls;
 use super::cnxn_handler::CnxnHandler;
 use super::cnxn_table::CnxnTable;
+use super::hold::{HoldLimits, close_when_due};
 use super::selector_thread::SelectorHandle;
 use crate::common::config::{ListenerSettings, ServerConfig};
 use crate::common::log::rate_logger::RateLogger;
-use crate::common::sync::{Mutex, Rank};
+use crate::common::sync::{Condvar, Mutex, Rank};
+use crate::common::thread::{self, StoppableThread};
 use crate::metrics::ServerMetrics;
 use crate::sasl::ClientAuthentication;
 use crate::server::audit::ZkAuditProvider;
@@ -45,7 +50,27 @@ pub struct ServerSlot {
     /// Serves connections while there is no server.
     no_role: Arc<CountedHandler>,
     /// Each accepted connection locks this for a moment.
-    server: Mutex<Option<Arc<CountedHandler>>>,
+    state: Mutex<State>,
+    hold_has_ended: Condvar,
+    /// Closes held connections when their time is over.
+    hold_timer: Mutex<Option<StoppableThread>>,
+    /// See [`ServerSlot::refuse_new_clients`].
+    is_stopping: AtomicBool,
+}
+
+#[derive(Default)]
+struct State {
+    server: Option<Arc<CountedHandler>>,
+    /// Whether the connections of paused servers wait for another one.
+    is_holding: bool,
+}
+
+impl State {
+    /// Claims the server, unless it is paused. Call it under the lock, so that a thread that removes
+    /// the server afterwards waits for this claim.
+    fn claim(&self) -> Option<Serving> {
+        self.server.as_ref().filter(|server| !server.is_paused()).map(Serving::new)
+    }
 }
 
 /// The ports of the listeners, or the configured ones before they are bound. They may change at any
@@ -79,11 +104,25 @@ impl ClientPortNumbers {
 struct CountedHandler {
     handler: Arc<dyn CnxnHandler>,
     cnxns: AtomicUsize,
+    /// Set once. Sequentially consistent with `working`: either a thread sees the pause, or the
+    /// pausing thread sees its work.
+    is_paused: AtomicBool,
+    /// The number of threads that are passing packets to the handler.
+    working: CachePadded<AtomicUsize>,
 }
 
 impl CountedHandler {
     fn new(handler: Arc<dyn CnxnHandler>) -> Arc<CountedHandler> {
-        Arc::new(CountedHandler { handler, cnxns: AtomicUsize::new(0) })
+        Arc::new(CountedHandler {
+            handler,
+            cnxns: AtomicUsize::new(0),
+            is_paused: AtomicBool::new(false),
+            working: CachePadded::default(),
+        })
+    }
+
+    fn is_paused(&self) -> bool {
+        self.is_paused.load(Ordering::SeqCst)
     }
 }
 
@@ -110,7 +149,10 @@ impl ServerSlot {
             cnxns: Arc::new(CnxnTable::new(replies, selectors)),
             accept_errors: RateLogger::default(),
             no_role: CountedHandler::new(no_role),
-            server: Mutex::new(Rank::Leaf, None),
+            state: Mutex::new(Rank::Leaf, State::default()),
+            hold_has_ended: Condvar::new(),
+            hold_timer: Mutex::new(Rank::Leaf, None),
+            is_stopping: AtomicBool::new(false),
         })
     }
 
@@ -199,22 +241,96 @@ impl ServerSlot {
     /// Whether there is no server.
     #[cfg(any(test, feature = "testing"))]
     pub fn is_empty(&self) -> bool {
-        self.server.lock().is_none()
+        self.state.lock().server.is_none()
     }
 
-    /// Makes `server` serve all new connections (`setZooKeeperServer`). Existing ones keep their
-    /// server.
+    /// Makes `server` serve all new connections (`setZooKeeperServer`), and the held ones. Others
+    /// keep their server.
     pub fn set_server(&self, server: Arc<impl CnxnHandler + 'static>) {
-        let earlier = self.server.lock().replace(CountedHandler::new(server));
+        let earlier = self.state.lock().server.replace(CountedHandler::new(server));
         drop(earlier);
+        self.end_hold();
+    }
+
+    /// Passes no more packets to the server, and holds its connections for the next one. Requests
+    /// that it has already are still answered. Further calls do nothing.
+    pub fn pause(self: &Arc<Self>, limits: HoldLimits) {
+        let mut state = self.state.lock();
+        if state.server.as_ref().is_none_or(|it| it.is_paused.swap(true, Ordering::SeqCst)) {
+            return;
+        }
+        state.is_holding = true;
+        drop(state);
+        let slot = Arc::clone(self);
+        let timer = StoppableThread::spawn("HeldCnxns", thread::STACK_BYTES, move |stop| {
+            if close_when_due(&slot.cnxns, limits, stop) {
+                slot.end_hold();
+            }
+        });
+        match timer {
+            Ok(timer) => {
+                let earlier = self.hold_timer.lock().replace(timer);
+                drop(earlier);
+            }
+            Err(error) => {
+                log::warn!("Cannot hold the connections of clients: {error}");
+                self.cnxns.close_all();
+                self.end_hold();
+            }
+        }
+    }
+
+    /// Whether a thread is still passing packets to the server.
+    pub fn is_working(&self) -> bool {
+        self.state.lock().server.as_ref().is_some_and(|it| it.working.load(Ordering::SeqCst) > 0)
+    }
+
+    /// Closes no more held connections. Returns false if the hold is over. Either way, call
+    /// [`set_server`](Self::set_server) or [`clear`](Self::clear) next.
+    pub fn stop_hold_timer(&self) -> bool {
+        let timer = self.hold_timer.lock().take();
+        drop(timer);
+        self.state.lock().is_holding
+    }
+
+    /// Removes a paused server, and leaves its connections open.
+    pub fn remove_paused(&self) {
+        let server = self.state.lock().server.take();
+        assert!(server.is_none_or(|server| server.is_paused()), "it would go on serving");
+    }
+
+    fn end_hold(&self) {
+        self.state.lock().is_holding = false;
+        self.hold_has_ended.notify_all();
+    }
+
+    /// The server that follows a paused one. Waits for it as long as connections are held.
+    pub(super) fn await_server(&self) -> Option<Serving> {
+        let mut state = self.state.lock();
+        while state.is_holding {
+            self.hold_has_ended.wait(&mut state);
+        }
+        state.claim()
+    }
+
+    /// Makes this and all later servers refuse connect requests, because the process will stop.
+    pub fn refuse_new_clients(&self) {
+        self.is_stopping.store(true, Ordering::Release);
+    }
+
+    /// Whether [`refuse_new_clients`](Self::refuse_new_clients) was called.
+    pub fn is_stopping(&self) -> bool {
+        self.is_stopping.load(Ordering::Acquire)
     }
 
     /// Removes the server, closes all connections, and waits until none is left
     /// (`closeAllConnections`). First set the server's state to stopping, and wake the threads that
     /// wait in it (`Admission::stop`).
     pub fn clear(&self) {
-        let server = self.server.lock().take();
+        let server = self.state.lock().server.take();
         self.cnxns.close_all();
+        self.stop_hold_timer();
+        self.end_hold();
         if let Some(server) = server {
             let mut pause = CLOSE_AGAIN;
             while server.cnxns.load(Ordering::Acquire) > 0 {
@@ -228,11 +344,7 @@ impl ServerSlot {
 
     /// The server for a new connection.
     pub fn enter(&self) -> Serving {
-        let server = self.server.lock();
-        let counted = server.as_ref().unwrap_or(&self.no_role);
-        // Under the lock, so that a thread that removes the server afterwards waits for this one.
-        counted.cnxns.fetch_add(1, Ordering::AcqRel);
-        Serving(Arc::clone(counted))
+        self.state.lock().claim().unwrap_or_else(|| Serving::new(&self.no_role))
     }
 }
 
@@ -240,6 +352,23 @@ impl ServerSlot {
 pub struct Serving(Arc<CountedHandler>);
 
 impl Serving {
+    fn new(server: &Arc<CountedHandler>) -> Serving {
+        server.cnxns.fetch_add(1, Ordering::AcqRel);
+        Serving(Arc::clone(server))
+    }
+
+    /// Whether the server takes no more packets.
+    pub(super) fn is_paused(&self) -> bool {
+        self.0.is_paused()
+    }
+
+    /// The permission to pass packets to the server; `None` if it is paused. Drop it before waiting
+    /// for a client.
+    pub(super) fn work(&self) -> Option<Working<'_>> {
+        self.0.working.fetch_add(1, Ordering::SeqCst);
+        Some(Working(&self.0.working)).filter(|_| !self.is_paused())
+    }
+
     /// Whether both are claims on one server.
     pub fn is_same(&self, other: &Serving) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
@@ -257,5 +386,14 @@ impl Deref for Serving {
 impl Drop for Serving {
     fn drop(&mut self) {
         self.0.cnxns.fetch_sub(1, Ordering::AcqRel);
+    }
+}
+
+/// See [`Serving::work`].
+pub(super) struct Working<'a>(&'a AtomicUsize);
+
+impl Drop for Working<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::SeqCst);
     }
 }

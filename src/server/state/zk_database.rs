@@ -13,7 +13,7 @@ use crate::common::sync::{Mutex, Rank, RwLock, RwLockReadGuard, RwLockWriteGuard
 use crate::jute::Buffer;
 use crate::persistence::{Sessions, apply_txn};
 use crate::proto::{SessionId, TxnLogEntry, Zxid};
-use crate::tree::{DataTree, FoundNode, ProcessTxnResult, WatchSink, ZxidDigest};
+use crate::tree::{DataTree, FoundNode, ProcessTxnResult, WatchSink, WatcherId, ZxidDigest};
 
 /// The state of a server. The SyncThread owns the log itself.
 pub struct ZkDatabase {
@@ -28,6 +28,8 @@ pub struct ZkDatabase {
     committed_log: RwLock<CommittedLog>,
     /// False on a standalone server, which then does not even take the lock.
     keeps_committed_log: bool,
+    /// While the tree is [taken](Self::take) out: the connections that have ended meanwhile.
+    ended_watchers: Mutex<Option<Vec<WatcherId>>>,
 }
 
 impl ZkDatabase {
@@ -40,6 +42,7 @@ impl ZkDatabase {
             sessions: Mutex::new(Rank::Sessions, sessions),
             committed_log: RwLock::new(Rank::CommittedLog, CommittedLog::new(0)),
             keeps_committed_log: false,
+            ended_watchers: Mutex::new(Rank::Leaf, None),
         }
     }
 
@@ -89,7 +92,10 @@ impl ZkDatabase {
     /// [`ZkDatabase::put_back`] returns them; `empty` takes their place meanwhile. Call it only
     /// while no server uses the database.
     pub fn take(&self, empty: DataTree) -> (DataTree, Sessions) {
-        let tree = std::mem::replace(&mut *self.tree.write(), empty);
+        let mut guard = self.tree.write();
+        *self.ended_watchers.lock() = Some(Vec::new());
+        let tree = std::mem::replace(&mut *guard, empty);
+        drop(guard);
         (tree, std::mem::take(&mut *self.sessions.lock()))
     }
 
@@ -98,9 +104,24 @@ impl ZkDatabase {
         let mut guard = self.tree.write();
         self.publish(&tree);
         let empty = std::mem::replace(&mut *guard, tree);
+        let ended = self.ended_watchers.lock().take();
         drop(guard);
         *self.sessions.lock() = sessions;
         drop(empty);
+        ended.into_iter().flatten().for_each(|watcher| self.remove_watcher(watcher));
+    }
+
+    /// Removes all watches of a connection that has ended. There may be millions.
+    pub fn remove_watcher(&self, watcher: WatcherId) {
+        loop {
+            let tree = self.tree();
+            if let Some(ended) = &mut *self.ended_watchers.lock() {
+                return ended.push(watcher);
+            }
+            if !tree.remove_watcher(watcher) {
+                return;
+            }
+        }
     }
 
     /// Locks the tree for reading. Hold the lock for memory work only.

@@ -411,6 +411,11 @@ impl Admission {
         self.wake_blocked();
     }
 
+    /// Whether [`stop`](Self::stop) was called.
+    pub fn is_stopped(&self) -> bool {
+        self.is_stopping.load(Ordering::SeqCst)
+    }
+
     /// Called before the body of a request is read. Checks whether its length would be refused.
     pub fn check_request_size(&self, length: usize) -> Result<(), LargeRequestRejected> {
         let Some(length) = self.large(length) else { return Ok(()) };

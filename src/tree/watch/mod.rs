@@ -4,6 +4,7 @@
 //! child watches (getChildren, persistent addWatch). A watcher is a connection, identified by a
 //! number.
 
+mod held_changes;
 mod tree_watches;
 mod watch_manager;
 mod watch_stats;
@@ -11,6 +12,7 @@ mod watchers;
 mod watches_report;
 mod watches_to_set;
 
+pub use held_changes::HeldChanges;
 pub(super) use tree_watches::{Table, TreeWatches};
 pub use watch_manager::WatchManager;
 pub use watch_stats::{WatchStats, WatcherMode};

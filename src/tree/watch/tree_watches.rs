@@ -2,7 +2,7 @@
 
 use parking_lot::Mutex;
 
-use super::{WatchManager, WatchSink, WatcherId};
+use super::{HeldChanges, WatchManager, WatchSink, WatcherId};
 use crate::proto::{Acl, EventType, Zxid};
 
 /// One of the two tables.
@@ -19,6 +19,8 @@ pub(in crate::tree) enum Table {
 pub(in crate::tree) struct TreeWatches {
     pub(in crate::tree) data: Mutex<WatchManager>,
     pub(in crate::tree) child: Mutex<WatchManager>,
+    /// If set, it gets the events in place of the callers' sinks.
+    pub(in crate::tree) held: Option<Box<HeldChanges>>,
     fired: Vec<WatcherId>,
     processed: Vec<WatcherId>,
 }
@@ -46,7 +48,7 @@ impl TreeWatches {
         manager.get_mut().trigger_watch(path, &mut self.fired);
         if !self.fired.is_empty() {
             sink.triggered(event, self.fired.len());
-            sink.deliver(event, path, zxid, acl, &self.fired);
+            self.deliver(event, path, zxid, acl, sink);
         }
     }
 
@@ -69,7 +71,21 @@ impl TreeWatches {
         let processed = &self.processed;
         self.fired.retain(|watcher| processed.binary_search(watcher).is_err());
         if !self.fired.is_empty() {
-            sink.deliver(event, path, zxid, acl, &self.fired);
+            self.deliver(event, path, zxid, acl, sink);
+        }
+    }
+
+    fn deliver(
+        &mut self,
+        event: EventType,
+        path: &str,
+        zxid: Zxid,
+        acl: &[Acl],
+        sink: &mut dyn WatchSink,
+    ) {
+        match &mut self.held {
+            Some(held) => held.deliver(event, path, zxid, acl, &self.fired),
+            None => sink.deliver(event, path, zxid, acl, &self.fired),
         }
     }
 }

@@ -1,0 +1,41 @@
+//! The options of changes of the leader, and of planned stops. Java has none of them.
+
+use super::error::ConfigError;
+use super::leader_priority::LeaderPriority;
+use super::settings::{Checked, Reader, Setting, options};
+
+options! {
+    /// The options of changes of the leader, and of planned stops.
+    pub struct MaintenanceSettings for "ensemble" {
+        /// preferred, normal or last-resort. A leader hands over to a follower with a higher
+        /// priority. Not in Java
+        leader_priority: LeaderPriority = LeaderPriority::Normal => "leader.priority",
+            shown "normal", after "leaderServes";
+        /// how long a member without a leader keeps its clients' connections; 0 = close them at
+        /// once, as Java does
+        hold_time_ms: i32 = 2000 => "leaderChange.holdTime", note "ms", by milliseconds;
+        /// on SIGTERM a member closes its clients' connections gradually, within this time; 0 = all
+        /// at once, as Java does
+        drain_time_ms: i32 = 2000 => "shutdown.drainTime", note "ms", by milliseconds;
+    }
+}
+
+impl Setting for LeaderPriority {
+    const KIND: &'static str = "text";
+
+    fn read(reader: &mut Reader<'_>, property: &str, default: Self) -> Checked<Self> {
+        let Some(text) = reader.system.get(property) else { return Ok(default) };
+        let named = Self::ALL.into_iter().find(|it| it.name().eq_ignore_ascii_case(text.trim()));
+        named.ok_or_else(|| {
+            let known = "preferred, normal or last-resort";
+            ConfigError::arguments(format!("{property}={text}: it must be {known}"))
+        })
+    }
+}
+
+fn milliseconds(reader: &mut Reader<'_>, property: &str, default: i32) -> Checked<i32> {
+    let Some(text) = reader.system.get(property) else { return Ok(default) };
+    text.trim().parse().ok().filter(|ms| *ms >= 0).ok_or_else(|| {
+        ConfigError::arguments(format!("{property}={text}: it must be 0 or more milliseconds"))
+    })
+}

@@ -1,0 +1,90 @@
+//! Carries the connections of a member from one role to the next. Java closes them all.
+//!
+//! A client may keep its connection if nothing of it is in doubt: each request that was handled has
+//! its answer, and no event is missing. `docs/MAINTENANCE.md` has the argument.
+
+use std::sync::Arc;
+
+use super::answer::event_sink::EventSink;
+use super::cnxn::server_cnxn::ServerCnxn;
+use super::state::zookeeper_server::ZooKeeperServer;
+use crate::common::millis::ElapsedMs;
+use crate::common::time;
+use crate::session::{Owner, Session};
+use crate::tree::HeldChanges;
+
+/// Called when the chain of a paused server has ended. It has closed the connections whose requests
+/// it had to drop.
+pub(super) fn role_has_ended(server: &ZooKeeperServer) {
+    for cnxn in server.cnxns().all().iter().filter(|cnxn| !cnxn.is_ready()) {
+        close(cnxn);
+    }
+    server.db().tree_mut().hold_changes();
+}
+
+/// Gives the held connections to `server`, or closes them. Call it before the server applies
+/// anything, when the timer of the hold has stopped.
+pub(super) fn resume(server: &ZooKeeperServer, is_in_time: bool) {
+    let mut tree = server.db().tree_mut();
+    let takes_clients = server.role().serves_clients() && !server.role().is_read_only();
+    let changes = tree.take_held_changes().filter(|_| is_in_time && takes_clients);
+    let now_ms = time::elapsed_ms();
+    let (mut kept, mut closed) = (0, 0);
+    for cnxn in server.cnxns().all().iter().filter(|cnxn| !cnxn.outbox().is_closed()) {
+        let Some(session) = cnxn.session() else { continue };
+        let may_stay = changes.as_ref().is_some_and(|it| is_still_here(cnxn, session, it, now_ms));
+        if may_stay && adopt(server, session) {
+            kept += 1;
+        } else {
+            close(cnxn);
+            closed += 1;
+        }
+    }
+    let mut notified = Vec::new();
+    if let Some(changes) = changes {
+        let (cnxns, policy) = (server.cnxns(), server.acl_policy());
+        let mut sink =
+            EventSink::new(cnxns, policy, server.metrics(), server.stats(), &mut notified);
+        changes.deliver_to(&mut sink);
+        sink.finish();
+    }
+    drop(tree);
+    for cnxn in notified {
+        cnxn.release_flush();
+        server.cnxns().flush(&cnxn);
+    }
+    if kept + closed > 0 {
+        log::info!("Kept {kept} of {} held connections", kept + closed);
+    }
+}
+
+/// Whether nothing says that the client has left. The new leader does not know where sessions were,
+/// so it would accept a late request from a connection that its client has given up.
+fn is_still_here(
+    cnxn: &ServerCnxn,
+    session: &Session,
+    changes: &HeldChanges,
+    now_ms: ElapsedMs,
+) -> bool {
+    // Clients give up after two thirds of their timeout without an answer.
+    let has_waited_too_long = session.deadline_ms() - now_ms <= i64::from(session.timeout_ms() / 3);
+    let has_written_elsewhere = cnxn.has_written_elsewhere() || changes.has_written(session.id());
+    !(cnxn.is_stale()
+        || session.is_closing()
+        || session.has_moved()
+        || has_written_elsewhere
+        || has_waited_too_long)
+}
+
+fn adopt(server: &ZooKeeperServer, session: &Arc<Session>) -> bool {
+    // As after any election, the session's next write tells the leader where it is.
+    session.set_owner(Owner::Unclaimed);
+    // A global session that has ended meanwhile has a transaction, and does not come here.
+    let is_global = server.db().session_timeout_ms(session.id()).is_some();
+    server.tracker().adopt_session(session, is_global)
+}
+
+fn close(cnxn: &ServerCnxn) {
+    cnxn.set_stale();
+    cnxn.close();
+}
