@@ -73,6 +73,13 @@ pub enum PacketType {
     /// Our own type, an answer to `TreeDigest`: the learner's tree is a copy of a leader's, and
     /// proves nothing.
     TreeCopied = 103,
+    /// Our own type, only for learners that have named a priority: the leader hands over, so hold
+    /// the clients.
+    Pause = 104,
+    /// Our own type, the answer to `Pause`: nothing is in flight, | bool the learner is stopping |.
+    Paused = 105,
+    /// Our own type, the last packet of a hand-over: | long id of the next leader |.
+    NextLeader = 106,
 }
 
 impl PacketType {
@@ -105,6 +112,9 @@ impl PacketType {
             PacketType::TreeDiffers,
             PacketType::TreeAgrees,
             PacketType::TreeCopied,
+            PacketType::Pause,
+            PacketType::Paused,
+            PacketType::NextLeader,
         ];
         if let Some(found) = of_our_own.into_iter().find(|kind| kind.as_i32() == value) {
             return Some(found);

@@ -9,7 +9,11 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
 use crate::metrics::ServerMetrics;
 use crate::proto::{Epoch, ServerId};
+use crate::quorum::zab::successor::Successor;
 use crate::quorum::zab::{ServerState, Vote};
+
+/// A preferred server that follows well and cannot lead must not stop the writes more often.
+const PRIORITY_RETRY_MS: i64 = 60_000;
 
 /// A peer's phase of the protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -72,13 +76,15 @@ struct Fields {
     sync_mode: SyncMode,
     vote: Vote,
     leader: Option<(ServerId, String)>,
-    /// Whether the next role begins without an election, because a reconfiguration has designated
-    /// the leader or changed this server's role (Java: `reconfigFlag`).
+    /// Whether the next role begins without an election, because a hand-over or a reconfiguration
+    /// has designated the leader, or changed this server's role (Java: `reconfigFlag`).
     skips_election: bool,
     /// Whether it has been part of a serving quorum since it started.
     has_served: bool,
     /// How often this server has given up leading since a quorum last served.
     given_up_leading: u32,
+    /// The last hand-over by priority, with its time, unless it has succeeded.
+    priority_attempt: Option<(Successor, ElapsedMs)>,
     /// When the ensemble became unavailable.
     unavailable_since_ms: Option<ElapsedMs>,
     election_since_ms: Option<ElapsedMs>,
@@ -98,6 +104,7 @@ impl PeerState {
             skips_election: false,
             has_served: false,
             given_up_leading: 0,
+            priority_attempt: None,
             unavailable_since_ms: Some(time::elapsed_ms()),
             election_since_ms: None,
             election_taken_ms: 0,
@@ -141,6 +148,10 @@ impl PeerState {
             if state == ZabState::Broadcast {
                 fields.has_served = true;
                 fields.given_up_leading = 0;
+                let (follows, leader) = (fields.server != ServerState::Leading, fields.vote.id);
+                fields.priority_attempt.take_if(|(successor, _)| {
+                    follows && [Successor::Elected, Successor::Named(leader)].contains(successor)
+                });
             }
             if state == ZabState::Broadcast
                 && let Some(since_ms) = fields.unavailable_since_ms.take()
@@ -170,6 +181,17 @@ impl PeerState {
     /// How often it has done so since it last belonged to a serving quorum.
     pub fn given_up_leading(&self) -> u32 {
         self.0.lock().given_up_leading
+    }
+
+    /// Called when this leader hands over because of `leader.priority`.
+    pub fn hands_over_by_priority(&self, successor: Successor) {
+        self.0.lock().priority_attempt = Some((successor, time::elapsed_ms()));
+    }
+
+    /// False for a while after such a hand-over has failed.
+    pub fn may_hand_over_by_priority(&self) -> bool {
+        let attempt = self.0.lock().priority_attempt;
+        attempt.is_none_or(|(_, at_ms)| time::elapsed_ms() - at_ms >= PRIORITY_RETRY_MS)
     }
 
     /// Sets the way in which this server is synchronised.

@@ -29,7 +29,9 @@ use super::zab::election_replies::LookingVoter;
 use super::zab::learner_masters::LearnerMasters;
 use super::zab::{Membership, ServerState, Vote};
 use crate::auth::{AclPolicy, AuthenticationHelper};
-use crate::common::config::{ClientAuth, LearnerType, QuorumSettings, ServerConfig};
+use crate::common::config::{
+    ClientAuth, LeaderPriority, LearnerType, QuorumSettings, ServerConfig,
+};
 use crate::common::millis::ElapsedMs;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
@@ -45,7 +47,7 @@ use crate::server::cnxn::server_slot::ServerSlot;
 use crate::server::live_settings::LiveQuorumSettings;
 use crate::server::state::server_role::ServerRole;
 use crate::server::state::zk_database::ZkDatabase;
-use crate::server::state::zookeeper_server::{CurrentServer, Parts};
+use crate::server::state::zookeeper_server::{CurrentServer, Parts, ZooKeeperServer};
 use crate::session::SessionTracker;
 
 /// Called when a voter looks for a leader.
@@ -100,6 +102,8 @@ pub struct QuorumPeer {
     /// Whether this server stands for election with its own history. The peer's thread writes it
     /// before each election.
     is_candidate: AtomicBool,
+    /// Set by a leader that has handed over to an election.
+    yields_once: AtomicBool,
     /// Whether this server's tree matches the ensemble's, as far as is known.
     divergence: Mutex<DivergenceState>,
     /// The servers that this one may observe, from one role to the next.
@@ -149,6 +153,7 @@ impl QuorumPeer {
             epochs: parts.epochs,
             last_logged_zxid: AtomicI64::new(parts.last_logged_zxid.0),
             is_candidate: AtomicBool::new(true),
+            yields_once: AtomicBool::new(false),
             divergence: Mutex::new(Rank::Leaf, DivergenceState::default()),
             learner_masters: Mutex::new(Rank::Leaf, LearnerMasters::default()),
             on_looking_voter: Mutex::new(Rank::Leaf, None),
@@ -274,13 +279,24 @@ impl QuorumPeer {
         let has_new_leader = leader != self.state.current_vote().id;
         if has_new_leader {
             log::warn!("Suggested leader: {leader}");
-            // Compat: a round and an epoch of -1, until the synchronisation tells the epoch.
-            self.state.set_current_vote(Vote::looking(leader, zxid, -1, Epoch(-1)));
+            self.designate_leader(leader, zxid);
         }
         if has_new_leader || has_new_type {
             self.state.skip_election();
         }
         has_new_leader || has_new_type
+    }
+
+    /// Makes the next role begin without an election, with this leader, who has all up to `zxid`.
+    pub fn designate_leader(&self, leader: ServerId, zxid: Zxid) {
+        // Compat: a round and an epoch of -1, until the synchronisation tells the epoch.
+        self.state.set_current_vote(Vote::looking(leader, zxid, -1, Epoch(-1)));
+        self.state.skip_election();
+    }
+
+    /// Lets any server with the same history win the next election.
+    pub fn yield_in_next_election(&self) {
+        self.yields_once.store(true, Ordering::Release);
     }
 
     /// The role after the present one: that of a reconfiguration, or an election
@@ -397,10 +413,15 @@ impl QuorumPeer {
     }
 
     /// Holds the clients while the present role ends in order: requests in flight are still answered.
-    pub fn pause_clients(&self) {
-        if let Some(limits) = self.hold_limits(time::elapsed_ms()) {
-            self.server_slot.pause(limits);
-        }
+    /// Returns false if clients are not held.
+    pub fn pause_clients(&self) -> bool {
+        let limits = self.hold_limits(time::elapsed_ms());
+        limits.inspect(|limits| self.server_slot.pause(*limits)).is_some()
+    }
+
+    /// The server of the present role, if that serves.
+    pub fn current_server(&self) -> Option<Arc<ZooKeeperServer>> {
+        self.current_server.get().filter(|server| server.is_running())
     }
 
     /// The parts for building the server of a role.
@@ -511,6 +532,12 @@ impl ElectionPeer for QuorumPeer {
     fn current_epoch(&self) -> io::Result<Epoch> {
         let is_candidate = self.is_candidate.load(Ordering::Acquire);
         Ok(if is_candidate { self.epochs.current_epoch() } else { Epoch(0) })
+    }
+
+    fn yields(&self) -> bool {
+        self.yields_once.swap(false, Ordering::AcqRel)
+            || self.server_slot.is_stopping()
+            || self.settings.maintenance.leader_priority == LeaderPriority::LastResort
     }
 
     fn is_like_java(&self) -> bool {

@@ -157,7 +157,7 @@ fn run(
         peer.state().set_server_state(next);
         peer.state().log();
         if next != ServerState::Looking {
-            log::info!("A new configuration makes this server go on as {next} without an election");
+            log::info!("This server goes on as {next} without an election");
             continue;
         }
         log::warn!("PeerState set to LOOKING");

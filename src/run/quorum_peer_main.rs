@@ -177,6 +177,9 @@ impl Serving for Member {
         let slot = self.peer.server_slot();
         let drain_ms = self.peer.settings().maintenance.drain_time_ms;
         slot.refuse_new_clients();
+        if let Some(server) = self.peer.current_server() {
+            server.role().prepare_stop();
+        }
         drain(slot.cnxns(), Duration::from_millis(drain_ms.unsigned_abs().into()));
     }
 

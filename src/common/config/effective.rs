@@ -389,6 +389,7 @@ fn values(configuration: &Configuration) -> BTreeMap<&'static str, Option<String
         quorum.auth.values(),
         quorum.tls.values(),
         quorum.leader.values(),
+        quorum.maintenance.values(),
         quorum.learner.values(),
         quorum.cnx.values(),
         quorum.messages.values(),

@@ -103,6 +103,10 @@ pub trait ElectionPeer: Send + Sync {
     /// Whether this server has led or followed a serving quorum since it started. If so, this
     /// election is a fail-over, and need not wait for servers that have just stopped.
     fn has_served(&self) -> bool;
+    /// Whether servers with the same history should win against this one. Asked once for each election.
+    fn yields(&self) -> bool {
+        false
+    }
     /// See [`QuorumSettings::is_like_java`].
     fn is_like_java(&self) -> bool {
         false

@@ -188,6 +188,7 @@ impl Shared {
                 self.inbox.offer(item);
             }
         }
+        core.set_yielding(self.peer.yields());
         let mut event = ElectionEvent::Start(history);
         let (mut wait_ms, mut deadline) = (0, None);
         let mut next_report = Instant::now() + PENDING_REPORT;

@@ -24,6 +24,7 @@ use crate::quorum::verifier::OracleSays;
 use crate::quorum::zab::JointQuorum;
 use crate::quorum::zab::ack_connections::AckStatus;
 use crate::quorum::zab::proposals::{AckSource, Forward, ProposalAction, Proposals, ProposeError};
+use crate::quorum::zab::successor::{Cause, Refusal};
 use crate::quorum::zab::sync_plan::LeaderHistory;
 use crate::quorum::zab::unconfirmed_syncs::{NumberedSync, UnconfirmedSyncs};
 use crate::server::state::committed_log::CommittedLog;
@@ -48,6 +49,8 @@ pub enum LeaderEvent {
     RolledOver,
     /// The counter is exhausted, and all proposals are committed.
     HandOver,
+    /// Another thread asks for a hand-over, and hears whether it has begun.
+    Transfer(Cause, Sender<Result<(), Refusal>>),
 }
 
 /// The client that waits for a sync.
@@ -76,6 +79,8 @@ pub(crate) struct State {
     observing: Arc<Vec<Arc<LearnerLink>>>,
     /// Receives the commits, once the chain exists.
     commit_processor: Option<Arc<CommitProcessor>>,
+    /// False from a hand-over on.
+    is_proposing: bool,
 }
 
 impl State {
@@ -151,6 +156,7 @@ impl Broadcast {
             forwarding: Arc::default(),
             observing: Arc::default(),
             commit_processor: None,
+            is_proposing: true,
         };
         Broadcast {
             peer: Arc::clone(peer),
@@ -187,6 +193,16 @@ impl Broadcast {
     pub fn stop_committing(&self) {
         let processor = self.state.lock().commit_processor.take();
         drop(processor);
+    }
+
+    /// Drops all further transactions, because the role is about to end.
+    pub fn stop_proposing(&self) {
+        self.state.lock().is_proposing = false;
+    }
+
+    /// Whether [`stop_proposing`](Self::stop_proposing) was called.
+    pub fn has_stopped_proposing(&self) -> bool {
+        !self.state.lock().is_proposing
     }
 
     /// The followers that receive proposals.
@@ -271,7 +287,10 @@ impl Broadcast {
         let membership = self.peer.membership();
         let mut packets = OutPacket::proposals(entries);
         let mut state = self.state.lock();
-        let State { proposals: Some(proposals), forwarding, .. } = &mut *state else { return 0 };
+        let State { proposals: Some(proposals), forwarding, is_proposing: true, .. } = &mut *state
+        else {
+            return 0;
+        };
         let mut proposed = 0;
         let mut failure = None;
         for entry in entries {

@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::{Receiver, RecvTimeoutError, unbounded};
 
 use super::broadcast::LeaderEvent;
+use super::hand_over;
 use super::leader::Leader;
 use super::leader_zookeeper_server;
 use super::learner_cnx_acceptor::{self, LearnerCnxAcceptor};
@@ -32,11 +33,12 @@ use crate::quorum::verifier::OracleSays;
 use crate::quorum::zab::divergence::MISMATCHES_IN_A_ROW;
 use crate::quorum::zab::epoch::{EpochError, StateSummary};
 use crate::quorum::zab::proposals::ProposeError;
+use crate::quorum::zab::successor::{Cause, Successor, is_epoch_ending};
 use crate::server::running_server::NotStarted;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 
-/// The time that a leader gives its last proposals to be acknowledged, and then its last commits to
-/// leave, before it hands over.
+/// The time that a leader gives its last proposals to be acknowledged when its zxids have ended, and
+/// its last replies to leave after a reconfiguration.
 const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The pause between two log lines about a pending reconfiguration.
@@ -115,7 +117,7 @@ fn lead_with(
             leader.peer().set_zab_state(ZabState::Broadcast);
             let writer = ConfigWriter::start(leader.peer());
             let why = match &writer {
-                Ok(writer) => tick(leader, &mut acceptor, server.server(), writer, events),
+                Ok(writer) => tick(leader, &mut acceptor, server.server(), start, writer, events),
                 Err(error) => error.to_string(),
             };
             // Unless it has paused them already, its quorum may have been silent for this long.
@@ -178,11 +180,13 @@ fn initial_zxid(leader: &Leader, start: Zxid) -> Zxid {
     zxid
 }
 
-/// Pings the learners and checks for a quorum. Returns the reason if the role has to end.
+/// Pings the learners and checks for a quorum. Returns the reason if the role has to end. `start` is
+/// the zxid before the first one of the epoch.
 fn tick(
     leader: &Arc<Leader>,
     acceptor: &mut LearnerCnxAcceptor,
     server: &ZooKeeperServer,
+    start: Zxid,
     writer: &ConfigWriter,
     events: &Receiver<LeaderEvent>,
 ) -> String {
@@ -194,8 +198,13 @@ fn tick(
     // Set at the end of the counter. Followers may be silent, and clients wait meanwhile.
     let mut last_moment: Option<Instant> = None;
     let mut pending = PendingReports::new();
+    let mut successor = None;
     settle(leader, acceptor, writer);
     loop {
+        // Events first: a reconfiguration that was in flight may have named another leader.
+        if let Some(successor) = successor.filter(|_| events.is_empty()) {
+            return hand_over::finish(leader, server, successor);
+        }
         pending.poll(leader);
         let wake = next.min(pending.next);
         let event = match last_moment {
@@ -206,8 +215,17 @@ fn tick(
         match event {
             Ok(LeaderEvent::End(why)) => return why,
             Ok(LeaderEvent::HandOver) => {
-                hand_over(leader);
+                hand_over::release_learners(leader);
                 return ProposeError::RolledOver.to_string();
+            }
+            Ok(LeaderEvent::Transfer(cause, answer)) => {
+                // A second request is dropped, which tells its sender that the role ends.
+                if successor.is_none() {
+                    let prepared = hand_over::prepare(leader, server, cause);
+                    successor = prepared.ok();
+                    let _ = answer.send(prepared.map(drop)); // Perhaps nobody waits any more.
+                }
+                continue;
             }
             Ok(LeaderEvent::RolledOver) => {
                 last_moment.get_or_insert_with(|| {
@@ -219,7 +237,7 @@ fn tick(
             Ok(LeaderEvent::Reconfigured { activated, designated_leader, zxid }) => {
                 if peer.has_new_role(&activated, designated_leader, zxid) {
                     server.await_replies(zxid, HAND_OVER_TIMEOUT);
-                    hand_over(leader);
+                    hand_over::release_learners(leader);
                     return format!("server {designated_leader} leads the new configuration");
                 }
                 settle(leader, acceptor, writer);
@@ -252,6 +270,7 @@ fn tick(
         }
         is_half = !is_half;
         leader.ping_learners();
+        successor = hand_over_if_due(leader, server, start);
     }
 }
 
@@ -307,15 +326,21 @@ fn contradicts_itself(leader: &Leader) -> bool {
         && peer.divergence().lock().steps_down(time::elapsed_ms())
 }
 
-/// Sends the last commits to the learners before they lose their leader.
-fn hand_over(leader: &Leader) {
-    leader.peer().pause_clients();
-    let learners = leader.learners.all();
-    learners.iter().for_each(|link| link.close_after_flush());
-    let deadline = Instant::now() + HAND_OVER_TIMEOUT;
-    while Instant::now() < deadline && learners.iter().any(|link| !link.is_closed()) {
-        std::thread::park_timeout(Duration::from_millis(5));
+/// Hands over by itself: before the zxids end, or to a follower with a higher priority.
+fn hand_over_if_due(leader: &Leader, server: &ZooKeeperServer, start: Zxid) -> Option<Successor> {
+    let peer = leader.peer();
+    if peer.settings().is_like_java() {
+        return None;
     }
+    if is_epoch_ending(start, leader.broadcast.last_proposed()) {
+        return hand_over::prepare(leader, server, Cause::EpochEnds).ok();
+    }
+    if !peer.state().may_hand_over_by_priority() {
+        return None;
+    }
+    let successor = hand_over::prepare(leader, server, Cause::Priority).ok()?;
+    peer.state().hands_over_by_priority(successor);
+    Some(successor)
 }
 
 /// Checks that the servers that answer in time are a quorum, or that the oracle lets one of two

@@ -15,6 +15,7 @@ use std::io;
 use std::sync::{Arc, OnceLock, Weak};
 
 use super::ack_request_processor;
+use super::hand_over;
 use super::leader::Leader;
 use super::learner_link::LearnerLink;
 use super::proposal_request_processor::ProposalRequestProcessor;
@@ -27,6 +28,7 @@ use crate::quorum::commit_processor::CommitProcessor;
 use crate::quorum::quorum_peer::QuorumPeer;
 use crate::quorum::session::leader_session_tracker::LeaderSessionTracker;
 use crate::quorum::txn_logger::TxnLogger;
+use crate::quorum::zab::successor::Cause;
 use crate::server::answer::connect::finish_session_init;
 use crate::server::chain::final_request_processor::FinalRequestProcessor;
 use crate::server::chain::prep_request_processor;
@@ -139,6 +141,18 @@ impl ServerRole for LeaderRole {
 
     fn check_upgrade_session(&self, request: &Request) -> Result<Option<Request>, Code> {
         self.tracker.check_upgrade_session(request)
+    }
+
+    fn transfer_leadership(&self, to: Option<ServerId>) -> Option<Result<ServerId, String>> {
+        Some(hand_over::request(&self.leader, Cause::Operator(to)))
+    }
+
+    fn prepare_stop(&self) {
+        if !self.peer().settings().is_like_java()
+            && let Err(why) = hand_over::request(&self.leader, Cause::Stop)
+        {
+            log::info!("Stopping without a successor: {why}");
+        }
     }
 
     fn hears_quorum(&self) -> bool {

@@ -30,7 +30,7 @@ use super::learner_master::{LearnerError, LearnerMaster, malformed};
 use super::learner_sync_throttler::SyncSlot;
 use super::out_packet::OutPacket;
 use super::sync_follower::{SyncKind, sync_follower};
-use crate::common::config::LearnerType;
+use crate::common::config::{LeaderPriority, LearnerType};
 use crate::common::net::wire::Wire;
 use crate::common::thread::{self, OwnedThread};
 use crate::common::time;
@@ -47,7 +47,7 @@ use crate::quorum::zab::proposals::LearnerAcks;
 
 /// From this version on learners receive the epoch before they report their state.
 const PROTOCOL_VERSION: i32 = 0x10000;
-/// The limit on packets before the introduction. No more than 20 bytes are useful.
+/// The limit on packets before the introduction. No more than 21 bytes are useful.
 const INTRODUCTION_LIMITS: Limits = Limits { buffer_bytes_max: 1024 };
 /// A larger buffer for requests is freed when they are submitted.
 const KEEP_BYTES_MAX: usize = 512 << 10;
@@ -83,6 +83,8 @@ struct Introduction {
     version: i32,
     accepted: Zxid,
     config_version: Zxid,
+    /// Only a learner that knows hand-overs names one.
+    priority: Option<LeaderPriority>,
 }
 
 impl LearnerHandler {
@@ -150,6 +152,9 @@ impl LearnerHandler {
         log::debug!("Sending UPTODATE message to {}", learner.sid);
         let packet = PacketType::UpToDate.packet(Zxid::NONE, None);
         self.link.send(OutPacket::Other(packet), self.master.peer().metrics());
+        if !self.master.peer().settings().is_like_java() {
+            self.link.hand_over().lock().priority = learner.priority;
+        }
         self.read_packets(acks.new_leader_acked(), &mut reader)
     }
 
@@ -197,11 +202,12 @@ impl LearnerHandler {
             version: 1,
             accepted: packet.zxid,
             config_version: Zxid(0),
+            priority: None,
         };
         match &packet.data {
             None => learner.sid = self.master.learners().next_follower_counter(),
             Some(data) => {
-                // 8, 12 or 20 bytes, depending on the learner's version.
+                // 8, 12 or 20 bytes, depending on the learner's version. Ours add one.
                 let mut input = Input::unbounded(data);
                 if let Ok(sid) = input.read_i64() {
                     learner.sid = ServerId(sid);
@@ -220,6 +226,8 @@ impl LearnerHandler {
                                 ));
                             }
                             learner.config_version = config_version;
+                            learner.priority =
+                                input.rest().first().copied().and_then(LeaderPriority::from_u8);
                         }
                     }
                 }
@@ -456,6 +464,11 @@ impl LearnerHandler {
             Some(PacketType::Request) => {
                 taken.requests.extend_from_slice(packet.bytes);
                 taken.request_count += 1;
+            }
+            Some(PacketType::Paused) => {
+                let is_stopping = Input::unbounded(data).read_bool().map_err(malformed)?;
+                let mut state = self.link.hand_over().lock();
+                (state.is_paused, state.is_stopping) = (true, is_stopping);
             }
             // The leader's tree may have gone wrong, so hear the other voters before anything is
             // replaced.

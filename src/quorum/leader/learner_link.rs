@@ -20,6 +20,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 
 use super::duplicate_sid_probe::DuplicateSidProbe;
+use super::hand_over_state::HandOverState;
 use super::out_packet::OutPacket;
 use crate::client_line;
 use crate::common::config::LearnerType;
@@ -152,6 +153,7 @@ pub struct LearnerLink {
     /// The least that has waited for the learner since it has its history; `usize::MAX` before.
     least_unsent: AtomicUsize,
     sid_probe: DuplicateSidProbe,
+    hand_over: Mutex<HandOverState>,
     established_ms: WallMs,
     counts: Counts,
     messages: Option<Arc<MessageTracker>>,
@@ -189,6 +191,7 @@ impl LearnerLink {
             sync_limit_check: Mutex::new(Rank::Leaf, SyncLimitCheck::default()),
             least_unsent: AtomicUsize::new(usize::MAX),
             sid_probe: DuplicateSidProbe::default(),
+            hand_over: Mutex::new(Rank::Leaf, HandOverState::default()),
             established_ms: time::wall_ms(),
             counts: Counts::default(),
             messages,
@@ -229,6 +232,11 @@ impl LearnerLink {
     /// Its relation to other connections in the name of the same server.
     pub fn sid_probe(&self) -> &DuplicateSidProbe {
         &self.sid_probe
+    }
+
+    /// Its part in a hand-over.
+    pub fn hand_over(&self) -> &Mutex<HandOverState> {
+        &self.hand_over
     }
 
     /// Asks whether the server is still there. Call it only after UPTODATE, because learners ignore
@@ -372,6 +380,11 @@ impl LearnerLink {
     pub fn last_acked(&self) -> Option<Zxid> {
         let zxid = Zxid(self.counts.last_acked.load(Ordering::Relaxed));
         (zxid.0 > 0).then_some(zxid)
+    }
+
+    /// Whether it has acknowledged the proposal `last`, or has needed no ACK since its history.
+    pub fn has_acknowledged_all(&self, last: Zxid) -> bool {
+        self.last_acked().is_none_or(|acked| acked >= last)
     }
 
     /// Counts packets from the learner, and the requests among them.

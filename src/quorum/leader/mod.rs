@@ -7,6 +7,9 @@ mod duplicate_sids;
 mod ensemble;
 mod epoch_gate;
 pub(super) mod forwarding;
+mod hand_over;
+mod hand_over_state;
+pub(super) mod hand_over_steps;
 mod lead;
 #[expect(clippy::module_inception, reason = "the file is named for Java's class")]
 mod leader;

@@ -60,7 +60,10 @@ pub fn decode(packet: QuorumPacket) -> Result<LeaderPacket, JuteError> {
         | PacketType::AckEpoch
         | PacketType::TreeDiffers
         | PacketType::TreeAgrees
-        | PacketType::TreeCopied => unknown,
+        | PacketType::TreeCopied
+        | PacketType::Pause
+        | PacketType::Paused
+        | PacketType::NextLeader => unknown,
     })
 }
 

@@ -12,6 +12,7 @@ use std::net::Shutdown;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::hand_over::HandOverPacket;
 use super::leader_connector::{ConnectSettings, connect_to_leader};
 use super::leader_link::{LeaderLink, LearnerSender};
 use super::leader_packet;
@@ -19,11 +20,12 @@ use super::leader_queries::LeaderStep;
 use super::learner_zookeeper_server::LearnerZooKeeperServer;
 use super::quorum_loss_watch::QuorumLossWatch;
 use super::tree_check::{ToLeader, TreeCheck, TreeDiffers};
-use crate::common::config::QuorumServer;
+use crate::common::config::{LeaderPriority, QuorumServer};
 use crate::common::log::rate_logger::RateLogger;
 use crate::common::millis::{ElapsedMs, WallMs};
 use crate::common::net::wire::Wire;
 use crate::common::sync::stop_signal::StopHook;
+use crate::common::thread::StoppableThread;
 use crate::common::time;
 use crate::jute::{Jute, JuteError};
 use crate::persistence::PersistenceError;
@@ -218,6 +220,7 @@ impl Learner<'_> {
         self.peer.divergence().lock().leader_elected(start.is_ahead_of_leader());
         let mut core = LearnerSync::new(start, &mut actions);
         let started = Instant::now();
+        let mut pausing: Option<StoppableThread> = None;
         self.carry_out(&core, &mut actions, &mut reader)?;
         while self.peer.is_running() {
             let was_acknowledged = core.has_acknowledged();
@@ -251,7 +254,18 @@ impl Learner<'_> {
                     writer.confirm_copied_tree();
                 }
             }
-            outcome?;
+            match outcome? {
+                Some(HandOverPacket::Pause) if pausing.is_none() => {
+                    pausing = Some(self.server()?.pause(self.peer)?);
+                }
+                Some(HandOverPacket::NextLeader(next, last)) => {
+                    log::info!("The leader hands over to server {next}");
+                    self.server()?.name_leader(next, last);
+                    self.peer.designate_leader(next, last);
+                    return Ok(());
+                }
+                Some(HandOverPacket::Pause) | None => {}
+            }
             // The history, and what an observer gets from a follower, may be from a Java leader.
             if self.kind == LearnerKind::Follower && self.is_serving() {
                 let leader = self.connected.as_ref().ok_or(FollowError::NoLeader)?.to_leader();
@@ -614,7 +628,15 @@ impl Learner<'_> {
             LearnerKind::Follower => PacketType::FollowerInfo,
             LearnerKind::Observer { .. } => PacketType::ObserverInfo,
         };
-        self.connected()?.link.send(&[kind.packet(zxid, Some(info.to_bytes().into()))]);
+        let (mut data, settings) = (info.to_bytes(), self.peer.settings());
+        if !settings.is_like_java() {
+            // Java's leaders read no further. A server that stops must not get the leadership back.
+            data.push(match self.peer.server_slot().is_stopping() {
+                true => LeaderPriority::LastResort as u8,
+                false => settings.maintenance.leader_priority as u8,
+            });
+        }
+        self.connected()?.link.send(&[kind.packet(zxid, Some(data.into()))]);
         Ok(())
     }
 
@@ -787,14 +809,17 @@ fn age_ms(entry: &TxnLogEntry, now_ms: WallMs) -> i64 {
 }
 
 /// Reads a packet and all that have arrived after it. A snapshot ends the batch, because its data
-/// follows on the stream.
+/// follows on the stream. So does a packet of a hand-over, which is returned.
 fn read_batch(
     reader: &mut PacketReader<Wire>,
     core: &mut LearnerSync,
     actions: &mut Vec<LearnerAction>,
-) -> Result<(), FollowError> {
-    let mut packet = reader.read_packet()?;
-    for _ in 1..BATCH_MAX {
+) -> Result<Option<HandOverPacket>, FollowError> {
+    let (mut packet, mut count) = (reader.read_packet()?, 1);
+    loop {
+        if let Some(step) = HandOverPacket::decode(&packet)?.filter(|_| core.is_serving()) {
+            return Ok(Some(step));
+        }
         let decoded = leader_packet::decode(packet)?;
         let ends_batch = matches!(decoded, LeaderPacket::Snap(_) | LeaderPacket::UpToDate);
         match decoded {
@@ -804,14 +829,10 @@ fn read_batch(
             _ => {}
         }
         core.on_packet(decoded, actions)?;
-        if ends_batch {
-            return Ok(());
+        if ends_batch || count == BATCH_MAX {
+            return Ok(None);
         }
-        packet = match reader.next_buffered()? {
-            Some(packet) => packet,
-            None => return Ok(()),
-        };
+        let Some(next) = reader.next_buffered()? else { return Ok(None) };
+        (packet, count) = (next, count + 1);
     }
-    core.on_packet(leader_packet::decode(packet)?, actions)?;
-    Ok(())
 }

@@ -12,11 +12,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::follower_request_processor;
+use super::hand_over;
 use super::leader_link::LeaderLink;
 use super::leader_queries::{LeaderQueries, LeaderStep};
 use super::learner_role::LearnerRole;
 use super::observer_master::{self, ObserverMaster, RunningObserverMaster};
 use super::send_ack_request_processor;
+use crate::common::thread::StoppableThread;
 use crate::jute::OutputExt;
 use crate::persistence::PersistenceError;
 use crate::proto::{ServerId, SessionId, TxnLogEntry, Zxid};
@@ -182,6 +184,19 @@ impl LearnerZooKeeperServer {
     /// Handles the leader's answer about a session.
     pub fn revalidated(&self, id: SessionId, is_valid: bool) {
         self.role.revalidated(self.running.server(), id, is_valid);
+    }
+
+    /// See [`hand_over::pause`].
+    pub(super) fn pause(&self, peer: &Arc<QuorumPeer>) -> io::Result<StoppableThread> {
+        let observers = self.observer_master.as_ref().map(RunningObserverMaster::master);
+        hand_over::pause(peer, self.running.server(), observers, self.queries.link())
+    }
+
+    /// Tells the observers who leads next.
+    pub(super) fn name_leader(&self, next: ServerId, last: Zxid) {
+        if let Some(running) = &self.observer_master {
+            running.master().learners.name_leader(next, last, self.running.server().metrics());
+        }
     }
 
     /// See [`ZooKeeperServer::await_replies`].

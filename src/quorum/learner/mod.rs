@@ -5,6 +5,7 @@
 
 pub mod follower;
 mod follower_request_processor;
+mod hand_over;
 mod leader_connector;
 mod leader_link;
 pub mod leader_packet;

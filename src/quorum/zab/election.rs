@@ -26,6 +26,8 @@
 //!   all quorums itself.
 //! - The round of a voter counts even if it names no leader. A member of a pending configuration
 //!   alone cannot vote for itself, and in Java nobody joins its round, nor it an earlier one.
+//! - A server that *yields* names no candidate at first, and so votes for any other. It stands after
+//!   all as soon as it hears of one with less history than its own, or of none for a while.
 //! - A server that cannot lead does not vote for itself. With its id and history it would never vote
 //!   for a worse one. That matters while a reconfiguration is pending, because then its vote counts.
 
@@ -43,6 +45,9 @@ use crate::quorum::verifier::OracleSays;
 
 /// How long a quorum waits for a better vote (Java: `finalizeWait`).
 pub const FINALIZE_WAIT_MS: u64 = 200;
+
+/// The number of timeouts after which a server that yields stands for election.
+const YIELD_TIMEOUTS: u8 = 2;
 
 /// The rules for counting votes, as of one event.
 #[derive(Debug, Clone)]
@@ -201,6 +206,8 @@ pub struct ElectionCore {
     /// In a fail-over: the servers that have stopped and not been heard of since. Nobody waits for
     /// their votes.
     lost: BTreeSet<ServerId>,
+    /// The timeouts for which this server still yields.
+    yield_timeouts: u8,
     /// Whether all differences from Java are off. Only simulations set this.
     is_java: bool,
 }
@@ -232,6 +239,7 @@ impl ElectionCore {
             out_of_election: BTreeMap::new(),
             agreeing: BTreeSet::new(),
             lost: BTreeSet::new(),
+            yield_timeouts: 0,
             is_java: false,
         }
     }
@@ -242,6 +250,11 @@ impl ElectionCore {
     pub const fn like_java(mut self) -> Self {
         self.is_java = true;
         self
+    }
+
+    /// Sets whether this server yields in the election that starts next.
+    pub const fn set_yielding(&mut self, yields: bool) {
+        self.yield_timeouts = if yields { YIELD_TIMEOUTS } else { 0 };
     }
 
     /// The number of the round (Java: `getLogicalClock`).
@@ -302,6 +315,9 @@ impl ElectionCore {
         self.out_of_election.clear();
         self.agreeing.clear();
         self.lost.clear();
+        if view.has_quorum(&BTreeSet::from([self.my_id])) {
+            self.yield_timeouts = 0; // There may be nobody else.
+        }
         self.proposal = self.own_candidate(view);
         self.broadcast(view, actions);
         self.count_votes(view, actions);
@@ -316,6 +332,11 @@ impl ElectionCore {
     ) {
         if let Phase::Finalizing { .. } = self.phase {
             return self.decide_proposal(view, actions);
+        }
+        match self.yield_timeouts {
+            0 => {}
+            1 => self.stop_yielding(view, actions),
+            _ => self.yield_timeouts -= 1,
         }
         self.interval_ms = self.interval_ms.saturating_mul(2).min(self.max_interval_ms);
         // With an oracle a quorum can emerge without any message.
@@ -407,6 +428,10 @@ impl ElectionCore {
             return;
         }
         let new = vote.candidate();
+        let has_less = (new.peer_epoch, new.zxid) < (self.history.current_epoch, self.own_zxid());
+        if self.yield_timeouts > 0 && has_less && vote.election_epoch >= self.clock {
+            self.stop_yielding(view, actions);
+        }
         if vote.election_epoch > self.clock {
             self.join_round(view, vote.election_epoch, Some(new), actions);
         } else if vote.election_epoch < self.clock {
@@ -421,6 +446,15 @@ impl ElectionCore {
         let vote = Vote::looking(vote.id, vote.zxid, vote.election_epoch, vote.peer_epoch);
         self.received.insert(sid, vote);
         self.count_votes(view, actions);
+    }
+
+    /// Stands for election, unless it has chosen another server, which has all of its history.
+    fn stop_yielding(&mut self, view: &ElectionView, actions: &mut Vec<ElectionAction>) {
+        self.yield_timeouts = 0;
+        if self.proposal.id == ServerId::NONE {
+            self.proposal = self.own_candidate(view);
+            self.broadcast(view, actions);
+        }
     }
 
     /// Begins a later round with the better one of our own candidate and another.
@@ -510,7 +544,10 @@ impl ElectionCore {
     fn own_candidate(&self, view: &ElectionView) -> Candidate {
         let config = view.membership.committed();
         let can_lead = config.is_voter(self.my_id) && config.weight(self.my_id) != 0;
-        if !can_lead || self.history.learner_type == LearnerType::Observer {
+        if !can_lead
+            || self.history.learner_type == LearnerType::Observer
+            || self.yield_timeouts > 0
+        {
             let (zxid, peer_epoch) = (Zxid(i64::MIN), Epoch(i64::MIN));
             return Candidate { id: ServerId::NONE, zxid, peer_epoch };
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::json::Json;
-use super::maintenance::{Done, log_level, shed_connections};
+use super::maintenance::{Done, log_level, shed_connections, transfer_leadership};
 use super::{connections, ensemble, redaction, statistics, watches};
 use crate::common::config::SystemProperties;
 use crate::common::text::java_number::parse_long;
@@ -80,6 +80,7 @@ pub(super) const COMMANDS: &[Command] = &[
     get("stat_reset", &["srst"], Report(|server, _| server.stats().reset())),
     get("stats", &["stat"], Report(stats)).long(),
     get("system_properties", &["sysp"], Anytime(system_properties)),
+    post("transfer_leadership", &[], Fallible(transfer_leadership)).authorized(),
     get("voting_view", &[], Report(voting_view)),
     get("watch_summary", &["wchs"], Report(|server, json| watches::summary(server.db(), json))),
     get("watches", &["wchc"], Report(watches::by_session)).long(),

@@ -1,5 +1,5 @@
 //! The commands that need authorisation: `snapshot` and `restore`; `shed_connections`, which Java's next
-//! release has; and `log_level`, which Java lacks.
+//! release has; and `log_level` and `transfer_leadership`, which Java lacks.
 
 use std::fs::File;
 use std::hash::{BuildHasher, RandomState};
@@ -20,6 +20,7 @@ use crate::common::text::java_number::{parse_boolean, parse_int};
 use crate::common::time;
 use crate::http::{Content, Request, Response};
 use crate::metrics::ServerMetrics;
+use crate::proto::ServerId;
 use crate::server::state::snapshot_taker::SnapshotTaker;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 
@@ -145,6 +146,29 @@ pub(super) fn shed_connections(
     crate::client_line!(Info, "Shed {count} connections ({percentage}%)");
     json.key("connections_shed").integer(count);
     json.key("percentage_requested").integer(percentage);
+    Ok(())
+}
+
+/// Makes the server `to`, or any other, the leader. Answers when this server serves again.
+pub(super) fn transfer_leadership(
+    server: &ZooKeeperServer,
+    request: &mut Request<'_>,
+    json: &mut Json,
+) -> Done {
+    let to = request.parameter("to").map(|text| {
+        let wrong = || (400, format!("to={text}: not the id of a server"));
+        text.trim().parse().map(ServerId).map_err(|_| wrong())
+    });
+    let (to, role) = (to.transpose()?, server.role());
+    let Some(outcome) = role.transfer_leadership(to) else {
+        return Err((421, format!("This server does not lead: it is {}", role.state())));
+    };
+    let leader = outcome.map_err(|why| (409, why))?;
+    crate::client_line!(Info, "{} has asked for a hand-over: {leader} leads", request.remote());
+    json.key("leader_id").integer(leader.0);
+    if to.map_or(leader == role.server_id(), |to| leader != to) {
+        return Err((409, format!("The hand-over has failed, and server {leader} leads")));
+    }
     Ok(())
 }
 

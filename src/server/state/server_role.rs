@@ -137,6 +137,15 @@ pub trait ServerRole: Send + Sync {
         Ok(None)
     }
 
+    /// Hands the leadership to this server, or to any other, and waits for the outcome: the leader from
+    /// then on, or the reason why there is none. `None` if this is no leader.
+    fn transfer_leadership(&self, _to: Option<ServerId>) -> Option<Result<ServerId, String>> {
+        None
+    }
+
+    /// Called before a planned stop. A leader hands over, and waits for the outcome.
+    fn prepare_stop(&self) {}
+
     /// Whether a quorum has answered lately. Only a leader can say no: a learner without a leader has
     /// no server.
     fn hears_quorum(&self) -> bool {

@@ -1,0 +1,154 @@
+//! A leader hands over, so that no client notices. [`successor`](crate::quorum::zab::successor) chooses.
+//!
+//! ```text
+//! leader                                   learner
+//! holds its clients      PAUSE        →    holds its clients
+//!                        ←       PAUSED    when all that they had in flight is answered
+//! stops proposing, and waits for the commits, and for the successor's last ACK
+//!                        NEXTLEADER   →    follows the successor, or leads
+//! ```
+//!
+//! There is no way back after PAUSE: if the successor fails, another one is named, or the leader
+//! itself. Java's learners get none of these packets. They lose their leader, and find the next one.
+
+use std::time::{Duration, Instant};
+
+use crossbeam_channel::bounded;
+
+use super::broadcast::LeaderEvent;
+use super::hand_over_steps::{has_answered_all, wait_until};
+use super::leader::Leader;
+use super::learner_master::LearnerMaster;
+use crate::proto::ServerId;
+use crate::quorum::peer_state::ZabState;
+use crate::quorum::zab::successor::{Cause, Follower, Refusal, Succession, Successor};
+use crate::server::state::zookeeper_server::ZooKeeperServer;
+
+/// The time for each of the two waits. After it, the clients of a slow member lose their connections.
+const STEP_TIMEOUT: Duration = Duration::from_millis(500);
+/// The time for the last packets to leave.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a server that stops waits for the next leader.
+const STOP_TIMEOUT: Duration = Duration::from_secs(2);
+const SERVING_POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+/// Asks the leading thread to hand over, and waits until this server serves again. Returns the leader.
+pub(super) fn request(leader: &Leader, cause: Cause) -> Result<ServerId, String> {
+    let peer = leader.peer();
+    if cause == Cause::Operator(Some(peer.my_id())) {
+        return Ok(peer.my_id());
+    }
+    let timeout = match cause {
+        Cause::Stop => STOP_TIMEOUT,
+        _ => Duration::from_millis(peer.init_timeout_ms()).max(STOP_TIMEOUT),
+    };
+    let epoch = leader.broadcast.last_proposed().epoch();
+    let (answer, answers) = bounded(1);
+    leader.broadcast.tell(LeaderEvent::Transfer(cause, answer));
+    let begun = answers.recv_timeout(timeout).map_err(|_| "This server no longer leads")?;
+    begun.map_err(|refusal| refusal.to_string())?;
+    let deadline = Instant::now() + timeout;
+    while peer.epochs().current_epoch() <= epoch || peer.state().zab_state() != ZabState::Broadcast
+    {
+        if Instant::now() >= deadline || peer.shutdown().wait_for(SERVING_POLL_INTERVAL) {
+            return Err("This server has stopped leading, and has no new leader yet".to_owned());
+        }
+    }
+    Ok(peer.state().current_vote().id)
+}
+
+/// Brings the role to the point where it can end with nothing in flight. Unless it is refused, call
+/// [`finish`] next.
+pub(super) fn prepare(
+    leader: &Leader,
+    server: &ZooKeeperServer,
+    cause: Cause,
+) -> Result<Successor, Refusal> {
+    let peer = leader.peer();
+    with_succession(leader, &followers(leader), |it| it.choose(cause))?;
+    log::info!("Handing over the leadership: {}", describe(cause));
+    let are_learners_paused = leader.learners.pause(peer.metrics());
+    let is_holding = peer.pause_clients();
+    let is_quiet = || !is_holding || (!peer.server_slot().is_working() && has_answered_all(server));
+    wait_until(STEP_TIMEOUT, || is_quiet() && are_learners_paused());
+    leader.broadcast.stop_proposing();
+    let choose = |followers: &[Follower]| {
+        with_succession(leader, followers, |it| it.choose(cause).unwrap_or(it.without_choice()))
+    };
+    wait_until(STEP_TIMEOUT, || {
+        let followers = followers(leader);
+        let successor = choose(&followers);
+        let lags = |it: &Follower| successor == Successor::Named(it.sid) && !it.has_all;
+        leader.broadcast.oldest_outstanding().is_none() && !followers.iter().any(lags)
+    });
+    let mut followers = followers(leader);
+    followers.retain(|follower| follower.has_all);
+    Ok(choose(&followers))
+}
+
+/// Tells the learners of the successor, and ends their connections. Returns why the role ends.
+pub(super) fn finish(leader: &Leader, server: &ZooKeeperServer, successor: Successor) -> String {
+    let (peer, last) = (leader.peer(), leader.broadcast.last_proposed());
+    let why = match successor {
+        Successor::Named(next) => {
+            peer.designate_leader(next, last);
+            leader.learners.name_leader(next, last, peer.metrics());
+            format!("server {next} takes over")
+        }
+        Successor::Elected => {
+            peer.yield_in_next_election();
+            "an election finds the next leader".to_owned()
+        }
+    };
+    release_learners(leader);
+    if peer.settings().maintenance.hold_time_ms == 0 {
+        server.await_replies(leader.broadcast.last_committed(), FLUSH_TIMEOUT);
+    }
+    why
+}
+
+/// Sends the last packets to the learners before they lose their leader.
+pub(super) fn release_learners(leader: &Leader) {
+    leader.peer().pause_clients();
+    let learners = leader.learners.all();
+    learners.iter().for_each(|link| link.close_after_flush());
+    wait_until(FLUSH_TIMEOUT, || learners.iter().all(|link| link.is_closed()));
+}
+
+fn with_succession<T>(
+    leader: &Leader,
+    followers: &[Follower],
+    decide: impl FnOnce(&Succession<'_>) -> T,
+) -> T {
+    let (peer, membership) = (leader.peer(), leader.peer().membership());
+    let my_priority = peer.settings().maintenance.leader_priority;
+    decide(&Succession { my_id: peer.my_id(), my_priority, quorum: membership.quorum(), followers })
+}
+
+fn followers(leader: &Leader) -> Vec<Follower> {
+    let (tick, last) = (leader.current_tick(), leader.broadcast.last_proposed());
+    let has_paused = leader.broadcast.has_stopped_proposing();
+    let links = leader.broadcast.forwarding_followers();
+    let following = links.iter().filter_map(|link| {
+        let state = *link.hand_over().lock();
+        // A leader that was replaced without noticing gets no answers, and so names nobody.
+        let is_silent = has_paused && state.priority.is_some() && !state.is_paused;
+        let follows = link.has_history() && link.is_synced(tick) && !link.sid_probe().is_extra();
+        (follows && !is_silent).then(|| Follower {
+            sid: link.sid(),
+            priority: state.priority,
+            is_stopping: state.is_stopping,
+            has_all: link.has_acknowledged_all(last),
+        })
+    });
+    following.collect()
+}
+
+fn describe(cause: Cause) -> &'static str {
+    match cause {
+        Cause::Operator(_) => "an operator has asked for it",
+        Cause::Stop => "this server stops",
+        Cause::Priority => "a follower has a higher leader.priority",
+        Cause::EpochEnds => "the zxids of this epoch are nearly used up",
+    }
+}

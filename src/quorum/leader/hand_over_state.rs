@@ -1,0 +1,14 @@
+//! What a leader, or a follower with observers, knows of a learner's part in a hand-over.
+
+use crate::common::config::LeaderPriority;
+
+/// A learner's part in a hand-over.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct HandOverState {
+    /// Set from UPTODATE on, if the learner knows hand-overs.
+    pub priority: Option<LeaderPriority>,
+    /// Whether it has answered PAUSE.
+    pub is_paused: bool,
+    /// Whether it has said that it is about to stop.
+    pub is_stopping: bool,
+}

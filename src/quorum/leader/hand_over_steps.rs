@@ -1,0 +1,61 @@
+//! The steps of a hand-over that a leader takes with its learners, and a follower with its observers.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::learner_link::LearnerLink;
+use super::learners::Learners;
+use super::out_packet::OutPacket;
+use crate::metrics::ServerMetrics;
+use crate::proto::{ServerId, Zxid};
+use crate::quorum::packet_stream::PacketType;
+use crate::server::state::zookeeper_server::ZooKeeperServer;
+
+/// Writes wait during a hand-over, so each of its steps is noticed soon.
+const POLL_INTERVAL: Duration = Duration::from_micros(200);
+
+/// Polls until `is_done`, or for `timeout`. Returns whether it was done.
+pub(crate) fn wait_until(timeout: Duration, mut is_done: impl FnMut() -> bool) -> bool {
+    let deadline = Instant::now() + timeout;
+    while !is_done() {
+        if Instant::now() >= deadline {
+            return false;
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+    true
+}
+
+/// Whether a paused server has answered all requests that it has taken from its clients.
+pub(crate) fn has_answered_all(server: &ZooKeeperServer) -> bool {
+    server.intake().admission().in_process() == 0 && server.role().pending_revalidations() == 0
+}
+
+impl Learners {
+    /// Asks those learners to hold their clients that know how. Returns whether all have answered, or
+    /// have gone.
+    pub(crate) fn pause(&self, metrics: &ServerMetrics) -> impl Fn() -> bool + Send + use<> {
+        let asked = self.send_to_ours(PacketType::Pause, Zxid::NONE, None, metrics);
+        move || asked.iter().all(|link| link.is_closed() || link.hand_over().lock().is_paused)
+    }
+
+    /// Tells them who leads next. `last` is the last proposal.
+    pub(crate) fn name_leader(&self, next: ServerId, last: Zxid, metrics: &ServerMetrics) {
+        self.send_to_ours(PacketType::NextLeader, last, Some(&next.0.to_be_bytes()), metrics);
+    }
+
+    fn send_to_ours(
+        &self,
+        kind: PacketType,
+        zxid: Zxid,
+        data: Option<&[u8]>,
+        metrics: &ServerMetrics,
+    ) -> Vec<Arc<LearnerLink>> {
+        let mut links = self.all();
+        links.retain(|link| link.hand_over().lock().priority.is_some());
+        for link in &links {
+            link.send(OutPacket::Other(kind.packet(zxid, data.map(Into::into))), metrics);
+        }
+        links
+    }
+}
