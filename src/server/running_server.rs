@@ -174,7 +174,7 @@ impl<C: Chain> RunningServer<C> {
     }
 
     /// Like [`close_clients`](Self::close_clients), but with `limits` the connections stay open for
-    /// the next role. Earlier limits of a pause stay in force.
+    /// the next role. After a pause, the limits of that count.
     pub fn hold_clients(&mut self, limits: Option<HoldLimits>) {
         let Some(limits) = limits.filter(|_| self.server.is_running()) else {
             return self.close_clients();

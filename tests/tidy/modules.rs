@@ -20,6 +20,7 @@ const SERVER_FLOORS: &[&[&str]] = &[
     &["answer"],
     &["chain"],
     &["admin"],
+    &["held_clients"],
     &["running_server", "server_cnxn_factory", "standalone"],
 ];
 
