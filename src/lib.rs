@@ -21,7 +21,7 @@
 //! Each layer sees only those before it: [`jute`] · [`proto`] · `common` · `tls`, `sasl`,
 //! `http`, `metrics` · `tree` · `persistence` · `session`, `auth` · `server` ·
 //! `quorum` · `inspect` · `run`. Beside them stand [`client`], `bench`, `cluster`, `compare`,
-//! `soak`, `tools` and `workload`. `tests/tidy.rs` has the exact table.
+//! `soak`, `status`, `tools` and `workload`. `tests/tidy.rs` has the exact table.
 //!
 //! `ARCHITECTURE.md` describes the layers, the invariants and the way of a request. Start reading at
 //! `server`.
@@ -67,6 +67,8 @@ pub mod server;
 pub mod session;
 #[cfg_attr(not(feature = "testing"), doc(hidden))]
 pub mod soak;
+#[cfg_attr(not(feature = "testing"), doc(hidden))]
+pub mod status;
 #[cfg_attr(not(feature = "testing"), doc(hidden))]
 pub mod tls;
 #[cfg_attr(not(feature = "testing"), doc(hidden))]

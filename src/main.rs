@@ -22,6 +22,7 @@ type Run = fn(&str, Args) -> ExitCode;
 const COMMANDS: &[(&str, &str, Run)] = &[
     ("server", "Run a server", |_, args| quorum_peer_main::run(lossy(args)).into()),
     ("cli", "The ZooKeeper shell (zkCli.sh)", |_, args| tools::cli::run(args, &version::full())),
+    ("status", "Show the members of an ensemble, and which may be stopped", |_, args| tools::status::run(args)),
     ("cluster", "Run an ensemble on this machine (zkCluster.sh)", |_, args| cluster::run(args)),
     ("soak", "Test a local cluster with hours of load and faults (soak.sh)", |_, args| soak::run(args)),
     ("check-config", "Show the effective settings, and what is wrong", |_, args| config_check::run(lossy(args)).into()),

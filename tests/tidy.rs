@@ -21,7 +21,7 @@ const LAYERS: &[(&str, &str)] = &[
     ("persistence", "jute proto common metrics tree"),
     ("session", "jute proto common metrics tree persistence"),
     ("auth", "jute proto common metrics tree persistence"),
-    ("server", "jute proto common tls sasl http metrics tree persistence session auth"),
+    ("server", "jute proto common tls sasl http metrics tree persistence session auth status"),
     ("quorum", "jute proto common tls sasl http metrics tree persistence session auth server"),
     (
         "inspect",
@@ -33,10 +33,11 @@ const LAYERS: &[(&str, &str)] = &[
     ),
     ("client", "jute proto common tls sasl"),
     ("workload", "jute proto common client"),
-    ("cluster", "proto common client"),
+    ("status", "proto common client"),
+    ("cluster", "proto common client status"),
     ("soak", "proto common client workload"),
     ("bench", "jute proto common tls sasl client"),
-    ("tools", "jute proto common tree persistence client"),
+    ("tools", "jute proto common tree persistence client status"),
     ("compare", "jute proto common tls sasl metrics tree persistence client bench"),
 ];
 
@@ -611,6 +612,7 @@ const PURE: &[(&str, &[&str])] = &[
             "proto",
         ],
     ),
+    ("src/status/verdict/", &["common::verifier", "proto"]),
     (
         "src/quorum/zab/",
         &[

@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn old_elections_and_strangers_are_forgotten() {
+    fn old_elections_and_unknown_ids_are_forgotten() {
         let history = PeerHistory::default();
         for n in 1..=2000 {
             history.begins_to_serve(ServerId(1), Epoch(n), time::elapsed_ms());

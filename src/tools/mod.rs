@@ -26,6 +26,7 @@ mod snapshot_comparer;
 mod snapshot_file;
 mod snapshot_formatter;
 mod snapshot_recursive_summary;
+pub mod status;
 mod txn_log_toolkit;
 mod txn_log_verifier;
 mod txn_records;

@@ -97,6 +97,17 @@ pub(super) fn open_session(
     auth_file: Option<&str>,
     out: &mut Output,
 ) -> Result<ZooKeeper, ToolError> {
+    let mut zk = connect(servers, &security(is_secure, out)?)?;
+    if let Some(file) = auth_file {
+        let (scheme, credentials) = read_credentials(file)?;
+        let refused = |error| ToolError::unexpected(format!("{file}: {scheme}: {error}"));
+        zk.auth(&scheme, credentials.as_bytes()).map_err(refused)?;
+    }
+    Ok(zk)
+}
+
+/// TLS and SASL by the settings of Java's clients.
+pub(super) fn security(is_secure: bool, out: &mut Output) -> Result<Security, ToolError> {
     let settings = client_properties(CLIENT_VARIABLES, NO_FILE)?;
     if let Err(error) = krb5_conf::set_environment(&settings) {
         out.complain(&format!("java.security.krb5.conf has no effect: {error}"));
@@ -113,13 +124,7 @@ pub(super) fn open_session(
         Some(Err(warning)) => out.complain(&warning),
         None => {}
     }
-    let mut zk = connect(servers, &security)?;
-    if let Some(file) = auth_file {
-        let (scheme, credentials) = read_credentials(file)?;
-        let refused = |error| ToolError::unexpected(format!("{file}: {scheme}: {error}"));
-        zk.auth(&scheme, credentials.as_bytes()).map_err(refused)?;
-    }
-    Ok(zk)
+    Ok(security)
 }
 
 fn wrong(why: &str) -> ToolError {
@@ -143,7 +148,8 @@ fn request(line: &CommandLine) -> Result<Option<ReconfigRequest>, ToolError> {
     }
 }
 
-fn read_credentials(file: &str) -> Result<(String, String), ToolError> {
+/// The scheme and the credentials in this file.
+pub(super) fn read_credentials(file: &str) -> Result<(String, String), ToolError> {
     let text = text_file::read(Path::new(file)).map_err(ToolError::unexpected)?;
     let tokens = text.trim().split_once(char::is_whitespace);
     let (scheme, credentials) = tokens.ok_or_else(|| {

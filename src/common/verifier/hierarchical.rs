@@ -107,6 +107,31 @@ impl QuorumHierarchical {
         majorities > self.groups_counted / 2
     }
 
+    /// The least number of failures among `up` that leaves no quorum: the heaviest servers of the
+    /// groups that lose their majority soonest.
+    pub(super) fn fatal_failures(&self, up: impl Iterator<Item = ServerId>) -> usize {
+        let mut weights: BTreeMap<i64, Vec<i64>> = BTreeMap::new();
+        for sid in up {
+            let Some(group) = self.server_group.get(&sid) else { continue };
+            weights.entry(*group).or_default().push(self.weight(sid));
+        }
+        let mut costs = Vec::new();
+        for (group, whole) in &self.group_weight {
+            let mut left = weights.remove(group).unwrap_or_default();
+            left.sort_unstable();
+            let mut cost = 0;
+            while left.iter().fold(0, |sum: i64, one| sum.wrapping_add(*one)) > whole / 2
+                && left.pop().is_some()
+            {
+                cost += 1;
+            }
+            costs.push(cost);
+        }
+        // Half of the groups may keep their majority.
+        costs.sort_unstable();
+        costs.iter().rev().skip(usize::try_from(self.groups_counted / 2).unwrap_or(0)).sum()
+    }
+
     /// The lines `group.N` and `weight.N`.
     pub(super) fn write_groups(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut servers: BTreeMap<i64, Vec<String>> = BTreeMap::new();

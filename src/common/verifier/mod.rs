@@ -10,7 +10,7 @@ mod members;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 pub use hierarchical::QuorumHierarchical;
@@ -119,6 +119,19 @@ impl QuorumVerifier {
         match self {
             Self::Maj(maj) | Self::OracleMaj(maj) => maj.contains_quorum(acks),
             Self::Hierarchical(hierarchical) => hierarchical.contains_quorum(acks),
+        }
+    }
+
+    /// How many of the voters among `up` can fail, whichever they are, so that the rest decides
+    /// without an oracle; `None` if they are no quorum.
+    #[must_use]
+    pub fn failures_survived(&self, up: &BTreeSet<ServerId>) -> Option<usize> {
+        let up = up.iter().copied().filter(|sid| self.is_voter(*sid));
+        match self {
+            Self::Maj(_) | Self::OracleMaj(_) => {
+                up.count().checked_sub(self.voting_members().len() / 2 + 1)
+            }
+            Self::Hierarchical(hierarchical) => hierarchical.fatal_failures(up).checked_sub(1),
         }
     }
 

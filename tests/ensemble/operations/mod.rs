@@ -6,4 +6,5 @@ pub mod doctor;
 pub mod metrics_page;
 pub mod page;
 pub mod shell;
+pub mod status;
 pub mod words;

@@ -11,7 +11,7 @@ use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use zabkeeper::client::ZooKeeper;
 use zabkeeper::compare::launch::port::Port;
 
-use crate::harness::cluster::{Cluster, ClusterSetup, Node};
+use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::scenarios::{create, read, start_with_leader_3, stop_and_compare, try_create};
 use crate::support::guide;
 use crate::support::server::Target::Java;
@@ -26,11 +26,18 @@ struct Operator {
     data: PathBuf,
     host: String,
     port: String,
+    id: String,
+    /// The addresses of all members.
+    ensemble: String,
 }
 
 impl Operator {
-    fn of(node: &Node) -> Operator {
+    fn of(cluster: &Cluster, id: usize) -> Operator {
+        let node = cluster.node(id);
+        let all = Vec::from_iter(cluster.ids().map(|id| cluster.node(id).addr().to_string()));
         Operator {
+            id: id.to_string(),
+            ensemble: all.join(","),
             conf: node.conf_path().parent().unwrap().to_owned(),
             data: node.data_dir(),
             host: node.addr().ip().to_string(),
@@ -48,6 +55,8 @@ impl Operator {
             .env("BIN", Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts"))
             .env("CONF", &self.conf)
             .env("HOST", &self.host)
+            .env("ID", &self.id)
+            .env("ENSEMBLE", &self.ensemble)
             .env("PORT", &self.port)
             .env("ZABKEEPER_BIN", BINARY)
             .env("ZOO_LOG_DIR", &self.conf)
@@ -111,15 +120,6 @@ fn rehearse_with_a_recording(operator: &Operator) {
     assert!(output.status.success(), "{}", text(&output));
 }
 
-/// The leader's own view: all of its voters are in step.
-fn await_all_synced(operators: &[Operator]) {
-    let synced = wait_until(Duration::from_secs(60), || {
-        let reports = operators.iter().map(|operator| operator.follow("look").1);
-        reports.into_iter().find(|text| text.contains("zk_synced_followers\t2"))
-    });
-    assert!(synced.is_some(), "no leader with two followers");
-}
-
 /// The guide promises it. The first block only gives names to places.
 #[test]
 fn every_block_of_commands_is_tested() {
@@ -135,7 +135,7 @@ fn every_server_is_replaced_and_put_back_as_the_guide_says() {
     }
     let mut cluster = Cluster::prepare(&setup);
     start_with_leader_3(&mut cluster);
-    let operators: Vec<Operator> = cluster.ids().map(|id| Operator::of(cluster.node(id))).collect();
+    let operators: Vec<Operator> = cluster.ids().map(|id| Operator::of(&cluster, id)).collect();
     let mut written = 0;
     let mut write_elsewhere = |cluster: &Cluster, id: usize| {
         let mut client = wait_until(Duration::from_secs(30), || {
@@ -154,7 +154,7 @@ fn every_server_is_replaced_and_put_back_as_the_guide_says() {
     // The leader is the last one.
     for id in [1, 2, 3] {
         let operator = &operators[id - 1];
-        await_all_synced(&operators);
+        operator.must("look", &format!("Server {id} may be stopped."));
         let (code, text) = operator.follow("check");
         // The test's directory is a temporary one, which is worth a warning.
         assert!(code == 1 && text.contains("the server of this file runs"), "{code} {text}");
@@ -163,18 +163,18 @@ fn every_server_is_replaced_and_put_back_as_the_guide_says() {
         operator.must("doctor", "transactions from ");
         write_elsewhere(&cluster, id);
         operator.must("start", "Starting zookeeper ... STARTED\n");
-        operator.must("wait", "Mode: ");
+        operator.must("wait", "survives 1 more failure");
         operator.must("count", "Node count: ");
     }
     let srvr = four_letter_word(cluster.node(1).addr(), "srvr").unwrap();
     assert!(srvr.contains("Mode: "), "{srvr}");
     for id in [1, 2, 3] {
-        await_all_synced(&operators);
+        operators[id - 1].must("look", "may be stopped.");
         operators[id - 1].must("members", "Active: ");
         operators[id - 1].must("stop", "Stopping zookeeper ... STOPPED\n");
         write_elsewhere(&cluster, id);
         cluster.start_node(id);
+        operators[id - 1].must("wait", "survives 1 more failure");
     }
-    await_all_synced(&operators);
     stop_and_compare(&mut cluster);
 }

@@ -1,0 +1,268 @@
+//! How many more failures an ensemble survives, and whether a member may be stopped.
+//!
+//! Only voters that are known to serve count towards a quorum. While the state of a voter is not
+//! known, no member may be stopped.
+
+mod server;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+pub use server::{Role, Server, lag, short_version};
+
+use crate::common::verifier::QuorumVerifier;
+use crate::proto::ServerId;
+
+/// The facts about an ensemble at one moment.
+#[derive(Debug, Clone, Default)]
+pub struct Ensemble {
+    /// The active configuration, then a pending one, or others that members have. Each needs its
+    /// quorum. Empty if the members are not known.
+    pub configs: Vec<Arc<QuorumVerifier>>,
+    /// The members, and other servers that were asked. No id comes twice.
+    pub servers: Vec<Server>,
+    /// Sentences about facts that do not fit together.
+    pub conflicts: Vec<String>,
+}
+
+/// The state of an ensemble as a whole.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Health {
+    /// All members serve.
+    Healthy,
+    /// A quorum serves, and some member does not.
+    Degraded,
+    /// No quorum serves.
+    Unavailable,
+    /// The facts are not enough.
+    Unknown,
+}
+
+/// Whether a member may be stopped.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Answer {
+    /// A quorum serves without it.
+    Yes,
+    /// None would, or it is no member.
+    No,
+    /// The facts are not enough.
+    Unknown,
+}
+
+impl Health {
+    /// The name in JSON.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Health::Healthy => "healthy",
+            Health::Degraded => "degraded",
+            Health::Unavailable => "unavailable",
+            Health::Unknown => "unknown",
+        }
+    }
+}
+
+impl Answer {
+    /// The name in tables and JSON.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Answer::Yes => "yes",
+            Answer::No => "no",
+            Answer::Unknown => "unknown",
+        }
+    }
+}
+
+type Ids = BTreeSet<ServerId>;
+
+impl Ensemble {
+    /// The server with this id.
+    #[must_use]
+    pub fn server(&self, id: ServerId) -> Option<&Server> {
+        self.servers.iter().find(|server| server.id == Some(id))
+    }
+
+    /// The leader, if exactly one server says that it leads.
+    #[must_use]
+    pub fn leader(&self) -> Option<&Server> {
+        let mut leaders = self.servers.iter().filter(|server| server.role == Role::Leader);
+        leaders.next().filter(|_| leaders.next().is_none())
+    }
+
+    /// The members of all configurations.
+    #[must_use]
+    pub fn members(&self) -> Ids {
+        self.configs.iter().flat_map(|config| config.all_members().keys().copied()).collect()
+    }
+
+    /// Whether a server votes in any configuration.
+    #[must_use]
+    pub fn is_voter(&self, id: ServerId) -> bool {
+        self.configs.iter().any(|config| config.is_voter(id))
+    }
+
+    /// The number of further voters that can fail, whichever they are; `None` if no quorum is known to
+    /// serve. With voters in doubt it may be higher.
+    #[must_use]
+    pub fn survives(&self) -> Option<usize> {
+        self.spare(&self.voting())
+    }
+
+    /// The state as a whole.
+    #[must_use]
+    pub fn health(&self) -> Health {
+        if self.is_standalone() {
+            Health::Healthy
+        } else if self.is_unavailable() {
+            Health::Unavailable
+        } else if !self.doubts().is_empty() {
+            Health::Unknown
+        } else if !self.missing().is_empty() {
+            Health::Degraded
+        } else if !self.in_doubt().is_empty() {
+            Health::Unknown
+        } else {
+            Health::Healthy
+        }
+    }
+
+    /// Sentences for people, the most important one first.
+    #[must_use]
+    pub fn summary(&self) -> Vec<String> {
+        if self.is_standalone() {
+            return vec!["A standalone server survives no failure.".to_owned()];
+        }
+        let (is_unavailable, doubts) = (self.is_unavailable(), self.doubts());
+        let mut lines = Vec::new();
+        match self.survives() {
+            _ if is_unavailable && self.configs.is_empty() => {
+                lines.push("No server that was asked serves, so the members are not known.".into());
+            }
+            _ if is_unavailable => lines.push("No quorum serves.".to_owned()),
+            Some(count) if doubts.is_empty() => lines.push(survival(count, "stops", "survives")),
+            _ => lines.push("It is not known how many failures the ensemble survives.".to_owned()),
+        }
+        let missing = self.missing();
+        lines.extend((!missing.is_empty()).then(|| format!("Not serving: {}.", named(&missing))));
+        if !is_unavailable {
+            lines.extend(doubts);
+        }
+        let observers: Ids = self.in_doubt().into_iter().filter(|id| !self.is_voter(*id)).collect();
+        if !observers.is_empty() {
+            lines.push(format!("Not known, and without a vote: {}.", named(&observers)));
+        }
+        if self.configs.len() > 1 {
+            lines.push("The members are changing: each configuration needs its quorum.".to_owned());
+        }
+        lines
+    }
+
+    /// Whether this member may be stopped now, and the reason as a sentence.
+    #[must_use]
+    pub fn can_stop(&self, id: ServerId) -> (Answer, String) {
+        if self.is_standalone() {
+            return (Answer::No, "No other server takes the place of a standalone one.".to_owned());
+        }
+        let without = |mut ids: Ids| {
+            ids.remove(&id);
+            ids
+        };
+        if !self.configs.is_empty() && self.conflicts.is_empty() {
+            if !self.members().contains(&id) {
+                return (Answer::No, "It is no member.".to_owned());
+            }
+            if self.spare(&without(self.possibly_voting())).is_none() {
+                return (Answer::No, "No quorum serves without it.".to_owned());
+            }
+        }
+        let doubts = self.doubts();
+        match self.spare(&without(self.voting())) {
+            Some(count) if doubts.is_empty() => {
+                let then = survival(count, "would then stop", "would then survive");
+                let leads = self.leader().is_some_and(|leader| leader.id == Some(id));
+                let leader = if leads { " It leads, so the leader changes." } else { "" };
+                (Answer::Yes, then + leader)
+            }
+            _ => (Answer::Unknown, doubts.join(" ")),
+        }
+    }
+
+    /// What keeps the quorum from being judged.
+    fn doubts(&self) -> Vec<String> {
+        let mut doubts = self.conflicts.clone();
+        if self.configs.is_empty() {
+            doubts.push("The members are not known: no server has shown /zookeeper/config.".into());
+            return doubts;
+        }
+        let voters: Ids = self.in_doubt().into_iter().filter(|id| self.is_voter(*id)).collect();
+        if !voters.is_empty() {
+            doubts.push(format!("The state of {} is not known.", named(&voters)));
+        } else if self.leader().is_none_or(|leader| !leader.is_up()) {
+            doubts.push("Not exactly one member leads.".to_owned());
+        } else if self.survives().is_none() {
+            doubts.push("The leader serves without a majority, perhaps by its oracle.".to_owned());
+        }
+        doubts
+    }
+
+    fn is_standalone(&self) -> bool {
+        !self.servers.is_empty() && self.servers.iter().all(|one| one.role == Role::Standalone)
+    }
+
+    fn is_unavailable(&self) -> bool {
+        if self.configs.is_empty() {
+            return !self.servers.iter().any(|server| server.is_up() || server.is_in_doubt());
+        }
+        // No configuration shows whether there is an oracle.
+        let may_have_oracle = self.configs.iter().all(|one| one.voting_members().len() == 2)
+            && self.leader().is_some_and(Server::is_up);
+        self.conflicts.is_empty()
+            && !may_have_oracle
+            && self.spare(&self.possibly_voting()).is_none()
+    }
+
+    /// The members that are known not to serve.
+    fn missing(&self) -> Ids {
+        self.members_that(|server| server.is_some_and(|one| !one.is_up() && !one.is_in_doubt()))
+    }
+
+    fn in_doubt(&self) -> Ids {
+        self.members_that(|server| server.is_none_or(Server::is_in_doubt))
+    }
+
+    /// A promoted observer does not vote before it has changed its role.
+    fn voting(&self) -> Ids {
+        let votes = |one: &Server| one.is_up() && matches!(one.role, Role::Leader | Role::Follower);
+        self.members_that(|server| server.is_some_and(votes))
+    }
+
+    fn possibly_voting(&self) -> Ids {
+        &self.voting() | &self.in_doubt()
+    }
+
+    fn members_that(&self, is_so: impl Fn(Option<&Server>) -> bool) -> Ids {
+        self.members().into_iter().filter(|id| is_so(self.server(*id))).collect()
+    }
+
+    /// `None`, the least of all options, if a configuration has no quorum among these.
+    fn spare(&self, ids: &Ids) -> Option<usize> {
+        self.configs.iter().map(|config| config.failures_survived(ids)).min().flatten()
+    }
+}
+
+fn survival(count: usize, stops: &str, survives: &str) -> String {
+    match count {
+        0 => format!("One more failure {stops} the ensemble."),
+        1 => format!("The ensemble {survives} 1 more failure."),
+        _ => format!("The ensemble {survives} {count} more failures."),
+    }
+}
+
+/// `server 1`, `servers 1, 2`.
+fn named(ids: &Ids) -> String {
+    let numbers: Vec<String> = ids.iter().map(ToString::to_string).collect();
+    format!("server{} {}", if ids.len() == 1 { "" } else { "s" }, numbers.join(", "))
+}

@@ -1,0 +1,138 @@
+//! What is known about one server, and how its answer to `srvr` is read.
+
+use crate::proto::{ServerId, Zxid};
+
+/// What a server does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[allow(missing_docs, reason = "the modes of `srvr`")]
+pub enum Role {
+    Leader,
+    Follower,
+    Observer,
+    Standalone,
+    ReadOnly,
+    /// It runs and does not serve: it loads its data, looks for a leader, or catches up.
+    Looking,
+    /// It does not answer at its address.
+    Down,
+    /// It could not be asked, or its answer makes no sense.
+    #[default]
+    Unknown,
+}
+
+impl Role {
+    /// The name, which is that of `srvr` if that has one.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Role::Leader => "leader",
+            Role::Follower => "follower",
+            Role::Observer => "observer",
+            Role::Standalone => "standalone",
+            Role::ReadOnly => "read-only",
+            Role::Looking => "looking",
+            Role::Down => "down",
+            Role::Unknown => "unknown",
+        }
+    }
+
+    /// The role of a mode of `srvr`.
+    #[must_use]
+    pub fn of_mode(mode: &str) -> Role {
+        let modes =
+            [Role::Leader, Role::Follower, Role::Observer, Role::Standalone, Role::ReadOnly];
+        modes.into_iter().find(|role| role.name() == mode).unwrap_or_default()
+    }
+
+    /// Whether clients can read and write there.
+    #[must_use]
+    pub const fn serves(self) -> bool {
+        matches!(self, Role::Leader | Role::Follower | Role::Observer | Role::Standalone)
+    }
+}
+
+/// A member, or another server that was asked.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Server {
+    /// `None` if it could not be found out.
+    pub id: Option<ServerId>,
+    /// Its address for clients, if that is known.
+    pub address: Option<String>,
+    /// What it does, by its own word.
+    pub role: Role,
+    /// Whether the role was checked. A member that is cut off keeps its role for `syncLimit` ticks.
+    pub is_confirmed: bool,
+    /// Why it is down, unknown or not confirmed.
+    pub note: Option<String>,
+    /// `3.9.4`, or `zabkeeper-0.2.0`.
+    pub version: Option<String>,
+    /// Its last transaction.
+    pub zxid: Option<Zxid>,
+    /// The connections of its clients.
+    pub clients: Option<u64>,
+}
+
+impl Server {
+    /// A server that has no answer.
+    #[must_use]
+    pub fn silent(role: Role, why: impl Into<String>) -> Server {
+        Server { role, note: Some(why.into()), ..Server::default() }
+    }
+
+    /// Reads an answer to `srvr`.
+    #[must_use]
+    pub fn of_srvr(answer: &str) -> Server {
+        if answer.contains("not currently serving requests") {
+            return Server { role: Role::Looking, ..Server::default() };
+        }
+        let field = |name| answer.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
+        let role = field("Mode:").map(Role::of_mode).unwrap_or_default();
+        if role == Role::Unknown {
+            return Server::silent(role, "the answer to srvr names no known mode");
+        }
+        let connections = field("Connections:").and_then(|count| count.parse::<u64>().ok());
+        Server {
+            role,
+            version: field("Zookeeper version:").and_then(short_version),
+            zxid: field("Zxid: 0x").and_then(Zxid::from_hex),
+            // One of them has asked.
+            clients: connections.map(|count| count.saturating_sub(1)),
+            ..Server::default()
+        }
+    }
+
+    /// Whether it is known to serve.
+    #[must_use]
+    pub const fn is_up(&self) -> bool {
+        self.role.serves() && self.is_confirmed
+    }
+
+    /// Whether it may or may not serve.
+    #[must_use]
+    pub fn is_in_doubt(&self) -> bool {
+        self.role == Role::Unknown || (self.role.serves() && !self.is_confirmed)
+    }
+}
+
+/// Java's release, or ours, out of the whole text of a version.
+#[must_use]
+pub fn short_version(full: &str) -> Option<String> {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '.' || c == '-';
+    let mut parts = full.split(|c| !is_plain(c)).next()?.split('-');
+    let release = parts.next().filter(|release| !release.is_empty())?;
+    Some(match (parts.next(), parts.next()) {
+        (Some("zabkeeper"), Some(ours)) => format!("zabkeeper-{ours}"),
+        _ => release.to_owned(),
+    })
+}
+
+/// The number of transactions that a member lacks; `None` if the zxids do not tell.
+#[must_use]
+pub fn lag(leader: Zxid, member: Zxid) -> Option<i64> {
+    if leader.epoch() == member.epoch() {
+        // The leader may have been asked a moment earlier.
+        return Some((leader.counter() - member.counter()).max(0));
+    }
+    // Until the first write a follower names the last transaction of an earlier epoch.
+    (leader.counter() == 0 && member < leader).then_some(0)
+}

@@ -1,0 +1,178 @@
+//! `zabkeeper status`: prints the members of any ensemble, and what may be done to it. Java has no
+//! such tool.
+
+use std::ffi::OsString;
+use std::io::IsTerminal;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::Parser;
+use serde_json::{Value, json};
+
+use super::output::Output;
+use super::{ToolError, connect_failure, reconfig};
+use crate::common::net::net_utils::HostPort;
+use crate::common::time;
+use crate::proto::ServerId;
+use crate::status::survey::Survey;
+use crate::status::verdict::{Answer, Ensemble, Health, Server, lag};
+
+const AFTER_HELP: &str = "\
+Examples:
+  zabkeeper status zk1:2181,zk2:2181,zk3:2181
+  zabkeeper status zk1:2181,zk2:2181,zk3:2181 --can-stop 2 && ssh zk2 systemctl restart zookeeper
+
+With -Djava.security.auth.login.config=FILE in CLIENT_JVMFLAGS it authenticates by SASL.
+
+Exit codes:
+  0  all members serve; with --can-stop: it may be stopped
+  1  a quorum serves, but not all members; with --can-stop: it may not
+  2  wrong usage or settings
+  3  it cannot be told
+  4  no quorum serves";
+
+const WATCH_INTERVAL: Duration = Duration::from_secs(2);
+const COLUMNS: [&str; 9] =
+    ["id", "address", "role", "voter", "version", "zxid", "lag", "clients", "can_stop"];
+
+/// Shows the members of an ensemble, of zabkeeper or of Apache ZooKeeper, how many more failures it
+/// survives, and which members may be stopped now.
+#[derive(Debug, Parser)]
+#[command(name = "zabkeeper status", no_binary_name = true, after_help = AFTER_HELP)]
+struct Args {
+    /// Addresses for clients, separated by commas. It looks for the other members itself
+    #[arg(required = true, value_name = "HOST:PORT", value_delimiter = ',', value_parser = place)]
+    hosts: Vec<HostPort>,
+    /// Say whether server N may be stopped now, also by the exit code
+    #[arg(long, value_name = "N")]
+    can_stop: Option<i64>,
+    /// Print one line of JSON
+    #[arg(long)]
+    json: bool,
+    /// Repeat every two seconds
+    #[arg(long)]
+    watch: bool,
+    /// Use TLS, with the settings zookeeper.ssl.* in CLIENT_JVMFLAGS
+    #[arg(long)]
+    secure: bool,
+    /// A file with a scheme and its credentials, such as: digest user:PASSWORD
+    #[arg(long, value_name = "FILE")]
+    auth_file: Option<PathBuf>,
+    /// How many seconds a server has for each answer
+    #[arg(long, value_name = "S", default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..))]
+    timeout: u16,
+}
+
+/// Runs the command with the arguments after `status`.
+pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
+    ExitCode::from(show(&Args::parse_from(args)).unwrap_or_else(|error| {
+        eprintln!("zabkeeper status: {error}");
+        2
+    }))
+}
+
+fn show(args: &Args) -> Result<u8, ToolError> {
+    let mut out = Output::stdout()?;
+    let auth_file = args.auth_file.as_ref().map(|file| file.to_string_lossy());
+    let survey = Survey {
+        security: reconfig::security(args.secure, &mut out)?,
+        auth: auth_file.map(|file| reconfig::read_credentials(&file)).transpose()?,
+        timeout: Duration::from_secs(args.timeout.into()),
+        explain: connect_failure::cause,
+    };
+    loop {
+        let ensemble = survey.run(&args.hosts);
+        let asked = args.can_stop.map(|id| (id, ensemble.can_stop(ServerId(id))));
+        let report = report(&ensemble, asked.as_ref());
+        if args.json {
+            out.println(format_args!("{report}"));
+        } else {
+            if args.watch {
+                if std::io::stdout().is_terminal() {
+                    eprint!("\x1b[H\x1b[2J"); // `out` would escape it.
+                }
+                out.println(format_args!("{}", time::rfc3339(time::wall_ms())));
+            }
+            out.println(format_args!("{}", text(&ensemble, asked.as_ref())));
+        }
+        out.flush();
+        if !args.watch || out.is_closed() {
+            out.finish()?;
+            return Ok(match (asked.map(|(_, (answer, _))| answer), ensemble.health()) {
+                (Some(Answer::Yes), _) | (None, Health::Healthy) => 0,
+                (Some(Answer::No), _) | (None, Health::Degraded) => 1,
+                (Some(Answer::Unknown), _) | (None, Health::Unknown) => 3,
+                (None, Health::Unavailable) => 4,
+            });
+        }
+        std::thread::sleep(WATCH_INTERVAL);
+    }
+}
+
+/// The server of `--can-stop`, with the answer and its reason.
+type Asked = (i64, (Answer, String));
+
+fn report(ensemble: &Ensemble, asked: Option<&Asked>) -> Value {
+    let asked = asked.map(|(id, (is, why))| json!({"id": id, "answer": is.name(), "reason": why}));
+    json!({
+        "health": ensemble.health().name(),
+        "leader": ensemble.leader().and_then(|leader| leader.id).map(|id| id.0),
+        "survives": ensemble.survives(),
+        "summary": ensemble.summary(),
+        "can_stop": asked,
+        "servers": Vec::from_iter(ensemble.servers.iter().map(|server| row(ensemble, server))),
+    })
+}
+
+fn row(ensemble: &Ensemble, server: &Server) -> Value {
+    let leader = ensemble.leader().and_then(|leader| leader.zxid).filter(|_| server.id.is_some());
+    json!({
+        "id": server.id.map(|id| id.0),
+        "address": server.address,
+        "role": server.role.name(),
+        "confirmed": server.is_up(),
+        "voter": server.id.map(|id| ensemble.is_voter(id)),
+        "version": server.version,
+        "zxid": server.zxid.map(|zxid| zxid.to_string()),
+        "lag": leader.zip(server.zxid).and_then(|(leader, own)| lag(leader, own)),
+        "clients": server.clients,
+        "can_stop": server.id.map(|id| ensemble.can_stop(id).0.name()),
+        "note": server.note,
+    })
+}
+
+fn text(ensemble: &Ensemble, asked: Option<&Asked>) -> String {
+    let mut table = vec![COLUMNS.map(str::to_owned)];
+    let mut notes = Vec::new();
+    for server in &ensemble.servers {
+        let row = row(ensemble, server);
+        table.push(COLUMNS.map(|key| match row.get(key) {
+            Some(Value::String(text)) => text.clone(),
+            Some(Value::Number(number)) => number.to_string(),
+            Some(Value::Bool(is_so)) => (if *is_so { "yes" } else { "no" }).to_owned(),
+            _ => "-".to_owned(),
+        }));
+        let name = server.id.map(|id| format!("Server {id}")).or_else(|| server.address.clone());
+        notes.extend(name.zip(server.note.as_ref()).map(|(name, note)| format!("{name}: {note}")));
+    }
+    let width = |at: usize| table.iter().filter_map(|row| row.get(at)).map(String::len).max();
+    let line = |row: &[String; COLUMNS.len()]| {
+        let cell = |(at, cell)| format!("{cell:<0$}  ", width(at).unwrap_or(0));
+        row.iter().enumerate().map(cell).collect::<String>().trim_end().to_owned()
+    };
+    let mut lines = Vec::from_iter(table.iter().map(line).chain([String::new()]));
+    lines.extend(ensemble.summary().into_iter().chain(notes));
+    lines.extend(asked.map(|(id, (answer, why))| match answer {
+        Answer::Yes => format!("Server {id} may be stopped. {why}"),
+        Answer::No => format!("Do not stop server {id}. {why}"),
+        Answer::Unknown => format!("It is not known whether server {id} may be stopped. {why}"),
+    }));
+    lines.join("\n")
+}
+
+fn place(text: &str) -> Result<HostPort, &'static str> {
+    let (host, port) = text.rsplit_once(':').ok_or("expected HOST:PORT")?;
+    let port = port.parse().map_err(|_| "expected HOST:PORT, without a path")?;
+    Ok(HostPort::new(host.trim_start_matches('[').trim_end_matches(']'), port))
+}

@@ -1,0 +1,84 @@
+//! `zabkeeper status` against ensembles that allow only what Java does by default.
+
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
+
+use serde_json::{Value, json};
+
+use crate::harness::cluster::{Cluster, ClusterSetup};
+use crate::harness::scenarios::start_with_leader_3;
+use crate::support::server::Target::{Java, Zabkeeper};
+
+fn command(cluster: &Cluster, ids: &[usize], options: &str) -> Command {
+    let hosts = Vec::from_iter(ids.iter().map(|id| cluster.node(*id).addr().to_string()));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
+    command.arg("status").arg(hosts.join(",")).args(options.split_whitespace());
+    command
+}
+
+#[track_caller]
+fn expect(cluster: &Cluster, ids: &[usize], options: &str, code: i32) -> String {
+    let output = command(cluster, ids, options).output().unwrap();
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert_eq!(output.status.code(), Some(code), "{options}: {text}");
+    text
+}
+
+fn column(report: &str, key: &str) -> Value {
+    let report: Value = serde_json::from_str(report).unwrap();
+    report["servers"].as_array().unwrap().iter().map(|server| server[key].clone()).collect()
+}
+
+#[test]
+fn status_judges_a_mixed_ensemble_while_it_fails() {
+    const ALL: &[usize] = &[4, 3, 2, 1];
+    let setup = ClusterSetup::new(&[Zabkeeper, Zabkeeper, Java]).observers(&[Zabkeeper]);
+    if !setup.is_possible() {
+        return;
+    }
+    let mut cluster = Cluster::prepare(&setup);
+    cluster.ids().for_each(|id| cluster.node(id).set_conf("4lw.commands.whitelist", "srvr"));
+    start_with_leader_3(&mut cluster);
+    let _client = cluster.node(2).client(60_000);
+    let report = expect(&cluster, ALL, "--json --timeout 30", 0);
+    let ours = concat!("zabkeeper-", env!("CARGO_PKG_VERSION"));
+    assert_eq!(column(&report, "id"), json!([1, 2, 3, 4]));
+    assert_eq!(column(&report, "role"), json!(["follower", "follower", "leader", "observer"]));
+    assert_eq!(column(&report, "version"), json!([ours, ours, "3.9.4", ours]));
+    assert_eq!(column(&report, "clients")[1], 1);
+    assert!(column(&report, "lag").as_array().unwrap().iter().all(Value::is_i64), "{report}");
+    assert!(expect(&cluster, ALL, "--can-stop 3", 0).contains("the leader changes"));
+    assert!(expect(&cluster, ALL, "--can-stop 9", 1).contains("no member"));
+
+    // The lines have no ports for clients, so it cannot find a member that is not named.
+    let text = expect(&cluster, &[2, 3, 4], "--can-stop 2", 3);
+    assert!(text.contains("The state of server 1 is not known"), "{text}");
+
+    cluster.node_mut(1).kill();
+    let text = expect(&cluster, ALL, "", 1);
+    assert!(
+        text.contains("One more failure stops the ensemble.\nNot serving: server 1."),
+        "{text}"
+    );
+    assert!(expect(&cluster, ALL, "--can-stop 2", 1).contains("No quorum serves without it"));
+    expect(&cluster, ALL, "--can-stop 4", 0);
+
+    // The leader goes on calling itself so for a while, but cannot open a session.
+    cluster.node(2).pause();
+    let output = command(&cluster, ALL, "--can-stop 4 --timeout 1").output().unwrap();
+    assert!(matches!(output.status.code(), Some(1 | 3)), "{output:?}");
+
+    cluster.node_mut(2).kill();
+    cluster.await_that("nobody serves", || {
+        [3, 4].iter().all(|id| cluster.node(*id).mode().is_none()).then_some(())
+    });
+    let report = expect(&cluster, ALL, "--json", 4);
+    assert_eq!(column(&report, "role"), json!(["looking", "looking", "down", "down"]));
+
+    // A watch prints a line for each look, and ends with its reader.
+    let mut watch = command(&cluster, ALL, "--watch --json");
+    let mut watch = watch.stdout(Stdio::piped()).spawn().unwrap();
+    let line = BufReader::new(watch.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+    assert_eq!(column(&line, "role")[3], "down");
+    assert_eq!(watch.wait().unwrap().code(), Some(4));
+}
