@@ -18,6 +18,7 @@ use crate::common::net::wire::Wire;
 use crate::tls::context::TlsContext;
 use crate::tls::detection::detect;
 use crate::tls::tls_error::TlsError;
+use crate::tls::validity::Validity;
 
 /// How this server secures its connections to other servers.
 #[derive(Default)]
@@ -49,6 +50,11 @@ impl LinkSecurity {
             detection_timeout: Duration::from_millis(timeout_ms.unwrap_or(5000)),
         };
         Ok(LinkSecurity { tls: Some(tls) })
+    }
+
+    /// See [`TlsContext::first_to_expire`].
+    pub fn first_to_expire(&self) -> Option<Validity> {
+        self.tls.as_ref()?.context.first_to_expire()
     }
 
     /// Whether an accepted connection may have to wait for its other side before its first message.

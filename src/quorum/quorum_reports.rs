@@ -11,7 +11,8 @@ use crate::metrics::MetricValue;
 use crate::proto::Zxid;
 use crate::server::live_settings::LiveQuorumSettings;
 use crate::server::report::{
-    EnsembleMember, EnsembleMemberReport, EnsembleReport, MemberReport, QuorumConf, VoterReport,
+    EnsembleMember, EnsembleMemberReport, EnsembleReport, MemberReport, QuorumConf, ViewReport,
+    VoterReport,
 };
 
 impl QuorumPeer {
@@ -98,6 +99,24 @@ impl EnsembleMember for QuorumPeer {
 
     fn live_settings(&self) -> &LiveQuorumSettings {
         QuorumPeer::live_settings(self)
+    }
+
+    fn view_report(&self) -> ViewReport {
+        let membership = self.membership();
+        let (active, last_seen) = (membership.committed(), membership.last_seen());
+        // A new leader proposes the same members under a new version.
+        let is_pending = last_seen.version() > active.version()
+            && last_seen.with_version(active.version()).to_string() != active.to_string();
+        let unavailable_since_ms = self.state().unavailable_since_ms();
+        ViewReport {
+            id: self.my_id(),
+            configs: [active].into_iter().chain(is_pending.then_some(last_seen)).cloned().collect(),
+            phase: self.state().zab_state().to_string(),
+            leader: unavailable_since_ms.is_none().then(|| self.state().current_vote().id),
+            unavailable_since_ms,
+            history: self.history().report(),
+            certificate: self.link_security().first_to_expire(),
+        }
     }
 
     fn ensemble_report(&self) -> EnsembleReport {

@@ -31,6 +31,7 @@ use super::peer_certificate::Purpose;
 use super::revocation::RevocationChecker;
 use super::tls_error::TlsError;
 use super::trust_manager::TrustManager;
+use super::validity::{Validity, validity};
 use super::verifiers::{PeerHost, PeerVerifier};
 use crate::common::config::{ClientAuth, TlsSettings, TlsSide};
 use crate::common::net::wire::Wire;
@@ -157,6 +158,14 @@ impl TlsContext {
         let config = identity.client_config(Arc::clone(&verifier));
         let session = ClientConnection::new(config.into(), ServerName::from(address));
         Ok((session.map_err(io::Error::other)?, verifier))
+    }
+
+    /// The first to expire of the certificates that new connections get from this side.
+    pub fn first_to_expire(&self) -> Option<Validity> {
+        self.poll_for_changes();
+        let identity = self.current.load();
+        let own = identity.keys.0.iter().flat_map(KeyEntry::chain);
+        own.filter_map(validity).min_by_key(|one| one.until)
     }
 
     /// New connections notice changed files after [`POLL_INTERVAL`].

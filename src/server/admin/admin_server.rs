@@ -88,10 +88,7 @@ impl AdminServer {
             tls,
             authorizer: Authorizer::new(process),
             maintenance: Maintenance::new(config, metrics),
-            page: settings
-                .page_enabled
-                .then(|| Page::start(metrics, &process.current_server))
-                .transpose()?,
+            page: settings.page_enabled.then(|| Page::start(metrics, process)).transpose()?,
             long_commands: LongCommands::new(),
         };
         let idle_ms = u64::try_from(settings.idle_timeout_ms).unwrap_or(0).max(1);
@@ -201,6 +198,13 @@ impl Commands {
         match (rest, rest.and_then(|rest| rest.strip_prefix('/'))) {
             (Some("" | "/"), _) => Response::new(200, "", links(url)),
             (_, Some(name)) => self.run(name, request),
+            _ if path == "/" && self.page.is_none() => {
+                let text = format!(
+                    "404 Not Found. The commands are at {url}, and admin.page.enabled=true puts a \
+                     page here.\n"
+                );
+                Response::new(404, "text/plain;charset=utf-8", text)
+            }
             _ => {
                 let page =
                     self.page.as_ref().and_then(|page| page.answer(&self.authorizer, request));

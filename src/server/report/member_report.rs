@@ -3,7 +3,7 @@
 
 use std::net::SocketAddr;
 
-use super::EnsembleReport;
+use super::{EnsembleReport, ViewReport};
 use crate::common::millis::WallMs;
 use crate::common::net::net_utils::{HostPort, MultipleAddresses};
 use crate::proto::{ServerId, Zxid};
@@ -17,6 +17,8 @@ pub trait EnsembleMember: Send + Sync {
     fn live_settings(&self) -> &LiveQuorumSettings;
     /// Its view of the ensemble.
     fn ensemble_report(&self) -> EnsembleReport;
+    /// What it knows about the others, for the page.
+    fn view_report(&self) -> ViewReport;
 }
 
 /// A member and its ensemble. A read-only server has none, as in Java.

@@ -136,8 +136,70 @@ fn page_shows_the_ensemble_and_the_tree_to_people() {
     }
     browser.await_that("document.querySelector('#notice').innerText.includes('no leader')");
     cluster.spawn(1);
-    browser.await_that("document.querySelector('#notice').hidden");
+    browser
+        .await_that("document.querySelector('#notice').innerText.startsWith('One more failure')");
     assert!(browser.errors().is_empty());
+}
+
+#[test]
+fn a_followers_page_says_who_is_missing_also_without_a_quorum() {
+    let Some(browser) = Browser::start() else { return };
+    let setup = ClusterSetup::new(&[Target::Zabkeeper; 3]).observers(&[Target::Zabkeeper]);
+    let mut cluster = Cluster::prepare(&setup);
+    let admin = Port::claim().unwrap();
+    // The observer's line keeps its usual form, without a port for clients.
+    for id in [2, 3] {
+        let line = cluster.node(id).line("participant");
+        let (key, value) = line.split_once('=').unwrap();
+        cluster.node(1).set_conf(key, value);
+    }
+    for (key, value) in [
+        ("admin.enableServer", "true"),
+        ("admin.page.enabled", "true"),
+        ("admin.serverAddress", "127.0.0.1"),
+        ("admin.serverPort", &admin.number().to_string()),
+    ] {
+        cluster.node(1).set_conf(key, value);
+    }
+    // Server 1 is there first, so that the observer connects to it.
+    [3, 1].into_iter().for_each(|id| cluster.spawn(id));
+    cluster.await_leader(&[3]);
+    cluster.start_all();
+    let page = format!("http://{}/", admin.addr());
+    let shows = |selector: &str, pattern: &str| {
+        browser.await_that(&format!(
+            "/{pattern}/.test(document.querySelector('{selector}').innerText)"
+        ));
+    };
+    let row = |id: usize, pattern: &str| shows(&format!("#members tr:nth-child({id})"), pattern);
+
+    browser.set_viewport(1200, 760, false);
+    browser.open(&page);
+    shows("#view-overview", "server 3 leads. The ensemble survives 1 more failure");
+    row(2, r"follower\s+serves\s+yes\s+zabkeeper-");
+    row(4, r"unknown, no vote\s+connected");
+    shows("#elections", r"ago\s+server 3\s+1");
+    shows("#resources", r"free of[^]*Last snapshot\s.* ago");
+
+    [2, 4].into_iter().for_each(|id| cluster.node_mut(id).kill());
+    shows("#notice", "One more failure stops the ensemble. Not serving: servers 2, 4");
+    row(3, r"leader\s+serves\s+no");
+
+    // It is opened after the failures, and still knows when they were.
+    browser.open("about:blank");
+    cluster.node_mut(3).kill();
+    browser.open(&page);
+    shows("#notice", "no leader. No quorum serves. Not serving: servers 1, 2, 3, 4. Start");
+    browser.await_that("document.title.startsWith('Server 1,')");
+    row(1, r"looking\s+not serving for \d");
+    (2..=4).for_each(|id| row(id, r"down.*\s+missing for \d"));
+    shows("#resources", "free of");
+    assert_eq!(browser.value("document.body.innerText.split('Time of a write').length"), 2);
+    take(&browser, "page-no-quorum");
+
+    cluster.spawn(2);
+    browser.await_that("document.querySelectorAll('#elections tr').length >= 2");
+    assert_eq!(browser.errors(), [""; 0]);
 }
 
 fn fill(client: &mut ZooKeeper) {

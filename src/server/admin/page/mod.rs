@@ -17,9 +17,11 @@ mod clients;
 mod document;
 mod history;
 mod json_response;
+mod members;
 mod node;
 mod others;
 mod overview;
+mod resources;
 
 use std::io;
 use std::sync::Arc;
@@ -27,34 +29,39 @@ use std::sync::Arc;
 use document::Document;
 use history::History;
 use json_response::json_response;
-use others::Others;
+use members::Members;
+use resources::Resources;
 
 use super::authorization::{Authorizer, Denied};
 use super::json::Json;
+use super::process_view::ProcessView;
 use crate::http::{Request, Response, refuse_method};
 use crate::metrics::ServerMetrics;
 use crate::server::command::four_letter_commands::NOT_SERVING;
-use crate::server::state::zookeeper_server::{CurrentServer, ZooKeeperServer};
+use crate::server::state::zookeeper_server::ZooKeeperServer;
 
 /// The page, and the threads that collect its history and ask the other members.
 pub(super) struct Page {
-    server: Arc<CurrentServer>,
+    process: Arc<ProcessView>,
     document: Document,
     history: History,
-    others: Others,
+    members: Members,
+    resources: Resources,
 }
 
 impl Page {
     /// Starts to collect the history. Errors: the kernel refuses a thread.
     pub(super) fn start(
         metrics: &Arc<ServerMetrics>,
-        server: &Arc<CurrentServer>,
+        process: &Arc<ProcessView>,
     ) -> io::Result<Page> {
+        let resources = Resources::new(process.config());
         Ok(Page {
-            server: Arc::clone(server),
+            process: Arc::clone(process),
             document: Document::new(),
-            history: History::start(metrics, server)?,
-            others: Others::start(server)?,
+            history: History::start(metrics, &process.current_server)?,
+            members: Members::start(process, resources.client_tls.clone())?,
+            resources,
         })
     }
 
@@ -73,9 +80,12 @@ impl Page {
         }
         let answer = match path {
             "/" => Ok(self.document.response()),
-            "/page/overview" => {
-                Ok(overview::overview(&self.server, &self.others, authorizer, request))
-            }
+            "/page/overview" => Ok(overview::overview(
+                &self.process,
+                (&self.members, &self.resources),
+                authorizer,
+                request,
+            )),
             "/page/history" => Ok(self.history.answer(request.parameter("since"))),
             "/page/clients" => self.with_server(|server| Ok(clients::clients(server.cnxns()))),
             "/page/node" => self.with_server(|server| {
@@ -97,7 +107,7 @@ impl Page {
         &self,
         answer: impl FnOnce(&ZooKeeperServer) -> Result<Response, Denied>,
     ) -> Result<Response, Denied> {
-        let server = self.server.get().filter(|server| server.is_running());
+        let server = self.process.current_server.get().filter(|server| server.is_running());
         answer(&*server.ok_or((503, NOT_SERVING))?)
     }
 }

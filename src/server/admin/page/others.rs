@@ -1,17 +1,17 @@
 //! The other members of the ensemble, as they describe themselves with the four letter word `srvr`.
 //! Java's servers answer it by default, too. So each member's page shows the ensemble, not only the
-//! leader's.
+//! leader's, and also without a leader.
 //!
-//! They are asked only while the page is open. A member whose port for clients is unknown,
-//! takes TLS only or does not answer in time is left out.
+//! They are asked only while the page is open. A member whose port for clients is unknown is left out.
 
 use std::collections::BTreeMap;
-use std::io::{self, Read, Write};
+use std::io::{self, ErrorKind, Read, Write};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, TryRecvError, bounded};
 
+use crate::common::config::QuorumServer;
 use crate::common::millis::ElapsedMs;
 use crate::common::net::net_utils::HostPort;
 use crate::common::net::wire::Wire;
@@ -19,32 +19,30 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 use crate::common::time;
 use crate::proto::ServerId;
-use crate::server::report::{MemberReport, VoterReport};
-use crate::server::state::server_role::ServerRole;
-use crate::server::state::zookeeper_server::CurrentServer;
+use crate::server::admin::process_view::ProcessView;
+use crate::server::report::ServerReport;
+use crate::server::version;
+use crate::status::survey::{client_address, own_host};
+use crate::status::verdict::{Role, Server, short_version};
+use crate::tls::context::TlsContext;
 
-/// The pause between two rounds.
-const INTERVAL_MS: i64 = 3000;
-/// The time for connecting to a member, and for its answer.
-const TIMEOUT: Duration = Duration::from_millis(400);
+/// The least time between two rounds. The page asks every two seconds.
+const INTERVAL_MS: i64 = 1500;
+/// Older answers are from the last time that the page was open.
+pub(super) const FRESH_MS: i64 = 10_000;
+/// The time for connecting to a member, for the handshake of TLS, and for its answer.
+const TIMEOUT: Duration = Duration::from_millis(500);
 /// A longer answer does not count.
 const ANSWER_BYTES_MAX: u64 = 4096;
 
-/// A member's description of itself.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Other {
-    /// `leader`, `follower`, …
-    pub(super) role: String,
-    /// Its last transaction, as `srvr` prints it.
-    pub(super) zxid: String,
-}
-
-type Answers = BTreeMap<ServerId, Other>;
+/// The members' descriptions of themselves in one round, this server's among them.
+pub(super) type Answers = BTreeMap<ServerId, Server>;
 
 /// Asks the other members now and then. Dropping it ends its thread, at the latest when the DNS
 /// lookup has ended.
 pub(super) struct Others {
-    answers: Arc<Mutex<Answers>>,
+    /// With the end of their round.
+    answers: Arc<Mutex<(ElapsedMs, Answers)>>,
     /// When the last round began.
     asked_ms: Mutex<Option<ElapsedMs>>,
     // Declared before the thread, because that waits for it.
@@ -52,23 +50,40 @@ pub(super) struct Others {
     _thread: OwnedThread,
 }
 
+/// Where a member is asked.
+#[derive(Debug)]
+struct Place {
+    address: HostPort,
+    has_tls: bool,
+    /// False if the port is only that of this server.
+    is_certain: bool,
+}
+
 impl Others {
-    /// Errors: the kernel refuses the thread.
-    pub(super) fn start(server: &Arc<CurrentServer>) -> io::Result<Others> {
-        let answers = Arc::new(Mutex::new(Rank::Leaf, Answers::new()));
+    /// `tls` has this server's key for clients. Errors: the kernel refuses the thread.
+    pub(super) fn start(
+        process: &Arc<ProcessView>,
+        tls: Option<Arc<TlsContext>>,
+    ) -> io::Result<Others> {
+        let answers = Arc::new(Mutex::new(Rank::Leaf, (ElapsedMs::default(), Answers::new())));
         let (ask, asked) = bounded(1);
-        let (kept, server) = (Arc::clone(&answers), Arc::clone(server));
+        let (kept, process) = (Arc::clone(&answers), Arc::clone(process));
         let thread = thread::spawn("PageMembers", thread::STACK_BYTES, move || {
+            let mut versions = BTreeMap::new();
             while asked.recv().is_ok() {
-                let server = server.get();
-                let found = server.map(|one| ask_all(&**one.role(), one.client_port(), &asked));
-                *kept.lock() = found.unwrap_or_default();
+                let mut found = ask_all(&process, tls.as_deref(), &versions, &asked);
+                // A server that does not serve does not tell its version.
+                for (id, server) in &mut found {
+                    versions.extend(server.version.take().map(|version| (*id, version)));
+                    server.version = versions.get(id).cloned();
+                }
+                *kept.lock() = (time::elapsed_ms(), found);
             }
         })?;
         Ok(Others { answers, asked_ms: Mutex::new(Rank::Leaf, None), ask, _thread: thread })
     }
 
-    /// The last answers of the other members. Begins the next round if it is time.
+    /// The last answers of the members. Begins the next round if it is time.
     pub(super) fn answers(&self) -> Answers {
         let now_ms = time::elapsed_ms();
         let mut asked_ms = self.asked_ms.lock();
@@ -77,103 +92,123 @@ impl Others {
             let _ = self.ask.try_send(()); // If it is full, a round is due anyway.
         }
         drop(asked_ms);
-        self.answers.lock().clone()
+        let (at_ms, answers) = self.answers.lock().clone();
+        if now_ms - at_ms < FRESH_MS { answers } else { Answers::new() }
     }
 }
 
-/// `own_port` is this server's port for clients.
-fn ask_all(role: &dyn ServerRole, own_port: u16, asked: &Receiver<()>) -> Answers {
+/// This server, as it would answer `srvr`.
+pub(super) fn describe_self(process: &ProcessView) -> Server {
+    let version = short_version(&version::full());
+    let Some(server) = process.current_server.get().filter(|server| server.is_running()) else {
+        return Server { role: Role::Looking, version, ..Server::default() };
+    };
+    let report = ServerReport::new(&server);
+    Server {
+        role: Role::of_mode(report.state),
+        version,
+        zxid: Some(report.last_processed_zxid),
+        clients: Some(report.connections as u64),
+        ..Server::default()
+    }
+}
+
+/// `versions` has the members that have answered before.
+fn ask_all(
+    process: &ProcessView,
+    tls: Option<&TlsContext>,
+    versions: &BTreeMap<ServerId, String>,
+    asked: &Receiver<()>,
+) -> Answers {
     let mut answers = Answers::new();
-    let Some(member) = role.member_report() else { return answers };
-    for voter in &member.voters {
+    let Some(view) = process.member().map(|member| member.view_report()) else { return answers };
+    let mut members = view.members();
+    // The leader first, so that nobody seems to lag because it was asked earlier.
+    members.sort_by_key(|member| Some(member.id) != view.leader);
+    let listeners = &process.config().listeners;
+    let plain = listeners.client_port.map(|port| (port, false));
+    let own_port = plain.or(listeners.secure_client_port.map(|port| (port, true)));
+    for member in &members {
         if asked.try_recv() == Err(TryRecvError::Disconnected) {
             break;
         }
-        let is_self = voter.id == role.server_id();
-        let address = client_address(voter, &member, own_port);
-        if let Some(address) = address.filter(|_| !is_self)
-            && let Some(other) = ask(&address).ok().and_then(|answer| parse(&answer))
-        {
-            answers.insert(voter.id, other);
+        if member.id == view.id {
+            answers.insert(member.id, describe_self(process));
+        } else if let Some(place) = place(member, &members, own_port) {
+            let server = ask(&place, tls).unwrap_or_else(|(role, error)| {
+                let is_certain = place.is_certain || versions.contains_key(&member.id);
+                let role = if is_certain { role } else { Role::Unknown };
+                Server::silent(role, format!("no answer at {}: {error}", place.address))
+            });
+            answers.insert(member.id, server);
         }
     }
     answers
 }
 
-/// The address for clients. Without one in the configuration it is the port of this server on the
-/// other's host, unless that is this server itself.
-fn client_address(voter: &VoterReport, member: &MemberReport, own_port: u16) -> Option<HostPort> {
-    let host = &voter.quorum_address.one()?.host;
-    match &voter.client_address {
-        Some(address) if address.is_wildcard() => Some(HostPort::new(host.as_str(), address.port)),
-        Some(address) => Some(address.clone()),
-        None => {
-            let is_here = member.quorum_address.one().is_some_and(|own| own.host == *host);
-            (!is_here && own_port != 0).then(|| HostPort::new(host.as_str(), own_port))
+/// The address for clients. Without one in the configuration it is `own_port`, with or without TLS,
+/// on the member's host, unless another member is there too.
+fn place(
+    member: &QuorumServer,
+    members: &[&QuorumServer],
+    own_port: Option<(u16, bool)>,
+) -> Option<Place> {
+    let named = [false, true].into_iter().find_map(|has_tls| {
+        Some(Place { address: client_address(member, has_tls)?, has_tls, is_certain: true })
+    });
+    named.or_else(|| {
+        let (host, (port, has_tls)) = (own_host(member)?, own_port?);
+        let is_alone = members.iter().filter(|other| own_host(other) == Some(host)).count() == 1;
+        let address = HostPort::new(host, port);
+        (is_alone && port != 0).then_some(Place { address, has_tls, is_certain: false })
+    })
+}
+
+/// An error comes with what it says about the member.
+fn ask(place: &Place, tls: Option<&TlsContext>) -> Result<Server, (Role, io::Error)> {
+    let wire = place.address.resolve().and_then(|address| Wire::connect(&address, TIMEOUT));
+    let wire = wire.map_err(|error| (Role::Down, error))?;
+    let exchange = || {
+        if place.has_tls {
+            let tls = tls.ok_or_else(|| io::Error::other("this server has no key for TLS"))?;
+            tls.connect(&wire, &place.address.host, Instant::now() + TIMEOUT)?;
         }
-    }
-}
-
-fn ask(address: &HostPort) -> io::Result<String> {
-    let wire = Wire::connect(&address.resolve()?, TIMEOUT)?;
-    wire.set_write_timeout(Some(TIMEOUT))?;
-    (&wire).write_all(b"srvr")?;
-    let mut answer = String::new();
-    wire.until(Instant::now() + TIMEOUT).take(ANSWER_BYTES_MAX).read_to_string(&mut answer)?;
-    Ok(answer)
-}
-
-fn parse(answer: &str) -> Option<Other> {
-    let line = |name: &str| {
-        let value = answer.lines().find_map(|line| line.strip_prefix(name))?;
-        Some(value.trim().to_owned())
+        wire.set_write_timeout(Some(TIMEOUT))?;
+        (&wire).write_all(b"srvr")?;
+        let mut answer = String::new();
+        let mut input = wire.until(Instant::now() + TIMEOUT).take(ANSWER_BYTES_MAX);
+        match input.read_to_string(&mut answer) {
+            // Not every server ends TLS in order.
+            Err(error) if !answer.ends_with('\n') => Err(error),
+            _ => Ok(Server::of_srvr(&answer)),
+        }
     };
-    Some(Other { role: line("Mode:")?, zxid: line("Zxid:")? })
+    // The first handshake of a JVM takes long.
+    exchange().map_err(|error| match error.kind() {
+        ErrorKind::TimedOut | ErrorKind::WouldBlock if !place.has_tls => (Role::Down, error),
+        _ => (Role::Unknown, error),
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::net::net_utils::MultipleAddresses;
-
-    #[test]
-    fn answers_of_servers_are_read_and_others_are_not() {
-        let answer = "Zookeeper version: 3.9.4\nZxid: 0x100000002\nMode: follower\nNode count: 5\n";
-        let expected = Other { role: "follower".into(), zxid: "0x100000002".into() };
-        assert_eq!(parse(answer), Some(expected));
-        assert_eq!(parse("srvr is not executed because it is not in the whitelist.\n"), None);
-    }
 
     #[test]
     fn clients_find_a_member_at_its_own_port_or_at_ours() {
-        let addresses = |host: &str| {
-            let mut addresses = MultipleAddresses::default();
-            addresses.add_address(HostPort::new(host, 2888));
-            addresses
-        };
-        let member = MemberReport {
-            is_leader: false,
-            leader: None,
-            zab_state: String::new(),
-            is_voting: true,
-            quorum_address: addresses("a"),
-            election_address: MultipleAddresses::default(),
-            client_address: None,
-            voters: Vec::new(),
-        };
-        let check = |host: &str, client: Option<HostPort>, expected: Option<&str>| {
-            let voter = VoterReport {
-                id: ServerId(2),
-                quorum_address: addresses(host),
-                election_address: MultipleAddresses::default(),
-                client_address: client,
-            };
-            let found = client_address(&voter, &member, 2181).map(|found| found.to_string());
-            assert_eq!(found.as_deref(), expected);
-        };
-        check("b", None, Some("b:2181"));
-        check("a", None, None);
-        check("a", Some(HostPort::new("0.0.0.0", 2182)), Some("a:2182"));
-        check("b", Some(HostPort::new("c", 2183)), Some("c:2183"));
+        let member = |id, line| QuorumServer::parse(ServerId(id), line, false).unwrap();
+        for (line, own_port, expected) in [
+            ("b:3:4", (2181, false), Some("b:2181 false false")),
+            ("b:3:4", (2281, true), Some("b:2281 true false")),
+            ("a:3:4", (2181, false), None),
+            ("a:3:4;2182", (2181, false), Some("a:2182 false true")),
+            ("b:3:4;c:2183", (2281, true), Some("c:2183 false true")),
+            ("b:3:4;;2283", (2181, false), Some("b:2283 true true")),
+        ] {
+            let (me, other) = (member(1, "a:1:2"), member(2, line));
+            let found = place(&other, &[&me, &other], Some(own_port));
+            let found = found.map(|at| format!("{} {} {}", at.address, at.has_tls, at.is_certain));
+            assert_eq!(found.as_deref(), expected, "{line}");
+        }
     }
 }

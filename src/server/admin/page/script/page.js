@@ -61,53 +61,11 @@ function showFigures(now) {
   });
 }
 
-function memberRow(member, now) {
-  const role = member.role || 'unknown';
-  const state = () => {
-    if (member.is_self) {
-      return now.phase === 'broadcast' ? { text: 'serves', class: 'good' } : { text: now.phase, class: 'warn' };
-    }
-    if (role === 'away') return { text: 'not connected', class: 'bad' };
-    if (member.is_synced === undefined) {
-      // At first nobody has had the time to answer.
-      const hasAnswers = now.members.some((other) => !other.is_self && other.zxid);
-      return member.zxid ? { text: 'answers', class: 'good' } : { text: hasAnswers ? 'no answer' : '–', class: 'soft' };
-    }
-    return member.is_synced ? { text: 'synced', class: 'good' } : { text: 'catching up', class: 'warn' };
-  };
-  const lagText = () => {
-    const [count, unit] = member.lag !== undefined ? [member.lag, 'write'] : [member.queued_packets, 'packet'];
-    return count === undefined ? '–' : count === 0 ? 'nothing' : plural(count, unit);
-  };
-  return {
-    class: member.is_self ? 'self' : '',
-    cells: [
-      member.is_self ? `${member.id}, this one` : member.id,
-      { text: member.is_voter || role === 'observer' ? role : `${role}, no vote`, class: role === 'unknown' ? 'soft' : '' },
-      state(),
-      { text: member.zxid || '–', class: 'mono' },
-      { text: lagText(), class: member.lag > 0 || member.queued_packets > 0 ? '' : 'soft' },
-      { text: member.address, class: 'mono soft wide' },
-    ],
-  };
-}
-
-function showEnsemble(now) {
+function showCharts(now) {
   const isMember = Boolean(now.members);
-  find('ensemble').hidden = !isMember;
   stageCharts.alone.element.hidden = isMember;
   stageCharts.together.element.hidden = !isMember;
   stageCharts.disk.element.hidden = !isMember;
-  if (!now.members) return;
-  const isLeader = now.role === 'leader';
-  const followers = now.members.filter((member) => member.is_voter && !member.is_self);
-  const synced = followers.filter((member) => member.is_synced).length;
-  setText(find('ensemble-summary'), isLeader
-    ? `Epoch ${now.epoch}, ${synced} of ${plural(followers.length, 'follower')} synced`
-    : `Epoch ${now.epoch}, ${now.leader ? `server ${now.leader} leads` : 'no leader'}`);
-  fillTable(find('members'), now.members.map((member) => memberRow(member, now)));
-  setHint(find('ensemble-hint'), isLeader ? ''
-    : 'Only the leader knows how far the others lag. Its page shows that.');
 }
 
 function showMemory(now) {
@@ -144,27 +102,29 @@ function showPaths(now) {
 
 function showIdentity(now) {
   const role = now.is_serving ? now.role : 'looking for a leader';
-  const name = now.is_serving && now.members ? `Server ${now.id}` : 'zabkeeper';
+  const name = now.members ? `Server ${now.id}` : 'zabkeeper';
   setText(find('server-name'), name);
   setText(find('server-role'), role);
   find('server-role').className = `role ${now.is_serving ? now.role : 'looking'}`;
   find('server-role').hidden = false;
   document.title = `${name}, ${role}`;
-  setHint(find('notice'), now.is_serving ? '' : 'This server serves no clients at the moment, because it has no leader.');
+  setHint(find('notice'), alarm(now));
 }
 
 async function refreshOverview() {
   const [now, history] = await Promise.all([ask('/page/overview'), ask('/page/history', [['since', past.last]])]);
   showIdentity(now);
+  showMembers(now);
+  showResources(now);
+  showCharts(now);
   if (now.is_serving) {
     showFigures(now);
-    showEnsemble(now);
     showMemory(now);
     showPaths(now);
   }
   find('view-overview').classList.remove('is-loading');
-  find('figures').classList.toggle('is-old', !now.is_serving);
-  find('ensemble').classList.toggle('is-old', !now.is_serving);
+  // Only a server that serves knows these.
+  ['figures', 'memory', 'paths-card'].forEach((id) => { find(id).hidden = !now.is_serving; });
   const { columns, samples, last, interval_ms, samples_max } = history;
   const asObject = (sample) => Object.fromEntries(columns.map((column, at) => [column, sample[at]]));
   // The numbers of a server that has started again are lower.
