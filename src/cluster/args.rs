@@ -72,6 +72,16 @@ pub(super) enum Command {
         #[command(flatten)]
         kinds: Kinds,
     },
+    /// Restart without losing the quorum: each node when it may be stopped, the leader last
+    #[command(after_help = "Examples:
+  zabkeeper cluster roll
+  zabkeeper cluster roll --ours all")]
+    Roll {
+        #[command(flatten)]
+        nodes: Nodes,
+        #[command(flatten)]
+        kinds: Kinds,
+    },
     /// Send SIGKILL to the named nodes
     #[command(after_help = "Example: zabkeeper cluster kill 3")]
     Kill(Nodes),
@@ -165,7 +175,7 @@ pub(super) enum Command {
 // The nodes that a command is for.
 #[derive(Debug, Args)]
 pub(super) struct Nodes {
-    /// The nodes; for start, stop and restart all by default
+    /// The nodes; for start, stop, restart and roll all by default
     ids: Vec<String>,
     #[command(flatten)]
     pub wait: Wait,

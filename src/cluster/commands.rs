@@ -11,6 +11,7 @@ use rustix::process::Signal;
 use super::args::{Command, Kinds, Nodes, Shape, parse_ids, parse_sets};
 use super::directory::Directory;
 use super::error::{ClusterError, Result, at, failed, refused};
+use super::lifecycle::Pace;
 use super::members::Members;
 use super::model::{Cluster, NodeId, connect_string};
 use super::probe::{Probe, active};
@@ -37,8 +38,20 @@ pub(super) fn execute(dir: &Directory, command: Command) -> Result<bool> {
             relay_control::reconcile(dir, cluster).map(done)
         }),
         Command::Restart { nodes, kinds } => locked(dir, |cluster| {
-            lifecycle::restart(dir, cluster, (&nodes.ids()?, &kinds), nodes.wait.timeout())
-                .map(done)
+            let timeout = nodes.wait.timeout();
+            lifecycle::restart(dir, cluster, (&nodes.ids()?, &kinds), Pace::ById, timeout).map(done)
+        }),
+        Command::Roll { nodes, kinds } => locked(dir, |cluster| {
+            let timeout = nodes.wait.timeout();
+            if timeout.is_zero() {
+                return Err(refused("roll has to wait for each node: leave out --wait 0"));
+            }
+            if !cluster.sides.is_empty() {
+                return Err(refused("the cluster is partitioned: heal it first"));
+            }
+            lifecycle::restart(dir, cluster, (&nodes.ids()?, &kinds), Pace::Roll, timeout)?;
+            Probe::new(dir, cluster)?.await_roles(cluster, timeout)?;
+            status(dir, false, Duration::ZERO)
         }),
         Command::Kill(nodes) => locked(dir, |cluster| {
             let ids = named(cluster, &nodes.ids()?)?;

@@ -12,9 +12,18 @@ use super::launch::{self, Launch};
 use super::model::{Cluster, NodeId};
 use super::plan::{self, NewCluster};
 use super::probe::Probe;
-use super::{conf, ports, process, relay_control};
+use super::{conf, ports, process, relay_control, roll};
 
 const TICK_MS: i32 = 2000;
+
+/// Which node is restarted next, and when.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pace {
+    /// By their ids, each when the one before serves, whatever becomes of the quorum.
+    ById,
+    /// As [`roll`] says.
+    Roll,
+}
 
 /// Makes a cluster and starts it, in the place of `old` if there is one. That is removed only after
 /// all checks. A cluster that does not come up is removed again.
@@ -77,6 +86,7 @@ pub(super) fn restart(
     dir: &Directory,
     old: &Cluster,
     (ids, kinds): (&[NodeId], &Kinds),
+    pace: Pace,
     timeout: Duration,
 ) -> Result {
     let ids = old.select(ids)?;
@@ -87,28 +97,49 @@ pub(super) fn restart(
     old.nodes.iter().filter(|node| ids.contains(&node.id)).for_each(|node| wanted.update(node));
     let mut cluster = wanted;
     // If too few run, no node can serve before the others have started.
-    let (running, stopped): (Vec<Launch>, Vec<Launch>) =
+    let (mut running, mut batch): (Vec<Launch>, Vec<Launch>) =
         launches.into_iter().partition(|launch| is_running(dir, launch.node.id));
-    launch::check_ports(&stopped)?;
-    for launches in [&stopped[..]].into_iter().chain(running.chunks(1)) {
-        let ids: Vec<NodeId> = launches.iter().map(|launch| launch.node.id).collect();
-        let was_running = ids.iter().any(|id| is_running(dir, *id));
-        end(dir, &ids, Signal::TERM, timeout)?;
-        launch::start(dir, &mut cluster, launches)?;
-        if ids.is_empty() {
-            continue;
+    launch::check_ports(&batch)?;
+    let mut done = Vec::new();
+    loop {
+        restart_together(dir, (old, &mut cluster), &probe, &batch, timeout)?;
+        done.extend(batch.iter().map(|launch| launch.node.id));
+        let left = Vec::from_iter(running.iter().map(|launch| launch.node.id));
+        let next = match pace {
+            Pace::ById => left.first().copied(),
+            Pace::Roll => roll::await_turn(&probe, &cluster, (&done, &left), timeout)?,
+        };
+        let Some(next) = next else { return Ok(()) };
+        if pace == Pace::Roll {
+            eprintln!("restarting node {next}");
         }
-        let Err(mut error) = probe.await_serving(&cluster, &ids, timeout) else { continue };
-        let changed = ids.into_iter().filter(|id| cluster.node(*id) != old.node(*id));
-        for id in Vec::from_iter(changed.filter(|id| !is_running(dir, *id))) {
-            error = undo_kind(dir, (old, &mut cluster), id, error);
-            if was_running && let Err(second) = start_again(dir, &mut cluster, id) {
-                error = error.and(second);
-            }
-        }
-        return Err(error);
+        batch = running.extract_if(.., |launch| launch.node.id == next).collect();
     }
-    Ok(())
+}
+
+fn restart_together(
+    dir: &Directory,
+    (old, cluster): (&Cluster, &mut Cluster),
+    probe: &Probe<'_>,
+    launches: &[Launch],
+    timeout: Duration,
+) -> Result {
+    let ids: Vec<NodeId> = launches.iter().map(|launch| launch.node.id).collect();
+    let was_running = ids.iter().any(|id| is_running(dir, *id));
+    end(dir, &ids, Signal::TERM, timeout)?;
+    launch::start(dir, cluster, launches)?;
+    if ids.is_empty() {
+        return Ok(());
+    }
+    let Err(mut error) = probe.await_serving(cluster, &ids, timeout) else { return Ok(()) };
+    let changed = ids.into_iter().filter(|id| cluster.node(*id) != old.node(*id));
+    for id in Vec::from_iter(changed.filter(|id| !is_running(dir, *id))) {
+        error = undo_kind(dir, (old, cluster), id, error);
+        if was_running && let Err(second) = start_again(dir, cluster, id) {
+            error = error.and(second);
+        }
+    }
+    Err(error)
 }
 
 /// Ends these nodes, one after the other.

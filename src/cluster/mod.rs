@@ -25,6 +25,7 @@ mod quoting;
 mod reconfig;
 mod relay;
 mod relay_control;
+mod roll;
 mod status;
 
 use std::ffi::OsString;

@@ -9,6 +9,9 @@ use super::error::{Result, failed};
 use super::model::{Cluster, Node, NodeId, Release, Role};
 use super::{credentials, plan, process, relay_control};
 use crate::client::{Endpoint, Security, four_letter_word};
+use crate::common::net::net_utils::HostPort;
+use crate::status::survey::Survey;
+use crate::status::verdict::Ensemble;
 
 /// The first TLS handshake of a JVM takes seconds on a busy machine.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -84,6 +87,18 @@ impl<'a> Probe<'a> {
                 state.with_answer(answer.as_deref().unwrap_or(""))
             }
         }
+    }
+
+    /// The ensemble as `zabkeeper status` finds it.
+    pub(super) fn survey(&self, cluster: &Cluster) -> Ensemble {
+        let hosts = cluster.nodes.iter().map(|node| HostPort::new("127.0.0.1", node.client_port));
+        let survey = Survey {
+            security: self.security.clone(),
+            auth: None,
+            timeout: ANSWER_TIMEOUT,
+            explain: |error, _| error.to_string(),
+        };
+        survey.run(&Vec::from_iter(hosts))
     }
 
     /// Waits until these nodes serve; in a partition, until each side does what it can.

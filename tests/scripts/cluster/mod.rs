@@ -4,6 +4,7 @@ mod lifecycle;
 mod members;
 mod partition;
 mod refusals;
+mod roll;
 mod secured;
 
 use std::fs;
