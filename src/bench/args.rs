@@ -35,6 +35,9 @@ pub enum Command {
     /// Check whether a node exists, --nodes nodes at random.
     #[command(after_help = after_help("exists --nodes 100000"))]
     Exists(LoadArgs),
+    /// Send sync, which a server answers when it has all that the leader has committed.
+    #[command(after_help = after_help("sync --sessions 1 --window 1"))]
+    Sync(LoadArgs),
     /// List the children of a node with --names children.
     #[command(after_help = after_help("children --names 10000 --sessions 10"))]
     Children(ChildrenArgs),
@@ -73,6 +76,16 @@ pub enum Command {
     /// Write without a pause, kill a server, and print how long no write succeeded.
     #[command(after_help = after_help("outage --servers zk1:2181,zk2:2181,zk3:2181 --duration 60"))]
     Outage(OutageArgs),
+    /// Run a command again and again while clients read, write and watch, and print what they noticed.
+    #[command(after_help = after_help(
+        "maintenance --servers zk1:2181,zk2:2181,zk3:2181 --command 'ssh zk$RUN ./restart' --runs 3"
+    ))]
+    Maintenance(MaintenanceArgs),
+    /// Pause the leader until another one has taken a write, and count its stale reads after sync.
+    #[command(after_help = after_help(
+        "replaced-leader --leader localhost:2181 --pid 4711 --others zk2:2181,zk3:2181"
+    ))]
+    ReplacedLeader(ReplacedLeaderArgs),
 }
 
 /// Common options of the workloads.
@@ -316,6 +329,74 @@ pub struct OutageArgs {
     /// Session timeout to request, in milliseconds.
     #[arg(long, default_value_t = 30_000, value_parser = clap::value_parser!(i32).range(1..))]
     pub session_timeout: i32,
+    /// Parent of all test nodes; created if missing.
+    #[arg(long, default_value = "/zabkeeper-bench")]
+    pub root: String,
+    /// Write the report as JSON to this file; "-" prints it to standard output instead of the
+    /// table.
+    #[arg(long, value_name = "FILE")]
+    pub json: Option<PathBuf>,
+    /// TLS and SASL.
+    #[command(flatten)]
+    pub security: SecurityArgs,
+}
+
+/// Options of `maintenance`.
+#[derive(Debug, Clone, Args)]
+pub struct MaintenanceArgs {
+    /// Servers, host:port, separated by commas; the sessions are spread over them, and move to
+    /// another one when their connection ends.
+    #[arg(long)]
+    pub servers: String,
+    /// Command for sh, with the number of the run in $RUN. If it prints a line "stopped HOST:PORT",
+    /// the connections of that server are counted apart.
+    #[arg(long)]
+    pub command: String,
+    /// How often to run the command.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    pub runs: u32,
+    /// Sessions, each with its own connection, node and watch.
+    #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    pub sessions: u32,
+    /// Writes per second over all sessions. Each comes with an event and two reads.
+    #[arg(long, default_value_t = 500.0, value_parser = positive_rate)]
+    pub rate: f64,
+    /// Seconds of load before the first run.
+    #[arg(long, default_value_t = 3.0, value_parser = seconds)]
+    pub warmup: f64,
+    /// Seconds of load after each run, from when all sessions are back.
+    #[arg(long, default_value_t = 1.0, value_parser = seconds)]
+    pub pause: f64,
+    /// Session timeout to request, in milliseconds.
+    #[arg(long, default_value_t = 30_000, value_parser = clap::value_parser!(i32).range(1..))]
+    pub session_timeout: i32,
+    /// Parent of all test nodes; created if missing.
+    #[arg(long, default_value = "/zabkeeper-bench")]
+    pub root: String,
+    /// Write the report as JSON to this file; "-" prints it to standard output instead of the
+    /// table.
+    #[arg(long, value_name = "FILE")]
+    pub json: Option<PathBuf>,
+    /// TLS and SASL.
+    #[command(flatten)]
+    pub security: SecurityArgs,
+}
+
+/// Options of `replaced-leader`.
+#[derive(Debug, Clone, Args)]
+pub struct ReplacedLeaderArgs {
+    /// The leader, host:port. It must run on this machine.
+    #[arg(long)]
+    pub leader: String,
+    /// Its process, which gets SIGSTOP and SIGCONT.
+    #[arg(long)]
+    pub pid: u32,
+    /// The other servers, separated by commas.
+    #[arg(long)]
+    pub others: String,
+    /// Sessions at the leader; each sends one sync and one read.
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    pub sessions: u32,
     /// Parent of all test nodes; created if missing.
     #[arg(long, default_value = "/zabkeeper-bench")]
     pub root: String,

@@ -67,6 +67,8 @@ pub struct Outcome {
     pub sessions_lost: u64,
     /// The reason for the first broken connection.
     pub first_loss: Option<String>,
+    /// Anything else that went wrong.
+    pub problems: Vec<String>,
     /// Latencies of operations that started within the measured time.
     pub latencies: Latencies,
     /// Latencies of the parts of an operation.
@@ -97,6 +99,7 @@ impl Outcome {
         self.unanswered += other.unanswered;
         self.sessions_lost += other.sessions_lost;
         self.first_loss = self.first_loss.take().or_else(|| other.first_loss.clone());
+        self.problems.extend_from_slice(&other.problems);
         self.latencies.add(&other.latencies);
         for (name, latencies) in &other.parts {
             self.part(name).add(latencies);
@@ -131,7 +134,7 @@ impl Outcome {
 
     /// A description of the problems; `None` if there were none.
     pub fn trouble(&self) -> Option<String> {
-        let mut problems = Vec::new();
+        let mut problems = self.problems.clone();
         if self.errors > 0 {
             let name = match self.first_error.and_then(Code::from_i32) {
                 Some(code) => code.to_string(),

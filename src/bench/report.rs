@@ -27,6 +27,8 @@ pub struct Report {
     pub shares_process: bool,
     /// Further figures: name with its unit, value.
     pub extras: Vec<(&'static str, f64)>,
+    /// Further results of any shape. The table has a line for each element of a list.
+    pub details: Vec<(&'static str, Value)>,
 }
 
 impl Report {
@@ -41,6 +43,7 @@ impl Report {
             usage,
             shares_process: false,
             extras: Vec::new(),
+            details: Vec::new(),
         }
     }
 
@@ -66,7 +69,7 @@ impl Report {
     /// The whole report as JSON.
     pub fn to_json(&self) -> Value {
         let mut all = Map::new();
-        for (name, value) in &self.parameters {
+        for (name, value) in self.parameters.iter().chain(&self.details) {
             all.insert((*name).to_owned(), value.clone());
         }
         let outcome = &self.outcome;
@@ -153,6 +156,11 @@ impl Report {
         }
         for (name, value) in &self.extras {
             line(&name.replace('_', " "), format!("{value:.2}"));
+        }
+        for (name, value) in &self.details {
+            for element in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {
+                line(name, element.to_string().replace('"', "").replace(',', ", "));
+            }
         }
         line("errors", outcome.trouble().unwrap_or_else(|| "none".to_owned()));
         table

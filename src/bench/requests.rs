@@ -4,7 +4,7 @@
 use crate::client::request_frame;
 use crate::jute::Jute;
 use crate::proto::messages::{
-    CreateRequest, ExistsRequest, GetChildrenRequest, GetDataRequest, SetDataRequest,
+    CreateRequest, ExistsRequest, GetChildrenRequest, GetDataRequest, SetDataRequest, SyncRequest,
 };
 use crate::proto::multi::{MultiOp, MultiOperationRecord};
 use crate::proto::{Acl, OpCode};
@@ -68,6 +68,11 @@ impl Template {
     /// exists of `parent/n<number>`.
     pub fn exists(parent: &str) -> Template {
         Template::new(OpCode::Exists, &ExistsRequest { path: marked(parent), watch: false })
+    }
+
+    /// sync of `parent/n<number>`.
+    pub fn sync(parent: &str) -> Template {
+        Template::new(OpCode::Sync, &SyncRequest { path: Some(marked(parent).into()) })
     }
 
     /// getChildren of this node only.

@@ -18,8 +18,10 @@ use super::control::{Control, Monitoring};
 use super::echo::EchoServer;
 use super::idle::IdleWorker;
 use super::load::{LoadWorker, Numbers, RequestSource};
+use super::maintenance::maintenance;
 use super::outage;
 use super::reconnect::ReconnectWorker;
+use super::replaced_leader::replaced_leader;
 use super::report::Report;
 use super::requests::{Template, node_path};
 use super::sessions::{OpenSession, lift_file_limit, open_sessions, set_watches};
@@ -61,6 +63,9 @@ fn execute(command: &Command) -> anyhow::Result<Report> {
         Command::Exists(load) => {
             (nodes("exists", load, |dir, _| plain(Template::exists(dir)))?, &load.json)
         }
+        Command::Sync(load) => {
+            (nodes("sync", load, |dir, _| plain(Template::sync(dir)))?, &load.json)
+        }
         Command::Children(args) => (children(args)?, &args.load.json),
         Command::Mixed(args) => (mixed(args)?, &args.load.json),
         Command::Multi(args) => (multi(args)?, &args.load.json),
@@ -73,6 +78,8 @@ fn execute(command: &Command) -> anyhow::Result<Report> {
         Command::Fdatasync(args) => (single::fdatasync(args)?, &args.json),
         Command::FirstRead(args) => (single::first_read(args)?, &args.json),
         Command::Outage(args) => (outage::outage(args)?, &args.json),
+        Command::Maintenance(args) => (maintenance(args)?, &args.json),
+        Command::ReplacedLeader(args) => (replaced_leader(args)?, &args.json),
     };
     report.publish(json.as_deref())?;
     Ok(report)

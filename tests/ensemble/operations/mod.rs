@@ -2,6 +2,7 @@
 
 pub mod admin;
 pub mod audit;
+pub mod bench;
 pub mod doctor;
 pub mod metrics_page;
 pub mod page;
