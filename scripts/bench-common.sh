@@ -135,12 +135,17 @@ record_load() {
     record "$1" p99 ms less "$2" "$(figure '.latency_us.p99 / 1000')"
 }
 
+machine() {
+    echo "$(nproc) CPUs, $(awk '/^MemTotal:/ { printf "%.0f GiB", $2 / 1048576 }' /proc/meminfo), Linux $(uname -r)"
+}
+
+commit() { git -C "$root" rev-parse --short HEAD 2>/dev/null || echo unknown; }
+
 # Prints the medians of all pairs, and writes them to where they were asked for.
 publish_table() {
     local machine commit head_line
     write_filters
-    machine="$(nproc) CPUs, $(awk '/^MemTotal:/ { printf "%.0f GiB", $2 / 1048576 }' /proc/meminfo), Linux $(uname -r)"
-    commit=$(git -C "$root" rev-parse --short HEAD 2>/dev/null || echo unknown)
+    machine=$(machine) commit=$(commit)
     jq -nR --arg machine "$machine" --arg commit "$commit" --argjson pairs "$pairs" \
         -f "$work/medians.jq" "$results" >"$work/medians.json"
     head_line="$machine; commit $commit; median of $pairs pair(s), $duration s a run"
