@@ -55,6 +55,8 @@ fn seeds_are_clean() -> bool {
         "watch events",
         "moves of sessions",
         "faults: power failure",
+        "hand-overs",
+        "roles that began with held connections",
         "checks of progress",
         "checked quorum packets",
         "checked states of disks",

@@ -8,6 +8,9 @@ use crate::kernel::{self, Nanos, SECOND};
 /// What is counted, by the beginning of its line.
 const COUNTED: &[(&str, &str)] = &[
     ("LEADING", "leaderships"),
+    ("Handing over", "hand-overs"),
+    ("Kept ", "roles that began with held connections"),
+    ("Draining", "drains"),
     ("Getting a diff", "synchronisations by DIFF"),
     ("Truncating log", "synchronisations by TRUNC"),
     ("Getting a snapshot", "synchronisations by SNAP"),

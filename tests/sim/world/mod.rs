@@ -1,10 +1,12 @@
 //! One run: an ensemble starts, takes load while faults and an operator disturb it, and is checked.
 
+mod admin;
 mod ensemble;
 mod fault;
 mod java;
 mod load;
 pub mod log;
+mod maintenance;
 mod members;
 mod monitor;
 mod nemesis;
@@ -46,6 +48,9 @@ pub fn run(seed: u64) {
     if !ensemble.settings.is_standalone() && ensemble.rng.is_one_in(30) {
         replaced_leader::check(&mut ensemble);
     }
+    if procedure.is_none() && maintenance::fits(&ensemble) {
+        maintenance::check(&mut ensemble);
+    }
     let load = Load::start(&mut ensemble, "/load");
     if ensemble.rng.is_one_in(8) {
         starts::check_fail_over(&mut ensemble);
@@ -78,7 +83,7 @@ fn start(ensemble: &mut Ensemble) {
 
 /// Before a procedure it is short, and the members stay.
 fn disturb(ensemble: &mut Ensemble, has_procedure: bool) {
-    let nemesis = Nemesis::new(&mut ensemble.rng);
+    let nemesis = Nemesis::new(&mut ensemble.rng, &[maintenance::hand_over]);
     let mut operator = Operator::default();
     let reconfig_odds = ensemble.rng.pick(&[1, 3]);
     let (fewest, most) = if has_procedure { (0, 3) } else { (3, 12) };

@@ -13,7 +13,7 @@ use crate::kernel::trace::{count, note};
 use crate::kernel::{self, Nanos, SECOND, duration};
 
 /// Does something to a server, for a time.
-type Kind = fn(&mut Ensemble, Sid, Nanos);
+pub type Kind = fn(&mut Ensemble, Sid, Nanos);
 
 const KINDS: &[Kind] = &[
     tear_a_write,
@@ -55,8 +55,9 @@ pub struct Nemesis {
 }
 
 impl Nemesis {
-    pub fn new(rng: &mut Rng) -> Nemesis {
-        let mut kinds = KINDS.to_vec();
+    /// `frequent` are further kinds, which count three times.
+    pub fn new(rng: &mut Rng, frequent: &[Kind]) -> Nemesis {
+        let mut kinds = [KINDS, &frequent.repeat(3)].concat();
         rng.shuffle(&mut kinds);
         kinds.truncate(rng.pick(&[1, 2, 3, 3, 5, 8, KINDS.len()]));
         Nemesis { kinds }
@@ -89,6 +90,18 @@ pub fn strike_at_reconfig(ensemble: &mut Ensemble, leader: Option<Sid>) {
     }
     ensemble.rng.pick(INTERRUPTIONS)(ensemble, sid, time);
     ensemble.wait(time);
+}
+
+/// A short moment is disturbed in one of several ways.
+pub fn interrupt(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
+    let kinds: &[Kind] = &[restart, pause, isolate, reset_connections, crash_later, slow_disk];
+    ensemble.rng.pick(kinds)(ensemble, sid, time);
+}
+
+pub fn cut_from_servers(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
+    for other in (1..=ensemble.settings.last_sid).filter(|other| *other != sid) {
+        cut_both_ways(ensemble, sid, other, time);
+    }
 }
 
 fn any_server(ensemble: &mut Ensemble) -> Sid {
@@ -149,9 +162,9 @@ fn cut_both_ways(ensemble: &mut Ensemble, one: Sid, other: Sid, time: Nanos) {
 
 /// From the other servers, and at times from the clients too.
 fn isolate(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
-    let clients = ensemble.rng.is_one_in(4).then_some(CLIENTS);
-    for other in (1..=ensemble.settings.last_sid).filter(|other| *other != sid).chain(clients) {
-        cut_both_ways(ensemble, sid, other, time);
+    cut_from_servers(ensemble, sid, time);
+    if ensemble.rng.is_one_in(4) {
+        cut_both_ways(ensemble, sid, CLIENTS, time);
     }
 }
 

@@ -31,6 +31,8 @@ pub struct Server {
     /// Its disk's time for a sync, without a fault.
     pub sync_time: Nanos,
     pub program: Program,
+    /// `leader.priority`, unless it runs like Java.
+    priority: &'static str,
     pub(super) was_terminated: bool,
     disk_errors_at_start: u64,
 }
@@ -62,6 +64,10 @@ impl Server {
             generated_config: None,
             sync_time,
             program: Program::choose(settings, rng),
+            priority: match settings.has_priorities {
+                true => rng.pick(&["preferred", "normal", "last-resort"]),
+                false => "normal",
+            },
             was_terminated: false,
             disk_errors_at_start: 0,
         }
@@ -88,8 +94,9 @@ impl Server {
         if let Some(text) = &self.generated_config {
             self.disk(|disk| disk.put(ZOO_CFG, text));
         }
-        let java = Vec::from_iter(self.program.start(self.disk(java::has_next)));
-        let args = [vec![ZOO_CFG.to_owned()], settings.flags.clone(), java].concat();
+        let java = self.program.start(self.disk(java::has_next));
+        let own = java.unwrap_or_else(|| format!("-Dzookeeper.leader.priority={}", self.priority));
+        let args = [vec![ZOO_CFG.to_owned(), own], settings.flags.clone()].concat();
         self.process = Some(process::spawn(self.host, || quorum_peer_main::run(args).value()));
     }
 

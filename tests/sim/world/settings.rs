@@ -35,10 +35,13 @@ const OPTIONS: &[(u64, &str, &[&str])] = &[
     (8, "messageTracker.Enabled", &["true"]),
     (12, "commitProcessor.maxReadBatchSize", &["0", "2"]),
     (12, "commitProcessor.maxCommitBatchSize", &["3"]),
+    (6, "leaderChange.holdTime", &["0", "100", "20000"]),
+    (12, "shutdown.drainTime", &["0", "20"]),
     (12, "log.slowRequestMs", &["20"]),
     (12, "session.passwordSecretPath", &[SECRET_FILE]),
 ];
 
+pub const ADMIN_PORT: u16 = 8181;
 pub const SECRET_FILE: &str = "/zk/conf/secret";
 pub const JAAS_FILE: &str = "/zk/conf/jaas.conf";
 pub const JAAS: &str = r#"
@@ -60,6 +63,9 @@ pub struct Settings {
     pub has_read_only_mode: bool,
     /// Whether some servers behave like Java's.
     pub has_java: bool,
+    /// Whether the members differ in `leader.priority`.
+    pub has_priorities: bool,
+    pub has_admin_server: bool,
     /// More lines of `zoo.cfg`.
     pub options: Vec<String>,
     /// Arguments of the server.
@@ -100,6 +106,8 @@ impl Settings {
             has_local_sessions: has_read_only_mode || (voters > 0 && rng.is_one_in(8)),
             has_read_only_mode,
             has_java: voters > 0 && rng.is_one_in(6),
+            has_priorities: voters > 1 && rng.is_one_in(6),
+            has_admin_server: !rng.is_one_in(3),
             options: Vec::new(),
             flags: vec![format!("-Dznode.container.checkIntervalMs={}", 4 * tick_ms)],
             data_log_dir: rng.pick(&["/zk/data", "/zk/log"]),
@@ -133,7 +141,8 @@ impl Settings {
         }
         // The counter of zxids ends soon. Followers would refuse the gap that this option makes.
         if self.last_sid == 1 && rng.is_one_in(2) {
-            set("testingonly.initialZxid=4294967250");
+            // Or the leader soon begins a new epoch by itself.
+            set(&format!("testingonly.initialZxid={}", rng.pick(&[4294967250_u32, 4278190050])));
         }
         if self.has_local_sessions {
             set("localSessionsEnabled=true");
@@ -154,6 +163,10 @@ impl Settings {
         self.members.lines.is_empty()
     }
 
+    pub fn has_option(&self, key: &str) -> bool {
+        self.options.iter().any(|line| line.starts_with(key))
+    }
+
     pub fn ticks(&self, count: u64) -> Nanos {
         count * self.tick
     }
@@ -165,7 +178,8 @@ impl Settings {
             format!("syncLimit={}", self.sync_limit),
             "dataDir=/zk/data".into(),
             format!("dataLogDir={}", self.data_log_dir),
-            "admin.enableServer=false".into(),
+            format!("admin.enableServer={}", self.has_admin_server),
+            format!("admin.serverPort={ADMIN_PORT}"),
             "4lw.commands.whitelist=*".into(),
             "maxClientCnxns=0".into(),
             if self.is_standalone() { "clientPort=2181" } else { "standaloneEnabled=false" }.into(),

@@ -50,12 +50,13 @@ const PROCEDURES: &[Procedure] = &[
 ];
 
 /// Chooses the settings of a seed, and for one of three seeds a procedure that they fit. The
-/// manual's promises are not for Java's servers.
+/// manual's promises are not for Java's servers, and the steps expect a leader that stays.
 pub fn choose(rng: &mut Rng) -> (Settings, Option<Procedure>) {
     let procedure = rng.is_one_in(3).then(|| rng.pick(PROCEDURES));
     loop {
         let settings = Settings::choose(rng);
-        if procedure.is_none_or(|procedure| !settings.has_java && (procedure.fits)(&settings)) {
+        let is_plain = !settings.has_java && !settings.has_priorities;
+        if procedure.is_none_or(|procedure| is_plain && (procedure.fits)(&settings)) {
             return (settings, procedure);
         }
     }
@@ -83,8 +84,4 @@ fn voter_count(settings: &Settings) -> usize {
 /// Whether the others are a quorum without any one voter.
 fn can_lose_a_voter(settings: &Settings) -> bool {
     voter_count(settings) >= 3 && settings.members.groups.is_empty()
-}
-
-fn has_option(settings: &Settings, key: &str) -> bool {
-    settings.options.iter().any(|line| line.starts_with(key))
 }

@@ -56,7 +56,7 @@ pub fn disturb(ensemble: &mut Ensemble) {
     if ensemble.rng.is_one_in(3) {
         let (before, during) = (ensemble.rng.skewed(ensemble.settings.tick), ensemble.rng.below(4));
         ensemble.wait(before);
-        Nemesis::new(&mut ensemble.rng).strike(ensemble);
+        Nemesis::new(&mut ensemble.rng, &[]).strike(ensemble);
         ensemble.wait(ensemble.settings.ticks(during));
         ensemble.repair(|_, _| true);
     }

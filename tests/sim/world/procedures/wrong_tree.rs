@@ -2,7 +2,7 @@
 
 use super::acknowledged::read_nodes;
 use super::steps::{self, start, stop, without, zxid_of};
-use super::{Acknowledged, Procedure, can_lose_a_voter, has_option, voter_count};
+use super::{Acknowledged, Procedure, can_lose_a_voter, voter_count};
 use crate::kernel::trace::{count, fail, note};
 use crate::kernel::{Nanos, duration};
 use crate::world::ensemble::Ensemble;
@@ -24,7 +24,7 @@ pub const COPIED: Procedure = Procedure {
 /// lacks, has no tree left to compare.
 fn can_compare(settings: &Settings) -> bool {
     let keys = ["snapshot.compression", "forceSnapshotSync", "snapshotSizeFactor", "syncEnabled"];
-    can_lose_a_voter(settings) && !keys.iter().any(|key| has_option(settings, key))
+    can_lose_a_voter(settings) && !keys.iter().any(|key| settings.has_option(key))
 }
 
 /// The majority's tree must win, whether the wrong one is a follower's, an observer's or a leader's.
@@ -34,7 +34,7 @@ fn outvote(ensemble: &mut Ensemble, data: &mut Acknowledged) {
     let favourite = *ensemble.members.voters().last().unwrap();
     // An observer is repaired only by a master that knows by then that a quorum has its tree. So
     // it must come back alone, and to the leader; REPLICATION.md names that limit.
-    let has_masters = has_option(&ensemble.settings, "observerMasterPort");
+    let has_masters = ensemble.settings.has_option("observerMasterPort");
     let victims = if has_masters { ensemble.members.voters() } else { members.clone() };
     let sid = if ensemble.rng.is_one_in(3) { ensemble.rng.pick(&victims) } else { favourite };
     let is_alone = ensemble.rng.is_one_in(3) || !ensemble.members.lines[&sid].is_voter;
@@ -50,7 +50,7 @@ fn outvote(ensemble: &mut Ensemble, data: &mut Acknowledged) {
         read_nodes(ensemble, sid) == data.nodes
     });
     let is_kept = replaced(ensemble, sid).any(|(_, bytes)| steps::find(&bytes, &wrong).is_some());
-    if !is_kept && !has_option(&ensemble.settings, "autopurge") {
+    if !is_kept && !ensemble.settings.has_option("autopurge") {
         fail("procedure", &format!("the former files of zk{sid} are not in `replaced`"));
     }
     if sid == favourite {
@@ -79,7 +79,7 @@ fn truncate(ensemble: &mut Ensemble, data: &mut Acknowledged, sid: Sid) {
     start(ensemble, &[sid]);
     data.write(ensemble, &[sid]);
     let has = |kind: &str| replaced(ensemble, sid).any(|(path, _)| path.contains(kind));
-    if has("/log.") && !has("/snapshot.") && !has_option(&ensemble.settings, "autopurge") {
+    if has("/log.") && !has("/snapshot.") && !ensemble.settings.has_option("autopurge") {
         fail("procedure", &format!("`replaced` of zk{sid} has logs without their snapshot"));
     }
 }
