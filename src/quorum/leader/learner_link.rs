@@ -34,6 +34,7 @@ use crate::proto::{ServerId, Zxid};
 use crate::quorum::message_tracker::MessageTracker;
 use crate::quorum::packet_stream::PacketType;
 use crate::quorum::zab::answers_in_order::AnswersInOrder;
+use crate::quorum::zab::divergence::TreeVote;
 use crate::quorum::zab::proposals::AckSource;
 use crate::quorum::zab::sync_limit_check::SyncLimitCheck;
 use crate::server::report::ObserverReport;
@@ -154,6 +155,8 @@ pub struct LearnerLink {
     least_unsent: AtomicUsize,
     sid_probe: DuplicateSidProbe,
     hand_over: Mutex<HandOverState>,
+    /// What it has said of its master's tree, until it hears that a quorum has that tree.
+    tree_vote: Mutex<Option<TreeVote>>,
     established_ms: WallMs,
     counts: Counts,
     messages: Option<Arc<MessageTracker>>,
@@ -192,6 +195,7 @@ impl LearnerLink {
             least_unsent: AtomicUsize::new(usize::MAX),
             sid_probe: DuplicateSidProbe::default(),
             hand_over: Mutex::new(Rank::Leaf, HandOverState::default()),
+            tree_vote: Mutex::new(Rank::Leaf, None),
             established_ms: time::wall_ms(),
             counts: Counts::default(),
             messages,
@@ -237,6 +241,16 @@ impl LearnerLink {
     /// Its part in a hand-over.
     pub fn hand_over(&self) -> &Mutex<HandOverState> {
         &self.hand_over
+    }
+
+    /// Notes the result of its comparison of trees.
+    pub fn set_tree_vote(&self, vote: TreeVote) {
+        *self.tree_vote.lock() = Some(vote);
+    }
+
+    /// Returns that result once. Java's learners have none.
+    pub fn take_tree_vote(&self) -> Option<TreeVote> {
+        self.tree_vote.lock().take()
     }
 
     /// Asks whether the server is still there. Call it only after UPTODATE, because learners ignore

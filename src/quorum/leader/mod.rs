@@ -27,7 +27,7 @@ mod sync_follower;
 #[cfg(test)]
 mod tests;
 mod to_be_applied_request_processor;
-mod tree_poll;
+pub(super) mod tree_poll;
 pub(super) mod txn_log_source;
 
 pub use lead::lead;

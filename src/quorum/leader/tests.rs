@@ -550,6 +550,26 @@ fn who_differs_comes_back_once_a_quorum_has_confirmed_the_tree() {
 }
 
 #[test]
+fn observers_and_their_masters_hear_of_a_later_confirmation() {
+    let leading = Leading::start(&[0x1_0000_0001], "");
+    let _silent = leading.synced(1, 1, 0x1_0000_0001);
+    let mut observer = leading.connect();
+    observer.introduce(PacketType::ObserverInfo, 7, 1);
+    observer.expect(PacketType::LeaderInfo);
+    observer.ack_epoch(1, 0x1_0000_0001);
+    observer.expect(PacketType::Diff);
+    let new_leader = observer.expect(PacketType::NewLeader).zxid.0;
+    observer.send(PacketType::TreeDiffers, 0, None);
+    observer.send(PacketType::Ack, new_leader, None);
+    observer.expect(PacketType::UpToDate);
+    let mut right = voting(&leading, 2, PacketType::TreeAgrees);
+    assert_eq!(right.is_tree_confirmed, Some(false));
+    right.expect(PacketType::UpToDate);
+    assert_eq!(right.is_tree_confirmed, Some(true));
+    observer.expect_end();
+}
+
+#[test]
 fn a_copy_of_the_tree_is_no_vote_for_it_while_another_may_differ() {
     let leading = Leading::start(&[0x1_0000_0001], "");
     let mut first = voting(&leading, 1, PacketType::TreeCopied);

@@ -9,6 +9,7 @@ use super::out_packet::OutPacket;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
 use crate::jute::OutputExt;
+use crate::metrics::ServerMetrics;
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{ServerId, Zxid};
 use crate::quorum::packet_stream::PacketType;
@@ -82,24 +83,23 @@ impl TreePoll {
         let is_voter = link.is_participant()
             && !link.sid_probe().is_extra()
             && membership.quorum().is_voter(link.sid());
-        if !is_voter || self.has_changed_tree {
+        if self.has_changed_tree {
             return TreeVerdict::default();
         }
+        link.set_tree_vote(vote);
         let mut votes = self.votes.lock();
-        votes.vote(link.sid(), vote);
-        let is_outvoted = votes.is_outvoted(membership.quorum());
+        if is_voter {
+            votes.vote(link.sid(), vote);
+        }
+        let is_outvoted = is_voter && votes.is_outvoted(membership.quorum());
         let is_confirmed = self.is_confirmed(&votes);
-        let (differing, copied) = (votes.differing().clone(), votes.copied().clone());
         drop(votes);
         if is_confirmed && vote != TreeVote::Differs {
-            self.peer.epochs().confirm_copied_tree();
-            for other in learners.all() {
-                if differing.contains(&other.sid()) {
-                    // It will reconnect and take the tree.
-                    other.close();
-                } else if copied.contains(&other.sid()) {
-                    other.send(OutPacket::Other(confirmation()), self.peer.metrics());
-                }
+            if is_voter {
+                self.peer.epochs().confirm_copied_tree();
+                learners.all().iter().for_each(|link| tell_confirmed(link, self.peer.metrics()));
+            } else {
+                tell_confirmed(link, self.peer.metrics());
             }
         }
         let steps_down =
@@ -108,7 +108,20 @@ impl TreePoll {
     }
 }
 
-/// Tells a learner that a quorum has the leader's tree. It carries no digest to compare.
+/// Tells a learner that has compared its tree that a quorum has its master's, once.
+pub(crate) fn tell_confirmed(link: &LearnerLink, metrics: &ServerMetrics) {
+    match link.take_tree_vote() {
+        // It will reconnect and take the tree.
+        Some(TreeVote::Differs) => link.close(),
+        // A copy gets its vote back, and an observer master tells its observers.
+        Some(TreeVote::Agrees | TreeVote::Copied) => {
+            link.send(OutPacket::Other(confirmation()), metrics);
+        }
+        None => {}
+    }
+}
+
+/// It carries no digest to compare.
 fn confirmation() -> QuorumPacket {
     let tree = TreeDigest {
         zxid: Zxid(0),

@@ -129,7 +129,7 @@ pub(super) fn learn(
         peer,
         kind,
         db: Arc::clone(&database.db),
-        tree_check: TreeCheck::new(peer, &database.db),
+        tree_check: TreeCheck::new(peer, kind, &database.db),
         writer: None,
         phase: Phase::Synchronizing(Box::new(database)),
         tree_is_ahead: false,
@@ -407,6 +407,11 @@ impl Learner<'_> {
                     self.apply(&mut to_apply)?;
                     let leader = self.connected.as_ref().ok_or(FollowError::NoLeader)?.to_leader();
                     self.tree_check.compare(core, digest, leader)?;
+                    if self.tree_check.is_confirmed()
+                        && let Ok(server) = self.server()
+                    {
+                        server.tree_confirmed();
+                    }
                 }
                 other => {
                     self.apply(&mut to_apply)?;

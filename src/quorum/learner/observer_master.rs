@@ -37,6 +37,7 @@ use crate::quorum::leader::learner_link::LearnerLink;
 use crate::quorum::leader::learner_sync_throttler::{LearnerSyncThrottler, SyncType};
 use crate::quorum::leader::learners::Learners;
 use crate::quorum::leader::out_packet::OutPacket;
+use crate::quorum::leader::tree_poll::tell_confirmed;
 use crate::quorum::leader::txn_log_source::TxnLogSource;
 use crate::quorum::packet_stream::PacketType;
 use crate::quorum::quorum_database::QuorumDatabase;
@@ -127,6 +128,7 @@ impl ObserverMaster {
     /// Called when the leader has said that a quorum has its tree, which is also this follower's.
     pub(super) fn tree_confirmed(&self) {
         self.is_tree_confirmed.store(true, Ordering::Relaxed);
+        self.learners.all().iter().for_each(|link| tell_confirmed(link, self.peer.metrics()));
     }
 
     /// Called before the commit of the reconfiguration `zxid`, when its configuration is in effect

@@ -20,6 +20,7 @@ use crate::quorum::leader::learner_master::{
 use crate::quorum::leader::learner_sync_throttler::LearnerSyncThrottler;
 use crate::quorum::leader::learners::Learners;
 use crate::quorum::leader::out_packet::OutPacket;
+use crate::quorum::leader::tree_poll::tell_confirmed;
 use crate::quorum::leader::txn_log_source::TxnLogSource;
 use crate::quorum::packet_stream::{PacketRef, PacketType, packets};
 use crate::quorum::quorum_peer::QuorumPeer;
@@ -179,7 +180,13 @@ impl SyncMaster for ObserverMaster {
             let sid = link.sid();
             client_line!(Error, "The tree of observer {sid} differs from that of this server");
         }
-        self.is_tree_confirmed.load(Ordering::Relaxed)
+        // In this order, either this thread sees the confirmation, or `tree_confirmed` the vote.
+        link.set_tree_vote(vote);
+        let is_confirmed = self.is_tree_confirmed.load(Ordering::Relaxed);
+        if is_confirmed {
+            tell_confirmed(link, self.peer.metrics());
+        }
+        is_confirmed
     }
 
     fn diff_throttler(&self) -> &Arc<LearnerSyncThrottler> {

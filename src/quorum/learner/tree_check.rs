@@ -9,7 +9,7 @@ use crate::proto::{ServerId, Zxid};
 use crate::quorum::packet_stream::PacketType;
 use crate::quorum::quorum_peer::QuorumPeer;
 use crate::quorum::zab::divergence::{DivergenceAction, MISMATCHES_IN_A_ROW, TreeDigest};
-use crate::quorum::zab::learner_sync::LearnerSync;
+use crate::quorum::zab::learner_sync::{LearnerKind, LearnerSync};
 use crate::server::state::zk_database::ZkDatabase;
 use crate::tree::ZxidDigest;
 
@@ -21,6 +21,7 @@ pub(super) struct TreeDiffers;
 /// What a learner has found out about its tree in one role.
 pub(super) struct TreeCheck {
     peer: Arc<QuorumPeer>,
+    kind: LearnerKind,
     db: Arc<ZkDatabase>,
     /// The last seen value of `digest_mismatches_count`.
     mismatches: i64,
@@ -36,9 +37,14 @@ pub(super) struct TreeCheck {
 pub(super) type ToLeader<'a> = (ServerId, &'a LeaderLink);
 
 impl TreeCheck {
-    pub(super) fn new(peer: &Arc<QuorumPeer>, db: &Arc<ZkDatabase>) -> TreeCheck {
+    pub(super) fn new(
+        peer: &Arc<QuorumPeer>,
+        kind: LearnerKind,
+        db: &Arc<ZkDatabase>,
+    ) -> TreeCheck {
         TreeCheck {
             peer: Arc::clone(peer),
+            kind,
             db: Arc::clone(db),
             mismatches: peer.metrics().digest_mismatches_count.get(),
             has_differed: false,
@@ -151,8 +157,10 @@ impl TreeCheck {
                 log::error!(
                     "{head}. It is served all the same, until a quorum has confirmed one of the two"
                 );
-                // A tree copied from a leader proves nothing.
-                if core.is_own_tree() && !self.peer.epochs().is_tree_copied() {
+                // A tree copied from a leader proves nothing. An observer's answer does not count
+                // anyway, and only lets it hear of a confirmation.
+                let is_own = core.is_own_tree() && !self.peer.epochs().is_tree_copied();
+                if is_own || self.kind != LearnerKind::Follower {
                     vote(leader, PacketType::TreeDiffers);
                 }
             }

@@ -226,16 +226,6 @@ impl TreeVotes {
     pub fn is_outvoted(&self, quorum: &JointQuorum) -> bool {
         quorum.has_quorum(&self.differ, OracleSays::Nothing)
     }
-
-    /// The voters whose trees differ.
-    pub fn differing(&self) -> &BTreeSet<ServerId> {
-        &self.differ
-    }
-
-    /// The voters whose trees are copies.
-    pub fn copied(&self) -> &BTreeSet<ServerId> {
-        &self.copied
-    }
 }
 
 #[cfg(test)]

@@ -32,12 +32,16 @@ fn outvote(ensemble: &mut Ensemble, data: &mut Acknowledged) {
     let members = steps::members(ensemble);
     // Among equal histories the highest id wins an election.
     let favourite = *ensemble.members.voters().last().unwrap();
-    // An observer is repaired only by a master that knows by then that a quorum has its tree. So
-    // it must come back alone, and to the leader; REPLICATION.md names that limit.
-    let has_masters = ensemble.settings.has_option("observerMasterPort");
-    let victims = if has_masters { ensemble.members.voters() } else { members.clone() };
-    let sid = if ensemble.rng.is_one_in(3) { ensemble.rng.pick(&victims) } else { favourite };
-    let is_alone = ensemble.rng.is_one_in(3) || !ensemble.members.lines[&sid].is_voter;
+    let observers = without(&members, &ensemble.members.voters());
+    let sid = match ensemble.rng.below(3) {
+        0 => ensemble.rng.pick(&members),
+        1 if !observers.is_empty() => {
+            count("wrong trees on observers");
+            ensemble.rng.pick(&observers)
+        }
+        _ => favourite,
+    };
+    let is_alone = ensemble.rng.is_one_in(3);
     let value = write_everywhere(ensemble, data);
     let stopped = if is_alone { vec![sid] } else { members.clone() };
     stop(ensemble, &stopped);
