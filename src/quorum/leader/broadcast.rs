@@ -221,9 +221,10 @@ impl Broadcast {
         state.forwarding.iter().chain(state.observing.iter()).map(|link| link.id()).collect()
     }
 
-    /// The number of proposals that syncs wait for.
+    /// The number of proposals that syncs wait for, as in Java, and of syncs that wait for a quorum.
     pub fn pending_syncs(&self) -> usize {
-        self.state.lock().proposals.as_ref().map_or(0, Proposals::pending_sync_count)
+        let state = self.state.lock();
+        state.proposals.as_ref().map_or(0, Proposals::pending_sync_count) + state.syncs.count()
     }
 
     /// See [`Proposals::waits_for_old_members`].

@@ -44,6 +44,11 @@ impl<S> UnconfirmedSyncs<S> {
         UnconfirmedSyncs { leader, waiting: VecDeque::new(), oracle_answered: 0 }
     }
 
+    /// The number of syncs that wait here.
+    pub fn count(&self) -> usize {
+        self.waiting.len()
+    }
+
     /// Whether no sync waits here.
     pub fn is_empty(&self) -> bool {
         self.waiting.is_empty()
