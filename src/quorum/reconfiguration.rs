@@ -9,19 +9,20 @@
 //! Deliberate differences:
 //! - Java writes the files of a configuration while it holds the leader's lock, and acknowledges a
 //!   proposal although it could not write them.
-//! - A server that is not added yet keeps the list of its `zoo.cfg`. Java's replaces it by the active
+//! - A server that is not added yet keeps the list of its files. Java's replaces it by the active
 //!   members, and then cannot start again, although the ensemble may count on it by that time.
 //! - With `reconfigEnabled=false` configurations of other servers change nothing here, and such a server
 //!   can lead others. Java's restarts its election whenever it hears of one, and refuses its followers.
 
 use std::io;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use super::config_files::ConfigFiles;
 use super::membership::CurrentMembership;
 use super::verifier::{QuorumVerifier, VerifierOptions};
 use super::zab::Membership;
+use crate::common::config::LearnerType;
 use crate::common::log::client_lines::Shown;
 use crate::common::net::net_utils::HostPort;
 use crate::common::sync::{Mutex, Rank};
@@ -45,6 +46,11 @@ pub struct Reconfiguration {
     /// The election, which has ports and connections of its own.
     on_reconfigured: OnceLock<OnReconfigured>,
     settled: Mutex<WrittenVersions>,
+    /// The members of the files when the process started.
+    listed: Arc<QuorumVerifier>,
+    /// Whether an operator may have added this server to that list, and the ensemble has not named it
+    /// since.
+    may_be_joining: AtomicBool,
     /// The version that the ports are at. Only the member's own thread uses it.
     ports_version: AtomicI64,
     /// The version of the last proposal of the present role; 0 if there was none.
@@ -68,11 +74,17 @@ impl WrittenVersions {
 
     /// The versions that files which are at these ones have to get. A server that joins keeps its first
     /// list until it is a member: without a line of its own, its next start would take it for removed.
-    fn due(self, membership: &Membership) -> WrittenVersions {
+    fn due(self, membership: &Membership, may_be_joining: bool) -> WrittenVersions {
         let due = WrittenVersions::of(membership);
-        let joins = self.committed == Zxid(0) && membership.server(membership.my_id()).is_none();
+        let joins = may_be_joining && membership.server(membership.my_id()).is_none();
         if joins { WrittenVersions { committed: self.committed, ..due } } else { due }
     }
+}
+
+/// Whether these members of the files may be the first list of a server that joins. That has no
+/// version, or the server as an observer beside the members of that version.
+fn may_be_joining(listed: &Membership) -> bool {
+    listed.committed().version() == Zxid(0) || listed.learner_type() == LearnerType::Observer
 }
 
 /// The membership before and after a configuration was activated.
@@ -112,6 +124,8 @@ impl Reconfiguration {
             secure_address: now.me().and_then(|me| me.secure_client_addr.clone()),
             on_reconfigured: OnceLock::new(),
             settled: Mutex::new(Rank::Leaf, WrittenVersions::of(&now)),
+            listed: Arc::clone(now.committed()),
+            may_be_joining: AtomicBool::new(may_be_joining(&now)),
             ports_version: AtomicI64::new(now.committed().version().0),
             proposed: AtomicI64::new(0),
         }
@@ -195,7 +209,10 @@ impl Reconfiguration {
         if !self.is_enabled || !membership.is_in_no_log(config.version(), last, epoch) {
             return Ok(());
         }
-        self.files.keep_next(membership.committed(), config, self.my_id)?;
+        // Without a line of its own this server could not start again.
+        let is_member = membership.server(self.my_id).is_some();
+        let committed = if is_member { membership.committed() } else { &self.listed };
+        self.files.keep_next(committed, config, self.my_id)?;
         self.settled.lock().next = Some(config.version());
         Ok(())
     }
@@ -240,6 +257,12 @@ impl Reconfiguration {
         if !self.is_enabled {
             return None;
         }
+        if config.version() >= self.listed.version()
+            && config.all_members().contains_key(&self.my_id)
+        {
+            // Relaxed: a thread that sees a later configuration also sees this.
+            self.may_be_joining.store(false, Ordering::Relaxed);
+        }
         let (before, after) =
             self.membership.update(|membership| membership.activated(Arc::clone(config)))?;
         crate::client_line!(
@@ -261,7 +284,11 @@ impl Reconfiguration {
     /// Whether [`settle_files`](Self::settle_files) has anything to do.
     pub fn are_files_outdated(&self) -> bool {
         let settled = *self.settled.lock();
-        self.is_enabled && settled != settled.due(&self.membership.load())
+        self.is_enabled && settled != self.due(settled, &self.membership.load())
+    }
+
+    fn due(&self, settled: WrittenVersions, membership: &Membership) -> WrittenVersions {
+        settled.due(membership, self.may_be_joining.load(Ordering::Relaxed))
     }
 
     /// Brings the files to the present membership. Errors are logged; see the module's head.
@@ -271,7 +298,7 @@ impl Reconfiguration {
         }
         let membership = self.membership.load();
         let settled = *self.settled.lock();
-        let now = settled.due(&membership);
+        let now = self.due(settled, &membership);
         if let Err(error) = self.write(&membership, settled, now) {
             crate::client_line!(
                 Error,
@@ -332,17 +359,71 @@ impl Reconfiguration {
 
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
     use super::*;
-    use crate::quorum::zab::testing::voters;
+    use crate::common::text::properties;
+    use crate::persistence::sim_disk::SimDisk;
+
+    const CONFIG: &str = "/conf/zoo.cfg";
+    const OTHERS: &str = "server.1=h:1:2\nserver.2=h:3:4\n";
+    const OBSERVER: &str = "server.3=h:5:6:observer\n";
+    const VOTER: &str = "server.3=h:5:6\n";
+
+    struct NoPorts;
+
+    impl ClientPorts for NoPorts {
+        fn move_to(&self, _: Option<HostPort>) {}
+    }
+
+    fn members(version: i64, own_line: &str) -> Arc<QuorumVerifier> {
+        let text = format!("{OTHERS}{own_line}version={version:x}");
+        Arc::new(QuorumVerifier::from_config_text(&text, &VerifierOptions::default()).unwrap())
+    }
+
+    /// Server 3, whose files have this version and this line for it.
+    fn start(version: i64, own_line: &str) -> (Reconfiguration, SimDisk) {
+        let (disk, listed) = (SimDisk::default(), members(version, own_line));
+        disk.put(Path::new(CONFIG), format!("{OTHERS}{own_line}").as_bytes());
+        let files = ConfigFiles::new(Path::new(CONFIG), Arc::new(disk.clone()));
+        if version != 0 {
+            files.write_committed(&listed, ServerId(3)).unwrap();
+        }
+        let membership = CurrentMembership::new(Membership::new(ServerId(3), listed));
+        let (options, ports) = (VerifierOptions::default(), Arc::new(NoPorts));
+        (Reconfiguration::new(true, options, &membership, files, ports), disk)
+    }
+
+    fn has_own_line(disk: &SimDisk) -> bool {
+        let load = |path: &str| properties::load(&disk.read(Path::new(path)).unwrap()).unwrap();
+        let settings = load(CONFIG);
+        let dynamic = settings.get("dynamicConfigFile").map(|path| load(path));
+        dynamic.unwrap_or(settings).contains_key("server.3")
+    }
 
     #[test]
     fn files_lose_a_servers_own_line_only_when_it_is_removed() {
-        let members =
-            |version: i64, sids: &[i64]| Membership::new(ServerId(3), voters(sids, Zxid(version)));
-        let joining = WrittenVersions::of(&members(0, &[1, 2, 3])).due(&members(5, &[1, 2]));
-        assert_eq!(joining.committed, Zxid(0));
-        let added = joining.due(&members(6, &[1, 2, 3]));
-        assert_eq!(added.committed, Zxid(6));
-        assert_eq!(added.due(&members(7, &[1, 2])).committed, Zxid(7));
+        let keeps_line = |version, own_line, active: &[(i64, &str)]| {
+            let (server, disk) = start(version, own_line);
+            for (version, own_line) in active {
+                server.activate(&members(*version, own_line));
+                server.settle_files();
+            }
+            has_own_line(&disk)
+        };
+        assert!(keeps_line(0, VOTER, &[(5, "")]));
+        assert!(keeps_line(4, OBSERVER, &[(2, VOTER), (4, ""), (5, "")]));
+        assert!(!keeps_line(0, OBSERVER, &[(5, ""), (6, VOTER), (7, "")]));
+        assert!(!keeps_line(4, OBSERVER, &[(4, OBSERVER), (5, "")]));
+        assert!(!keeps_line(4, VOTER, &[(5, "")]));
+    }
+
+    #[test]
+    fn a_joining_server_keeps_its_line_beside_members_from_no_log() {
+        let (server, disk) = start(0, OBSERVER);
+        server.activate(&members(0x1_0000_0000, ""));
+        server.keep(&members(0x1_0000_0005, VOTER), Zxid(0x1_0000_0004), Epoch(2)).unwrap();
+        assert!(disk.read(Path::new("/conf/zoo.cfg.dynamic.next")).is_ok());
+        assert!(has_own_line(&disk));
     }
 }
