@@ -61,6 +61,10 @@ impl Members {
         self.lines.keys().copied().collect()
     }
 
+    pub fn observers(&self) -> Vec<Sid> {
+        self.lines.iter().filter(|(_, line)| !line.is_voter).map(|(sid, _)| *sid).collect()
+    }
+
     pub fn voters(&self) -> Vec<Sid> {
         self.lines.iter().filter(|(_, line)| line.is_voter).map(|(sid, _)| *sid).collect()
     }

@@ -55,6 +55,12 @@ pub fn run(seed: u64) {
     if ensemble.rng.is_one_in(8) {
         starts::check_fail_over(&mut ensemble);
     }
+    if ensemble.settings.has_option("observerMasterPort") {
+        nemesis::observe_a_new_follower(&mut ensemble);
+    }
+    if ensemble.settings.has_reconfig && procedure.is_none() && ensemble.rng.is_one_in(3) {
+        reconfig::promote_a_slow_observer(&mut ensemble);
+    }
     disturb(&mut ensemble, procedure.is_some());
     progress::check_all(&mut ensemble);
     let (_, history) = load.finish(&mut ensemble);

@@ -6,7 +6,7 @@ use zabkeeper::client::four_letter_word;
 use super::ensemble::{Ensemble, background};
 use super::fault::{CLIENTS, Fault};
 use super::members::Sid;
-use super::probe;
+use super::{log, probe, progress};
 use crate::kernel::host::PlannedCrash;
 use crate::kernel::rng::Rng;
 use crate::kernel::trace::{count, note};
@@ -236,14 +236,49 @@ fn rejoin_with_writes_in_flight(ensemble: &mut Ensemble, sid: Sid, _: Nanos) {
         ensemble.wait(pause);
         reset_connections(ensemble, sid, 0);
         // An observer may then choose this follower, which has only just begun to serve.
-        let members = &ensemble.members;
-        let observers =
-            Vec::from_iter(members.ids().into_iter().filter(|it| !members.lines[it].is_voter));
-        for observer in observers {
+        for observer in ensemble.members.observers() {
             ensemble.wait(tick / 8);
             reset_connections(ensemble, observer, 0);
         }
     }
+}
+
+/// An observer chooses a follower that has just begun to serve, and whose first proposals are still
+/// in flight.
+pub fn observe_a_new_follower(ensemble: &mut Ensemble) {
+    let (tick, mut followers) = (ensemble.settings.tick, ensemble.members.voters());
+    let Some(observer) = ensemble.members.observers().pop() else { return };
+    if followers.len() < 3 {
+        return;
+    }
+    progress::check_all(ensemble);
+    let Some(leader) = probe::leader(ensemble) else { return };
+    followers.retain(|sid| *sid != leader);
+    count("faults: an observer of a new follower");
+    let master = ensemble.rng.pick(&followers);
+    slow_other_disks(ensemble, master, 4 * tick);
+    ensemble.wait(tick / 2);
+    if !reset_until(ensemble, master, "Peer state changed: following - broadcast", 2 * tick) {
+        return;
+    }
+    // It tries the followers in turn.
+    let choice = format!("Observing new leader sid={master} ");
+    followers.iter().any(|_| reset_until(ensemble, observer, &choice, tick / 8));
+}
+
+/// Resets all connections of `sid`, and waits for a line of its log. Returns false if none comes.
+fn reset_until(ensemble: &mut Ensemble, sid: Sid, line: &str, timeout: Nanos) -> bool {
+    note!("FAULT resets all connections of zk{sid}");
+    let (host, start) = (ensemble.servers[&sid].host, kernel::now());
+    kernel::with(|kernel| kernel.reset_connections(host, 1));
+    ensemble.disturb();
+    while kernel::now() < start + timeout {
+        ensemble.wait(ensemble.settings.tick / 32);
+        if log::logged_since(start, line).iter().any(|(by, _)| *by == sid) {
+            return true;
+        }
+    }
+    false
 }
 
 /// The second start finds what the first has left, mostly without a leader in between.

@@ -9,11 +9,12 @@ use std::sync::mpsc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use zabkeeper::client::{ClientError, ZooKeeper};
+use zabkeeper::client::{ClientError, ZooKeeper, four_letter_word};
 use zabkeeper::proto::Zxid;
 use zabkeeper::proto::messages::ReconfigRequest;
 
 use super::ensemble::{Ensemble, background};
+use super::fault::Fault;
 use super::members::{Line, Members, Sid, Spelling};
 use super::{nemesis, probe, progress};
 use crate::kernel::trace::{count, fail, note};
@@ -142,6 +143,49 @@ impl Operator {
             stop_others(ensemble);
         }
         true
+    }
+}
+
+/// An observer hears of its promotion first from a voter that looks for a leader, and only then from
+/// its master. It must still change its role.
+pub fn promote_a_slow_observer(ensemble: &mut Ensemble) {
+    let (old, tick) = (ensemble.members.clone(), ensemble.settings.tick);
+    let Some(observer) = old.observers().pop() else { return };
+    if old.voters().len() < 3 || ensemble.settings.has_java {
+        return;
+    }
+    progress::check_all(ensemble);
+    let Some(leader) = probe::leader(ensemble) else { return };
+    let (mut operator, server) = (Operator::default(), ensemble.servers[&leader].address());
+    if !operator.refresh(ensemble, server) {
+        return;
+    }
+    count("promotions of a slow observer");
+    let (mut new, mut voters) = (old.clone(), old.voters());
+    new.lines.get_mut(&observer).unwrap().is_voter = true;
+    let request = request(&old, &new, operator.version.unwrap(), false);
+    note!("RECONFIG {request:?}");
+    ensemble.proposed.push(new);
+    voters.retain(|sid| *sid != leader);
+    let restarted = ensemble.rng.pick(&voters);
+    for sid in old.voters().into_iter().filter(|sid| *sid != restarted) {
+        ensemble.inject(Fault::SlowLink(sid, observer, tick), 2 * tick);
+    }
+    let timeout = timeout(ensemble);
+    let reconfigure = move |client: &mut ZooKeeper| client.reconfigure(&request).map(drop);
+    // The members show the result.
+    let _ = ensemble.run(move || probe::in_session(server, timeout, reconfigure));
+    ensemble.inject(Fault::Killed(restarted), 0);
+    ensemble.wait(2 * tick);
+    operator.finish(ensemble);
+    let (server, bound) =
+        (ensemble.servers[&observer].address(), progress::bound(&ensemble.settings));
+    let has_vote = || {
+        let answer = four_letter_word(server, "srvr", duration(tick)).unwrap_or_default();
+        answer.contains("Mode: follower") || answer.contains("Mode: leader")
+    };
+    if ensemble.members.lines[&observer].is_voter && !ensemble.wait_until(bound, has_vote) {
+        fail("role-of-members", &format!("zk{observer} was promoted, and does not follow"));
     }
 }
 

@@ -32,7 +32,7 @@ fn outvote(ensemble: &mut Ensemble, data: &mut Acknowledged) {
     let members = steps::members(ensemble);
     // Among equal histories the highest id wins an election.
     let favourite = *ensemble.members.voters().last().unwrap();
-    let observers = without(&members, &ensemble.members.voters());
+    let observers = ensemble.members.observers();
     let sid = match ensemble.rng.below(3) {
         0 => ensemble.rng.pick(&members),
         1 if !observers.is_empty() => {
