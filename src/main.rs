@@ -28,6 +28,7 @@ const COMMANDS: &[(&str, &str, Run)] = &[
     ("check-config", "Show the effective settings, and what is wrong", |_, args| config_check::run(lossy(args)).into()),
     ("doctor", "Find damage in data directories, and the repair", |_, args| doctor::run(lossy(args)).into()),
     ("reconfig", "Print or change the members of a running ensemble", tool),
+    ("leader", "Move the leadership of a running ensemble", |_, args| tools::leader::run(args)),
     ("membership", "Show or repair the members that a stopped server knows", |_, args| membership_tool::run(lossy(args)).into()),
     ("backup", "Copy a server's data while it runs", tool),
     ("restore", "Bring back an earlier state from a backup", tool),
@@ -43,7 +44,7 @@ const COMMANDS: &[(&str, &str, Run)] = &[
 ];
 
 /// The commands that answer `help SUBCOMMAND` themselves.
-const WITH_SUBCOMMANDS: [&str; 4] = ["bench", "cluster", "compare", "membership"];
+const WITH_SUBCOMMANDS: [&str; 5] = ["bench", "cluster", "compare", "leader", "membership"];
 
 const AFTER_HELP: &str = "\
 Examples:

@@ -134,7 +134,7 @@ impl Endpoint {
     }
 
     /// Connects, and does the handshake of TLS. `timeout` is for each address.
-    pub(super) fn connect(&self, timeout: Duration) -> io::Result<Wire> {
+    pub(crate) fn connect(&self, timeout: Duration) -> io::Result<Wire> {
         let mut last = no_address();
         for address in &self.addresses {
             match self.connect_to(address, timeout) {

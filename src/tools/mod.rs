@@ -6,6 +6,7 @@
 //! The files may be damaged or malicious. So memory grows with the bytes that a file holds, never
 //! with a length that it claims, and nothing recurses.
 
+mod admin_client;
 mod backup;
 pub mod cli;
 mod client_login;
@@ -15,6 +16,7 @@ mod error;
 mod four_letter_word_main;
 mod help;
 mod java_flags;
+pub mod leader;
 mod log_chopper;
 mod new_file;
 mod output;

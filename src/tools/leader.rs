@@ -1,0 +1,181 @@
+//! `zabkeeper leader transfer`: finds the leader among some admin servers, and asks it to hand over.
+//! Java has no such tool.
+//!
+//! It asks each member for its role first. So a member that hangs is skipped, and a transfer whose
+//! answer is lost is never repeated at the next leader.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::{Args, Parser};
+use serde_json::Value;
+
+use super::ToolError;
+use super::admin_client::{AdminClient, Answer};
+use super::java_flags::{NO_FILE, client_properties};
+use crate::client::Security;
+use crate::common::config::TlsSettings;
+use crate::common::config::jvm_flags::CLIENT_VARIABLES;
+use crate::common::net::net_utils::HostPort;
+use crate::common::os::{console, exit_code};
+use crate::common::text::text_file;
+
+const AFTER_HELP: &str = "\
+Examples:
+  zabkeeper leader transfer --admin zk1:8080,zk2:8080,zk3:8080
+  zabkeeper leader transfer --admin zk1:8080,zk2:8080,zk3:8080 --to 2 --auth-file admin
+
+Exit codes: 0 another server leads now, with --to server N; 1 refused, failed, or no leader
+answers; 2 wrong arguments.";
+
+/// The leader answers when it serves again, which may take `initLimit`.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Commands for the leader of an ensemble.
+#[derive(Debug, Parser)]
+#[command(name = "zabkeeper leader", bin_name = "zabkeeper leader", no_binary_name = true)]
+#[command(after_help = AFTER_HELP)]
+enum Command {
+    /// Move the leadership to another member, while clients keep their connections
+    #[command(after_help = AFTER_HELP)]
+    Transfer(Transfer),
+}
+
+#[derive(Debug, Args)]
+struct Transfer {
+    /// The admin servers of the members (admin.serverPort), separated by commas
+    #[arg(long, required = true, value_name = "HOST:PORT", value_delimiter = ',')]
+    #[arg(value_parser = host_and_port)]
+    admin: Vec<HostPort>,
+    /// The id of the next leader. Without it the leader chooses
+    #[arg(long, value_name = "N")]
+    to: Option<i64>,
+    /// A file with who asks, if / has an ACL: "digest user:PASSWORD" or "x509"
+    #[arg(long, value_name = "FILE")]
+    auth_file: Option<PathBuf>,
+    /// Use TLS, with the settings zookeeper.ssl.* in CLIENT_JVMFLAGS
+    #[arg(long)]
+    secure: bool,
+    /// The members' admin.commandURL
+    #[arg(long, value_name = "PATH", default_value = "/commands", value_parser = command_url)]
+    command_url: String,
+    /// How many seconds a member has to tell its role
+    #[arg(long, value_name = "S", default_value_t = 5)]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..))]
+    timeout: u16,
+}
+
+/// Runs the command with the arguments after `leader`.
+pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
+    let Command::Transfer(transfer) = Command::parse_from(args);
+    match transfer.run() {
+        Ok(text) => console::finish(&format!("{text}\n"), exit_code::ExitCode::ExecutionFinished),
+        Err(error) => console::fail(&error, error.exit_code()),
+    }
+    .into()
+}
+
+impl Transfer {
+    /// Returns the line that says who leads.
+    fn run(&self) -> Result<String, ToolError> {
+        let timeout = Duration::from_secs(self.timeout.into());
+        let client = AdminClient {
+            security: self.security()?,
+            command_url: self.command_url.clone(),
+            connect_timeout: timeout,
+        };
+        // The server demands some identity, even if the ACL allows everybody.
+        let identity = self.auth_file.as_deref().map_or(Ok("ip".to_owned()), read_identity)?;
+        let query = self.to.map(|to| format!("?to={to}")).unwrap_or_default();
+        let command = format!("transfer_leadership{query}");
+        let mut skipped = vec!["None of these servers leads:".to_owned()];
+        for server in &self.admin {
+            let leader = match client.run(server, "leader", None, timeout).and_then(own_id) {
+                Ok(leader) if self.to == Some(leader) => {
+                    return Ok(format!("Server {leader} leads already."));
+                }
+                Ok(leader) => leader,
+                Err(why) => {
+                    skipped.push(format!("{server}: {why}"));
+                    continue;
+                }
+            };
+            let failed = |why| ToolError::unexpected(format!("{server}: {why}"));
+            let answer = client.run(server, &command, Some(&identity), TRANSFER_TIMEOUT);
+            let answer =
+                answer.map_err(|why| failed(format!("{why}\nIt may have handed over.")))?;
+            if answer.status != 421 {
+                return outcome(leader, &answer).map_err(failed);
+            }
+            skipped.push(format!("{server}: {}", answer.error()));
+        }
+        Err(ToolError::unexpected(skipped.join("\n")))
+    }
+
+    fn security(&self) -> Result<Security, ToolError> {
+        if !self.secure {
+            return Ok(Security::default());
+        }
+        let settings = TlsSettings::of_client(&client_properties(CLIENT_VARIABLES, NO_FILE)?);
+        Security::tls(&settings.map_err(ToolError::unexpected)?).map_err(ToolError::unexpected)
+    }
+}
+
+/// The id of a server that leads, from its answer to `leader`. Errors: what it does instead.
+fn own_id(answer: Answer) -> Result<i64, String> {
+    let leads = answer.get("is_leader").and_then(Value::as_bool);
+    match (leads, answer.get("leader_id").and_then(Value::as_i64)) {
+        (Some(true), Some(id)) => Ok(id),
+        (Some(false), Some(id)) if id >= 0 => Err(format!("it follows server {id}")),
+        (Some(false), _) => Err("it has no leader".to_owned()),
+        // Java's words for a server without a `QuorumPeer`.
+        _ if answer.error() == "server is not initialized" => {
+            Err("it is standalone, or serves only read-only clients".to_owned())
+        }
+        _ => Err(answer.error()),
+    }
+}
+
+/// What the answer of the leader `old` to `transfer_leadership` means.
+fn outcome(old: i64, answer: &Answer) -> Result<String, String> {
+    let why = answer.error();
+    // Before 3.9 Java takes no POST at all.
+    if answer.status == 405 || why.starts_with("Unknown command") {
+        return Err(format!(
+            "Server {old} leads, and cannot hand over: it is Java's ZooKeeper, or zabkeeper 0.1.0. \
+             Restart it instead. The others then elect a leader, and zabkeeper's members keep \
+             their idle clients."
+        ));
+    }
+    match (answer.status, answer.get("leader_id").and_then(Value::as_i64)) {
+        (200, Some(new)) => Ok(format!("Server {new} leads now, in place of server {old}.")),
+        (401 | 403, _) => Err(format!("{why}. This needs all permissions on /: see --auth-file")),
+        _ => Err(why),
+    }
+}
+
+/// The value of the header `Authorization`.
+fn read_identity(file: &Path) -> Result<String, ToolError> {
+    let text = text_file::read(file).map_err(ToolError::unexpected)?;
+    match text.split_whitespace().collect::<Vec<_>>().as_slice() {
+        words @ (["ip" | "x509"] | ["digest", _]) => Ok(words.join(" ")),
+        _ => Err(ToolError::unexpected(format!(
+            "{}: expected `digest user:PASSWORD` without further blanks, `x509` or `ip`",
+            file.display()
+        ))),
+    }
+}
+
+fn host_and_port(text: &str) -> Result<HostPort, &'static str> {
+    let parts = text.rsplit_once(':').filter(|_| !text.contains('/'));
+    let parts = parts.and_then(|(host, port)| Some((host, port.parse().ok()?)));
+    let (host, port) = parts.ok_or("expected HOST:PORT, without a scheme or a path")?;
+    Ok(HostPort::new(host.trim_start_matches('[').trim_end_matches(']'), port))
+}
+
+fn command_url(text: &str) -> Result<String, &'static str> {
+    let is_path = text.starts_with('/') && text.bytes().all(|byte| byte.is_ascii_graphic());
+    is_path.then(|| text.trim_end_matches('/').to_owned()).ok_or("expected a path, like /commands")
+}
