@@ -23,6 +23,7 @@ use crate::proto::ServerId;
 use crate::quorum::peer_state::ZabState;
 use crate::quorum::zab::successor::{Cause, Follower, Refusal, Succession, Successor};
 use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::server::timers::container_manager::ContainerServer;
 
 /// The time for each of the two waits. After it, the clients of a slow member lose their connections.
 const STEP_TIMEOUT: Duration = Duration::from_millis(500);
@@ -67,6 +68,7 @@ pub(super) fn prepare(
     let peer = leader.peer();
     with_succession(leader, &followers(leader), |it| it.choose(cause))?;
     log::info!("Handing over the leadership: {}", describe(cause));
+    ensure_transaction(leader, server);
     let are_learners_paused = leader.learners.pause(peer.metrics());
     let is_holding = peer.pause_clients();
     let is_quiet = || !is_holding || (!peer.server_slot().is_working() && has_answered_all(server));
@@ -84,6 +86,17 @@ pub(super) fn prepare(
     let mut followers = followers(leader);
     followers.retain(|follower| follower.has_all);
     Ok(choose(&followers))
+}
+
+/// Makes a transaction if the epoch has none. Until then the leader's last zxid is the epoch's start,
+/// and that of its followers an earlier one, so it would count as ahead of any successor.
+fn ensure_transaction(leader: &Leader, server: &ZooKeeperServer) {
+    let has_one = || leader.broadcast.last_proposed().counter() > 0;
+    if !has_one() {
+        // The root cannot be deleted. The result is an error transaction, which changes nothing.
+        server.post_delete_request("/");
+        wait_until(STEP_TIMEOUT, has_one);
+    }
 }
 
 /// Tells the learners of the successor, and ends their connections. Returns why the role ends.
