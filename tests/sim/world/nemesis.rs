@@ -256,14 +256,16 @@ pub fn observe_a_new_follower(ensemble: &mut Ensemble) {
     followers.retain(|sid| *sid != leader);
     count("faults: an observer of a new follower");
     let master = ensemble.rng.pick(&followers);
-    slow_other_disks(ensemble, master, 4 * tick);
+    for sid in followers.iter().chain([&leader]).filter(|sid| **sid != master) {
+        ensemble.inject(Fault::SlowDisk(*sid, tick), 4 * tick);
+    }
     ensemble.wait(tick / 2);
     if !reset_until(ensemble, master, "Peer state changed: following - broadcast", 2 * tick) {
         return;
     }
-    // It tries the followers in turn.
+    // It tries the followers in turn, each after `observer.election.DelayMs`.
     let choice = format!("Observing new leader sid={master} ");
-    followers.iter().any(|_| reset_until(ensemble, observer, &choice, tick / 8));
+    followers.iter().any(|_| reset_until(ensemble, observer, &choice, SECOND / 4));
 }
 
 /// Resets all connections of `sid`, and waits for a line of its log. Returns false if none comes.
