@@ -3,5 +3,6 @@
 //!
 //! [`verdict`] decides, without I/O. [`survey`] collects its facts from outside, as a client.
 
+pub mod srvr;
 pub mod survey;
 pub mod verdict;

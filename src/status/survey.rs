@@ -10,8 +10,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::srvr;
 use super::verdict::{Ensemble, Role, Server};
-use crate::client::{ClientError, Endpoint, Security, ZooKeeper, four_letter_word};
+use crate::client::{ClientError, Endpoint, RawConnection, Security, ZooKeeper};
 use crate::common::config::QuorumServer;
 use crate::common::net::net_utils::HostPort;
 use crate::common::verifier::{QuorumVerifier, VerifierOptions};
@@ -33,8 +34,10 @@ pub struct Survey {
 }
 
 /// What was found at one address.
+#[derive(Clone)]
 struct Visit {
     place: HostPort,
+    /// The address that has answered, or else all addresses of the name.
     resolved: Vec<SocketAddr>,
     /// Whether it is only a port of another server on a member's host.
     is_tried: bool,
@@ -48,11 +51,15 @@ impl Survey {
     /// Asks these servers, and the other members that they name.
     #[must_use]
     pub fn run(&self, hosts: &[HostPort]) -> Ensemble {
-        let mut visits = in_parallel(hosts, |place| self.visit(place, false));
+        let named = in_parallel(hosts, |place| Visit::new(place, false));
+        let mut visits = in_parallel(&distinct(named), |visit| self.visit(visit.clone()));
         let more = self.further_places(&visits, hosts);
-        visits.extend(in_parallel(&more, |(place, is_tried)| self.visit(place, *is_tried)));
+        visits.extend(in_parallel(&more, |(at, is_tried)| self.visit(Visit::new(at, *is_tried))));
         // The zxids are comparable only if they are of one moment, and a visit may have taken long.
-        let again = in_parallel(&visits, |one| one.server.is_up().then(|| self.srvr(&one.place)));
+        let again = in_parallel(&visits, |one| {
+            let address = one.resolved.first().filter(|_| one.server.is_up())?;
+            Some(self.srvr(&self.endpoint(&one.place, *address)))
+        });
         for (Visit { server, .. }, again) in visits.iter_mut().zip(again) {
             match again {
                 Some(again) if again.role == server.role => server.zxid = again.zxid,
@@ -66,19 +73,18 @@ impl Survey {
         self.assemble(visits)
     }
 
-    fn visit(&self, place: &HostPort, is_tried: bool) -> Visit {
-        let mut visit = Visit {
-            place: place.clone(),
-            resolved: place.resolve_all().unwrap_or_default(), // `srvr` reports it.
-            is_tried,
-            server: self.srvr(place),
-            id_byte: None,
-            config: None,
-        };
+    /// A name may stand for several members, so all questions go to the first address that answers.
+    fn visit(&self, mut visit: Visit) -> Visit {
+        let answering = visit.resolved.iter().copied().find(|address| {
+            visit.server = self.srvr(&self.endpoint(&visit.place, *address));
+            visit.server.role != Role::Down
+        });
+        let Some(address) = answering else { return visit };
+        visit.resolved = vec![address];
         if visit.server.role == Role::Standalone {
             visit.server.is_confirmed = true;
         } else if visit.server.role.serves() {
-            match self.read_in_session(&mut visit) {
+            match self.read_in_session(&mut visit, address) {
                 Ok(()) => visit.server.is_confirmed = true,
                 Err(error) => {
                     let cause = (self.explain)(&error, self.security.has_tls());
@@ -89,39 +95,36 @@ impl Survey {
         visit
     }
 
-    fn endpoint(&self, place: &HostPort) -> io::Result<Endpoint> {
-        Ok(Endpoint::resolve(&place.host, place.port)?.with(&self.security))
+    fn endpoint(&self, place: &HostPort, address: SocketAddr) -> Endpoint {
+        Endpoint::new(&place.host, address).with(&self.security)
     }
 
-    fn srvr(&self, place: &HostPort) -> Server {
-        let Ok(endpoint) = self.endpoint(place) else {
-            return Server::silent(Role::Down, "DNS cannot resolve the name");
+    fn srvr(&self, endpoint: &Endpoint) -> Server {
+        let connection = RawConnection::connect(endpoint, self.timeout);
+        let answer = connection.and_then(|one| Ok(srvr::ask(one.wire(), self.timeout)?));
+        answer.unwrap_or_else(|error| self.without_answer(&error))
+    }
+
+    fn without_answer(&self, error: &ClientError) -> Server {
+        use io::ErrorKind::{
+            ConnectionRefused, HostUnreachable, NetworkUnreachable, TimedOut, WouldBlock,
         };
-        let error = match four_letter_word(endpoint, "srvr", self.timeout) {
-            Ok(answer) if answer.is_empty() => ClientError::Closed,
-            Ok(answer) => return Server::of_srvr(&answer),
-            Err(error) => error,
-        };
-        use io::ErrorKind::{ConnectionRefused, HostUnreachable, NetworkUnreachable};
-        let role = match &error {
+        // A machine that has failed refuses nothing: the connection times out.
+        let down = [ConnectionRefused, HostUnreachable, NetworkUnreachable, TimedOut, WouldBlock];
+        let role = match error {
             ClientError::Timeout => {
                 let why = format!("no answer in {} s", self.timeout.as_secs());
                 return Server::silent(Role::Down, why);
             }
-            ClientError::Io(error)
-                if [ConnectionRefused, HostUnreachable, NetworkUnreachable]
-                    .contains(&error.kind()) =>
-            {
-                Role::Down
-            }
+            ClientError::Io(error) if down.contains(&error.kind()) => Role::Down,
             _ => Role::Unknown,
         };
-        Server::silent(role, (self.explain)(&error, self.security.has_tls()))
+        Server::silent(role, (self.explain)(error, self.security.has_tls()))
     }
 
-    fn read_in_session(&self, visit: &mut Visit) -> Result<(), ClientError> {
-        let mut zk =
-            ZooKeeper::connect(self.endpoint(&visit.place)?, SESSION_TIMEOUT_MS, self.timeout)?;
+    fn read_in_session(&self, visit: &mut Visit, address: SocketAddr) -> Result<(), ClientError> {
+        let endpoint = self.endpoint(&visit.place, address);
+        let mut zk = ZooKeeper::connect(endpoint, SESSION_TIMEOUT_MS, self.timeout)?;
         let [id_byte, ..] = zk.session_id().0.to_be_bytes();
         visit.id_byte = Some(id_byte);
         if let Some((scheme, credentials)) = &self.auth {
@@ -255,6 +258,18 @@ impl Survey {
 }
 
 impl Visit {
+    /// Resolves the name. The server's state stays only if there is no address to ask.
+    fn new(place: &HostPort, is_tried: bool) -> Visit {
+        Visit {
+            place: place.clone(),
+            resolved: place.resolve_all().unwrap_or_default(),
+            is_tried,
+            server: Server::silent(Role::Down, "DNS cannot resolve the name"),
+            id_byte: None,
+            config: None,
+        }
+    }
+
     fn is_at(&self, place: &HostPort) -> bool {
         let is_here = |all: Vec<SocketAddr>| all.iter().any(|one| self.resolved.contains(one));
         self.place == *place || place.resolve_all().is_ok_and(is_here)
@@ -263,6 +278,18 @@ impl Visit {
     fn into_server(self, id: Option<ServerId>) -> Server {
         Server { id, address: Some(self.place.to_string()), ..self.server }
     }
+}
+
+/// The first of all visits to the same addresses.
+fn distinct(visits: Vec<Visit>) -> Vec<Visit> {
+    let mut distinct: Vec<Visit> = Vec::new();
+    for visit in visits {
+        let has_address = !visit.resolved.is_empty();
+        if !distinct.iter().any(|one| has_address && one.resolved == visit.resolved) {
+            distinct.push(visit);
+        }
+    }
+    distinct
 }
 
 /// A member's address for clients, with or without TLS, if its line has one.
@@ -333,7 +360,20 @@ fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> 
 
 #[cfg(test)]
 mod tests {
+    use std::io::{Read, Write};
+    use std::net::TcpListener;
+
     use super::*;
+    use crate::compare::launch::port::Port;
+
+    fn survey() -> Survey {
+        Survey {
+            security: Security::default(),
+            auth: None,
+            timeout: Duration::from_secs(10),
+            explain: |error, _| error.to_string(),
+        }
+    }
 
     /// A visit to port 2181 of 192.0.2.`host`. Nothing connects there.
     fn visit(host: u8, role: Role, config: Option<&str>) -> Visit {
@@ -356,13 +396,40 @@ mod tests {
     }
 
     #[test]
+    fn a_machine_that_drops_packets_is_down() {
+        let role =
+            |kind: io::ErrorKind| survey().without_answer(&ClientError::Io(kind.into())).role;
+        assert_eq!(role(io::ErrorKind::TimedOut), Role::Down);
+        assert_eq!(role(io::ErrorKind::InvalidData), Role::Unknown);
+    }
+
+    #[test]
+    fn a_server_that_is_named_twice_is_asked_once() {
+        let closed = Port::claim().unwrap();
+        let place = HostPort::new("127.0.0.1", closed.number());
+        assert_eq!(survey().run(&[place.clone(), place]).servers.len(), 1);
+    }
+
+    #[test]
+    fn a_name_with_several_addresses_stands_for_the_one_that_answers() {
+        let (closed, other) = (Port::claim().unwrap(), Port::claim().unwrap());
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        let server = std::thread::spawn(move || {
+            let (mut stream, _) = listener.accept().unwrap();
+            stream.read_exact(&mut [0; 4]).unwrap();
+            stream.write_all(b"Mode: standalone\n").unwrap();
+        });
+        let named = Visit::new(&HostPort::new("127.0.0.1", address.port()), false);
+        let resolved = vec![closed.addr(), address, other.addr()];
+        let visit = survey().visit(Visit { resolved, ..named });
+        assert_eq!((visit.server.role, visit.resolved), (Role::Standalone, vec![address]));
+        server.join().unwrap();
+    }
+
+    #[test]
     fn members_are_found_by_their_sessions_and_their_hosts() {
-        let survey = Survey {
-            security: Security::default(),
-            auth: None,
-            timeout: Duration::ZERO,
-            explain: |error, _| error.to_string(),
-        };
+        let survey = survey();
         let up = |host, role| visit(host, role, Some(&lines(host / 10 * 10 + 1, host)));
         let leader = up(1, Role::Leader);
         let hosts = [leader.place.clone()];

@@ -1,0 +1,41 @@
+//! Asks one server for `srvr`, with limits on time and length: anything may listen at its address.
+
+use std::io::{self, ErrorKind, Read, Write};
+use std::time::{Duration, Instant};
+
+use super::verdict::Server;
+use crate::common::net::wire::Wire;
+
+/// A real answer has about 300 bytes. The rest of a longer one is not read.
+const ANSWER_BYTES_MAX: u64 = 4096;
+
+/// Sends the word over a new connection. Errors: no answer came in time, or only part of a line.
+pub fn ask(mut wire: &Wire, timeout: Duration) -> io::Result<Server> {
+    wire.set_write_timeout(Some(timeout))?;
+    wire.write_all(b"srvr")?;
+    let mut answer = Vec::new();
+    match wire.until(Instant::now() + timeout).take(ANSWER_BYTES_MAX).read_to_end(&mut answer) {
+        // Not every server ends TLS in order.
+        Err(error) if !answer.ends_with(b"\n") => Err(error),
+        Ok(0) => Err(ErrorKind::UnexpectedEof.into()),
+        _ => Ok(Server::of_srvr(&String::from_utf8_lossy(&answer))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use super::*;
+    use crate::status::verdict::Role;
+
+    #[test]
+    fn an_endless_answer_is_not_read_to_its_end() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let timeout = Duration::from_secs(10);
+        let wire = Wire::connect(&listener.local_addr().unwrap(), timeout).unwrap();
+        let (mut other, _) = listener.accept().unwrap();
+        other.write_all(&[0xff; 2 * ANSWER_BYTES_MAX as usize]).unwrap();
+        assert_eq!(ask(&wire, timeout).unwrap().role, Role::Unknown);
+    }
+}
