@@ -5,7 +5,7 @@
 //! They are asked only while the page is open. A member whose port for clients is unknown is left out.
 
 use std::collections::BTreeMap;
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -22,6 +22,7 @@ use crate::proto::ServerId;
 use crate::server::admin::process_view::ProcessView;
 use crate::server::report::ServerReport;
 use crate::server::version;
+use crate::status::srvr;
 use crate::status::survey::{client_address, own_host};
 use crate::status::verdict::{Role, Server, short_version};
 use crate::tls::context::TlsContext;
@@ -32,8 +33,6 @@ const INTERVAL_MS: i64 = 1500;
 pub(super) const FRESH_MS: i64 = 10_000;
 /// The time for connecting to a member, for the handshake of TLS, and for its answer.
 const TIMEOUT: Duration = Duration::from_millis(500);
-/// A longer answer does not count.
-const ANSWER_BYTES_MAX: u64 = 4096;
 
 /// The members' descriptions of themselves in one round, this server's among them.
 pub(super) type Answers = BTreeMap<ServerId, Server>;
@@ -154,7 +153,12 @@ fn place(
     own_port: Option<(u16, bool)>,
 ) -> Option<Place> {
     let named = [false, true].into_iter().find_map(|has_tls| {
-        Some(Place { address: client_address(member, has_tls)?, has_tls, is_certain: true })
+        let address = client_address(member, has_tls)?;
+        // If all lines end with `;127.0.0.1:2181`, this server would answer for everybody.
+        let has_it =
+            |other: &QuorumServer| client_address(other, has_tls).as_ref() == Some(&address);
+        let is_alone = members.iter().filter(|other| has_it(other)).count() == 1;
+        is_alone.then_some(Place { address, has_tls, is_certain: true })
     });
     named.or_else(|| {
         let (host, (port, has_tls)) = (own_host(member)?, own_port?);
@@ -173,15 +177,7 @@ fn ask(place: &Place, tls: Option<&TlsContext>) -> Result<Server, (Role, io::Err
             let tls = tls.ok_or_else(|| io::Error::other("this server has no key for TLS"))?;
             tls.connect(&wire, &place.address.host, Instant::now() + TIMEOUT)?;
         }
-        wire.set_write_timeout(Some(TIMEOUT))?;
-        (&wire).write_all(b"srvr")?;
-        let mut answer = String::new();
-        let mut input = wire.until(Instant::now() + TIMEOUT).take(ANSWER_BYTES_MAX);
-        match input.read_to_string(&mut answer) {
-            // Not every server ends TLS in order.
-            Err(error) if !answer.ends_with('\n') => Err(error),
-            _ => Ok(Server::of_srvr(&answer)),
-        }
+        srvr::ask(&wire, TIMEOUT)
     };
     // The first handshake of a JVM takes long.
     exchange().map_err(|error| match error.kind() {
@@ -203,9 +199,10 @@ mod tests {
             ("a:3:4", (2181, false), None),
             ("a:3:4;2182", (2181, false), Some("a:2182 false true")),
             ("b:3:4;c:2183", (2281, true), Some("c:2183 false true")),
+            ("b:3:4;127.0.0.1:2181", (2181, false), Some("b:2181 false false")),
             ("b:3:4;;2283", (2181, false), Some("b:2283 true true")),
         ] {
-            let (me, other) = (member(1, "a:1:2"), member(2, line));
+            let (me, other) = (member(1, "a:1:2;127.0.0.1:2181"), member(2, line));
             let found = place(&other, &[&me, &other], Some(own_port));
             let found = found.map(|at| format!("{} {} {}", at.address, at.has_tls, at.is_certain));
             assert_eq!(found.as_deref(), expected, "{line}");
