@@ -29,7 +29,7 @@ pub struct Program {
 }
 
 const DATA: &str = "/zk/data/version-2";
-const NEXT: &str = "/zk/conf/zoo.cfg.dynamic.next";
+pub const NEXT: &str = "/zk/conf/zoo.cfg.dynamic.next";
 
 impl Program {
     pub fn is_java(&self) -> bool {
@@ -89,7 +89,7 @@ pub fn has_next(disk: &mut Disk) -> bool {
     disk.read(View::Live, NEXT).is_some()
 }
 
-fn text(disk: &Disk, path: &str) -> String {
+pub fn text(disk: &Disk, path: &str) -> String {
     String::from_utf8_lossy(disk.read(View::Live, path).unwrap_or(&[])).into_owned()
 }
 

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use zabkeeper::proto::{Epoch, Zxid};
 
-use super::history::History;
+use super::history::{History, version_in};
 use super::stored::{self, Logs};
 use super::{Verdict, require};
 use crate::kernel::disk::Disk;
+use crate::world::java;
 use crate::world::members::Sid;
 use crate::world::settings::Settings;
 
@@ -18,6 +19,8 @@ pub struct Durable {
     pub accepted_epoch: Epoch,
     pub current_epoch: Epoch,
     activated_config: Zxid,
+    /// The version in `.dynamic.next`, durable or not; 0 without the file.
+    pub next_config: Zxid,
 }
 
 pub struct Disks {
@@ -52,6 +55,7 @@ impl Disks {
             accepted_epoch: Epoch(stored::number(disk, "acceptedEpoch")?),
             current_epoch: Epoch(stored::number(disk, "currentEpoch")?),
             activated_config: Zxid(stored::number(disk, "activatedConfig")?),
+            next_config: version_in(&java::text(disk, java::NEXT)),
         };
         let old = std::mem::replace(durable, new);
         let Durable { end, current_epoch: epoch, .. } = new;
@@ -63,7 +67,7 @@ impl Disks {
         // Only at this moment: a later leader may cut off what this epoch has not committed.
         if epoch > old.current_epoch {
             if !history.has_leader(epoch) {
-                history.elect(epoch, sid, end)?; // It has told no learner yet.
+                history.elect(epoch, sid, end, new.next_config)?; // It has told no learner yet.
             }
             let base = history.base(epoch);
             require!(

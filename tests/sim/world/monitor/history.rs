@@ -30,7 +30,7 @@ pub struct History {
     /// `committed` was committed in this epoch or an earlier one.
     committed_in: Epoch,
     pub has_java: bool,
-    /// Whether a leader has taken members from a file of Java's, with a transaction that is lost.
+    /// Whether a leader has taken members from `.dynamic.next`, with a transaction that is lost.
     /// The history does not tell the quorums then, so nothing more is checked.
     pub has_unlogged_config: bool,
 }
@@ -108,14 +108,17 @@ impl History {
         Ok(zxid)
     }
 
-    /// A server acts as the leader of an epoch that a quorum has promised. Its disk ends with `end`.
-    pub fn elect(&mut self, epoch: Epoch, leader: Sid, end: Zxid) -> Verdict {
+    /// A server acts as the leader of an epoch that a quorum has promised. Its disk ends with `end`,
+    /// and has the version `next` in `.dynamic.next`.
+    pub fn elect(&mut self, epoch: Epoch, leader: Sid, end: Zxid, next: Zxid) -> Verdict {
         if let Some((known, _)) = self.epochs.get(&epoch) {
             require!(*known == leader, "one-leader-per-epoch", "zk{known} leads epoch {epoch}");
             return Ok(());
         }
         require!(end.epoch() < epoch, "one-leader-per-epoch", "begins epoch {epoch} after {end}");
         self.epochs.insert(epoch, (leader, end));
+        // A crash may come after the file was written, and before the log was.
+        self.has_unlogged_config |= self.configs.contains_key(&next) && next > self.config_at(end);
         let committed = self.committed_for(epoch);
         require!(
             self.has(end, committed),

@@ -90,7 +90,8 @@ impl Link {
             PacketType::LeaderInfo => self.epoch = zxid.epoch(),
             PacketType::Diff | PacketType::Trunc | PacketType::Snap => {
                 if let Some(leader) = leader {
-                    history.elect(epoch, leader, disks.of(leader).end)?;
+                    let Durable { end, next_config, .. } = disks.of(leader);
+                    history.elect(epoch, leader, end, next_config)?;
                 }
                 if kind != PacketType::Diff {
                     self.start_at(history.transaction(zxid));

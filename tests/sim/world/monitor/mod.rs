@@ -74,6 +74,14 @@ pub fn stop() {
     kernel::with(|kernel| kernel.observer = None);
 }
 
+impl Monitor {
+    fn count_if_unwatched(&self, kernel: &mut Kernel) {
+        if self.history.has_unlogged_config {
+            kernel.trace.count("runs that are unwatched after members that are in no log", 1);
+        }
+    }
+}
+
 impl Observer for Monitor {
     fn on_send(&mut self, kernel: &mut Kernel, from: Endpoint, to: Endpoint, bytes: &[u8]) {
         let (Some(&sender), Some(&receiver)) = (self.sids.get(&from.0), self.sids.get(&to.0))
@@ -111,9 +119,7 @@ impl Observer for Monitor {
         if let Err((rule, what)) = verdict {
             kernel.fail(rule, &format!("zk{sender} to zk{receiver}: {what}"));
         }
-        if history.has_unlogged_config {
-            kernel.trace.count("runs that are unwatched after members from a file of Java's", 1);
-        }
+        self.count_if_unwatched(kernel);
     }
 
     fn on_durable(&mut self, kernel: &mut Kernel, host: HostId) {
@@ -126,5 +132,6 @@ impl Observer for Monitor {
         if let Err((rule, what)) = verdict {
             kernel.fail(rule, &format!("the disk of zk{sid}: {what}"));
         }
+        self.count_if_unwatched(kernel);
     }
 }
