@@ -140,8 +140,8 @@ impl MemberFiles<'_> {
         format!(
             "{why}. This server cannot tell which ensemble it belongs to, and has changed nothing. If it \
              is a member of the ensemble that its data are from, run `zabkeeper membership choose {file} \
-             data`. If the data are a copy for another ensemble, run `zabkeeper membership choose {file} \
-             config`"
+             data`. If the data are a copy for another ensemble, or all other voters in them have left or \
+             moved since, run `zabkeeper membership choose {file} config`"
         )
     }
 }

@@ -8,7 +8,8 @@ use std::time::Instant;
 
 use super::fault::Fault;
 use super::members::{Members, Sid};
-use super::server::Server;
+use super::procedures::steps;
+use super::server::{Server, ZOO_CFG};
 use super::settings::Settings;
 use crate::kernel::process::End;
 use crate::kernel::rng::Rng;
@@ -208,13 +209,22 @@ impl Ensemble {
                 server.configure(&self.settings, members);
             }
         } else if code == 2 && self.joiners.contains_key(&sid) && asks_whose_data(sid) {
-            // It returns with old data, after the members have moved. The manual says what to do.
-            count("excused: a returning server asks whose data it has");
-            kernel::trace::finish();
+            // It returns with old data, after the members have moved. Its error says what to do.
+            count("returning servers that ask whose data they have");
+            self.choose_data(sid);
         } else {
             fail("no-exit", &format!("zk{sid} has exited with {code}"));
         }
         self.restarts.insert(sid, kernel::now() + self.settings.ticks(2));
+    }
+
+    /// If a fault makes the command fail, the next start asks again.
+    fn choose_data(&mut self, sid: Sid) {
+        let line = format!("membership choose {ZOO_CFG} data");
+        let end = steps::run_tool(self, sid, &line);
+        if end != Some(End::Exited(0)) && self.faults.is_empty() {
+            fail("procedure", &format!("`{line}` on zk{sid} ends with {end:?}"));
+        }
     }
 }
 

@@ -9,6 +9,7 @@ use zabkeeper::client::ClientError;
 use super::ensemble::Ensemble;
 use super::fault::Fault;
 use super::members::{Line, Sid};
+use super::procedures::steps;
 use super::server::ZOO_CFG;
 use super::settings::Settings;
 use super::{log, probe};
@@ -87,6 +88,7 @@ pub fn check_all(ensemble: &mut Ensemble) {
                 count("excused: a member knows no voter");
                 ensemble.disable(sid);
                 ensemble.servers[&sid].configure(&ensemble.settings, &ensemble.members);
+                steps::tool(ensemble, sid, &format!("membership choose {ZOO_CFG} config"), 0);
                 ensemble.server(sid).is_enabled = true;
                 continue;
             }
@@ -111,7 +113,7 @@ fn refused_leader(ensemble: &Ensemble, sid: Sid) -> Option<Sid> {
 }
 
 /// Whether all voters that a server knows have left or moved while it was away. As in Java it then has
-/// nobody to ask, and the manual tells its operator to give it the present list.
+/// nobody to ask, and the manual tells its operator to give it the present list, and to choose that.
 fn knows_no_voter(ensemble: &Ensemble, sid: Sid) -> bool {
     let known = ensemble.servers[&sid].disk(|disk| {
         let read =

@@ -13,7 +13,7 @@ mod generated_config;
 mod lost_quorum;
 mod moved_host;
 mod oracle;
-mod steps;
+pub mod steps;
 mod wrong_tree;
 
 use zabkeeper::workload::History;

@@ -160,10 +160,15 @@ pub fn spawn_tool(ensemble: &mut Ensemble, sid: Sid, line: &str) -> ProcessId {
     })
 }
 
+/// Runs it, and returns its end; none if that takes longer than the bound of progress.
+pub fn run_tool(ensemble: &mut Ensemble, sid: Sid, line: &str) -> Option<End> {
+    let process = spawn_tool(ensemble, sid, line);
+    process::wait(process, progress::bound(&ensemble.settings))
+}
+
 /// Runs it, and it must exit with `code`.
 pub fn tool(ensemble: &mut Ensemble, sid: Sid, line: &str, code: u8) {
-    let process = spawn_tool(ensemble, sid, line);
-    let end = process::wait(process, progress::bound(&ensemble.settings));
+    let end = run_tool(ensemble, sid, line);
     if end != Some(End::Exited(code)) {
         fail("procedure", &format!("`{line}` on zk{sid} ends with {end:?}, not with {code}"));
     }
