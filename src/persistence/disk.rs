@@ -5,6 +5,7 @@
 //! calls are visible here: `LogFile::sync`, `Disk::sync_dir`, and the syncs inside `cut_log`.
 
 use std::fmt;
+use std::fs::File;
 use std::io;
 use std::path::Path;
 
@@ -56,6 +57,13 @@ pub trait Disk: Send + Sync + fmt::Debug {
 
     /// Makes creations, renames and removals in a directory durable.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
+
+    /// Waits for the advisory lock of a directory, which holds against other threads and processes
+    /// until the result is dropped. `None` if this disk has no such locks.
+    fn lock_dir(&self, dir: &Path) -> io::Result<Option<File>> {
+        let _ = dir; // Not every disk is shared.
+        Ok(None)
+    }
 
     /// When a file was last modified, in seconds since 1970.
     fn modified_s(&self, path: &Path) -> io::Result<i64>;

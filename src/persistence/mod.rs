@@ -63,7 +63,7 @@ pub use log_since_snapshot::LogSinceSnapshot;
 pub use log_survey::{LogSurvey, survey_log};
 pub use log_tail::{LogRecord, LogTail};
 pub use options::snap_log_options;
-pub use purge_txn_log::{RETAIN_COUNT_MIN, find_purgeable, purge};
+pub use purge_txn_log::{RETAIN_COUNT_MIN, purge, purge_with};
 pub use replaced::{REPLACED_DIR, REPLACING_DIR};
 pub use restore_marks::{begin_restore, check_restored, end_restore, restored_at};
 pub use snap_stream::SnapReader;

@@ -4,13 +4,19 @@
 //! snapshot's last bytes (or its first ones, if it is compressed), and so may remove the logs that
 //! the newest readable snapshot needs (ZOOKEEPER-3231). The price is that the kept snapshots have
 //! to be read.
+//!
+//! A purge removes files under the lock of the snapshots' directory, as a learner
+//! [replaces](super::replaced) them. Otherwise it could remove the snapshot that a cut falls back
+//! to, or one from a leader that is older than those which it replaces.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::disk::Disk;
 use super::error::{AtPath, PersistenceError};
-use super::file_names::{LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, log_files_from, sort_data_dir};
+use super::file_names::{
+    LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, ZxidFile, log_files_from, sort_data_dir,
+};
 use super::file_snap::FileSnap;
 use super::replaced::find_replaced;
 use super::stream_mode::StreamMode;
@@ -28,30 +34,48 @@ pub fn purge(
     count: usize,
 ) -> Result<Vec<PathBuf>, PersistenceError> {
     let mut removed = Vec::new();
-    for path in find_purgeable(disk, log_dir, snap_dir, count)? {
-        match disk.remove(&path).at("remove", &path) {
-            Ok(()) => {
-                log::info!("Removing file: {}", path.display());
-                removed.push(path);
-            }
-            Err(error) => log::warn!("Failed to remove {error}"),
+    let mut remove = |path: PathBuf| match disk.remove(&path).at("remove", &path) {
+        Ok(()) => {
+            log::info!("Removing file: {}", path.display());
+            removed.push(path);
         }
-    }
+        Err(error) => log::warn!("Failed to remove {error}"),
+    };
+    purge_with(disk, log_dir, snap_dir, count, &mut remove)?;
     Ok(removed)
 }
 
-/// The files that [`purge`] removes: logs, then snapshots, oldest first; then those in `replaced`.
-pub fn find_purgeable(
+/// Calls `remove` for the files that [`purge`] removes: logs, then snapshots, oldest first; then
+/// those in `replaced`. A server may be waiting meanwhile, so `remove` must wait only for the disk.
+pub fn purge_with(
     disk: &Arc<dyn Disk>,
     log_dir: &Path,
     snap_dir: &Path,
     count: usize,
-) -> Result<Vec<PathBuf>, PersistenceError> {
+    remove: &mut dyn FnMut(PathBuf),
+) -> Result<(), PersistenceError> {
     if count < RETAIN_COUNT_MIN {
         return Err(PersistenceError::RetainCount);
     }
+    // This takes long, so it comes before the lock.
     let snapshots = FileSnap::new(Arc::clone(disk), snap_dir.to_owned(), StreamMode::Checked)
         .find_n_verified_snapshots(count)?;
+    let _lock = disk.lock_dir(snap_dir).at("lock", snap_dir)?;
+    find_purgeable(disk, log_dir, snap_dir, &snapshots, count)?.into_iter().for_each(remove);
+    Ok(())
+}
+
+/// The files that `snapshots`, newest first, do not need. None if one of these is gone.
+fn find_purgeable(
+    disk: &Arc<dyn Disk>,
+    log_dir: &Path,
+    snap_dir: &Path,
+    snapshots: &[ZxidFile],
+    count: usize,
+) -> Result<Vec<PathBuf>, PersistenceError> {
+    if !snapshots.iter().all(|file| disk.exists(&file.path)) {
+        return Ok(Vec::new());
+    }
     let Some(oldest) = snapshots.last() else { return Ok(Vec::new()) };
 
     let logs = sort_data_dir(disk.as_ref(), log_dir, LOG_FILE_PREFIX)?;
@@ -126,6 +150,16 @@ mod tests {
             purge(&disk, &dir, &dir, 3).unwrap();
             assert_eq!(names(&sim, &folder).len(), left, "{snapshots:?}");
         }
+    }
+
+    #[test]
+    fn nothing_goes_if_a_kept_snapshot_was_set_aside_after_it_was_read() {
+        let (sim, disk, dir) = data_dir(&[1, 16, 32, 48], &[15, 40, 64, 80]);
+        let snap = FileSnap::new(Arc::clone(&disk), dir.clone(), StreamMode::Checked);
+        let kept = snap.find_n_verified_snapshots(3).unwrap();
+        assert_eq!(find_purgeable(&disk, &dir, &dir, &kept, 3).unwrap().len(), 3);
+        sim.remove(&dir.join("snapshot.28")).unwrap();
+        assert!(find_purgeable(&disk, &dir, &dir, &kept, 3).unwrap().is_empty());
     }
 
     #[test]

@@ -3,11 +3,12 @@
 //! No call here ends with EINTR. `std` repeats opening, writing, syncing and cutting by itself, but
 //! not reading at an offset; `rustix` repeats nothing.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, ErrorKind};
 use std::num::NonZeroU64;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, fchown};
 use std::path::Path;
+use std::time::Duration;
 
 use rustix::fs::{Access, Advice, OFlags, SeekFrom, access, fadvise, seek};
 use rustix::io::{pread, retry_on_intr};
@@ -15,6 +16,11 @@ use rustix::io::{pread, retry_on_intr};
 use super::disk::{Disk, InputFile, LogFile, OutputFile};
 use super::mapped_file::MappedFile;
 use crate::common::os::atomic_file::sync_dir;
+
+/// The wait for the lock of a directory ends after a minute, because its holder may have been
+/// stopped.
+const LOCK_ATTEMPTS: u32 = 6000;
+const LOCK_RETRY: Duration = Duration::from_millis(10);
 
 /// The operating system's files.
 #[derive(Debug, Clone, Copy, Default)]
@@ -117,6 +123,21 @@ impl Disk for RealDisk {
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
         sync_dir(dir)
+    }
+
+    fn lock_dir(&self, dir: &Path) -> io::Result<Option<File>> {
+        let file = File::open(dir)?;
+        for _ in 0..LOCK_ATTEMPTS {
+            match file.try_lock() {
+                Ok(()) => return Ok(Some(file)),
+                Err(TryLockError::WouldBlock) => std::thread::sleep(LOCK_RETRY),
+                Err(TryLockError::Error(error)) => {
+                    log::debug!("{} cannot be locked: {error}", dir.display());
+                    return Ok(None);
+                }
+            }
+        }
+        Err(io::Error::new(ErrorKind::TimedOut, "a purge or another program holds its flock"))
     }
 
     fn modified_s(&self, path: &Path) -> io::Result<i64> {

@@ -24,6 +24,9 @@
 //! and another program starts between 2 and 3, it replays that end over the snapshot. That gives
 //! the old history again, unless the leader's history differs from it before that end as well.
 //!
+//! A [purge](super::purge_txn_log) is kept out by the lock of the snapshots' directory. Java's
+//! `zkCleanup.sh` takes no lock, so a listed file may still be gone when its turn comes.
+//!
 //! Deliberate differences:
 //! - Snapshots newer than the cut of the log are set aside as well. Java loads such a snapshot
 //!   right after it has cut the log, and with it the transactions that had to go.
@@ -31,6 +34,7 @@
 //!   the process (exit code 13).
 
 use std::collections::HashSet;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -62,6 +66,7 @@ impl FileTxnSnapLog {
     ///
     /// Do not call it while a snapshot is being written.
     pub fn truncate_history(&mut self, zxid: Zxid) -> Result<(), PersistenceError> {
+        let _lock = self.disk().lock_dir(self.snap_dir()).at("lock", self.snap_dir())?;
         self.check_reaches(zxid)?;
         self.discard_log_after(zxid)?;
         let snapshots = sort_data_dir(self.disk().as_ref(), self.snap_dir(), SNAPSHOT_FILE_PREFIX)?;
@@ -78,7 +83,7 @@ impl FileTxnSnapLog {
         let disk = self.disk().as_ref();
         let old = find_replaced(disk, self.data_log_dir(), self.snap_dir())?;
         for ZxidFile { path, .. } in &old {
-            disk.remove(path).at("remove", path)?;
+            unless_purged(disk, path, disk.remove(path)).at("remove", path)?;
         }
         let mut folders: Vec<&Path> = old.iter().filter_map(|file| file.path.parent()).collect();
         folders.dedup();
@@ -127,7 +132,7 @@ impl FileTxnSnapLog {
         if let Some(newest) = sort_data_dir(disk, self.data_log_dir(), LOG_FILE_PREFIX)?.last() {
             disk.sync_file(&newest.path).at("sync", &newest.path)?;
         }
-        let mut lines = vec![name_and_length(disk, &new.path)?];
+        let mut lines = vec![name_and_length(disk, &new.path).at("stat", &new.path)?];
         lines.extend(self.in_place()?);
         let (path, temporary) = (folder.join(PLAN_FILE), folder.join("plan.tmp"));
         let write = || {
@@ -152,8 +157,8 @@ impl FileTxnSnapLog {
         }
         let mut files = sort_data_dir(disk, self.snap_dir(), SNAPSHOT_FILE_PREFIX)?;
         files.extend(sort_data_dir(disk, self.data_log_dir(), LOG_FILE_PREFIX)?);
-        for file in files {
-            lines.push(name_and_length(disk, &file.path)?);
+        for ZxidFile { path, .. } in &files {
+            lines.extend(unless_purged(disk, path, name_and_length(disk, path)).at("stat", path)?);
         }
         Ok(lines)
     }
@@ -167,6 +172,7 @@ impl FileTxnSnapLog {
         if !disk.exists(&path) {
             return Ok(());
         }
+        let _lock = disk.lock_dir(self.snap_dir()).at("lock", self.snap_dir())?;
         let plan = read_text(disk, &path)?;
         let listed: HashSet<&str> = plan.lines().collect();
         let name = plan.split(' ').next().unwrap_or_default();
@@ -224,9 +230,17 @@ impl FileTxnSnapLog {
     }
 }
 
+/// The result of a call for a listed file; `None` if that file has been removed since.
+fn unless_purged<T>(disk: &dyn Disk, path: &Path, result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound && !disk.exists(path) => Ok(None),
+        other => other.map(Some),
+    }
+}
+
 /// The line of a file in a plan.
-fn name_and_length(disk: &dyn Disk, path: &Path) -> Result<String, PersistenceError> {
-    let bytes = disk.open(path).and_then(|file| file.size()).at("stat", path)?;
+fn name_and_length(disk: &dyn Disk, path: &Path) -> io::Result<String> {
+    let bytes = disk.open(path)?.size()?;
     let name = path.file_name().unwrap_or_default();
     Ok(format!("{} {bytes}", name.to_string_lossy()))
 }
@@ -301,7 +315,7 @@ fn set_aside(
     for ZxidFile { path, .. } in files {
         let to: PathBuf = folder.join(path.file_name().unwrap_or_default());
         log::info!("Setting {} aside as {}", path.display(), to.display());
-        disk.rename(&path, &to).at("rename", &path)?;
+        unless_purged(disk, &path, disk.rename(&path, &to)).at("rename", &path)?;
     }
     disk.sync_dir(&folder).at("sync", &folder)?;
     disk.sync_dir(dir).at("sync", dir)
@@ -313,6 +327,8 @@ mod tests {
 
     use super::super::file_snap::Sessions;
     use super::super::file_txn_snap_log::SnapLogOptions;
+    use super::super::purge_txn_log::purge_with;
+    use super::super::real_disk::RealDisk;
     use super::super::sim_disk::{SimDisk, Unsynced};
     use super::super::testing::{FakeSource, FakeTree, entry};
     use super::*;
@@ -338,7 +354,11 @@ mod tests {
     /// Transactions 1 to 9, a log from 1 and one from 6, snapshots of these zxids.
     fn database(snapshots: &[i64]) -> (SimDisk, FileTxnSnapLog) {
         let disk = SimDisk::default();
-        let mut store = open(&disk);
+        let store = fill(open(&disk), snapshots);
+        (disk, store)
+    }
+
+    fn fill(mut store: FileTxnSnapLog, snapshots: &[i64]) -> FileTxnSnapLog {
         store.restore(&mut FakeTree::default(), &mut Sessions::new(), &mut |_| {}).unwrap();
         for zxid in 1..=9 {
             store.append(&entry(zxid)).unwrap();
@@ -350,7 +370,7 @@ mod tests {
             }
         }
         store.commit().unwrap();
-        (disk, store)
+        store
     }
 
     fn names(disk: &SimDisk, dir: &str) -> Vec<String> {
@@ -428,6 +448,50 @@ mod tests {
         store.append(&entry(5)).unwrap();
         store.commit().unwrap();
         assert_eq!(recover(&disk).unwrap(), (1..=5).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn a_file_that_was_purged_after_it_was_listed_need_not_be_set_aside() {
+        let (disk, store) = database(&[3, 8]);
+        let listed = sort_data_dir(&disk, store.snap_dir(), SNAPSHOT_FILE_PREFIX).unwrap();
+        disk.remove(&listed[1].path).unwrap();
+        set_aside(&disk, store.snap_dir(), listed).unwrap();
+        assert_eq!(names(&disk, "/data/version-2/replaced"), ["snapshot.0", "snapshot.8"]);
+    }
+
+    /// Begins `act` when a purge has chosen its files, among them all snapshots before 7, and has
+    /// removed none. Returns the last transaction that a start finds afterwards.
+    fn during_a_purge(act: fn(&mut FileTxnSnapLog)) -> i64 {
+        let (data, options) = (tempfile::tempdir().unwrap(), SnapLogOptions::default());
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk);
+        let open = || FileTxnSnapLog::new(Arc::clone(&disk), data.path(), data.path(), options);
+        let store = fill(open().unwrap(), &[4, 7, 8, 9]);
+        let dir = store.snap_dir().to_owned();
+        let mut store = Some(store);
+        std::thread::scope(|scope| {
+            let mut remove = |path: PathBuf| {
+                if let Some(mut store) = store.take() {
+                    scope.spawn(move || act(&mut store));
+                    // Time to go wrong. The right outcome does not depend on it.
+                    std::thread::sleep(std::time::Duration::from_millis(100));
+                }
+                disk.remove(&path).unwrap();
+            };
+            purge_with(&disk, &dir, &dir, 3, &mut remove).unwrap();
+        });
+        let mut tree = FakeTree::default();
+        open().unwrap().restore(&mut tree, &mut Sessions::new(), &mut |_| {}).unwrap();
+        tree.last
+    }
+
+    #[test]
+    fn a_purge_removes_nothing_that_a_cut_or_a_replacement_needs() {
+        let cut = |store: &mut FileTxnSnapLog| {
+            let refused = store.truncate_history(Zxid(6));
+            assert!(matches!(refused, Err(PersistenceError::NothingToTruncate)), "{refused:?}");
+        };
+        assert_eq!(during_a_purge(cut), 9);
+        assert_eq!(during_a_purge(|store| replace(store, 4).unwrap()), 4);
     }
 
     /// Cuts the power at each call of `act`, and checks what recovery finds.

@@ -1,6 +1,6 @@
 //! `zkCleanup.sh`: the `main` of `org.apache.zookeeper.server.PurgeTxnLog`. Removes the logs and
 //! snapshots that the newest snapshots do not need.
-//! [`persistence`](crate::persistence::find_purgeable) selects them, as for the server's own purge.
+//! [`persistence`](crate::persistence::purge_with) selects them, as for the server's own purge.
 //!
 //! Differences: Java ends with 0 if a file cannot be removed, and in a directory that no server uses.
 
@@ -17,7 +17,7 @@ use crate::common::time;
 use crate::persistence::disk::Disk;
 use crate::persistence::real_disk::RealDisk;
 use crate::persistence::{
-    FileTxnSnapLog, RETAIN_COUNT_MIN, SnapLogOptions, VERSION_DIR, find_purgeable,
+    FileTxnSnapLog, RETAIN_COUNT_MIN, SnapLogOptions, VERSION_DIR, purge_with,
 };
 
 const HELP: &str = "\
@@ -110,16 +110,21 @@ impl Purge<'_> {
         let store =
             FileTxnSnapLog::new(Arc::clone(&disk), self.data_log_dir, self.snap_dir, options)?;
         let (log_dir, snap_dir) = (store.data_log_dir(), store.snap_dir());
-        let mut exit_code = ExitCode::ExecutionFinished;
-        for path in find_purgeable(&disk, log_dir, snap_dir, self.count)? {
+        // The output may block, so it comes after the lock is released.
+        let mut removals = Vec::new();
+        purge_with(&disk, log_dir, snap_dir, self.count, &mut |path| {
             let modified_ms = disk.modified_s(&path).unwrap_or(0).saturating_mul(1000);
+            removals.push((disk.remove(&path), modified_ms, path));
+        })?;
+        let mut exit_code = ExitCode::ExecutionFinished;
+        for (removed, modified_ms, path) in removals {
             out.println(format_args!(
                 "Removing file: {}\t{}",
                 time::java_medium_date_time(WallMs(modified_ms)),
                 path.display()
             ));
-            // The server's own purge may have been faster.
-            if let Err(error) = disk.remove(&path)
+            // A Java server's own purge may have been faster.
+            if let Err(error) = removed
                 && error.kind() != ErrorKind::NotFound
             {
                 out.complain(&format!("Failed to remove {}: {error}", path.display()));
