@@ -85,8 +85,6 @@ struct Fields {
     given_up_leading: u32,
     /// The last hand-over by priority, with its time, unless it has succeeded.
     priority_attempt: Option<(Successor, ElapsedMs)>,
-    /// How often a voter with a later epoch has needed an election since this server started.
-    elections_for_voters: u32,
     /// When the ensemble became unavailable.
     unavailable_since_ms: Option<ElapsedMs>,
     election_since_ms: Option<ElapsedMs>,
@@ -107,7 +105,6 @@ impl PeerState {
             has_served: false,
             given_up_leading: 0,
             priority_attempt: None,
-            elections_for_voters: 0,
             unavailable_since_ms: Some(time::elapsed_ms()),
             election_since_ms: None,
             election_taken_ms: 0,
@@ -195,13 +192,6 @@ impl PeerState {
     pub fn may_hand_over_by_priority(&self) -> bool {
         let attempt = self.0.lock().priority_attempt;
         attempt.is_none_or(|(_, at_ms)| time::elapsed_ms() - at_ms >= PRIORITY_RETRY_MS)
-    }
-
-    /// Called when a voter needs an election to join this leader. Returns how often that has happened.
-    pub fn count_election_for_voter(&self) -> u32 {
-        let mut fields = self.0.lock();
-        fields.elections_for_voters = fields.elections_for_voters.saturating_add(1);
-        fields.elections_for_voters
     }
 
     /// Sets the way in which this server is synchronised.

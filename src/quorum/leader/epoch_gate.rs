@@ -130,11 +130,6 @@ impl EpochGate {
         self.beginning.lock().core.has_quorum_formed()
     }
 
-    /// See [`EpochNegotiation::lets_voter_in_by_election`].
-    pub fn lets_voter_in_by_election(&self, sid: ServerId, last_proposed: Zxid) -> bool {
-        self.beginning.lock().core.lets_voter_in_by_election(sid, last_proposed)
-    }
-
     /// Whether these servers would be a quorum.
     pub fn would_have_quorum(&self, sids: &BTreeSet<ServerId>) -> bool {
         self.beginning.lock().core.would_have_quorum(sids)
@@ -148,7 +143,7 @@ impl EpochGate {
     /// - If the voter knows a better leader, and no quorum connects soon.
     /// - If those that are connected are no quorum, and none connects within a second or more.
     pub fn report_looking_voter(&self, voter: LookingVoter) {
-        let LookingVoter { sid, has_left, knows_better, history } = voter;
+        let LookingVoter { sid, has_left, knows_better } = voter;
         if has_left && !self.beginning.lock().core.voter_left(sid) {
             crate::client_line!(Info, "Quit leading: too many voters look for another leader");
             self.stop_waiting();
@@ -156,7 +151,6 @@ impl EpochGate {
         }
         let mut beginning = self.beginning.lock();
         beginning.core.voter_is_looking(sid);
-        beginning.core.voter_votes_for(sid, history);
         let cannot_reach_quorum = self.count_followers(&mut beginning);
         drop(beginning);
         if cannot_reach_quorum {

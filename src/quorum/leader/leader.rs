@@ -32,7 +32,7 @@ use crate::quorum::quorum_peer::QuorumPeer;
 use crate::quorum::session::leader_session_tracker::LeaderSessionTracker;
 use crate::quorum::zab::ack_connections::AckStatus;
 use crate::quorum::zab::divergence::{TreeDigest, TreeVote};
-use crate::quorum::zab::epoch::{ELECTIONS_FOR_VOTERS_MAX, StateSummary};
+use crate::quorum::zab::epoch::StateSummary;
 use crate::quorum::zab::sync_plan::{SyncOptions, SyncPacket};
 use crate::quorum::zab::unconfirmed_syncs::NumberedSync;
 use crate::server::state::zk_database::ZkDatabase;
@@ -254,15 +254,6 @@ impl LearnerMaster for Leader {
         waiting.sort_unstable();
         waiting.dedup();
         Ok(false)
-    }
-
-    fn has_later_epoch(&self, sid: ServerId) {
-        if self.peer.membership().committed().is_voter(sid)
-            && self.epoch.lets_voter_in_by_election(sid, self.broadcast.last_proposed())
-            && self.peer.state().count_election_for_voter() <= ELECTIONS_FOR_VOTERS_MAX
-        {
-            self.end(format!("a later epoch was accepted by server {sid}, which cannot join"));
-        }
     }
 
     fn answered(&self, link: &LearnerLink) {

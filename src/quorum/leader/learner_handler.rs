@@ -280,9 +280,6 @@ impl LearnerHandler {
         writer: &mut PacketWriter<Wire>,
     ) -> Result<(Zxid, Zxid), LearnerError> {
         let epoch = self.master.epochs().epoch_to_propose(learner.sid, learner.accepted.epoch())?;
-        if learner.accepted.epoch() > epoch {
-            self.master.has_later_epoch(learner.sid);
-        }
         let new_leader = Zxid::new(epoch, 0);
         let summary = if learner.version < PROTOCOL_VERSION {
             let last_zxid = learner.accepted;

@@ -103,9 +103,6 @@ pub(crate) trait LearnerMaster: Send + Sync {
         Ok(true)
     }
 
-    /// Called when a learner is going to refuse the epoch, because it has accepted a later one.
-    fn has_later_epoch(&self, _sid: ServerId) {}
-
     /// Called when a learner has answered a probe of [`LearnerLink::ask`].
     fn answered(&self, _link: &LearnerLink) {}
 

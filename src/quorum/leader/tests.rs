@@ -21,8 +21,7 @@ use crate::proto::messages::{
     ConnectRequest, CreateRequest, GetDataRequest, GetDataResponse, SetDataRequest, SetDataResponse,
 };
 use crate::proto::quorum::QuorumPacket;
-use crate::proto::{Acl, Epoch, OpCode, ServerId, SessionId, TxnLogEntry, Zxid};
-use crate::quorum::election::ElectionPeer;
+use crate::proto::{Acl, Epoch, OpCode, SessionId, TxnLogEntry, Zxid};
 use crate::quorum::epoch_files::EpochFiles;
 use crate::quorum::link_security::LinkSecurity;
 use crate::quorum::membership::CurrentMembership;
@@ -30,8 +29,6 @@ use crate::quorum::packet_stream::{PacketReader, PacketType, PacketWriter};
 use crate::quorum::quorum_database::QuorumDatabase;
 use crate::quorum::quorum_peer::{QuorumPeer, QuorumPeerParts};
 use crate::quorum::quorum_peer_thread::RoleResult;
-use crate::quorum::zab::election_replies::LookingVoter;
-use crate::quorum::zab::epoch::{ELECTIONS_FOR_VOTERS_MAX, StateSummary};
 use crate::quorum::zab::testing::entry;
 use crate::server::cnxn::accept_thread::ClientListener;
 use crate::server::server_cnxn_factory::ServerCnxnFactory;
@@ -592,39 +589,6 @@ fn who_is_ahead_is_refused_and_nothing_else_ends() {
     leading.follower(1, 1, 0x1_0000_0002).expect_end();
     leading.follower(1, 2, 0x1_0000_0001).expect_end();
     leading.synced(2, 1, 0x1_0000_0001);
-}
-
-#[test]
-fn a_leader_ends_for_a_voter_with_a_later_epoch_unless_that_would_win() {
-    // Server 2 comes with epoch 3 to the leader of epoch 2, after these votes.
-    let start = |votes: &[(i64, i64)], earlier_elections| {
-        let leading = Leading::start(&[0x1_0000_0001], "");
-        let follower = leading.synced(1, 1, 0x1_0000_0001);
-        (0..earlier_elections).for_each(|_| _ = leading.peer.state().count_election_for_voter());
-        for &(epoch, zxid) in votes {
-            let history = StateSummary { current_epoch: Epoch(epoch), last_zxid: Zxid(zxid) };
-            let voter =
-                LookingVoter { sid: ServerId(2), has_left: false, knows_better: false, history };
-            leading.peer.report_looking_voter(voter);
-        }
-        let mut late = leading.connect();
-        late.introduce(PacketType::FollowerInfo, 2, 3);
-        let _ = late.next(); // The leader has decided before it answers or closes.
-        (leading, follower)
-    };
-    start(&[(1, 0x1_0000_0001)], 0).1.expect_end();
-    for (votes, earlier_elections) in [
-        (&[(1, 0x1_0000_0001)][..], ELECTIONS_FOR_VOTERS_MAX),
-        (&[(1, 0x1_0000_0001), (3, 0x1_0000_0001)], 0),
-        (&[(2, 0x2_0000_0001)], 0),
-        (&[], 0),
-    ] {
-        let (_leading, mut follower) = start(votes, earlier_elections);
-        follower.create_session(SESSION);
-        follower.expect(PacketType::Proposal);
-        follower.send(PacketType::Ack, 0x2_0000_0001, None);
-        follower.expect(PacketType::Commit);
-    }
 }
 
 #[test]

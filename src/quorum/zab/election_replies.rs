@@ -2,7 +2,6 @@
 //! are in another round (Java: the rules in `Messenger.WorkerReceiver`).
 
 use super::election::Notification;
-use super::epoch::StateSummary;
 use super::membership::Membership;
 use super::vote::{Candidate, ServerState, Vote, supersedes};
 use crate::proto::{Epoch, ServerId, Zxid};
@@ -32,8 +31,6 @@ pub struct LookingVoter {
     /// It votes for a better leader than ours, in the same round or a later one. Voters that still
     /// wait for a better vote, as Java's do, will change over to that one.
     pub knows_better: bool,
-    /// The history that it votes for: its own, or a more recent one.
-    pub history: StateSummary,
 }
 
 /// The reaction to a notification. Send the answer before any other message of ours.
@@ -103,7 +100,6 @@ pub fn react(
                 &vote.candidate(),
                 &own.current_vote.candidate(),
             ),
-        history: StateSummary { current_epoch: vote.peer_epoch, last_zxid: vote.zxid },
     };
     Reaction {
         report_looking: is_sender_looking.then_some(report),
@@ -200,8 +196,7 @@ mod tests {
         let reaction =
             react(&membership, &own, ServerId(2), Some(ServerState::Looking), vote, None);
         let sid = ServerId(2);
-        let history = StateSummary { current_epoch: Epoch(2), last_zxid: Zxid(9) };
-        let report = LookingVoter { sid, has_left: true, knows_better: false, history };
+        let report = LookingVoter { sid, has_left: true, knows_better: false };
         assert_eq!(reaction.report_looking, Some(report));
         assert_eq!(reaction.answer, Some(Vote { state: ServerState::Leading, ..designated }));
     }

@@ -21,9 +21,6 @@
 //! only voters that were restored with it; empty ones only if no voter at all has other data. Otherwise
 //! one member would take all back.
 //!
-//! A voter that has accepted a later epoch, which never began, must not follow this leader. Java's
-//! stays out until the others happen to elect again. Here the leader brings that election about.
-//!
 //! Other deliberate differences: an accepted epoch without a successor is refused, where Java would count
 //! on into negative zxids. The accepted epoch of a server outside the configuration does not raise
 //! the new epoch. An acknowledgement of another epoch's NEWLEADER ends the connection; Java keeps a
@@ -40,11 +37,6 @@ use crate::quorum::verifier::OracleSays;
 
 /// The last epoch that may be proposed. Zxids stay positive, and one more election is possible.
 pub const EPOCH_MAX: Epoch = Epoch(0x7fff_fffe);
-
-/// How often a process ends its leadership for [voters that cannot follow
-/// it](EpochNegotiation::lets_voter_in_by_election). Each time raises the epoch, and once is nearly
-/// always enough.
-pub const ELECTIONS_FOR_VOTERS_MAX: u32 = 5;
 
 /// How long a leader that hears of a better one waits for a quorum. Java's servers may have just
 /// started their wait for a better vote. If they hear of none, they come after it.
@@ -148,8 +140,6 @@ pub struct EpochNegotiation {
     connections: BTreeMap<ServerId, usize>,
     /// The voters that have looked for a leader or lost their connection, and have not connected since.
     astray: BTreeSet<ServerId>,
-    /// The history that each voter has last voted for.
-    votes: BTreeMap<ServerId, StateSummary>,
     /// Whether the leader's history ends with a restore from a backup.
     is_restored: bool,
     /// The voters of such a leader that were not restored with it, and whether they have data.
@@ -186,7 +176,6 @@ impl EpochNegotiation {
             left: BTreeSet::new(),
             connections: BTreeMap::new(),
             astray: BTreeSet::new(),
-            votes: BTreeMap::new(),
             is_restored: false,
             not_restored: BTreeMap::new(),
             has_better_candidate: false,
@@ -347,20 +336,6 @@ impl EpochNegotiation {
         if sid != self.my_id && self.quorum.is_voter(sid) && !is_connected {
             self.astray.insert(sid);
         }
-    }
-
-    /// Notes the history that a voter which looks for a leader votes for.
-    pub fn voter_votes_for(&mut self, sid: ServerId, history: StateSummary) {
-        self.votes.insert(sid, history);
-    }
-
-    /// Whether a new election is the way to let `sid` in, which has accepted a later epoch than this
-    /// one. Its vote must have shown that it is not ahead of `last_proposed`. Otherwise its data are
-    /// from a backup or another ensemble, and would win that election.
-    pub fn lets_voter_in_by_election(&self, sid: ServerId, last_proposed: Zxid) -> bool {
-        let own = StateSummary { current_epoch: self.epoch, last_zxid: last_proposed };
-        self.has_quorum_formed
-            && self.votes.get(&sid).is_some_and(|vote| !vote.is_more_recent_than(&own))
     }
 
     /// Whether the epoch will probably not begin: a voter has gone or still looks for a leader, and

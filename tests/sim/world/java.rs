@@ -32,10 +32,6 @@ const DATA: &str = "/zk/data/version-2";
 pub const NEXT: &str = "/zk/conf/zoo.cfg.dynamic.next";
 
 impl Program {
-    pub fn is_java(&self) -> bool {
-        self.is_java
-    }
-
     pub fn choose(settings: &Settings, rng: &mut Rng) -> Program {
         Program {
             is_java: settings.has_java && rng.is_one_in(2),

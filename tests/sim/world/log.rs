@@ -11,7 +11,6 @@ const COUNTED: &[(&str, &str)] = &[
     ("Handing over", "hand-overs"),
     ("Kept ", "roles that began with held connections"),
     ("Draining", "drains"),
-    ("Shutdown called. For the reason a later epoch", "elections for a later epoch"),
     ("Getting a diff", "synchronisations by DIFF"),
     ("Truncating log", "synchronisations by TRUNC"),
     ("Getting a snapshot", "synchronisations by SNAP"),

@@ -95,7 +95,7 @@ pub fn check_all(ensemble: &mut Ensemble) {
             let Some(leader) = refused_leader(ensemble, sid) else {
                 no_progress(ensemble, &[sid].into(), &error)
             };
-            count("excused: an observer or a learner of Java has promised a later epoch");
+            count("excused: a member has promised a later epoch than its leader's");
             ensemble.inject(Fault::Killed(leader), 0);
         }
     }
@@ -103,13 +103,11 @@ pub fn check_all(ensemble: &mut Ensemble) {
 
 /// The leader that a server refuses because it has accepted a later epoch, which then never began.
 ///
-/// An observer, or any learner of a Java-like leader, stays out until the others elect again. So the
-/// check restarts that leader. Each election raises the epoch.
+/// As in Java it stays out until the others elect again, so the check restarts that leader. Each
+/// election raises the epoch.
 fn refused_leader(ensemble: &Ensemble, sid: Sid) -> Option<Sid> {
     let refusals = logged_lately(ensemble, "is less than accepted epoch");
-    let leader = refusals.iter().any(|(by, _)| *by == sid).then(|| probe::leader(ensemble))??;
-    let is_java = ensemble.servers[&leader].program.is_java();
-    (is_java || !ensemble.members.lines[&sid].is_voter).then_some(leader)
+    refusals.iter().any(|(by, _)| *by == sid).then(|| probe::leader(ensemble)).flatten()
 }
 
 /// Whether all voters that a server knows have left or moved while it was away. As in Java it then has
