@@ -27,8 +27,8 @@ use crate::server::timers::container_manager::ContainerServer;
 
 /// The time for each of the two waits. After it, the clients of a slow member lose their connections.
 const STEP_TIMEOUT: Duration = Duration::from_millis(500);
-/// The time for the last packets to leave.
-const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+/// The time for the last packets to leave. Only a learner that hangs has more than a few.
+const FLUSH_TIMEOUT: Duration = Duration::from_millis(100);
 /// How long a server that stops waits for the next leader.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 const SERVING_POLL_INTERVAL: Duration = Duration::from_millis(2);
@@ -66,7 +66,7 @@ pub(super) fn prepare(
     cause: Cause,
 ) -> Result<Successor, Refusal> {
     let peer = leader.peer();
-    with_succession(leader, &followers(leader), |it| it.choose(cause))?;
+    with_succession(leader, &followers(leader), true, |it| it.choose(cause))?;
     log::info!("Handing over the leadership: {}", describe(cause));
     ensure_transaction(leader, server);
     let are_learners_paused = leader.learners.pause(peer.metrics());
@@ -74,18 +74,17 @@ pub(super) fn prepare(
     let is_quiet = || !is_holding || (!peer.server_slot().is_working() && has_answered_all(server));
     wait_until(STEP_TIMEOUT, || is_quiet() && are_learners_paused());
     leader.broadcast.stop_proposing();
-    let choose = |followers: &[Follower]| {
-        with_succession(leader, followers, |it| it.choose(cause).unwrap_or(it.without_choice()))
+    let choose = |followers: &[Follower], may_wait| {
+        let choose = |it: &Succession<'_>| it.choose(cause).unwrap_or(it.without_choice());
+        with_succession(leader, followers, may_wait, choose)
     };
     wait_until(STEP_TIMEOUT, || {
         let followers = followers(leader);
-        let successor = choose(&followers);
+        let successor = choose(&followers, true);
         let lags = |it: &Follower| successor == Successor::Named(it.sid) && !it.has_all;
         leader.broadcast.oldest_outstanding().is_none() && !followers.iter().any(lags)
     });
-    let mut followers = followers(leader);
-    followers.retain(|follower| follower.has_all);
-    Ok(choose(&followers))
+    Ok(choose(&followers(leader), false))
 }
 
 /// Makes a transaction if the epoch has none. Until then the leader's last zxid is the epoch's start,
@@ -113,7 +112,7 @@ pub(super) fn finish(leader: &Leader, server: &ZooKeeperServer, successor: Succe
             "an election finds the next leader".to_owned()
         }
     };
-    release_learners(leader);
+    release_learners(leader, FLUSH_TIMEOUT);
     if peer.settings().maintenance.hold_time_ms == 0 {
         server.await_replies(leader.broadcast.last_committed(), FLUSH_TIMEOUT);
     }
@@ -121,21 +120,28 @@ pub(super) fn finish(leader: &Leader, server: &ZooKeeperServer, successor: Succe
 }
 
 /// Sends the last packets to the learners before they lose their leader.
-pub(super) fn release_learners(leader: &Leader) {
+pub(super) fn release_learners(leader: &Leader, timeout: Duration) {
     leader.peer().pause_clients();
     let learners = leader.learners.all();
     learners.iter().for_each(|link| link.close_after_flush());
-    wait_until(FLUSH_TIMEOUT, || learners.iter().all(|link| link.is_closed()));
+    wait_until(timeout, || learners.iter().all(|link| link.is_closed()));
 }
 
 fn with_succession<T>(
     leader: &Leader,
     followers: &[Follower],
+    may_wait: bool,
     decide: impl FnOnce(&Succession<'_>) -> T,
 ) -> T {
     let (peer, membership) = (leader.peer(), leader.peer().membership());
     let my_priority = peer.settings().maintenance.leader_priority;
-    decide(&Succession { my_id: peer.my_id(), my_priority, quorum: membership.quorum(), followers })
+    decide(&Succession {
+        my_id: peer.my_id(),
+        my_priority,
+        quorum: membership.quorum(),
+        followers,
+        may_wait,
+    })
 }
 
 fn followers(leader: &Leader) -> Vec<Follower> {

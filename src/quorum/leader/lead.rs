@@ -38,7 +38,7 @@ use crate::server::running_server::NotStarted;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 
 /// The time that a leader gives its last proposals to be acknowledged when its zxids have ended, and
-/// its last replies to leave after a reconfiguration.
+/// then, or after a reconfiguration, its last replies and packets to leave.
 const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The pause between two log lines about a pending reconfiguration.
@@ -215,7 +215,7 @@ fn tick(
         match event {
             Ok(LeaderEvent::End(why)) => return why,
             Ok(LeaderEvent::HandOver) => {
-                hand_over::release_learners(leader);
+                hand_over::release_learners(leader, HAND_OVER_TIMEOUT);
                 return ProposeError::RolledOver.to_string();
             }
             Ok(LeaderEvent::Transfer(cause, answer)) => {
@@ -237,7 +237,7 @@ fn tick(
             Ok(LeaderEvent::Reconfigured { activated, designated_leader, zxid }) => {
                 if peer.has_new_role(&activated, designated_leader, zxid) {
                     server.await_replies(zxid, HAND_OVER_TIMEOUT);
-                    hand_over::release_learners(leader);
+                    hand_over::release_learners(leader, HAND_OVER_TIMEOUT);
                     return format!("server {designated_leader} leads the new configuration");
                 }
                 settle(leader, acceptor, writer);

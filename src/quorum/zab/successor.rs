@@ -96,6 +96,8 @@ pub struct Succession<'a> {
     pub quorum: &'a JointQuorum,
     /// Its followers.
     pub followers: &'a [Follower],
+    /// Whether a follower that has yet to acknowledge a proposal may be chosen.
+    pub may_wait: bool,
 }
 
 impl Succession<'_> {
@@ -108,7 +110,7 @@ impl Succession<'_> {
         let order = |it: &&Follower| (it.rank(), it.priority.is_some(), it.has_all, it.sid);
         let best = self.candidates().max_by_key(order);
         let successor = best.map(|best| match best.priority {
-            Some(_) if self.can_name() => Successor::Named(best.sid),
+            Some(_) if self.can_name(cause != Cause::Stop) => Successor::Named(best.sid),
             _ => Successor::Elected,
         });
         let rank = best.map(Follower::rank);
@@ -133,7 +135,7 @@ impl Succession<'_> {
 
     /// The way to a new epoch for a leader that has to end its role, and has no successor.
     pub fn without_choice(&self) -> Successor {
-        if self.can_name() { Successor::Named(self.my_id) } else { Successor::Elected }
+        if self.can_name(true) { Successor::Named(self.my_id) } else { Successor::Elected }
     }
 
     fn name(&self, sid: ServerId, best: Option<&Follower>) -> Result<Successor, Refusal> {
@@ -141,7 +143,7 @@ impl Succession<'_> {
             return Err(Refusal::NoVoter(sid));
         }
         let named = self.candidates().find(|it| it.sid == sid).ok_or(Refusal::Absent(sid))?;
-        if named.priority.is_none() || !self.can_name() {
+        if named.priority.is_none() || !self.can_name(true) {
             return Err(Refusal::CannotBeNamed(sid));
         }
         match best.filter(|best| best.rank() > named.rank()) {
@@ -156,7 +158,7 @@ impl Succession<'_> {
     }
 
     fn candidates(&self) -> impl Iterator<Item = &Follower> {
-        self.staying().filter(|it| self.can_lead(it.sid))
+        self.staying().filter(|it| self.can_lead(it.sid) && (it.has_all || self.may_wait))
     }
 
     fn can_lead(&self, sid: ServerId) -> bool {
@@ -164,10 +166,10 @@ impl Succession<'_> {
         config.is_voter(sid) && config.weight(sid) != 0
     }
 
-    /// The others join a leader only when a quorum follows it.
-    fn can_name(&self) -> bool {
-        let ours = self.followers.iter().filter(|it| it.priority.is_some());
-        self.is_quorum(ours.map(|it| it.sid).chain([self.my_id]))
+    /// The others join a leader only when they see a quorum follow it, so that has to stay a while.
+    fn can_name(&self, leader_stays: bool) -> bool {
+        let ours = self.staying().filter(|it| it.priority.is_some());
+        self.is_quorum(ours.map(|it| it.sid).chain(leader_stays.then_some(self.my_id)))
     }
 
     fn is_quorum(&self, sids: impl Iterator<Item = ServerId>) -> bool {
@@ -183,7 +185,7 @@ mod tests {
     use crate::quorum::zab::testing::{joint, voters};
 
     /// Server 1 leads. A letter for each server: `l`, `n` and `p` are the priorities, `j` is Java's,
-    /// `s` stops, `b` has to catch up, and `-` is down.
+    /// `s` stops, `b` has to catch up, `x` has not done so in time, and `-` is down.
     fn choose(servers: &str, cause: Cause) -> Result<Successor, Refusal> {
         let priority = |letter| match letter {
             'l' => Some(LeaderPriority::LastResort),
@@ -195,14 +197,21 @@ mod tests {
             sid: ServerId(id),
             priority: priority(letter),
             is_stopping: letter == 's',
-            has_all: letter != 'b',
+            has_all: !matches!(letter, 'b' | 'x'),
         };
         let others = (1..).zip(servers.chars()).skip(1).filter(|(_, letter)| *letter != '-');
         let followers: Vec<_> = others.map(follower).collect();
         let quorum = joint(&(1..=servers.len() as i64).collect::<Vec<_>>());
+        let may_wait = !servers.contains('x');
         let my_priority = servers.chars().next().and_then(priority).unwrap();
-        Succession { my_id: ServerId(1), my_priority, quorum: &quorum, followers: &followers }
-            .choose(cause)
+        Succession {
+            my_id: ServerId(1),
+            my_priority,
+            quorum: &quorum,
+            followers: &followers,
+            may_wait,
+        }
+        .choose(cause)
     }
 
     #[test]
@@ -228,6 +237,9 @@ mod tests {
             ("nns", to(3), Err(Refusal::Absent(ServerId(3)))),
             ("nnn", to(4), Err(Refusal::NoVoter(ServerId(4)))),
             ("pll", Stop, named(3)),
+            ("nnx", Stop, named(2)),
+            ("nnj", Stop, Ok(Elected)),
+            ("nxn", to(2), Err(Refusal::Absent(ServerId(2)))),
             ("nn-", Stop, Err(Refusal::Nobody)),
             ("nns", Stop, Err(Refusal::Nobody)),
             ("nnn", Priority, Err(Refusal::Nobody)),
@@ -249,8 +261,13 @@ mod tests {
     fn nobody_is_chosen_while_members_are_pending() {
         let quorum = joint(&[1]).with_last_seen(&voters(&[1, 2], Zxid(5)));
         let my_priority = LeaderPriority::Normal;
-        let succession =
-            Succession { my_id: ServerId(1), my_priority, quorum: &quorum, followers: &[] };
+        let succession = Succession {
+            my_id: ServerId(1),
+            my_priority,
+            quorum: &quorum,
+            followers: &[],
+            may_wait: true,
+        };
         assert_eq!(succession.choose(EpochEnds), Err(Refusal::Reconfiguring));
     }
 }
