@@ -414,8 +414,8 @@ impl QuorumPeer {
 
     /// Holds the clients while the present role ends in order: requests in flight are still answered.
     /// Returns false if clients are not held.
-    pub fn pause_clients(&self) -> bool {
-        let limits = self.hold_limits(time::elapsed_ms());
+    pub fn pause_clients(&self, heard_ms: ElapsedMs) -> bool {
+        let limits = self.hold_limits(heard_ms);
         limits.inspect(|limits| self.server_slot.pause(*limits)).is_some()
     }
 

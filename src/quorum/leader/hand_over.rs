@@ -70,7 +70,7 @@ pub(super) fn prepare(
     log::info!("Handing over the leadership: {}", describe(cause));
     ensure_transaction(leader, server);
     let are_learners_paused = leader.learners.pause(peer.metrics());
-    let is_holding = peer.pause_clients();
+    let is_holding = peer.pause_clients(leader.quorum_heard_ms());
     let is_quiet = || !is_holding || (!peer.server_slot().is_working() && has_answered_all(server));
     wait_until(STEP_TIMEOUT, || is_quiet() && are_learners_paused());
     leader.broadcast.stop_proposing();
@@ -121,7 +121,7 @@ pub(super) fn finish(leader: &Leader, server: &ZooKeeperServer, successor: Succe
 
 /// Sends the last packets to the learners before they lose their leader.
 pub(super) fn release_learners(leader: &Leader, timeout: Duration) {
-    leader.peer().pause_clients();
+    leader.peer().pause_clients(leader.quorum_heard_ms());
     let learners = leader.learners.all();
     learners.iter().for_each(|link| link.close_after_flush());
     wait_until(timeout, || learners.iter().all(|link| link.is_closed()));

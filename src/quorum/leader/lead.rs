@@ -20,7 +20,6 @@ use super::leader_zookeeper_server;
 use super::learner_cnx_acceptor::{self, LearnerCnxAcceptor};
 use super::learner_master::{EpochMaster, LearnerError, LearnerMaster};
 use super::txn_log_source::TxnLogSource;
-use crate::common::millis::ElapsedMs;
 use crate::common::time;
 use crate::persistence::PersistenceError;
 use crate::proto::{ServerId, Zxid};
@@ -120,11 +119,7 @@ fn lead_with(
                 Ok(writer) => tick(leader, &mut acceptor, server.server(), start, writer, events),
                 Err(error) => error.to_string(),
             };
-            // Unless it has paused them already, its quorum may have been silent for this long.
-            let peer = leader.peer();
-            let silent_ms = peer.sync_timeout_ms().saturating_add(peer.ticks_ms(1));
-            let heard_ms = ElapsedMs(time::elapsed_ms().0.saturating_sub_unsigned(silent_ms));
-            server.hold_clients(peer.hold_limits(heard_ms));
+            server.hold_clients(leader.peer().hold_limits(leader.quorum_heard_ms()));
             shut_down(leader, &mut acceptor, &why);
             server.shutdown()
         }
@@ -270,6 +265,7 @@ fn tick(
         }
         is_half = !is_half;
         leader.ping_learners();
+        leader.quorum_heard_ms();
         successor = hand_over_if_due(leader, server, start);
     }
 }

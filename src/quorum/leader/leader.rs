@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI32, Ordering};
+use std::sync::atomic::{AtomicI32, AtomicI64, Ordering};
 
 use crossbeam_channel::Sender;
 
@@ -23,6 +23,7 @@ use super::learners::Learners;
 use super::tree_poll::TreePoll;
 use super::txn_log_source::TxnLogSource;
 use crate::client_line;
+use crate::common::millis::ElapsedMs;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
 use crate::metrics::ServerMetrics;
@@ -64,6 +65,8 @@ pub struct Leader {
     diff_throttler: Arc<LearnerSyncThrottler>,
     snap_throttler: Arc<LearnerSyncThrottler>,
     tick: AtomicI32,
+    /// See [`Leader::quorum_heard_ms`]. Only the leading thread uses it.
+    quorum_heard_ms: AtomicI64,
 }
 
 impl Leader {
@@ -90,6 +93,7 @@ impl Leader {
             diff_throttler: throttler(SyncType::Diff, &live.max_concurrent_diff_syncs),
             snap_throttler: throttler(SyncType::Snap, &live.max_concurrent_snap_syncs),
             tick: AtomicI32::new(0),
+            quorum_heard_ms: AtomicI64::new(time::elapsed_ms().0),
             peer: Arc::clone(peer),
             db: Arc::clone(db),
         })
@@ -175,12 +179,23 @@ impl Leader {
     /// expire, because the next leader may long have been serving its client.
     pub fn has_live_quorum(&self) -> bool {
         let within_ms = i64::try_from(self.peer.sync_timeout_ms() / 2).unwrap_or(i64::MAX);
-        let now_ms = time::elapsed_ms();
         let followers = self.broadcast.forwarding_followers();
-        let is_live = |link: &&Arc<LearnerLink>| now_ms - link.last_heard_ms() <= within_ms;
-        let mut heard: BTreeSet<ServerId> =
-            followers.iter().filter(is_live).map(|link| link.sid()).collect();
-        heard.insert(self.peer.my_id());
+        self.has_heard_quorum(&followers, time::elapsed_ms() + -within_ms)
+    }
+
+    /// When a quorum was last heard. Call it regularly, because followers that have gone are forgotten.
+    pub fn quorum_heard_ms(&self) -> ElapsedMs {
+        let followers = self.broadcast.forwarding_followers();
+        let times = followers.iter().map(|link| link.last_heard_ms()).chain([time::elapsed_ms()]);
+        if let Some(heard_ms) = times.filter(|ms| self.has_heard_quorum(&followers, *ms)).max() {
+            self.quorum_heard_ms.fetch_max(heard_ms.0, Ordering::Relaxed);
+        }
+        ElapsedMs(self.quorum_heard_ms.load(Ordering::Relaxed))
+    }
+
+    fn has_heard_quorum(&self, followers: &[Arc<LearnerLink>], since_ms: ElapsedMs) -> bool {
+        let live = followers.iter().filter(|link| link.last_heard_ms() >= since_ms);
+        let heard: BTreeSet<_> = live.map(|link| link.sid()).chain([self.peer.my_id()]).collect();
         self.peer.membership().quorum().has_quorum(&heard, self.peer.oracle().says())
     }
 }

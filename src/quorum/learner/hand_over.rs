@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::leader_link::LeaderLink;
 use super::observer_master::ObserverMaster;
 use crate::common::thread::{self, StoppableThread};
+use crate::common::time;
 use crate::jute::{Input, JuteError};
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{ServerId, Zxid};
@@ -50,7 +51,7 @@ pub(super) fn pause(
     link: &Arc<LeaderLink>,
 ) -> io::Result<StoppableThread> {
     let are_observers_paused = observers.map(|master| master.learners.pause(peer.metrics()));
-    let is_holding = peer.pause_clients();
+    let is_holding = peer.pause_clients(time::elapsed_ms());
     let (slot, server, link) =
         (Arc::clone(peer.server_slot()), Arc::clone(server), Arc::clone(link));
     StoppableThread::spawn("HandOver", thread::STACK_BYTES, move |stop| {
