@@ -12,8 +12,10 @@ use crate::proto::{Epoch, ServerId};
 use crate::quorum::zab::successor::Successor;
 use crate::quorum::zab::{ServerState, Vote};
 
-/// A preferred server that follows well and cannot lead must not stop the writes more often.
+/// The pause after a hand-over by priority has failed, as it does for a preferred server that follows
+/// well and cannot be reached. It doubles with each further failure, up to about an hour.
 const PRIORITY_RETRY_MS: i64 = 60_000;
+const PRIORITY_DOUBLINGS_MAX: u32 = 6;
 
 /// A peer's phase of the protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -83,13 +85,20 @@ struct Fields {
     has_served: bool,
     /// How often this server has given up leading since a quorum last served.
     given_up_leading: u32,
-    /// The last hand-over by priority, with its time, unless it has succeeded.
-    priority_attempt: Option<(Successor, ElapsedMs)>,
+    /// The last hand-over by priority, unless it has succeeded.
+    priority_attempt: Option<PriorityAttempt>,
     /// When the ensemble became unavailable.
     unavailable_since_ms: Option<ElapsedMs>,
     election_since_ms: Option<ElapsedMs>,
     /// How long the last election took.
     election_taken_ms: i64,
+}
+
+#[derive(Clone, Copy)]
+struct PriorityAttempt {
+    successor: Successor,
+    at_ms: ElapsedMs,
+    doublings: u32,
 }
 
 impl PeerState {
@@ -149,7 +158,7 @@ impl PeerState {
                 fields.has_served = true;
                 fields.given_up_leading = 0;
                 let (follows, leader) = (fields.server != ServerState::Leading, fields.vote.id);
-                fields.priority_attempt.take_if(|(successor, _)| {
+                fields.priority_attempt.take_if(|PriorityAttempt { successor, .. }| {
                     follows && [Successor::Elected, Successor::Named(leader)].contains(successor)
                 });
             }
@@ -185,13 +194,15 @@ impl PeerState {
 
     /// Called when this leader hands over because of `leader.priority`.
     pub fn hands_over_by_priority(&self, successor: Successor) {
-        self.0.lock().priority_attempt = Some((successor, time::elapsed_ms()));
+        let attempt = &mut self.0.lock().priority_attempt;
+        let doublings = attempt.map_or(0, |last| PRIORITY_DOUBLINGS_MAX.min(last.doublings + 1));
+        *attempt = Some(PriorityAttempt { successor, at_ms: time::elapsed_ms(), doublings });
     }
 
     /// False for a while after such a hand-over has failed.
     pub fn may_hand_over_by_priority(&self) -> bool {
         let attempt = self.0.lock().priority_attempt;
-        attempt.is_none_or(|(_, at_ms)| time::elapsed_ms() - at_ms >= PRIORITY_RETRY_MS)
+        attempt.is_none_or(|it| time::elapsed_ms() - it.at_ms >= PRIORITY_RETRY_MS << it.doublings)
     }
 
     /// Sets the way in which this server is synchronised.

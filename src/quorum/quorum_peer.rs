@@ -294,6 +294,14 @@ impl QuorumPeer {
         self.state.skip_election();
     }
 
+    /// `leader.priority`, or the lowest while this server is stopping or does not stand for election.
+    pub fn leader_priority(&self) -> LeaderPriority {
+        match self.server_slot.is_stopping() || !self.is_candidate.load(Ordering::Acquire) {
+            true => LeaderPriority::LastResort,
+            false => self.settings.maintenance.leader_priority,
+        }
+    }
+
     /// Lets any server with the same history win the next election.
     pub fn yield_in_next_election(&self) {
         self.yields_once.store(true, Ordering::Release);

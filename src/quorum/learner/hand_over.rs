@@ -19,6 +19,9 @@ use crate::server::state::zookeeper_server::ZooKeeperServer;
 /// A little less than the leader waits for the answer.
 const PAUSE_TIMEOUT: Duration = Duration::from_millis(400);
 
+/// This server takes no clients until its role ends, so that has to come.
+const NEXT_LEADER_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// The leader's packets of a hand-over.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum HandOverPacket {
@@ -60,5 +63,9 @@ pub(super) fn pause(
         wait_until(PAUSE_TIMEOUT, || stop.is_stopped() || is_done());
         let is_stopping = [u8::from(slot.is_stopping())];
         link.send(&[PacketType::Paused.packet(Zxid::NONE, Some(is_stopping.into()))]);
+        if !stop.wait_for(NEXT_LEADER_TIMEOUT) {
+            log::warn!("Leaving the leader, which has begun a hand-over and does not end it");
+            link.close();
+        }
     })
 }

@@ -20,7 +20,7 @@ use super::leader_queries::LeaderStep;
 use super::learner_zookeeper_server::LearnerZooKeeperServer;
 use super::quorum_loss_watch::QuorumLossWatch;
 use super::tree_check::{ToLeader, TreeCheck, TreeDiffers};
-use crate::common::config::{LeaderPriority, QuorumServer};
+use crate::common::config::QuorumServer;
 use crate::common::log::rate_logger::RateLogger;
 use crate::common::millis::{ElapsedMs, WallMs};
 use crate::common::net::wire::Wire;
@@ -55,6 +55,9 @@ const BATCH_MAX: usize = 1000;
 
 /// How long a learner with a new role waits until its clients have their last replies.
 const LAST_REPLIES_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long a follower tries to connect to a leader that no election has shown to be reachable.
+const DESIGNATED_LEADER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The reason why a learner leaves its leader.
 #[derive(Debug, thiserror::Error)]
@@ -260,6 +263,9 @@ impl Learner<'_> {
                 }
                 Some(HandOverPacket::NextLeader(next, last)) => {
                     log::info!("The leader hands over to server {next}");
+                    if !self.peer.membership().is_voter(next) {
+                        return Err(FollowError::NoLeader);
+                    }
                     self.server()?.name_leader(next, last);
                     self.peer.designate_leader(next, last);
                     return Ok(());
@@ -333,7 +339,12 @@ impl Learner<'_> {
             retry_delay: Duration::from_millis(u64::from(delay_ms.unsigned_abs())),
             nodelay: settings.learner.nodelay,
         };
-        let (wire, host) = connect_to_leader(&leader.addr, &connect, quorum_watch.give_up())?;
+        let timeout = match (self.kind, peer.state().current_vote().peer_epoch) {
+            (LearnerKind::Follower, Epoch(-1)) => connect.timeout.min(DESIGNATED_LEADER_TIMEOUT),
+            _ => connect.timeout,
+        };
+        let dial = ConnectSettings { timeout, ..connect };
+        let (wire, host) = connect_to_leader(&leader.addr, &dial, quorum_watch.give_up())?;
         {
             let closing = wire.clone();
             let _hook = peer.shutdown().on_stop(move || {
@@ -633,13 +644,9 @@ impl Learner<'_> {
             LearnerKind::Follower => PacketType::FollowerInfo,
             LearnerKind::Observer { .. } => PacketType::ObserverInfo,
         };
-        let (mut data, settings) = (info.to_bytes(), self.peer.settings());
-        if !settings.is_like_java() {
-            // Java's leaders read no further. A server that stops must not get the leadership back.
-            data.push(match self.peer.server_slot().is_stopping() {
-                true => LeaderPriority::LastResort as u8,
-                false => settings.maintenance.leader_priority as u8,
-            });
+        let mut data = info.to_bytes();
+        if !self.peer.settings().is_like_java() {
+            data.push(self.peer.leader_priority() as u8); // Java's leaders read no further.
         }
         self.connected()?.link.send(&[kind.packet(zxid, Some(data.into()))]);
         Ok(())
