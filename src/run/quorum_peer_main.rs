@@ -177,10 +177,11 @@ impl Serving for Member {
         let slot = self.peer.server_slot();
         let drain_ms = self.peer.settings().maintenance.drain_time_ms;
         slot.refuse_new_clients();
-        if let Some(server) = self.peer.current_server() {
-            server.role().prepare_stop();
-        }
+        let leading = self.peer.current_server().filter(|it| it.role().makes_transactions());
+        leading.inspect(|server| server.role().prepare_stop());
         drain(slot.cnxns(), Duration::from_millis(drain_ms.unsigned_abs().into()));
+        // It may have observers, or have become the leader meanwhile.
+        self.peer.current_server().inspect(|server| server.role().prepare_stop());
     }
 
     /// The role itself ends its server.

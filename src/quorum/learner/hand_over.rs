@@ -17,7 +17,7 @@ use crate::quorum::quorum_peer::QuorumPeer;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 
 /// A little less than the leader waits for the answer.
-const PAUSE_TIMEOUT: Duration = Duration::from_millis(400);
+pub(super) const PAUSE_TIMEOUT: Duration = Duration::from_millis(400);
 
 /// This server takes no clients until its role ends, so that has to come.
 const NEXT_LEADER_TIMEOUT: Duration = Duration::from_secs(3);

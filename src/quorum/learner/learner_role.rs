@@ -4,6 +4,7 @@
 use std::io;
 use std::sync::Arc;
 
+use super::hand_over::PAUSE_TIMEOUT;
 use super::leader_queries::LeaderQueries;
 use super::master_name::master_named;
 use super::observer_master::ObserverMaster;
@@ -13,6 +14,7 @@ use crate::common::thread::ServerListener;
 use crate::jute::OutputExt;
 use crate::metrics::{Gauges, MetricValue};
 use crate::proto::{Code, ServerId, SessionId, Zxid};
+use crate::quorum::leader::hand_over_steps::wait_until;
 use crate::quorum::leader::out_packet::OutPacket;
 use crate::quorum::packet_stream::PacketType;
 use crate::quorum::quorum_peer::QuorumPeer;
@@ -154,6 +156,12 @@ impl ServerRole for LearnerRole {
     fn check_upgrade_session(&self, request: &Request) -> Result<Option<Request>, Code> {
         let enabled = self.peer.settings().local_sessions_upgrading_enabled;
         check_upgrade_session(self.tracker.upgradeable(), enabled, request)
+    }
+
+    fn prepare_stop(&self) {
+        if let Some(master) = &self.observer_master {
+            wait_until(PAUSE_TIMEOUT, master.learners.pause(self.peer.metrics()));
+        }
     }
 
     fn pending_revalidations(&self) -> i32 {

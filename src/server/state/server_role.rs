@@ -143,7 +143,8 @@ pub trait ServerRole: Send + Sync {
         None
     }
 
-    /// Called before a planned stop. A leader hands over, and waits for the outcome.
+    /// Called before a planned stop, for the sake of other servers' clients. A leader hands over, and
+    /// waits for the outcome.
     fn prepare_stop(&self) {}
 
     /// Whether a quorum has answered lately. Only a leader can say no: a learner without a leader has

@@ -76,10 +76,7 @@ fn check_stop(ensemble: &mut Ensemble, leader: Sid) {
     for client in clients {
         let (server, path) = (ensemble.servers[&leader].address(), path_of(client.sid));
         if client.sid != leader {
-            // An observer may have followed the server that stops, and need a while for the next.
-            if ensemble.members.lines[&client.sid].is_voter {
-                client.expect_no_error("hand-over-unnoticed");
-            }
+            client.expect_no_error("hand-over-unnoticed");
             continue;
         }
         let timeout = duration(ensemble.settings.ticks(SESSION_TICKS));
