@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use super::client_tls::{Security, secure};
 use super::cnxn_handler::CnxnHandler;
 use super::disconnect::Disconnect;
+use super::drain;
 use super::frame::{FrameReader, NextFrame, SMALL_BYTES};
 use super::idleness::{Busy, FastPathStreak, IdleLimits, IdleTimeout};
 use super::open_cnxn::OpenCnxn;
@@ -25,8 +26,6 @@ const FINAL_REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 /// A connection that sends its last replies checks at this interval whether the server is stopping,
 /// because the end of an ensemble member's role waits for it.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// A connection that is drained checks at this interval whether its requests are answered.
-const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// How long to wait for a client to notice the end of the connection.
 const LINGER: Duration = Duration::from_millis(200);
 
@@ -78,11 +77,7 @@ pub(super) fn run(mut open: OpenCnxn, start: Start, busy: &Busy) -> Option<(Open
 pub(super) fn end(open: OpenCnxn, reason: &Disconnect) {
     let cnxn = open.cnxn();
     if cnxn.is_draining() {
-        while cnxn.is_in_flight() && !cnxn.outbox().is_closed() {
-            cnxn.outbox().wait_until_closed(DRAIN_POLL_INTERVAL);
-        }
-        cnxn.set_stale();
-        cnxn.close_after_flush();
+        drain::finish(cnxn);
     }
     report(open.slot(), cnxn, reason);
     // The replies to earlier requests still leave, even if another thread is just sending them, and
@@ -272,8 +267,8 @@ fn serve_requests(
     let serving = open.server().ok_or(Disconnect::NotRunning)?;
     let (server, mut working) = (&**serving, None);
     let (mut scratch, mut streak) = (Vec::new(), FastPathStreak::default());
-    // Whether `streak` has yet to record the received bytes.
-    let mut is_news = true;
+    // `is_news`: whether `streak` has yet to record the received bytes.
+    let (mut is_news, mut has_read_last) = (true, false);
     let length_max = slot.config().packets.jute_maxbuffer;
     cnxn.wire().set_read_timeout(idle_timeout.timeout()).map_err(Disconnect::Io)?;
     loop {
@@ -293,7 +288,12 @@ fn serve_requests(
             cnxn.outbox().wait_until_drained();
             let is_fast_path = streak.qualifies() && busy.is_one_of_many();
             let has_more = !frames.is_empty() || cnxn.wire().may_have_more();
-            if is_fast_path && !has_more && idle_timeout.may_park() && cnxn.is_ready() {
+            if cnxn.is_draining() {
+                // The socket still takes new bytes, so a busy client may never let it run empty.
+                if std::mem::replace(&mut has_read_last, true) {
+                    return Err(Disconnect::EndOfStream);
+                }
+            } else if is_fast_path && !has_more && idle_timeout.may_park() && cnxn.is_ready() {
                 return Ok(Some(Idle::FastPath { sends_several: streak.sends_several() }));
             }
             if !fill(cnxn, frames)? && frames.is_empty() && cnxn.rest() {

@@ -156,7 +156,9 @@ fn listen<'a>(parked: &ParkedCnxn, limits: IdleLimits, received: &'a mut [u8]) -
     let is_acceptable = i32::try_from(bytes.len()).is_ok_and(|length| length - 4 <= length_max);
     match next {
         ParkedAction::Stay => ParkedStep::Stay,
-        ParkedAction::Answer if is_acceptable && !cnxn.outbox().is_full() => {
+        ParkedAction::Answer
+            if is_acceptable && !cnxn.outbox().is_full() && !cnxn.is_draining() =>
+        {
             ParkedStep::Answer(bytes)
         }
         // The client of a closed session or a drained connection may have yet to read its last
