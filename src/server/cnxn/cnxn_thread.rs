@@ -202,7 +202,7 @@ fn handshake(
             Err(error) => return Err(error),
         }
     };
-    let _working = server.work().filter(|_| !slot.is_stopping()).ok_or(Disconnect::NotRunning)?;
+    let _working = server.work().ok_or(Disconnect::NotRunning)?;
     open.count_received(length);
     server.process_connect_request(cnxn, frames.frame(length))?;
     frames.advance(length);

@@ -313,7 +313,7 @@ impl ServerSlot {
         state.claim()
     }
 
-    /// Makes this and all later servers refuse connect requests, because the process will stop.
+    /// Treats all new connections as if there were no server, because the process will stop.
     pub fn refuse_new_clients(&self) {
         self.is_stopping.store(true, Ordering::Release);
     }
@@ -344,7 +344,8 @@ impl ServerSlot {
 
     /// The server for a new connection.
     pub fn enter(&self) -> Serving {
-        self.state.lock().claim().unwrap_or_else(|| Serving::new(&self.no_role))
+        let serving = self.state.lock().claim().filter(|_| !self.is_stopping());
+        serving.unwrap_or_else(|| Serving::new(&self.no_role))
     }
 }
 
