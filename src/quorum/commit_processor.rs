@@ -294,13 +294,8 @@ impl Worker {
             }
             self.pass_on();
         }
-        // Their outcome is unknown. The end of the connection tells the client so, as in Java.
         for pending in self.matcher.into_pending() {
-            if let Some(cnxn) = &pending.request.cnxn {
-                cnxn.set_stale();
-                cnxn.close();
-            }
-            self.server.intake().request_finished(&pending.request);
+            self.server.intake().leave_unanswered(pending.request);
         }
         log::info!("CommitProcessor exited loop!");
     }

@@ -1,25 +1,61 @@
 //! Carries the connections of a member from one role to the next. Java closes them all.
 //!
-//! A client may keep its connection if nothing of it is in doubt: each request that was handled has
+//! A client may keep its connection if nothing of it is in doubt: each write that was handled has
 //! its answer, and no event is missing. `docs/MAINTENANCE.md` has the argument.
 
 use std::sync::Arc;
 
 use super::answer::event_sink::EventSink;
 use super::cnxn::server_cnxn::ServerCnxn;
+use super::request::{Outcome, Request};
+use super::request_body::RequestBody;
 use super::state::zookeeper_server::ZooKeeperServer;
 use crate::common::millis::ElapsedMs;
 use crate::common::time;
+use crate::jute::Jute;
 use crate::session::{Owner, Session};
 use crate::tree::HeldChanges;
 
-/// Called when the chain of a paused server has ended. It has closed the connections whose requests
-/// it had to drop.
-pub(super) fn role_has_ended(server: &ZooKeeperServer) {
+/// Called when the chain of a paused server has ended. Returns the requests that the next role can
+/// handle again, because they change nothing.
+pub(super) fn role_has_ended(
+    server: &ZooKeeperServer,
+    mut unanswered: Vec<Request>,
+) -> Vec<Request> {
+    for request in unanswered.iter().filter(|request| request.body.is_write()) {
+        // Its outcome is unknown. The end of the connection tells the client so, as in Java.
+        request.cnxn.iter().for_each(|cnxn| close(cnxn));
+    }
+    unanswered.retain(|request| request.cnxn.as_ref().is_some_and(|cnxn| !cnxn.is_stale()));
     for cnxn in server.cnxns().all().iter().filter(|cnxn| !cnxn.is_ready()) {
         close(cnxn);
     }
     server.db().tree_mut().hold_changes();
+    unanswered
+}
+
+/// Puts those requests into the chain of `server`. Call it after [`resume`], and before any client
+/// is let in.
+pub(super) fn resubmit(server: &ZooKeeperServer, requests: Vec<Request>) {
+    for mut request in requests {
+        let (Some(cnxn), Some(session)) = (request.cnxn.take(), request.session.take()) else {
+            continue;
+        };
+        request.outcome = Outcome::start(time::elapsed_ns());
+        // A learner forwards the bytes, and the last role has dropped or never kept them.
+        let has_bytes = match &request.body {
+            RequestBody::Sync(sync) => {
+                request.bytes = sync.to_bytes();
+                true
+            }
+            body => server.is_direct_read(body),
+        };
+        let admit = || server.intake().admit_at_once(&cnxn, &session, Box::new(request));
+        match (has_bytes && !cnxn.is_stale()).then(admit).flatten() {
+            Some(request) => server.intake().enqueue(request),
+            None => close(&cnxn),
+        }
+    }
 }
 
 /// Gives the held connections to `server`, or closes them. Call it before the server applies

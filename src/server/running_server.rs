@@ -125,6 +125,8 @@ impl<C: Chain> RunningServer<C> {
             server.start_intake(sender);
         }
         self.chain.opened(server);
+        let held = std::mem::take(&mut *self.current.held_requests.lock());
+        held_clients::resubmit(server, held);
         self.start_services()?;
         self.current.remember_root_acl(self.server.db());
         self.current.set(&self.server);
@@ -208,8 +210,10 @@ impl<C: Chain> Drop for RunningServer<C> {
         self.services.clear();
         self.server.intake().close();
         self.chain.end();
+        let unanswered = self.server.intake().take_unanswered();
         if self.holds_clients {
-            held_clients::role_has_ended(&self.server);
+            let requests = held_clients::role_has_ended(&self.server, unanswered);
+            *self.current.held_requests.lock() = requests;
         }
         self.current.remember_root_acl(self.server.db()); // The last requests may have changed it.
         self.server.snapshots().cancel();

@@ -6,17 +6,24 @@ use std::sync::{Arc, Weak};
 use super::zk_database::ZkDatabase;
 use crate::common::sync::{Mutex, Rank};
 use crate::proto::Acl;
+use crate::server::request::Request;
 
 /// Leads to the current `T`, for example the server of the current role. Does not keep it alive.
 pub struct Current<T> {
     now: Mutex<Weak<T>>,
     /// See [`Current::root_acl`].
     root_acl: Mutex<Option<Arc<[Acl]>>>,
+    /// The syncs and reads that one role leaves to the next.
+    pub held_requests: Mutex<Vec<Request>>,
 }
 
 impl<T> Default for Current<T> {
     fn default() -> Current<T> {
-        Current { now: Mutex::new(Rank::Leaf, Weak::new()), root_acl: Mutex::new(Rank::Leaf, None) }
+        Current {
+            now: Mutex::new(Rank::Leaf, Weak::new()),
+            root_acl: Mutex::new(Rank::Leaf, None),
+            held_requests: Mutex::new(Rank::Leaf, Vec::new()),
+        }
     }
 }
 

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwapOption;
 
 use crate::common::sync::linked_blocking_queue::Sender;
+use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
 use crate::metrics::ServerMetrics;
 use crate::server::cnxn::server_cnxn::ServerCnxn;
@@ -24,13 +25,16 @@ pub struct Intake {
     is_prep_first: bool,
     /// The queue of the first processor; `None` while requests are not accepted.
     first_processor: ArcSwapOption<Sender<Box<Request>>>,
+    /// The requests that still waited for the leader when the chain ended.
+    unanswered: Mutex<Vec<Request>>,
 }
 
 impl Intake {
     /// Starts closed.
     pub fn new(admission: Admission, metrics: Arc<ServerMetrics>, is_prep_first: bool) -> Intake {
         let first_processor = ArcSwapOption::empty();
-        Intake { admission, metrics, is_prep_first, first_processor }
+        let unanswered = Mutex::new(Rank::Leaf, Vec::new());
+        Intake { admission, metrics, is_prep_first, first_processor, unanswered }
     }
 
     /// The limits on the chain.
@@ -113,6 +117,17 @@ impl Intake {
         let mut finished = Finished::default();
         self.finish_one(request, &mut finished);
         self.admission.release_capacity(finished);
+    }
+
+    /// Called at the end of the chain with each request that has no answer, in its session's order.
+    pub fn leave_unanswered(&self, request: Box<Request>) {
+        self.request_finished(&request);
+        self.unanswered.lock().push(*request);
+    }
+
+    /// Takes those requests out.
+    pub fn take_unanswered(&self) -> Vec<Request> {
+        std::mem::take(&mut self.unanswered.lock())
     }
 
     /// As [`request_finished`](Self::request_finished). The caller passes `finished` to

@@ -88,7 +88,7 @@ fn check_stop(ensemble: &mut Ensemble, leader: Sid) {
     }
 }
 
-/// A follower's client that only reads stays.
+/// A follower's client that only syncs and reads stays.
 fn check_crash(ensemble: &mut Ensemble, leader: Sid) {
     count("checked crashes of leaders");
     let (clients, since) = (Clients::start(ensemble, false), kernel::now());
@@ -192,7 +192,7 @@ impl Client {
             scheduler::sleep(pause);
             client.error = match writes {
                 true => zk.set(&path, None, client.writes).map(|_| client.writes += 1).err(),
-                false => zk.get(&path, false).err(),
+                false => zk.sync(&path).and_then(|_| zk.get(&path, false)).err(),
             };
         }
         let _ = zk.close(); // Otherwise it expires.
