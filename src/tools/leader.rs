@@ -14,6 +14,7 @@ use serde_json::Value;
 
 use super::ToolError;
 use super::admin_client::{AdminClient, Answer};
+use super::host_and_port::host_and_port;
 use super::java_flags::{NO_FILE, client_properties};
 use crate::client::Security;
 use crate::common::config::TlsSettings;
@@ -166,13 +167,6 @@ fn read_identity(file: &Path) -> Result<String, ToolError> {
             file.display()
         ))),
     }
-}
-
-fn host_and_port(text: &str) -> Result<HostPort, &'static str> {
-    let parts = text.rsplit_once(':').filter(|_| !text.contains('/'));
-    let parts = parts.and_then(|(host, port)| Some((host, port.parse().ok()?)));
-    let (host, port) = parts.ok_or("expected HOST:PORT, without a scheme or a path")?;
-    Ok(HostPort::new(host.trim_start_matches('[').trim_end_matches(']'), port))
 }
 
 fn command_url(text: &str) -> Result<String, &'static str> {

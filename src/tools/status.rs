@@ -10,6 +10,7 @@ use std::time::Duration;
 use clap::Parser;
 use serde_json::{Value, json};
 
+use super::host_and_port::host_and_port;
 use super::output::Output;
 use super::{ToolError, connect_failure, reconfig};
 use crate::common::net::net_utils::HostPort;
@@ -42,7 +43,7 @@ const COLUMNS: [&str; 9] =
 #[command(name = "zabkeeper status", no_binary_name = true, after_help = AFTER_HELP)]
 struct Args {
     /// Addresses for clients, separated by commas. It looks for the other members itself
-    #[arg(required = true, value_name = "HOST:PORT", value_delimiter = ',', value_parser = place)]
+    #[arg(required = true, value_name = "HOST:PORT", value_delimiter = ',', value_parser = host_and_port)]
     hosts: Vec<HostPort>,
     /// Say whether server N may be stopped now, also by the exit code
     #[arg(long, value_name = "N")]
@@ -169,10 +170,4 @@ fn text(ensemble: &Ensemble, asked: Option<&Asked>) -> String {
         Answer::Unknown => format!("It is not known whether server {id} may be stopped. {why}"),
     }));
     lines.join("\n")
-}
-
-fn place(text: &str) -> Result<HostPort, &'static str> {
-    let (host, port) = text.rsplit_once(':').ok_or("expected HOST:PORT")?;
-    let port = port.parse().map_err(|_| "expected HOST:PORT, without a path")?;
-    Ok(HostPort::new(host.trim_start_matches('[').trim_end_matches(']'), port))
 }
