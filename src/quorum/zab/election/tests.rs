@@ -91,6 +91,7 @@ fn replay(scenario: &str) -> String {
                     history.learner_type = LearnerType::Observer;
                 }
             }
+            "yields" => core.set_yielding(true),
             "<" => {
                 let committed = config(&current, oracle != OracleSays::Nothing);
                 let mut membership = Membership::new(core.my_id, committed);
@@ -139,6 +140,43 @@ fn scenarios_give_their_recorded_output() {
         count += 1;
     }
     assert!(count >= 10, "the scenarios were not found");
+}
+
+/// The votes that server 3 of three sends in answer to each input, if it yields.
+fn votes_when_yielding(inputs: &[&str]) -> Vec<String> {
+    let start = "voters 1 2 3\nme 3 zxid 5 epoch 1\nyields\n< start".to_owned();
+    let scenario = inputs.iter().fold(start, |text, input| format!("{text}\n< {input}"));
+    let votes = |step: &str| {
+        let lines = step.lines().filter_map(|line| line.strip_prefix("> broadcast "));
+        lines.collect::<Vec<_>>().join("; ")
+    };
+    let steps: Vec<String> = replay(&scenario).split("\n< ").skip(1).map(votes).collect();
+    assert!(steps[0].starts_with(&format!("({},", ServerId::NONE)), "it names nobody: {steps:?}");
+    steps[1..].to_vec()
+}
+
+#[test]
+fn a_server_that_yields_votes_for_an_equal_history_with_a_lower_id() {
+    assert_eq!(votes_when_yielding(&["1 LOOKING (1, 5, 1) round 1"]), ["(1, 5, 1) round 1"]);
+    assert_eq!(votes_when_yielding(&["1 LOOKING (1, 5, 1) round 4"]), ["(1, 5, 1) round 4"]);
+    // Its choice has all of its history, so a third server with less changes nothing.
+    let inputs = ["1 LOOKING (1, 5, 1) round 1", "2 LOOKING (2, 4, 1) round 1"];
+    assert_eq!(votes_when_yielding(&inputs), ["(1, 5, 1) round 1", ""]);
+}
+
+#[test]
+fn a_server_that_yields_stands_at_once_against_less_history() {
+    for less in ["1 LOOKING (1, 4, 1) round 1", "1 LOOKING (1, 9, 0) round 1"] {
+        assert_eq!(votes_when_yielding(&[less]), ["(3, 5, 1) round 1"], "{less}");
+    }
+    let later = votes_when_yielding(&["1 LOOKING (1, 4, 1) round 4"]);
+    assert!(later[0].ends_with("(3, 5, 1) round 4") && !later[0].contains("(1,"), "{later:?}");
+}
+
+#[test]
+fn a_server_that_yields_stands_after_two_timeouts() {
+    let votes = votes_when_yielding(&["timeout", "timeout"]);
+    assert!(!votes[0].contains("(3,") && votes[1].starts_with("(3, 5, 1) round 1"), "{votes:?}");
 }
 
 /// Several servers, and the messages between them. Each pair has only the latest notification, like
