@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::bounded;
 
 use super::broadcast::LeaderEvent;
-use super::hand_over_steps::{has_answered_all, wait_until};
+use super::hand_over_steps::{STOP_TIMEOUT_MIN, has_answered_all, stop_timeout, wait_until};
 use super::leader::Leader;
 use super::learner_master::LearnerMaster;
 use crate::proto::ServerId;
@@ -29,8 +29,6 @@ use crate::server::timers::container_manager::ContainerServer;
 const STEP_TIMEOUT: Duration = Duration::from_millis(500);
 /// The time for the last packets to leave. Only a learner that hangs has more than a few.
 const FLUSH_TIMEOUT: Duration = Duration::from_millis(100);
-/// How long a server that stops waits for the next leader.
-const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 const SERVING_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Asks the leading thread to hand over, and waits until this server serves again. Returns the leader.
@@ -40,8 +38,8 @@ pub(super) fn request(leader: &Leader, cause: Cause) -> Result<ServerId, String>
         return Ok(peer.my_id());
     }
     let timeout = match cause {
-        Cause::Stop => STOP_TIMEOUT,
-        _ => Duration::from_millis(peer.init_timeout_ms()).max(STOP_TIMEOUT),
+        Cause::Stop => stop_timeout(peer),
+        _ => Duration::from_millis(peer.init_timeout_ms()).max(STOP_TIMEOUT_MIN),
     };
     let epoch = leader.broadcast.last_proposed().epoch();
     let (answer, answers) = bounded(1);

@@ -9,10 +9,20 @@ use super::out_packet::OutPacket;
 use crate::metrics::ServerMetrics;
 use crate::proto::{ServerId, Zxid};
 use crate::quorum::packet_stream::PacketType;
+use crate::quorum::quorum_peer::QuorumPeer;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 
 /// Writes wait during a hand-over, so each of its steps is noticed soon.
 const POLL_INTERVAL: Duration = Duration::from_micros(200);
+
+/// The least time that a server that stops waits for the next leader.
+pub(super) const STOP_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+
+/// How long a leader that stops stays until the others serve without it.
+pub(super) fn stop_timeout(peer: &QuorumPeer) -> Duration {
+    let drain_ms = peer.settings().maintenance.drain_time_ms.unsigned_abs();
+    Duration::from_millis(drain_ms.into()).max(STOP_TIMEOUT_MIN)
+}
 
 /// Polls until `is_done`, or for `timeout`. Returns whether it was done.
 pub(crate) fn wait_until(timeout: Duration, mut is_done: impl FnMut() -> bool) -> bool {

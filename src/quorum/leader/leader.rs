@@ -205,6 +205,17 @@ impl LearnerMaster for Leader {
         &self.peer
     }
 
+    fn has_staying_quorum(&self) -> bool {
+        let stays = |link: &&Arc<LearnerLink>| {
+            link.has_history() && !link.is_closed() && !link.hand_over().lock().is_stopping
+        };
+        let followers = self.broadcast.forwarding_followers();
+        let mut staying: BTreeSet<ServerId> =
+            followers.iter().filter(stays).map(|link| link.sid()).collect();
+        staying.insert(self.peer.my_id());
+        self.peer.membership().quorum().has_quorum(&staying, self.peer.oracle().says())
+    }
+
     fn learners(&self) -> &Learners {
         &self.learners
     }

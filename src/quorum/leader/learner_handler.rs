@@ -25,6 +25,7 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::hand_over_steps::{stop_timeout, wait_until};
 use super::learner_link::LearnerLink;
 use super::learner_master::{LearnerError, LearnerMaster, malformed};
 use super::learner_sync_throttler::SyncSlot;
@@ -149,6 +150,7 @@ impl LearnerHandler {
         self.await_new_leader_ack(new_leader, &mut acks, &mut reader)?;
         self.synced(kind, slot)?;
         self.master.epochs().wait_for_startup()?;
+        self.keep_stopping_learner();
         log::debug!("Sending UPTODATE message to {}", learner.sid);
         let packet = PacketType::UpToDate.packet(Zxid::NONE, None);
         self.link.send(OutPacket::Other(packet), self.master.peer().metrics());
@@ -156,6 +158,16 @@ impl LearnerHandler {
             self.link.hand_over().lock().priority = learner.priority;
         }
         self.read_packets(acks.new_leader_acked(), &mut reader)
+    }
+
+    /// A leader that has handed over on its way out ends once it has UPTODATE. That waits for the other
+    /// followers: without it they are no quorum yet, and Java's join only a leader that a quorum follows.
+    fn keep_stopping_learner(&self) {
+        let is_stopping = self.link.hand_over().lock().is_stopping;
+        if is_stopping {
+            let may_go = || self.link.is_closed() || self.master.has_staying_quorum();
+            wait_until(stop_timeout(self.master.peer()), may_go);
+        }
     }
 
     /// Lets the learner prove who it is, if servers authenticate.
@@ -207,7 +219,7 @@ impl LearnerHandler {
         match &packet.data {
             None => learner.sid = self.master.learners().next_follower_counter(),
             Some(data) => {
-                // 8, 12 or 20 bytes, depending on the learner's version. Ours add one.
+                // 8, 12 or 20 bytes, depending on the learner's version. Ours add two.
                 let mut input = Input::unbounded(data);
                 if let Ok(sid) = input.read_i64() {
                     learner.sid = ServerId(sid);
@@ -228,6 +240,8 @@ impl LearnerHandler {
                             learner.config_version = config_version;
                             learner.priority =
                                 input.rest().first().copied().and_then(LeaderPriority::from_u8);
+                            self.link.hand_over().lock().is_stopping =
+                                input.rest().get(1) == Some(&1);
                         }
                     }
                 }

@@ -74,6 +74,11 @@ pub(crate) trait LearnerMaster: Send + Sync {
         true
     }
 
+    /// False for a leader that would have no quorum without the followers that are about to stop.
+    fn has_staying_quorum(&self) -> bool {
+        true
+    }
+
     /// The connected learners.
     fn learners(&self) -> &Learners;
 

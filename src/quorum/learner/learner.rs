@@ -646,7 +646,9 @@ impl Learner<'_> {
         };
         let mut data = info.to_bytes();
         if !self.peer.settings().is_like_java() {
-            data.push(self.peer.leader_priority() as u8); // Java's leaders read no further.
+            // Java's leaders read no further.
+            data.push(self.peer.leader_priority() as u8);
+            data.push(self.peer.server_slot().is_stopping().into());
         }
         self.connected()?.link.send(&[kind.packet(zxid, Some(data.into()))]);
         Ok(())
