@@ -624,6 +624,11 @@ impl Node {
         status
     }
 
+    /// SIGTERM, without waiting for the end.
+    pub fn terminate(&self) {
+        self.signal(Signal::TERM);
+    }
+
     /// Waits for the end that a server comes to by itself.
     pub fn await_end(&mut self) -> Option<ExitStatus> {
         wait_until(ELECTION_TIMEOUT, || self.ended())

@@ -1,5 +1,6 @@
 //! What the tests are made of: servers, links that can be cut, fake peers, clients with checks.
 
+pub mod administered;
 pub mod cluster;
 pub mod fake_leader;
 pub mod fake_learner;
@@ -11,3 +12,4 @@ pub mod release;
 pub mod replacement;
 pub mod scenarios;
 pub mod self_test;
+pub mod steady;

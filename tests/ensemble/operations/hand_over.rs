@@ -1,0 +1,150 @@
+//! Planned changes of the leader, of which clients notice nothing: on command, by `leader.priority`,
+//! and before the zxids end.
+
+use zabkeeper::client::{Endpoint, Security, ZooKeeper};
+use zabkeeper::common::config::{TlsSettings, TlsSide};
+use zabkeeper::compare::launch::port::Port;
+
+use crate::harness::administered::{Administered, SESSION_TIMEOUT_MS, patient};
+use crate::harness::scenarios::{create, read, stop_and_compare};
+use crate::harness::steady::Steady;
+use crate::support::TIMEOUT;
+use crate::support::certificates::Certificates;
+use crate::support::server::Target::Zabkeeper as Z;
+
+/// Makes each of three voters the leader, and twice lets the leader choose. 3 leads at first.
+fn pass_round(cluster: &mut Administered, mut clients: Steady) {
+    for to in [1, 2, 3] {
+        clients.await_progress(cluster);
+        assert_eq!(cluster.transfer(&format!("--to {to}")), to);
+    }
+    let mut leader = 3;
+    for _ in 0..2 {
+        clients.await_progress(cluster);
+        let next = cluster.transfer("");
+        assert_ne!(std::mem::replace(&mut leader, next), next);
+    }
+    clients.finish(cluster);
+}
+
+#[test]
+fn clients_of_voters_and_of_an_observer_notice_no_transfer() {
+    let mut cluster = Administered::start(&patient(&[Z; 3]).observers(&[Z]), 3);
+    let clients = Steady::start(&cluster, &[1, 2, 3, 4]);
+    pass_round(&mut cluster, clients);
+    stop_and_compare(&mut cluster);
+}
+
+#[test]
+fn local_sessions_and_an_observer_of_a_follower_outlive_transfers() {
+    let setup = patient(&[Z; 3]).observers(&[Z]).observer_masters();
+    let setup = setup.conf("localSessionsEnabled=true").conf("localSessionsUpgradingEnabled=true");
+    let mut cluster = Administered::start(&setup, 3);
+    let clients = Steady::start(&cluster, &[1, 2, 3, 4]);
+    assert_eq!(cluster.node(4).metric("local_sessions").as_deref(), Some("2"));
+    pass_round(&mut cluster, clients);
+}
+
+/// No client writes in any of these epochs.
+#[test]
+fn an_idle_ensemble_hands_over() {
+    let mut cluster = Administered::start(&patient(&[Z; 3]), 3);
+    assert_eq!(cluster.transfer("--to 1"), 1);
+    let clients = [1, 2, 3].map(|id| cluster.client(id));
+    for to in [2, 3, 1] {
+        assert_eq!(cluster.transfer(&format!("--to {to}")), to);
+    }
+    for mut client in clients {
+        client.ping().unwrap();
+    }
+    stop_and_compare(&mut cluster);
+}
+
+#[test]
+fn connections_with_tls_outlive_transfers() {
+    let certificates = Certificates::new("both");
+    let mut cluster =
+        Administered::prepare(&patient(&[Z; 3]).conf(&certificates.conf("ssl.").join("\n")));
+    let ports = [(); 3].map(|()| Port::claim().unwrap());
+    for (id, port) in cluster.ids().zip(&ports) {
+        cluster.node(id).set_conf("secureClientPortAddress", "127.0.0.1");
+        cluster.node(id).set_conf("secureClientPort", &port.number().to_string());
+    }
+    cluster.start_with_leader(3);
+    let mut settings = TlsSettings::new(TlsSide::Client);
+    settings.key_store_location = Some(certificates.key_store());
+    settings.trust_store_location = Some(certificates.trust_store());
+    let security = Security::tls(&settings).unwrap();
+    let clients = Steady::with(&[1, 2, 3], |id| {
+        let server = Endpoint::from(ports[id - 1].addr()).with(&security);
+        ZooKeeper::connect(server, SESSION_TIMEOUT_MS, TIMEOUT).unwrap()
+    });
+    pass_round(&mut cluster, clients);
+}
+
+#[test]
+fn a_preferred_member_gets_the_leadership_and_keeps_it() {
+    let mut cluster = Administered::prepare(&patient(&[Z; 3]));
+    cluster.node(1).set_conf("leader.priority", "preferred");
+    cluster.spawn(2);
+    cluster.start_node(3);
+    let mut clients = Steady::start(&cluster, &[2, 3]);
+    for _ in 0..2 {
+        cluster.restart(1);
+        cluster.await_followers(1);
+        clients.await_progress(&cluster);
+    }
+    for args in ["", "--to 2"] {
+        cluster.try_transfer(args).assert_refused("Server 1 has a higher leader.priority");
+    }
+    clients.finish(&cluster);
+}
+
+#[test]
+fn a_member_of_last_resort_leads_only_to_pass_on_its_history() {
+    let mut cluster = Administered::prepare(&patient(&[Z; 3]));
+    cluster.node(3).set_conf("leader.priority", "last-resort");
+    cluster.start_with_leader(2);
+    cluster.try_transfer("--to 3").assert_refused("has a higher leader.priority");
+    let mut client = cluster.client(3);
+    cluster.node_mut(1).kill();
+    create(&mut client, "/missed", b"by 1");
+    let epoch = cluster.node(3).epoch("currentEpoch").unwrap();
+    cluster.node_mut(2).kill();
+    cluster.spawn(1);
+    cluster.await_followers(1);
+    assert!(cluster.node(1).epoch("currentEpoch") >= Some(epoch + 2), "3 has led in between");
+    assert_eq!(read(&mut cluster.client(1), "/missed").unwrap(), b"by 1");
+    create(&mut client, "/later", b"");
+}
+
+#[test]
+fn a_leader_begins_a_new_epoch_before_its_zxids_end() {
+    let first = (1_i64 << 32) - (1 << 24) - 50;
+    let setup = patient(&[Z]).conf("standaloneEnabled=false");
+    let mut cluster =
+        Administered::prepare(&setup.conf(&format!("testingonly.initialZxid={first}")));
+    cluster.start_all();
+    let epoch = cluster.node(1).epoch("currentEpoch");
+    let clients = Steady::start(&cluster, &[1]);
+    cluster.await_that("a new epoch", || {
+        (cluster.node(1).epoch("currentEpoch") > epoch).then_some(())
+    });
+    clients.finish(&cluster);
+    cluster.node(1).await_log("the zxids of this epoch are nearly used up");
+}
+
+#[test]
+fn a_member_does_not_start_with_a_wrong_value() {
+    for line in [
+        "leader.priority=high",
+        "leaderChange.holdTime=-1",
+        "leaderChange.holdTime=2s",
+        "shutdown.drainTime=-1",
+    ] {
+        let mut cluster = Administered::prepare(&patient(&[Z; 3]).conf(line));
+        cluster.spawn(1);
+        assert_eq!(cluster.node_mut(1).await_end().unwrap().code(), Some(2), "{line}");
+        cluster.node(1).await_log(&format!("{line}: it must be"));
+    }
+}

@@ -1,0 +1,111 @@
+//! Changes of the leader beside members that know no hand-over: Java's, and an earlier release.
+
+use crate::harness::administered::{Administered, patient};
+use crate::harness::release::Release;
+use crate::harness::scenarios::{create, stop_and_compare};
+use crate::harness::steady::Steady;
+use crate::operations::held_clients::changed_paths;
+use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
+
+/// `None` without Java.
+fn beside_java(voters: [Target; 3]) -> Option<Administered> {
+    let setup = patient(&voters);
+    setup.is_possible().then(|| Administered::prepare(&setup))
+}
+
+/// The same ensemble with the earlier release in Java's place; `None` without that.
+fn beside_earlier_release(voters: [Target; 3]) -> Option<Administered> {
+    let release = Release::zabkeeper("547e723")?;
+    let mut cluster = Administered::prepare(&patient(&[Z; 3]));
+    for id in cluster.ids().filter(|id| voters[id - 1] == J) {
+        cluster.node_mut(id).set_release(Some(release.clone()));
+    }
+    Some(cluster)
+}
+
+#[test]
+fn two_of_ours_hand_over_beside_java() {
+    let Some(cluster) = beside_java([J, Z, Z]) else { return };
+    hand_over_between_ours(cluster);
+}
+
+#[test]
+fn two_of_ours_hand_over_beside_release_547e723() {
+    let Some(cluster) = beside_earlier_release([J, Z, Z]) else { return };
+    hand_over_between_ours(cluster);
+}
+
+fn hand_over_between_ours(mut cluster: Administered) {
+    cluster.start_with_leader(3);
+    let mut clients = Steady::start(&cluster, &[2, 3]);
+    cluster.try_transfer("--to 1").assert_refused("Server 1 cannot be named");
+    for (args, leader) in [("", 2), ("--to 3", 3)] {
+        assert_eq!(cluster.transfer(args), leader);
+        clients.await_progress(&cluster);
+        create(&mut cluster.client(1), &format!("/rejoined-{leader}"), b"");
+    }
+    clients.finish(&cluster);
+    stop_and_compare(&mut cluster);
+}
+
+#[test]
+fn our_leader_yields_to_java_and_outlives_it() {
+    let Some(cluster) = beside_java([J, J, Z]) else { return };
+    yield_and_outlive(cluster);
+}
+
+#[test]
+fn our_leader_yields_to_release_547e723_and_outlives_it() {
+    let Some(cluster) = beside_earlier_release([J, J, Z]) else { return };
+    yield_and_outlive(cluster);
+}
+
+/// With the highest id ours would win any usual election.
+fn yield_and_outlive(mut cluster: Administered) {
+    cluster.start_with_leader(3);
+    let mut clients = Steady::start(&cluster, &[3]);
+    cluster.try_transfer("--to 2").assert_refused("Server 2 cannot be named");
+    // It yields only for a while, and on a slow machine the others may take longer to stand.
+    let has_yielded = (0..5).any(|_| {
+        let outcome = cluster.try_transfer("");
+        if outcome.code != Some(0) {
+            outcome.assert_refused("The hand-over has failed, and server 3 leads");
+            cluster.await_followers(3);
+        }
+        clients.await_progress(&cluster);
+        outcome.code == Some(0)
+    });
+    assert!(has_yielded, "{}", cluster.report());
+    let leader = cluster.await_leader(&[1, 2]);
+    cluster.await_followers(leader);
+    clients.finish(&cluster);
+    if cluster.node(leader).target() == J {
+        cluster.try_transfer("").assert_refused(&format!("Server {leader} leads, and cannot hand"));
+        assert_eq!(cluster.try_transfer(&format!("--to {leader}")).code, Some(0));
+    }
+
+    let mut idle = cluster.client(3);
+    idle.exists("/later", true).unwrap();
+    idle.get("/zookeeper/config", true).unwrap();
+    cluster.await_same_zxid(&[1, 2, 3]);
+    cluster.node_mut(leader).kill();
+    let next = cluster.await_leader(&[3 - leader, 3]);
+    cluster.await_followers(next);
+    create(&mut cluster.client(3 - leader), "/later", b"");
+    assert_eq!(changed_paths(&mut idle), ["/later"]);
+}
+
+/// Ours has more history than server 1, so it wins the election after the crash of server 2.
+#[test]
+fn a_member_of_last_resort_leaves_the_leadership_to_java() {
+    let Some(mut cluster) = beside_java([J, J, Z]) else { return };
+    cluster.node(3).set_conf("leader.priority", "last-resort");
+    cluster.start_with_leader(2);
+    let mut client = cluster.client(3);
+    cluster.node_mut(1).kill();
+    create(&mut client, "/missed", b"");
+    cluster.node_mut(2).kill();
+    cluster.spawn(1);
+    cluster.await_followers(1);
+    client.delete("/missed", -1).unwrap();
+}
