@@ -8,10 +8,22 @@
 #[path = "../support/mod.rs"]
 mod support;
 
+/// The part of the ensemble tests' harness that starts members.
+#[path = "../ensemble/harness"]
+#[allow(dead_code, reason = "the ensemble tests use the rest")]
+mod harness {
+    pub mod administered;
+    pub mod cluster;
+    pub mod netns;
+    pub mod proxy;
+    pub mod release;
+}
+
 mod c_client;
 mod certificates;
 mod java_client;
 mod kazoo;
+mod maintenance;
 mod recorded;
 mod secure;
 mod tls;

@@ -379,6 +379,23 @@ public class ClientScenarios {
         }
     }
 
+    /** Writes and watches /java until it gets a child. The state must never change. */
+    static void steady() throws Exception {
+        try (Client a = new Client(120_000)) {
+            a.create("/lock", CreateMode.EPHEMERAL);
+            a.create("/n");
+            for (int version = 0; a.zk.setData("/java", null, version).getNumChildren() == 0; version++) {
+                a.zk.getData(root + "/n", true, null);
+                a.zk.setData(root + "/n", null, version);
+                a.event(Watcher.Event.EventType.NodeDataChanged, "/n");
+                Thread.sleep(5);
+            }
+            a.noEvent();
+            check(a.states.isEmpty(), "the states " + a.states);
+            check(a.zk.exists(root + "/lock", false) != null, "the ephemeral");
+        }
+    }
+
     static void readOnlyCapable() throws Exception {
         CountDownLatch connected = new CountDownLatch(1);
         ZooKeeper zk = new ZooKeeper(hosts, 10_000, event -> {

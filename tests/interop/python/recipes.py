@@ -514,6 +514,25 @@ def answers_that_come_together():
                 result.get(timeout=LIMIT)
 
 
+def steady():
+    """Holds a lock, and writes and watches /kazoo until it gets a child. The state must never change."""
+    zk = client(timeout=120.0)
+    states = []
+    zk.add_listener(states.append)
+    with zk.Lock(ROOT + "/lock"):
+        version = 0
+        while True:
+            fired = threading.Event()
+            zk.get("/kazoo", watch=lambda _, fired=fired: fired.set())
+            stat = zk.set("/kazoo", b"", version)
+            assert fired.wait(LIMIT)
+            if stat.numChildren:
+                break
+            version += 1
+            time.sleep(0.005)
+    assert not states, states
+
+
 def main():
     global HOSTS, ROOT
     HOSTS, scenario, *stores = sys.argv[1:]
