@@ -72,7 +72,7 @@ impl Template {
 
     /// sync of `parent/n<number>`.
     pub fn sync(parent: &str) -> Template {
-        Template::new(OpCode::Sync, &SyncRequest { path: Some(marked(parent).into()) })
+        Template::new(OpCode::Sync, &SyncRequest { path: Some(marked(parent)) })
     }
 
     /// getChildren of this node only.

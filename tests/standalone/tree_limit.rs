@@ -7,7 +7,7 @@ use zabkeeper::proto::{Acl, Code, CreateMode, OpCode};
 use crate::support::server::{Setup, Target, TestServer};
 use crate::support::{TIMEOUT, wait_until};
 
-const DATA: [u8; 100_000] = [7; 100_000];
+static DATA: [u8; 100_000] = [7; 100_000];
 
 fn gauge(server: &TestServer, name: &str) -> i64 {
     let answer = server.word("mntr");

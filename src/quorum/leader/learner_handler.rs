@@ -48,7 +48,7 @@ use crate::quorum::zab::proposals::LearnerAcks;
 
 /// From this version on learners receive the epoch before they report their state.
 const PROTOCOL_VERSION: i32 = 0x10000;
-/// The limit on packets before the introduction. No more than 21 bytes are useful.
+/// The limit on packets before the introduction. No more than 22 bytes are useful.
 const INTRODUCTION_LIMITS: Limits = Limits { buffer_bytes_max: 1024 };
 /// A larger buffer for requests is freed when they are submitted.
 const KEEP_BYTES_MAX: usize = 512 << 10;

@@ -9,7 +9,7 @@ use crate::harness::scenarios::{create, read, start_with_leader_3, try_create};
 use crate::support::peer::{op_check, op_create};
 use crate::support::server::Target::{Java as J, Zabkeeper as Z};
 
-const DATA: [u8; 300_000] = [7; 300_000];
+static DATA: [u8; 300_000] = [7; 300_000];
 
 /// 1 is of 3.4 if that is installed, because it knows the fewest error codes.
 #[test]
