@@ -179,26 +179,25 @@ fn a_joiner_that_no_configuration_names_gets_its_authenticated_connection() {
 fn servers_whose_names_move_are_found_again() {
     let network = Network::new();
     let address = |sid: i64| -> IpAddr { network.host(sid).parse().unwrap() };
-    let names = Arc::new(Mutex::new(BTreeMap::new()));
-    let table = Arc::clone(&names);
-    let resolver = Resolver::new(move |host: &str| {
-        let known = table.lock().get(host).copied();
-        let known: IpAddr = known.ok_or_else(|| io::Error::other("unknown host"))?;
-        Ok(vec![SocketAddr::new(known, 0)])
-    });
     let config: String = (1..=3)
         .map(|sid| format!("server.{sid}=pod-{sid}:{QUORUM_PORT}:{ELECTION_PORT}\n"))
         .collect();
-    let start = |sid| {
-        let mut peer = TestPeer::new(sid, &config);
-        peer.resolver = resolver.clone();
-        // Its own name may not be known yet.
-        peer.settings.election_port_bind_retry = 0;
-        Node::start(peer)
-    };
     for round in 0..2 {
-        // All have new addresses, and DNS learns them late.
-        names.lock().clear();
+        // All are new processes with new addresses, and DNS learns them late.
+        let names = Arc::new(Mutex::new(BTreeMap::new()));
+        let table = Arc::clone(&names);
+        let resolver = Resolver::new(move |host: &str| {
+            let known = table.lock().get(host).copied();
+            let known: IpAddr = known.ok_or_else(|| io::Error::other("unknown host"))?;
+            Ok(vec![SocketAddr::new(known, 0)])
+        });
+        let start = |sid| {
+            let mut peer = TestPeer::new(sid, &config);
+            peer.resolver = resolver.clone();
+            // Its own name may not be known yet.
+            peer.settings.election_port_bind_retry = 0;
+            Node::start(peer)
+        };
         let nodes = [1, 2, 3].map(start);
         let outcomes = nodes.each_ref().map(Node::start_election);
         for sid in 1..=3 {

@@ -160,6 +160,11 @@ fn production(target: Target) -> Cluster {
     reconfigure(&cluster, &[3], &voters(&cluster, &[2, 3, 4]));
     cluster.node_mut(1).kill();
     write(&cluster, 3, "/production");
+    // The others are a quorum without it, and its files are copied.
+    let zxid = cluster.await_same_zxid(&[2, 3, 4]);
+    cluster.await_that("the write in the log of 3", || {
+        (cluster.node(3).restored().zxid >= zxid).then_some(())
+    });
     cluster
 }
 

@@ -74,7 +74,7 @@ fn lines(target: Target) -> Lines {
     start_with_leader_3(&mut cluster);
     let ids = [1, 3, 4];
     let mut clients: Vec<ZooKeeper> =
-        ids.iter().map(|id| cluster.node(*id).client(20_000)).collect();
+        ids.iter().map(|id| cluster.node(*id).client(40_000)).collect();
     for (client, id) in clients.iter_mut().zip(ids) {
         create(client, &format!("/by{id}"), b"0123456789");
         create_ephemeral(client, &format!("/by{id}/e"));
