@@ -76,7 +76,12 @@ fn check_stop(ensemble: &mut Ensemble, leader: Sid) {
     for client in clients {
         let (server, path) = (ensemble.servers[&leader].address(), path_of(client.sid));
         if client.sid != leader {
-            client.expect_no_error("hand-over-unnoticed");
+            // The old leader follows for a moment, and may be chosen as an observer master.
+            let has_master = !ensemble.members.lines[&client.sid].is_voter
+                && ensemble.settings.has_option("observerMasterPort");
+            if !has_master {
+                client.expect_no_error("hand-over-unnoticed");
+            }
             continue;
         }
         let timeout = duration(ensemble.settings.ticks(SESSION_TICKS));
