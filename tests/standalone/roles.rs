@@ -342,7 +342,8 @@ fn a_server_starts_and_ends_in_one_order() {
         Ok(TracedChain(traced(), start_chain(server, log)?))
     });
     assert!(running.ok().unwrap().shutdown().is_some());
-    let expected = ["chain", "gauges", "opened", "services", "clients", "end of chain"];
+    // The role is asked about clients twice: first for the held ones.
+    let expected = ["chain", "gauges", "clients", "opened", "services", "clients", "end of chain"];
     assert_eq!(*trace.lock().unwrap(), expected);
     process.factory.shutdown();
 }
