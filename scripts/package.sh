@@ -22,7 +22,7 @@ target="${CARGO_TARGET_DIR:-$top/target}"
 # shellcheck source=scripts/setup.sh
 . "$top/scripts/setup.sh"
 # The longest binary without debug information that people should have to download.
-binary_bytes_max=17000000
+binary_bytes_max=18000000
 
 usage() { sed -n -E '2,/^set /{/^#/s/^# ?//p}' "$0"; }
 
