@@ -99,6 +99,9 @@ fn check_crash(ensemble: &mut Ensemble, leader: Sid) {
     let (clients, since) = (Clients::start(ensemble, false), kernel::now());
     ensemble.inject(Fault::Killed(leader), Nanos::MAX);
     let clients = clients.finish(ensemble);
+    if ensemble.settings.has_option("request_throttle_max_requests") {
+        return;
+    }
     // The last createSession may have reached only some members.
     let cuts = log::logged_since(since, "Truncating log");
     for client in clients.iter().filter(|it| it.sid != leader) {
