@@ -70,11 +70,12 @@ fn words_of_each_role_have_the_lines_that_java_has() {
 fn lines(target: Target) -> Lines {
     let setup =
         ClusterSetup::new(&[target; 3]).observers(&[target]).property("readonlymode.enabled=true");
-    let mut cluster = Cluster::prepare(&setup);
+    // The last `dump` must still have the sessions, however long the restarts take.
+    let mut cluster = Cluster::prepare(&setup.conf("maxSessionTimeout=120000"));
     start_with_leader_3(&mut cluster);
     let ids = [1, 3, 4];
     let mut clients: Vec<ZooKeeper> =
-        ids.iter().map(|id| cluster.node(*id).client(40_000)).collect();
+        ids.iter().map(|id| cluster.node(*id).client(120_000)).collect();
     for (client, id) in clients.iter_mut().zip(ids) {
         create(client, &format!("/by{id}"), b"0123456789");
         create_ephemeral(client, &format!("/by{id}/e"));

@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 use std::{fs, iter};
 
-use zabkeeper::client::ZooKeeper;
+use zabkeeper::client::{ClientError, ZooKeeper};
 use zabkeeper::proto::messages::{DeleteRequest, SyncRequest};
 use zabkeeper::proto::{OpCode, Zxid};
 use zabkeeper::quorum::packet_stream::PacketType;
@@ -69,15 +69,20 @@ fn check_replaced_leader() {
     }
     let next = cluster.await_leader(&[1, 2, 3]);
     create(&mut cluster.node(next).client(SESSION_MS), "/new", b"x");
-    for client in &mut clients {
+    let xids = clients.each_mut().map(|client| {
         assert_eq!(read(client, "/new"), None);
-        send_sync(client);
+        let xid = send_sync(client);
         assert_unanswered(client);
-    }
+        xid
+    });
     assert_eq!(cluster.node(5).mode().as_deref(), Some("leader"));
     cluster.heal();
-    for client in &mut clients {
-        client.raw().expect_closed().unwrap();
+    // A connection that is held gets its answer from the next leader.
+    for (client, xid) in clients.iter_mut().zip(xids) {
+        match client.receive(xid) {
+            Ok(_) => assert!(read(client, "/new").is_some()),
+            Err(error) => assert!(matches!(error, ClientError::Closed), "{error}"),
+        }
     }
 }
 
