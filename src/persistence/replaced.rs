@@ -195,9 +195,10 @@ impl FileTxnSnapLog {
             self.remove_replaced()?;
             keep_same_name(disk, self.snap_dir(), &to)?;
             disk.rename(&from, &to).at("rename", &from)?;
-            disk.sync_dir(self.snap_dir()).at("sync", self.snap_dir())?;
-            disk.sync_dir(&folder).at("sync", &folder)?;
         }
+        // Also if an earlier process has moved it: that one may have been killed before these syncs.
+        disk.sync_dir(self.snap_dir()).at("sync", self.snap_dir())?;
+        disk.sync_dir(&folder).at("sync", &folder)?;
         let snapshots = sort_data_dir(disk, self.snap_dir(), SNAPSHOT_FILE_PREFIX)?;
         let old = snapshots.into_iter().rev().filter(|file| file.path != to);
         set_aside(disk, self.snap_dir(), old)?;
