@@ -67,6 +67,8 @@ pub struct QuorumDatabase {
     membership: CurrentMembership,
     config: Arc<ServerConfig>,
     metrics: Arc<ServerMetrics>,
+    /// The start of the last epoch that this server has led, and the last transaction before it.
+    led_epoch: Option<(Zxid, Zxid)>,
 }
 
 /// The database while a thread of a role owns its log.
@@ -75,13 +77,14 @@ pub struct LentDatabase {
     membership: CurrentMembership,
     config: Arc<ServerConfig>,
     metrics: Arc<ServerMetrics>,
+    led_epoch: Option<(Zxid, Zxid)>,
 }
 
 impl LentDatabase {
     /// Called when the thread has ended and returned its log, closed.
     pub fn give_back(self, snap_log: FileTxnSnapLog) -> QuorumDatabase {
-        let LentDatabase { db, membership, config, metrics } = self;
-        QuorumDatabase { db, snap_log, membership, config, metrics }
+        let LentDatabase { db, membership, config, metrics, led_epoch } = self;
+        QuorumDatabase { db, snap_log, membership, config, metrics, led_epoch }
     }
 }
 
@@ -107,6 +110,7 @@ impl QuorumDatabase {
             membership: membership.clone(),
             config: Arc::clone(config),
             metrics: Arc::clone(metrics),
+            led_epoch: None,
         })
     }
 
@@ -141,14 +145,27 @@ impl QuorumDatabase {
 
     /// Passes the log to the thread of a role that appends to it.
     pub fn lend_log(self) -> (LentDatabase, FileTxnSnapLog) {
-        let QuorumDatabase { db, snap_log, membership, config, metrics } = self;
-        (LentDatabase { db, membership, config, metrics }, snap_log)
+        let QuorumDatabase { db, snap_log, membership, config, metrics, led_epoch } = self;
+        (LentDatabase { db, membership, config, metrics, led_epoch }, snap_log)
     }
 
     /// The last zxid in the log or the snapshot. After `load` and `fast_forward` the tree has it
     /// too.
     pub fn last_logged_zxid(&self) -> Zxid {
         self.db.last_processed_zxid()
+    }
+
+    /// Like [`last_logged_zxid`](Self::last_logged_zxid), but the transaction before it if that is the
+    /// start of this server's own epoch. Followers of that epoch end there.
+    pub fn last_txn_zxid(&self) -> Zxid {
+        let last = self.last_logged_zxid();
+        self.led_epoch.filter(|(start, _)| *start == last).map_or(last, |(_, before)| before)
+    }
+
+    /// Makes `start` the zxid that the next transaction follows, on a leader.
+    pub fn begin_epoch(&mut self, start: Zxid) {
+        self.led_epoch = (start.counter() == 0).then(|| (start, self.last_txn_zxid()));
+        self.set_last_processed_zxid(start);
     }
 
     /// Applies the transactions that are in the log but not in the tree (Java:

@@ -57,7 +57,7 @@ pub fn lead(peer: &Arc<QuorumPeer>, mut database: QuorumDatabase) -> RoleResult 
         last_zxid: database.last_logged_zxid(),
     };
     let source = TxnLogSource::new(&database.snap_log, peer.config().storage.snapshot_size_factor);
-    let leader = Leader::new(peer, &database.db, source, summary, has_changed_tree, sender);
+    let leader = Leader::new(peer, &database, source, summary, has_changed_tree, sender);
     let ended = Arc::clone(&leader);
     let _hook = peer.shutdown().on_stop(move || ended.end("the server shuts down"));
     let ear = Arc::clone(&leader);
@@ -101,7 +101,7 @@ fn lead_with(
         }
     };
     let start = initial_zxid(leader, start);
-    database.set_last_processed_zxid(start);
+    database.begin_epoch(start);
     database.show_config();
     // Without a snapshot the next start would take the skipped zxids for lost transactions.
     if start.counter() != 0

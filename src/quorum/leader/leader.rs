@@ -29,6 +29,7 @@ use crate::common::time;
 use crate::metrics::ServerMetrics;
 use crate::proto::{ServerId, Zxid};
 use crate::quorum::commit_processor::CommitProcessor;
+use crate::quorum::quorum_database::QuorumDatabase;
 use crate::quorum::quorum_peer::QuorumPeer;
 use crate::quorum::session::leader_session_tracker::LeaderSessionTracker;
 use crate::quorum::zab::ack_connections::AckStatus;
@@ -74,17 +75,17 @@ impl Leader {
     /// without a transaction. `events` receives the reasons for the end of the role.
     pub fn new(
         peer: &Arc<QuorumPeer>,
-        db: &Arc<ZkDatabase>,
+        database: &QuorumDatabase,
         txn_log_source: TxnLogSource,
         summary: StateSummary,
         has_changed_tree: bool,
         events: Sender<LeaderEvent>,
     ) -> Arc<Leader> {
-        let live = peer.live_settings();
+        let (db, live) = (&database.db, peer.live_settings());
         let throttler = LearnerSyncThrottler::new;
         Arc::new(Leader {
             epoch: EpochGate::new(peer, summary),
-            broadcast: Broadcast::new(peer, db, summary.last_zxid, events),
+            broadcast: Broadcast::new(peer, db, database.last_txn_zxid(), events),
             learners: Learners::default(),
             sessions: LearnerSessions::new(peer.metrics()),
             tree_poll: TreePoll::new(peer, db, has_changed_tree),

@@ -464,6 +464,22 @@ fn what_is_outstanding_follows_a_cut() {
 }
 
 #[test]
+fn after_an_epoch_without_transactions_a_leader_still_knows_its_last_one() {
+    let last = 0x1_0000_0002;
+    let mut leading = Leading::start(&[last - 1, last], "");
+    let _follower = leading.synced(1, 1, last);
+    leading.listen();
+    leading.peer.shutdown().stop();
+    let mut database = leading.end();
+    assert_eq!(database.last_logged_zxid(), Zxid(0x2_0000_0000));
+    assert_eq!(database.last_txn_zxid(), Zxid(last));
+    database.begin_epoch(Zxid(0x3_0000_0000));
+    assert_eq!(database.last_txn_zxid(), Zxid(last));
+    database.set_last_processed_zxid(Zxid(0x3_0000_0001));
+    assert_eq!(database.last_txn_zxid(), Zxid(0x3_0000_0001));
+}
+
+#[test]
 fn the_missing_part_of_the_history_is_sent() {
     let history: Vec<i64> = (1..=5).map(|counter| 0x1_0000_0000 + counter).collect();
     let leading = Leading::start(&history, "");

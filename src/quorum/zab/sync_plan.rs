@@ -162,7 +162,7 @@ pub fn plan(peer: Zxid, history: &LeaderHistory<'_>, options: SyncOptions) -> Sy
     if peer == history.last_processed {
         return nothing_but(SyncStart::Diff(peer), peer);
     }
-    if peer == history.base && peer != Zxid::NONE && history.begins_after_base() {
+    if history.is_at_base(peer) && history.begins_after_base() {
         // Memory has no earlier transactions, but the learner has all of them.
         let entries: Vec<_> = history.entries().cloned().collect();
         if is_contiguous(peer, &entries) {
@@ -186,7 +186,7 @@ pub fn plan(peer: Zxid, history: &LeaderHistory<'_>, options: SyncOptions) -> Sy
             Err(reason) => SyncPlan::Snapshot(reason),
         };
     }
-    if peer < min && options.is_txn_log_sync_enabled {
+    if peer < min && options.is_txn_log_sync_enabled && history.knows_its_last_txn() {
         return SyncPlan::TxnLog;
     }
     SyncPlan::Snapshot(SnapReason::TooOld)
@@ -200,12 +200,26 @@ impl LeaderHistory<'_> {
         self.committed.iter().chain(later)
     }
 
+    /// Whether a learner has just the history that the leader's epoch began with. The start of an
+    /// earlier epoch without transactions stands for that too.
+    fn is_at_base(&self, peer: Zxid) -> bool {
+        let is_empty_epoch =
+            begins_epoch(peer) && self.base < peer && peer.epoch() < self.last_processed.epoch();
+        self.base != Zxid::NONE && (peer == self.base || is_empty_epoch)
+    }
+
     /// Whether memory holds exactly the transactions since the start of the leader's epoch.
     fn begins_after_base(&self) -> bool {
         let first = self.entries().next().map(|entry| entry.zxid());
         first.is_none_or(|first| {
             first.counter() == 1 && first.epoch() == self.last_processed.epoch()
         })
+    }
+
+    /// Without that nothing shows whether the log is complete. A server that has started from a snapshot
+    /// of an epoch's start does not know.
+    fn knows_its_last_txn(&self) -> bool {
+        !begins_epoch(self.max()) || (self.base != Zxid::NONE && !begins_epoch(self.base))
     }
 
     /// The oldest transaction in memory. Without any, the last processed one, as in Java.
@@ -224,7 +238,7 @@ impl LeaderHistory<'_> {
     pub fn join(&self, last: Zxid) -> Option<Vec<Arc<TxnLogEntry>>> {
         let rest: Vec<_> = self.entries().filter(|entry| entry.zxid() > last).cloned().collect();
         let joins = match rest.first() {
-            None => last >= self.max(),
+            None => last >= self.max() || (last == self.base && begins_epoch(self.max())),
             // Across the border of an epoch only memory itself proves that nothing is missing.
             Some(first) => last >= self.min() || first.zxid() == last.next(),
         };

@@ -279,6 +279,28 @@ fn the_log_joins_memory_without_a_hole() {
 }
 
 #[test]
+fn in_an_epoch_without_transactions_the_log_must_end_where_the_epoch_began() {
+    check_based("5:9", "7:0", "", "", "5:8", "LOG");
+    let none = entries("");
+    let history = LeaderHistory {
+        base: zxid("5:9"),
+        last_processed: zxid("7:0"),
+        committed: &none,
+        to_be_applied: &none,
+    };
+    assert_eq!(history.join(zxid("5:8")), None);
+    assert_eq!(history.join(zxid("5:9")), Some(vec![]));
+    check_based("5:9", "7:0", "", "", "6:0", "DIFF 6:0 | 6:0");
+    check_based("5:9", "7:1", "7:1", "", "6:0", "DIFF 7:1 P7:1 C7:1 | 7:1");
+    check_based("5:9", "7:0", "", "", "5:0", "LOG");
+    check_based("5:9", "7:0", "", "", "8:0", "SNAP TooOld");
+    // After a snapshot of an epoch's start no record of the log could join memory.
+    check_based("6:0", "6:0", "", "", "5:9", "SNAP TooOld");
+    check_based("6:0", "7:0", "", "", "5:9", "SNAP TooOld");
+    check_based("6:0", "7:1", "7:1", "", "5:9", "LOG");
+}
+
+#[test]
 fn what_only_a_snapshot_holds_is_not_left_out() {
     // Taken over from a leader, while the log ended before that. Then an epoch began.
     check_log_with(&["5:9"], "5:2", "5:1 5:2 6:1", "DIFF 9:9 Gap | 5:2");
