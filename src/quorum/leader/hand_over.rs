@@ -11,13 +11,17 @@
 //! There is no way back after PAUSE: if the successor fails, another one is named, or the leader
 //! itself. Java's learners get none of these packets. They lose their leader, and find the next one.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::bounded;
 
 use super::broadcast::LeaderEvent;
-use super::hand_over_steps::{STOP_TIMEOUT_MIN, has_answered_all, stop_timeout, wait_until};
+use super::hand_over_steps::{
+    FLUSH_TIMEOUT, STOP_TIMEOUT_MIN, has_answered_all, stop_timeout, wait_until,
+};
 use super::leader::Leader;
+use super::learner_link::LearnerLink;
 use super::learner_master::LearnerMaster;
 use crate::proto::ServerId;
 use crate::quorum::peer_state::ZabState;
@@ -27,8 +31,7 @@ use crate::server::timers::container_manager::ContainerServer;
 
 /// The time for each of the two waits. After it, the clients of a slow member lose their connections.
 const STEP_TIMEOUT: Duration = Duration::from_millis(500);
-/// The time for the last packets to leave. Only a learner that hangs has more than a few.
-const FLUSH_TIMEOUT: Duration = Duration::from_millis(100);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 const SERVING_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Asks the leading thread to hand over, and waits until this server serves again. Returns the leader.
@@ -36,6 +39,11 @@ pub(super) fn request(leader: &Leader, cause: Cause) -> Result<ServerId, String>
     let peer = leader.peer();
     if cause == Cause::Operator(Some(peer.my_id())) {
         return Ok(peer.my_id());
+    }
+    if let Cause::Operator(Some(sid)) = cause
+        && hangs(leader, sid)
+    {
+        return Err(format!("Server {sid} does not answer"));
     }
     let timeout = match cause {
         Cause::Stop => stop_timeout(peer),
@@ -54,6 +62,18 @@ pub(super) fn request(leader: &Leader, cause: Cause) -> Result<ServerId, String>
         }
     }
     Ok(peer.state().current_vote().id)
+}
+
+/// Whether this server is connected, and answers no probe. After PAUSE it would be too late to refuse.
+fn hangs(leader: &Leader, sid: ServerId) -> bool {
+    let followers = leader.broadcast.forwarding_followers();
+    let follows = |link: &&Arc<LearnerLink>| link.has_history() && !link.sid_probe().is_extra();
+    let Some(link) = followers.iter().filter(follows).find(|link| link.sid() == sid) else {
+        return false;
+    };
+    let probe = leader.learners.next_link_id();
+    link.ask(probe, leader.peer().metrics());
+    !wait_until(PROBE_TIMEOUT, || link.is_closed() || link.sid_probe().answered() >= probe)
 }
 
 /// Brings the role to the point where it can end with nothing in flight. Unless it is refused, call

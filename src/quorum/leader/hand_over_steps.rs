@@ -15,6 +15,9 @@ use crate::server::state::zookeeper_server::ZooKeeperServer;
 /// Writes wait during a hand-over, so each of its steps is noticed soon.
 const POLL_INTERVAL: Duration = Duration::from_micros(200);
 
+/// The time for the last packets to leave. Only a learner that hangs has more than a few.
+pub(super) const FLUSH_TIMEOUT: Duration = Duration::from_millis(100);
+
 /// The least time that a server that stops waits for the next leader.
 pub(super) const STOP_TIMEOUT_MIN: Duration = Duration::from_secs(2);
 
@@ -49,9 +52,13 @@ impl Learners {
         move || asked.iter().all(|link| link.is_closed() || link.hand_over().lock().is_paused)
     }
 
-    /// Tells them who leads next. `last` is the last proposal.
+    /// Tells them who leads next, and waits until they have left. `last` is the last proposal.
     pub(crate) fn name_leader(&self, next: ServerId, last: Zxid, metrics: &ServerMetrics) {
-        self.send_to_ours(PacketType::NextLeader, last, Some(&next.0.to_be_bytes()), metrics);
+        let next = next.0.to_be_bytes();
+        let mut told = self.send_to_ours(PacketType::NextLeader, last, Some(&next), metrics);
+        told.retain(|link| link.hand_over().lock().is_paused);
+        // Closing a socket with a late ACK in it resets the connection, and may drop this packet.
+        wait_until(FLUSH_TIMEOUT, || told.iter().all(|link| link.is_closed()));
     }
 
     fn send_to_ours(

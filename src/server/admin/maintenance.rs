@@ -155,6 +155,11 @@ pub(super) fn transfer_leadership(
     request: &mut Request<'_>,
     json: &mut Json,
 ) -> Done {
+    let mut body = String::new();
+    let read = request.body().take(BODY_BYTES_MAX).read_to_string(&mut body);
+    if read.is_err() || !matches!(body.trim(), "" | "{}") {
+        return Err((400, "This command takes no body: name the server as ?to=ID".to_owned()));
+    }
     let to = request.parameter("to").map(|text| {
         let wrong = || (400, format!("to={text}: not the id of a server"));
         text.trim().parse().map(ServerId).map_err(|_| wrong())

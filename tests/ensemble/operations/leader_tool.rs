@@ -38,6 +38,13 @@ fn a_refused_transfer_has_its_reason_and_changes_nothing() {
     }
     let get = format!("GET /commands/transfer_leadership HTTP/1.0\r\n{IP}\r\n");
     assert_eq!(http::request(cluster.admin(3), &get, b"").status, 405);
+    let with_body =
+        format!("POST /commands/transfer_leadership HTTP/1.0\r\n{IP}Content-Length: 4\r\n\r\n");
+    let answer = http::request(cluster.admin(3), &with_body, b"to=2");
+    assert!(answer.status == 400 && answer.text().contains("takes no body"), "{}", answer.text());
+    cluster.node(2).pause();
+    cluster.try_transfer("--to 2").assert_refused("Server 2 does not answer");
+    cluster.node(2).resume();
 
     let same = cluster.try_transfer("--to 3");
     assert_eq!((same.code, same.out.as_str()), (Some(0), "Server 3 leads already.\n"));
@@ -59,7 +66,7 @@ fn a_refused_transfer_has_its_reason_and_changes_nothing() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
     let admins = [silent.local_addr().unwrap(), cluster.admin(1), cluster.admin(3)];
     command.args(["leader", "transfer", "--timeout", "3", "--admin"]);
-    let moved = Outcome::of(command.arg(admins.map(|it| it.to_string()).join(",")));
+    let moved = Outcome::of(command.arg(admins.map(|it| it.to_string()).join(", ")));
     assert_eq!(moved.out, "Server 2 leads now, in place of server 3.\n", "{moved:?}");
 
     cluster.node_mut(2).kill();
