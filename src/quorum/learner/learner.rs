@@ -522,6 +522,11 @@ impl Learner<'_> {
                 self.peer.state().set_sync_mode(SyncMode::None);
                 self.connected()?.link.send_acks([zxid]);
                 log::info!("Sent ack to leader with zxid {zxid}");
+                if self.peer.server_slot().is_stopping() {
+                    // Its UPTODATE waits for other followers, and they join only if its vote is the
+                    // leader's.
+                    self.peer.state().update_election_vote(zxid.epoch());
+                }
             }
             LearnerAction::SeeConfig { config, is_logged } => {
                 self.see_config(&config, is_logged)?

@@ -25,9 +25,21 @@ fn a_follower_drains() {
     stop(1, &[2, 3]);
 }
 
-/// Server 1 cannot reach the successor for a while, so the old leader is part of its only quorum.
 #[test]
 fn a_leader_that_stops_stays_until_the_others_are_a_quorum() {
+    stop_with_late_follower(|_| {});
+}
+
+#[test]
+fn a_follower_that_has_missed_the_successors_name_joins_while_the_old_leader_stays() {
+    stop_with_late_follower(|cluster| {
+        cluster.node_mut(1).kill();
+        cluster.spawn(1);
+    });
+}
+
+/// Server 1 cannot reach the successor for a while, so the old leader is part of its only quorum.
+fn stop_with_late_follower(meanwhile: fn(&mut Administered)) {
     let mut cluster = Administered::prepare(&patient(&[Z; 3]).links());
     cluster.node(1).set_conf("leader.priority", "last-resort");
     cluster.start_with_leader(3);
@@ -37,9 +49,12 @@ fn a_leader_that_stops_stays_until_the_others_are_a_quorum() {
     cluster.await_leader(&[2]);
     let has_ended = || (!cluster.node_mut(3).is_running()).then_some(());
     assert_eq!(wait_until(Duration::from_secs(1), has_ended), None);
+    let epoch = cluster.node(2).epoch("currentEpoch");
+    meanwhile(&mut cluster);
     cluster.heal();
     assert_eq!(cluster.node_mut(3).await_end().unwrap().code(), Some(0));
     clients.finish(&cluster);
+    assert_eq!([1, 2].map(|id| cluster.node(id).epoch("currentEpoch")), [epoch; 2]);
 }
 
 fn stop(id: usize, others: &[usize]) {
