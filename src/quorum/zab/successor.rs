@@ -147,9 +147,9 @@ impl Succession<'_> {
             return Err(Refusal::CannotBeNamed(sid));
         }
         match best.filter(|best| best.rank() > named.rank()) {
-            Some(best) => Err(Refusal::Outranked(best.sid)),
-            None if self.my_priority > named.rank() => Err(Refusal::Outranked(self.my_id)),
-            None => Ok(Successor::Named(sid)),
+            Some(best) if best.rank() > self.my_priority => Err(Refusal::Outranked(best.sid)),
+            _ if self.my_priority > named.rank() => Err(Refusal::Outranked(self.my_id)),
+            _ => Ok(Successor::Named(sid)),
         }
     }
 
@@ -231,6 +231,8 @@ mod tests {
             ("nbn", to(2), named(2)),
             ("nnp", to(2), outranked(3)),
             ("pnn", to(2), outranked(1)),
+            ("plj", to(2), outranked(1)),
+            ("lln", to(2), outranked(3)),
             ("nnj", to(3), Err(Refusal::CannotBeNamed(ServerId(3)))),
             ("nnjjj", to(2), Err(Refusal::CannotBeNamed(ServerId(2)))),
             ("nn-", to(3), Err(Refusal::Absent(ServerId(3)))),
