@@ -70,6 +70,11 @@ impl<'a> Probe<'a> {
         Ok(Probe { dir, security: credentials::security(dir, cluster)? })
     }
 
+    /// See [`active`].
+    pub(super) fn active(&self, cluster: &Cluster) -> Vec<NodeId> {
+        active(self.dir, cluster)
+    }
+
     pub(super) fn endpoint(&self, node: &Node) -> Endpoint {
         Endpoint::from(SocketAddr::from((Ipv4Addr::LOCALHOST, node.client_port)))
             .with(&self.security)
@@ -113,7 +118,7 @@ impl<'a> Probe<'a> {
                 states.iter().all(NodeState::is_serving)
             });
         }
-        let mut watched = active(self.dir, cluster);
+        let mut watched = self.active(cluster);
         watched.extend(Vec::from_iter(ids.iter().filter(|id| !watched.contains(id))));
         let has_groups = self.dir.has_groups(cluster);
         self.await_all(cluster, &watched, timeout, "not settled", &|states| {
@@ -128,7 +133,7 @@ impl<'a> Probe<'a> {
             let is_observer = cluster.node(state.id).is_ok_and(|node| node.role == Role::Observer);
             state.is_serving() && (state.role == "observer") == is_observer
         };
-        self.await_all(cluster, &active(self.dir, cluster), timeout, "not serving", &|states| {
+        self.await_all(cluster, &self.active(cluster), timeout, "not serving", &|states| {
             states.iter().all(has_its_role) && states.iter().filter(|s| s.is_leader()).count() == 1
         })
     }

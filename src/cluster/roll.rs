@@ -26,8 +26,12 @@ pub(super) fn await_turn(
             Ok(next) => return Ok(next),
             Err(why) => why,
         };
-        // If all members serve, waiting changes nothing.
-        if ensemble.health() == Health::Healthy || Instant::now() >= deadline {
+        // If all members that run also serve, waiting changes nothing.
+        let serves =
+            |id: &NodeId| ensemble.server(ServerId(i64::from(*id))).is_some_and(Server::is_up);
+        let is_settled = ensemble.health() == Health::Healthy
+            || (done.is_empty() && probe.active(cluster).iter().all(serves));
+        if is_settled || Instant::now() >= deadline {
             return Err(if done.is_empty() { refused(why) } else { failed(why) });
         }
         sleep(POLL_INTERVAL);
@@ -56,7 +60,10 @@ fn turn(
     for id in left.iter().filter(|id| is_healthy || Some(*id) == next) {
         let (answer, why) = ensemble.can_stop(sid(id));
         if answer != Answer::Yes {
-            return Err(format!("node {id} may not be stopped. {why} `restart` does not ask."));
+            let state = ensemble.summary().join(" ");
+            return Err(format!(
+                "node {id} may not be stopped. {why} {state} `restart` does not ask."
+            ));
         }
     }
     Ok(next.copied())

@@ -65,6 +65,7 @@ fn a_roll_does_not_cost_the_quorum() {
     assert_eq!(text.matches(" follower ").count(), 1, "{text}");
 
     cluster.refuses("roll 3 --wait 1", "node 3 may not be stopped. No quorum serves without it.");
+    cluster.refuses("roll 3 --wait 3600", &format!("Not serving: server {stopped}."));
     cluster.refuses("roll --wait 0", "has to wait");
     // The stopped node starts first, and then the others have their turns.
     assert_eq!(restarted(&cluster.run("roll")).len(), 2);
