@@ -86,7 +86,7 @@ fn refusal(answer: &str) -> Option<&'static str> {
     match answer.lines().next() {
         None => Some("no answer: the server does not know the word, or the port expects TLS"),
         Some("This ZooKeeper instance is not currently serving requests") => {
-            Some("the server is starting, or has no quorum")
+            Some("the server is starting or stopping, or has no quorum")
         }
         Some(line) if line.ends_with("is not executed because it is not in the whitelist.") => {
             Some("the word is not in the server's 4lw.commands.whitelist")

@@ -146,8 +146,8 @@ fn outcome(old: i64, answer: &Answer) -> Result<String, String> {
     if answer.status == 405 || why.starts_with("Unknown command") {
         return Err(format!(
             "Server {old} leads, and cannot hand over: it is Java's ZooKeeper, or zabkeeper 0.1.0. \
-             Restart it instead. The others then elect a leader, and zabkeeper's members keep \
-             their idle clients."
+             Restart it instead, if `zabkeeper status --can-stop {old}` allows that. The others \
+             then elect a leader, and zabkeeper's members keep their idle clients."
         ));
     }
     match (answer.status, answer.get("leader_id").and_then(Value::as_i64)) {
