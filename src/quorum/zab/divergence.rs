@@ -12,7 +12,7 @@
 //!   unconfirmed tree does not count as a vote for it, neither in later leaderships nor after a
 //!   restart. Otherwise one wrong leader could win over the others one by one. The copy counts
 //!   again when a quorum of other trees agrees with it, or when all voters are there and none has
-//!   another tree.
+//!   another tree. A copy of a confirmed tree counts from its next connection on.
 //! - A leader whose tree differs from those of a quorum steps down and lets another server lead.
 //!   Then it is a learner whose tree differs.
 //! - Each of these happens to a member at most once an hour, so that a wrong verdict does not

@@ -26,6 +26,8 @@ pub struct Ensemble {
     pub proposed: Vec<Members>,
     /// The list that each server got when it last joined, until it is asked to leave.
     pub joiners: BTreeMap<Sid, Members>,
+    /// Whether one request has removed or moved a quorum of the voters.
+    pub has_moved_a_quorum: bool,
     /// The times in which clients may lose their sessions.
     pub disturbances: Vec<Range<Instant>>,
     /// Each with the time of its repair.
@@ -53,6 +55,7 @@ impl Ensemble {
             members,
             proposed,
             joiners,
+            has_moved_a_quorum: false,
             disturbances,
             faults,
             restarts,
@@ -211,6 +214,10 @@ impl Ensemble {
         } else if code == 2 && self.joiners.contains_key(&sid) && asks_whose_data(sid) {
             // It returns with old data, after the members have moved. Its error says what to do.
             count("returning servers that ask whose data they have");
+            self.choose_data(sid);
+        } else if code == 2 && self.has_moved_a_quorum && asks_whose_data(sid) {
+            // It died between its data and its configuration file, and these share too few voters.
+            count("servers that ask whose data they have after a quorum has moved");
             self.choose_data(sid);
         } else {
             fail("no-exit", &format!("zk{sid} has exited with {code}"));

@@ -120,10 +120,14 @@ fn knows_no_voter(ensemble: &Ensemble, sid: Sid) -> bool {
         let dynamic = zoo_cfg.lines().find_map(|line| line.strip_prefix("dynamicConfigFile="));
         read("/zk/data/version-2/activatedConfig").or_else(|| read(dynamic?)).unwrap_or(zoo_cfg)
     });
+    // Newer members from a vote are in no file, and may lack the observers that once were voters.
+    let has_newer = log::logged_since(0, "Received version").iter().any(|(by, _)| *by == sid);
     let is_known = |(other, line): (&Sid, &Line)| {
         let (start, end) =
             (format!("server.{other}="), format!(":{}:participant", line.election_port));
-        *other != sid && known.lines().any(|text| text.starts_with(&start) && text.contains(&end))
+        *other != sid
+            && (line.is_voter || !has_newer)
+            && known.lines().any(|text| text.starts_with(&start) && text.contains(&end))
     };
     let members = &ensemble.members;
     ensemble.settings.has_reconfig

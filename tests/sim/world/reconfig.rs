@@ -47,6 +47,9 @@ impl Operator {
         if new == old || !new.lines.iter().any(stays) {
             return;
         }
+        let leaves = |sid: &Sid| !new.lines.get_key_value(sid).is_some_and(stays);
+        ensemble.has_moved_a_quorum |=
+            old.is_quorum(&old.ids().into_iter().filter(leaves).collect());
         for sid in new.ids().into_iter().filter(|sid| !old.contains(*sid)) {
             start_joiner(ensemble, sid, new.lines[&sid]);
         }

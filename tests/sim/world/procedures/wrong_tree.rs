@@ -9,7 +9,7 @@ use crate::world::ensemble::Ensemble;
 use crate::world::fault::Fault;
 use crate::world::members::Sid;
 use crate::world::settings::Settings;
-use crate::world::{probe, progress};
+use crate::world::{log, probe, progress};
 
 pub const MINORITY: Procedure =
     Procedure { name: "procedures: wrong tree", fits: can_compare, steps: outvote };
@@ -41,7 +41,8 @@ fn outvote(ensemble: &mut Ensemble, data: &mut Acknowledged) {
         }
         _ => favourite,
     };
-    let is_alone = ensemble.rng.is_one_in(3);
+    // A follower that has got a snapshot confirms nothing before its next connection.
+    let is_alone = ensemble.rng.is_one_in(3) && log::logged_since(0, "Sending snapshot").is_empty();
     let value = write_everywhere(ensemble, data);
     let stopped = if is_alone { vec![sid] } else { members.clone() };
     stop(ensemble, &stopped);
