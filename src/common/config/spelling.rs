@@ -14,11 +14,11 @@ pub(super) fn suggest_key(wrong: &str) -> Option<&'static str> {
     // A short name resembles many.
     let distance_max = (lower.len() / 5).min(3);
     let keys = OPTIONS.iter().filter(|option| {
-        let is_pattern = option.key.contains(['*', '<']) || option.key.ends_with(".N");
+        let is_pattern = || option.key.contains(['*', '<']) || option.key.ends_with(".N");
         // Keys are ASCII. Names are as far from each other as their lengths are, or farther.
         let has_fitting_length = option.key.len().abs_diff(lower.len()) <= distance_max;
         has_fitting_length
-            && !is_pattern
+            && !is_pattern()
             && !matches!(option.status, Status::Client | Status::Scripts)
     });
     // Each start asks about all of its keys, and most are right.
