@@ -8,18 +8,26 @@
 use std::hint::black_box;
 
 use super::request_processor::ToApply;
+use crate::proto::multi::MultiOp;
 use crate::proto::{Txn, TxnLogEntry};
 use crate::server::request::Request;
+use crate::server::request_body::RequestBody;
 use crate::tree::{DataTree, FoundNode};
 
 /// The number of requests to load at once. More would push the first ones out of the nearest cache.
 const AHEAD_MAX: usize = 64;
+
 /// Loads what `Prep` needs: the nodes that the writes name.
 pub(super) fn for_prep(tree: &DataTree, requests: &[Box<Request>]) {
     black_box(requests.iter().fold(0, |sum, request| sum ^ request.cxid));
     // A read only has to keep its order here.
     let writes = requests.iter().filter(|request| request.body.is_write());
     tree.prefetch(writes.filter_map(|request| request.body.path()));
+    let ops = requests.iter().flat_map(|request| match &request.body {
+        RequestBody::Multi(multi) => multi.ops.as_slice(),
+        _ => &[],
+    });
+    tree.prefetch(ops.take(AHEAD_MAX).map(MultiOp::path));
 }
 
 /// Loads what the last stage needs: the transactions, and the nodes that they change.
@@ -30,6 +38,11 @@ pub(super) fn for_final(tree: &DataTree, work: &[ToApply]) {
     tree.prefetch(txns().filter_map(|(entry, found)| unknown_path(&entry.txn, found)));
     let changes = txns().filter(|(entry, _)| entry.txn.created_path().is_none());
     tree.prefetch_again(changes.filter_map(|(_, found)| found));
+    let parts = txns().flat_map(|(entry, _)| match &entry.txn {
+        Txn::Multi(parts) => parts.as_slice(),
+        _ => &[],
+    });
+    tree.prefetch(parts.take(AHEAD_MAX).filter_map(|part| unknown_path(part, None)));
 }
 
 fn txn_of(next: &ToApply) -> Option<(&TxnLogEntry, Option<FoundNode>)> {
