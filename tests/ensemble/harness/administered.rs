@@ -51,16 +51,22 @@ pub struct Administered {
     ports: Vec<Port>,
 }
 
+/// Creates a cluster, and gives each member an admin server.
+pub fn administered(setup: &ClusterSetup) -> (Cluster, Vec<Port>) {
+    let cluster = Cluster::prepare(setup);
+    let ports: Vec<Port> = cluster.ids().map(|_| Port::claim().unwrap()).collect();
+    for (id, port) in cluster.ids().zip(&ports) {
+        cluster.node(id).set_conf("admin.enableServer", "true");
+        cluster.node(id).set_conf("admin.serverAddress", "127.0.0.1");
+        cluster.node(id).set_conf("admin.serverPort", &port.number().to_string());
+    }
+    (cluster, ports)
+}
+
 impl Administered {
     /// Creates it without starting it.
     pub fn prepare(setup: &ClusterSetup) -> Administered {
-        let cluster = Cluster::prepare(setup);
-        let ports: Vec<Port> = cluster.ids().map(|_| Port::claim().unwrap()).collect();
-        for (id, port) in cluster.ids().zip(&ports) {
-            cluster.node(id).set_conf("admin.enableServer", "true");
-            cluster.node(id).set_conf("admin.serverAddress", "127.0.0.1");
-            cluster.node(id).set_conf("admin.serverPort", &port.number().to_string());
-        }
+        let (cluster, ports) = administered(setup);
         Administered { cluster, ports }
     }
 

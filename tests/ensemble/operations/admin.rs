@@ -7,24 +7,13 @@ use serde_json::Value;
 use zabkeeper::compare::launch::port::Port;
 use zabkeeper::proto::{Acl, Id};
 
+use crate::harness::administered::administered;
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::scenarios::{create, read, start_with_leader_3};
 use crate::support::beans;
 use crate::support::http::{self, Answer, get};
 use crate::support::server::Target::{Java, Zabkeeper};
 use crate::support::server::java_home;
-
-/// Gives each member an admin server.
-fn administered(setup: &ClusterSetup) -> (Cluster, Vec<Port>) {
-    let cluster = Cluster::prepare(setup);
-    let ports: Vec<Port> = cluster.ids().map(|_| Port::claim().unwrap()).collect();
-    for (id, port) in cluster.ids().zip(&ports) {
-        cluster.node(id).set_conf("admin.enableServer", "true");
-        cluster.node(id).set_conf("admin.serverAddress", "127.0.0.1");
-        cluster.node(id).set_conf("admin.serverPort", &port.number().to_string());
-    }
-    (cluster, ports)
-}
 
 /// The lines of the members have no addresses for clients.
 #[test]
