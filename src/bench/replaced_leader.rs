@@ -9,6 +9,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+use signal_hook::iterator::Signals;
+use signal_hook::low_level::emulate_default_handler;
 
 use super::args::ReplacedLeaderArgs;
 use super::control::Measured;
@@ -30,6 +33,22 @@ const RETRY: Duration = Duration::from_millis(20);
 
 /// A stopped process. It continues when this is dropped.
 struct Paused(Pid);
+
+impl Paused {
+    fn new(pid: Pid) -> anyhow::Result<Paused> {
+        // A signal that ends this program runs no destructor.
+        let mut signals = Signals::new([SIGHUP, SIGINT, SIGTERM])?;
+        kill_process(pid, Signal::STOP).context("--pid")?;
+        let paused = Paused(pid);
+        thread::Builder::new().name("SignalHandler".to_owned()).spawn(move || {
+            signals.forever().try_for_each(|signal| {
+                drop(Paused(pid));
+                emulate_default_handler(signal)
+            })
+        })?;
+        Ok(paused)
+    }
+}
 
 impl Drop for Paused {
     fn drop(&mut self) {
@@ -53,8 +72,7 @@ pub fn replaced_leader(args: &ReplacedLeaderArgs) -> anyhow::Result<Report> {
     let before = clients.first_mut().context("no sessions")?.set(&path, None, -1)?.mzxid;
 
     let began = Instant::now();
-    kill_process(pid, Signal::STOP).context("--pid")?;
-    let paused = Paused(pid);
+    let paused = Paused::new(pid)?;
     let written = write_in_later_epoch(&others, &path, before)?;
     let send = |zk: &mut ZooKeeper| {
         let sync = zk.send(OpCode::Sync, &SyncRequest { path: Some(path.as_str().into()) })?;
