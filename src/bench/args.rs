@@ -25,7 +25,7 @@ pub struct BenchArgs {
 pub enum Command {
     /// Create nodes of --size bytes, each session below its own parent.
     #[command(after_help = after_help("create --count 100000 --size 1024"))]
-    Create(LoadArgs),
+    Create(CreateArgs),
     /// Set the data of --nodes nodes at random.
     #[command(after_help = after_help("set --rate 20000 --window 0 --duration 60 --live"))]
     Set(LoadArgs),
@@ -44,7 +44,7 @@ pub enum Command {
     /// Gets and sets of --nodes nodes at random.
     #[command(after_help = after_help("mixed --read-percent 80 --json report.json"))]
     Mixed(MixedArgs),
-    /// Multis of several sets each; one multi counts as one operation.
+    /// Multis of several sets or creates each; one multi counts as one operation.
     #[command(after_help = after_help("multi --ops 50"))]
     Multi(MultiArgs),
     /// Open a session and close it again, --sessions at a time.
@@ -145,6 +145,18 @@ pub struct LoadArgs {
     pub security: SecurityArgs,
 }
 
+/// Options of `create`.
+#[derive(Debug, Clone, Args)]
+pub struct CreateArgs {
+    /// Keep the tree's size constant: after this many creates, a session deletes its oldest node and
+    /// creates one in turn. Each counts as an operation.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
+    pub retain: Option<u32>,
+    /// Common options.
+    #[command(flatten)]
+    pub load: LoadArgs,
+}
+
 /// Options of `children`.
 #[derive(Debug, Clone, Args)]
 pub struct ChildrenArgs {
@@ -170,9 +182,17 @@ pub struct MixedArgs {
 /// Options of `multi`.
 #[derive(Debug, Clone, Args)]
 pub struct MultiArgs {
-    /// Sets in one multi.
+    /// Operations in one multi.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub ops: u32,
+    /// Create nodes instead of setting them, each session below its own parent.
+    #[arg(long)]
+    pub create: bool,
+    /// Keep the tree's size constant: after this many multis, a session deletes the nodes of its oldest
+    /// one and creates new ones in turn, each in one multi.
+    #[arg(long, value_name = "N", requires = "create")]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
+    pub retain: Option<u32>,
     /// Common options.
     #[command(flatten)]
     pub load: LoadArgs,
@@ -222,6 +242,10 @@ pub enum EchoWorkload {
     Set,
     /// Creates.
     Create,
+    /// 90 % gets and 10 % sets. Only the sets wait for --fdatasync.
+    Mixed,
+    /// Multis of ten creates.
+    Multi,
     /// Opening and closing sessions.
     Connect,
     /// One-shot watches, each set again after its event, as in the command watch.
@@ -241,10 +265,18 @@ pub struct EchoArgs {
     /// same 64 MiB are written again and again.
     #[arg(long, requires = "fdatasync")]
     pub unwritten: bool,
+    /// The limit of an ensemble: so many servers with such a file each. They forward to one leader, and
+    /// answer when a majority has synced. The sessions are spread over them.
+    #[arg(long, value_name = "N", requires = "fdatasync")]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=9))]
+    pub members: Option<u32>,
+    /// Open no session at that leader.
+    #[arg(long, requires = "members")]
+    pub followers_only: bool,
     /// Directory of that file.
     #[arg(long, value_name = "DIR", default_value = ".")]
     pub dir: PathBuf,
-    /// Serve all connections with one thread, instead of one thread each.
+    /// Serve all connections of a server with one thread, instead of one thread each.
     #[arg(long)]
     pub one_thread: bool,
     /// Common options; those about the servers have no effect.
@@ -305,6 +337,24 @@ pub struct FirstReadArgs {
     pub security: SecurityArgs,
 }
 
+/// Common options of `outage` and `maintenance`.
+#[derive(Debug, Clone, Args)]
+pub struct DisruptionArgs {
+    /// Session timeout to request, in milliseconds.
+    #[arg(long, default_value_t = 30_000, value_parser = clap::value_parser!(i32).range(1..))]
+    pub session_timeout: i32,
+    /// Parent of all test nodes; created if missing.
+    #[arg(long, default_value = "/zabkeeper-bench")]
+    pub root: String,
+    /// Write the report as JSON to this file; "-" prints it to standard output instead of the
+    /// table.
+    #[arg(long, value_name = "FILE")]
+    pub json: Option<PathBuf>,
+    /// TLS and SASL.
+    #[command(flatten)]
+    pub security: SecurityArgs,
+}
+
 /// Options of `outage`.
 #[derive(Debug, Clone, Args)]
 pub struct OutageArgs {
@@ -326,19 +376,9 @@ pub struct OutageArgs {
     /// Data bytes of a node.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(0..=1_000_000))]
     pub size: u32,
-    /// Session timeout to request, in milliseconds.
-    #[arg(long, default_value_t = 30_000, value_parser = clap::value_parser!(i32).range(1..))]
-    pub session_timeout: i32,
-    /// Parent of all test nodes; created if missing.
-    #[arg(long, default_value = "/zabkeeper-bench")]
-    pub root: String,
-    /// Write the report as JSON to this file; "-" prints it to standard output instead of the
-    /// table.
-    #[arg(long, value_name = "FILE")]
-    pub json: Option<PathBuf>,
-    /// TLS and SASL.
+    /// Common options.
     #[command(flatten)]
-    pub security: SecurityArgs,
+    pub common: DisruptionArgs,
 }
 
 /// Options of `maintenance`.
@@ -367,19 +407,9 @@ pub struct MaintenanceArgs {
     /// Seconds of load after each run, from when all sessions are back.
     #[arg(long, default_value_t = 1.0, value_parser = seconds)]
     pub pause: f64,
-    /// Session timeout to request, in milliseconds.
-    #[arg(long, default_value_t = 30_000, value_parser = clap::value_parser!(i32).range(1..))]
-    pub session_timeout: i32,
-    /// Parent of all test nodes; created if missing.
-    #[arg(long, default_value = "/zabkeeper-bench")]
-    pub root: String,
-    /// Write the report as JSON to this file; "-" prints it to standard output instead of the
-    /// table.
-    #[arg(long, value_name = "FILE")]
-    pub json: Option<PathBuf>,
-    /// TLS and SASL.
+    /// Common options.
     #[command(flatten)]
-    pub security: SecurityArgs,
+    pub common: DisruptionArgs,
 }
 
 /// Options of `replaced-leader`.
@@ -475,6 +505,8 @@ mod tests {
         check_refused("get --rate NaN");
         check_refused("get --duration inf");
         check_refused("mixed --read-percent 101");
+        check_refused("multi --retain 5");
+        check_refused("echo --members 3");
         check_refused("frobnicate");
     }
 }

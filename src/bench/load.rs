@@ -3,14 +3,13 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 
 use super::control::Control;
 use super::link::{Link, Received, Scratch, reply_xid_and_err};
 use super::outcome::Outcome;
 use super::poller::{Poller, SLEEP_NANOS_MAX};
-use super::requests::Template;
+use super::request_source::RequestSource;
 use super::sessions::{OpenSession, close_sessions};
 use super::usage::thread_cpu_ns;
 use crate::client::{PING_XID, request_frame};
@@ -22,31 +21,6 @@ const DRAIN_NANOS: u64 = 10_000_000_000;
 const SILENCE_NANOS_MAX: u64 = 120_000_000_000;
 /// The interval of checking which sessions need a ping.
 const PING_CHECK_NANOS: u64 = 1_000_000_000;
-
-/// The requests of a session.
-#[derive(Debug, Clone)]
-pub struct RequestSource {
-    /// The request; in a mixture the reads.
-    pub template: Arc<Template>,
-    /// The writes of a mixture, and the percentage of reads.
-    pub mixture: Option<(Arc<Template>, u32)>,
-    /// Chooses the nodes.
-    pub numbers: Numbers,
-}
-
-/// Chooses the nodes for a session's requests.
-#[derive(Debug, Clone)]
-pub enum Numbers {
-    /// 0, 1, 2 and so on.
-    Rising(u64),
-    /// Random nodes.
-    Random {
-        /// The number of nodes.
-        nodes: u64,
-        /// The generator's state; never 0.
-        state: u64,
-    },
-}
 
 /// One thread's part of a load.
 pub struct LoadWorker {
@@ -82,56 +56,6 @@ struct Driver<'a> {
     last_answer: u64,
     is_open_loop: bool,
     is_draining: bool,
-}
-
-impl Numbers {
-    /// Random nodes out of `nodes`. Different seeds give different sequences.
-    pub fn random(nodes: u64, seed: u64) -> Numbers {
-        // An odd multiplier and a set bit keep the state from 0, the fixed point of xorshift.
-        Numbers::Random { nodes, state: seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1 }
-    }
-
-    fn next(&mut self) -> u64 {
-        match self {
-            Numbers::Rising(next) => {
-                *next += 1;
-                *next - 1
-            }
-            Numbers::Random { nodes, state } => {
-                *state ^= *state << 13;
-                *state ^= *state >> 7;
-                *state ^= *state << 17;
-                ((u128::from(*state) * u128::from(*nodes)) >> 64) as u64
-            }
-        }
-    }
-
-    fn nodes(&self) -> u64 {
-        match self {
-            Numbers::Rising(_) => u64::MAX,
-            Numbers::Random { nodes, .. } => *nodes,
-        }
-    }
-
-    /// 0..100, from bits that [`Numbers::next`] hardly uses.
-    fn percent(&self) -> u32 {
-        match self {
-            Numbers::Rising(next) => (next % 100) as u32,
-            Numbers::Random { state, .. } => (((state & 0xffff_ffff) * 100) >> 32) as u32,
-        }
-    }
-}
-
-impl RequestSource {
-    fn append(&mut self, out: &mut Vec<u8>, xid: i32) {
-        let number = self.numbers.next();
-        let template = match &self.mixture {
-            // The low bits choose the kind. The high ones have chosen the node.
-            Some((write, reads)) if self.numbers.percent() >= *reads => write,
-            _ => &self.template,
-        };
-        template.append(out, xid, number, self.numbers.nodes());
-    }
 }
 
 impl LoadWorker {
@@ -483,19 +407,6 @@ mod tests {
         assert_eq!(oldest_xid(5, 1), Some(5));
         assert_eq!(oldest_xid(5, 5), Some(1));
         assert_eq!(oldest_xid(2, 3), Some(i32::MAX));
-    }
-
-    #[test]
-    fn random_numbers_cover_the_nodes_evenly() {
-        let mut numbers = Numbers::random(10, 1);
-        let mut counts = [0; 10];
-        let mut reads = 0;
-        for _ in 0..100_000 {
-            counts[usize::try_from(numbers.next()).unwrap()] += 1;
-            reads += u32::from(numbers.percent() < 90);
-        }
-        assert!(counts.iter().all(|count| (9_000..11_000).contains(count)), "{counts:?}");
-        assert!((89_000..91_000).contains(&reads), "{reads}");
     }
 
     #[test]

@@ -24,6 +24,7 @@ pub mod poller;
 pub mod reconnect;
 pub mod replaced_leader;
 pub mod report;
+pub mod request_source;
 pub mod requests;
 mod run;
 pub mod security_args;

@@ -4,7 +4,8 @@
 use crate::client::request_frame;
 use crate::jute::Jute;
 use crate::proto::messages::{
-    CreateRequest, ExistsRequest, GetChildrenRequest, GetDataRequest, SetDataRequest, SyncRequest,
+    CreateRequest, DeleteRequest, ExistsRequest, GetChildrenRequest, GetDataRequest,
+    SetDataRequest, SyncRequest,
 };
 use crate::proto::multi::{MultiOp, MultiOperationRecord};
 use crate::proto::{Acl, OpCode};
@@ -40,9 +41,12 @@ impl Template {
 
     /// create of `parent/n<number>`.
     pub fn create(parent: &str, size: usize) -> Template {
-        let (path, data) = (marked(parent), Some(data(size)));
-        let record = CreateRequest { path: path.into(), data, acl: Acl::open_unsafe(), flags: 0 };
-        Template::new(OpCode::Create, &record)
+        Template::new(OpCode::Create, &create_record(marked(parent), size))
+    }
+
+    /// delete of `parent/n<number>`.
+    pub fn delete(parent: &str) -> Template {
+        Template::new(OpCode::Delete, &delete_record(marked(parent)))
     }
 
     /// setData of `parent/n<number>`.
@@ -87,6 +91,21 @@ impl Template {
         Template::new(OpCode::Multi, &MultiOperationRecord { ops: vec![op; ops] })
     }
 
+    /// A multi of `ops` creates of `parent/n<number>-0`, `<number + 1>-1` and so on.
+    pub fn multi_create(parent: &str, size: usize, ops: usize) -> Template {
+        Template::multi_of(parent, ops, |path| MultiOp::Create(create_record(path, size)))
+    }
+
+    /// A multi that deletes the nodes of [`Template::multi_create`].
+    pub fn multi_delete(parent: &str, ops: usize) -> Template {
+        Template::multi_of(parent, ops, |path| MultiOp::Delete(delete_record(path)))
+    }
+
+    fn multi_of(parent: &str, ops: usize, op: impl Fn(String) -> MultiOp) -> Template {
+        let ops = (0..ops).map(|index| op(format!("{}-{index}", marked(parent)))).collect();
+        Template::new(OpCode::Multi, &MultiOperationRecord { ops })
+    }
+
     /// Appends the request with this xid, for node `number`. The other nodes of a multi follow it,
     /// modulo `nodes`.
     pub fn append(&self, out: &mut Vec<u8>, xid: i32, number: u64, nodes: u64) {
@@ -117,6 +136,14 @@ pub fn node_path(parent: &str, number: u64) -> String {
 /// Data that compresses and compares like a client's.
 pub fn data(size: usize) -> std::sync::Arc<[u8]> {
     (0..size).map(|index| b'a' + (index % 26) as u8).collect()
+}
+
+fn create_record(path: String, size: usize) -> CreateRequest {
+    CreateRequest { path: path.into(), data: Some(data(size)), acl: Acl::open_unsafe(), flags: 0 }
+}
+
+fn delete_record(path: String) -> DeleteRequest {
+    DeleteRequest { path: path.into(), version: -1 }
 }
 
 fn set_record(path: String, size: usize) -> SetDataRequest {

@@ -1,28 +1,28 @@
 //! Runs a command: from its arguments to the report.
 
 use std::ffi::OsString;
-use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
 use super::args::{
-    BenchArgs, ChildrenArgs, Command, EchoArgs, EchoWorkload, IdleArgs, LoadArgs, MixedArgs,
-    MultiArgs, WatchArgs, WatchMode,
+    BenchArgs, ChildrenArgs, Command, CreateArgs, EchoArgs, EchoWorkload, IdleArgs, LoadArgs,
+    MixedArgs, MultiArgs, WatchArgs, WatchMode,
 };
 use super::connect::ConnectWorker;
 use super::control::{Control, Monitoring};
-use super::echo::EchoServer;
+use super::echo::{Answers, MULTI_OPS, start_servers};
 use super::idle::IdleWorker;
-use super::load::{LoadWorker, Numbers, RequestSource};
+use super::load::LoadWorker;
 use super::maintenance::maintenance;
 use super::outage;
 use super::reconnect::ReconnectWorker;
 use super::replaced_leader::replaced_leader;
 use super::report::Report;
+use super::request_source::{Deletes, Numbers, RequestSource};
 use super::requests::{Template, node_path};
 use super::sessions::{OpenSession, lift_file_limit, open_sessions, set_watches};
 use super::setup::{self, Setup};
@@ -57,7 +57,7 @@ pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
 fn execute(command: &Command) -> anyhow::Result<Report> {
     lift_file_limit();
     let (report, json) = match command {
-        Command::Create(load) => (create(load)?, &load.json),
+        Command::Create(args) => (create(args)?, &args.load.json),
         Command::Set(load) => (nodes("set", load, source_of(Template::set))?, &load.json),
         Command::Get(load) => (nodes("get", load, |dir, _| plain(Template::get(dir)))?, &load.json),
         Command::Exists(load) => {
@@ -77,8 +77,8 @@ fn execute(command: &Command) -> anyhow::Result<Report> {
         Command::Echo(args) => (echo(args)?, &args.load.json),
         Command::Fdatasync(args) => (single::fdatasync(args)?, &args.json),
         Command::FirstRead(args) => (single::first_read(args)?, &args.json),
-        Command::Outage(args) => (outage::outage(args)?, &args.json),
-        Command::Maintenance(args) => (maintenance(args)?, &args.json),
+        Command::Outage(args) => (outage::outage(args)?, &args.common.json),
+        Command::Maintenance(args) => (maintenance(args)?, &args.common.json),
         Command::ReplacedLeader(args) => (replaced_leader(args)?, &args.json),
     };
     report.publish(json.as_deref())?;
@@ -96,18 +96,29 @@ fn source_of(template: fn(&str, usize) -> Template) -> impl Fn(&str, &LoadArgs) 
     move |dir, load| plain(template(dir, load.size as usize))
 }
 
-fn create(load: &LoadArgs) -> anyhow::Result<Report> {
+fn create(args: &CreateArgs) -> anyhow::Result<Report> {
+    let size = args.load.size as usize;
+    creates("create", &args.load, args.retain, |dir| {
+        (Template::create(dir, size), Template::delete(dir))
+    })
+}
+
+/// A load of new nodes. `requests` gives the create and the delete for a session's parent.
+fn creates(
+    workload: &str,
+    load: &LoadArgs,
+    retain: Option<u32>,
+    requests: impl Fn(&str) -> (Template, Template),
+) -> anyhow::Result<Report> {
     let servers = load.security.servers(&load.servers)?;
-    let setup = Setup::new(first(&servers)?, load.session_timeout, &load.root, "create")?;
+    let setup = Setup::new(first(&servers)?, load.session_timeout, &load.root, workload)?;
     setup.create_dirs((0..load.sessions).map(parent_name))?;
-    let report = drive("create", load, &servers, monitoring(load), |index| RequestSource {
-        template: Arc::new(Template::create(
-            &format!("{}/{}", setup.dir(), parent_name(index)),
-            load.size as usize,
-        )),
-        mixture: None,
-        numbers: Numbers::Rising(0),
+    let mut report = drive(workload, load, &servers, monitoring(load), |index| {
+        let (create, template) = requests(&format!("{}/{}", setup.dir(), parent_name(index)));
+        let deletes = retain.map(|count| Deletes { template, retained: count.into(), next: 0 });
+        RequestSource { deletes, ..RequestSource::new(Arc::new(create), Numbers::Rising(0)) }
     })?;
+    report.parameters.push(("retain", json!(retain)));
     clean(load, &setup)?;
     Ok(report)
 }
@@ -121,30 +132,45 @@ fn nodes(
     let servers = load.security.servers(&load.servers)?;
     let setup = Setup::new(first(&servers)?, load.session_timeout, &load.root, workload)?;
     setup.create_nodes(u64::from(load.nodes), load.size as usize)?;
-    let (template, mixture) = requests(setup.dir(), load);
-    let report = drive(workload, load, &servers, monitoring(load), |index| RequestSource {
-        template: Arc::clone(&template),
-        mixture: mixture.clone(),
-        numbers: Numbers::random(u64::from(load.nodes), u64::from(index) + 1),
-    })?;
+    let source = at_random(load, requests(setup.dir(), load));
+    let report = drive(workload, load, &servers, monitoring(load), source)?;
     clean(load, &setup)?;
     Ok(report)
 }
 
+fn at_random(load: &LoadArgs, (template, mixture): Requests) -> impl Fn(u32) -> RequestSource {
+    move |index| {
+        let numbers = Numbers::random(u64::from(load.nodes), u64::from(index) + 1);
+        RequestSource {
+            mixture: mixture.clone(),
+            ..RequestSource::new(Arc::clone(&template), numbers)
+        }
+    }
+}
+
+fn gets_and_sets(dir: &str, load: &LoadArgs, read_percent: u32) -> Requests {
+    let write = Arc::new(Template::set(dir, load.size as usize));
+    (Arc::new(Template::get(dir)), Some((write, read_percent)))
+}
+
 fn mixed(args: &MixedArgs) -> anyhow::Result<Report> {
-    let mut report = nodes("mixed", &args.load, |dir, load| {
-        let write = Arc::new(Template::set(dir, load.size as usize));
-        (Arc::new(Template::get(dir)), Some((write, args.read_percent)))
-    })?;
+    let requests = |dir: &str, load: &LoadArgs| gets_and_sets(dir, load, args.read_percent);
+    let mut report = nodes("mixed", &args.load, requests)?;
     report.parameters.push(("read_percent", json!(args.read_percent)));
     Ok(report)
 }
 
 fn multi(args: &MultiArgs) -> anyhow::Result<Report> {
-    let mut report = nodes("multi", &args.load, |dir, load| {
-        plain(Template::multi(dir, load.size as usize, args.ops as usize))
-    })?;
+    let (size, ops) = (args.load.size as usize, args.ops as usize);
+    let mut report = if args.create {
+        creates("multi", &args.load, args.retain, |dir| {
+            (Template::multi_create(dir, size, ops), Template::multi_delete(dir, ops))
+        })?
+    } else {
+        nodes("multi", &args.load, |dir, _| plain(Template::multi(dir, size, ops)))?
+    };
     report.parameters.push(("ops", json!(args.ops)));
+    report.parameters.push(("create", json!(args.create.then_some(true))));
     Ok(report)
 }
 
@@ -154,10 +180,8 @@ fn children(args: &ChildrenArgs) -> anyhow::Result<Report> {
     let setup = Setup::new(first(&servers)?, load.session_timeout, &load.root, "children")?;
     setup.create_nodes(u64::from(args.names), 0)?;
     let template = Arc::new(Template::children(setup.dir()));
-    let mut report = drive("children", load, &servers, monitoring(load), |_| RequestSource {
-        template: Arc::clone(&template),
-        mixture: None,
-        numbers: Numbers::Rising(0),
+    let mut report = drive("children", load, &servers, monitoring(load), |_| {
+        RequestSource::new(Arc::clone(&template), Numbers::Rising(0))
     })?;
     report.parameters.push(("names", json!(args.names)));
     clean(load, &setup)?;
@@ -356,37 +380,40 @@ fn unfinished(load: &LoadArgs) -> anyhow::Result<Report> {
 
 fn echo(args: &EchoArgs) -> anyhow::Result<Report> {
     let load = &args.load;
-    let log_dir: Option<&Path> = args.fdatasync.then_some(args.dir.as_path());
-    let log = log_dir.map(|dir| SyncFile::create(dir, !args.unwritten)).transpose()?;
-    let server = EchoServer::start(load.size as usize, log, args.one_thread)?;
-    let servers = vec![server.addr().into()];
+    let (members, size) = (args.members.unwrap_or(1), load.size as usize);
+    ensure!(members > 1 || !args.followers_only, "--followers-only needs at least two --members");
+    let files = (0..members).filter(|_| args.fdatasync);
+    let files =
+        files.map(|_| SyncFile::create(&args.dir, !args.unwritten)).collect::<Result<_, _>>();
+    let files = files.with_context(|| format!("--dir {}", args.dir.display()))?;
+    let answers = Answers::new(size, args.workload != EchoWorkload::Mixed);
+    let running = start_servers(&answers, files, args.one_thread)?;
+    let servers = running.iter().skip(args.followers_only.into());
+    let servers: Vec<Endpoint> = servers.map(|server| server.addr().into()).collect();
     let monitoring = Monitoring { live: load.live, pids: vec![std::process::id()] };
     let dir = "/zabkeeper-bench/echo-123456789ab";
-    let size = load.size as usize;
-    let (workload, template) = match args.workload {
-        EchoWorkload::Get => ("get", Template::get(dir)),
-        EchoWorkload::Set => ("set", Template::set(dir, size)),
-        EchoWorkload::Create => ("create", Template::create(dir, size)),
-        EchoWorkload::Connect => ("connect", Template::get(dir)),
-        EchoWorkload::Watch => ("watch", Template::get(dir)),
+    let (workload, requests) = match args.workload {
+        EchoWorkload::Get => ("get", plain(Template::get(dir))),
+        EchoWorkload::Set => ("set", plain(Template::set(dir, size))),
+        EchoWorkload::Create => ("create", plain(Template::create(dir, size))),
+        EchoWorkload::Mixed => ("mixed", gets_and_sets(dir, load, 90)),
+        EchoWorkload::Multi => ("multi", plain(Template::multi_create(dir, size, MULTI_OPS))),
+        EchoWorkload::Connect => ("connect", plain(Template::get(dir))),
+        EchoWorkload::Watch => ("watch", plain(Template::get(dir))),
     };
     let mut report = if args.workload == EchoWorkload::Connect {
         connect_to(load, servers, monitoring)?
     } else if args.workload == EchoWorkload::Watch {
-        ensure!(log_dir.is_none(), "--fdatasync does not go with watches");
+        ensure!(!args.fdatasync, "--fdatasync does not go with watches");
         let args = WatchArgs { mode: WatchMode::OneShot, load: load.clone() };
         watch_node(&args, &servers, node_path(dir, 0), monitoring)?
     } else {
-        let template = Arc::new(template);
-        drive(workload, load, &servers, monitoring, |index| RequestSource {
-            template: Arc::clone(&template),
-            mixture: None,
-            numbers: Numbers::random(u64::from(load.nodes), u64::from(index) + 1),
-        })?
+        drive(workload, load, &servers, monitoring, at_random(load, requests))?
     };
     report.shares_process = true;
     let kind = if args.fdatasync { "echo+fdatasync" } else { "echo" };
     report.parameters.push(("target", json!(kind)));
+    report.parameters.push(("members", json!(args.members)));
     report.parameters.push(("one_thread", json!(args.one_thread)));
     Ok(report)
 }
@@ -489,5 +516,9 @@ mod tests {
         check_echo("echo --one-thread");
         check_echo(&format!("echo --fdatasync --workload set --dir {dir}"));
         check_echo(&format!("echo --fdatasync --workload connect --dir {dir}"));
+        let ensemble = format!("echo --fdatasync --unwritten --members 3 --dir {dir}");
+        check_echo(&format!("{ensemble} --workload mixed"));
+        check_echo(&format!("{ensemble} --workload multi --one-thread"));
+        check_echo(&format!("{ensemble} --workload set --size 100000 --followers-only"));
     }
 }

@@ -1,7 +1,8 @@
-//! `zabkeeper bench maintenance` at an ensemble.
+//! `zabkeeper bench` at an ensemble.
 
 use std::process::Command;
 
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
@@ -31,4 +32,44 @@ fn the_clients_of_a_killed_follower_are_counted_and_keep_their_watches() {
     assert_eq!(count(&total["closed_at_others"]), 0, "{report}");
     assert_eq!([&total["errors"], &total["missed_events"]], [&json!(0); 2], "{report}");
     assert!(total["write_gap_ms"].as_f64().unwrap() > 0.0, "{report}");
+}
+
+#[test]
+fn retained_creates_keep_the_tree_at_its_size() {
+    let mut cluster = Cluster::prepare(&ClusterSetup::new(&[Zabkeeper; 3]));
+    start_with_leader_3(&mut cluster);
+    let server = cluster.node(1).addr().to_string();
+    for (workload, name, nodes) in [("create", "a", 5), ("multi --create --ops 3", "b", 15)] {
+        // Five creates, and then twenty times a delete and a create.
+        let line =
+            format!("bench {workload} --retain 5 --count 45 --sessions 1 --keep --root /{name}");
+        let output = Command::new(env!("CARGO_BIN_EXE_zabkeeper"))
+            .args(line.split(' '))
+            .args(["--servers", &server])
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let mut zk = cluster.node(1).client(10_000);
+        let run = zk.children(&format!("/{name}"), false).unwrap().remove(0);
+        assert_eq!(zk.children(&format!("/{name}/{run}/s0000"), false).unwrap().len(), nodes);
+    }
+}
+
+#[test]
+fn an_interrupted_run_lets_the_paused_leader_continue() {
+    // The others wait for their leader longer than this test takes.
+    let mut cluster = Cluster::prepare(&ClusterSetup::new(&[Zabkeeper; 3]).tick(10_000));
+    start_with_leader_3(&mut cluster);
+    let [other, leader] = [1, 3].map(|id| cluster.node(id).addr().to_string());
+    let pid = cluster.node(3).pid().unwrap().to_string();
+    let mut bench = Command::new(env!("CARGO_BIN_EXE_zabkeeper"))
+        .args(["bench", "replaced-leader", "--leader", &leader, "--pid", &pid, "--others", &other])
+        .spawn()
+        .unwrap();
+    let status = format!("/proc/{pid}/status");
+    let is_paused = || std::fs::read_to_string(&status).unwrap().contains("T (stopped)");
+    cluster.await_that("the leader is paused", || is_paused().then_some(()));
+    kill_process(Pid::from_child(&bench), Signal::TERM).unwrap();
+    assert_eq!(bench.wait().unwrap().code(), None);
+    cluster.await_that("the leader continues", || (!is_paused()).then_some(()));
 }
