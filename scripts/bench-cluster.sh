@@ -61,6 +61,17 @@ start_cluster() {
 port_of() { awk -F '\t' -v id="$1" '$1 == id { print $4 }' "$cluster/nodes.tsv"; }
 pid_of() { cut -d ' ' -f1 "$cluster/$1/pid"; }
 
+pids() {
+    local id list=()
+    while read -r id _; do
+        list+=("$(pid_of "$id")")
+    done <"$cluster/nodes.tsv"
+    (IFS=, && echo "${list[*]}")
+}
+
+# ensemble ARG...: a run against all nodes.
+ensemble() { run_bench "$@" --servers "$servers" --server-pid "$(pids)"; }
+
 # ask ID WORD
 ask() {
     # shellcheck disable=SC2016 # For the inner shell.

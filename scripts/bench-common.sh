@@ -135,6 +135,38 @@ record_load() {
     record "$1" p99 ms less "$2" "$(figure '.latency_us.p99 / 1000')"
 }
 
+# steady_row ROW KIND DIRS COMMAND...: runs the command and records it, if the row is wanted. Meanwhile
+# the data directories that match the pattern DIRS are purged, and their snapshots counted. Java's
+# own purge cannot run more often than hourly.
+steady_row() {
+    wants "$1" || return 0
+    local dirs purger
+    mapfile -t dirs < <(compgen -G "$3")
+    list_snapshots "${dirs[@]}" >"$work/old-snapshots"
+    touch "$work/purging"
+    while [[ -e $work/purging ]]; do
+        list_snapshots "${dirs[@]}"
+        printf '%s\n' "${dirs[@]}" | xargs -d '\n' -I {} "$bin" purge-txn-log {} -n 3 >/dev/null
+        sleep 1
+    done >"$work/snapshots" &
+    purger=$!
+    "${@:4}"
+    rm "$work/purging"
+    wait "$purger" || die "a purge has failed"
+    record_load "$1" "$2"
+    list_snapshots "${dirs[@]}" >>"$work/snapshots"
+    record "$1" 'snapshots of a server' '' more "$2" "$(sort -u "$work/snapshots" |
+        awk -v servers=${#dirs[@]} 'FILENAME != "-" { old[$0]; next } !($0 in old) { n++ }
+            END { print n / servers }' "$work/old-snapshots" -)"
+}
+
+list_snapshots() { # DIR...
+    local dir
+    for dir in "$@"; do
+        compgen -G "$dir/version-2/snapshot.*" | grep -E '/snapshot\.[0-9a-f]+$' || true
+    done
+}
+
 machine() {
     echo "$(nproc) CPUs, $(awk '/^MemTotal:/ { printf "%.0f GiB", $2 / 1048576 }' /proc/meminfo), Linux $(uname -r)"
 }

@@ -24,7 +24,8 @@ ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built w
 EOF
 }
 
-rows_all=(start3 get8 mixed8 set8 create8 single kill3 kill5 lagging empty)
+load_rows=(get8 mixed8 set8 create8 set1 mixed1 large1 multi1 multi1-bulk single)
+rows_all=(start3 "${load_rows[@]}" kill3 kill5 lagging empty)
 
 root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 rows=${rows_all[*]}
@@ -46,35 +47,39 @@ parse_options "$@"
 # shellcheck source=scripts/bench-cluster.sh
 . "$root/scripts/bench-cluster.sh"
 
-pids() {
-    local id list=()
-    while read -r id _; do
-        list+=("$(pid_of "$id")")
-    done <"$cluster/nodes.tsv"
-    (IFS=, && echo "${list[*]}")
-}
-
 zxid_of() { ask "$1" srvr | sed -n 's/^Zxid: //p'; }
-
-# ensemble ARG...: a run against all nodes.
-ensemble() { run_bench "$@" --servers "$servers" --server-pid "$(pids)"; }
 
 timing=(--duration "$duration" --warmup "$warmup")
 
 # ---------------------------------------------------------------- the stages
 
+# bare ARG...: a run against three bare servers, whose files grow as logs do. They need no warm-up.
+bare() {
+    run_bench echo --members 3 --fdatasync --unwritten --dir "$work" --warmup 1 \
+        --duration "$(jq -n "$duration / 2")" "$@"
+}
+
+# limit_row ROW ARG...
+limit_row() {
+    wants "$1" || return 0
+    bare --one-thread "${@:2}"
+    record_load "$1" limit
+}
+
 measure_limits() {
+    limit_row mixed8 --workload mixed
+    limit_row set8 --workload set
+    limit_row set1 --workload set --window 1
+    limit_row mixed1 --workload mixed --window 1
+    limit_row large1 --workload set --window 1 --size 10000
+    limit_row multi1 --workload multi --window 1
+    limit_row multi1-bulk --workload multi --window 1
+    limit_row create8 --workload create
     wants single || return 0
-    local echo_p50
-    run_bench echo --sessions 1 --window 1 "${timing[@]}"
-    echo_p50=$(figure .latency_us.p50)
-    run_bench fdatasync "$work" --duration "$duration"
-    # One round trip of the client, one between leader and follower, and both disks: one after the
-    # other, as the leader's and the follower's logs are on the same disk here.
-    record single 'setData p50, leader' us less limit \
-        "$(figure "2 * .latency_us.p50 + 2 * $echo_p50")"
-    record single 'setData p50, follower' us less limit \
-        "$(figure "2 * .latency_us.p50 + 3 * $echo_p50")"
+    bare --workload set --sessions 1 --window 1
+    record single 'setData p50, leader' us less limit "$(figure .latency_us.p50)"
+    bare --workload set --sessions 1 --window 1 --followers-only
+    record single 'setData p50, follower' us less limit "$(figure .latency_us.p50)"
 }
 
 measure_start() {
@@ -89,33 +94,35 @@ measure_start() {
     record start3 'start to first write' ms less "$kind" "$(figure '.latency_us.max / 1000')"
 }
 
+# write_row ROW KIND ARG...
+write_row() { steady_row "$1" "$2" "$cluster/[0-9]*/data" ensemble "${@:3}" "${timing[@]}"; }
+
 measure_load() {
-    local kind=$1 leader follower
-    wants get8 mixed8 set8 create8 single || return 0
+    local kind=$1 role
+    wants "${load_rows[@]}" || return 0
     start_cluster "$kind" 3
-    # The first run warms Java's compiler up for all of them.
-    ensemble get "${timing[@]}"
-    ! wants get8 || record_load get8 "$kind"
-    if wants mixed8; then
-        ensemble mixed --read-percent 90 "${timing[@]}"
-        record_load mixed8 "$kind"
+    # This warms Java's compiler up for all rows, also for those that come first.
+    [[ $kind != java ]] || ensemble mixed --read-percent 50 --warmup 0 --duration $((3 * warmup))
+    if wants get8; then
+        ensemble get "${timing[@]}"
+        record_load get8 "$kind"
     fi
-    if wants set8; then
-        ensemble set "${timing[@]}"
-        record_load set8 "$kind"
-    fi
+    write_row mixed8 "$kind" mixed
+    write_row set8 "$kind" set
+    write_row set1 "$kind" set --window 1
+    write_row mixed1 "$kind" mixed --window 1
+    write_row large1 "$kind" set --window 1 --size 10000
     if wants single; then
-        leader=$(with_role leader) follower=$(with_role follower)
-        run_bench set --sessions 1 --window 1 "${timing[@]}" --servers "127.0.0.1:$(port_of "$leader")"
-        record single 'setData p50, leader' us less "$kind" "$(figure .latency_us.p50)"
-        run_bench set --sessions 1 --window 1 "${timing[@]}" \
-            --servers "127.0.0.1:$(port_of "$follower")"
-        record single 'setData p50, follower' us less "$kind" "$(figure .latency_us.p50)"
+        for role in leader follower; do
+            run_bench set --sessions 1 --window 1 --warmup 1 --duration "$(jq -n "$duration / 2")" \
+                --servers "127.0.0.1:$(port_of "$(with_role "$role")")"
+            record single "setData p50, $role" us less "$kind" "$(figure .latency_us.p50)"
+        done
     fi
-    if wants create8; then
-        ensemble create --keep "${timing[@]}"
-        record_load create8 "$kind"
-    fi
+    write_row multi1 "$kind" multi --create --retain 20 --window 1
+    # These leave their nodes behind.
+    write_row multi1-bulk "$kind" multi --create --keep --window 1
+    write_row create8 "$kind" create --keep
 }
 
 # Kills the leader again and again.

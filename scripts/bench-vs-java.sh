@@ -31,8 +31,8 @@ Example: ZOOKEEPER_HOME=/opt/apache-zookeeper-3.9.4-bin scripts/bench-vs-java.sh
 EOF
 }
 
-rows_all=(get8 get1 mixed8 set8 set32 set8-1000 create8 create32 single set-half connect children watch
-    idle-rss idle-sessions reconnect start-empty start-log start-snapshot rss-million snapshot-stall
+rows_all=(get8 get1 mixed8 set8 set32 set8-1000 create8 create32 churn8 single set-half connect
+    children watch idle-rss idle-sessions reconnect start-empty start-log start-snapshot rss-million snapshot-stall
     tls-get8 tls-set8 tls-connect tls-idle tls-unfinished browse)
 
 root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
@@ -195,6 +195,7 @@ measure_limits() {
         run_bench echo --workload "${row%8}" --fdatasync --dir "$work" "${timing[@]}"
         record "$row" 'overwriting its file' ops/s more limit "$(figure .throughput)"
     done
+    load_row churn8 limit run_bench echo --workload create "${writes[@]}" "${timing[@]}"
     if wants single; then
         run_bench echo --sessions 1 --window 1 "${timing[@]}"
         echo_p50=$(figure .latency_us.p50)
@@ -236,22 +237,20 @@ record_stall() {
 half_rate=''
 measure_load() {
     local kind=$1 dir=$work/load
-    wants get8 get1 mixed8 set8 set32 set8-1000 create8 create32 single set-half connect children watch ||
-        return 0
+    wants get8 get1 mixed8 set8 set32 set8-1000 create8 create32 churn8 single set-half connect children \
+        watch || return 0
     start_server "$kind" "$dir" 1g
     first_read "$dir"
     # The first run warms Java's compiler up for all of them.
     load_row get8 "$kind" bench get "${timing[@]}"
     load_row get1 "$kind" bench get --window 1 "${timing[@]}"
-    load_row mixed8 "$kind" bench mixed --read-percent 90 "${timing[@]}"
+    steady_row mixed8 "$kind" "$dir/data" bench mixed --read-percent 90 "${timing[@]}"
     load_row children "$kind" bench children --names 1000 "${timing[@]}"
     load_row watch "$kind" bench watch --sessions 100 "${timing[@]}"
-    if wants set8 || { wants set-half && [[ $kind == java ]]; }; then
-        bench set "${timing[@]}"
-        ! wants set8 || record_load set8 "$kind"
-        [[ $kind != java ]] || half_rate=$(figure '.throughput / 2 | floor')
-    fi
+    steady_row set8 "$kind" "$dir/data" bench set "${timing[@]}"
     if wants set-half && [[ $kind == java ]]; then
+        wants set8 || bench set "${timing[@]}"
+        half_rate=$(figure '.throughput / 2 | floor')
         run_bench echo --workload set "${writes[@]}" --rate "$half_rate" --window 0 \
             "${timing[@]}"
         record set-half p99 ms less limit "$(figure '.latency_us.p99 / 1000')"
@@ -264,8 +263,8 @@ measure_load() {
         record set-half 'CPU per operation' us less "$kind" \
             "$(figure .server.cpu_us_per_op)"
     fi
-    load_row set32 "$kind" bench set --window 32 "${timing[@]}"
-    load_row set8-1000 "$kind" bench set --sessions 1000 "${timing[@]}"
+    steady_row set32 "$kind" "$dir/data" bench set --window 32 "${timing[@]}"
+    steady_row set8-1000 "$kind" "$dir/data" bench set --sessions 1000 "${timing[@]}"
     if wants single; then
         bench get --sessions 1 --window 1 "${timing[@]}"
         record single 'getData p50' us less "$kind" "$(figure .latency_us.p50)"
@@ -274,8 +273,9 @@ measure_load() {
     fi
     # More places at a time than Java's backlog of 50 would measure lost SYNs.
     load_row connect "$kind" bench connect --sessions 32 "${timing[@]}"
-    load_row create8 "$kind" bench create --keep "${timing[@]}"
-    load_row create32 "$kind" bench create --window 32 --keep "${timing[@]}"
+    steady_row churn8 "$kind" "$dir/data" bench create --retain 1000 "${timing[@]}"
+    steady_row create8 "$kind" "$dir/data" bench create --keep "${timing[@]}"
+    steady_row create32 "$kind" "$dir/data" bench create --window 32 --keep "${timing[@]}"
     stop_server
     rm -rf "$dir"
 }

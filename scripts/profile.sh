@@ -24,7 +24,8 @@ ZABKEEPER is the binary to profile; by default target/release/zabkeeper, built w
 USAGE
 }
 
-rows_all=(get8 get1 set8 create8 mixed8 watch set8x3 create8x3 set8x5)
+rows_all=(get8 get1 set8 create8 mixed8 watch set8x3 create8x3 set8x5 set1x3 mixed1x3 multi1x3
+    large1x3 singlex3)
 
 root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 rows=${rows_all[*]}
@@ -389,5 +390,15 @@ for row in $rows; do
     set8x3) profile 'three nodes: setData, 100 sessions, window 8' 3 set ;;
     create8x3) profile 'three nodes: create, 100 sessions, window 8' 3 create ;;
     set8x5) profile 'five nodes: setData, 100 sessions, window 8' 5 set ;;
+    set1x3) profile 'three nodes: setData, 100 sessions, window 1' 3 set --window 1 ;;
+    mixed1x3) profile 'three nodes: 90 % getData, 100 sessions, window 1' 3 mixed --window 1 ;;
+    multi1x3)
+        profile 'three nodes: multis of ten creates or deletes, 100 sessions, window 1' 3 \
+            multi --create --retain 100 --window 1
+        ;;
+    large1x3)
+        profile 'three nodes: setData of 10 KB, 100 sessions, window 1' 3 set --size 10000 --window 1
+        ;;
+    singlex3) profile 'three nodes: setData of one session, window 1' 3 set --sessions 1 --window 1 ;;
     esac
 done
