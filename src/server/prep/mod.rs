@@ -310,7 +310,7 @@ pub fn prepare(context: &mut PrepContext<'_>, request: &PrepRequest<'_>) -> Prep
     let prepared = preparation.p_request_2_txn(request.body);
     let prepared = prepared
         .and_then(|txn| if preparation.fits(&txn) { Ok(txn) } else { Err(Code::MarshallingError) })
-        .and_then(|txn| preparation.take_room(request.body, queued_before).map(|()| txn));
+        .and_then(|txn| preparation.reserve_size(request.body, queued_before).map(|()| txn));
     let mut found = None;
     let (txn, digest, error) = match prepared {
         Ok(txn) => {
@@ -403,21 +403,21 @@ impl Preparation<'_, '_, '_> {
     }
 
     /// Refuses to add `growth_bytes` to a tree that has no room for them.
-    fn check_room(&mut self, growth_bytes: i64) -> Result<(), Code> {
+    fn check_size(&mut self, growth_bytes: i64) -> Result<(), Code> {
         let PrepContext { state, tree, elapsed_ms, .. } = &mut *self.context;
         let Some(limit) = &mut state.size_limit else { return Ok(()) };
         limit.check(tree, growth_bytes, *elapsed_ms, &mut state.notes)
     }
 
     /// Counts the changes after the first `skipped` ones towards `treeMaxBytes`, or refuses them.
-    fn take_room(&mut self, body: &RequestBody, skipped: usize) -> Result<(), Code> {
+    fn reserve_size(&mut self, body: &RequestBody, skipped: usize) -> Result<(), Code> {
         let growth_bytes = self.growth_bytes(skipped);
         if growth_bytes == 0 {
             return Ok(());
         }
         // A full ensemble may need other members, and half a restore is worse than a large tree.
         if !matches!(body, RequestBody::Reconfig(_) | RequestBody::Restore(_)) {
-            self.check_room(growth_bytes)?;
+            self.check_size(growth_bytes)?;
         }
         let PrepContext { state, tree, elapsed_ms, .. } = &mut *self.context;
         if let Some(limit) = &mut state.size_limit {

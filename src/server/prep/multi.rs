@@ -52,7 +52,7 @@ impl Preparation<'_, '_, '_> {
         // part, because clients expect a result for each.
         if !failed
             && let Some(at) = first_growing
-            && let Err(code) = self.check_room(growth_bytes)
+            && let Err(code) = self.check_size(growth_bytes)
         {
             self.context.changes.rollback();
             txns.truncate(at);
