@@ -67,6 +67,10 @@ def write_copy(tree, mutants):
             files[file] = files[file].replace(old.encode(), new.encode())
     if misfits:
         sys.exit("\n".join(misfits))
+    # A file left from an earlier copy can clash with the folder that has taken its place.
+    for path in (tree / "src").rglob("*.rs"):
+        if str(path.relative_to(tree)) not in files:
+            path.unlink()
     for name, content in files.items():
         path = tree / name
         if not path.exists() or path.read_bytes() != content:
