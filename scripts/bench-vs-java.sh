@@ -184,18 +184,22 @@ timing=(--duration "$duration" --warmup "$warmup")
 # For a bare server whose file grows as a log does.
 writes=(--fdatasync --unwritten --dir "$work")
 
+# bare ARG...: a run against a bare server with one thread, which is faster than one for each client. It
+# needs no warm-up, and has no snapshots to wait for.
+bare() { run_bench echo --one-thread --warmup 1 --duration "$(jq -n "$duration / 2")" "$@"; }
+
 measure_limits() {
     local echo_p50 row
-    load_row get8 limit run_bench echo "${timing[@]}"
+    load_row get8 limit bare
     load_row get1 limit run_bench echo --window 1 "${timing[@]}"
     for row in set8 create8; do
         wants "$row" || continue
-        load_row "$row" limit run_bench echo --workload "${row%8}" "${writes[@]}" "${timing[@]}"
+        load_row "$row" limit bare --workload "${row%8}" "${writes[@]}"
         # No log can do this, because its records have to stay.
-        run_bench echo --workload "${row%8}" --fdatasync --dir "$work" "${timing[@]}"
+        bare --workload "${row%8}" --fdatasync --dir "$work"
         record "$row" 'overwriting its file' ops/s more limit "$(figure .throughput)"
     done
-    load_row churn8 limit run_bench echo --workload create "${writes[@]}" "${timing[@]}"
+    load_row churn8 limit bare --workload create "${writes[@]}"
     if wants single; then
         run_bench echo --sessions 1 --window 1 "${timing[@]}"
         echo_p50=$(figure .latency_us.p50)
