@@ -210,7 +210,8 @@ def of($kind): map(select(.kind == $kind));
     pair: (.[5] | tonumber), value: (.[6] | tonumber)}] as $all
 | {machine: $machine, commit: $commit, pairs: $pairs, figures: $all,
    medians: [$all | to_entries | group_by([.value.row, .value.metric])
-    | sort_by(.[0].key)[] | map(.value) | . as $group
+    | sort_by(.[0] as $first | [($all | map(.row) | index($first.value.row)), $first.key])[]
+    | map(.value) | . as $group
     | {row: .[0].row, metric: .[0].metric, unit: .[0].unit, better: .[0].better,
        java: (of("java") | map(.value) | median),
        ours: (of("ours") | map(.value) | median),
