@@ -11,7 +11,7 @@ use crate::kernel::trace::{count, fail, note};
 use crate::kernel::{self, duration};
 use crate::world::ensemble::Ensemble;
 use crate::world::members::{Members, Sid};
-use crate::world::progress;
+use crate::world::{log, progress};
 
 /// Parts of the lines that a server logs if its tree is not what a transaction or its leader says.
 const WRONG_TREE: [&str; 3] =
@@ -27,13 +27,15 @@ pub fn check_at_rest(ensemble: &mut Ensemble) {
     }
     note!("CHECK that the members agree");
     count("checks at rest");
-    // Commits may be on their way, sessions expire, and threads end.
-    let deadline = kernel::now() + progress::bound(&ensemble.settings);
-    while let Err((rule, what)) = check_members(ensemble) {
-        if kernel::now() > deadline {
-            fail(rule, &what);
-        }
-        ensemble.wait(ensemble.settings.tick / 2);
+    let since = kernel::now();
+    let mut verdict = await_agreement(ensemble);
+    if verdict.is_err() && !log::logged_since(since, "an operator has asked for it").is_empty() {
+        // An operator's request was slow. Until a write, the new leader shows the start of its epoch.
+        progress::check_all(ensemble);
+        verdict = await_agreement(ensemble);
+    }
+    if let Err((rule, what)) = verdict {
+        fail(rule, &what);
     }
     // A Java-like leader puts wrong digests into its transactions.
     let parts = if ensemble.settings.has_java { &WRONG_TREE[2..] } else { &WRONG_TREE[..] };
@@ -44,6 +46,18 @@ pub fn check_at_rest(ensemble: &mut Ensemble) {
             kernel.fail("same-tree", &line);
         }
     });
+}
+
+/// Commits may be on their way, sessions expire, and threads end.
+fn await_agreement(ensemble: &mut Ensemble) -> Verdict {
+    let deadline = kernel::now() + progress::bound(&ensemble.settings);
+    loop {
+        let verdict = check_members(ensemble);
+        if verdict.is_ok() || kernel::now() > deadline {
+            return verdict;
+        }
+        ensemble.wait(ensemble.settings.tick / 2);
+    }
 }
 
 fn check_members(ensemble: &mut Ensemble) -> Verdict {
