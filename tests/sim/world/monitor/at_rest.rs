@@ -11,7 +11,7 @@ use crate::kernel::trace::{count, fail, note};
 use crate::kernel::{self, duration};
 use crate::world::ensemble::Ensemble;
 use crate::world::members::{Members, Sid};
-use crate::world::{log, progress};
+use crate::world::progress;
 
 /// Parts of the lines that a server logs if its tree is not what a transaction or its leader says.
 const WRONG_TREE: [&str; 3] =
@@ -27,10 +27,9 @@ pub fn check_at_rest(ensemble: &mut Ensemble) {
     }
     note!("CHECK that the members agree");
     count("checks at rest");
-    let since = kernel::now();
     let mut verdict = await_agreement(ensemble);
-    if verdict.is_err() && !log::logged_since(since, "an operator has asked for it").is_empty() {
-        // An operator's request was slow. Until a write, the new leader shows the start of its epoch.
+    if verdict.as_ref().is_err_and(|(_, what)| what.contains("00000000\"")) {
+        // After a late hand-over the leader shows the start of its epoch until the next write.
         progress::check_all(ensemble);
         verdict = await_agreement(ensemble);
     }
