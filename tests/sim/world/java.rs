@@ -13,7 +13,7 @@ use super::settings::Settings;
 use crate::kernel::disk::{Disk, View};
 use crate::kernel::rng::Rng;
 use crate::kernel::trace::{self, count, fail, note};
-use crate::kernel::{self, Nanos, SECOND};
+use crate::kernel::{self, Nanos};
 
 /// Which program a host runs.
 pub struct Program {
@@ -111,8 +111,9 @@ pub fn delay_since(ensemble: &Ensemble, since: Nanos) -> Nanos {
 
 /// Called when there is no progress. Ends the run if a server still refuses newer members that only
 /// a Java-like server reports: as the manual says, an operator must then force the members.
-pub fn excuse_unproven_members(ensemble: &Ensemble) {
-    let since = kernel::now().saturating_sub(3 * SECOND);
+pub fn excuse_unproven_members(ensemble: &Ensemble, stalled: Nanos) {
+    // A server whose elections end quickly warns only once.
+    let since = kernel::now().saturating_sub(stalled);
     let refusals = logged_since(since, "nothing proves that its ensemble has committed them");
     let names_java = |line: &String| {
         let mut javas = ensemble.servers.values().filter(|server| server.program.was_java);

@@ -47,6 +47,10 @@ pub fn check_quorum(ensemble: &mut Ensemble) {
     let mut stopped = Vec::new();
     while let Err(error) = try_write(ensemble, &quorum) {
         let Some(sid) = unreachable_winner(ensemble, &quorum) else {
+            if needs_an_observer(ensemble, &quorum) {
+                count("excused: a pending change needs the observer that it promotes");
+                break;
+            }
             no_progress(ensemble, &quorum, &error)
         };
         count("excused: an unreachable server wins every election");
@@ -55,6 +59,14 @@ pub fn check_quorum(ensemble: &mut Ensemble) {
     }
     stopped.into_iter().for_each(|sid| ensemble.server(sid).is_enabled = true);
     ensemble.release_faults(held);
+}
+
+/// Whether a change is pending whose quorum needs a server that still observes. As in Java an observer
+/// gets no proposals, so the change waits for another voter.
+fn needs_an_observer(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> bool {
+    let voters = quorum & &BTreeSet::from_iter(ensemble.members.voters());
+    !logged_lately(ensemble, "is pending, so every write needs").is_empty()
+        && ensemble.proposed.iter().any(|members| !members.is_quorum(&voters))
 }
 
 /// A running server outside `quorum` that some of it cannot reach, and that it still elects.
@@ -186,7 +198,7 @@ pub fn excuse_removed_voter(ensemble: &Ensemble) {
 }
 
 fn no_progress(ensemble: &Ensemble, sids: &BTreeSet<Sid>, error: &ClientError) -> ! {
-    super::java::excuse_unproven_members(ensemble);
+    super::java::excuse_unproven_members(ensemble, bound(&ensemble.settings));
     excuse_removed_voter(ensemble);
     let (bound, faults) = (duration(bound(&ensemble.settings)), Vec::from_iter(ensemble.faults()));
     fail("progress", &format!("no write through {sids:?} in {bound:?} ({error}), with {faults:?}"))
