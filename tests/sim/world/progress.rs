@@ -65,7 +65,8 @@ pub fn check_quorum(ensemble: &mut Ensemble) {
 /// gets no proposals, so the change waits for another voter.
 fn needs_an_observer(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> bool {
     let voters = quorum & &BTreeSet::from_iter(ensemble.members.voters());
-    !logged_lately(ensemble, "is pending, so every write needs").is_empty()
+    let signs = ["is pending, so every write needs", "every decision needs its quorum too"];
+    signs.iter().any(|sign| !logged_lately(ensemble, sign).is_empty())
         && ensemble.proposed.iter().any(|members| !members.is_quorum(&voters))
 }
 
@@ -93,10 +94,14 @@ fn logged_lately(ensemble: &Ensemble, part: &str) -> Vec<(Sid, String)> {
 pub fn check_all(ensemble: &mut Ensemble) {
     ensemble.repair(|_, _| true);
     let members = if ensemble.settings.is_standalone() { vec![1] } else { ensemble.members.ids() };
-    for sid in members {
-        let mut has_list = false;
+    for sid in members.clone() {
+        let mut with_list = BTreeSet::new();
         while let Err(error) = try_write(ensemble, &[sid].into()) {
-            if knows_no_voter(ensemble, sid) && !std::mem::replace(&mut has_list, true) {
+            // The only voter that it knows may be such a member.
+            let waits = |other: &Sid| {
+                *other >= sid && knows_no_voter(ensemble, *other) && with_list.insert(*other)
+            };
+            if let Some(sid) = members.iter().copied().find(waits) {
                 count("excused: a member knows no voter");
                 ensemble.disable(sid);
                 ensemble.servers[&sid].configure(&ensemble.settings, &ensemble.members);
