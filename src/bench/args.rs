@@ -337,12 +337,9 @@ pub struct FirstReadArgs {
     pub security: SecurityArgs,
 }
 
-/// Common options of `outage` and `maintenance`.
+/// Common options of `outage`, `maintenance` and `replaced-leader`.
 #[derive(Debug, Clone, Args)]
 pub struct DisruptionArgs {
-    /// Session timeout to request, in milliseconds.
-    #[arg(long, default_value_t = 30_000, value_parser = clap::value_parser!(i32).range(1..))]
-    pub session_timeout: i32,
     /// Parent of all test nodes; created if missing.
     #[arg(long, default_value = "/zabkeeper-bench")]
     pub root: String,
@@ -376,6 +373,9 @@ pub struct OutageArgs {
     /// Data bytes of a node.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(0..=1_000_000))]
     pub size: u32,
+    /// Session timeout to request, in milliseconds.
+    #[arg(long, default_value_t = 30_000, value_parser = clap::value_parser!(i32).range(1..))]
+    pub session_timeout: i32,
     /// Common options.
     #[command(flatten)]
     pub common: DisruptionArgs,
@@ -407,6 +407,9 @@ pub struct MaintenanceArgs {
     /// Seconds of load after each run, from when all sessions are back.
     #[arg(long, default_value_t = 1.0, value_parser = seconds)]
     pub pause: f64,
+    /// Session timeout to request, in milliseconds.
+    #[arg(long, default_value_t = 30_000, value_parser = clap::value_parser!(i32).range(1..))]
+    pub session_timeout: i32,
     /// Common options.
     #[command(flatten)]
     pub common: DisruptionArgs,
@@ -427,16 +430,9 @@ pub struct ReplacedLeaderArgs {
     /// Sessions at the leader; each sends one sync and one read.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub sessions: u32,
-    /// Parent of all test nodes; created if missing.
-    #[arg(long, default_value = "/zabkeeper-bench")]
-    pub root: String,
-    /// Write the report as JSON to this file; "-" prints it to standard output instead of the
-    /// table.
-    #[arg(long, value_name = "FILE")]
-    pub json: Option<PathBuf>,
-    /// TLS and SASL.
+    /// Common options.
     #[command(flatten)]
-    pub security: SecurityArgs,
+    pub common: DisruptionArgs,
 }
 
 impl BenchArgs {

@@ -34,9 +34,9 @@ const RETRY: Duration = Duration::from_millis(2);
 pub fn outage(args: &OutageArgs) -> anyhow::Result<Report> {
     let servers = args.common.security.servers(&args.servers)?;
     let first = servers.first().context("no servers")?.clone();
-    let setup = Setup::new(first, args.common.session_timeout, &args.common.root, "outage")?;
+    let setup = Setup::new(first, args.session_timeout, &args.common.root, "outage")?;
     setup.create_nodes(u64::from(args.sessions), args.size as usize)?;
-    setup::catch_up(&servers, args.common.session_timeout)?;
+    setup::catch_up(&servers, args.session_timeout)?;
 
     let start = Instant::now();
     let kill_at = start + Duration::try_from_secs_f64(args.warmup)?;
@@ -51,7 +51,7 @@ pub fn outage(args: &OutageArgs) -> anyhow::Result<Report> {
             let mut writer = Writer {
                 servers: &servers,
                 next: index as usize,
-                session_timeout_ms: args.common.session_timeout,
+                session_timeout_ms: args.session_timeout,
                 session: None,
                 last_zxid: Zxid(0),
                 path: node_path(setup.dir(), u64::from(index)),

@@ -59,12 +59,13 @@ impl Drop for Paused {
 
 /// Pauses the leader once, and counts the answers of all sessions.
 pub fn replaced_leader(args: &ReplacedLeaderArgs) -> anyhow::Result<Report> {
-    let leader = args.security.servers(&args.leader)?.into_iter().next().context("no leader")?;
-    let others = args.security.servers(&args.others)?;
+    let leader =
+        args.common.security.servers(&args.leader)?.into_iter().next().context("no leader")?;
+    let others = args.common.security.servers(&args.others)?;
     let pid = i32::try_from(args.pid).ok().and_then(Pid::from_raw);
     let pid = pid.with_context(|| format!("--pid {}: not a process id", args.pid))?;
     let first = others.first().context("no other servers")?.clone();
-    let setup = Setup::new(first, SESSION_TIMEOUT_MS, &args.root, "replaced-leader")?;
+    let setup = Setup::new(first, SESSION_TIMEOUT_MS, &args.common.root, "replaced-leader")?;
     setup.create_nodes(1, 0)?;
     let path = node_path(setup.dir(), 0);
     let connect = |_| ZooKeeper::connect(&leader, SESSION_TIMEOUT_MS, TIMEOUT);

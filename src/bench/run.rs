@@ -79,7 +79,7 @@ fn execute(command: &Command) -> anyhow::Result<Report> {
         Command::FirstRead(args) => (single::first_read(args)?, &args.json),
         Command::Outage(args) => (outage::outage(args)?, &args.common.json),
         Command::Maintenance(args) => (maintenance(args)?, &args.common.json),
-        Command::ReplacedLeader(args) => (replaced_leader(args)?, &args.json),
+        Command::ReplacedLeader(args) => (replaced_leader(args)?, &args.common.json),
     };
     report.publish(json.as_deref())?;
     Ok(report)

@@ -42,9 +42,9 @@ pub fn maintenance(args: &MaintenanceArgs) -> anyhow::Result<Report> {
     let names: Vec<&str> = args.servers.split(',').map(str::trim).collect();
     ensure!(names.len() == servers.len(), "--servers: not one host:port between each two commas");
     let first = servers.first().context("no servers")?.clone();
-    let setup = Setup::new(first, args.common.session_timeout, &args.common.root, "maintenance")?;
+    let setup = Setup::new(first, args.session_timeout, &args.common.root, "maintenance")?;
     setup.create_nodes(u64::from(args.sessions), NODE_BYTES)?;
-    setup::catch_up(&servers, args.common.session_timeout)?;
+    setup::catch_up(&servers, args.session_timeout)?;
     let mut load = Load::start(args, &servers, setup.dir())?;
 
     // The times of the first half show only that all clients set their watches at once.
@@ -127,7 +127,7 @@ impl<'a> Load<'a> {
     fn start(args: &MaintenanceArgs, servers: &'a [Endpoint], dir: &str) -> anyhow::Result<Self> {
         let count = u64::from(args.sessions);
         let turn_ns = nanos(0.5 / args.rate)?.max(1);
-        let sessions = open_sessions(servers, args.sessions as usize, args.common.session_timeout)?;
+        let sessions = open_sessions(servers, args.sessions as usize, args.session_timeout)?;
         let granted_ms = sessions.iter().map(|session| session.timeout_ms).min().unwrap_or(0);
         ensure!(
             turn_ns.saturating_mul(3 * count) <= nanos(f64::from(granted_ms) / 1000.0)?,
