@@ -567,6 +567,31 @@ mod tests {
         }
     }
 
+    /// A file system may keep a later rename and lose an earlier one, which `SimDisk` never does.
+    #[test]
+    fn after_a_kill_no_old_file_moves_before_the_new_snapshot_is_durable() {
+        let old = ["snapshot.0", "snapshot.3", "log.1", "log.6"];
+        let has =
+            |disk: &SimDisk, name: &str| disk.exists(&Path::new("/data/version-2").join(name));
+        let (disk, mut store) = database(&[3]);
+        let begin = disk.calls();
+        replace(&mut store, 20).unwrap();
+        for kill in begin..disk.calls() {
+            let (killed, mut store) = database(&[3]);
+            killed.fail_all_from(kill);
+            replace(&mut store, 20).unwrap_err();
+            for power_loss in 0..disk.calls() - begin {
+                let again = killed.after_kill();
+                let mut store = open(&again);
+                again.fail_all_from(again.calls() + power_loss);
+                let _ = store.resume_replacement();
+                let has_moved = old.iter().any(|name| !has(&again, name));
+                let is_durable = has(&again.after_power_loss(Unsynced::Lost), "snapshot.14");
+                assert!(is_durable || !has_moved, "calls {kill} and {power_loss}");
+            }
+        }
+    }
+
     const FOLDER: &str = "/data/version-2/replacing";
 
     fn without_replacing(disk: &SimDisk) -> SimDisk {
