@@ -30,6 +30,16 @@ impl FakeLearner {
     /// Connects, and sends the first packet (`kind`). The learner claims that its active
     /// configuration has this version.
     pub fn introduce(to: SocketAddr, kind: PacketType, sid: i64, config: i64) -> FakeLearner {
+        FakeLearner::introduce_with(to, kind, sid, config, &[])
+    }
+
+    fn introduce_with(
+        to: SocketAddr,
+        kind: PacketType,
+        sid: i64,
+        config: i64,
+        extension: &[u8],
+    ) -> FakeLearner {
         let connect = || TcpStream::connect(to).ok();
         let stream = wait_until(TIMEOUT, connect).expect("the server listens for learners");
         stream.set_read_timeout(Some(TIMEOUT)).unwrap();
@@ -40,17 +50,27 @@ impl FakeLearner {
         info.put_i64(sid);
         info.put_i32(0x10000);
         info.put_i64(config);
+        info.extend_from_slice(extension);
         learner.send(kind, Zxid(0), Some(&info));
         learner
     }
 
     /// Connects with this last transaction, and reads nothing beyond LEADERINFO.
     pub fn connect(to: SocketAddr, kind: PacketType, sid: i64, last: Zxid) -> FakeLearner {
-        let mut learner = FakeLearner::introduce(to, kind, sid, 0);
-        learner.epoch = learner.next(PacketType::LeaderInfo).zxid.epoch();
+        FakeLearner::introduce(to, kind, sid, 0).accept_epoch(last)
+    }
+
+    /// The same as a follower that knows the packets of a hand-over, and has the lowest priority.
+    pub fn connect_as_ours(to: SocketAddr, sid: i64, last: Zxid) -> FakeLearner {
+        FakeLearner::introduce_with(to, PacketType::FollowerInfo, sid, 0, &[1, 0])
+            .accept_epoch(last)
+    }
+
+    fn accept_epoch(mut self, last: Zxid) -> FakeLearner {
+        self.epoch = self.next(PacketType::LeaderInfo).zxid.epoch();
         let current_epoch = (last.epoch().0 as i32).to_be_bytes();
-        learner.send(PacketType::AckEpoch, last, Some(&current_epoch));
-        learner
+        self.send(PacketType::AckEpoch, last, Some(&current_epoch));
+        self
     }
 
     /// Continues up to UPTODATE after an empty DIFF.

@@ -1,11 +1,18 @@
 //! Planned changes of the leader, of which clients notice nothing: on command, by `leader.priority`,
 //! and before the zxids end.
 
+use std::net::{Ipv4Addr, SocketAddr};
+use std::thread;
+use std::time::{Duration, Instant};
+
 use zabkeeper::client::{Endpoint, Security, ZooKeeper};
 use zabkeeper::common::config::{TlsSettings, TlsSide};
 use zabkeeper::compare::launch::port::Port;
+use zabkeeper::proto::Zxid;
+use zabkeeper::quorum::packet_stream::PacketType;
 
 use crate::harness::administered::{Administered, SESSION_TIMEOUT_MS, patient};
+use crate::harness::fake_learner::{FakeLearner, is};
 use crate::harness::scenarios::{create, read, stop_and_compare};
 use crate::harness::steady::Steady;
 use crate::support::TIMEOUT;
@@ -43,6 +50,27 @@ fn local_sessions_and_an_observer_of_a_follower_outlive_transfers() {
     let clients = Steady::start(&cluster, &[1, 2, 3, 4]);
     assert_eq!(cluster.node(4).metric("local_sessions").as_deref(), Some("2"));
     pass_round(&mut cluster, clients);
+}
+
+/// A leader that closes with a late ACK in its socket sends a reset, which may drop NEXTLEADER.
+#[test]
+fn a_leader_leaves_a_learner_time_to_close_first() {
+    let mut cluster = Administered::start(&patient(&[Z; 3]), 3);
+    cluster.node_mut(1).kill();
+    let leader = SocketAddr::from((Ipv4Addr::LOCALHOST, cluster.node(3).quorum_port()));
+    let mut learner = FakeLearner::connect_as_ours(leader, 1, Zxid(0));
+    learner.take_history();
+    let mut learner = learner.accept_leader();
+    thread::scope(|scope| {
+        let asked = Instant::now();
+        let transfer = scope.spawn(|| cluster.try_transfer("--to 2"));
+        while !is(&learner.receive().unwrap(), PacketType::Pause) {}
+        learner.send(PacketType::Paused, Zxid::NONE, Some(&[0]));
+        while !is(&learner.receive().unwrap(), PacketType::NextLeader) {}
+        learner.expect_end();
+        assert!(asked.elapsed() >= Duration::from_millis(100), "{:?}", asked.elapsed());
+        assert_eq!(transfer.join().unwrap().code, Some(0));
+    });
 }
 
 /// No client writes in any of these epochs.
