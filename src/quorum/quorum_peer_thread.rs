@@ -40,6 +40,9 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1);
 pub trait Roles: Send + Sync {
     /// Looks for a leader and sets the server's state; `None` if the election was interrupted.
     fn look_for_leader(&self) -> Option<Vote>;
+    /// Takes the place of [`look_for_leader`](Self::look_for_leader) when the state and the leader are
+    /// set already.
+    fn skip_election(&self);
     /// Follows until the role ends. Returns the database with the log closed.
     fn follow(&self, peer: &Arc<QuorumPeer>, database: QuorumDatabase) -> RoleResult;
     /// Observes until the role ends.
@@ -158,6 +161,7 @@ fn run(
         peer.state().log();
         if next != ServerState::Looking {
             log::info!("This server goes on as {next} without an election");
+            roles.skip_election();
             continue;
         }
         log::warn!("PeerState set to LOOKING");
@@ -314,6 +318,8 @@ mod tests {
             self.peer.state().set_server_state(next);
             Some(Vote::looking(ServerId(9), zxid, 1, Epoch(1)))
         }
+
+        fn skip_election(&self) {}
 
         fn follow(&self, _: &Arc<QuorumPeer>, database: QuorumDatabase) -> RoleResult {
             self.play("follows", database)

@@ -44,6 +44,10 @@ impl Roles for QuorumRoles {
         self.election.look_for_leader()
     }
 
+    fn skip_election(&self) {
+        self.election.role_changed();
+    }
+
     fn follow(&self, peer: &Arc<QuorumPeer>, database: QuorumDatabase) -> RoleResult {
         follower::follow(peer, database)
     }

@@ -132,6 +132,12 @@ impl FastLeaderElection {
     /// vote.
     pub fn membership_changed(&self) {
         self.shared.manager.membership_changed();
+        self.role_changed();
+    }
+
+    /// Called when a role begins without an election. Servers that connect later hear of the present
+    /// vote, not of the last one that they were sent.
+    pub fn role_changed(&self) {
         let peer = &self.shared.peer;
         let published = self.shared.published.lock();
         let state = peer.server_state();

@@ -73,6 +73,20 @@ fn a_leader_leaves_a_learner_time_to_close_first() {
     });
 }
 
+/// The last votes that it was sent are those that made it the leader, in the round with which a new
+/// process begins. If they came again, it would wait `initLimit` for followers.
+#[test]
+fn after_a_transfer_the_old_leader_restarts_as_a_follower() {
+    let mut cluster = Administered::start(&patient(&[Z; 3]), 3);
+    assert_eq!(cluster.transfer("--to 2"), 2);
+    cluster.node_mut(3).kill();
+    let before = cluster.node(3).log().len();
+    cluster.spawn(3);
+    cluster.await_followers(2);
+    let log = cluster.node(3).log().split_off(before);
+    assert!(log.contains("n.leader:2,") && !log.contains("n.leader:3,"), "{log}");
+}
+
 /// No client writes in any of these epochs.
 #[test]
 fn an_idle_ensemble_hands_over() {
