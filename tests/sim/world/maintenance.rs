@@ -11,7 +11,7 @@ use zabkeeper::proto::{Acl, CreateMode};
 use super::ensemble::{Ensemble, background};
 use super::fault::Fault;
 use super::members::Sid;
-use super::{admin, log, nemesis, probe, progress};
+use super::{admin, log, nemesis, probe, progress, starts};
 use crate::kernel::trace::{count, fail, note};
 use crate::kernel::{self, MILLISECOND, Nanos, duration, scheduler};
 
@@ -51,7 +51,7 @@ pub fn check(ensemble: &mut Ensemble) {
     progress::check_all(ensemble);
 }
 
-/// No client of any member notices.
+/// No client of any member notices. After a restart the old leader finds the new one at once.
 fn check_hand_over(ensemble: &mut Ensemble, leader: Sid) {
     count("checked hand-overs");
     let clients = Clients::start(ensemble, true);
@@ -64,6 +64,24 @@ fn check_hand_over(ensemble: &mut Ensemble, leader: Sid) {
     for client in clients.finish(ensemble) {
         client.expect_no_error("hand-over-unnoticed");
     }
+    let others = ensemble.members.voters().into_iter().filter(|sid| *sid != leader).collect();
+    if ensemble.is_quorum(&others) {
+        ensemble.inject(Fault::Killed(leader), Nanos::MAX);
+        expect_return(ensemble, leader);
+    }
+}
+
+/// Starts the stopped server again. The votes that once elected it must not make it lead.
+fn expect_return(ensemble: &mut Ensemble, old_leader: Sid) {
+    let deadline = kernel::now() + progress::bound(&ensemble.settings);
+    while ensemble.servers[&old_leader].process.is_some() {
+        if kernel::now() > deadline {
+            fail("stop", &format!("zk{old_leader} does not end"));
+        }
+        ensemble.wait(ensemble.settings.tick / 4);
+    }
+    ensemble.repair(|_, _| true);
+    starts::expect_soon(ensemble, "return-after-hand-over", [old_leader].into());
 }
 
 /// Only the clients of the leader that stops notice, and they know what became of each write.
@@ -72,6 +90,7 @@ fn check_stop(ensemble: &mut Ensemble, leader: Sid) {
     let clients = Clients::start(ensemble, true);
     ensemble.inject(Fault::Terminated(leader), Nanos::MAX);
     let clients = clients.finish(ensemble);
+    expect_return(ensemble, leader);
     progress::check_all(ensemble);
     for client in clients {
         let (server, path) = (ensemble.servers[&leader].address(), path_of(client.sid));

@@ -60,7 +60,7 @@ fn others(ensemble: &Ensemble, sid: Sid) -> Option<BTreeSet<Sid>> {
 
 /// One of these servers must soon take a write. The ticks are for the delays of disks, network and
 /// threads, which grow with `tickTime`, and for the pauses between attempts.
-fn expect_soon(ensemble: &mut Ensemble, rule: &str, sids: BTreeSet<Sid>) {
+pub fn expect_soon(ensemble: &mut Ensemble, rule: &str, sids: BTreeSet<Sid>) {
     let since = kernel::now();
     progress::expect_write(ensemble, &sids);
     let bound = 3 * SECOND + ensemble.settings.ticks(2) + java::delay_since(ensemble, since);
