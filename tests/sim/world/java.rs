@@ -6,14 +6,17 @@
 //! `initLimit` for followers, names a pending configuration in NEWLEADER, and may put runs of wrong
 //! digests into its transactions. This module removes the files that Java would not leave.
 
+use zabkeeper::client::four_letter_word;
+
 use super::ensemble::Ensemble;
 use super::log::logged_since;
+use super::members::Sid;
 use super::server::ZOO_CFG;
 use super::settings::Settings;
 use crate::kernel::disk::{Disk, View};
 use crate::kernel::rng::Rng;
 use crate::kernel::trace::{self, count, fail, note};
-use crate::kernel::{self, Nanos};
+use crate::kernel::{self, Nanos, duration};
 
 /// Which program a host runs.
 pub struct Program {
@@ -119,7 +122,11 @@ pub fn excuse_unproven_members(ensemble: &Ensemble, stalled: Nanos) {
         let mut javas = ensemble.servers.values().filter(|server| server.program.was_java);
         javas.any(|server| line.contains(&format!("Server {} has newer members", server.sid)))
     };
-    if refusals.iter().any(|(_, line)| names_java(line)) {
+    let serves = |sid: &Sid| {
+        let (server, timeout) = (ensemble.servers[sid].address(), ensemble.settings.tick);
+        four_letter_word(server, "isro", duration(timeout)).is_ok_and(|answer| answer == "rw")
+    };
+    if refusals.iter().any(|(by, line)| names_java(line) && !serves(by)) {
         count("runs that end because only Java-like servers have activated the members");
         trace::finish();
     }

@@ -64,10 +64,25 @@ pub fn check_quorum(ensemble: &mut Ensemble) {
 /// Whether a change is pending whose quorum needs a server that still observes. As in Java an observer
 /// gets no proposals, so the change waits for another voter.
 fn needs_an_observer(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> bool {
-    let voters = quorum & &BTreeSet::from_iter(ensemble.members.voters());
     let signs = ["is pending, so every write needs", "every decision needs its quorum too"];
-    signs.iter().any(|sign| !logged_lately(ensemble, sign).is_empty())
-        && ensemble.proposed.iter().any(|members| !members.is_quorum(&voters))
+    let mut lines = signs.iter().flat_map(|sign| logged_lately(ensemble, sign));
+    let is_pending = lines.any(|(by, _)| quorum.contains(&by));
+    let mut voters = quorum & &BTreeSet::from_iter(ensemble.members.voters());
+    for sid in quorum {
+        if matches!(last_role(*sid).as_deref(), Some("following" | "leading")) {
+            voters.insert(*sid);
+        }
+    }
+    is_pending && ensemble.proposed.iter().any(|members| !members.is_quorum(&voters))
+}
+
+/// The last state other than `looking` that a server has logged.
+fn last_role(sid: Sid) -> Option<String> {
+    const START: &str = "Peer state changed: ";
+    let lines = log::logged_since(0, START).into_iter().filter(|(by, _)| *by == sid);
+    lines
+        .filter_map(|(_, line)| Some(line.split_once(START)?.1.split(' ').next()?.to_owned()))
+        .find(|state| state != "looking")
 }
 
 /// A running server outside `quorum` that some of it cannot reach, and that it still elects.
@@ -94,14 +109,16 @@ fn logged_lately(ensemble: &Ensemble, part: &str) -> Vec<(Sid, String)> {
 pub fn check_all(ensemble: &mut Ensemble) {
     ensemble.repair(|_, _| true);
     let members = if ensemble.settings.is_standalone() { vec![1] } else { ensemble.members.ids() };
-    for sid in members.clone() {
+    for sid in members {
         let mut with_list = BTreeSet::new();
         while let Err(error) = try_write(ensemble, &[sid].into()) {
-            // The only voter that it knows may be such a member.
-            let waits = |other: &Sid| {
-                *other >= sid && knows_no_voter(ensemble, *other) && with_list.insert(*other)
-            };
-            if let Some(sid) = members.iter().copied().find(waits) {
+            // The only voters that it knows may be such members.
+            let mut lost = known_voters(ensemble, sid);
+            if lost.is_empty() {
+                lost.push(sid);
+            }
+            let are_lost = lost.iter().all(|other| knows_no_voter(ensemble, *other));
+            if let Some(sid) = lost.into_iter().find(|it| are_lost && with_list.insert(*it)) {
                 count("excused: a member knows no voter");
                 ensemble.disable(sid);
                 ensemble.servers[&sid].configure(&ensemble.settings, &ensemble.members);
@@ -130,6 +147,16 @@ fn refused_leader(ensemble: &Ensemble, sid: Sid) -> Option<Sid> {
 /// Whether all voters that a server knows have left or moved while it was away. As in Java it then has
 /// nobody to ask, and the manual tells its operator to give it the present list, and to choose that.
 fn knows_no_voter(ensemble: &Ensemble, sid: Sid) -> bool {
+    ensemble.settings.has_reconfig
+        && ensemble.members.voters() != [sid]
+        && known_voters(ensemble, sid).is_empty()
+}
+
+/// The other members that a server takes for voters, at their present ports.
+fn known_voters(ensemble: &Ensemble, sid: Sid) -> Vec<Sid> {
+    if !ensemble.settings.has_reconfig {
+        return Vec::new();
+    }
     let known = ensemble.servers[&sid].disk(|disk| {
         let read =
             |path: &str| Some(String::from_utf8_lossy(disk.read(View::Live, path)?).into_owned());
@@ -139,17 +166,14 @@ fn knows_no_voter(ensemble: &Ensemble, sid: Sid) -> bool {
     });
     // Newer members from a vote are in no file, and may lack the observers that once were voters.
     let has_newer = log::logged_since(0, "Received version").iter().any(|(by, _)| *by == sid);
-    let is_known = |(other, line): (&Sid, &Line)| {
+    let is_known = |&(other, line): &(&Sid, &Line)| {
         let (start, end) =
             (format!("server.{other}="), format!(":{}:participant", line.election_port));
         *other != sid
             && (line.is_voter || !has_newer)
             && known.lines().any(|text| text.starts_with(&start) && text.contains(&end))
     };
-    let members = &ensemble.members;
-    ensemble.settings.has_reconfig
-        && members.voters() != [sid]
-        && !members.lines.iter().any(is_known)
+    ensemble.members.lines.iter().filter(is_known).map(|(other, _)| *other).collect()
 }
 
 /// One of these servers must take a write within the bound.

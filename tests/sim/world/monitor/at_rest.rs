@@ -17,6 +17,9 @@ use crate::world::progress;
 const WRONG_TREE: [&str; 3] =
     ["digest mismatch", "Digests are not matching", "differs from that of"];
 
+/// After a late hand-over the leader shows the start of its epoch, until the next write.
+const EMPTY_EPOCH: &str = "same-zxid";
+
 /// Those of a server's locks, log, client port, signals and connection to its leader.
 const OTHER_DESCRIPTORS_MAX: usize = 12;
 
@@ -28,8 +31,8 @@ pub fn check_at_rest(ensemble: &mut Ensemble) {
     note!("CHECK that the members agree");
     count("checks at rest");
     let mut verdict = await_agreement(ensemble);
-    if verdict.as_ref().is_err_and(|(_, what)| what.contains("00000000\"")) {
-        // After a late hand-over the leader shows the start of its epoch until the next write.
+    if verdict.as_ref().is_err_and(|(rule, _)| *rule == EMPTY_EPOCH) {
+        count("checks at rest that needed a write in the leader's epoch");
         progress::check_all(ensemble);
         verdict = await_agreement(ensemble);
     }
@@ -72,13 +75,13 @@ fn check_members(ensemble: &mut Ensemble) -> Verdict {
     let (addresses, timeout) = (ensemble.addresses(sids.clone()), duration(ensemble.settings.tick));
     let answers =
         ensemble.run(move || Vec::from_iter(addresses.iter().map(|one| ask(*one, timeout))));
-    let (mut trees, mut leaders) = (BTreeMap::new(), 0);
+    let (mut trees, mut leaders) = (BTreeMap::new(), Vec::new());
     for (sid, answer) in sids.iter().zip(&answers) {
         let value = |key: &str| answer.lines().find_map(|line| line.strip_prefix(key));
         let mode = value("Mode: ").unwrap_or("none");
         let is_right = roles(&members, *sid).contains(&mode);
         require!(is_right, "role-of-members", "zk{sid} has the role {mode} in {members:?}");
-        leaders += usize::from(matches!(mode, "leader" | "standalone"));
+        leaders.extend(matches!(mode, "leader" | "standalone").then_some(sid));
         // Each has compared its digest with that of the last transaction.
         trees.insert(sid, (value("Zxid: "), value("Node count: ")));
         let lines = answer.lines().filter(|line| line.starts_with("server."));
@@ -86,9 +89,15 @@ fn check_members(ensemble: &mut Ensemble) -> Verdict {
         let expected = members.lines.iter().map(|(sid, line)| line.text(*sid)).collect();
         require!(shown == expected, "same-members", "zk{sid} has {shown:?}, not {expected:?}");
     }
-    require!(leaders == 1, "role-of-members", "{leaders} servers lead");
+    require!(leaders.len() == 1, "role-of-members", "{leaders:?} lead");
     let is_same = BTreeSet::from_iter(trees.values()).len() == 1;
-    require!(is_same, "same-tree", "the last zxids and numbers of nodes are {trees:?}");
+    let (zxid, nodes) = trees[leaders[0]];
+    let others = BTreeSet::from_iter(trees.values().filter(|tree| tree.0 != zxid));
+    let is_empty_epoch = zxid.is_some_and(|zxid| zxid.ends_with("00000000"))
+        && others.len() == 1
+        && trees.values().all(|tree| tree.1 == nodes);
+    let rule = if is_empty_epoch { EMPTY_EPOCH } else { "same-tree" };
+    require!(is_same, rule, "the last zxids and numbers of nodes are {trees:?}");
     Ok(())
 }
 

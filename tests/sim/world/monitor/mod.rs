@@ -35,7 +35,7 @@ type Verdict<T = ()> = Result<T, Broken>;
 
 /// Returns the broken `rule` unless the condition holds.
 macro_rules! require {
-    ($condition:expr, $rule:literal, $($format:tt)*) => {
+    ($condition:expr, $rule:expr, $($format:tt)*) => {
         let holds: bool = $condition;
         if !holds {
             return Err(($rule, format!($($format)*)));
