@@ -13,7 +13,9 @@ mod runner;
 mod suite;
 mod world;
 
-use clap::Parser;
+use std::num::NonZeroUsize;
+
+use clap::{Parser, value_parser};
 use runner::{Output, Sweep};
 
 /// jemalloc reads these options after the server's own. One thread runs at a time, and most live
@@ -22,21 +24,25 @@ use runner::{Output, Sweep};
 #[unsafe(export_name = "_rjem_malloc_conf_2_conf_harder")]
 static ALLOCATOR_OPTIONS: &[u8; 52] = b"narenas:1,tcache_max:1024,tcache_nslots_small_max:8\0";
 
+/// So that a first seed and a number of seeds can be added.
+const SEED_MAX: u64 = u64::MAX / 2;
+
 /// `scripts/simulate.sh --help` explains them.
 #[derive(Parser)]
 #[command(name = "scripts/simulate.sh")]
 struct Args {
-    #[arg(long, default_value_t = 500)]
+    #[arg(long, default_value_t = 500, value_parser = value_parser!(u64).range(1..=SEED_MAX))]
     seeds: u64,
-    #[arg(long, default_value_t = 1)]
+    #[arg(long, default_value_t = 1, value_parser = value_parser!(u64).range(..=SEED_MAX))]
     from: u64,
     #[arg(long)]
-    jobs: Option<usize>,
-    #[arg(long)]
+    jobs: Option<NonZeroUsize>,
+    #[arg(long, value_parser = value_parser!(u64).range(1..))]
     seconds: Option<u64>,
-    #[arg(long, default_value_t = 10)]
-    failures: usize,
+    #[arg(long, default_value = "10")]
+    failures: NonZeroUsize,
     #[arg(long, value_name = "SEED", conflicts_with_all = ["seeds", "from", "jobs", "seconds"])]
+    #[arg(value_parser = value_parser!(u64).range(..=SEED_MAX))]
     replay: Option<u64>,
     #[arg(long, requires = "replay")]
     verbose: bool,
@@ -64,9 +70,9 @@ fn simulate(args: &Args) -> bool {
         None => Sweep::new(args.from..args.from + args.seeds),
     };
     let summary = Sweep {
-        jobs: args.jobs.unwrap_or(sweep.jobs),
+        jobs: args.jobs.map_or(sweep.jobs, NonZeroUsize::get),
         time_max: args.seconds.map(std::time::Duration::from_secs),
-        failures_max: args.failures,
+        failures_max: args.failures.get(),
         ..sweep
     }
     .run();
