@@ -22,15 +22,15 @@ pub(super) fn await_turn(
     let deadline = Instant::now() + timeout;
     loop {
         let ensemble = probe.survey(cluster);
-        let why = match turn(&ensemble, done, left) {
-            Ok(next) => return Ok(next),
-            Err(why) => why,
-        };
         // If all members that run also serve, waiting changes nothing.
         let serves =
             |id: &NodeId| ensemble.server(ServerId(i64::from(*id))).is_some_and(Server::is_up);
         let is_settled = ensemble.health() == Health::Healthy
             || (done.is_empty() && probe.active(cluster).iter().all(serves));
+        let why = match turn(&ensemble, done, left, is_settled) {
+            Ok(next) => return Ok(next),
+            Err(why) => why,
+        };
         if is_settled || Instant::now() >= deadline {
             return Err(if done.is_empty() { refused(why) } else { failed(why) });
         }
@@ -43,6 +43,7 @@ fn turn(
     ensemble: &Ensemble,
     done: &[NodeId],
     left: &[NodeId],
+    is_settled: bool,
 ) -> std::result::Result<Option<NodeId>, String> {
     let sid = |id: &NodeId| ServerId(i64::from(*id));
     let is_up = |id: &NodeId| ensemble.server(sid(id)).is_some_and(Server::is_up);
@@ -56,8 +57,7 @@ fn turn(
         _ => 0,
     });
     // Do not begin what cannot be finished.
-    let is_healthy = ensemble.health() == Health::Healthy;
-    for id in left.iter().filter(|id| is_healthy || Some(*id) == next) {
+    for id in left.iter().filter(|id| is_settled || Some(*id) == next) {
         let (answer, why) = ensemble.can_stop(sid(id));
         if answer != Answer::Yes {
             let state = ensemble.summary().join(" ");

@@ -54,7 +54,7 @@ fn a_secured_mixed_cluster_is_upgraded_with_its_leader_last() {
 #[test]
 fn a_roll_does_not_cost_the_quorum() {
     let cluster = Cluster::new();
-    let table = cluster.run("start");
+    let table = cluster.run("start --observers 1");
     let stopped = if leader(&table) == "1" { "2" } else { "1" };
     cluster.run(&format!("stop {stopped}"));
 
@@ -66,9 +66,11 @@ fn a_roll_does_not_cost_the_quorum() {
 
     cluster.refuses("roll 3 --wait 1", "node 3 may not be stopped. No quorum serves without it.");
     cluster.refuses("roll 3 --wait 3600", &format!("Not serving: server {stopped}."));
+    // The observer could be restarted, but then the roll would wait for ever.
+    cluster.refuses("roll 3,4 --wait 3600", "node 3 may not be stopped");
     cluster.refuses("roll --wait 0", "has to wait");
     // The stopped node starts first, and then the others have their turns.
-    assert_eq!(restarted(&cluster.run("roll")).len(), 2);
+    assert_eq!(restarted(&cluster.run("roll")).len(), 3);
 
     // Both groups are needed, so node 3 is, and the roll does not begin.
     cluster.run("start --fresh -n 4 --groups 1,2,4/3");
