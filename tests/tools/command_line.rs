@@ -123,6 +123,19 @@ fn other_spellings_give_the_same() {
 }
 
 #[test]
+fn options_of_bench_that_conflict_are_wrong_arguments() {
+    let dir = TempDir::new().unwrap();
+    for (line, part) in [
+        ("bench echo --fdatasync --members 1 --followers-only", "at least two --members"),
+        ("bench echo --fdatasync --workload watch", "does not go with watches"),
+        ("bench echo --workload connect --rate 1", "--rate does not go with"),
+    ] {
+        let Outcome { code, out, err } = run(dir.path(), line);
+        assert!(code == Some(2) && out.is_empty() && err.contains(part), "{line}: {code:?} {err}");
+    }
+}
+
+#[test]
 fn a_wrong_command_gets_a_suggestion() {
     let here = Path::new(".");
     for (line, part) in [

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use self::client::{Client, Shared};
 use self::tally::Tally;
-use super::args::MaintenanceArgs;
+use super::args::{Conflict, MaintenanceArgs};
 use super::control::Measured;
 use super::link::Scratch;
 use super::outcome::Outcome;
@@ -36,7 +36,7 @@ const RECOVERY_NANOS_MAX: u64 = 60_000_000_000;
 pub fn maintenance(args: &MaintenanceArgs) -> anyhow::Result<Report> {
     ensure!(
         args.common.security.sasl_login.is_none(),
-        "--sasl does not go with sessions that come back"
+        Conflict("--sasl does not go with sessions that come back")
     );
     let servers = args.common.security.servers(&args.servers)?;
     let names: Vec<&str> = args.servers.split(',').map(str::trim).collect();
