@@ -492,7 +492,8 @@ mod tests {
         let code = |line: &str| run(line.split_whitespace().map(OsString::from));
         assert_eq!(code("nonsense"), ExitCode::from(2));
         assert_eq!(code("--help"), ExitCode::SUCCESS);
-        assert_eq!(code("connect --rate 5"), ExitCode::FAILURE);
+        assert_eq!(code("connect --rate 5"), ExitCode::from(2));
+        assert_eq!(code("fdatasync /dev/null/missing"), ExitCode::FAILURE);
     }
 
     fn check_echo(line: &str) {
