@@ -498,13 +498,15 @@ mod tests {
 
     fn check_echo(line: &str) {
         let sessions = if line.contains("--sessions") { "" } else { "--sessions 4" };
-        let command_line = format!("{line} {sessions} --warmup 0 --duration 0.1 --json -");
-        let args = command_line.split_whitespace().map(OsString::from);
-        let args = BenchArgs::parse_from_bench(args).unwrap();
-        let Command::Echo(echo_args) = &args.command else { panic!() };
-        let report = echo(echo_args).unwrap();
-        assert!(report.outcome.completed > 0, "{line}: {}", report.to_table());
-        assert_eq!(report.outcome.trouble(), None, "{line}");
+        let measure = |seconds: f64| {
+            let line = format!("{line} {sessions} --warmup 0 --duration {seconds} --json -");
+            let args = BenchArgs::parse_from_bench(line.split_whitespace().map(OsString::from));
+            let Command::Echo(echo_args) = args.unwrap().command else { panic!() };
+            echo(&echo_args).unwrap().outcome
+        };
+        // On a busy disk one sync may outlast a short run.
+        let outcome = [0.1, 1.0, 20.0].into_iter().map(measure).find(|it| it.completed > 0);
+        assert_eq!(outcome.expect(line).trouble(), None, "{line}");
     }
 
     #[test]
