@@ -81,11 +81,15 @@ pub fn stop_and_compare(cluster: &mut Cluster) -> Zxid {
     let zxid = cluster.await_same_zxid(&ids);
     cluster.stop_all();
     let restored: Vec<_> = ids.iter().map(|id| cluster.node(*id).restored()).collect();
+    let first = restored.iter().min_by_key(|one| one.zxid).unwrap();
     for (id, one) in ids.iter().zip(&restored) {
-        let first = &restored[0];
+        // A session that a client has left may expire between the stops of two servers.
+        if first.zxid >= zxid && one.zxid > first.zxid && one.sessions < first.sessions {
+            continue;
+        }
         // Counter 0 is a leader's beginning and no transaction: only a snapshot may tell of it.
         if zxid.counter() != 0 {
-            assert_eq!(one.zxid, first.zxid, "server {id}");
+            assert_eq!(one.zxid, first.zxid, "server {id}: {}", cluster.report());
         }
         assert_eq!(
             (one.digest, one.nodes, one.sessions),
