@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
 use super::election_peer::ElectionPeer;
@@ -62,6 +63,8 @@ struct Shared {
     answers: Mutex<Pacer<ServerId>>,
     /// Queries about configurations, by version.
     config_queries: Mutex<Pacer<Zxid>>,
+    /// The version of the last of these queries.
+    last_queried: AtomicI64,
 }
 
 enum Inbox {
@@ -101,6 +104,7 @@ impl FastLeaderElection {
             gossip: Mutex::new(Rank::Leaf, gossip),
             answers: Mutex::new(Rank::Leaf, Pacer::new(ANSWER_PAUSE)),
             config_queries: Mutex::new(Rank::Leaf, Pacer::new(ASK_PAUSE)),
+            last_queried: AtomicI64::new(0),
         });
         let election =
             Self { threads: Mutex::new(Rank::Leaf, Vec::new()), shared: Arc::clone(&shared) };
@@ -162,6 +166,16 @@ impl Drop for FastLeaderElection {
     fn drop(&mut self) {
         self.shutdown();
     }
+}
+
+fn warn_of_unproven(sid: ServerId, version: Zxid) {
+    log::warn!(
+        "Server {sid} has newer members, of version {version:x}. This server does not \
+         take them over, because nothing proves that its ensemble has committed them. \
+         Start more of those members. Or, if `zabkeeper membership show CONF` on server \
+         {sid} lists the right ones, stop this server and run `zabkeeper membership \
+         force CONF MEMBERS` with them"
+    );
 }
 
 impl Shared {
@@ -246,13 +260,7 @@ impl Shared {
                 }
                 let unproven = self.gossip.lock().unproven(&membership);
                 if let Some((version, sid)) = unproven {
-                    log::warn!(
-                        "Server {sid} has newer members, of version {version:x}. This server does not \
-                         take them over, because nothing proves that its ensemble has committed them. \
-                         Start more of those members. Or, if `zabkeeper membership show CONF` on server \
-                         {sid} lists the right ones, stop this server and run `zabkeeper membership \
-                         force CONF MEMBERS` with them"
-                    );
+                    warn_of_unproven(sid, version);
                 }
             }
             let wake = deadline.map_or(*next_report, |at| at.min(*next_report));
@@ -436,7 +444,7 @@ impl Shared {
         match gossip {
             Gossip::Ignore => false,
             Gossip::Dial => {
-                self.ask_voters_of(config);
+                self.ask_voters_of(config, sid);
                 false
             }
             Gossip::Adopt => self.peer.on_config(config),
@@ -445,9 +453,14 @@ impl Shared {
 
     /// Tells the voters of a configuration our vote, so that they answer, and say what they have in
     /// effect. Each answer may lead here again, so this waits a while before it asks again.
-    fn ask_voters_of(&self, config: &QuorumVerifier) {
-        if !self.config_queries.lock().allows(config.version(), Instant::now()) {
+    fn ask_voters_of(&self, config: &QuorumVerifier, reporter: ServerId) {
+        let version = config.version();
+        if !self.config_queries.lock().allows(version, Instant::now()) {
             return;
+        }
+        // Elections that fail again and again may each end before `poll_inbox` reports.
+        if self.last_queried.swap(version.0, Ordering::Relaxed) == version.0 {
+            warn_of_unproven(reporter, version);
         }
         let published = self.published.lock();
         let (clock, Candidate { id, zxid, peer_epoch }) = *published;

@@ -620,3 +620,16 @@ fn a_member_without_reconfiguration_works_among_others() {
         assert!(is_led, "{}", cluster.report());
     }
 }
+
+/// Each election ends at once, and the role after it fails, because nobody follows.
+#[test]
+fn unproven_members_are_reported_between_short_elections() {
+    let (mut cluster, voters) = prepare(Target::Zabkeeper, ENABLED, [4, 5]);
+    add_lines(cluster.node(1), &voters);
+    cluster.node(1).set_conf("initLimit", "1");
+    let others = voters.each_ref().map(|voter| voter.line("participant")).join("\n");
+    let config = format!("{}\n{others}\nversion=100000005", cluster.node(1).line("participant"));
+    voters.iter().for_each(|voter| voter.says(Answer::Agrees(config.clone())));
+    cluster.spawn(1);
+    cluster.node(1).await_log("has newer members, of version 100000005");
+}

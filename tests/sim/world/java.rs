@@ -115,7 +115,6 @@ pub fn delay_since(ensemble: &Ensemble, since: Nanos) -> Nanos {
 /// Called when there is no progress. Ends the run if a server still refuses newer members that only
 /// a Java-like server reports: as the manual says, an operator must then force the members.
 pub fn excuse_unproven_members(ensemble: &Ensemble, stalled: Nanos) {
-    // A server whose elections end quickly warns only once.
     let since = kernel::now().saturating_sub(stalled);
     let refusals = logged_since(since, "nothing proves that its ensemble has committed them");
     let names_java = |line: &String| {
