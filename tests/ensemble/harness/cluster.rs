@@ -762,6 +762,11 @@ impl Node {
     /// The tree that a start with a copy of the directory would restore. Also works for running and
     /// killed servers.
     pub fn restored(&self) -> Restored {
+        self.restored_up_to(None)
+    }
+
+    /// The same, without what the copy has after this transaction.
+    pub fn restored_up_to(&self, last: Option<Zxid>) -> Restored {
         let copy = TempDir::with_prefix("zabkeeper-restored-").unwrap();
         copy_files(&self.version_dir(), &copy.path().join("version-2"));
         if let Some(dir) = &self.log_dir {
@@ -770,6 +775,9 @@ impl Node {
         let options = SnapLogOptions { is_lost_tail_fatal: false, ..SnapLogOptions::default() };
         let mut snap_log =
             FileTxnSnapLog::new(Arc::new(RealDisk), copy.path(), copy.path(), options).unwrap();
+        if let Some(last) = last {
+            snap_log.truncate_history(last).unwrap_or_else(|error| panic!("{}: {error}", self.id));
+        }
         let mut tree =
             DataTree::new(TreeOptions { digest_enabled: true, ..TreeOptions::default() });
         let mut sessions = Sessions::new();

@@ -84,9 +84,10 @@ pub fn stop_and_compare(cluster: &mut Cluster) -> Zxid {
     let first = restored.iter().min_by_key(|one| one.zxid).unwrap();
     for (id, one) in ids.iter().zip(&restored) {
         // A session that a client has left may expire between the stops of two servers.
-        if first.zxid >= zxid && one.zxid > first.zxid && one.sessions < first.sessions {
-            continue;
-        }
+        let has_expiry =
+            first.zxid >= zxid && one.zxid > first.zxid && one.sessions < first.sessions;
+        let before_expiry = has_expiry.then(|| cluster.node(*id).restored_up_to(Some(first.zxid)));
+        let one = before_expiry.as_ref().unwrap_or(one);
         // Counter 0 is a leader's beginning and no transaction: only a snapshot may tell of it.
         if zxid.counter() != 0 {
             assert_eq!(one.zxid, first.zxid, "server {id}: {}", cluster.report());
