@@ -48,6 +48,22 @@ fn hand_over_between_ours(mut cluster: Administered) {
     stop_and_compare(&mut cluster);
 }
 
+/// No election has named this leader, so those that return have only our members' word for it.
+#[test]
+fn after_a_transfer_the_old_leader_and_java_restart_as_followers() {
+    let Some(mut cluster) = beside_java([J, Z, Z]) else { return };
+    cluster.start_with_leader(3);
+    assert_eq!(cluster.transfer("--to 2"), 2);
+    let epoch = cluster.node(2).epoch("currentEpoch");
+    for id in [1, 3] {
+        cluster.node_mut(id).kill();
+        cluster.spawn(id);
+        cluster.await_followers(2);
+        create(&mut cluster.client(id), &format!("/rejoined-{id}"), b"");
+    }
+    assert_eq!(cluster.node(2).epoch("currentEpoch"), epoch, "{}", cluster.report());
+}
+
 #[test]
 fn our_leader_yields_to_java_and_outlives_it() {
     let Some(cluster) = beside_java([J, J, Z]) else { return };
