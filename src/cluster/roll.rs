@@ -22,11 +22,13 @@ pub(super) fn await_turn(
     let deadline = Instant::now() + timeout;
     loop {
         let ensemble = probe.survey(cluster);
-        // If all members that run also serve, waiting changes nothing.
+        // If all members that run also serve, waiting changes nothing. But after a start a doubt may pass.
         let serves =
             |id: &NodeId| ensemble.server(ServerId(i64::from(*id))).is_some_and(Server::is_up);
-        let is_settled = ensemble.health() == Health::Healthy
-            || (done.is_empty() && probe.active(cluster).iter().all(serves));
+        let health = ensemble.health();
+        let is_lasting = done.is_empty() || health == Health::Degraded;
+        let is_settled =
+            health == Health::Healthy || (is_lasting && probe.active(cluster).iter().all(serves));
         let why = match turn(&ensemble, done, left, is_settled) {
             Ok(next) => return Ok(next),
             Err(why) => why,

@@ -69,6 +69,10 @@ fn a_roll_does_not_cost_the_quorum() {
     // The observer could be restarted, but then the roll would wait for ever.
     cluster.refuses("roll 3,4 --wait 3600", "node 3 may not be stopped");
     cluster.refuses("roll --wait 0", "has to wait");
+    // Starting the observer is a change, so this is a failure and no refusal.
+    cluster.run("stop 4");
+    let text = cluster.expect("roll 3,4 --wait 3600", 1);
+    assert!(text.contains("node 3 may not be stopped") && restarted(&text).is_empty(), "{text}");
     // The stopped node starts first, and then the others have their turns.
     assert_eq!(restarted(&cluster.run("roll")).len(), 3);
 
