@@ -1,4 +1,4 @@
-//! Servers that behave like Java's, in one of six seeds.
+//! Servers that behave like Java's, in one of six ensembles without an operator's procedure.
 //!
 //! They are the product with `-DlikeJava`, which only a build with the feature `testing` reads
 //! (`QuorumSettings::is_like_java`). Such a server elects as Java does, marks no configuration as
