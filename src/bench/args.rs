@@ -435,11 +435,6 @@ pub struct ReplacedLeaderArgs {
     pub common: DisruptionArgs,
 }
 
-/// Options that do not go together. It ends the command like any wrong argument.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub(super) struct Conflict(pub &'static str);
-
 impl BenchArgs {
     /// Parses the arguments after `zabkeeper bench`.
     pub fn parse_from_bench(

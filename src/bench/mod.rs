@@ -11,6 +11,7 @@
 //! [`Report`](report::Report) prints it.
 
 pub mod args;
+mod argument_error;
 pub mod connect;
 pub mod control;
 pub mod echo;

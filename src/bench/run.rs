@@ -9,9 +9,10 @@ use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
 use super::args::{
-    BenchArgs, ChildrenArgs, Command, Conflict, CreateArgs, EchoArgs, EchoWorkload, IdleArgs,
-    LoadArgs, MixedArgs, MultiArgs, WatchArgs, WatchMode,
+    BenchArgs, ChildrenArgs, Command, CreateArgs, EchoArgs, EchoWorkload, IdleArgs, LoadArgs,
+    MixedArgs, MultiArgs, WatchArgs, WatchMode,
 };
+use super::argument_error::ArgumentError;
 use super::connect::ConnectWorker;
 use super::control::{Control, Monitoring};
 use super::echo::{Answers, MULTI_OPS, start_servers};
@@ -49,7 +50,7 @@ pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
         Ok(_) => ExitCode::FAILURE,
         Err(error) => {
             eprintln!("zabkeeper bench: {error:#}");
-            if error.is::<Conflict>() { ExitCode::from(2) } else { ExitCode::FAILURE }
+            if error.is::<ArgumentError>() { ExitCode::from(2) } else { ExitCode::FAILURE }
         }
     }
 }
@@ -218,7 +219,10 @@ fn connect_to(
     servers: Vec<Endpoint>,
     monitoring: Monitoring,
 ) -> anyhow::Result<Report> {
-    ensure!(load.rate.is_none(), Conflict("--rate does not go with sessions opened and closed"));
+    ensure!(
+        load.rate.is_none(),
+        ArgumentError("--rate does not go with sessions opened and closed")
+    );
     let slots = vec![(); load.sessions as usize];
     let workers = deal(slots, load.threads).into_iter().map(|slots| ConnectWorker {
         servers: servers.clone(),
@@ -234,7 +238,7 @@ fn connect_to(
 
 fn watch(args: &WatchArgs) -> anyhow::Result<Report> {
     let load = &args.load;
-    ensure!(load.rate.is_none(), Conflict("--rate does not go with watches"));
+    ensure!(load.rate.is_none(), ArgumentError("--rate does not go with watches"));
     let servers = load.security.servers(&load.servers)?;
     let setup = Setup::new(first(&servers)?, load.session_timeout, &load.root, "watch")?;
     setup.create_nodes(1, load.size as usize)?;
@@ -275,8 +279,8 @@ fn watch_node(
 
 fn idle(args: &IdleArgs) -> anyhow::Result<Report> {
     let load = &args.load;
-    ensure!(load.rate.is_none(), Conflict("--rate does not go with idle sessions"));
-    ensure!(load.count.is_none(), Conflict("--count does not go with idle sessions"));
+    ensure!(load.rate.is_none(), ArgumentError("--rate does not go with idle sessions"));
+    ensure!(load.count.is_none(), ArgumentError("--count does not go with idle sessions"));
     let servers = load.security.servers(&load.servers)?;
     let before = Usage::of_all(&load.server_pid)?;
     let machine_before = machine_available_kb();
@@ -349,10 +353,10 @@ fn watch_all(
 }
 
 fn reconnect(load: &LoadArgs) -> anyhow::Result<Report> {
-    ensure!(load.rate.is_none(), Conflict("--rate does not go with sessions that come back"));
+    ensure!(load.rate.is_none(), ArgumentError("--rate does not go with sessions that come back"));
     ensure!(
         load.security.sasl_login.is_none(),
-        Conflict("--sasl does not go with sessions that come back")
+        ArgumentError("--sasl does not go with sessions that come back")
     );
     let servers = load.security.servers(&load.servers)?;
     let sessions = open_sessions(&servers, load.sessions as usize, load.session_timeout)?;
@@ -368,8 +372,8 @@ fn reconnect(load: &LoadArgs) -> anyhow::Result<Report> {
 }
 
 fn unfinished(load: &LoadArgs) -> anyhow::Result<Report> {
-    ensure!(load.rate.is_none(), Conflict("--rate does not go with unfinished handshakes"));
-    ensure!(load.count.is_none(), Conflict("--count does not go with unfinished handshakes"));
+    ensure!(load.rate.is_none(), ArgumentError("--rate does not go with unfinished handshakes"));
+    ensure!(load.count.is_none(), ArgumentError("--count does not go with unfinished handshakes"));
     let worker = UnfinishedWorker {
         servers: load.security.servers(&load.servers)?,
         slots: load.sessions as usize,
@@ -386,8 +390,15 @@ fn echo(args: &EchoArgs) -> anyhow::Result<Report> {
     let (members, size) = (args.members.unwrap_or(1), load.size as usize);
     ensure!(
         members > 1 || !args.followers_only,
-        Conflict("--followers-only needs at least two --members")
+        ArgumentError("--followers-only needs at least two --members")
     );
+    if args.workload == EchoWorkload::Watch {
+        ensure!(!args.fdatasync, ArgumentError("--fdatasync does not go with watches"));
+        ensure!(load.rate.is_none(), ArgumentError("--rate does not go with watches"));
+    }
+    if load.security.has_tls() || load.security.sasl_login.is_some() {
+        eprintln!("zabkeeper bench: echo knows neither TLS nor SASL, and measures without them");
+    }
     let files = (0..members).filter(|_| args.fdatasync);
     let files =
         files.map(|_| SyncFile::create(&args.dir, !args.unwritten)).collect::<Result<_, _>>();
@@ -410,7 +421,6 @@ fn echo(args: &EchoArgs) -> anyhow::Result<Report> {
     let mut report = if args.workload == EchoWorkload::Connect {
         connect_to(load, servers, monitoring)?
     } else if args.workload == EchoWorkload::Watch {
-        ensure!(!args.fdatasync, Conflict("--fdatasync does not go with watches"));
         let args = WatchArgs { mode: WatchMode::OneShot, load: load.clone() };
         watch_node(&args, &servers, node_path(dir, 0), monitoring)?
     } else {
@@ -418,7 +428,9 @@ fn echo(args: &EchoArgs) -> anyhow::Result<Report> {
     };
     report.shares_process = true;
     let kind = if args.fdatasync { "echo+fdatasync" } else { "echo" };
-    report.parameters.iter_mut().filter(|it| it.0 == "servers").for_each(|it| it.1 = Value::Null);
+    let unused =
+        report.parameters.iter_mut().filter(|it| ["servers", "tls", "sasl"].contains(&it.0));
+    unused.for_each(|it| it.1 = Value::Null);
     report.parameters.push(("target", json!(kind)));
     report.parameters.push(("members", json!(args.members)));
     report.parameters.push(("one_thread", json!(args.one_thread)));

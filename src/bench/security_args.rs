@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use anyhow::{Context, ensure};
 use clap::Args;
 
+use super::argument_error::ArgumentError;
 use crate::client::{Endpoint, SaslOptions, Security};
 use crate::common::config::{TlsSettings, TlsSide};
 
@@ -66,15 +67,22 @@ impl SecurityArgs {
     pub fn servers(&self, servers: &str) -> anyhow::Result<Vec<Endpoint>> {
         let security = self.security()?;
         let mut found = Vec::new();
-        for server in servers.split(',').map(str::trim).filter(|server| !server.is_empty()) {
+        for server in server_names(servers) {
+            let parts = server.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok());
+            let parts = parts.ok_or(ArgumentError("not host:port"));
+            let (host, _) = parts.with_context(|| server.to_owned())?;
             let mut addresses = server.to_socket_addrs().with_context(|| server.to_owned())?;
             let address = addresses.next().with_context(|| format!("{server}: no address"))?;
-            let host = server.rsplit_once(':').map_or(server, |(host, _)| host);
             found.push(Endpoint::new(host, address).with(&security));
         }
-        ensure!(!found.is_empty(), "no servers");
+        ensure!(!found.is_empty(), ArgumentError("no servers"));
         Ok(found)
     }
+}
+
+/// The entries of `host:port,…`.
+pub(super) fn server_names(servers: &str) -> impl Iterator<Item = &str> {
+    servers.split(',').map(str::trim).filter(|server| !server.is_empty())
 }
 
 #[cfg(test)]

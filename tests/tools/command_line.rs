@@ -123,16 +123,30 @@ fn other_spellings_give_the_same() {
 }
 
 #[test]
-fn options_of_bench_that_conflict_are_wrong_arguments() {
+fn bench_exits_with_2_for_wrong_arguments() {
     let dir = TempDir::new().unwrap();
     for (line, part) in [
         ("bench echo --fdatasync --members 1 --followers-only", "at least two --members"),
-        ("bench echo --fdatasync --workload watch", "does not go with watches"),
+        ("bench echo --fdatasync --workload watch --dir missing", "does not go with watches"),
+        ("bench echo --workload watch --rate 1", "--rate does not go with watches"),
+        ("bench get --servers 127.0.0.1", "127.0.0.1: not host:port"),
+        ("bench first-read --server 127.0.0.1:65536", "127.0.0.1:65536: not host:port"),
+        ("bench maintenance --servers , --command true", "no servers"),
         ("bench echo --workload connect --rate 1", "--rate does not go with"),
     ] {
         let Outcome { code, out, err } = run(dir.path(), line);
         assert!(code == Some(2) && out.is_empty() && err.contains(part), "{line}: {code:?} {err}");
     }
+}
+
+#[test]
+fn the_bare_server_claims_no_tls_or_sasl() {
+    let line = "bench echo --sessions 2 --count 20 --tls ca.pem --sasl jaas.conf --json -";
+    let Outcome { code, out, err } = run(TempDir::new().unwrap().path(), line);
+    assert!(code == Some(0) && err.contains("neither TLS nor SASL"), "{code:?} {err}");
+    let report: serde_json::Value = serde_json::from_str(&out).unwrap();
+    assert_eq!(report["target"], "echo");
+    assert!(report["tls"].is_null() && report["sasl"].is_null(), "{out}");
 }
 
 #[test]

@@ -15,13 +15,15 @@ use serde_json::{Value, json};
 
 use self::client::{Client, Shared};
 use self::tally::Tally;
-use super::args::{Conflict, MaintenanceArgs};
+use super::args::MaintenanceArgs;
+use super::argument_error::ArgumentError;
 use super::control::Measured;
 use super::link::Scratch;
 use super::outcome::Outcome;
 use super::poller::Poller;
 use super::report::Report;
 use super::requests::{data, node_path};
+use super::security_args::server_names;
 use super::sessions::{close_sessions, open_sessions};
 use super::setup::{self, Setup};
 use crate::client::Endpoint;
@@ -36,11 +38,10 @@ const RECOVERY_NANOS_MAX: u64 = 60_000_000_000;
 pub fn maintenance(args: &MaintenanceArgs) -> anyhow::Result<Report> {
     ensure!(
         args.common.security.sasl_login.is_none(),
-        Conflict("--sasl does not go with sessions that come back")
+        ArgumentError("--sasl does not go with sessions that come back")
     );
     let servers = args.common.security.servers(&args.servers)?;
-    let names: Vec<&str> = args.servers.split(',').map(str::trim).collect();
-    ensure!(names.len() == servers.len(), "--servers: not one host:port between each two commas");
+    let names: Vec<&str> = server_names(&args.servers).collect();
     let first = servers.first().context("no servers")?.clone();
     let setup = Setup::new(first, args.session_timeout, &args.common.root, "maintenance")?;
     setup.create_nodes(u64::from(args.sessions), NODE_BYTES)?;
