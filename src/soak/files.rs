@@ -22,6 +22,9 @@ pub(super) struct Files {
     log_offset: u64,
     is_java: bool,
     catch_up: CatchUp,
+    /// The zxid of the digest in the snapshot that a Java server has loaded last. Its snapshots may
+    /// hold a part of the next transaction, and it then logs mismatches for this zxid alone.
+    snapshot_digest: Option<u64>,
 }
 
 /// How far a Java server is with a leader's snapshot. That is fuzzy, and no leader sends a digest
@@ -67,7 +70,17 @@ impl CatchUp {
 }
 
 fn number_after(line: &str, label: &str, radix: u32) -> Option<u64> {
-    u64::from_str_radix(line.split_once(label)?.1.split_whitespace().next()?, radix).ok()
+    let digits = line.split_once(label)?.1.split(|c: char| !c.is_digit(radix)).next()?;
+    u64::from_str_radix(digits, radix).ok()
+}
+
+/// The zxid in a line of Java's about a mismatch, or the last one if the line sums up several.
+fn zxid_of(mismatch: &str) -> Option<u64> {
+    match mismatch.split_once("mismatch on txn: ") {
+        // The header begins with the session, the cxid and the zxid.
+        Some((_, header)) => header.split(',').nth(2)?.parse().ok(),
+        None => ["Value:", "Last value:"].iter().find_map(|key| number_after(mismatch, key, 10)),
+    }
 }
 
 impl Files {
@@ -102,14 +115,21 @@ impl Files {
             let text = String::from_utf8_lossy(&line);
             if self.is_java {
                 self.catch_up = self.catch_up.after(&text);
+                self.snapshot_digest =
+                    number_after(&text, "with zxid as 0x", 16).or(self.snapshot_digest);
             }
             let is_mismatch = MISMATCHES.iter().any(|part| text.contains(part));
-            if text.contains(PANIC) || (is_mismatch && !self.catch_up.excuses(&text)) {
+            if text.contains(PANIC) || (is_mismatch && !self.excuses(&text)) {
                 return Ok(Some(text.trim_end().to_owned()));
             }
             line.clear();
         }
         Ok(None)
+    }
+
+    fn excuses(&self, mismatch: &str) -> bool {
+        self.catch_up.excuses(mismatch)
+            || self.snapshot_digest.is_some_and(|zxid| zxid_of(mismatch) == Some(zxid))
     }
 
     /// A new server has no such directory yet.
@@ -121,6 +141,12 @@ impl Files {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn is_alarm(is_java: bool, lines: &[&str]) -> bool {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join("log"), lines.join("\n") + "\n").unwrap();
+        Files::new(folder.path().into(), is_java).alarm().unwrap().is_some()
+    }
 
     #[test]
     fn an_alarm_is_found_once_even_if_its_line_comes_in_parts() {
@@ -134,16 +160,11 @@ mod tests {
     }
 
     #[test]
-    fn only_javas_mismatches_between_a_snapshot_and_newleader_are_excused() {
+    fn javas_mismatches_between_a_leaders_snapshot_and_newleader_are_excused() {
         const SNAP: &str = "Getting a snapshot from leader 0x10";
         const FIRST: &str = "Message:Digests are not matching. Value is Zxid. Value:17";
         const END: &str = "Learner received NEWLEADER message\nSnapshotting: 0x14 to snapshot.14";
         let sum = |last| format!("[3 times] Message: Digests are not matching. Last value:{last}");
-        let is_alarm = |is_java, lines: &[&str]| {
-            let folder = tempfile::tempdir().unwrap();
-            fs::write(folder.path().join("log"), lines.join("\n") + "\n").unwrap();
-            Files::new(folder.path().into(), is_java).alarm().unwrap().is_some()
-        };
         assert!(!is_alarm(true, &[SNAP, FIRST, "First digest mismatch on txn", &sum(19), END]));
         assert!(!is_alarm(true, &[SNAP, FIRST, END, &sum(20)]));
         assert!(is_alarm(true, &[SNAP, FIRST, END, &sum(21)]));
@@ -152,5 +173,28 @@ mod tests {
         assert!(is_alarm(true, &[SNAP, "Reading configuration from: zoo.cfg", FIRST]));
         assert!(is_alarm(true, &[FIRST]));
         assert!(is_alarm(false, &[SNAP, FIRST]));
+    }
+
+    #[test]
+    fn javas_mismatches_at_the_digest_of_its_own_snapshot_are_excused() {
+        const LOADED: &str = "The digest in the snapshot has digest version of 2, with zxid as \
+                              0x700000b58, and digest value as 21542261977142";
+        let mismatches = |zxid: u64| {
+            [
+                format!("Message:Digests are not matching. Value is Zxid. Value:{zxid}"),
+                format!(
+                    "First digest mismatch on txn: 144115809032601600,754,{zxid},17982800957,2"
+                ),
+                format!("Message: Digests are not matching. Value is Zxid. Last value:{zxid}"),
+            ]
+        };
+        for line in mismatches(0x7_0000_0b58) {
+            assert!(!is_alarm(true, &[LOADED, "Snapshot loaded in 384 ms", &line]), "{line}");
+            assert!(is_alarm(true, &[&line]), "{line}");
+            assert!(is_alarm(false, &[LOADED, &line]), "{line}");
+        }
+        for line in mismatches(0x7_0000_0b59) {
+            assert!(is_alarm(true, &[LOADED, &line]), "{line}");
+        }
     }
 }
