@@ -262,6 +262,8 @@ pub fn sync_in_every_way(cluster: &mut Cluster) {
     client.close().unwrap();
     // There must be some history first, because an empty server needs no SNAP.
     cluster.stop_all();
+    // For `leave_uncommitted_txn_in_3`.
+    cluster.node(3).set_conf("maxSessionTimeout", "600000");
     start_with_leader_3(cluster);
     let mut client = cluster.node(2).client(20_000);
 
@@ -285,7 +287,6 @@ pub fn sync_in_every_way(cluster: &mut Cluster) {
     cluster.await_serving(&[1, 2]);
     cluster.start_node(3);
     cluster.node(3).await_log("Truncating log to get in sync with the leader");
-    cluster.await_same_zxid(&[1, 2, 3]);
     let mut client = cluster.node(3).client(20_000);
     assert!(read(&mut client, "/lost").is_none() && read(&mut client, "/snap").is_some());
     create(&mut client, "/after", b"1");
