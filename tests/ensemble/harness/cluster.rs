@@ -52,6 +52,7 @@ pub struct ClusterSetup {
     /// The size of the disk of each server; none: all have the machine's.
     disk_bytes: Option<u64>,
     has_log_elsewhere: bool,
+    has_large_values: bool,
 }
 
 impl ClusterSetup {
@@ -125,6 +126,13 @@ impl ClusterSetup {
     /// `dataLogDir` is not on that disk.
     pub fn log_elsewhere(mut self) -> ClusterSetup {
         self.has_log_elsewhere = true;
+        self
+    }
+
+    /// Clients write several values that are larger than `preAllocSize`. Java's padding may then
+    /// overwrite a byte of its own log, so its servers do not pad.
+    pub fn large_values(mut self) -> ClusterSetup {
+        self.has_large_values = true;
         self
     }
 
@@ -258,10 +266,12 @@ impl Cluster {
             }
         }
         for node in &self.nodes {
+            let is_unpadded = self.setup.has_large_values && node.target == Target::Java;
+            let padding_kib = if is_unpadded { 0 } else { 64 };
             let mut text = format!(
                 "tickTime={}\ninitLimit=20\nsyncLimit=8\ndataDir={}\nclientPort={}\n\
                  clientPortAddress={}\nadmin.enableServer=false\n\
-                 4lw.commands.whitelist=*\npreAllocSize=64\n",
+                 4lw.commands.whitelist=*\npreAllocSize={padding_kib}\n",
                 self.setup.tick_ms,
                 node.data_dir().display(),
                 node.client_port,

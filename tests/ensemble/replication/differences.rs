@@ -138,7 +138,8 @@ fn wrong_predictions_of_a_java_leader_stop_no_follower() {
 /// Java's snapshot holds parts of the transactions that follow it, and does not say of how many.
 #[test]
 fn the_snapshot_of_a_busy_java_leader_causes_no_mismatch() {
-    let setup = ClusterSetup::new(&[Z, J, J]).property("zookeeper.forceSnapshotSync=true");
+    let setup =
+        ClusterSetup::new(&[Z, J, J]).large_values().property("zookeeper.forceSnapshotSync=true");
     if !setup.is_possible() {
         return;
     }

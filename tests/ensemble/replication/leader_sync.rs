@@ -136,8 +136,7 @@ fn an_empty_learner_gets_a_snapshot_while_writes_go_on() {
 
 #[test]
 fn what_is_older_than_memory_comes_from_the_transaction_log() {
-    // Blocks of 64 KiB, or the padding alone would be more than a third of any snapshot here.
-    let setup = setup().property("zookeeper.preAllocSize=64").property("zookeeper.snapCount=1000");
+    let setup = setup().large_values().property("zookeeper.snapCount=1000");
     let Some(mut cluster) = start(&setup) else { return };
     let mut client = cluster.node(OURS).client(20_000);
     let large = vec![b'x'; 700_000];

@@ -13,7 +13,8 @@ const LOG_BYTES: u64 = 40_000_000;
 
 /// Server 3 leads, and has a long log beside a tiny tree.
 fn start(first: Target) -> Option<Cluster> {
-    let setup = ClusterSetup::new(&[first, Zabkeeper, Zabkeeper]).conf("forceSync=no");
+    let setup =
+        ClusterSetup::new(&[first, Zabkeeper, Zabkeeper]).conf("forceSync=no").large_values();
     if !setup.is_possible() {
         return None;
     }
