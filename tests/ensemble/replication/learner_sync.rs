@@ -371,7 +371,8 @@ fn proposals_that_were_never_committed_are_truncated() {
     let Some((mut cluster, leader)) = start(&mixed()) else { return };
     let mut client = cluster.node(leader).client(20_000);
     create(&mut client, "/a");
-    cluster.await_same_zxid(&[1, 2, 3, 4]);
+    // Its expiry would take the zxid of a forged proposal.
+    client.close().unwrap();
     for id in [OURS, OUR_OBSERVER] {
         cluster.await_same_zxid(&[1, 2, 3, 4]);
         cluster.node_mut(id).kill();
@@ -384,7 +385,6 @@ fn proposals_that_were_never_committed_are_truncated() {
         assert_eq!(data.as_deref(), Some(&b"0"[..]), "{id}");
         through.close().unwrap();
     }
-    drop(client);
     check_same_trees(&mut cluster, &[1, 2, 3, 4]);
 }
 

@@ -126,7 +126,9 @@ fn a_learner_in_a_hole_of_javas_log_takes_a_snapshot() {
     cluster.node_mut(4).stop();
     // Java looks into its logs only if they are much shorter than its snapshot.
     create(&mut client, "/missed", &[0; 900_000]);
+    client.close().unwrap();
     cluster.start_node(2);
+    let mut client = cluster.node(3).client(20_000);
     create(&mut client, "/logged", b"");
     client.close().unwrap();
     cluster.await_same_zxid(&[1, 2, 3]);

@@ -262,10 +262,12 @@ pub fn sync_in_every_way(cluster: &mut Cluster) {
     client.close().unwrap();
     // There must be some history first, because an empty server needs no SNAP.
     cluster.stop_all();
-    // For `leave_uncommitted_txn_in_3`.
-    cluster.node(3).set_conf("maxSessionTimeout", "600000");
+    // No session may expire while Java starts, here and in `leave_uncommitted_txn_in_3`.
+    for id in [2, 3] {
+        cluster.node(id).set_conf("maxSessionTimeout", "600000");
+    }
     start_with_leader_3(cluster);
-    let mut client = cluster.node(2).client(20_000);
+    let mut client = cluster.node(2).client(600_000);
 
     cluster.node_mut(1).stop();
     create(&mut client, "/diff", b"1");
