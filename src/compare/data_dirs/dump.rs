@@ -1,14 +1,11 @@
-//! A server's content as clients see it: every node with data, all stat fields and ACL, and
-//! counters. Nothing is masked, because a directory keeps its zxids, times and sessions when it is
-//! handed over.
+//! A server's content as clients see it: every node with data, all stat fields and ACL. Nothing
+//! is masked, because a directory keeps its zxids, times and sessions when it is handed over.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use super::session::Session;
-use crate::client::four_letter_word;
 use crate::compare::script::{acl_text, data_text};
 use crate::jute::Buffer;
 use crate::proto::messages::{
@@ -28,18 +25,12 @@ pub struct Node {
     pub acl: Vec<Acl>,
 }
 
-/// The nodes by path, and the counters by name.
+/// The nodes by path.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Dump {
     /// The tree.
     pub nodes: BTreeMap<String, Node>,
-    /// Counters of `mntr`.
-    pub counters: BTreeMap<String, String>,
 }
-
-/// The counters that describe the tree.
-const COUNTERS: &[&str] =
-    &["zk_znode_count", "zk_ephemerals_count", "zk_approximate_data_size", "zk_watch_count"];
 
 /// A difference between two dumps.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -53,12 +44,16 @@ pub struct Mismatch {
 }
 
 impl Dump {
-    /// Reads everything as the super user.
-    pub fn of(addr: SocketAddr) -> anyhow::Result<Dump> {
+    /// Reads the tree as the super user, except the subtree at `left_out`. That is not visited, so
+    /// its nodes may vanish meanwhile.
+    pub fn of(addr: SocketAddr, left_out: &str) -> anyhow::Result<Dump> {
         let mut session = Session::of_super_user(addr)?;
         let mut nodes = BTreeMap::new();
         let mut todo = vec!["/".to_owned()];
         while let Some(path) = todo.pop() {
+            if path == left_out {
+                continue;
+            }
             let watch = false;
             let data = GetDataRequest { path: path.clone(), watch };
             let data: GetDataResponse = session.must(OpCode::GetData, &data)?.decode()?;
@@ -71,25 +66,12 @@ impl Dump {
             nodes.insert(path, Node { data: data.data, stat: data.stat, acl: acl.acl });
         }
         session.close()?;
-        let mntr = four_letter_word(addr, "mntr", Duration::from_secs(10))?;
-        let counter = |line: &str| {
-            let (name, value) = line.split_once('\t')?;
-            COUNTERS.contains(&name).then(|| (name.to_owned(), value.trim().to_owned()))
-        };
-        Ok(Dump { nodes, counters: mntr.lines().filter_map(counter).collect() })
-    }
-
-    /// Removes a node with all nodes below it, and the counters, which include them.
-    pub fn without(mut self, path: &str) -> Dump {
-        let below = format!("{path}/");
-        self.nodes.retain(|one, _| one != path && !one.starts_with(&below));
-        self.counters.clear();
-        self
+        Ok(Dump { nodes })
     }
 
     /// The number of compared things.
     pub fn len(&self) -> usize {
-        self.nodes.len() + self.counters.len()
+        self.nodes.len()
     }
 
     /// Whether it is empty. No server's dump is.
@@ -97,7 +79,7 @@ impl Dump {
         self.len() == 0
     }
 
-    /// The differences. Compares only counters that both sides have.
+    /// The differences.
     pub fn mismatches(&self, after: &Dump) -> Vec<Mismatch> {
         let paths: BTreeSet<&String> = self.nodes.keys().chain(after.nodes.keys()).collect();
         let mut found = Vec::new();
@@ -108,15 +90,6 @@ impl Dump {
                     what: format!("node {path}"),
                     before: text(one),
                     after: text(other),
-                });
-            }
-        }
-        for (name, before) in &self.counters {
-            if let Some(now) = after.counters.get(name).filter(|now| *now != before) {
-                found.push(Mismatch {
-                    what: format!("counter {name}"),
-                    before: before.clone(),
-                    after: now.clone(),
                 });
             }
         }
@@ -163,8 +136,7 @@ mod tests {
             acl: Acl::open_unsafe(),
         };
         let nodes = paths.iter().map(|(path, version)| ((*path).to_owned(), node(*version)));
-        let counters = BTreeMap::from([("zk_znode_count".to_owned(), paths.len().to_string())]);
-        Dump { nodes: nodes.collect(), counters }
+        Dump { nodes: nodes.collect() }
     }
 
     #[test]
@@ -175,14 +147,5 @@ mod tests {
             before.mismatches(&after).into_iter().map(|found| found.what).collect();
         assert_eq!(what, ["node /a", "node /b", "node /c"]);
         assert_eq!(before.mismatches(&before), []);
-        let fewer = dump(&[("/", 0)]);
-        assert!(before.mismatches(&fewer).iter().any(|one| one.what == "counter zk_znode_count"));
-    }
-
-    #[test]
-    fn a_part_can_be_left_out() {
-        let all = dump(&[("/", 0), ("/lost", 0), ("/lost/x", 0), ("/lost-not", 0)]);
-        let left: Vec<String> = all.without("/lost").nodes.into_keys().collect();
-        assert_eq!(left, ["/", "/lost-not"]);
     }
 }

@@ -203,7 +203,7 @@ impl<'a> ServerRun<'a> {
         findings.check(&self.label, "the session", &text(&before.lasting), &now);
         let held = ephemerals(&mut lasting)?.join("\n");
         findings.check(&self.label, "its ephemerals", &before.ephemerals.join("\n"), &held);
-        let after = Dump::of(self.addr())?.without(LOST);
+        let after = Dump::of(self.addr(), LOST)?;
         findings.compared += before.dump.len() as u64;
         let found = before.dump.mismatches(&after).into_iter();
         findings.mismatches.extend(found.map(|one| (self.label.clone(), one)));
@@ -279,7 +279,7 @@ impl<'a> ServerRun<'a> {
         session.close()?;
         lasting.create(&format!("/lasting-{n}"), None, Acl::open_unsafe(), 1)?;
         self.wait_for_snapshot()?;
-        let dump = Dump::of(addr)?.without(LOST);
+        let dump = Dump::of(addr, LOST)?;
         self.check_digests(findings)?;
         let ephemerals = ephemerals(&mut lasting)?;
         let mut forgotten = Session::open(addr, LOST_TIMEOUT_MS)?;
@@ -373,7 +373,7 @@ pub(super) fn stream(
             return Ok(());
         }
         let label = server_run.label.clone();
-        let dump = Dump::of(server_run.addr())?;
+        let dump = Dump::of(server_run.addr(), LOST)?;
         let count = dump.nodes.keys().filter(|path| path.starts_with("/w-")).count();
         findings.compared += count as u64;
         let names: BTreeMap<String, ()> =
