@@ -81,13 +81,15 @@ fn writes_through_every_server_are_read_from_every_other() {
             assert_eq!(read(client, &format!("/by{id}")), Some(id.to_string().into_bytes()));
         }
     }
-    // Own writes are seen without a sync, and order is kept.
-    for (index, client) in clients.iter_mut().enumerate() {
-        for round in 0..50 {
+    // Own writes are seen without a sync, and order is kept. Clients take turns, so that none idles
+    // until its session expires.
+    for round in 0..50 {
+        for (index, client) in clients.iter_mut().enumerate() {
             let text = format!("{index} {round}");
-            client.set("/by1", Some(text.as_bytes()), -1).unwrap();
+            let written = client.set("/by1", Some(text.as_bytes()), -1);
+            assert!(written.is_ok(), "{written:?}: {}", cluster.report());
             let (_, stat) = client.get("/by1", false).unwrap();
-            assert_eq!(stat.version, (index * 50 + round + 1) as i32);
+            assert_eq!(stat.version, (round * ids.len() + index + 1) as i32);
         }
     }
     for client in clients {
