@@ -289,25 +289,22 @@ link_metrics_provider() { # RELEASE NEW_HOME
 # JVM that made it uses it.
 ensure_java_archive() { # TARGET_DIR
   local archive="$1/java-server.jsa" dir server
-  # It fits one class path only.
-  if [ ! -e "$archive" ] || [ "$(readlink "$archive.home")" != "$ZOOKEEPER_HOME" ]; then
-    rm -f "$archive"
-    ln -sfn "$ZOOKEEPER_HOME" "$archive.home" || return 1
-    dir="$(mktemp -d)" || return 1
-    # At any free port, with the class path of the tests.
-    java -XX:ArchiveClassesAtExit="$dir/new" -XX:+UseSerialGC -Dzookeeper.admin.enableServer=false \
-      -cp "$ZOOKEEPER_HOME/lib/*:$ZOOKEEPER_HOME/conf" \
-      org.apache.zookeeper.server.quorum.QuorumPeerMain 0 "$dir/data" >"$dir/log" 2>&1 &
-    server=$!
-    for _ in {1..100}; do
-      if [ -e "$dir/data/version-2/snapshot.0" ]; then break; fi
-      sleep 0.1
-    done
-    kill "$server" 2>/dev/null || true # It may have ended by itself.
-    wait "$server" || true             # By the signal.
-    if [ -e "$dir/new" ]; then mv "$dir/new" "$archive"; fi
-    rm -r "$dir"
-  fi
+  # Made anew each time: it fits only the same JDK and jars, and a stale one spoils Java's output.
+  rm -f "$archive"
+  dir="$(mktemp -d)" || return 1
+  # At any free port, with the class path of the tests.
+  java -XX:ArchiveClassesAtExit="$dir/new" -XX:+UseSerialGC -Dzookeeper.admin.enableServer=false \
+    -cp "$ZOOKEEPER_HOME/lib/*:$ZOOKEEPER_HOME/conf" \
+    org.apache.zookeeper.server.quorum.QuorumPeerMain 0 "$dir/data" >"$dir/log" 2>&1 &
+  server=$!
+  for _ in {1..100}; do
+    if [ -e "$dir/data/version-2/snapshot.0" ]; then break; fi
+    sleep 0.1
+  done
+  kill "$server" 2>/dev/null || true # It may have ended by itself.
+  wait "$server" || true             # By the signal.
+  if [ -e "$dir/new" ]; then mv "$dir/new" "$archive"; fi
+  rm -r "$dir"
   # Without the file a JVM would not even use its own archive.
   if [ -e "$archive" ]; then export ZABKEEPER_JAVA_ARCHIVE="$archive"; fi
 }
