@@ -62,17 +62,18 @@ fn a_full_log_is_renamed_and_its_lines_can_be_json() {
     let path = |name: &str| server.dir().join(name);
     // Java's lines before the configuration is read, then JSON.
     wait_until(TIMEOUT, || path("server.log.2").exists().then_some(())).expect("two old files");
-    fs::rename(path("server.log"), path("moved")).unwrap();
+    // A name is missing for a moment while the server renames its files.
+    let read = |name| wait_until(TIMEOUT, || fs::read_to_string(path(name)).ok()).expect(name);
+    // Each file has a line at least.
+    assert!(read("server.log.1").len() < 3000);
+    wait_until(TIMEOUT, || fs::rename(path("server.log"), path("moved")).ok()).expect("a log");
     signal(&server, Signal::HUP);
     await_log(&server, "again on SIGHUP");
-    let log = fs::read_to_string(path("server.log")).unwrap();
-    for line in log.lines() {
+    for line in read("server.log").lines() {
         let line: serde_json::Value = serde_json::from_str(line).unwrap();
         assert!(line["time"].is_string() && line["message"].is_string(), "{line}");
     }
     assert!(!path("server.log.3").exists());
-    // Each file has a line at least.
-    assert!(fs::read(path("server.log.1")).unwrap().len() < 3000);
 }
 
 #[test]
