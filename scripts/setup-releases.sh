@@ -289,7 +289,7 @@ link_metrics_provider() { # RELEASE NEW_HOME
 # JVM that made it uses it.
 ensure_java_archive() { # TARGET_DIR
   local archive="$1/java-server.jsa" dir server
-  # Made anew each time: it fits only the same JDK and jars, and a stale one spoils Java's output.
+  # Made again each time: it fits only the same JDK and jars, and a stale one spoils Java's output.
   rm -f "$archive"
   dir="$(mktemp -d)" || return 1
   # At any free port, with the class path of the tests.
