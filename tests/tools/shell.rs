@@ -283,16 +283,16 @@ fn shown(target: Target, output: &Output, server: &str, is_one_shot: bool) -> St
     text
 }
 
-/// Java prints an event in two pieces, and the next prompt may come between them. Ours comes in one.
+/// Java prints an event in two pieces, and a prompt or echo may come between them. Ours comes in one.
 fn with_whole_events(mut stdout: String) -> String {
     const FIRST: &str = "\nWATCHER::\n";
     let mut from = 0;
-    while let Some(at) = stdout[from..].find(&format!("{FIRST}[zk")).map(|at| from + at) {
+    while let Some(at) = stdout[from..].find(FIRST).map(|at| from + at) {
         let start = at + FIRST.len();
-        let Some(length) = stdout[start..].find("] ").map(|length| length + 2) else { break };
-        let prompt = stdout[start..start + length].to_owned();
+        let Some(length) = stdout[start..].find("\nWatchedEvent ") else { break };
+        let between = stdout[start..start + length].to_owned();
         stdout.replace_range(start..start + length, "");
-        stdout.insert_str(at, &prompt);
+        stdout.insert_str(at, &between);
         from = start + length;
     }
     stdout
