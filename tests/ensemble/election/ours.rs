@@ -18,24 +18,30 @@ fn ensemble(config: &str, sids: &[i64]) -> Vec<Node> {
 
 /// The leader that they elect when all start at the same time.
 fn leaders(nodes: &[Node]) -> Vec<i64> {
-    nodes.iter().for_each(|node| node.peer.set_server_state(ServerState::Looking));
+    leaders_among(nodes, nodes)
+}
+
+/// The same, where the `candidates` are not just those that look.
+fn leaders_among(looking: &[Node], candidates: &[Node]) -> Vec<i64> {
+    looking.iter().for_each(|node| node.peer.set_server_state(ServerState::Looking));
     std::thread::scope(|scope| {
         let voters: Vec<_> =
-            nodes.iter().map(|node| scope.spawn(move || leader_of(node, nodes))).collect();
+            looking.iter().map(|node| scope.spawn(move || leader_of(node, candidates))).collect();
         voters.into_iter().map(|voter| voter.join().unwrap()).collect()
     })
 }
 
-/// As a server does it: who hears late of an older election may follow its leader, which looks for
-/// another one by now, and then looks again.
-fn leader_of(node: &Node, nodes: &[Node]) -> i64 {
+/// As a server does it: who hears late of an older election may follow its leader, which has stopped
+/// or looks for another one by now, and then looks again.
+fn leader_of(node: &Node, candidates: &[Node]) -> i64 {
     let deadline = Instant::now() + 3 * crate::support::TIMEOUT;
     loop {
         assert!(Instant::now() < deadline, "nobody who is elected leads");
         let leader = node.start_election().leader();
-        let elected = nodes.iter().find(|other| other.peer.my_id().0 == leader);
-        let leads = |elected: &Node| (elected.state() == ServerState::Leading).then_some(());
-        if elected.is_none_or(|elected| wait_until(FINDS_NOBODY, || leads(elected)).is_some()) {
+        let elected = candidates.iter().find(|other| other.peer.my_id().0 == leader);
+        let elected = elected.unwrap_or_else(|| panic!("server {leader} is no candidate"));
+        let leads = || (elected.state() == ServerState::Leading).then_some(());
+        if wait_until(FINDS_NOBODY, leads).is_some() {
             return leader;
         }
     }
@@ -69,7 +75,7 @@ fn late_comers_join_whatever_their_id_and_round() {
     let nodes = ensemble(&config, &[2, 3, 4]);
     assert_eq!(leaders(&nodes), [4, 4, 4]);
     let late = ensemble(&config, &[1, 5]);
-    assert_eq!(leaders(&late), [4, 4]);
+    assert_eq!(leaders_among(&late, &nodes), [4, 4]);
     let state = late.iter().map(Node::state).collect::<Vec<_>>();
     assert_eq!(state, [ServerState::Following; 2]);
 }
@@ -81,7 +87,7 @@ fn an_observer_learns_who_leads() {
     assert_eq!(leaders(&nodes), [2, 2, 2]);
     assert_eq!(nodes[2].state(), ServerState::Observing);
     let late = ensemble(&config, &[3]);
-    assert_eq!(leaders(&late), [2]);
+    assert_eq!(leaders_among(&late, &nodes), [2]);
     assert_eq!(late[0].state(), ServerState::Observing);
 }
 
@@ -93,9 +99,10 @@ fn a_restarted_server_is_found_again() {
     for restarted in [2, 0, 2, 0] {
         let sid = nodes[restarted].peer.my_id.0;
         nodes[restarted].election.shutdown();
+        nodes[restarted].peer.set_server_state(ServerState::Looking);
         // Without its leader the rest elects another one.
         if nodes[1].state() == ServerState::Following {
-            assert_eq!(leaders(&nodes[..2]), [2, 2]);
+            assert_eq!(leaders_among(&nodes[..2], &nodes), [2, 2]);
         }
         nodes[restarted] = Node::start(TestPeer::new(sid, &config));
         assert_eq!(nodes[restarted].start_election().leader(), 2);
