@@ -36,6 +36,14 @@ fn setting(cluster: &Cluster, key: &str) -> Option<String> {
     properties::load(&bytes).unwrap().remove(key)
 }
 
+/// Starts server 1 alone, and waits for the files of its first members. It serves before it has
+/// written them.
+fn start_with_files(target: Target) -> Cluster {
+    let cluster = Cluster::start(&setup(&[target]));
+    cluster.await_that("the file of the first members", || setting(&cluster, "dynamicConfigFile"));
+    cluster
+}
+
 /// The version in a configuration's text.
 fn version_of(text: &[u8]) -> Zxid {
     let text = std::str::from_utf8(text).unwrap();
@@ -71,7 +79,7 @@ fn both_start_from_each_others_files() {
     if !setup(&[J]).is_possible() {
         return;
     }
-    let mut cluster = Cluster::start(&setup(&[Z]));
+    let mut cluster = start_with_files(Z);
     assert_eq!(version(&cluster), Zxid(0x1_0000_0000));
     assert!(setting(&cluster, "clientPort").is_some() && file(&cluster, 1, ".bak").exists());
     let first = reconfigure(&cluster).unwrap();
@@ -109,7 +117,7 @@ fn members_that_could_not_be_written_survive_in_the_log() {
         if !setup(&[target]).is_possible() {
             continue;
         }
-        let mut cluster = Cluster::start(&setup(&[target]));
+        let mut cluster = start_with_files(target);
         let before = version(&cluster);
         // Nobody can replace zoo.cfg any more.
         fs::create_dir_all(file(&cluster, 1, ".tmp").join("full")).unwrap();
