@@ -12,7 +12,7 @@
 #
 # Example: scripts/test.sh -- --test ensemble members::
 #
-# The end of the output lists the skipped tests with their reasons, and counts them.
+# The end of the output lists the skipped and the failed tests with their reasons, and counts them.
 #
 # Environment: ZOOKEEPER_HOME names an unpacked Apache ZooKeeper 3.9.4 (a directory with lib/*.jar);
 # without it one beside the source tree is used, or one is put together from PyPI and Debian's

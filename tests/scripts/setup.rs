@@ -143,3 +143,48 @@ fn a_test_that_lacks_its_tool_counts_as_skipped_once_unless_it_fails() {
     let lacking = "\nskipped: no Java\n    one a::lacks\n    two b::lacks\n";
     assert_eq!(summary(skipped), format!("{ignored}{lacking}\n1 passed, 1 failed, 3 skipped\n"));
 }
+
+#[test]
+fn the_summary_says_why_each_test_has_failed() {
+    let dir = TempDir::with_prefix("zabkeeper-setup-").unwrap();
+    let report = "a line of a log\n".repeat(100);
+    let log = format!(
+        "     Running tests/one/main.rs (target/debug/deps/one-0123)
+failures:
+
+---- a::short stdout ----
+chatter
+
+thread 'a::short' (7) panicked at tests/one/a.rs:1:2:
+100% wrong
+stack backtrace:
+   0: a::short
+
+---- a::long stdout ----
+
+thread 'a::long' (8) panicked at tests/one/a.rs:3:4:
+{report}
+failures:
+    a::long
+    a::short
+
+test result: FAILED. 0 passed; 2 failed; 0 ignored; 0 measured; 0 filtered out; finished in 0.00s
+"
+    );
+    fs::write(dir.path().join("log"), log).unwrap();
+    let summary = run(&dir, "awk -f \"$SCRIPTS/test-summary.awk\" log /dev/null").stdout;
+    let start_of_report = "    a line of a log\n".repeat(5);
+    let expected = format!(
+        "
+failed: one a::short
+    thread 'a::short' (7) panicked at tests/one/a.rs:1:2:
+    100% wrong
+
+failed: one a::long
+    thread 'a::long' (8) panicked at tests/one/a.rs:3:4:
+{start_of_report}
+0 passed, 2 failed, 0 skipped
+"
+    );
+    assert_eq!(summary, expected);
+}
