@@ -33,7 +33,8 @@ pub(super) fn create(
     (shape, kinds): (&Shape, &Kinds),
     timeout: Duration,
 ) -> Result {
-    let mut new = plan::new_cluster(shape, kinds, &mut ports::unused()?)?;
+    let mut unused_ports = ports::unused()?;
+    let mut new = plan::new_cluster(shape, kinds, &mut unused_ports)?;
     dir.check_unused(&new.cluster, old)?;
     let launches = launch::prepare(dir, &new.cluster, &new.cluster.ids())?;
     let running = old.iter().flat_map(|old| &old.nodes).filter(|node| is_running(dir, node.id));

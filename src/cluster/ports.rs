@@ -2,13 +2,35 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+use std::ops::Range;
 
 use super::error::{Result, failed, refused};
 
-/// Ports that nothing uses, in rising order from a random one. They begin below those that the system
-/// gives to outgoing connections, so that a stopped node finds its ports free again.
-pub(super) fn unused() -> Result<impl Iterator<Item = u16>> {
+/// Where blocks of ports begin: below the ports that the system gives to outgoing connections, so that
+/// a stopped node finds its own free again.
+const BLOCK_STARTS: Range<u16> = 10_000..30_000;
+/// Enough for 25 nodes. More take ports of the next block.
+const BLOCK_SIZE: u16 = 100;
+
+/// Ports that nothing uses, in rising order. Keep this until the nodes listen: till then nothing else
+/// tells the command of another cluster that they are taken.
+pub(super) struct Unused {
+    ports: Box<dyn Iterator<Item = u16>>,
+    /// Bound to the first number of the block. With UDP, it is in no node's way.
+    _block_lock: UdpSocket,
+}
+
+impl Iterator for Unused {
+    type Item = u16;
+
+    fn next(&mut self) -> Option<u16> {
+        self.ports.next()
+    }
+}
+
+/// Reserves a block of ports.
+pub(super) fn unused() -> Result<Unused> {
     let mut used = BTreeSet::new();
     // A kernel may lack IPv6. Without either table, the start of the node shows a collision.
     for table in ["/proc/net/tcp", "/proc/net/tcp6"].into_iter().flat_map(fs::read_to_string) {
@@ -16,8 +38,22 @@ pub(super) fn unused() -> Result<impl Iterator<Item = u16>> {
     }
     let mut random = [0; 2];
     getrandom::getrandom(&mut random).map_err(failed)?;
-    let first = 10_000 + u16::from_ne_bytes(random) % 20_000;
-    Ok((first..=u16::MAX).filter(move |port| !used.contains(port)))
+    let lock = |first| Some((first, UdpSocket::bind((Ipv4Addr::LOCALHOST, first)).ok()?));
+    let locked = blocks(&used, u16::from_ne_bytes(random)).into_iter().find_map(lock);
+    let (first, lock) = locked
+        .ok_or_else(|| failed("cannot reserve ports: no UDP port of 127.0.0.1 can be bound"))?;
+    let ports = Box::new((first..=u16::MAX).filter(move |port| !used.contains(port)));
+    Ok(Unused { ports, _block_lock: lock })
+}
+
+/// The first ports of all blocks, the emptiest first: a block with used ports may also have those of a
+/// stopped node. Among equals the order is random, for the sake of clusters that are stopped as a whole.
+fn blocks(used: &BTreeSet<u16>, random: u16) -> Vec<u16> {
+    let mut blocks: Vec<u16> = BLOCK_STARTS.step_by(BLOCK_SIZE.into()).collect();
+    let turn = usize::from(random) % blocks.len();
+    blocks.rotate_left(turn);
+    blocks.sort_by_key(|first| used.range(*first..first + BLOCK_SIZE).count());
+    blocks
 }
 
 /// Refuses a client port on which a node could not listen.
@@ -29,4 +65,27 @@ pub(super) fn check_free(port: u16) -> Result {
 fn local_port(line: &str) -> Option<u16> {
     let (_, port) = line.split_whitespace().nth(1)?.split_once(':')?;
     u16::from_str_radix(port, 16).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn commands_that_run_at_the_same_time_get_different_ports() {
+        let mut reserved: Vec<Unused> = (0..80).map(|_| unused().unwrap()).collect();
+        let ports = reserved.iter_mut().flat_map(|unused| unused.take(20));
+        assert_eq!(ports.collect::<BTreeSet<u16>>().len(), 80 * 20);
+    }
+
+    #[test]
+    fn blocks_with_used_ports_come_last() {
+        let used = BTreeSet::from([9_999, 10_000, 10_099, 10_250, 30_000]);
+        for random in [0, 1, 2, 199, u16::MAX] {
+            let blocks = blocks(&used, random);
+            assert_eq!(blocks.len(), 200);
+            assert!(blocks.ends_with(&[10_200, 10_000]), "{blocks:?}");
+        }
+        assert_ne!(blocks(&used, 7).first(), blocks(&used, 8).first());
+    }
 }
