@@ -165,13 +165,15 @@ fn unknown_servers_are_few_and_forgotten() {
         let count = |name: &str| name.starts_with("RecvWorker:70000");
         thread::running().iter().filter(|thread| count(&thread.name)).count()
     };
-    let unknown_peers: Vec<TcpStream> = (0..200)
-        .map(|n| {
-            let stream = connect(network, 1);
-            write(&stream, &hello(V1, 70_000_000 + n, "h:1"));
-            stream
-        })
-        .collect();
+    let unknown_peer = |n: i64| {
+        let stream = connect(network, 1);
+        write(&stream, &hello(V1, 70_000_000 + n, "h:1"));
+        stream
+    };
+    let mut unknown_peers = vec![unknown_peer(0)];
+    // First messages are read in any order.
+    assert!(wait_until(TIMEOUT, || (workers() == 1).then_some(())).is_some());
+    unknown_peers.extend((1..200).map(unknown_peer));
     // The first are served, as servers that are about to join must be.
     write(&unknown_peers[0], &notification(0, [3, 0, 1, 0], &config));
     assert_eq!(read_notification(&unknown_peers[0]).1[0], 1);

@@ -60,11 +60,16 @@ pub fn listen_to_nobody(network: Network, sid: i64) -> (socket2::Socket, TcpStre
 }
 
 pub fn accept(listener: &TcpListener) -> TcpStream {
+    try_accept(listener, TIMEOUT).expect("somebody connects")
+}
+
+/// The next connection, if one comes within `limit`.
+pub fn try_accept(listener: &TcpListener, limit: Duration) -> Option<TcpStream> {
     listener.set_nonblocking(true).unwrap();
-    let (stream, _) = wait_until(TIMEOUT, || listener.accept().ok()).expect("somebody connects");
+    let (stream, _) = wait_until(limit, || listener.accept().ok())?;
     stream.set_nonblocking(false).unwrap();
     stream.set_read_timeout(Some(TIMEOUT)).unwrap();
-    stream
+    Some(stream)
 }
 
 pub fn read(stream: &TcpStream, length: usize) -> Vec<u8> {

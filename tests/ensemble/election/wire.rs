@@ -2,6 +2,10 @@
 
 use super::raw::*;
 use super::*;
+use crate::support::wait_until;
+
+/// How long a server waits to be connected to, before it asks again.
+const ASKS_AGAIN_AFTER: Duration = Duration::from_secs(3);
 
 fn started(sid: i64, config: &str) -> (Node, Outcome) {
     let node = Node::start(TestPeer::new(sid, config).with(0x1_0000_0002, 1));
@@ -32,22 +36,29 @@ fn the_server_with_the_larger_id_keeps_the_connection() {
     write(&back, &hello(V1, 3, &format!("{}:{ELECTION_PORT}", network.host(3))));
     assert_eq!(read_notification(&back).1, [2, 0x1_0000_0002, 1, 1]);
 
-    // A smaller one that connects is connected to.
+    // A smaller one that connects is connected to. The test closes no connection, because the server
+    // would then make one unasked.
+    let mut before = kept;
     for first in [
         hello(V1, 1, &format!("{}:{ELECTION_PORT}", network.host(1))),
         hello(V2, 1, &format!("{}:1|{0}:{ELECTION_PORT}", network.host(1))),
         hello(V1, 1, "0.0.0.0:3888"),
         1i64.to_be_bytes().to_vec(),
     ] {
-        let asked = connect(network, 2);
-        write(&asked, &first);
-        assert!(is_closed(&asked, TIMEOUT));
-        let answered = accept(&one);
+        // A request counts for nothing if the attempt before has connected, but is not yet over.
+        let answered = wait_until(TIMEOUT, || {
+            let asked = connect(network, 2);
+            write(&asked, &first);
+            assert!(is_closed(&asked, TIMEOUT));
+            try_accept(&one, ASKS_AGAIN_AFTER)
+        });
+        let answered = answered.expect("the server connects");
         assert_eq!(read_hello(&answered).1, 2);
         // The last message comes again.
         assert_eq!(read_notification(&answered).1, [2, 0x1_0000_0002, 1, 1]);
+        assert!(is_closed(&before, TIMEOUT), "the connection before is given up");
+        before = answered;
     }
-    assert!(is_closed(&kept, TIMEOUT), "the connection before is given up");
 }
 
 /// A server asks to be connected to while we still try an address where it does not answer.
@@ -128,9 +139,13 @@ fn notifications_are_resent_at_growing_intervals_and_the_newest_counts() {
     drop(kept);
     let asked = connect(network, 2);
     write(&asked, &hello(V1, 1, &format!("{}:{ELECTION_PORT}", network.host(1))));
-    let again = accept(&one);
-    read_hello(&again);
-    assert_eq!(read_notification(&again).1, [3, 0x1_0000_0009, 1, 1]);
+    // If the server has connected unasked, it replaces that connection.
+    let again = (0..2).find_map(|_| {
+        let next = accept(&one);
+        read_hello(&next);
+        try_read_notification(&next).ok()
+    });
+    assert_eq!(again.expect("a notification").1, [3, 0x1_0000_0009, 1, 1]);
 }
 
 /// All forms of notifications elect.
