@@ -13,8 +13,8 @@ const BLOCK_STARTS: Range<u16> = 10_000..30_000;
 /// Enough for 25 nodes. More take ports of the next block.
 const BLOCK_SIZE: u16 = 100;
 
-/// Ports that nothing uses, in rising order. Keep this until the nodes listen: till then nothing else
-/// tells the command of another cluster that they are taken.
+/// Ports that nothing uses. Keep this while the nodes start: until they listen, nothing else tells the
+/// command of another cluster that the ports are taken.
 pub(super) struct Unused {
     ports: Box<dyn Iterator<Item = u16>>,
     /// Bound to the first number of the block. With UDP, it is in no node's way.
@@ -36,18 +36,26 @@ pub(super) fn unused() -> Result<Unused> {
     for table in ["/proc/net/tcp", "/proc/net/tcp6"].into_iter().flat_map(fs::read_to_string) {
         used.extend(table.lines().filter_map(local_port));
     }
+    // Nothing shows the ports of a cluster that is stopped. Random ones are seldom the same.
     let mut random = [0; 2];
     getrandom::getrandom(&mut random).map_err(failed)?;
+    let random = u16::from_ne_bytes(random);
     let lock = |first| Some((first, UdpSocket::bind((Ipv4Addr::LOCALHOST, first)).ok()?));
-    let locked = blocks(&used, u16::from_ne_bytes(random)).into_iter().find_map(lock);
+    let locked = blocks(&used, random / BLOCK_SIZE).into_iter().find_map(lock);
     let (first, lock) = locked
         .ok_or_else(|| failed("cannot reserve ports: no UDP port of 127.0.0.1 can be bound"))?;
-    let ports = Box::new((first..=u16::MAX).filter(move |port| !used.contains(port)));
-    Ok(Unused { ports, _block_lock: lock })
+    let ports = from_block(first, random % BLOCK_SIZE).filter(move |port| !used.contains(port));
+    Ok(Unused { ports: Box::new(ports), _block_lock: lock })
+}
+
+/// The ports of a block, beginning at `offset`, and then those after the block.
+fn from_block(first: u16, offset: u16) -> impl Iterator<Item = u16> {
+    let (start, end) = (first + offset, first + BLOCK_SIZE);
+    (start..end).chain(first..start).chain(end..=u16::MAX)
 }
 
 /// The first ports of all blocks, the emptiest first: a block with used ports may also have those of a
-/// stopped node. Among equals the order is random, for the sake of clusters that are stopped as a whole.
+/// stopped node. `random` decides among equals.
 fn blocks(used: &BTreeSet<u16>, random: u16) -> Vec<u16> {
     let mut blocks: Vec<u16> = BLOCK_STARTS.step_by(BLOCK_SIZE.into()).collect();
     let turn = usize::from(random) % blocks.len();
@@ -76,6 +84,12 @@ mod tests {
         let mut reserved: Vec<Unused> = (0..80).map(|_| unused().unwrap()).collect();
         let ports = reserved.iter_mut().flat_map(|unused| unused.take(20));
         assert_eq!(ports.collect::<BTreeSet<u16>>().len(), 80 * 20);
+    }
+
+    #[test]
+    fn a_block_is_used_up_before_the_next() {
+        let ports: Vec<u16> = from_block(10_000, 98).take(101).collect();
+        assert!(ports.starts_with(&[10_098, 10_099, 10_000]) && ports.ends_with(&[10_097, 10_100]));
     }
 
     #[test]
