@@ -137,11 +137,13 @@ fn a_test_that_lacks_its_tool_counts_as_skipped_once_unless_it_fails() {
         run(&dir, "awk -f \"$SCRIPTS/test-summary.awk\" log skipped").stdout
     };
     let ignored = "\nskipped: a tool\n    one a::tool\n";
-    assert_eq!(summary(""), format!("{ignored}\n3 passed, 1 failed, 1 skipped\n"));
+    let failed = "\nfailed: two a::lacks\n";
+    assert_eq!(summary(""), format!("{ignored}{failed}\n3 passed, 1 failed, 1 skipped\n"));
     let skipped = "one\ta::lacks\tno Java\none\ta::lacks\tno KDC\n\
                    two\ta::lacks\tno Java\ntwo\tb::lacks\tno Java\n";
     let lacking = "\nskipped: no Java\n    one a::lacks\n    two b::lacks\n";
-    assert_eq!(summary(skipped), format!("{ignored}{lacking}\n1 passed, 1 failed, 3 skipped\n"));
+    let expected = format!("{ignored}{lacking}{failed}\n1 passed, 1 failed, 3 skipped\n");
+    assert_eq!(summary(skipped), expected);
 }
 
 #[test]
@@ -150,6 +152,15 @@ fn the_summary_says_why_each_test_has_failed() {
     let report = "a line of a log\n".repeat(100);
     let log = format!(
         "     Running tests/one/main.rs (target/debug/deps/one-0123)
+test a::passes ... ok
+test a::short ... FAILED
+test a::long ... FAILED
+
+successes:
+
+---- a::passes stdout ----
+thread 'a::passes' (6) panicked at tests/one/a.rs:5:6:
+
 failures:
 
 ---- a::short stdout ----
@@ -168,7 +179,11 @@ failures:
     a::long
     a::short
 
-test result: FAILED. 0 passed; 2 failed; 0 ignored; 0 measured; 0 filtered out; finished in 0.00s
+test result: FAILED. 1 passed; 2 failed; 0 ignored; 0 measured; 0 filtered out; finished in 0.00s
+     Running tests/two/main.rs (target/debug/deps/two-4567)
+thread 'main' (9) panicked at tests/two/main.rs:1:1:
+Caused by:
+  process didn't exit successfully: `two-4567` (signal: 6, SIGABRT: process abort signal)
 "
     );
     fs::write(dir.path().join("log"), log).unwrap();
@@ -183,7 +198,10 @@ failed: one a::short
 failed: one a::long
     thread 'a::long' (8) panicked at tests/one/a.rs:3:4:
 {start_of_report}
-0 passed, 2 failed, 0 skipped
+failed: two
+    process didn't exit successfully: `two-4567` (signal: 6, SIGABRT: process abort signal)
+
+1 passed, 2 failed, 0 skipped
 "
     );
     assert_eq!(summary, expected);
