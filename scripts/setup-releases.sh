@@ -268,8 +268,6 @@ ensure_metrics_provider() { # TARGET_DIR
   fi
   if ! has_metrics_provider "$home" || ! [ "$home/replaced" -ef "$ZOOKEEPER_HOME" ]; then
     ensure_release "$1" && link_metrics_provider "$release" "$home" || return 1
-    # That was made with the jars that were here before.
-    rm -f "$1/java-server.jsa"
   fi
   ZOOKEEPER_HOME="$home"
   export ZOOKEEPER_HOME
