@@ -111,12 +111,16 @@ impl MalformedScriptBuilder {
 
     /// Sends bytes on a connection with a session.
     fn after_hello(&mut self, bytes: &[u8]) {
+        self.after_hello_and(bytes, |who| Step::send(who, Request::Ping));
+    }
+
+    fn after_hello_and(&mut self, bytes: &[u8], check: fn(&str) -> Step) {
         let who = self.begin();
         self.step(&who, Action::Open(Hello::new(5000)));
         self.step(&who, Action::Raw(bytes.to_vec()));
         self.step(&who, Action::Receive);
         // Check whether the connection and the session still exist.
-        self.script.steps.push(Step::send(&who, Request::Ping));
+        self.script.steps.push(check(&who));
         self.script.steps.push(Step::send("witness", Request::Ping));
         self.step(&who, Action::Take { from: who.clone(), hello: Hello::new(5000) });
         self.script.steps.push(Step::send(&who, Request::CloseSession));
@@ -205,7 +209,9 @@ fn frames_without_a_header() -> Scenario {
     }
     s.after_hello(&(-1i32).to_be_bytes());
     s.after_hello(&0x10_0000i32.to_be_bytes());
-    s.after_hello(&frame(&new_session_request(5000).to_bytes()));
+    // It reads as an unknown operation, which is `refused`.
+    let second_hello = frame(&new_session_request(5000).to_bytes());
+    s.after_hello_and(&second_hello, |who| Step::new(who, Action::Ends));
     s.after_hello(b"srvr");
     s.after_hello(b"GET / HTTP/1.1\r\n\r\n");
     s.after_hello(&request_frame(5, OpCode::Ping.as_i32(), &[]));
