@@ -414,7 +414,9 @@ def certificate():
 
 
 def ephemerals_and_session_loss():
-    a, b = client(timeout=2.0), client()
+    # If it reconnected at once, it would take its session back.
+    later = {"max_tries": -1, "delay": 3.0, "max_delay": 3.0, "max_jitter": 0.0}
+    a, b = client(timeout=2.0, connection_retry=later), client()
     a.create(ROOT + "/e", b"", ephemeral=True)
     assert b.exists(ROOT + "/e").owner_session_id == a.client_id[0]
     gone = threading.Event()
