@@ -87,7 +87,7 @@ fn page_shows_the_ensemble_and_the_tree_to_people() {
     browser.await_that("document.querySelectorAll('#children li').length === 120");
     browser.await_that("document.querySelector('#more-children').hidden");
     browser.open(&format!("{page}#/tree/shop/config"));
-    browser.await_that("document.querySelector('.data').innerText.includes('retries')");
+    browser.await_that("document.querySelector('.data')?.innerText.includes('retries')");
 
     // A node that only bob may read.
     browser.open(&format!("{page}#/tree/shop/secret"));
