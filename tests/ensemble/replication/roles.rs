@@ -185,13 +185,13 @@ fn without_a_quorum_nobody_serves_and_words_say_so() {
     }
     // While the role ends, a connection may be closed without an answer.
     let not_serving = "This ZooKeeper instance is not currently serving requests\n";
-    for word in ["srvr", "stat", "mntr", "conf", "cons", "dump", "wchs"] {
+    let refused = ["srvr", "stat", "mntr", "conf", "cons", "dump", "wchs"];
+    let refused = refused.into_iter().map(|word| (word, not_serving));
+    for (word, answer) in refused.chain([("isro", "null"), ("ruok", "imok")]) {
         cluster.await_that(word, || {
-            (cluster.node(leader).word(word).as_deref() == Some(not_serving)).then_some(())
+            (cluster.node(leader).word(word).as_deref() == Some(answer)).then_some(())
         });
     }
-    assert_eq!(cluster.node(leader).word("isro").as_deref(), Some("null"));
-    assert_eq!(cluster.node(leader).word("ruok").as_deref(), Some("imok"));
     assert!(cluster.node(leader).try_client(4000).is_err());
     let greet = || {
         let stores = (certificates.key_store(), certificates.trust_store());
