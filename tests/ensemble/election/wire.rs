@@ -4,7 +4,7 @@ use super::raw::*;
 use super::*;
 use crate::support::wait_until;
 
-/// How long a server waits to be connected to, before it asks again.
+/// How long the test waits to be connected to, before it asks again.
 const ASKS_AGAIN_AFTER: Duration = Duration::from_secs(3);
 
 fn started(sid: i64, config: &str) -> (Node, Outcome) {
