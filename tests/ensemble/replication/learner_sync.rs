@@ -85,10 +85,12 @@ fn code<T: std::fmt::Debug>(result: Result<T, ClientError>) -> Code {
 
 #[test]
 fn clients_are_served_through_followers_and_observers_of_a_java_leader() {
-    let Some((mut cluster, leader)) = start(&mixed()) else { return };
-    let mut follower = cluster.node(OURS).client(10_000);
-    let mut observer = cluster.node(OUR_OBSERVER).client(10_000);
-    let mut java = cluster.node(leader).client(10_000);
+    // Each client is idle while another one writes.
+    let setup = mixed().conf("maxSessionTimeout=600000");
+    let Some((mut cluster, leader)) = start(&setup) else { return };
+    let mut follower = cluster.node(OURS).client(600_000);
+    let mut observer = cluster.node(OUR_OBSERVER).client(600_000);
+    let mut java = cluster.node(leader).client(600_000);
     for (name, client) in [("follower", &mut follower), ("observer", &mut observer)] {
         let path = format!("/{name}");
         create(client, &path);
