@@ -412,6 +412,19 @@ impl Cluster {
         })
     }
 
+    /// The same, before a stop after which their disks are read. Java applies what a quorum has
+    /// logged, and does not finish its own log on SIGTERM.
+    pub fn await_same_logs(&self, ids: &[usize]) -> Zxid {
+        let zxid = self.await_same_zxid(ids);
+        for node in ids.iter().map(|id| self.node(*id)) {
+            // Counter 0 is a leader's beginning and no transaction.
+            if node.target == Target::Java && zxid.counter() != 0 {
+                self.await_that("Java's log", || (node.restored().zxid >= zxid).then_some(()));
+            }
+        }
+        zxid
+    }
+
     /// Cuts all links between servers of different groups, and opens those within one.
     pub fn partition(&self, groups: &[&[usize]]) {
         self.set_links(LinkState::Cut, groups);

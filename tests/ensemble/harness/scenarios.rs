@@ -81,7 +81,7 @@ pub fn stop_and_compare(cluster: &mut Cluster) -> Zxid {
     let ids: Vec<usize> = cluster.ids().collect();
     // Without a transaction in the new epoch servers differ by whether they have noticed it.
     retry(cluster, &ids, |client| client.set("/", Some(b"compared"), -1));
-    let zxid = cluster.await_same_zxid(&ids);
+    let zxid = cluster.await_same_logs(&ids);
     cluster.stop_all();
     let restored: Vec<_> = ids.iter().map(|id| cluster.node(*id).restored()).collect();
     let first = restored.iter().min_by_key(|one| one.zxid).unwrap();

@@ -24,7 +24,7 @@ fn java_ensemble_elects_replicates_and_survives_its_leader() {
     cluster.start_node(leader);
     client = cluster.node(leader).client(10_000);
     client.create("/a/b", Some(b"2"), &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
-    cluster.await_same_zxid(&[1, 2, 3, 4]);
+    cluster.await_same_logs(&[1, 2, 3, 4]);
     cluster.stop_all();
     let restored: Vec<_> = cluster.ids().map(|id| cluster.node(id).restored()).collect();
     for one in &restored {

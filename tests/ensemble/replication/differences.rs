@@ -33,7 +33,7 @@ fn lose_majority(voters: &[Target; 3], old: usize) -> Option<Cluster> {
     }
     let mut cluster = Cluster::start(&setup);
     write(&cluster, 2, "/old", old);
-    cluster.await_same_zxid(&[1, 2, 3]);
+    cluster.await_same_logs(&[1, 2, 3]);
     cluster.stop_all();
     for id in [2, 3] {
         fs::remove_dir_all(cluster.node(id).version_dir()).unwrap();

@@ -58,7 +58,7 @@ fn create(cluster: &Cluster, id: usize, prefix: &str, count: usize) {
 #[track_caller]
 fn compare(mut cluster: Cluster) {
     let ids: Vec<usize> = cluster.ids().collect();
-    cluster.await_same_zxid(&ids);
+    cluster.await_same_logs(&ids);
     cluster.stop_all();
     let expected = cluster.node(OURS).restored();
     for id in ids {
@@ -198,7 +198,7 @@ fn what_was_never_committed_is_cut_off() {
     let Some(mut cluster) = start(&setup()) else { return };
     create(&cluster, OURS, "a", 10);
     let ids: Vec<usize> = cluster.ids().collect();
-    cluster.await_same_zxid(&ids);
+    cluster.await_same_logs(&ids);
     cluster.stop_all();
     append_uncommitted(&cluster, 1, 3);
     append_uncommitted(&cluster, 4, 2);

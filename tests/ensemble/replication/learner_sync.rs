@@ -55,7 +55,7 @@ fn write_many(client: &mut ZooKeeper, prefix: &str, count: usize) {
 
 /// Stops all servers. Their disks must be equal.
 fn check_same_trees(cluster: &mut Cluster, ids: &[usize]) {
-    cluster.await_same_zxid(ids);
+    cluster.await_same_logs(ids);
     for id in ids {
         let mismatches = cluster.node(*id).metric("digest_mismatches_count");
         assert!(mismatches.is_none_or(|count| count == "0"), "{id}");
@@ -335,7 +335,7 @@ fn snapshots_under_load_are_completed_by_what_follows_them() {
     cluster.node(OURS).await_log("Getting a snapshot from leader");
     // Digests may differ meanwhile, because the snapshot is ahead of the applied transaction. At
     // the end all match.
-    cluster.await_same_zxid(&[1, 2, 3, 4]);
+    cluster.await_same_logs(&[1, 2, 3, 4]);
     cluster.stop_all();
     check_same_disks(&cluster, &[1, 2, 3, 4]);
 }
