@@ -88,6 +88,8 @@ fn full_disks_under_load_lose_nothing_and_are_told() {
             (left < 2).then_some(())
         });
         assert!(quorum_has_ended.is_some(), "{}", cluster.report());
+        // The others may be about to end too, and would not be started then.
+        cluster.stop_all();
         for id in cluster.ids() {
             cluster.disk(id).resize(DISK_BYTES);
         }
