@@ -79,6 +79,7 @@ fn a_client_gets_its_session_before_a_bad_frame_ends_the_connection() {
             let Received::Frame(answer) = wire.receive() else { panic!("{length}: no answer") };
             let answer = ConnectResponse::decode(&mut Input::unbounded(&answer)).unwrap();
             assert_ne!(answer.session_id, SessionId(0));
+            s.close_at_end(&answer);
             assert!(wire.is_closed_by_server(), "{length}");
         }
     });

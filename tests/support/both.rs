@@ -1,19 +1,26 @@
 //! Runs a scenario on Java's server and on zabkeeper, and compares the clients' packets. Java's
 //! transcripts are also kept in `expected/`, so most of the comparison works without Java.
 
+use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::PathBuf;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use zabkeeper::compare::drive::control_session::ControlSession;
 use zabkeeper::compare::drive::driver::Driver;
 use zabkeeper::compare::script::Script;
+use zabkeeper::persistence::disk::Disk;
+use zabkeeper::persistence::real_disk::RealDisk;
+use zabkeeper::persistence::{PersistenceError, TxnLogIterator};
+use zabkeeper::proto::{Txn, Zxid};
 
 use super::peer::ScenarioRun;
 use super::server::{Setup, Target, TestServer, targets};
+use super::wait_until;
 
 /// The super user: in the configuration of every flavour.
 pub use zabkeeper::compare::launch::SUPER_DIGEST;
@@ -124,6 +131,9 @@ impl Flavor {
             eprintln!("the scenario with {target} so far:\n  {}", lines.join("\n  "));
             resume_unwind(panic);
         }
+        if self.stage && target == Target::Zabkeeper {
+            assert_no_session(&server);
+        }
         lines
     }
 }
@@ -200,6 +210,29 @@ pub fn diff(expected: &[&str], seen: &[String]) -> String {
         }
     }
     text
+}
+
+/// A session that stays open expires during a later scenario, and takes one of its zxids.
+fn assert_no_session(server: &TestServer) {
+    // Enough for an expiry in flight, and less than the sessions of the tests last.
+    let limit = Duration::from_secs(3);
+    let closed = wait_until(limit, || open_sessions(server).ok().filter(BTreeSet::is_empty));
+    assert!(closed.is_some(), "sessions were left open: {:x?}", open_sessions(server));
+}
+
+/// From the log, because not every flavour allows `mntr`.
+fn open_sessions(server: &TestServer) -> Result<BTreeSet<i64>, PersistenceError> {
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk);
+    let mut open = BTreeSet::new();
+    for entry in TxnLogIterator::new(&disk, &server.version_dir(), Zxid(0))? {
+        let entry = entry?;
+        match entry.txn {
+            Txn::CreateSession(_) => open.insert(entry.header.client_id.0),
+            Txn::CloseSession(_) => open.remove(&entry.header.client_id.0),
+            _ => continue,
+        };
+    }
+    Ok(open)
 }
 
 /// An empty node `/t`, and nothing else.

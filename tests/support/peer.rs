@@ -8,10 +8,10 @@ use zabkeeper::compare::drive::render::{Names, data};
 use zabkeeper::compare::script::acl_text;
 use zabkeeper::jute::{Buffer, Jute, OutputExt};
 use zabkeeper::proto::messages::{
-    AddWatchRequest, AuthPacket, CheckVersionRequest, ConnectRequest, CreateRequest,
-    CreateTtlRequest, DeleteContainerRequest, DeleteRequest, ExistsRequest, GetAclRequest,
-    GetAllChildrenNumberRequest, GetChildrenRequest, GetDataRequest, GetEphemeralsRequest,
-    SetAclRequest, SetDataRequest, SyncRequest,
+    AddWatchRequest, AuthPacket, CheckVersionRequest, ConnectRequest, ConnectResponse,
+    CreateRequest, CreateTtlRequest, DeleteContainerRequest, DeleteRequest, ExistsRequest,
+    GetAclRequest, GetAllChildrenNumberRequest, GetChildrenRequest, GetDataRequest,
+    GetEphemeralsRequest, SetAclRequest, SetDataRequest, SyncRequest,
 };
 use zabkeeper::proto::multi::{MultiOp, MultiOperationRecord};
 use zabkeeper::proto::{Acl, OpCode, SessionId, Zxid};
@@ -87,7 +87,7 @@ impl<'a> ScenarioRun<'a> {
             self.note(format!("{name}< {end}"));
             return None;
         }
-        self.log.opened.borrow_mut().push((response.session_id.0, response.passwd));
+        self.close_at_end(&response);
         let is_first = {
             let names = self.log.names.borrow();
             names.base_zxid.is_none() && !names.hides_zxids
@@ -105,6 +105,11 @@ impl<'a> ScenarioRun<'a> {
             burst: None,
             log: Rc::clone(&self.log),
         })
+    }
+
+    /// Has [`Self::finish`] close this session.
+    pub fn close_at_end(&self, session: &ConnectResponse) {
+        self.log.opened.borrow_mut().push((session.session_id.0, session.passwd));
     }
 
     /// A connection on which nothing was sent.
