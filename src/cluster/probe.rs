@@ -115,7 +115,9 @@ impl<'a> Probe<'a> {
     ) -> Result {
         if cluster.sides.is_empty() {
             return self.await_all(cluster, ids, timeout, "not serving", &|states| {
+                // A replaced leader calls itself one until it misses its quorum.
                 states.iter().all(NodeState::is_serving)
+                    && states.iter().filter(|state| state.is_leader()).count() <= 1
             });
         }
         let mut watched = self.active(cluster);

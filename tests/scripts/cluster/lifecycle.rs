@@ -129,3 +129,19 @@ fn a_cluster_of_the_first_release_is_taken_over() {
     cluster.expect("clean", 0);
     assert!(!Path::exists(&cluster.dir()));
 }
+
+/// The old leader goes on for some ticks, while its former followers elect one of themselves.
+#[test]
+fn a_start_waits_until_a_replaced_leader_has_stepped_down() {
+    let cluster = Cluster::new();
+    let mut table = cluster.run("start");
+    for _ in 0..3 {
+        let mut followers = column(&table, "id");
+        followers.retain(|id| *id != leader(&table));
+        cluster.run(&format!("stop {}", followers.join(",")));
+        table = cluster.run("start");
+        let mut roles = column(&table, "role");
+        roles.sort();
+        assert_eq!(roles, ["follower", "follower", "leader"], "{table}");
+    }
+}
