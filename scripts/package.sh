@@ -103,7 +103,7 @@ third_party_licences() {
         *) users[$hash]+=" $crate" ;;
       esac
     done
-  done < <(cd "$top" && cargo tree --locked --edges normal --prefix none --format '{p}' |
+  done < <(cd "$top" && cargo tree --locked --package zabkeeper --edges normal --prefix none --format '{p}' |
     sed -E 's/^([^ ]+) v([^ ]+).*/\1-\2/' | sort -u)
   echo "zabkeeper contains the following software."
   while IFS=$'\t' read -r names hash; do

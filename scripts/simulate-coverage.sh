@@ -11,7 +11,7 @@ set -euo pipefail
 # not be built again.
 if [ "${RUSTC_WORKSPACE_WRAPPER:-}" = "$0" ]; then
   case " $* " in
-    *" --crate-name zabkeeper "* | *" --crate-name sim "*) exec "$@" -C instrument-coverage ;;
+    *" --crate-name zabkeeper"* | *" --crate-name sim "*) exec "$@" -C instrument-coverage ;;
     *) exec "$@" ;;
   esac
 fi
@@ -43,10 +43,10 @@ binary="$(sed -n 's/.*Executable .*(\(.*\))$/\1/p' "$out/build.log")"
 LLVM_PROFILE_FILE="$out/%m.profraw" "$binary" simulate --seeds "$seeds" >&2
 llvm-profdata merge --sparse --output "$out/all.profdata" "$out"/*.profraw
 llvm-cov show "$binary" --instr-profile "$out/all.profdata" --show-instantiations=false \
-  src/{quorum,server/chain,session,persistence} >"$out/lines.txt"
+  src/{quorum,server,store} >"$out/lines.txt"
 llvm-cov export "$binary" --instr-profile "$out/all.profdata" --format lcov --skip-functions |
   awk -F '[:,]' '
-    BEGIN { count = split("quorum server/chain session persistence server/cnxn server/prep tree", folders, " ") }
+    BEGIN { count = split("quorum server/chain store/session store/persistence server/cnxn server/prep store/tree", folders, " ") }
     $1 == "SF" {
       folder = ""
       for (n = 1; n <= count; n++) if (index($2, ENVIRON["PWD"] "/src/" folders[n] "/") == 1) folder = folders[n]

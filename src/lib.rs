@@ -15,16 +15,8 @@
 //! # Insides
 //!
 //! All other modules are the insides of the binary, and change without notice. They are public
-//! only for the binary and its tests. `cargo doc --features testing --document-private-items`
-//! shows them.
-//!
-//! Each layer sees only those before it: [`jute`] · [`proto`] · `common` · `tls`, `sasl`,
-//! `http`, `metrics` · `tree` · `persistence` · `session`, `auth` · `server` ·
-//! `quorum` · `inspect` · `run`. Beside them stand [`client`], `bench`, `cluster`, `compare`,
-//! `soak`, `status`, `tools` and `workload`. `tests/tidy.rs` has the exact table.
-//!
-//! `ARCHITECTURE.md` describes the layers, the invariants and the way of a request. Start reading at
-//! `server`.
+//! only for the binary and its tests, and most come from the other crates of the workspace.
+//! `ARCHITECTURE.md` describes the crates, the invariants and the path of a request.
 #![deny(
     unreachable_pub,
     clippy::expect_used,
@@ -33,47 +25,23 @@
     clippy::unwrap_used
 )]
 
-pub mod client;
-pub mod jute;
-pub mod proto;
+#[doc(inline)]
+pub use zabkeeper_base::{client, jute, proto, records};
 
 #[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod auth;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod bench;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod cluster;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod common;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod compare;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod http;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod inspect;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod metrics;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod persistence;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod quorum;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
 pub mod run;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod sasl;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod server;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod session;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod soak;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod status;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod tls;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod tools;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod tree;
-#[cfg_attr(not(feature = "testing"), doc(hidden))]
-pub mod workload;
+
+#[doc(hidden)]
+pub use zabkeeper_base::{client_line, common, http, metrics, sasl, status, tls};
+#[doc(hidden)]
+pub use zabkeeper_inspect as inspect;
+#[doc(hidden)]
+pub use zabkeeper_lab::{bench, cluster, compare, soak, workload};
+#[doc(hidden)]
+pub use zabkeeper_quorum as quorum;
+#[doc(hidden)]
+pub use zabkeeper_server as server;
+#[doc(hidden)]
+pub use zabkeeper_store::{auth, persistence, session, tree};
+#[doc(hidden)]
+pub use zabkeeper_tools as tools;

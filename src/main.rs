@@ -7,11 +7,15 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{Arg, Command};
+use tikv_jemallocator::Jemalloc;
 use zabkeeper::common::os::{console, exit_code};
 use zabkeeper::inspect::{config_check, doctor, membership_tool};
 use zabkeeper::run::quorum_peer_main;
 use zabkeeper::server::version;
 use zabkeeper::{bench, cluster, compare, soak, tools};
+
+#[global_allocator]
+static ALLOCATOR: Jemalloc = Jemalloc;
 
 type Args = std::vec::IntoIter<OsString>;
 /// Runs the command of this name.
@@ -55,6 +59,7 @@ Examples:
 The help of each command has its exit codes. An unknown command exits with 2.";
 
 fn main() -> ExitCode {
+    version::set_build(env!("ZABKEEPER_COMMIT_SUFFIX"), env!("ZABKEEPER_BUILT_ON"));
     let args: Vec<OsString> = std::env::args_os().skip(1).collect();
     let (name, rest) = match args.as_slice() {
         [help, name] if help == "help" => (name, vec!["--help".into()]),

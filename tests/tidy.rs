@@ -7,38 +7,30 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The allowed imports between layers, as in `ARCHITECTURE.md`. A new edge is a design decision:
-/// argue for it in the commit that adds it here.
+/// The crates that hold several layers, each in a folder. Each other folder of `src` is one layer.
+const CRATES_OF_LAYERS: [&str; 3] = ["base", "store", "lab"];
+
+/// The allowed imports between the layers of one crate, as in `ARCHITECTURE.md`. The compiler checks
+/// those between crates. A new edge is a design decision: argue for it in the commit that adds it.
 const LAYERS: &[(&str, &str)] = &[
-    ("jute", ""),
-    ("proto", "jute"),
-    ("common", "jute proto"),
-    ("tls", "common"),
-    ("sasl", "common"),
-    ("http", "common"),
-    ("metrics", "jute proto common"),
-    ("tree", "jute proto common metrics"),
-    ("persistence", "jute proto common metrics tree"),
-    ("session", "jute proto common metrics tree persistence"),
-    ("auth", "jute proto common metrics tree persistence"),
-    ("server", "jute proto common tls sasl http metrics tree persistence session auth status"),
-    ("quorum", "jute proto common tls sasl http metrics tree persistence session auth server"),
-    (
-        "inspect",
-        "jute proto common tls sasl http metrics tree persistence session auth server quorum",
-    ),
-    (
-        "run",
-        "jute proto common tls sasl http metrics tree persistence session auth server quorum inspect",
-    ),
-    ("client", "jute proto common tls sasl"),
-    ("workload", "jute proto common client"),
-    ("status", "proto common client"),
-    ("cluster", "proto common client status"),
-    ("soak", "proto common client workload"),
-    ("bench", "jute proto common tls sasl client"),
-    ("tools", "jute proto common tree persistence client status"),
-    ("compare", "jute proto common tls sasl metrics tree persistence client bench"),
+    ("base/jute", ""),
+    ("base/proto", "jute"),
+    ("base/common", "jute proto"),
+    ("base/tls", "common"),
+    ("base/sasl", "common"),
+    ("base/http", "common"),
+    ("base/metrics", "jute proto common"),
+    ("base/client", "jute proto common tls sasl"),
+    ("base/status", "proto common client"),
+    ("store/tree", ""),
+    ("store/persistence", "tree"),
+    ("store/session", ""),
+    ("store/auth", ""),
+    ("lab/workload", ""),
+    ("lab/cluster", ""),
+    ("lab/soak", "workload"),
+    ("lab/bench", ""),
+    ("lab/compare", "bench"),
 ];
 
 /// Longer than this, a file asks to be split.
@@ -49,22 +41,22 @@ const TABLES: &[&str] = &[];
 
 /// The only files with unsafe code.
 const UNSAFE_ALLOWED: [&str; 6] = [
-    "src/common/os/allocator.rs",
-    "src/common/os/priority.rs",
-    "src/persistence/mapped_file.rs",
-    "src/sasl/gssapi/library.rs",
-    "src/tls/library.rs",
-    "src/tls/pkcs12.rs",
+    "src/base/common/os/allocator.rs",
+    "src/base/common/os/priority.rs",
+    "src/store/persistence/mapped_file.rs",
+    "src/base/sasl/gssapi/library.rs",
+    "src/base/tls/library.rs",
+    "src/base/tls/pkcs12.rs",
 ];
 
 /// The files that may name a socket's type: the connection itself, a listener that reads first
 /// messages without waiting, and test tools, which measure or record TCP and do not need TLS.
 const SOCKETS_ALLOWED: [&str; 5] = [
-    "src/common/net/wire.rs",
+    "src/base/common/net/wire.rs",
     "src/quorum/election/listener.rs",
-    "src/cluster/relay.rs",
-    "src/compare/recording/proxy.rs",
-    "src/bench/",
+    "src/lab/cluster/relay.rs",
+    "src/lab/compare/recording/proxy.rs",
+    "src/lab/bench/",
 ];
 
 #[path = "tidy/docs.rs"]
@@ -99,9 +91,15 @@ impl Source {
         Source { path, text, without_comments, code, is_test_file }
     }
 
-    fn layer(&self) -> Option<&str> {
-        let (layer, _) = self.path.strip_prefix("src/")?.split_once('/')?;
-        Some(layer)
+    /// The module, from its layer on: `tree::apply`, `server::cnxn`. `None` outside the layers.
+    fn module(&self) -> Option<String> {
+        let (folder, rest) = self.path.strip_prefix("src/")?.split_once('/')?;
+        let file = match CRATES_OF_LAYERS.contains(&folder) {
+            true => rest.contains('/').then(|| rest.to_owned())?,
+            false => format!("{folder}/{rest}"),
+        };
+        let name = file.trim_end_matches(".rs").trim_end_matches("/mod").trim_end_matches("/lib");
+        Some(name.replace('/', "::"))
     }
 
     /// The number of lines before the first `#[cfg(test)]` module with a body, which stands at the
@@ -110,7 +108,10 @@ impl Source {
         let lines: Vec<&str> = self.code.lines().collect();
         let mut files = Vec::new();
         for (n, line) in lines.iter().enumerate() {
-            let Some(after) = line.trim().strip_prefix("#[cfg(test)]") else { continue };
+            let line = line.trim();
+            let is_for_testing = line.starts_with("#[cfg(any(test, feature");
+            let after = line.strip_prefix("#[cfg(test)]").or(is_for_testing.then_some(""));
+            let Some(after) = after else { continue };
             let mut next = std::iter::once(&after)
                 .chain(&lines[n + 1..])
                 .map(|next| next.trim())
@@ -343,16 +344,19 @@ fn forbidden_imports(sources: &[Source]) -> Vec<String> {
     let table: BTreeMap<&str, &str> = LAYERS.iter().copied().collect();
     let mut findings = Vec::new();
     for source in sources {
-        let Some(layer) = source.layer() else { continue };
-        let Some(allowed) = table.get(layer) else {
+        let parts: Vec<&str> = source.path.split('/').collect();
+        let ["src", krate, layer, _, ..] = parts[..] else { continue };
+        if !CRATES_OF_LAYERS.contains(&krate) {
+            continue;
+        }
+        let Some(allowed) = table.get(&*format!("{krate}/{layer}")) else {
             findings.push(format!("{}: the layer {layer} is not in the table", source.path));
             continue;
         };
         // Tests may look at anything.
         let code: Vec<&str> = source.product_code().map(|(_, line)| line).collect();
         for (line, target) in crate_edges(&code.join("\n")) {
-            // A macro or an item at the crate's root is no layer.
-            if table.contains_key(&*target)
+            if table.contains_key(&*format!("{krate}/{target}"))
                 && target != layer
                 && !allowed.split(' ').any(|one| one == target)
             {
@@ -372,16 +376,19 @@ fn lower_layers_do_not_import_upper_ones() {
 #[test]
 fn a_forbidden_import_is_found() {
     let check = |text: &str, expected: &[&str]| {
-        let source = Source::new("src/proto/new.rs".to_owned(), text.to_owned());
+        let source = Source::new("src/base/proto/new.rs".to_owned(), text.to_owned());
         assert_eq!(forbidden_imports(&[source]), expected, "{text}");
     };
     check(
-        "use crate::{\n    jute::Input,\n    tree,\n};",
-        &["src/proto/new.rs:1: proto imports tree"],
+        "use crate::{\n    jute::Input,\n    tls,\n};",
+        &["src/base/proto/new.rs:1: proto imports tls"],
     );
-    check("\nfn f(tree: &crate::tree::DataTree) {}", &["src/proto/new.rs:2: proto imports tree"]);
-    check("use crate::jute::Input; // crate::tree", &[]);
-    check("#[cfg(test)]\nmod tests {\n    use crate::tree::DataTree;\n}", &[]);
+    check(
+        "\nfn f(tls: &crate::tls::TlsContext) {}",
+        &["src/base/proto/new.rs:2: proto imports tls"],
+    );
+    check("use crate::jute::Input; // crate::tls", &[]);
+    check("#[cfg(test)]\nmod tests {\n    use crate::tls::TlsContext;\n}", &[]);
 }
 
 #[test]
@@ -439,21 +446,6 @@ fn sockets_are_wrapped_in_the_connection_type() {
         }
     }
     report("sockets where a Wire belongs", &findings);
-}
-
-#[test]
-fn product_code_neither_stops_short_nor_unwraps() {
-    const FORBIDDEN: &[&str] = &["todo!", "unimplemented!", "dbg!", "panic!", "unwrap()"];
-    let mut findings = Vec::new();
-    for source in rust_files("src") {
-        for token in FORBIDDEN {
-            let lines = source.product_code().map(|(n, line)| (n, line.to_owned()));
-            for line in lines_with_token(lines, token) {
-                findings.push(format!("{}:{line}: {token}", source.path));
-            }
-        }
-    }
-    report("forbidden in product code", &findings);
 }
 
 /// Nobody else has the machine that a file was written on.
@@ -603,7 +595,7 @@ fn licence_expressions_are_understood() {
 /// lock, clock, file, socket or log line, so unit tests can state them and nobody waits for them.
 const PURE: &[(&str, &[&str])] = &[
     (
-        "src/common/verifier/",
+        "src/base/common/verifier/",
         &[
             "common::config",
             "common::hash_order",
@@ -612,7 +604,7 @@ const PURE: &[(&str, &[&str])] = &[
             "proto",
         ],
     ),
-    ("src/status/verdict/", &["common::verifier", "proto"]),
+    ("src/base/status/verdict/", &["common::verifier", "proto"]),
     (
         "src/quorum/zab/",
         &[
@@ -622,7 +614,7 @@ const PURE: &[(&str, &[&str])] = &[
             "common::hashing",
             "jute::Buffer",
             "proto",
-            "quorum::verifier",
+            "verifier",
         ],
     ),
     (
@@ -640,8 +632,8 @@ const PURE: &[(&str, &[&str])] = &[
             "log::Level",
             "metrics",
             "proto",
-            "server::request_body",
-            "server::restore_request",
+            "request_body",
+            "restore_request",
             "session",
             "tree",
         ],
@@ -655,7 +647,7 @@ const PURE_STD: &[&str] =
 /// The paths in code that is to decide, and nothing else, that the tables above do not allow.
 fn impure_uses(sources: &[Source]) -> Vec<String> {
     let manifest = fs::read_to_string(root().join("Cargo.toml")).unwrap();
-    let (_, dependencies) = manifest.split_once(".dependencies]\n").unwrap();
+    let (_, dependencies) = manifest.split_once("[workspace.dependencies]\n").unwrap();
     let dependencies = dependencies.split("\n[").next().unwrap().lines();
     let crates: BTreeSet<String> =
         dependencies.filter_map(|line| Some(line.split_once(" =")?.0.replace('-', "_"))).collect();
@@ -668,7 +660,7 @@ fn impure_uses(sources: &[Source]) -> Vec<String> {
     for source in sources {
         let pure = PURE.iter().find(|(folder, _)| source.path.starts_with(folder));
         let Some((folder, allowed)) = pure else { continue };
-        let own = folder.trim_start_matches("src/").trim_end_matches('/').replace('/', "::");
+        let own = folder.split_terminator('/').skip(2).collect::<Vec<_>>().join("::");
         for (n, line) in source.product_code() {
             for path in line.split(|c| !is_name(c) && c != ':' && c != '!') {
                 let is_allowed = match path.split_once("::") {

@@ -8,25 +8,25 @@ use crate::common::config::{ConfigError, SystemProperties};
 const JVM_FLAGS: [&str; 4] = ["-X", "-javaagent:", "-agentlib:", "-agentpath:"];
 
 /// The arguments and the properties.
-pub(crate) struct CommandLine {
+pub struct CommandLine {
     /// The system properties (`-Dname=value`).
-    pub(crate) system: SystemProperties,
+    pub system: SystemProperties,
     /// The same by their places. A later place wins.
-    pub(crate) places: Vec<(String, SystemProperties)>,
+    pub places: Vec<(String, SystemProperties)>,
     /// All other arguments, in order.
-    pub(crate) arguments: Vec<String>,
+    pub arguments: Vec<String>,
     /// The flags for a JVM, from all places.
-    pub(crate) ignored: Vec<String>,
+    pub ignored: Vec<String>,
     /// Warnings about the variables.
-    pub(crate) warnings: Vec<String>,
+    pub warnings: Vec<String>,
     /// Why the flags cannot be read. Then the properties are those of `args` alone, and a
     /// server must not start.
-    pub(crate) refusal: Option<ConfigError>,
+    pub refusal: Option<ConfigError>,
 }
 
 impl CommandLine {
     /// Takes the properties out of the environment and of `args`.
-    pub(crate) fn read(args: impl IntoIterator<Item = String>) -> CommandLine {
+    pub fn read(args: impl IntoIterator<Item = String>) -> CommandLine {
         let args = Vec::from_iter(args);
         let (flags, refusal) = match JvmFlags::read(SERVER_VARIABLES, args.clone()) {
             Ok(flags) => (flags, None),
@@ -50,7 +50,7 @@ impl CommandLine {
     }
 
     /// Logs where each property comes from. Values may be secrets, and stay out.
-    pub(crate) fn log_places(&self) {
+    pub fn log_places(&self) {
         for (at, (place, properties)) in self.places.iter().enumerate() {
             let counts = |name: &&str| {
                 self.places.iter().skip(at + 1).all(|(_, later)| later.get(name).is_none())

@@ -241,7 +241,7 @@ mod tests {
     use crate::common::net::inet_address::InetAddress;
     use crate::persistence::real_disk::RealDisk;
     use crate::persistence::sim_disk::{SimDisk, Unsynced};
-    use crate::quorum::verifier::VerifierOptions;
+    use crate::verifier::VerifierOptions;
 
     const CONFIG: &str = "/conf/zoo.cfg";
     const STATIC: &str = "# Ours\ndataDir=/data\nclientPort=2181\nclientPortListenBacklog=9\n\
@@ -275,9 +275,11 @@ mod tests {
         Some(String::from_utf8(bytes).unwrap())
     }
 
-    impl HostEnvironment for SimDisk {
+    struct Host<'a>(&'a SimDisk);
+
+    impl HostEnvironment for Host<'_> {
         fn read_file(&self, path: &Path) -> io::Result<Option<Vec<u8>>> {
-            Ok(self.read(path).ok())
+            Ok(self.0.read(path).ok())
         }
 
         fn resolve(&self, host: &str) -> io::Result<InetAddress> {
@@ -293,7 +295,8 @@ mod tests {
     fn start(disk: &SimDisk) -> (i64, i64) {
         let bytes = disk.read(Path::new(CONFIG)).unwrap();
         let started =
-            Configuration::from_file(&bytes, CONFIG, &SystemProperties::default(), disk).unwrap();
+            Configuration::from_file(&bytes, CONFIG, &SystemProperties::default(), &Host(disk))
+                .unwrap();
         let quorum = started.quorum.unwrap();
         let version = |members: &std::collections::BTreeMap<String, String>| {
             members.get("version").map_or(0, |text| i64::from_str_radix(text, 16).unwrap())

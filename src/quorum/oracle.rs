@@ -9,7 +9,7 @@ use std::io::Read;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::quorum::verifier::OracleSays;
+use crate::verifier::OracleSays;
 
 /// The oracle's file, and whether a leader needs it now.
 pub struct Oracle {

@@ -9,8 +9,8 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
 use crate::metrics::ServerMetrics;
 use crate::proto::{Epoch, ServerId};
-use crate::quorum::zab::successor::Successor;
-use crate::quorum::zab::{ServerState, Vote};
+use crate::zab::successor::Successor;
+use crate::zab::{ServerState, Vote};
 
 /// The pause after a hand-over by priority has failed, as it does for a preferred server that follows
 /// well and cannot be reached. It doubles with each further failure, up to about an hour.

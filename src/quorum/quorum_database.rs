@@ -26,19 +26,19 @@ use std::sync::Arc;
 use crate::common::config::{LearnerType, ServerConfig};
 use crate::common::os::allocator::return_freed_memory;
 use crate::common::time;
+use crate::logged_config;
+use crate::membership::CurrentMembership;
 use crate::metrics::ServerMetrics;
 use crate::persistence::{FileTxnSnapLog, PersistenceError, ReplayedTxn, RestoreTarget, Sessions};
 use crate::proto::{SessionId, Zxid};
-use crate::quorum::logged_config;
-use crate::quorum::membership::CurrentMembership;
-use crate::quorum::verifier::{QuorumVerifier, VerifierOptions};
-use crate::quorum::zab::Membership;
 use crate::server::state::committed_log::{CommittedLog, ReplayedLog};
 use crate::server::state::count_writes::CountWrites;
 use crate::server::state::restore::{self, CountedTree, tree_options};
 use crate::server::state::snapshot_taker::take_snapshot;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::tree::DataTree;
+use crate::verifier::{QuorumVerifier, VerifierOptions};
+use crate::zab::Membership;
 
 /// The signature after a snapshot in the stream from the leader.
 const SIGNATURE: &[u8] = b"BenWasHere";

@@ -28,7 +28,6 @@ use super::zab::divergence::DivergenceState;
 use super::zab::election_replies::LookingVoter;
 use super::zab::learner_masters::LearnerMasters;
 use super::zab::{Membership, ServerState, Vote};
-use crate::auth::{AclPolicy, AuthenticationHelper};
 use crate::common::config::{
     ClientAuth, LeaderPriority, LearnerType, QuorumSettings, ServerConfig,
 };
@@ -48,7 +47,8 @@ use crate::server::live_settings::LiveQuorumSettings;
 use crate::server::state::server_role::ServerRole;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::server::state::zookeeper_server::{CurrentServer, Parts, ZooKeeperServer};
-use crate::session::SessionTracker;
+use zabkeeper_store::auth::{AclPolicy, AuthenticationHelper};
+use zabkeeper_store::session::SessionTracker;
 
 /// Called when a voter looks for a leader.
 pub type OnLookingVoter = Arc<dyn Fn(LookingVoter) + Send + Sync>;

@@ -252,18 +252,18 @@ mod tests {
     use std::sync::Mutex;
 
     use super::*;
-    use crate::auth::{AclPolicy, AuthenticationHelper, ProviderRegistry};
     use crate::common::config::{LearnerSettings, LearnerType, QuorumSettings, ServerConfig};
     use crate::common::thread::ServerListener;
+    use crate::epoch_files::EpochFiles;
+    use crate::link_security::LinkSecurity;
+    use crate::membership::CurrentMembership;
     use crate::persistence::real_disk::RealDisk;
     use crate::persistence::{FileTxnSnapLog, SnapLogOptions};
     use crate::proto::txn::CreateSessionTxn;
     use crate::proto::{Epoch, OpCode, ServerId, SessionId, Txn, TxnHeader, TxnLogEntry, Zxid};
-    use crate::quorum::epoch_files::EpochFiles;
-    use crate::quorum::link_security::LinkSecurity;
-    use crate::quorum::membership::CurrentMembership;
-    use crate::quorum::quorum_peer::QuorumPeerParts;
+    use crate::quorum_peer::QuorumPeerParts;
     use crate::server::server_cnxn_factory::ServerCnxnFactory;
+    use zabkeeper_store::auth::{AclPolicy, AuthenticationHelper, ProviderRegistry};
 
     struct NoopListener;
 

@@ -9,7 +9,7 @@ use crate::jute::{Input, Jute, JuteError};
 use crate::proto::messages::*;
 use crate::proto::multi::{MultiOp, MultiOperationRecord};
 use crate::proto::{OpCode, Txn, operations};
-use crate::server::restore_request::RestoreRequest;
+use crate::restore_request::RestoreRequest;
 
 macro_rules! request_body {
     ($($kind:ident { $(

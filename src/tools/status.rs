@@ -16,8 +16,8 @@ use super::{ToolError, connect_failure, reconfig};
 use crate::common::net::net_utils::HostPort;
 use crate::common::time;
 use crate::proto::ServerId;
-use crate::status::survey::Survey;
-use crate::status::verdict::{Answer, Ensemble, Health, Server, lag};
+use zabkeeper_base::status::survey::Survey;
+use zabkeeper_base::status::verdict::{Answer, Ensemble, Health, Server, lag};
 
 const AFTER_HELP: &str = "\
 Examples:

@@ -4,7 +4,7 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{IpAddr, Ipv4Addr, TcpStream};
 
 use zabkeeper::common::config::{TlsSettings, TlsSide};
-use zabkeeper::compare::launch::port::Port;
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::tls::context::TlsContext;
 
 use crate::cost::{MIB, SOON, measure_cost};

@@ -25,8 +25,8 @@ use std::thread;
 use std::time::Instant;
 
 use zabkeeper::common::config::{Password, TlsSettings, TlsSide};
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::common::net::wire::Wire;
-use zabkeeper::compare::launch::port::Port;
 use zabkeeper::tls::context::TlsContext;
 use zabkeeper::tls::diagnosis::diagnose;
 

@@ -23,7 +23,7 @@ import org.apache.zookeeper.server.util.SerializeUtils;
 
 /**
  * Runs a script of transactions and watch operations, or loads a snapshot, with Java's DataTree and
- * prints what came of it. src/tree/oracle_tests.rs makes the scripts and prints the same.
+ * prints what came of it. src/store/tree/oracle_tests.rs makes the scripts and prints the same.
  *
  * Usage: TreeOracle run SCRIPT SNAPSHOT-OUT | TreeOracle load SNAPSHOT
  */

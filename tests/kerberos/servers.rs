@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use zabkeeper::client::ZooKeeper;
-use zabkeeper::compare::launch::port::Port;
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::compare::launch::process::Process;
 use zabkeeper::proto::Code;
 

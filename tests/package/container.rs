@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use tempfile::TempDir;
-use zabkeeper::compare::launch::port::Port;
+use zabkeeper::common::net::reserved_port::Port;
 
 use crate::image::{Image, environment};
 use crate::{output, source};

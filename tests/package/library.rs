@@ -6,8 +6,8 @@ use std::time::Instant;
 
 use tempfile::TempDir;
 use zabkeeper::client::{Endpoint, RawConnection, ZooKeeper, four_letter_word, operation};
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::common::wire::Wire;
-use zabkeeper::compare::launch::port::Port;
 use zabkeeper::jute::{Input, Jute};
 use zabkeeper::proto::messages::{GetDataRequest, GetDataResponse};
 use zabkeeper::proto::{Acl, Code, CreateMode, OpCode};

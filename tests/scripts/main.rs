@@ -21,7 +21,7 @@ use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
-use zabkeeper::compare::launch::port::Port;
+use zabkeeper::common::net::reserved_port::Port;
 
 /// Answers any connection with the first line of its `Mode`, as `srvr` does, until it is told to
 /// end. Writes its arguments and its process id down first.

@@ -18,6 +18,9 @@ use std::num::NonZeroUsize;
 use clap::{Parser, value_parser};
 use runner::{Output, Sweep};
 
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+
 /// jemalloc reads these options after the server's own. One thread runs at a time, and most live
 /// briefly, so their caches of memory would cause half of all page faults.
 #[expect(unsafe_code, reason = "jemalloc reads its options from a symbol of this name")]

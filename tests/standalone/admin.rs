@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use zabkeeper::auth::DigestAlgorithm;
 use zabkeeper::client::ZooKeeper;
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::compare::drive::words::numbers_masked;
-use zabkeeper::compare::launch::port::Port;
 use zabkeeper::metrics::is_unknown_to_java;
 use zabkeeper::proto::{Acl, CreateMode, Id};
 

@@ -1,6 +1,6 @@
 //! The metrics for Prometheus.
 
-use zabkeeper::compare::launch::port::Port;
+use zabkeeper::common::net::reserved_port::Port;
 
 use crate::support::certificates::Certificates;
 use crate::support::http::{request_over_tls, tls_client, try_request};

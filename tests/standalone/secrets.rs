@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use rustix::process::Signal;
 use tempfile::TempDir;
-use zabkeeper::compare::launch::port::Port;
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::compare::launch::process::Process;
 
 use crate::support::http;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 use zabkeeper::client::ZooKeeper;
-use zabkeeper::compare::launch::port::Port;
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::compare::launch::process::Process;
 use zabkeeper::proto::{Acl, CreateMode};
 

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::{Receiver, RecvTimeoutError, bounded};
 use zabkeeper::client::{Endpoint, Security, ZooKeeper, frame};
 use zabkeeper::common::config::{ClientAuth, TlsSettings, TlsSide};
-use zabkeeper::compare::launch::port::Port;
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::jute::Jute;
 use zabkeeper::proto::{Acl, CreateMode, OpCode};
 use zabkeeper::tls::context::TlsContext;

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
-use super::{Source, is_name, lines_with_token, report, rust_files};
+use super::{Source, is_name, lines_with_token, report, root, rust_files};
+
+const CRATES_OF_ONE_LAYER: [&str; 4] = ["server", "quorum", "inspect", "tools"];
 
 /// The layers with floors, the lowest first. Each module sees its own floor and those below it.
 const FLOORS: &[(&str, &[&[&str]])] = &[("server", SERVER_FLOORS), ("compare", COMPARE_FLOORS)];
@@ -50,9 +52,8 @@ type Modules<'a> = BTreeMap<String, Module<'a>>;
 
 fn modules(sources: &[Source]) -> Modules<'_> {
     let mut modules = Modules::new();
-    for source in sources.iter().filter(|source| source.layer().is_some()) {
-        let file = source.path.trim_start_matches("src/").trim_end_matches(".rs");
-        let name = file.trim_end_matches("/mod").replace('/', "::");
+    for source in sources {
+        let Some(name) = source.module() else { continue };
         let code: Vec<&str> = source.product_code().map(|(_, line)| line).collect();
         let mut code = code.join("\n");
         let (mut imported, mut reexports) = (BTreeMap::new(), Vec::new());
@@ -147,18 +148,28 @@ fn paths(code: &str) -> Vec<(usize, Vec<&str>)> {
     all
 }
 
-/// `path`, as it stands in `module`, from the crate's root on.
+/// `path`, as it stands in `module`, from its layer on.
 fn absolute(module: &str, path: &[&str]) -> Vec<String> {
     let mut names: Vec<&str> = module.split("::").collect();
     for (n, name) in path.iter().enumerate() {
         match *name {
-            "crate" if n == 0 => names.clear(),
+            "crate" if n == 0 => names.truncate(usize::from(is_own(names[0], path.get(1)))),
             "super" => drop(names.pop()),
             "self" => {}
             name => names.push(name),
         }
     }
     names.into_iter().map(str::to_owned).collect()
+}
+
+/// Whether `crate::NAME` lies in this layer. A crate of one layer also has the layers of other crates
+/// at its root.
+fn is_own(layer: &str, name: Option<&&str>) -> bool {
+    let is_here = |name: &&str| {
+        let path = root().join("src").join(layer).join(name);
+        name.starts_with(char::is_uppercase) || path.exists() || path.with_extension("rs").exists()
+    };
+    CRATES_OF_ONE_LAYER.contains(&layer) && name.is_none_or(is_here)
 }
 
 /// The module in which the thing at `path` stands.
@@ -296,6 +307,6 @@ fn paths_are_found_in_imports_groups_and_expressions() {
         absolute("server::cnxn::outbox", &names).join("::")
     };
     assert_eq!(absolute("super::super::request::Request"), "server::request::Request");
-    assert_eq!(absolute("crate::jute::Input"), "jute::Input");
+    assert_eq!(absolute("crate::prep::Prep"), "server::prep::Prep");
     assert_eq!(absolute("self::a"), "server::cnxn::outbox::a");
 }

@@ -3,7 +3,7 @@
 use std::net::TcpListener;
 use std::process::Command;
 
-use zabkeeper::compare::launch::port::Port;
+use zabkeeper::common::net::reserved_port::Port;
 
 use crate::support::certificates::Certificates;
 use crate::support::server::{Setup, Target, TestServer};

@@ -146,7 +146,7 @@ fn local_findings(
 
 /// Logs the warnings and errors of the check at a start. Leaves out host names and ports, which may
 /// take long, and which the start reports itself when it uses them.
-pub(crate) fn log_warnings(configuration: &Configuration, args: &[String], line: &CommandLine) {
+pub fn log_warnings(configuration: &Configuration, args: &[String], line: &CommandLine) {
     let file = if let [file] = args { Some(file.as_str()) } else { None };
     let options = effective_options(configuration, &written(file, line));
     let mut findings = local_findings(configuration, file, line, &options);

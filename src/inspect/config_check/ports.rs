@@ -10,8 +10,8 @@ use super::names::Addresses;
 use crate::common::config::{Configuration, QuorumServer};
 use crate::common::net::inet_address::InetAddress;
 use crate::common::net::net_utils::{HostPort, check_free};
-use crate::inspect::port_owner::{Owner, port_owner};
-use crate::inspect::user_process::{Directories, User, is_started_with};
+use crate::port_owner::{Owner, port_owner};
+use crate::user_process::{Directories, User, is_started_with};
 
 /// A port, and the setting that asks for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -145,11 +145,11 @@ enum PortHolder {
 
 /// A port that cannot be opened now.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::inspect) struct TakenPort {
+pub(crate) struct TakenPort {
     /// The setting and the reason, for people.
-    pub(in crate::inspect) text: String,
+    pub(crate) text: String,
     /// Whether nobody has to do anything about it.
-    pub(in crate::inspect) is_free_soon: bool,
+    pub(crate) is_free_soon: bool,
 }
 
 /// The reason for a port that nobody has.

@@ -9,7 +9,6 @@ use rustix::fs::statvfs;
 
 use super::server_directories::{ServerDirectories, entries};
 use super::unread::{UnreadFiles, is_left_over};
-use crate::inspect::user_process::{Directories, User};
 use crate::persistence::disk::Disk;
 use crate::persistence::file_names::{
     LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, ZxidFile, find_logs, sort_data_dir,
@@ -17,6 +16,7 @@ use crate::persistence::file_names::{
 use crate::persistence::snap_stream::{is_valid_snapshot, verify_last_seal};
 use crate::persistence::{LogSurvey, StreamMode, survey_log};
 use crate::proto::Zxid;
+use crate::user_process::{Directories, User};
 
 /// A snapshot.
 #[derive(Debug)]

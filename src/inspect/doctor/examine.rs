@@ -15,10 +15,10 @@ use super::server::Server;
 use super::server_directories::{Role, ServerDirectories};
 use super::trial::{Preparation, RestoredTree, Trial};
 use super::unread::is_backup_folder;
-use crate::inspect::user_process::User;
 use crate::persistence::{LogSurvey, REPLACED_DIR, REPLACING_DIR, TrialChange};
 use crate::proto::Zxid;
 use crate::quorum::zab::epoch::EPOCH_MAX;
+use crate::user_process::User;
 
 /// The disk space that a new log should have.
 const LOG_BYTES: u64 = 64 << 20;

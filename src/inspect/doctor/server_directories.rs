@@ -8,7 +8,7 @@ use crate::common::config::{
     ConfigError, Configuration, LearnerType, Machine, ServerConfig, SystemProperties, read_my_id,
 };
 use crate::common::text::properties;
-use crate::inspect::config_check::{TakenPort, ports_of_others};
+use crate::config_check::{TakenPort, ports_of_others};
 use crate::persistence::VERSION_DIR;
 use crate::persistence::disk::Disk;
 use crate::persistence::real_disk::RealDisk;

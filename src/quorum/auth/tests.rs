@@ -6,9 +6,9 @@ use std::thread;
 use super::packets::Status;
 use super::*;
 use crate::common::config::QuorumSettings;
-use crate::common::net::wire::tests::pair;
+use crate::common::net::wire::testing::pair;
+use crate::membership::CurrentMembership;
 use crate::proto::ServerId;
-use crate::quorum::membership::CurrentMembership;
 use crate::sasl::{SaslServer, ServerStep};
 
 const JAAS: &str = "

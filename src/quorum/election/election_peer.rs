@@ -4,15 +4,15 @@
 use std::io;
 use std::sync::Arc;
 
+use crate::auth::QuorumAuth;
 use crate::common::config::QuorumSettings;
 use crate::common::net::resolver::Resolver;
 use crate::common::thread::ServerListener;
+use crate::link_security::LinkSecurity;
 use crate::proto::{Epoch, ServerId, Zxid};
-use crate::quorum::auth::QuorumAuth;
-use crate::quorum::link_security::LinkSecurity;
-use crate::quorum::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
-use crate::quorum::zab::election_replies::LookingVoter;
-use crate::quorum::zab::{Membership, ServerState, Vote};
+use crate::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
+use crate::zab::election_replies::LookingVoter;
+use crate::zab::{Membership, ServerState, Vote};
 
 /// Settings of elections and of the connections they use.
 #[derive(Debug, Clone)]

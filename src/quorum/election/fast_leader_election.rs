@@ -19,13 +19,13 @@ use crate::common::sync::circular_blocking_queue::{CircularBlockingQueue, Polled
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 use crate::proto::{ServerId, Zxid};
-use crate::quorum::verifier::QuorumVerifier;
-use crate::quorum::zab::config_gossip::{ConfigGossip, Gossip};
-use crate::quorum::zab::election::{
+use crate::verifier::QuorumVerifier;
+use crate::zab::config_gossip::{ConfigGossip, Gossip};
+use crate::zab::election::{
     ElectionAction, ElectionCore, ElectionEvent, ElectionView, Notification, OwnHistory,
 };
-use crate::quorum::zab::election_replies::{OwnElectionState, react};
-use crate::quorum::zab::{Candidate, Membership, ServerState, Vote};
+use crate::zab::election_replies::{OwnElectionState, react};
+use crate::zab::{Candidate, Membership, ServerState, Vote};
 
 /// The number of notifications that may wait for the electing thread. The oldest are dropped.
 const INBOX_CAPACITY: usize = 1000;

@@ -15,15 +15,15 @@
 
 use crate::jute::{Input, OutputExt};
 use crate::proto::{Epoch, ServerId, Zxid};
-use crate::quorum::verifier::QuorumVerifier;
-use crate::quorum::zab::{ServerState, Vote};
+use crate::verifier::QuorumVerifier;
+use crate::zab::{ServerState, Vote};
 
 /// The version to write (Java: `Notification.CURRENTVERSION`).
 pub const CURRENT_VERSION: i32 = 2;
 
 /// Our servers add this line to a configuration that a reconfiguration has made, if they know that it
 /// was committed. Java's servers may have put one into effect that was not, so their claim alone is
-/// not enough (see [`config_gossip`](crate::quorum::zab::config_gossip)). For them this line is a
+/// not enough (see [`config_gossip`](crate::zab::config_gossip)). For them this line is a
 /// comment.
 const VOUCH: &str = "\n# committed by a quorum";
 

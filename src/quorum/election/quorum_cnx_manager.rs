@@ -40,6 +40,7 @@ use super::peer_queue::{Frame, PeerQueue};
 use super::recv_worker::{self, RecvQueue};
 use super::send_worker;
 use super::sockets::{close, wait};
+use crate::auth::QuorumAuth;
 use crate::common::log::client_lines::Shown;
 use crate::common::net::net_utils::{HostPort, MultipleAddresses};
 use crate::common::net::resolver::Origin;
@@ -47,12 +48,11 @@ use crate::common::net::wire::Wire;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
+use crate::connector::Connector;
+use crate::link_security::after;
 use crate::proto::ServerId;
-use crate::quorum::auth::QuorumAuth;
-use crate::quorum::connector::Connector;
-use crate::quorum::link_security::after;
-use crate::quorum::verifier::QuorumVerifier;
-use crate::quorum::zab::ServerState;
+use crate::verifier::QuorumVerifier;
+use crate::zab::ServerState;
 
 /// The id that observers without an id sent (Java: `QuorumPeer.OBSERVER_ID`).
 const OBSERVER_ID: ServerId = ServerId(i64::MAX);

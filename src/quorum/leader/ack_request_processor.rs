@@ -3,8 +3,8 @@
 use super::leader::Leader;
 use crate::common::time;
 use crate::proto::Zxid;
-use crate::quorum::txn_logger::SyncedTxn;
-use crate::quorum::zab::proposals::AckSource;
+use crate::txn_logger::SyncedTxn;
+use crate::zab::proposals::AckSource;
 
 /// Called by the SyncThread with transactions that have become durable.
 pub(super) fn process(leader: &Leader, txns: &[SyncedTxn]) {

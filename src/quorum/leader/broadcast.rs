@@ -1,7 +1,7 @@
 //! The broadcast of a leader: `propose`, `processAck`, `commit`, `processSync` and
 //! `startForwarding` of `Leader`.
 //!
-//! [`proposals`](crate::quorum::zab::proposals) decides. This file holds the lock around it, and puts
+//! [`proposals`](crate::zab::proposals) decides. This file holds the lock around it, and puts
 //! its answers into the queues of the learners. [`forwarding`](super::forwarding) adds new ones.
 
 use std::collections::BTreeSet;
@@ -13,23 +13,23 @@ use crossbeam_channel::Sender;
 use super::forwarding::{Forwarding, Receivers};
 use super::learner_link::LearnerLink;
 use super::out_packet::OutPacket;
+use crate::commit_processor::{Commit, CommitProcessor};
 use crate::common::sync::{Condvar, Mutex, MutexGuard, Rank};
 use crate::common::time;
+use crate::packet_stream::PacketType;
 use crate::proto::{ServerId, SessionId, Txn, TxnLogEntry, Zxid};
-use crate::quorum::commit_processor::{Commit, CommitProcessor};
-use crate::quorum::packet_stream::PacketType;
-use crate::quorum::quorum_peer::QuorumPeer;
-use crate::quorum::reconfiguration::Activated;
-use crate::quorum::verifier::OracleSays;
-use crate::quorum::zab::JointQuorum;
-use crate::quorum::zab::ack_connections::AckStatus;
-use crate::quorum::zab::proposals::{AckSource, Forward, ProposalAction, Proposals, ProposeError};
-use crate::quorum::zab::successor::{Cause, Refusal};
-use crate::quorum::zab::sync_plan::LeaderHistory;
-use crate::quorum::zab::unconfirmed_syncs::{NumberedSync, UnconfirmedSyncs};
+use crate::quorum_peer::QuorumPeer;
+use crate::reconfiguration::Activated;
 use crate::server::state::committed_log::CommittedLog;
 use crate::server::state::server_stats::BufferStats;
 use crate::server::state::zk_database::ZkDatabase;
+use crate::verifier::OracleSays;
+use crate::zab::JointQuorum;
+use crate::zab::ack_connections::AckStatus;
+use crate::zab::proposals::{AckSource, Forward, ProposalAction, Proposals, ProposeError};
+use crate::zab::successor::{Cause, Refusal};
+use crate::zab::sync_plan::LeaderHistory;
+use crate::zab::unconfirmed_syncs::{NumberedSync, UnconfirmedSyncs};
 
 /// Events that wake the leading thread before its next tick.
 #[derive(Debug, Clone)]

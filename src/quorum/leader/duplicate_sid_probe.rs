@@ -1,9 +1,9 @@
 //! The part of a learner's connection that matters while another one has the name of the same server.
-//! [`ack_connections`](crate::quorum::zab::ack_connections) has the rules.
+//! [`ack_connections`](crate::zab::ack_connections) has the rules.
 //!
 //! A probe is a PING with a negative number instead of a zxid. Learners of all versions send the
 //! number back, and do nothing else with it. The same probes confirm
-//! [syncs](crate::quorum::zab::unconfirmed_syncs).
+//! [syncs](crate::zab::unconfirmed_syncs).
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 

@@ -1,5 +1,5 @@
 //! Lets a new connection wait until the older one of the same server has shown whether somebody is
-//! still there. [`ack_connections`](crate::quorum::zab::ack_connections) decides, and says why.
+//! still there. [`ack_connections`](crate::zab::ack_connections) decides, and says why.
 
 use std::time::{Duration, Instant};
 
@@ -9,8 +9,8 @@ use super::learner_master::LearnerError;
 use super::learners::Learners;
 use crate::client_line;
 use crate::common::time;
-use crate::quorum::quorum_peer::QuorumPeer;
-use crate::session::Owner;
+use crate::quorum_peer::QuorumPeer;
+use zabkeeper_store::session::Owner;
 
 /// How often to check whether one of the two has ended, which signals nothing here.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);

@@ -8,11 +8,11 @@ use std::collections::BTreeSet;
 
 use super::leader::Leader;
 use super::learner_master::LearnerMaster;
+use crate::membership::verifier_options;
 use crate::proto::messages::ReconfigRequest;
 use crate::proto::{ServerId, Zxid};
-use crate::quorum::membership::verifier_options;
-use crate::quorum::zab::reconfig_request::reconfigure;
 use crate::server::prep::{Ensemble, ReconfigRefusal};
+use crate::zab::reconfig_request::reconfigure;
 
 impl Ensemble for Leader {
     fn config_version(&self) -> Zxid {

@@ -1,6 +1,6 @@
 //! The beginning of a leader's epoch: its own thread and those of the learners wait here for each
 //! other (Java: `getEpochToPropose`, `waitForEpochAck`, `waitForNewLeaderAck` and `waitForStartup`
-//! of `Leader`). [`epoch`](crate::quorum::zab::epoch) decides when they may go on.
+//! of `Leader`). [`epoch`](crate::zab::epoch) decides when they may go on.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,9 +13,9 @@ use crate::common::millis::ElapsedMs;
 use crate::common::sync::{Condvar, Mutex, MutexGuard, Rank};
 use crate::common::time;
 use crate::proto::{Epoch, ServerId, Zxid};
-use crate::quorum::quorum_peer::QuorumPeer;
-use crate::quorum::zab::election_replies::LookingVoter;
-use crate::quorum::zab::epoch::{
+use crate::quorum_peer::QuorumPeer;
+use crate::zab::election_replies::LookingVoter;
+use crate::zab::epoch::{
     EpochError, EpochNegotiation, EpochProgress, QUORUM_TIMEOUT_MS, StateSummary,
     followers_timeout_ms,
 };

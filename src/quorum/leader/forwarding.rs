@@ -11,11 +11,11 @@ use super::learner_link::LearnerLink;
 use super::learner_master::{LearnerError, SyncBegin};
 use crate::common::sync::Mutex;
 use crate::proto::Zxid;
-use crate::quorum::zab::divergence::TreeDigest;
-use crate::quorum::zab::sync_plan::{LeaderHistory, SyncOptions, SyncPacket, SyncPlan, plan, txns};
 use crate::server::state::committed_log::CommittedLog;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::tree::SnapshotWalk;
+use crate::zab::divergence::TreeDigest;
+use crate::zab::sync_plan::{LeaderHistory, SyncOptions, SyncPacket, SyncPlan, plan, txns};
 
 /// The state that every new proposal, commit or learner changes: the history, and the learners that
 /// receive the rest of it. The lock of rank 30 guards it.

@@ -1,4 +1,4 @@
-//! A leader hands over, so that no client notices. [`successor`](crate::quorum::zab::successor) chooses.
+//! A leader hands over, so that no client notices. [`successor`](crate::zab::successor) chooses.
 //!
 //! ```text
 //! leader                                   learner
@@ -23,11 +23,11 @@ use super::hand_over_steps::{
 use super::leader::Leader;
 use super::learner_link::LearnerLink;
 use super::learner_master::LearnerMaster;
+use crate::peer_state::ZabState;
 use crate::proto::ServerId;
-use crate::quorum::peer_state::ZabState;
-use crate::quorum::zab::successor::{Cause, Follower, Refusal, Succession, Successor};
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::server::timers::container_manager::ContainerServer;
+use crate::zab::successor::{Cause, Follower, Refusal, Succession, Successor};
 
 /// The time for each of the two waits. After it, the clients of a slow member lose their connections.
 const STEP_TIMEOUT: Duration = Duration::from_millis(500);

@@ -7,9 +7,9 @@ use super::learner_link::LearnerLink;
 use super::learners::Learners;
 use super::out_packet::OutPacket;
 use crate::metrics::ServerMetrics;
+use crate::packet_stream::PacketType;
 use crate::proto::{ServerId, Zxid};
-use crate::quorum::packet_stream::PacketType;
-use crate::quorum::quorum_peer::QuorumPeer;
+use crate::quorum_peer::QuorumPeer;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 
 /// Writes wait during a hand-over, so each of its steps is noticed soon.

@@ -21,20 +21,20 @@ use super::learner_cnx_acceptor::{self, LearnerCnxAcceptor};
 use super::learner_master::{EpochMaster, LearnerError, LearnerMaster};
 use super::txn_log_source::TxnLogSource;
 use crate::common::time;
+use crate::config_writer::ConfigWriter;
+use crate::peer_state::ZabState;
 use crate::persistence::PersistenceError;
 use crate::proto::{ServerId, Zxid};
-use crate::quorum::config_writer::ConfigWriter;
-use crate::quorum::peer_state::ZabState;
-use crate::quorum::quorum_database::QuorumDatabase;
-use crate::quorum::quorum_peer::QuorumPeer;
-use crate::quorum::quorum_peer_thread::{RoleResult, restored_alone};
-use crate::quorum::verifier::OracleSays;
-use crate::quorum::zab::divergence::MISMATCHES_IN_A_ROW;
-use crate::quorum::zab::epoch::{EpochError, StateSummary};
-use crate::quorum::zab::proposals::ProposeError;
-use crate::quorum::zab::successor::{Cause, Successor, is_epoch_ending};
+use crate::quorum_database::QuorumDatabase;
+use crate::quorum_peer::QuorumPeer;
+use crate::quorum_peer_thread::{RoleResult, restored_alone};
 use crate::server::running_server::NotStarted;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::verifier::OracleSays;
+use crate::zab::divergence::MISMATCHES_IN_A_ROW;
+use crate::zab::epoch::{EpochError, StateSummary};
+use crate::zab::proposals::ProposeError;
+use crate::zab::successor::{Cause, Successor, is_epoch_ending};
 
 /// The time that a leader gives its last proposals to be acknowledged when its zxids have ended, and
 /// then, or after a reconfiguration, its last replies and packets to leave.

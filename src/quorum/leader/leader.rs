@@ -23,23 +23,23 @@ use super::learners::Learners;
 use super::tree_poll::TreePoll;
 use super::txn_log_source::TxnLogSource;
 use crate::client_line;
+use crate::commit_processor::CommitProcessor;
 use crate::common::millis::ElapsedMs;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
 use crate::metrics::ServerMetrics;
 use crate::proto::{ServerId, Zxid};
-use crate::quorum::commit_processor::CommitProcessor;
-use crate::quorum::quorum_database::QuorumDatabase;
-use crate::quorum::quorum_peer::QuorumPeer;
-use crate::quorum::session::leader_session_tracker::LeaderSessionTracker;
-use crate::quorum::zab::ack_connections::AckStatus;
-use crate::quorum::zab::divergence::{TreeDigest, TreeVote};
-use crate::quorum::zab::epoch::StateSummary;
-use crate::quorum::zab::sync_plan::{SyncOptions, SyncPacket};
-use crate::quorum::zab::unconfirmed_syncs::NumberedSync;
+use crate::quorum_database::QuorumDatabase;
+use crate::quorum_peer::QuorumPeer;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::session::leader_session_tracker::LeaderSessionTracker;
 use crate::tree::SnapshotWalk;
+use crate::zab::ack_connections::AckStatus;
+use crate::zab::divergence::{TreeDigest, TreeVote};
+use crate::zab::epoch::StateSummary;
+use crate::zab::sync_plan::{SyncOptions, SyncPacket};
+use crate::zab::unconfirmed_syncs::NumberedSync;
 
 /// The reason to leave a learner that acknowledges what it cannot have. Nothing that it says is worth
 /// more, and its server may be waiting for another connection to take over.

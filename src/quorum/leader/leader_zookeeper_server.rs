@@ -20,15 +20,12 @@ use super::leader::Leader;
 use super::learner_link::LearnerLink;
 use super::proposal_request_processor::ProposalRequestProcessor;
 use super::to_be_applied_request_processor::ToBeAppliedRequestProcessor;
+use crate::commit_processor::CommitProcessor;
 use crate::common::thread::ServerListener;
 use crate::metrics::{Gauges, MetricValue};
 use crate::persistence::FileTxnSnapLog;
 use crate::proto::{Code, ServerId, SessionId, Zxid};
-use crate::quorum::commit_processor::CommitProcessor;
-use crate::quorum::quorum_peer::QuorumPeer;
-use crate::quorum::session::leader_session_tracker::LeaderSessionTracker;
-use crate::quorum::txn_logger::TxnLogger;
-use crate::quorum::zab::successor::Cause;
+use crate::quorum_peer::QuorumPeer;
 use crate::server::answer::connect::finish_session_init;
 use crate::server::chain::final_request_processor::FinalRequestProcessor;
 use crate::server::chain::prep_request_processor;
@@ -43,7 +40,10 @@ use crate::server::running_server::{Chain, NotStarted, RunningServer};
 use crate::server::state::server_role::{Revalidation, ServerRole, shared_outstanding_limit};
 use crate::server::state::server_stats::BufferSizes;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
-use crate::session::{
+use crate::session::leader_session_tracker::LeaderSessionTracker;
+use crate::txn_logger::TxnLogger;
+use crate::zab::successor::Cause;
+use zabkeeper_store::session::{
     Owner, Session, SessionExpirer, SessionTracker, SessionTrackerSettings, SessionTrackerThread,
 };
 

@@ -36,15 +36,13 @@ use crate::common::net::wire::Wire;
 use crate::common::thread::{self, OwnedThread};
 use crate::common::time;
 use crate::jute::{Input, Limits};
+use crate::link_security::after;
+use crate::packet_stream::{PacketReader, PacketRef, PacketType, PacketWriter, link_limits};
+use crate::peer_state::ZabState;
 use crate::proto::{Epoch, ServerId, SessionId, Zxid};
-use crate::quorum::link_security::after;
-use crate::quorum::packet_stream::{
-    PacketReader, PacketRef, PacketType, PacketWriter, link_limits,
-};
-use crate::quorum::peer_state::ZabState;
-use crate::quorum::zab::divergence::TreeVote;
-use crate::quorum::zab::epoch::StateSummary;
-use crate::quorum::zab::proposals::LearnerAcks;
+use crate::zab::divergence::TreeVote;
+use crate::zab::epoch::StateSummary;
+use crate::zab::proposals::LearnerAcks;
 
 /// From this version on learners receive the epoch before they report their state.
 const PROTOCOL_VERSION: i32 = 0x10000;

@@ -29,15 +29,15 @@ use crate::common::net::send_queue::{Outgoing, SendQueue, Sent};
 use crate::common::net::wire::Wire;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
+use crate::message_tracker::MessageTracker;
 use crate::metrics::ServerMetrics;
+use crate::packet_stream::PacketType;
 use crate::proto::{ServerId, Zxid};
-use crate::quorum::message_tracker::MessageTracker;
-use crate::quorum::packet_stream::PacketType;
-use crate::quorum::zab::answers_in_order::AnswersInOrder;
-use crate::quorum::zab::divergence::TreeVote;
-use crate::quorum::zab::proposals::AckSource;
-use crate::quorum::zab::sync_limit_check::SyncLimitCheck;
 use crate::server::report::ObserverReport;
+use crate::zab::answers_in_order::AnswersInOrder;
+use crate::zab::divergence::TreeVote;
+use crate::zab::proposals::AckSource;
+use crate::zab::sync_limit_check::SyncLimitCheck;
 
 /// The time that packets wait is measured once per this many packets.
 const MARKER_PACKET_INTERVAL: usize = 1000;
@@ -563,12 +563,12 @@ mod tests {
     use crate::common::net::wire;
     use crate::common::waiting::wait_until;
     use crate::jute::Limits;
+    use crate::packet_stream::PacketReader;
     use crate::proto::txn::{SetDataTxn, TxnHeader};
     use crate::proto::{OpCode, SessionId, Txn, TxnLogEntry};
-    use crate::quorum::packet_stream::PacketReader;
 
     fn pair() -> (Arc<LearnerLink>, TcpStream) {
-        let (wire, learner) = wire::tests::pair();
+        let (wire, learner) = wire::testing::pair();
         (LearnerLink::new(1, wire.peer_addr().unwrap(), wire, None), learner)
     }
 

@@ -14,12 +14,12 @@ use crate::common::config::LearnerType;
 use crate::jute::{JuteError, Limits};
 use crate::metrics::ServerMetrics;
 use crate::proto::{Epoch, ServerId, SessionId, Zxid};
-use crate::quorum::quorum_peer::QuorumPeer;
-use crate::quorum::zab::divergence::{TreeDigest, TreeVote};
-use crate::quorum::zab::epoch::{EpochError, StateSummary};
-use crate::quorum::zab::sync_plan::{SnapReason, SyncPacket, SyncPackets};
+use crate::quorum_peer::QuorumPeer;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::tree::SnapshotWalk;
+use crate::zab::divergence::{TreeDigest, TreeVote};
+use crate::zab::epoch::{EpochError, StateSummary};
+use crate::zab::sync_plan::{SnapReason, SyncPacket, SyncPackets};
 
 /// The reason why a learner's connection ends.
 #[derive(Debug, thiserror::Error)]

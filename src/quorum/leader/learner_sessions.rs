@@ -14,12 +14,12 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
 use crate::jute::{Limits, OutputExt};
 use crate::metrics::ServerMetrics;
+use crate::packet_stream::{PacketType, packets};
 use crate::proto::{Id, SessionId, Zxid};
-use crate::quorum::packet_stream::{PacketType, packets};
-use crate::quorum::session::leader_session_tracker::LeaderSessionTracker;
 use crate::server::request::Request;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
-use crate::session::Owner;
+use crate::session::leader_session_tracker::LeaderSessionTracker;
+use zabkeeper_store::session::Owner;
 
 /// The server and its sessions, while it handles requests.
 struct Serving {

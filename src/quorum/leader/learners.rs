@@ -1,6 +1,6 @@
 //! The connections to a leader, from learners and from servers that have not introduced themselves
 //! yet (Java: `learners` and `followerCounter` of `Leader`). Several may have the id of one server, see
-//! [`ack_connections`](crate::quorum::zab::ack_connections).
+//! [`ack_connections`](crate::zab::ack_connections).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use super::learner_link::LearnerLink;
 use crate::common::sync::{Mutex, Rank};
 use crate::proto::ServerId;
-use crate::session::Owner;
+use zabkeeper_store::session::Owner;
 
 /// The leader itself has number 0 (`AckSource::leader`).
 const FIRST_LINK_ID: u64 = 1;

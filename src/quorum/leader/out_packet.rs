@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use crate::common::millis::ElapsedMs;
 use crate::jute::{Jute, OutputExt};
+use crate::packet_stream::PacketType;
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{TxnLogEntry, Zxid};
-use crate::quorum::packet_stream::PacketType;
 
 /// A packet for a learner, or several that belong together.
 #[derive(Debug, Clone)]

@@ -1,5 +1,5 @@
 //! `LearnerHandler.syncFollower` and the sending of a snapshot: carries out the decisions of
-//! [`sync_plan`](crate::quorum::zab::sync_plan).
+//! [`sync_plan`](crate::zab::sync_plan).
 //!
 //! Deliberate differences: transactions from the log are sent as they are read, before the learner
 //! becomes a receiver of proposals. Java keeps all of them in memory, and holds the committed log's
@@ -15,10 +15,10 @@ use super::learner_sync_throttler::SyncSlot;
 use super::tree_poll::encode_tree_digest;
 use crate::common::net::wire::Wire;
 use crate::jute::OutputExt;
+use crate::packet_stream::{PacketType, PacketWriter};
 use crate::proto::{TxnLogEntry, Zxid};
-use crate::quorum::packet_stream::{PacketType, PacketWriter};
-use crate::quorum::zab::sync_plan::{LogStep, SyncPacket, SyncStart, TxnLogSync};
 use crate::tree::SnapshotWalk;
+use crate::zab::sync_plan::{LogStep, SyncPacket, SyncStart, TxnLogSync};
 
 /// The signature after a snapshot.
 const SIGNATURE: &str = "BenWasHere";

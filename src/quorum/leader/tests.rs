@@ -8,13 +8,15 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use super::*;
-use crate::auth::{AclPolicy, AuthenticationHelper, ProviderRegistry};
-use crate::client::{RawConnection, new_session_request};
 use crate::common::config::{Configuration, SystemProperties};
 use crate::common::os::exit_code::ExitCode;
 use crate::common::thread::ServerListener;
+use crate::epoch_files::EpochFiles;
 use crate::jute::{Jute, Limits, OutputExt};
+use crate::link_security::LinkSecurity;
+use crate::membership::CurrentMembership;
 use crate::metrics::ServerMetrics;
+use crate::packet_stream::{PacketReader, PacketType, PacketWriter};
 use crate::persistence::real_disk::RealDisk;
 use crate::persistence::{FileTxnSnapLog, SnapLogOptions};
 use crate::proto::messages::{
@@ -22,17 +24,15 @@ use crate::proto::messages::{
 };
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{Acl, Epoch, OpCode, SessionId, TxnLogEntry, Zxid};
-use crate::quorum::epoch_files::EpochFiles;
-use crate::quorum::link_security::LinkSecurity;
-use crate::quorum::membership::CurrentMembership;
-use crate::quorum::packet_stream::{PacketReader, PacketType, PacketWriter};
-use crate::quorum::quorum_database::QuorumDatabase;
-use crate::quorum::quorum_peer::{QuorumPeer, QuorumPeerParts};
-use crate::quorum::quorum_peer_thread::RoleResult;
-use crate::quorum::zab::testing::entry;
+use crate::quorum_database::QuorumDatabase;
+use crate::quorum_peer::{QuorumPeer, QuorumPeerParts};
+use crate::quorum_peer_thread::RoleResult;
 use crate::server::cnxn::accept_thread::ClientListener;
 use crate::server::server_cnxn_factory::ServerCnxnFactory;
-use crate::session::password;
+use crate::zab::testing::entry;
+use zabkeeper_base::client::{RawConnection, new_session_request};
+use zabkeeper_store::auth::{AclPolicy, AuthenticationHelper, ProviderRegistry};
+use zabkeeper_store::session::password;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 

@@ -7,11 +7,11 @@
 use std::sync::Arc;
 
 use super::leader::Leader;
+use crate::commit_processor::Applier;
 use crate::proto::Zxid;
-use crate::quorum::commit_processor::Applier;
-use crate::quorum::session::leader_session_tracker::LeaderSessionTracker;
 use crate::server::chain::final_request_processor::FinalRequestProcessor;
 use crate::server::chain::request_processor::ToApply;
+use crate::session::leader_session_tracker::LeaderSessionTracker;
 
 /// The stage between CommitProcessor and FinalRequestProcessor.
 pub(super) struct ToBeAppliedRequestProcessor {

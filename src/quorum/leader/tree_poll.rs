@@ -1,5 +1,5 @@
 //! Collects the voters' verdicts on their leader's tree, and acts on them.
-//! [`divergence`](crate::quorum::zab::divergence) has the rule.
+//! [`divergence`](crate::zab::divergence) has the rule.
 
 use std::sync::Arc;
 
@@ -10,12 +10,12 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
 use crate::jute::OutputExt;
 use crate::metrics::ServerMetrics;
+use crate::packet_stream::PacketType;
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{ServerId, Zxid};
-use crate::quorum::packet_stream::PacketType;
-use crate::quorum::quorum_peer::QuorumPeer;
-use crate::quorum::zab::divergence::{TreeDigest, TreeVote, TreeVotes};
+use crate::quorum_peer::QuorumPeer;
 use crate::server::state::zk_database::ZkDatabase;
+use crate::zab::divergence::{TreeDigest, TreeVote, TreeVotes};
 
 /// The votes on the leader's tree in one leadership.
 pub(super) struct TreePoll {

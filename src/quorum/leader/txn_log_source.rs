@@ -15,7 +15,7 @@ use std::sync::Arc;
 use crate::persistence::disk::Disk;
 use crate::persistence::{FileSnap, FileTxnSnapLog, LogIndex, PersistenceError, TxnLogIterator};
 use crate::proto::{TxnLogEntry, Zxid};
-use crate::quorum::zab::sync_plan::TxnLogSync;
+use crate::zab::sync_plan::TxnLogSync;
 
 /// Java's `snapshotSizeFactor`.
 const DEFAULT_SNAPSHOT_SIZE_FACTOR: f64 = 0.33;
@@ -129,7 +129,13 @@ mod tests {
     use super::*;
     use crate::persistence::SnapLogOptions;
     use crate::persistence::sim_disk::SimDisk;
-    use crate::persistence::testing::entry;
+    use crate::proto::txn::DeleteTxn;
+    use crate::proto::{SessionId, Txn, TxnLogEntry};
+
+    fn entry(zxid: i64) -> TxnLogEntry {
+        let txn = Txn::Delete(DeleteTxn { path: "/some/path".into() });
+        TxnLogEntry::new(txn.header(SessionId(0x77), Zxid(zxid), 9), txn, None)
+    }
 
     /// For a learner at 0x100000002, and a leader that has begun the epoch 3.
     fn is_sent(logged: &[i64], snapshot: i64) -> bool {

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::learner;
-use crate::quorum::quorum_database::QuorumDatabase;
-use crate::quorum::quorum_peer::QuorumPeer;
-use crate::quorum::quorum_peer_thread::RoleResult;
-use crate::quorum::zab::learner_sync::LearnerKind;
+use crate::quorum_database::QuorumDatabase;
+use crate::quorum_peer::QuorumPeer;
+use crate::quorum_peer_thread::RoleResult;
+use crate::zab::learner_sync::LearnerKind;
 
 /// Follows the leader of the current vote until the role ends (`followLeader`), on the peer's
 /// thread. Returns the database with all threads of the role joined and the log closed.

@@ -14,13 +14,13 @@ use crate::common::thread;
 use crate::common::time;
 use crate::jute::{Jute, OutputExt};
 use crate::metrics::{ServerMetrics, WriteStage};
+use crate::packet_stream::PacketType;
 use crate::proto::OpCode;
-use crate::quorum::packet_stream::PacketType;
-use crate::quorum::zab::pending_queries::Requester;
 use crate::server::chain::request_processor::RequestProcessor;
 use crate::server::chain::stage::Stage;
 use crate::server::request::Request;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::zab::pending_queries::Requester;
 
 /// The number of requests to pass on together.
 const BATCH_MAX: usize = 256;
@@ -118,11 +118,11 @@ mod tests {
     use super::*;
     use crate::common::millis::ElapsedMs;
     use crate::jute::Limits;
+    use crate::packet_stream::PacketReader;
     use crate::proto::messages::{ExistsRequest, SyncRequest};
     use crate::proto::{Id, SessionId, Zxid};
-    use crate::quorum::packet_stream::PacketReader;
     use crate::server::request_body::RequestBody;
-    use crate::session::Owner;
+    use zabkeeper_store::session::Owner;
 
     fn request(body: RequestBody) -> Request {
         Request::internal(SessionId(5), body, ElapsedMs(0))

@@ -1,4 +1,4 @@
-//! A learner's part in its leader's [hand-over](crate::quorum::leader).
+//! A learner's part in its leader's [hand-over](crate::leader).
 
 use std::io;
 use std::sync::Arc;
@@ -9,11 +9,11 @@ use super::observer_master::ObserverMaster;
 use crate::common::thread::{self, StoppableThread};
 use crate::common::time;
 use crate::jute::{Input, JuteError};
+use crate::leader::hand_over_steps::{has_answered_all, wait_until};
+use crate::packet_stream::PacketType;
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{ServerId, Zxid};
-use crate::quorum::leader::hand_over_steps::{has_answered_all, wait_until};
-use crate::quorum::packet_stream::PacketType;
-use crate::quorum::quorum_peer::QuorumPeer;
+use crate::quorum_peer::QuorumPeer;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 
 /// A little less than the leader waits for the answer.

@@ -13,10 +13,10 @@ use crate::common::net::wire::Wire;
 use crate::common::sync::Rank;
 use crate::common::thread::{self, OwnedThread, ServerListener};
 use crate::jute::{Jute, OutputExt};
+use crate::message_tracker::MessageTracker;
+use crate::packet_stream::PacketType;
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{ServerId, Zxid};
-use crate::quorum::message_tracker::MessageTracker;
-use crate::quorum::packet_stream::PacketType;
 
 /// A larger buffer is freed after sending.
 const KEEP_BYTES_MAX: usize = 512 << 10;
@@ -192,8 +192,8 @@ mod tests {
     use crate::common::os::exit_code::ExitCode;
     use crate::common::waiting::wait_until;
     use crate::jute::Limits;
+    use crate::packet_stream::PacketReader;
     use crate::proto::Epoch;
-    use crate::quorum::packet_stream::PacketReader;
 
     struct NoListener;
 
@@ -204,7 +204,7 @@ mod tests {
     }
 
     fn pair() -> (Arc<LeaderLink>, PacketReader<TcpStream>) {
-        let (wire, leader) = wire::tests::pair();
+        let (wire, leader) = wire::testing::pair();
         (LeaderLink::new(wire, None), PacketReader::new(leader, Limits::default()))
     }
 

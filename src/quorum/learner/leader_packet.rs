@@ -4,11 +4,11 @@
 use std::sync::Arc;
 
 use crate::jute::{Buffer, Input, JuteError};
+use crate::packet_stream::PacketType;
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{ServerId, SessionId, TxnLogEntry};
-use crate::quorum::packet_stream::PacketType;
-use crate::quorum::zab::divergence::TreeDigest;
-use crate::quorum::zab::learner_sync::LeaderPacket;
+use crate::zab::divergence::TreeDigest;
+use crate::zab::learner_sync::LeaderPacket;
 
 /// Decodes a packet. An error must end the connection. A type that leaders do not send becomes
 /// [`LeaderPacket::Unknown`].

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use super::leader_link::LeaderLink;
 use crate::common::sync::{Mutex, Rank};
 use crate::jute::OutputExt;
+use crate::leader::learner_link::LearnerLink;
+use crate::packet_stream::PacketType;
 use crate::proto::{SessionId, TxnLogEntry, Zxid};
-use crate::quorum::leader::learner_link::LearnerLink;
-use crate::quorum::packet_stream::PacketType;
-use crate::quorum::zab::pending_queries::{PendingQueries, Requester};
 use crate::server::cnxn::server_cnxn::ServerCnxn;
+use crate::zab::pending_queries::{PendingQueries, Requester};
 
 /// The client or observer that waits for a SYNC. Its session and cxid identify a client.
 pub(super) type SyncRequester = Requester<(SessionId, i32), Arc<LearnerLink>>;

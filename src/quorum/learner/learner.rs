@@ -27,28 +27,28 @@ use crate::common::net::wire::Wire;
 use crate::common::sync::stop_signal::StopHook;
 use crate::common::thread::StoppableThread;
 use crate::common::time;
+use crate::config_writer::ConfigWriter;
 use crate::jute::{Jute, JuteError};
+use crate::leader::duplicate_sid_probe::is_probe;
+use crate::message_tracker::MessageTracker;
+use crate::packet_stream::{PacketReader, PacketType, link_limits};
+use crate::peer_state::{SyncMode, ZabState};
 use crate::persistence::PersistenceError;
 use crate::proto::quorum::LearnerInfo;
 use crate::proto::{Epoch, ServerId, TxnLogEntry, Zxid};
-use crate::quorum::config_writer::ConfigWriter;
-use crate::quorum::leader::duplicate_sid_probe::is_probe;
-use crate::quorum::message_tracker::MessageTracker;
-use crate::quorum::packet_stream::{PacketReader, PacketType, link_limits};
-use crate::quorum::peer_state::{SyncMode, ZabState};
-use crate::quorum::quorum_database::{DatabaseError, QuorumDatabase};
-use crate::quorum::quorum_peer::QuorumPeer;
-use crate::quorum::quorum_peer_thread::{RoleResult, restored_alone};
-use crate::quorum::verifier::QuorumVerifier;
-use crate::quorum::zab::epoch::StateSummary;
-use crate::quorum::zab::learner_sync::{
-    LeaderPacket, LearnerAction, LearnerKind, LearnerStart, LearnerSync, LearnerSyncError,
-    PROTOCOL_VERSION,
-};
+use crate::quorum_database::{DatabaseError, QuorumDatabase};
+use crate::quorum_peer::QuorumPeer;
+use crate::quorum_peer_thread::{RoleResult, restored_alone};
 use crate::server::answer::audit_helper::add_deleted_ephemerals;
 use crate::server::audit::AuditLines;
 use crate::server::state::count_writes::CountWrites;
 use crate::server::state::zk_database::ZkDatabase;
+use crate::verifier::QuorumVerifier;
+use crate::zab::epoch::StateSummary;
+use crate::zab::learner_sync::{
+    LeaderPacket, LearnerAction, LearnerKind, LearnerStart, LearnerSync, LearnerSyncError,
+    PROTOCOL_VERSION,
+};
 
 /// The number of packets to handle together.
 const BATCH_MAX: usize = 1000;

@@ -12,15 +12,12 @@ use super::proposed_paths::ProposedPaths;
 use crate::common::net::net_utils::HostPort;
 use crate::common::thread::ServerListener;
 use crate::jute::OutputExt;
+use crate::leader::hand_over_steps::wait_until;
+use crate::leader::out_packet::OutPacket;
 use crate::metrics::{Gauges, MetricValue};
+use crate::packet_stream::PacketType;
 use crate::proto::{Code, ServerId, SessionId, Zxid};
-use crate::quorum::leader::hand_over_steps::wait_until;
-use crate::quorum::leader::out_packet::OutPacket;
-use crate::quorum::packet_stream::PacketType;
-use crate::quorum::quorum_peer::QuorumPeer;
-use crate::quorum::session::{LearnerSessionTracker, check_upgrade_session};
-use crate::quorum::zab::learner_sync::LearnerKind;
-use crate::quorum::zab::pending_queries::Requester;
+use crate::quorum_peer::QuorumPeer;
 use crate::server::answer::connect::finish_session_init;
 use crate::server::cnxn::server_cnxn::ServerCnxn;
 use crate::server::report::{MemberReport, ObserverReport, PeerReport, QuorumConf};
@@ -29,7 +26,10 @@ use crate::server::request_body::RequestBody;
 use crate::server::state::server_role::{Revalidation, ServerRole, shared_outstanding_limit};
 use crate::server::state::zk_database::ZkDatabase;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
-use crate::session::{SessionExpirer, SessionTracker, SessionTrackerThread};
+use crate::session::{LearnerSessionTracker, check_upgrade_session};
+use crate::zab::learner_sync::LearnerKind;
+use crate::zab::pending_queries::Requester;
+use zabkeeper_store::session::{SessionExpirer, SessionTracker, SessionTrackerThread};
 
 /// The role of a learner's server.
 pub(super) struct LearnerRole {

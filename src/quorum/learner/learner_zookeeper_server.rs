@@ -18,17 +18,13 @@ use super::leader_queries::{LeaderQueries, LeaderStep};
 use super::learner_role::LearnerRole;
 use super::observer_master::{self, ObserverMaster, RunningObserverMaster};
 use super::send_ack_request_processor;
+use crate::commit_processor::{Commit, CommitProcessor};
 use crate::common::thread::StoppableThread;
 use crate::jute::OutputExt;
 use crate::persistence::PersistenceError;
 use crate::proto::{ServerId, SessionId, TxnLogEntry, Zxid};
-use crate::quorum::commit_processor::{Commit, CommitProcessor};
-use crate::quorum::quorum_database::{LentDatabase, QuorumDatabase};
-use crate::quorum::quorum_peer::QuorumPeer;
-use crate::quorum::session::LearnerSessionTracker;
-use crate::quorum::txn_logger::TxnLogger;
-use crate::quorum::zab::learner_sync::LearnerKind;
-use crate::quorum::zab::pending_queries::Requester;
+use crate::quorum_database::{LentDatabase, QuorumDatabase};
+use crate::quorum_peer::QuorumPeer;
 use crate::server::chain::final_request_processor::FinalRequestProcessor;
 use crate::server::chain::request_processor::RequestProcessor;
 use crate::server::chain::stage::Stage;
@@ -36,7 +32,11 @@ use crate::server::chain::sync_request_processor::LogHolder;
 use crate::server::cnxn::hold::HoldLimits;
 use crate::server::running_server::{Chain, NotStarted, RunningServer};
 use crate::server::state::zookeeper_server::ZooKeeperServer;
-use crate::session::SessionTrackerSettings;
+use crate::session::LearnerSessionTracker;
+use crate::txn_logger::TxnLogger;
+use crate::zab::learner_sync::LearnerKind;
+use crate::zab::pending_queries::Requester;
+use zabkeeper_store::session::SessionTrackerSettings;
 
 /// A learner's running server. [`LearnerZooKeeperServer::shutdown`] ends it and returns the
 /// database.

@@ -27,7 +27,7 @@ pub(super) fn master_named(
 mod tests {
     use super::*;
     use crate::proto::Zxid;
-    use crate::quorum::zab::testing::voters;
+    use crate::zab::testing::voters;
 
     #[test]
     fn a_master_is_named_by_id_or_host() {

@@ -4,7 +4,7 @@
 //! that it lacks.
 //!
 //! With `observerMasterPort` it follows one of the followers instead of the leader.
-//! [`learner_masters`](crate::quorum::zab::learner_masters) chooses it.
+//! [`learner_masters`](crate::zab::learner_masters) chooses it.
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
@@ -12,11 +12,11 @@ use std::sync::Arc;
 use super::learner;
 use super::observer_master::at_port;
 use crate::common::config::QuorumServer;
-use crate::quorum::peer_state::ZabState;
-use crate::quorum::quorum_database::QuorumDatabase;
-use crate::quorum::quorum_peer::QuorumPeer;
-use crate::quorum::quorum_peer_thread::RoleResult;
-use crate::quorum::zab::learner_sync::LearnerKind;
+use crate::peer_state::ZabState;
+use crate::quorum_database::QuorumDatabase;
+use crate::quorum_peer::QuorumPeer;
+use crate::quorum_peer_thread::RoleResult;
+use crate::zab::learner_sync::LearnerKind;
 
 /// Observes until the role ends (`observeLeader`). Otherwise like
 /// [`follow`](super::follower::follow).

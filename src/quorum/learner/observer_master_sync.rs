@@ -10,28 +10,28 @@ use super::observer_master::{ObserverMaster, State};
 use crate::client_line;
 use crate::common::config::LearnerType;
 use crate::jute::{Input, Limits};
-use crate::metrics::ServerMetrics;
-use crate::proto::{Epoch, OpCode, ServerId, SessionId, Zxid};
-use crate::quorum::leader::forwarding::{Forwarding, Receivers};
-use crate::quorum::leader::learner_link::LearnerLink;
-use crate::quorum::leader::learner_master::{
+use crate::leader::forwarding::{Forwarding, Receivers};
+use crate::leader::learner_link::LearnerLink;
+use crate::leader::learner_master::{
     EpochMaster, LearnerError, LearnerMaster, SessionMaster, SyncBegin, SyncMaster, malformed,
 };
-use crate::quorum::leader::learner_sync_throttler::LearnerSyncThrottler;
-use crate::quorum::leader::learners::Learners;
-use crate::quorum::leader::out_packet::OutPacket;
-use crate::quorum::leader::tree_poll::tell_confirmed;
-use crate::quorum::leader::txn_log_source::TxnLogSource;
-use crate::quorum::packet_stream::{PacketRef, PacketType, packets};
-use crate::quorum::quorum_peer::QuorumPeer;
-use crate::quorum::zab::divergence::{TreeDigest, TreeVote};
-use crate::quorum::zab::epoch::StateSummary;
-use crate::quorum::zab::pending_queries::Requester;
-use crate::quorum::zab::sync_plan::{LeaderHistory, SyncOptions, SyncPacket};
+use crate::leader::learner_sync_throttler::LearnerSyncThrottler;
+use crate::leader::learners::Learners;
+use crate::leader::out_packet::OutPacket;
+use crate::leader::tree_poll::tell_confirmed;
+use crate::leader::txn_log_source::TxnLogSource;
+use crate::metrics::ServerMetrics;
+use crate::packet_stream::{PacketRef, PacketType, packets};
+use crate::proto::{Epoch, OpCode, ServerId, SessionId, Zxid};
+use crate::quorum_peer::QuorumPeer;
 use crate::server::state::committed_log::CommittedLog;
 use crate::server::state::zk_database::ZkDatabase;
-use crate::session::SessionTracker;
 use crate::tree::SnapshotWalk;
+use crate::zab::divergence::{TreeDigest, TreeVote};
+use crate::zab::epoch::StateSummary;
+use crate::zab::pending_queries::Requester;
+use crate::zab::sync_plan::{LeaderHistory, SyncOptions, SyncPacket};
+use zabkeeper_store::session::SessionTracker;
 
 impl LearnerMaster for ObserverMaster {
     fn peer(&self) -> &Arc<QuorumPeer> {

@@ -11,7 +11,7 @@ use super::leader_link::LeaderLink;
 use crate::common::sync::stop_signal::{StopHook, StopSignal};
 use crate::common::sync::{Mutex, Rank};
 use crate::proto::ServerId;
-use crate::quorum::quorum_peer::QuorumPeer;
+use crate::quorum_peer::QuorumPeer;
 
 /// Listens to voters that look for a leader, until it is dropped.
 pub(super) struct QuorumLossWatch {

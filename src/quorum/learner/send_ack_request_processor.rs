@@ -5,8 +5,8 @@
 use super::leader_link::LeaderLink;
 use crate::common::time;
 use crate::metrics::ServerMetrics;
-use crate::quorum::txn_logger::SyncedTxn;
-use crate::quorum::zab::learner_sync::{LearnerAction, LearnerKind, LearnerSync};
+use crate::txn_logger::SyncedTxn;
+use crate::zab::learner_sync::{LearnerAction, LearnerKind, LearnerSync};
 
 /// Called by the SyncThread with transactions that have become durable. An observer acknowledges
 /// nothing.

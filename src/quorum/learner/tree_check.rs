@@ -1,17 +1,17 @@
 //! A learner compares its tree with its leader's, and acts on a difference.
-//! [`divergence`](crate::quorum::zab::divergence) has the rule.
+//! [`divergence`](crate::zab::divergence) has the rule.
 
 use std::sync::Arc;
 
 use super::leader_link::LeaderLink;
 use crate::common::time;
+use crate::packet_stream::PacketType;
 use crate::proto::{ServerId, Zxid};
-use crate::quorum::packet_stream::PacketType;
-use crate::quorum::quorum_peer::QuorumPeer;
-use crate::quorum::zab::divergence::{DivergenceAction, MISMATCHES_IN_A_ROW, TreeDigest};
-use crate::quorum::zab::learner_sync::{LearnerKind, LearnerSync};
+use crate::quorum_peer::QuorumPeer;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::tree::ZxidDigest;
+use crate::zab::divergence::{DivergenceAction, MISMATCHES_IN_A_ROW, TreeDigest};
+use crate::zab::learner_sync::{LearnerKind, LearnerSync};
 
 /// The learner has to leave its leader, and come back for a snapshot. The details are logged.
 #[derive(Debug, thiserror::Error)]

@@ -11,15 +11,15 @@ use super::read_only_request_processor;
 use crate::common::thread::ServerListener;
 use crate::persistence::FileSnap;
 use crate::proto::{ServerId, SessionId};
-use crate::quorum::quorum_peer::QuorumPeer;
-use crate::quorum::session::LearnerSessionTracker;
+use crate::quorum_peer::QuorumPeer;
 use crate::server::chain::final_request_processor::FinalRequestProcessor;
 use crate::server::chain::stage::Stage;
 use crate::server::report::QuorumConf;
 use crate::server::running_server::RunningServer;
 use crate::server::state::server_role::ServerRole;
 use crate::server::state::zk_database::ZkDatabase;
-use crate::session::{
+use crate::session::LearnerSessionTracker;
+use zabkeeper_store::session::{
     SessionExpirer, SessionTracker, SessionTrackerSettings, SessionTrackerThread,
 };
 

@@ -16,7 +16,7 @@ use crate::common::thread::ServerListener;
 use crate::metrics::ServerMetrics;
 use crate::proto::{Code, ServerId, SessionId};
 use crate::server::request::Request;
-use crate::session::{
+use zabkeeper_store::session::{
     GlobalSessions, Owner, Session, SessionExpirer, SessionTracker, SessionTrackerImpl,
     SessionTrackerSettings, SessionTrackerThread, SessionsReport,
 };
@@ -275,7 +275,7 @@ mod tests {
     use std::sync::atomic::{AtomicU32, Ordering};
 
     use super::*;
-    use crate::session::ExpiryMap;
+    use zabkeeper_store::session::ExpiryMap;
 
     const ID: SessionId = SessionId(0x0200_0000_0000_0001);
     const HANDLER: Owner = Owner::Learner(7);

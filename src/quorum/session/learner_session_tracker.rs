@@ -20,7 +20,7 @@ use crate::common::time;
 use crate::metrics::ServerMetrics;
 use crate::proto::{Code, SessionId};
 use crate::server::state::zk_database::ZkDatabase;
-use crate::session::{
+use zabkeeper_store::session::{
     GlobalSessions, Owner, Session, SessionExpirer, SessionTracker, SessionTrackerSettings,
     SessionTrackerThread, SessionsReport, initialize_next_session_id,
 };

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::common::thread::ServerListener;
 use crate::metrics::ServerMetrics;
 use crate::proto::SessionId;
-use crate::session::{
+use zabkeeper_store::session::{
     Session, SessionExpirer, SessionTracker, SessionTrackerImpl, SessionTrackerSettings,
     SessionTrackerThread,
 };

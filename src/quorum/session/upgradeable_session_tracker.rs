@@ -19,7 +19,9 @@ use crate::proto::multi::MultiOp;
 use crate::proto::{Code, CreateMode, SessionId, reads};
 use crate::server::request::Request;
 use crate::server::request_body::RequestBody;
-use crate::session::{Session, SessionExpirer, SessionTrackerSettings, SessionTrackerThread};
+use zabkeeper_store::session::{
+    Session, SessionExpirer, SessionTrackerSettings, SessionTrackerThread,
+};
 
 /// The local part of a tracker. It does nothing while `localSessionsEnabled` is off.
 pub struct UpgradeableSessionTracker {
@@ -166,7 +168,7 @@ mod tests {
     use crate::proto::ServerId;
     use crate::proto::messages::{CreateRequest, CreateTtlRequest};
     use crate::proto::multi::MultiOperationRecord;
-    use crate::session::SessionTracker;
+    use zabkeeper_store::session::SessionTracker;
 
     fn create(flags: i32) -> CreateRequest {
         CreateRequest { path: "/a".into(), data: None, acl: Vec::new(), flags }

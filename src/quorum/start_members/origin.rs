@@ -17,7 +17,7 @@ use std::net::SocketAddr;
 use crate::common::config::QuorumServer;
 use crate::common::net::net_utils::HostPort;
 use crate::proto::ServerId;
-use crate::quorum::verifier::QuorumVerifier;
+use crate::verifier::QuorumVerifier;
 
 /// The ensemble that the data are from, compared with that of the configuration files.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -136,7 +136,7 @@ fn compare(server: &QuorumServer, known: &[&QuorumVerifier], resolve: Resolve<'_
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::quorum::verifier::VerifierOptions;
+    use crate::verifier::VerifierOptions;
 
     /// Each line: the files, the record (`-`: none), the data, and the origin. `2b` is server 2 on host
     /// `b`. `A` is another name of `a`, `x` to `z` have no address, `*` is the wildcard, and `+` an observer.

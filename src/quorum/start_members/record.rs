@@ -12,9 +12,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::common::text::properties;
+use crate::number_file;
 use crate::proto::Zxid;
-use crate::quorum::number_file;
-use crate::quorum::verifier::{QuorumVerifier, VerifierOptions};
+use crate::verifier::{QuorumVerifier, VerifierOptions};
 
 const FILE: &str = "startedWith";
 

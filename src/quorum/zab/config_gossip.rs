@@ -34,7 +34,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use super::membership::Membership;
 use super::vote::{ServerState, Vote};
 use crate::proto::{ServerId, Zxid};
-use crate::quorum::verifier::QuorumVerifier;
+use crate::verifier::QuorumVerifier;
 
 /// The limit on remembered reports. Ensembles are much smaller.
 const REPORTS_MAX: usize = 256;
@@ -191,7 +191,7 @@ impl ConfigGossip {
 mod tests {
     use super::*;
     use crate::proto::Epoch;
-    use crate::quorum::zab::testing::voters;
+    use crate::zab::testing::voters;
 
     /// This server has version 5.3 and looks for a leader, unless the scenario says otherwise. Each
     /// line has a sender with its state and the leader that it names, the version and voters of its

@@ -26,7 +26,7 @@ use std::collections::BTreeSet;
 use super::joint::JointQuorum;
 use crate::common::millis::ElapsedMs;
 use crate::proto::{ServerId, Zxid};
-use crate::quorum::verifier::OracleSays;
+use crate::verifier::OracleSays;
 
 /// The digest that a leader's tree has after a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -231,7 +231,7 @@ impl TreeVotes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::quorum::zab::testing::joint;
+    use crate::zab::testing::joint;
 
     #[test]
     fn who_differs_from_a_confirmed_tree_takes_it_once_an_hour() {

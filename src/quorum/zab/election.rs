@@ -41,7 +41,7 @@ use super::membership::Membership;
 use super::vote::{Candidate, ServerState, Vote, supersedes};
 use crate::common::config::LearnerType;
 use crate::proto::{Epoch, ServerId, Zxid};
-use crate::quorum::verifier::OracleSays;
+use crate::verifier::OracleSays;
 
 /// How long a quorum waits for a better vote (Java: `finalizeWait`).
 pub const FINALIZE_WAIT_MS: u64 = 200;

@@ -5,7 +5,7 @@ use super::election::Notification;
 use super::membership::Membership;
 use super::vote::{Candidate, ServerState, Vote, supersedes};
 use crate::proto::{Epoch, ServerId, Zxid};
-use crate::quorum::verifier::QuorumVerifier;
+use crate::verifier::QuorumVerifier;
 
 /// This server's state when a notification arrives.
 #[derive(Debug, Clone, Copy)]
@@ -111,7 +111,7 @@ pub fn react(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::quorum::verifier::VerifierOptions;
+    use crate::verifier::VerifierOptions;
 
     fn config(version: i64) -> QuorumVerifier {
         let text = "server.1=h:1:2\nserver.2=h:1:2\nserver.3=h:1:2\nserver.4=h:1:2:observer";

@@ -33,7 +33,7 @@ use super::election::FINALIZE_WAIT_MS;
 use super::joint::JointQuorum;
 use crate::common::config::LearnerType;
 use crate::proto::{Epoch, ServerId, Zxid};
-use crate::quorum::verifier::OracleSays;
+use crate::verifier::OracleSays;
 
 /// The last epoch that may be proposed. Zxids stay positive, and one more election is possible.
 pub const EPOCH_MAX: Epoch = Epoch(0x7fff_fffe);
@@ -431,9 +431,9 @@ impl EpochNegotiation {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::quorum::verifier::OracleSays::Nothing;
-    use crate::quorum::verifier::{QuorumVerifier, VerifierOptions};
-    use crate::quorum::zab::testing::{joint, observers_and_voters, voters};
+    use crate::verifier::OracleSays::Nothing;
+    use crate::verifier::{QuorumVerifier, VerifierOptions};
+    use crate::zab::testing::{joint, observers_and_voters, voters};
 
     const ME: ServerId = ServerId(3);
 

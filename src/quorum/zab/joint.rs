@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::proto::ServerId;
-use crate::quorum::verifier::{OracleSays, QuorumVerifier};
+use crate::verifier::{OracleSays, QuorumVerifier};
 
 /// The configurations that must all agree.
 #[derive(Debug, Clone)]
@@ -123,7 +123,7 @@ impl JointQuorum {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::quorum::verifier::VerifierOptions;
+    use crate::verifier::VerifierOptions;
 
     /// Each line has the configurations, the servers that are there and the oracle's answer, then
     /// whether that is enough and which servers count in each configuration. `a/b` is server a with

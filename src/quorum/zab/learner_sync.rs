@@ -52,7 +52,7 @@ use super::history_cut::HistoryCut;
 use crate::common::config::LearnerType;
 use crate::jute::Buffer;
 use crate::proto::{Epoch, ServerId, SessionId, TxnLogEntry, Zxid};
-use crate::quorum::verifier::QuorumVerifier;
+use crate::verifier::QuorumVerifier;
 
 #[cfg(test)]
 mod tests;
@@ -60,7 +60,7 @@ mod tests;
 /// The protocol version of ZAB 1.0, in LEADERINFO and in a learner's first packet.
 pub const PROTOCOL_VERSION: i32 = 0x10000;
 
-/// A packet of a leader, decoded by [`learner::leader_packet`](crate::quorum::learner::leader_packet).
+/// A packet of a leader, decoded by [`learner::leader_packet`](crate::learner::leader_packet).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LeaderPacket {
     /// The leader's new epoch and its protocol version.

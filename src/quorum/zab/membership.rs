@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::joint::JointQuorum;
 use crate::common::config::{LearnerType, QuorumServer};
 use crate::proto::{Epoch, ServerId, Zxid};
-use crate::quorum::verifier::QuorumVerifier;
+use crate::verifier::QuorumVerifier;
 
 /// The members of the ensemble, as one server knows them.
 #[derive(Debug, Clone)]
@@ -219,7 +219,7 @@ impl Membership {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::quorum::zab::testing::voters;
+    use crate::zab::testing::voters;
 
     /// Each line has events, then the versions of the active configuration and of the last seen
     /// one. Everything starts with version 5. `proposed` ends a role whose log ends with 6.
@@ -291,7 +291,7 @@ saw 8, proposed 7                 -> 5 8
 
     #[test]
     fn a_promoted_observer_has_another_role_once_that_is_pending() {
-        use crate::quorum::zab::testing::observers_and_voters;
+        use crate::zab::testing::observers_and_voters;
 
         let observer = Membership::new(ServerId(4), observers_and_voters(&[4], &[1, 2, 3]));
         let (observes, votes) = (LearnerType::Observer, LearnerType::Participant);

@@ -29,7 +29,7 @@ use super::ack_connections::{AckConnections, AckStatus};
 use super::joint::JointQuorum;
 use crate::common::net::net_utils::MultipleAddresses;
 use crate::proto::{ServerId, Txn, TxnLogEntry, Zxid};
-use crate::quorum::verifier::OracleSays;
+use crate::verifier::OracleSays;
 
 #[cfg(test)]
 mod reconfig_tests;
@@ -561,9 +561,9 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::quorum::verifier::OracleSays::{GoOn, Nothing, Stop};
-    use crate::quorum::verifier::{QuorumVerifier, VerifierOptions};
-    use crate::quorum::zab::testing::{entry, joint, observers_and_voters, voters};
+    use crate::verifier::OracleSays::{GoOn, Nothing, Stop};
+    use crate::verifier::{QuorumVerifier, VerifierOptions};
+    use crate::zab::testing::{entry, joint, observers_and_voters, voters};
 
     const START: i64 = 0x5_0000_0000;
     const NOTHING: [i64; 0] = [];

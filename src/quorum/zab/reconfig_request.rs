@@ -18,7 +18,7 @@ use super::Membership;
 use crate::common::config::{ConfigError, ConfigErrorKind, QuorumServer};
 use crate::proto::messages::ReconfigRequest;
 use crate::proto::{Code, ServerId, Zxid};
-use crate::quorum::verifier::{Members, QuorumMaj, QuorumVerifier, VerifierOptions};
+use crate::verifier::{Members, QuorumMaj, QuorumVerifier, VerifierOptions};
 
 /// The longest request, in bytes. A member takes about a hundred, and a configuration of several
 /// hundred members would still fit.

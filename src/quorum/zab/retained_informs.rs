@@ -107,8 +107,8 @@ fn packet_bytes(entry: &TxnLogEntry) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::quorum::zab::sync_plan::{SyncOptions, SyncPlan, SyncStart, plan};
-    use crate::quorum::zab::testing::entry;
+    use crate::zab::sync_plan::{SyncOptions, SyncPlan, SyncStart, plan};
+    use crate::zab::testing::entry;
 
     const START: i64 = 5 << 32;
     const BEFORE: i64 = (4 << 32) + 100;

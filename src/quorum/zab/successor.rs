@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use super::joint::JointQuorum;
 use crate::common::config::LeaderPriority;
 use crate::proto::{ServerId, Zxid};
-use crate::quorum::verifier::OracleSays;
+use crate::verifier::OracleSays;
 
 /// A leader starts a new epoch at this counter, a minute of the fastest writes before its end.
 const COUNTER_HIGH: i64 = (1 << 32) - (1 << 24);
@@ -182,7 +182,7 @@ mod tests {
     use super::Cause::{EpochEnds, Operator, Priority, Stop};
     use super::Successor::{Elected, Named};
     use super::*;
-    use crate::quorum::zab::testing::{joint, voters};
+    use crate::zab::testing::{joint, voters};
 
     /// Server 1 leads. A letter for each server: `l`, `n` and `p` are the priorities, `j` is Java's,
     /// `s` stops, `b` has to catch up, `x` has not done so in time, and `-` is down.

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use crate::proto::txn::{ErrorTxn, SetDataTxn};
 use crate::proto::{OpCode, SessionId, Txn, TxnHeader, TxnLogEntry, Zxid};
-use crate::quorum::verifier::{QuorumVerifier, VerifierOptions};
-use crate::quorum::zab::JointQuorum;
+use crate::verifier::{QuorumVerifier, VerifierOptions};
+use crate::zab::JointQuorum;
 
 /// A majority of these servers, as a configuration of this version.
 pub(crate) fn voters(ids: &[i64], version: Zxid) -> Arc<QuorumVerifier> {

@@ -19,7 +19,7 @@ use std::collections::VecDeque;
 use super::ack_connections::AckConnections;
 use super::joint::JointQuorum;
 use crate::proto::ServerId;
-use crate::quorum::verifier::OracleSays;
+use crate::verifier::OracleSays;
 
 /// A sync that has reached the leader.
 pub struct NumberedSync<S> {
@@ -90,8 +90,8 @@ mod tests {
 
     use super::*;
     use crate::proto::Zxid;
-    use crate::quorum::verifier::{QuorumVerifier, VerifierOptions};
-    use crate::quorum::zab::testing::{joint, observers_and_voters, voters};
+    use crate::verifier::{QuorumVerifier, VerifierOptions};
+    use crate::zab::testing::{joint, observers_and_voters, voters};
 
     const NONE: [u64; 0] = [];
 

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use std::fmt;
 
 use crate::proto::{Epoch, ServerId, Zxid};
-use crate::quorum::verifier::QuorumVerifier;
+use crate::verifier::QuorumVerifier;
 
 /// The roles of a server. The numbers are those on the wire.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
@@ -158,7 +158,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::quorum::verifier::VerifierOptions;
+    use crate::verifier::VerifierOptions;
 
     fn candidate(peer_epoch: i64, zxid: i64, id: i64) -> Candidate {
         Candidate { id: ServerId(id), zxid: Zxid(zxid), peer_epoch: Epoch(peer_epoch) }

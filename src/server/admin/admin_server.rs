@@ -17,6 +17,7 @@ use super::maintenance::{Done, Maintenance};
 use super::other_sites::refuse_other_sites;
 use super::page::Page;
 use super::process_view::ProcessView;
+use crate::command::four_letter_commands::NOT_SERVING;
 use crate::common::config::ServerConfig;
 use crate::common::log::client_lines::Shown;
 use crate::common::net::inet_address::InetAddress;
@@ -24,7 +25,6 @@ use crate::common::net::net_utils::listen;
 use crate::common::net::wire::Wire;
 use crate::http::{HttpServer, HttpSettings, Request, Response, Service, refuse_method};
 use crate::metrics::ServerMetrics;
-use crate::server::command::four_letter_commands::NOT_SERVING;
 use crate::tls::context::TlsContext;
 
 /// The number of connections that the kernel keeps until the server accepts them.

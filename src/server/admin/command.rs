@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use super::json::Json;
 use super::maintenance::{Done, log_level, shed_connections, transfer_leadership};
 use super::{connections, ensemble, redaction, statistics, watches};
+use crate::command::four_letter_commands::{set_trace_mask, trace_mask};
 use crate::common::config::SystemProperties;
 use crate::common::text::java_number::parse_long;
 use crate::http::Request;
-use crate::server::command::four_letter_commands::{set_trace_mask, trace_mask};
-use crate::server::report::{ConfReport, DirectorySizes, environment};
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::report::{ConfReport, DirectorySizes, environment};
+use crate::state::zookeeper_server::ZooKeeperServer;
 use Action::{Anytime, Fallible, Report};
 
 /// How a command is answered. All but the first need a running server.

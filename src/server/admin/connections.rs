@@ -3,11 +3,11 @@
 use std::net::SocketAddr;
 
 use super::json::Json;
+use crate::cnxn::cnxn_table::CnxnTable;
 use crate::common::net::inet_address::socket_address_text;
-use crate::server::cnxn::cnxn_table::CnxnTable;
-use crate::server::report::{CnxnReport, ephemerals};
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::report::{CnxnReport, ephemerals};
 use crate::session::GlobalSessions;
+use crate::state::zookeeper_server::ZooKeeperServer;
 
 /// `ServerCnxnFactory.getAllConnectionInfo`, for both ports.
 pub(super) fn connections(cnxns: &CnxnTable, is_brief: bool, json: &mut Json) {

@@ -4,7 +4,7 @@ use super::json::Json;
 use crate::common::net::inet_address::socket_address_text;
 use crate::common::net::net_utils::{HostPort, MultipleAddresses};
 use crate::proto::{ServerId, Zxid};
-use crate::server::report::{MemberReport, ObserverReport, VoterReport};
+use crate::report::{MemberReport, ObserverReport, VoterReport};
 
 /// `leader`: its id and its hosts. Errors: this is no member of an ensemble.
 pub(super) fn leader(member: Option<MemberReport>, json: &mut Json) -> Result<(), String> {

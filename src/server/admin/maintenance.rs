@@ -21,8 +21,8 @@ use crate::common::time;
 use crate::http::{Content, Request, Response};
 use crate::metrics::ServerMetrics;
 use crate::proto::ServerId;
-use crate::server::state::snapshot_taker::SnapshotTaker;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::state::snapshot_taker::SnapshotTaker;
+use crate::state::zookeeper_server::ZooKeeperServer;
 
 /// How a command has ended. An error is the HTTP status, and the text for the client.
 pub(super) type Done = Result<(), Refusal>;

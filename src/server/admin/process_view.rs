@@ -5,14 +5,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use crate::auth::{AclPolicy, AuthenticationHelper};
+use crate::cnxn::client_ports::ClientListeners;
 use crate::common::config::ServerConfig;
 use crate::common::millis::ElapsedMs;
 use crate::common::time;
+use crate::live_settings::LiveSettings;
 use crate::proto::Acl;
-use crate::server::cnxn::client_ports::ClientListeners;
-use crate::server::live_settings::LiveSettings;
-use crate::server::report::EnsembleMember;
-use crate::server::state::zookeeper_server::CurrentServer;
+use crate::report::EnsembleMember;
+use crate::state::zookeeper_server::CurrentServer;
 
 /// The state of the process for the admin server. It outlives all roles.
 pub struct ProcessView {

@@ -2,12 +2,12 @@
 
 use super::json::Json;
 use crate::metrics::{MetricValue, ServerMetrics};
-use crate::server::report::{DirectorySizes, ServerReport};
-use crate::server::state::server_role::ServerRole;
-use crate::server::state::server_stats::{BufferSizes, ServerStats};
-use crate::server::state::zk_database::ZkDatabase;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
-use crate::server::version;
+use crate::report::{DirectorySizes, ServerReport};
+use crate::state::server_role::ServerRole;
+use crate::state::server_stats::{BufferSizes, ServerStats};
+use crate::state::zk_database::ZkDatabase;
+use crate::state::zookeeper_server::ZooKeeperServer;
+use crate::version;
 
 /// `server_stats`, which `stats` begins with (`SrvrCommand`).
 pub(super) fn server_stats(server: &ZooKeeperServer, json: &mut Json) {

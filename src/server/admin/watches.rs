@@ -5,9 +5,9 @@ use std::collections::HashMap;
 
 use super::json::Json;
 use crate::proto::SessionId;
-use crate::server::report::{each_watched_path, watching_sessions};
-use crate::server::state::zk_database::ZkDatabase;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::report::{each_watched_path, watching_sessions};
+use crate::state::zk_database::ZkDatabase;
+use crate::state::zookeeper_server::ZooKeeperServer;
 
 /// `watches`: the watched paths of each session.
 pub(super) fn by_session(server: &ZooKeeperServer, json: &mut Json) {

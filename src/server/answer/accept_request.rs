@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
+use crate::cnxn::server_cnxn::ServerCnxn;
 use crate::common::millis::ElapsedMs;
-use crate::server::cnxn::server_cnxn::ServerCnxn;
-use crate::server::request::Request;
-use crate::server::request_body::RequestBody;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::request::Request;
+use crate::request_body::RequestBody;
 use crate::session::{Owner, Session};
+use crate::state::zookeeper_server::ZooKeeperServer;
 
 /// The reasons why a request is not handled.
 #[derive(Debug, Clone, Copy)]

@@ -5,14 +5,14 @@
 
 use std::collections::HashMap;
 
+use crate::audit::{AuditEvent, AuditLines, AuditResult};
 use crate::auth::{ProviderRegistry, host_address, user_names};
+use crate::cnxn::server_cnxn::ServerCnxn;
 use crate::proto::messages::CreateRequest;
 use crate::proto::multi::{MultiOp, MultiOperationRecord};
 use crate::proto::{Acl, Code, CreateMode, OpCode, SessionId, Txn, TxnLogEntry};
-use crate::server::audit::{AuditEvent, AuditLines, AuditResult};
-use crate::server::cnxn::server_cnxn::ServerCnxn;
-use crate::server::request::Request;
-use crate::server::request_body::RequestBody;
+use crate::request::Request;
+use crate::request_body::RequestBody;
 use crate::tree::{DataTree, ProcessTxnResult};
 
 const CREATE: &str = "create";

@@ -15,19 +15,19 @@ use super::listing_space::{wait_for_answers, wait_for_space};
 use super::long_listing::estimate_listing;
 use super::replies::{self, ReadRequest};
 use super::sasl_packets;
+use crate::cnxn::cnxn_handler::{CnxnHandler, InlineBatch};
+use crate::cnxn::disconnect::Disconnect;
+use crate::cnxn::server_cnxn::{Reply, ReplyBody, ServerCnxn};
+use crate::command::four_letter_commands;
 use crate::common::config::ServerConfig;
 use crate::common::millis::ElapsedMs;
 use crate::common::time;
 use crate::jute::Input;
 use crate::metrics::ServerMetrics;
 use crate::proto::{Code, OpCode, Zxid};
-use crate::server::cnxn::cnxn_handler::{CnxnHandler, InlineBatch};
-use crate::server::cnxn::disconnect::Disconnect;
-use crate::server::cnxn::server_cnxn::{Reply, ReplyBody, ServerCnxn};
-use crate::server::command::four_letter_commands;
-use crate::server::request_body::RequestBody;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::request_body::RequestBody;
 use crate::session::Session;
+use crate::state::zookeeper_server::ZooKeeperServer;
 
 impl CnxnHandler for ZooKeeperServer {
     fn answer_four_letter_word(

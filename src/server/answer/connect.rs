@@ -5,19 +5,19 @@ use std::sync::Arc;
 
 use crate::auth::{AuthContext, AuthServer, AuthenticationProvider};
 use crate::client_line;
+use crate::cnxn::cnxn_table::CnxnTable;
+use crate::cnxn::disconnect::Disconnect;
+use crate::cnxn::server_cnxn::ServerCnxn;
 use crate::common::log::client_lines::Shown;
 use crate::common::time;
 use crate::jute::{Input, Jute};
 use crate::proto::messages::{AuthPacket, ConnectRequest, ConnectResponse, ReplyHeader};
 use crate::proto::{Code, SessionId, Zxid};
-use crate::server::cnxn::cnxn_table::CnxnTable;
-use crate::server::cnxn::disconnect::Disconnect;
-use crate::server::cnxn::server_cnxn::ServerCnxn;
-use crate::server::request::Request;
-use crate::server::request_body::RequestBody;
-use crate::server::state::server_role::Revalidation;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::request::Request;
+use crate::request_body::RequestBody;
 use crate::session::{Owner, Session};
+use crate::state::server_role::Revalidation;
+use crate::state::zookeeper_server::ZooKeeperServer;
 
 /// Answers the first packet of a client. A new session goes through the chain; an old one is
 /// answered at once.

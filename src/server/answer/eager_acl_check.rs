@@ -11,13 +11,13 @@
 use std::sync::Arc;
 
 use crate::auth::AclPolicy;
+use crate::cnxn::server_cnxn::{Reply, ReplyBody, ServerCnxn};
 use crate::common::millis::ElapsedMs;
+use crate::prep::deletable_parent_path;
 use crate::proto::{Code, Id, Zxid, perms, reads};
-use crate::server::cnxn::server_cnxn::{Reply, ReplyBody, ServerCnxn};
-use crate::server::prep::deletable_parent_path;
-use crate::server::request_body::RequestBody;
-use crate::server::state::zk_database::ZkDatabase;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::request_body::RequestBody;
+use crate::state::zk_database::ZkDatabase;
+use crate::state::zookeeper_server::ZooKeeperServer;
 
 /// Returns whether the request may go on. If not, the client has received its answer, with zxid 0.
 /// Only for sessions without requests in flight. Called on the connection's thread.

@@ -9,15 +9,15 @@ use std::sync::Arc;
 
 use super::event_groups::{EventGroups, Group};
 use crate::auth::AclPolicy;
+use crate::cnxn::cnxn_table::CnxnTable;
+use crate::cnxn::server_cnxn::ServerCnxn;
+use crate::cnxn::unsent::SharedBytes;
 use crate::jute::OutputExt;
 use crate::metrics::ServerMetrics;
 use crate::proto::messages::EVENT_XID;
 use crate::proto::{Acl, EventType, KeeperState, Zxid, perms};
-use crate::server::cnxn::cnxn_table::CnxnTable;
-use crate::server::cnxn::server_cnxn::ServerCnxn;
-use crate::server::cnxn::unsent::SharedBytes;
-use crate::server::state::count_writes::CountWrites;
-use crate::server::state::server_stats::ServerStats;
+use crate::state::count_writes::CountWrites;
+use crate::state::server_stats::ServerStats;
 use crate::tree::{WatchSink, WatcherId};
 
 /// Shorter events are copied for each connection. Measured with 200 connections, including sending,
@@ -185,12 +185,12 @@ mod tests {
 
     use super::*;
     use crate::auth::ProviderRegistry;
+    use crate::cnxn::outbox::Flush;
     use crate::common::config::AuthSettings;
-    use crate::common::net::wire::tests::pair;
+    use crate::common::net::wire::testing::pair;
     use crate::common::waiting::{TIMEOUT, wait_until};
     use crate::jute::{Input, Jute};
     use crate::proto::messages::{ReplyHeader, WatcherEvent};
-    use crate::server::cnxn::outbox::Flush;
 
     /// Connections with the ids from 0 on. Their clients read nothing.
     struct Watchers {

@@ -10,16 +10,16 @@ use super::accept_request::{accept_request, chain_request};
 use super::listing_space::guess_children_bytes;
 use super::long_listing::path_of;
 use super::replies::{self, ReadRequest};
+use crate::cnxn::cnxn_handler::{CnxnHandler, InlineBatch};
+use crate::cnxn::quick_request::{QuickRequest, Route, classify};
+use crate::cnxn::server_cnxn::ServerCnxn;
 use crate::common::millis::ElapsedMs;
 use crate::common::time;
 use crate::jute::Input;
-use crate::server::cnxn::cnxn_handler::{CnxnHandler, InlineBatch};
-use crate::server::cnxn::quick_request::{QuickRequest, Route, classify};
-use crate::server::cnxn::server_cnxn::ServerCnxn;
-use crate::server::request::{PipelinedRead, Request};
-use crate::server::request_body::RequestBody;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::request::{PipelinedRead, Request};
+use crate::request_body::RequestBody;
 use crate::session::Session;
+use crate::state::zookeeper_server::ZooKeeperServer;
 use crate::tree::DataTree;
 
 /// The number of children that are listed here. Kept names are not used, and a longer reply might

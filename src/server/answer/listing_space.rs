@@ -5,14 +5,14 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use crate::cnxn::server_cnxn::ServerCnxn;
+use crate::cnxn::unsent::Reservation;
 use crate::common::time;
 use crate::proto::multi::MultiOp;
-use crate::server::cnxn::server_cnxn::ServerCnxn;
-use crate::server::cnxn::unsent::Reservation;
-use crate::server::request_body::RequestBody;
-use crate::server::state::zk_database::ZkDatabase;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::request_body::RequestBody;
 use crate::session::Session;
+use crate::state::zk_database::ZkDatabase;
+use crate::state::zookeeper_server::ZooKeeperServer;
 use crate::tree::DataTree;
 
 /// The time that a long listing waits. It is longer than a client that reads nothing may

@@ -1,7 +1,7 @@
 //! Prepares the names of children for a reply, without holding up others.
 //!
 //! The connection's own thread does so before it answers. Names that are kept cost nothing, see
-//! [`Listings`](crate::server::state::listings::Listings). Very many names are collected in pieces,
+//! [`Listings`](crate::state::listings::Listings). Very many names are collected in pieces,
 //! and the tree is released after each. The reply takes the names over if they are still true when it
 //! is made, under one guard with the watch. If children come and go all the time, the reply lists
 //! them in one go, as it does for short lists.
@@ -9,11 +9,11 @@
 use std::sync::Arc;
 
 use super::listing_space::guess_listing_bytes;
+use crate::cnxn::unsent::SharedBytes;
 use crate::proto::{Id, perms};
-use crate::server::cnxn::unsent::SharedBytes;
-use crate::server::request_body::RequestBody;
-use crate::server::state::listings::{Listing, ListingLookup};
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::request_body::RequestBody;
+use crate::state::listings::{Listing, ListingLookup};
+use crate::state::zookeeper_server::ZooKeeperServer;
 use crate::tree::Listed;
 
 /// Shorter listings take less than a millisecond, and are made in one go.

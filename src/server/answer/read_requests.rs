@@ -12,6 +12,8 @@
 use std::sync::Arc;
 
 use crate::auth::{self, AclPolicy};
+use crate::cnxn::outbox::Segment;
+use crate::cnxn::server_cnxn::Splice;
 use crate::common::path_utils::top_namespace;
 use crate::jute::{Jute, OutputExt};
 use crate::metrics::ServerMetrics;
@@ -24,11 +26,9 @@ use crate::proto::multi::{MultiHeader, MultiOp, MultiOperationRecord};
 use crate::proto::{
     Acl, AddWatchMode, Code, EventType, Id, OpCode, SessionId, WatcherType, perms, writes,
 };
-use crate::server::cnxn::outbox::Segment;
-use crate::server::cnxn::server_cnxn::Splice;
-use crate::server::request_body::RequestBody;
-use crate::server::state::listings::Listing;
-use crate::server::throttle::reply_limits::ReplyLimits;
+use crate::request_body::RequestBody;
+use crate::state::listings::Listing;
+use crate::throttle::reply_limits::ReplyLimits;
 use crate::tree::{DataTree, NodeRef, WATCHES_AT_ONCE, WatcherId, WatchesToSet};
 
 /// Longer data is sent from the tree's own buffer instead of a copy.

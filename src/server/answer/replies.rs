@@ -6,17 +6,17 @@
 
 use super::event_sink::encode_event;
 use super::read_requests::{self, ReadContext};
+use crate::cnxn::server_cnxn::{Reply, ReplyBody, ServerCnxn};
 use crate::common::millis::ElapsedMs;
 use crate::common::time;
 use crate::metrics::Run;
 use crate::proto::messages::PING_XID;
 use crate::proto::{Code, EventType, Id, OpCode, SessionId, Zxid};
-use crate::server::cnxn::server_cnxn::{Reply, ReplyBody, ServerCnxn};
-use crate::server::request::Request;
-use crate::server::request_body::RequestBody;
-use crate::server::state::listings::Listing;
-use crate::server::state::slow_requests::Answered;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::request::Request;
+use crate::request_body::RequestBody;
+use crate::state::listings::Listing;
+use crate::state::slow_requests::Answered;
+use crate::state::zookeeper_server::ZooKeeperServer;
 use crate::tree::DataTree;
 
 /// The time, and the statistics of writes, while one thread answers many requests under one guard

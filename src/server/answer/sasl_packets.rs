@@ -10,14 +10,14 @@ use std::sync::Arc;
 use super::connect::send_header;
 use crate::auth::add_auth_info;
 use crate::client_line;
+use crate::cnxn::disconnect::Disconnect;
+use crate::cnxn::server_cnxn::{SaslExchange, ServerCnxn};
 use crate::common::log::client_lines::Shown;
 use crate::jute::{Input, Jute, JuteError};
 use crate::proto::messages::{GetSaslRequest, SetSaslResponse};
 use crate::proto::{Code, Id};
 use crate::sasl::{Authorized, ClientAuthentication, SaslError};
-use crate::server::cnxn::disconnect::Disconnect;
-use crate::server::cnxn::server_cnxn::{SaslExchange, ServerCnxn};
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::state::zookeeper_server::ZooKeeperServer;
 
 /// Handles a packet with a client's token. Without a login for clients the answer is no error and a
 /// null token, as in Java.

@@ -3,7 +3,7 @@
 //!
 //! The lines are Java's, except that control characters are escaped, so that no path can forge
 //! fields or lines. A thread that applies transactions only makes the texts; another thread writes
-//! them. [`audit_helper`](crate::server::answer::audit_helper) knows which requests are logged.
+//! them. [`audit_helper`](crate::answer::audit_helper) knows which requests are logged.
 
 mod audit_event;
 mod slf4j_audit_logger;

@@ -4,7 +4,7 @@
 //! events into the connections' outboxes while it holds the tree's write guard; `PendingFlush`
 //! sends them. It releases the guard now and then to let readers in: see [`GuardBudget`].
 //! Reads do not come here if nothing of their session is in flight.
-//! [`replies`](crate::server::answer::replies) has the code that both ways share.
+//! [`replies`](crate::answer::replies) has the code that both ways share.
 
 use std::sync::Arc;
 
@@ -12,24 +12,24 @@ use super::guard_budget::{GuardBudget, LockHandover, operations_of};
 use super::pending_flush::{PendingFlush, Replies};
 use super::prefetch;
 use super::request_processor::{RequestProcessor, ToApply};
+use crate::answer::audit_helper::{add_audit_log, add_deleted_ephemerals};
+use crate::answer::connect;
+use crate::answer::event_sink::EventSink;
+use crate::answer::replies::{
+    Answering, ReadRequest, answer_read, count_operation, last_op, send, set_watches_ahead,
+};
+use crate::answer::write_replies;
+use crate::audit::AuditLines;
+use crate::cnxn::server_cnxn::{ReplyBody, ServerCnxn};
 use crate::common::time;
 use crate::metrics::WriteStage;
 use crate::proto::txn::SessionChange;
 use crate::proto::{Code, Txn, TxnLogEntry};
-use crate::server::answer::audit_helper::{add_audit_log, add_deleted_ephemerals};
-use crate::server::answer::connect;
-use crate::server::answer::event_sink::EventSink;
-use crate::server::answer::replies::{
-    Answering, ReadRequest, answer_read, count_operation, last_op, send, set_watches_ahead,
-};
-use crate::server::answer::write_replies;
-use crate::server::audit::AuditLines;
-use crate::server::cnxn::server_cnxn::{ReplyBody, ServerCnxn};
-use crate::server::request::{PipelinedRead, Request};
-use crate::server::request_body::RequestBody;
-use crate::server::state::zk_database::TreeWriter;
-use crate::server::state::zookeeper_server::{State, ZooKeeperServer};
-use crate::server::throttle::request_throttler::Finished;
+use crate::request::{PipelinedRead, Request};
+use crate::request_body::RequestBody;
+use crate::state::zk_database::TreeWriter;
+use crate::state::zookeeper_server::{State, ZooKeeperServer};
+use crate::throttle::request_throttler::Finished;
 use crate::tree::{DataTree, FoundNode, ProcessTxnResult};
 
 /// The last stage of every chain.

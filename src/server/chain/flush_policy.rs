@@ -1,7 +1,7 @@
 //! Decides when `SyncRequestProcessor` flushes its appended transactions. Pure functions of counts
 //! and times.
 
-use crate::server::live_settings::LiveSettings;
+use crate::live_settings::LiveSettings;
 
 /// The settings of a flush (`flushDelay`, `maxWriteQueuePollTime`, `maxBatchSize`).
 #[derive(Debug, Clone, Copy)]

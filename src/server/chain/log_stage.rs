@@ -12,8 +12,8 @@ use std::sync::Arc;
 use super::request_processor::RequestProcessor;
 use super::sync_request_processor::{LogBatch, LogHolder, SyncRequestProcessor};
 use crate::persistence::LogRecords;
-use crate::server::request::Request;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::request::Request;
+use crate::state::zookeeper_server::ZooKeeperServer;
 
 struct LogStage {
     sync: SyncRequestProcessor<Box<Request>>,

@@ -10,8 +10,8 @@ use std::hint::black_box;
 use super::request_processor::ToApply;
 use crate::proto::multi::MultiOp;
 use crate::proto::{Txn, TxnLogEntry};
-use crate::server::request::Request;
-use crate::server::request_body::RequestBody;
+use crate::request::Request;
+use crate::request_body::RequestBody;
 use crate::tree::{DataTree, FoundNode};
 
 /// The number of requests to load at once. More would push the first ones out of the nearest cache.

@@ -1,6 +1,6 @@
 //! `PrepRequestProcessor`: the thread that turns requests into transactions, in order.
 //!
-//! [`prep`](crate::server::prep) has the rules; this is the thread. It takes the queued requests,
+//! [`prep`](crate::prep) has the rules; this is the thread. It takes the queued requests,
 //! checks them while it holds the lock of the outstanding changes and the tree's read guard,
 //! encodes each transaction once, and passes the batch on. It parses nothing, because the threads
 //! that read from clients have done that.
@@ -16,11 +16,11 @@ use crate::common::sync::linked_blocking_queue::{Receiver, unbounded};
 use crate::common::thread;
 use crate::common::time;
 use crate::metrics::{Run, WriteStage};
+use crate::prep::{PrepContext, PrepRequest, PrepState, TrackedSessions, prepare};
 use crate::proto::TxnLogEntry;
-use crate::server::prep::{PrepContext, PrepRequest, PrepState, TrackedSessions, prepare};
-use crate::server::request::Request;
-use crate::server::request_body::RequestBody;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::request::Request;
+use crate::request_body::RequestBody;
+use crate::state::zookeeper_server::ZooKeeperServer;
 
 /// The number of requests to take from the queue at once. [`GuardBudget`] decides how many of them
 /// are checked per hold of the locks.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::proto::TxnLogEntry;
-use crate::server::request::Request;
+use crate::request::Request;
 use crate::tree::FoundNode;
 
 /// A stage takes batches of requests and passes them on in the same order. Roles build their chains

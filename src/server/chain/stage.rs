@@ -6,7 +6,7 @@ use super::request_processor::RequestProcessor;
 use crate::common::sync::linked_blocking_queue::Sender;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::OwnedThread;
-use crate::server::request::Request;
+use crate::request::Request;
 
 /// A thread that takes work from a queue until every sender is gone. The queue is unbounded, because
 /// admission limits the requests in the chain. Dropping this ends the thread as well.

@@ -23,7 +23,7 @@ use crate::common::thread::{self, CriticalError};
 use crate::common::time;
 use crate::metrics::{WriteClock, WriteStage};
 use crate::persistence::{CommitReport, FileTxnSnapLog, LogRecords, PersistenceError};
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::state::zookeeper_server::ZooKeeperServer;
 
 /// The number of requests to take from the queue at once, besides the next one.
 const TAKEN_MAX: usize = 64;

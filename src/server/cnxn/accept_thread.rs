@@ -84,7 +84,7 @@ pub struct ClientListener {
 
 impl ClientListener {
     /// A port for clients without TLS.
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     pub fn plain(socket: TcpListener) -> ClientListener {
         ClientListener { socket, security: Security::Plain }
     }

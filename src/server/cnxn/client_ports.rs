@@ -278,7 +278,7 @@ mod tests {
 
     use super::*;
     use crate::common::config::{ListenerSettings, ServerConfig};
-    use crate::server::server_cnxn_factory::ServerCnxnFactory;
+    use crate::server_cnxn_factory::ServerCnxnFactory;
 
     const LONG: Duration = Duration::from_secs(60);
 

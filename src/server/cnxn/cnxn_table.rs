@@ -15,7 +15,7 @@ use crate::common::net::inet_address::InetAddress;
 use crate::common::sync::{Mutex, Rank, RwLock};
 use crate::common::time;
 use crate::proto::SessionId;
-use crate::server::throttle::reply_limits::ReplyLimits;
+use crate::throttle::reply_limits::ReplyLimits;
 use crate::tree::WatcherId;
 
 /// The pause between two checks of a connection that another thread is sending to. That does not

@@ -381,7 +381,7 @@ mod tests {
 
     #[test]
     fn a_client_that_takes_an_answer_byte_by_byte_does_not_put_its_end_off() {
-        let (server, mut client) = wire::tests::pair();
+        let (server, mut client) = wire::testing::pair();
         let answer = vec![7; 64 << 20];
         std::thread::scope(|scope| {
             scope.spawn(|| {

@@ -110,15 +110,15 @@ mod tests {
 
     use super::super::parked_cnxns::ParkedCnxns;
     use super::*;
+    use crate::cnxn::cnxn_handler::{CnxnHandler, InlineBatch};
+    use crate::cnxn::disconnect::Disconnect;
+    use crate::cnxn::frame::split_frame;
+    use crate::cnxn::server_cnxn::ServerCnxn;
     use crate::common::config::ServerConfig;
     use crate::common::millis::ElapsedMs;
     use crate::common::net::wire;
     use crate::common::waiting::{TIMEOUT, wait_until};
     use crate::proto::SessionId;
-    use crate::server::cnxn::cnxn_handler::{CnxnHandler, InlineBatch};
-    use crate::server::cnxn::disconnect::Disconnect;
-    use crate::server::cnxn::frame::split_frame;
-    use crate::server::cnxn::server_cnxn::ServerCnxn;
     use crate::session::Session;
 
     const PING: &[u8] = b"\0\0\0\x08\xff\xff\xff\xfe\0\0\0\x0b";
@@ -210,7 +210,7 @@ mod tests {
 
         /// A client with a session.
         fn connect(&self) -> TcpStream {
-            let (wire, mut client) = wire::tests::pair();
+            let (wire, mut client) = wire::testing::pair();
             let cnxns = self.slot.cnxns();
             let remote = client.local_addr().unwrap();
             let id = cnxns.admit(remote.ip(), 0, 0).unwrap();

@@ -413,7 +413,7 @@ mod tests {
     use std::os::fd::AsFd;
 
     use super::*;
-    use crate::common::net::wire::tests::pair;
+    use crate::common::net::wire::testing::pair;
     use crate::common::waiting::{TIMEOUT, wait_until};
     use crate::tls::test_certificates::encrypted_pair;
 

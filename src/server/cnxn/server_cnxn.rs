@@ -14,8 +14,8 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
 use crate::proto::{Code, Id, SessionId, Zxid};
 use crate::sasl::SaslServer;
-use crate::server::throttle::request_throttler::CnxnGate;
 use crate::session::Session;
+use crate::throttle::request_throttler::CnxnGate;
 use crate::tree::WatcherId;
 
 /// The length of a reply header: xid, zxid, err.

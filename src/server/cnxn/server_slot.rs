@@ -19,15 +19,15 @@ use super::cnxn_handler::CnxnHandler;
 use super::cnxn_table::CnxnTable;
 use super::hold::{HoldLimits, close_when_due};
 use super::selector_thread::SelectorHandle;
+use crate::audit::ZkAuditProvider;
 use crate::common::config::{ListenerSettings, ServerConfig};
 use crate::common::log::rate_logger::RateLogger;
 use crate::common::sync::{Condvar, Mutex, Rank};
 use crate::common::thread::{self, StoppableThread};
+use crate::live_settings::LiveSettings;
 use crate::metrics::ServerMetrics;
 use crate::sasl::ClientAuthentication;
-use crate::server::audit::ZkAuditProvider;
-use crate::server::live_settings::LiveSettings;
-use crate::server::throttle::reply_limits::ReplyLimits;
+use crate::throttle::reply_limits::ReplyLimits;
 
 /// The first pause before checking for connections that are still open. It doubles up to
 /// [`CLOSE_AGAIN_MAX`], because each check visits all of them.

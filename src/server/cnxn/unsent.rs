@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 
 use crate::common::millis::ElapsedMs;
 use crate::common::time;
-use crate::server::throttle::reply_limits::ReplyLimits;
+use crate::throttle::reply_limits::ReplyLimits;
 
 /// The limit of the total, unless longer replies are configured. Clients only get near it if very
 /// many of them list a large node at once.

@@ -3,7 +3,7 @@
 
 use std::fmt::Write as _;
 
-use crate::server::report::{ConfReport, DirectorySizes, QuorumConf, environment};
+use crate::report::{ConfReport, DirectorySizes, QuorumConf, environment};
 
 /// `conf` (`ZooKeeperServer.dumpConf`).
 pub(super) fn conf(report: &ConfReport, out: &mut String) {

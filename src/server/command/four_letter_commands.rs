@@ -5,13 +5,13 @@ use std::fmt::Write as _;
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use super::{connections, environment, monitor, watches};
+use crate::cnxn::disconnect::Disconnect;
+use crate::cnxn::server_cnxn::ServerCnxn;
 use crate::common::config::ConnectionSettings;
 use crate::common::net::inet_address::socket_address_text;
 use crate::metrics::ServerMetrics;
-use crate::server::cnxn::disconnect::Disconnect;
-use crate::server::cnxn::server_cnxn::ServerCnxn;
-use crate::server::report::{ConfReport, DirectorySizes, ServerReport};
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::report::{ConfReport, DirectorySizes, ServerReport};
+use crate::state::zookeeper_server::ZooKeeperServer;
 
 /// The answer to words that need a serving server, from one that does not serve (`ZK_NOT_SERVING`).
 pub const NOT_SERVING: &str = "This ZooKeeper instance is not currently serving requests";

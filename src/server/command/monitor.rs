@@ -4,12 +4,12 @@
 use std::fmt::Write as _;
 
 use super::connections;
+use crate::cnxn::cnxn_table::CnxnTable;
 use crate::metrics::{ServerMetrics, java_double};
-use crate::server::cnxn::cnxn_table::CnxnTable;
-use crate::server::report::ServerReport;
-use crate::server::state::server_role::ServerRole;
-use crate::server::state::zk_database::ZkDatabase;
-use crate::server::version;
+use crate::report::ServerReport;
+use crate::state::server_role::ServerRole;
+use crate::state::zk_database::ZkDatabase;
+use crate::version;
 
 /// `srvr`, or `stat` if it includes the clients.
 pub(super) fn srvr(report: &ServerReport, clients: Option<&CnxnTable>, out: &mut String) {
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
     use crate::metrics::Totals;
     use crate::proto::Zxid;
-    use crate::server::state::server_stats::BufferSizes;
+    use crate::state::server_stats::BufferSizes;
 
     #[test]
     fn a_server_is_described_as_java_does() {

@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 use std::fmt::Write as _;
 
+use crate::cnxn::cnxn_table::CnxnTable;
 use crate::proto::SessionId;
-use crate::server::cnxn::cnxn_table::CnxnTable;
-use crate::server::report::{each_watched_path, watching_sessions};
-use crate::server::state::zk_database::ZkDatabase;
+use crate::report::{each_watched_path, watching_sessions};
+use crate::state::zk_database::ZkDatabase;
 
 /// `wchs`: the totals.
 pub(super) fn wchs(db: &ZkDatabase, out: &mut String) {

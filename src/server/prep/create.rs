@@ -8,10 +8,10 @@ use super::Preparation;
 use super::changes::SharedPath;
 use crate::common::log::client_lines::Shown;
 use crate::jute::Buffer;
+use crate::prep::PendingNode;
 use crate::proto::messages::{CreateRequest, CreateTtlRequest};
 use crate::proto::txn::{CreateContainerTxn, CreateTtlTxn, CreateTxn, Txn};
 use crate::proto::{Acl, Code, CreateMode, EphemeralType, OpCode, StatPersisted, perms};
-use crate::server::prep::PendingNode;
 use crate::tree::Counters;
 
 /// The four operations in one form.

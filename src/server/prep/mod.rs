@@ -52,7 +52,7 @@ use crate::common::path_utils::validate_path;
 use crate::metrics::ServerMetrics;
 use crate::proto::txn::{ENTRY_OVERHEAD_BYTES, ErrorTxn, Txn, TxnDigest, TxnHeader};
 use crate::proto::{Acl, Code, EphemeralType, Id, OpCode, SessionId, Zxid, reads};
-use crate::server::request_body::RequestBody;
+use crate::request_body::RequestBody;
 use crate::session::{Owner, SessionTracker};
 use crate::tree::{DataTree, FoundNode};
 

@@ -1,5 +1,5 @@
 //! Parts of a restored snapshot. Only this server sends these requests; see
-//! [`restore_request`](crate::server::restore_request). No ACL, quota or limit stops them.
+//! [`restore_request`](crate::restore_request). No ACL, quota or limit stops them.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use crate::proto::txn::{
     CreateContainerTxn, CreateTtlTxn, CreateTxn, DeleteTxn, SetAclTxn, SetDataTxn, Txn,
 };
 use crate::proto::{Acl, Code, EphemeralType, SessionId, StatPersisted};
-use crate::server::restore_request::{Change, NodeImage, RestoreRequest};
+use crate::restore_request::{Change, NodeImage, RestoreRequest};
 use crate::session::Owner;
 use crate::tree::Counters;
 

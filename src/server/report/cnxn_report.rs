@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
+use crate::cnxn::cnxn_stats::CnxnStats;
+use crate::cnxn::cnxn_table::CnxnTable;
+use crate::cnxn::server_cnxn::ServerCnxn;
 use crate::common::config::ConnectionSettings;
 use crate::common::millis::{ElapsedMs, WallMs};
 use crate::common::time;
 use crate::proto::SessionId;
-use crate::server::cnxn::cnxn_stats::CnxnStats;
-use crate::server::cnxn::cnxn_table::CnxnTable;
-use crate::server::cnxn::server_cnxn::ServerCnxn;
 
 /// Java's flag for waiting to read. Connections always do here.
 const OP_READ: u32 = 1;

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::QuorumConf;
 use crate::proto::ServerId;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::state::zookeeper_server::ZooKeeperServer;
 
 /// The settings, for `conf`. Sizes are in bytes, times in milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq)]

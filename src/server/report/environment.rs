@@ -2,7 +2,7 @@
 //! equivalent.
 
 use crate::common::os::procfs;
-use crate::server::version;
+use crate::version;
 
 /// The entries of `envi`, also logged at the start (`Environment.list`).
 pub fn environment() -> Vec<(&'static str, String)> {

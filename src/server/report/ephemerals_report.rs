@@ -1,7 +1,7 @@
 //! Ephemeral nodes by their sessions (`DataTree.dumpEphemerals`).
 
 use crate::proto::SessionId;
-use crate::server::state::zk_database::ZkDatabase;
+use crate::state::zk_database::ZkDatabase;
 
 /// The sessions that have, or had, ephemeral nodes, with their paths. Locks the tree for one
 /// session at a time, because there may be hundreds of thousands of nodes.

@@ -6,8 +6,8 @@ use std::net::SocketAddr;
 use super::{EnsembleReport, ViewReport};
 use crate::common::millis::WallMs;
 use crate::common::net::net_utils::{HostPort, MultipleAddresses};
+use crate::live_settings::LiveQuorumSettings;
 use crate::proto::{ServerId, Zxid};
-use crate::server::live_settings::LiveQuorumSettings;
 
 /// A member of an ensemble, also between its roles.
 pub trait EnsembleMember: Send + Sync {

@@ -3,10 +3,10 @@
 //! These are estimates, a little high for deep trees. They leave out the stacks of threads, the
 //! allocator's reserve, and the small buffers of each connection.
 
-use crate::server::cnxn::unsent::UnsentTotal;
-use crate::server::state::zk_database::ZkDatabase;
-use crate::server::throttle::request_throttler::Admission;
+use crate::cnxn::unsent::UnsentTotal;
 use crate::session::Session;
+use crate::state::zk_database::ZkDatabase;
+use crate::throttle::request_throttler::Admission;
 
 /// The size of a session's entries in the tables of sessions, of expiry and of timeouts, without
 /// the session itself.

@@ -2,8 +2,8 @@
 
 use crate::metrics::Totals;
 use crate::proto::Zxid;
-use crate::server::state::server_stats::BufferSizes;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::state::server_stats::BufferSizes;
+use crate::state::zookeeper_server::ZooKeeperServer;
 
 /// The state of the server, and its statistics since the start or the last reset.
 #[derive(Debug, Clone, PartialEq, Eq)]

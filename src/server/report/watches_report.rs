@@ -4,9 +4,9 @@
 //! There may be millions, so the tables are read in parts, and the report may lack watches that
 //! change meanwhile. A watcher whose connection is gone has session 0.
 
+use crate::cnxn::cnxn_table::CnxnTable;
 use crate::proto::SessionId;
-use crate::server::cnxn::cnxn_table::CnxnTable;
-use crate::server::state::zk_database::ZkDatabase;
+use crate::state::zk_database::ZkDatabase;
 use crate::tree::WatcherId;
 
 /// The sessions that have, or had, data watches.

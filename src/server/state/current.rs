@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use super::zk_database::ZkDatabase;
 use crate::common::sync::{Mutex, Rank};
 use crate::proto::Acl;
-use crate::server::request::Request;
+use crate::request::Request;
 
 /// Leads to the current `T`, for example the server of the current role. Does not keep it alive.
 pub struct Current<T> {

@@ -9,7 +9,7 @@ use super::zk_database::ZkDatabase;
 use super::zookeeper_server::ZooKeeperServer;
 use crate::common::os::procfs::Process;
 use crate::metrics::{Gauges, Member, MetricValue};
-use crate::server::report::MemoryReport;
+use crate::report::MemoryReport;
 use crate::tree::QuotaUsage;
 
 /// Registers every gauge of a standalone server. The gauges do not keep the server alive.

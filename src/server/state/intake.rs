@@ -8,14 +8,14 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 
+use crate::cnxn::server_cnxn::ServerCnxn;
 use crate::common::sync::linked_blocking_queue::Sender;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
 use crate::metrics::ServerMetrics;
-use crate::server::cnxn::server_cnxn::ServerCnxn;
-use crate::server::request::Request;
-use crate::server::throttle::request_throttler::{Admission, Arrival, Decision, Finished};
+use crate::request::Request;
 use crate::session::Session;
+use crate::throttle::request_throttler::{Admission, Arrival, Decision, Finished};
 
 /// The entry to the processor chain.
 pub struct Intake {

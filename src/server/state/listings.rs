@@ -8,9 +8,9 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use crate::cnxn::unsent::SharedBytes;
 use crate::common::hashing::FastMap;
 use crate::common::sync::{Mutex, Rank};
-use crate::server::cnxn::unsent::SharedBytes;
 use crate::tree::{ChildList, NodeRef};
 
 /// The limit of all kept names: one list of a million, or a thousand lists of a thousand.

@@ -9,14 +9,14 @@ use std::io;
 use std::sync::Arc;
 
 use super::server_stats::BufferSizes;
+use crate::cnxn::server_cnxn::ServerCnxn;
 use crate::common::thread::ServerListener;
 use crate::metrics::Gauges;
+use crate::prep::Ensemble;
 use crate::proto::{Code, ServerId, SessionId};
-use crate::server::cnxn::server_cnxn::ServerCnxn;
-use crate::server::prep::Ensemble;
-use crate::server::report::{LearnerReport, MemberReport, ObserverReport, PeerReport, QuorumConf};
-use crate::server::request::Request;
-use crate::server::request_body::RequestBody;
+use crate::report::{LearnerReport, MemberReport, ObserverReport, PeerReport, QuorumConf};
+use crate::request::Request;
+use crate::request_body::RequestBody;
 use crate::session::{Session, SessionExpirer, SessionTracker, SessionTrackerThread};
 
 /// The answer to a client that asks for its session again (`revalidateSession`).
@@ -26,7 +26,7 @@ pub enum Revalidation {
     /// The session does not exist (any more).
     Invalid,
     /// The leader decides. Its answer goes to
-    /// [`finish_session_init`](crate::server::answer::connect::finish_session_init). Until then the
+    /// [`finish_session_init`](crate::answer::connect::finish_session_init). Until then the
     /// connection reads nothing. If it is closed meanwhile, the request ends with it.
     Later,
 }
@@ -62,7 +62,7 @@ pub trait ServerRole: Send + Sync {
     }
 
     /// Whether the permission of writes is checked on arrival
-    /// ([`eager_acl_check`](crate::server::answer::eager_acl_check)) if `enableEagerACLCheck` is
+    /// ([`eager_acl_check`](crate::answer::eager_acl_check)) if `enableEagerACLCheck` is
     /// set. True in an ensemble. Asked once, when the server is created.
     fn checks_writes_eagerly(&self) -> bool {
         self.forwards_sync()

@@ -8,14 +8,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use log::Level;
 
+use crate::cnxn::server_cnxn::ServerCnxn;
 use crate::common::log::client_lines::{LineLimit, Shown};
 use crate::common::log::notes::Notes;
 use crate::common::millis::ElapsedMs;
 use crate::common::sync::{Mutex, Rank};
 use crate::metrics::{WriteClock, WriteStage};
 use crate::proto::SessionId;
-use crate::server::cnxn::server_cnxn::ServerCnxn;
-use crate::server::request_body::RequestBody;
+use crate::request_body::RequestBody;
 
 /// Limits the lines, because clients can make any number of requests slow.
 static LIMIT: LineLimit = LineLimit::new();

@@ -19,7 +19,7 @@ use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, StoppableThread};
 use crate::proto::{Code, OpCode};
-use crate::server::request_body::RequestBody;
+use crate::request_body::RequestBody;
 
 /// Limited to some centuries, so that adding it to a time cannot overflow.
 fn minutes(minutes: i64) -> Duration {

@@ -3,8 +3,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use crate::ToolError;
 use crate::persistence::PersistenceError;
-use crate::tools::ToolError;
 
 /// A failure, with the file or the option at fault.
 #[derive(Debug, thiserror::Error)]

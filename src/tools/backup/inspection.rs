@@ -6,8 +6,8 @@ use super::restore_point::{Range, RestorePoint, RestoreSelector};
 use super::restored_tree;
 use super::store::{Store, Survey};
 use crate::common::progress::Progress;
+use crate::output::Output;
 use crate::proto::Zxid;
-use crate::tools::output::Output;
 
 /// The readings after which an old manifest is no accident.
 const EDITION_READINGS: u32 = 5;

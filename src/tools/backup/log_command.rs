@@ -12,15 +12,15 @@ use super::args::LogArgs;
 use super::changes::{self, Change, Found, Selection};
 use super::restore_point::{Range, RestorePoint};
 use super::store::{Store, Survey};
+use crate::ToolError;
 use crate::common::millis::WallMs;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::path_utils::validate_path;
 use crate::common::text::shell::quote;
 use crate::common::time;
+use crate::output::Output;
 use crate::persistence::LogRecord;
 use crate::proto::{OpCode, SessionId, Zxid};
-use crate::tools::ToolError;
-use crate::tools::output::Output;
 
 /// The last listed transaction. Deletions by one session in a row count as one, because the state
 /// before the last step of a `deleteall` is of no use.

@@ -18,10 +18,10 @@ use crate::common::os::exit_code::ExitCode;
 use crate::common::path_utils::validate_path;
 use crate::common::progress::Progress;
 use crate::common::time;
+use crate::output::Output;
 use crate::persistence::real_disk::RealDisk;
-use crate::tools::output::Output;
-use crate::tools::{ToolError, reconfig};
 use crate::tree::DataTree;
+use crate::{ToolError, reconfig};
 
 /// A restore whose state was found.
 struct Restore<'a> {

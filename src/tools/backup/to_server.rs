@@ -6,8 +6,8 @@
 use super::error::BackupError;
 use crate::client::{ClientError, ZooKeeper};
 use crate::common::progress::Progress;
+use crate::output::Output;
 use crate::proto::{Code, CreateMode, EphemeralType};
-use crate::tools::output::Output;
 use crate::tree::quotas::PROC_ZOOKEEPER;
 use crate::tree::{DataTree, NodeRef};
 

@@ -8,8 +8,8 @@ use super::failure::{CallError, Failure, KeeperException};
 use super::nodes::{acl, path, version};
 use super::report::Format;
 use super::{subtree, texts};
+use crate::default_parser::CommandLine;
 use crate::proto::{Acl, ClientInfo, Code};
-use crate::tools::default_parser::CommandLine;
 
 /// `GetAclCommand`
 pub(super) fn get_acl(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {

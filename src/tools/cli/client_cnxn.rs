@@ -23,10 +23,10 @@ use crate::client::{
 use crate::common::net::net_utils::delimited_host;
 use crate::common::net::wire::Wire;
 use crate::common::thread::{self, OwnedThread};
+use crate::connect_failure::{self, explained};
 use crate::jute::Jute;
 use crate::proto::messages::{AuthPacket, ConnectRequest, ConnectResponse, WatcherEvent};
 use crate::proto::{Code, OpCode, SessionId, WatcherType, Zxid};
-use crate::tools::connect_failure::{self, explained};
 
 /// `ZooKeeper.States`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use super::failure::Failure;
 use crate::client::Security;
+use crate::client_login::with_login;
 use crate::common::config::jvm_flags::CLIENT_VARIABLES;
 use crate::common::config::{SystemProperties, TlsSettings};
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number::parse_long;
 use crate::common::text::properties::{self, Entry};
 use crate::common::text::text_file;
-use crate::tools::client_login::with_login;
-use crate::tools::java_flags::client_properties;
+use crate::java_flags::client_properties;
 
 /// TLS, SASL, and the behaviour of the session.
 pub(super) struct ClientConfig {
@@ -109,7 +109,7 @@ mod tests {
 
     #[test]
     fn the_section_of_the_login_has_a_name() {
-        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/jaas.conf");
+        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/support/jaas.conf");
         let login = ("java.security.auth.login.config", file);
         let config =
             |section| read(&[login, ("zookeeper.sasl.clientconfig", section)]).ok().unwrap();

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use super::context::Context;
 use super::failure::Failure;
 use super::{acls, ensemble, nodes, quota_commands, watches};
-use crate::tools::default_parser::{self, CliOption, CommandLine};
+use crate::default_parser::{self, CliOption, CommandLine};
 
 /// A command that needs a session.
 pub(super) struct Command {

@@ -5,7 +5,7 @@ use std::io::{self, StdinLock};
 
 use crate::common::text::text_file::Cause;
 use crate::common::text::text_lines::TextLines;
-use crate::tools::output::Output;
+use crate::output::Output;
 
 const COLUMNS: usize = 80;
 /// Far above any `jute.maxbuffer` in use.

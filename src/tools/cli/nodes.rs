@@ -8,9 +8,9 @@ use super::report::{Encoding, Format};
 use super::zoo_keeper::{Pending, ZooKeeper};
 use super::{subtree, texts};
 use crate::common::text::java_number::{parse_int, parse_long};
+use crate::default_parser::CommandLine;
 use crate::proto::multi::{MultiResponse, MultiResult};
 use crate::proto::{Acl, Code, CreateMode, EphemeralType};
-use crate::tools::default_parser::CommandLine;
 
 /// The second token; the table of the commands promises it to most.
 pub(super) fn path(line: &CommandLine) -> &str {

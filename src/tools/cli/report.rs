@@ -7,8 +7,8 @@ use serde_json::{Map, Value, json};
 
 use super::failure::Failure;
 use super::texts;
+use crate::output::Output;
 use crate::proto::Stat;
-use crate::tools::output::Output;
 
 /// The form of standard output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

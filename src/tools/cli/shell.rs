@@ -26,7 +26,7 @@ use super::zoo_keeper::{Session, ZooKeeper};
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number::{decode_int, parse_int};
 use crate::common::text::krb5_conf;
-use crate::tools::output::Output;
+use crate::output::Output;
 
 /// How long the first prompt waits for a connection, to show that there is one.
 const PROMPT_WAIT: Duration = Duration::from_millis(300);

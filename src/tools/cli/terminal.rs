@@ -18,7 +18,7 @@ use super::history_file::HistoryFile;
 use super::notices::Printer;
 use super::zoo_keeper::Session;
 use crate::common::text::text_file::Cause;
-use crate::tools::output::{Output, is_colored};
+use crate::output::{Output, is_colored};
 
 /// The number of lines that the arrow keys reach.
 const HISTORY_LINES: usize = 1000;

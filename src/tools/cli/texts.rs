@@ -10,7 +10,7 @@ use super::failure::Failure;
 use crate::common::millis::WallMs;
 use crate::common::time;
 use crate::proto::{Acl, Stat, perms};
-use crate::tools::txn_text::put_id;
+use crate::txn_text::put_id;
 
 /// The eleven lines of a stat (`StatPrinter`), with a newline after each.
 pub(super) fn stat(stat: &Stat) -> String {

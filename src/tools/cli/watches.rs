@@ -3,8 +3,8 @@
 use super::context::Context;
 use super::failure::Failure;
 use super::nodes::path;
+use crate::default_parser::CommandLine;
 use crate::proto::{AddWatchMode, WatcherType};
-use crate::tools::default_parser::CommandLine;
 
 /// `AddWatchCommand`. Difference: Java keeps the mode of the last call as the default.
 pub(super) fn add_watch(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {

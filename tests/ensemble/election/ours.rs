@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::common::os::exit_code::ExitCode;
 use zabkeeper::common::thread;
-use zabkeeper::compare::launch::port::Port;
 
 use super::*;
 use crate::support::wait_until;

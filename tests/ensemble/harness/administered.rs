@@ -5,7 +5,7 @@ use std::ops::{Deref, DerefMut};
 use std::process::Command;
 
 use zabkeeper::client::ZooKeeper;
-use zabkeeper::compare::launch::port::Port;
+use zabkeeper::common::net::reserved_port::Port;
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::support::server::Target;

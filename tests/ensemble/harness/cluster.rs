@@ -14,7 +14,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 use tempfile::TempDir;
 use zabkeeper::client::{ClientError, ZooKeeper};
-use zabkeeper::compare::launch::port::Port;
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::compare::launch::process::Process;
 use zabkeeper::persistence::real_disk::RealDisk;
 use zabkeeper::persistence::{FileTxnSnapLog, Sessions, SnapLogOptions};

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use zabkeeper::client::{Endpoint, Security, ZooKeeper};
 use zabkeeper::common::config::{TlsSettings, TlsSide};
-use zabkeeper::compare::launch::port::Port;
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::proto::Zxid;
 use zabkeeper::quorum::packet_stream::PacketType;
 

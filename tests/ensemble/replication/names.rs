@@ -12,8 +12,8 @@ use std::time::Instant;
 use socket2::{Domain, Socket, Type};
 use tempfile::TempDir;
 use zabkeeper::common::config::{TlsSettings, TlsSide};
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::common::net::wire::Wire;
-use zabkeeper::compare::launch::port::Port;
 use zabkeeper::proto::{Acl, CreateMode};
 use zabkeeper::tls::context::TlsContext;
 

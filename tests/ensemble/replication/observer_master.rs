@@ -1,7 +1,7 @@
 //! Followers that serve observers: the packets between an observer, its master and the leader, and
 //! ensembles in which Java's servers play one side.
 
-use zabkeeper::compare::launch::port::Port;
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::jute::OutputExt;
 use zabkeeper::proto::messages::ReconfigRequest;
 use zabkeeper::proto::txn::CreateTxn;

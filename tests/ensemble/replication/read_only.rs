@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use zabkeeper::client::ZooKeeper;
-use zabkeeper::compare::launch::port::Port;
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::jute::{Input, Jute};
 use zabkeeper::proto::messages::{
     ConnectRequest, ConnectResponse, CreateRequest, ExistsRequest, GetDataRequest, SyncRequest,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use zabkeeper::client::{ClientError, SessionCredentials, ZooKeeper, request_frame};
-use zabkeeper::compare::launch::port::Port;
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::jute::Jute;
 use zabkeeper::proto::messages::{ConnectRequest, SetDataRequest};
 use zabkeeper::proto::{Epoch, OpCode, Zxid};

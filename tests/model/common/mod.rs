@@ -1,12 +1,12 @@
 //! `crate::common` for the sources that the models compile: their own files, over the models' locks,
 //! atomics and channels.
 
-#[path = "../../../src/common/millis.rs"]
+#[path = "../../../src/base/common/millis.rs"]
 pub mod millis;
 pub mod net;
 pub mod primitives;
 pub mod sync;
-#[path = "../../../src/common/waiting.rs"]
+#[path = "../../../src/base/common/waiting.rs"]
 pub mod waiting;
 
 pub mod config {

@@ -1,6 +1,6 @@
 //! `common::net` without sockets.
 
-#[path = "../../../src/common/net/send_queue.rs"]
+#[path = "../../../src/base/common/net/send_queue.rs"]
 pub mod send_queue;
 
 /// A connection, as far as a [`send_queue`] uses it itself.

@@ -1,8 +1,8 @@
 //! `common::sync` over loom's locks: a step of the model at each of them.
 
-#[path = "../../../src/common/sync/linked_blocking_queue.rs"]
+#[path = "../../../src/base/common/sync/linked_blocking_queue.rs"]
 pub mod linked_blocking_queue;
-#[path = "../../../src/common/sync/live_setting.rs"]
+#[path = "../../../src/base/common/sync/live_setting.rs"]
 pub mod live_setting;
 
 use std::ops::{Deref, DerefMut};

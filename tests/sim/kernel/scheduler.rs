@@ -107,7 +107,7 @@ impl Turn {
                 Turn::RUN => return self.0.store(Turn::SLEEP, Ordering::Relaxed),
                 Turn::PRINT_STACK => {
                     let text = Backtrace::force_capture().to_string();
-                    let own = text.lines().filter(|line| line.contains("zabkeeper::"));
+                    let own = text.lines().filter(|line| line.contains("zabkeeper"));
                     own.for_each(|line| println!("{line}"));
                     self.0.store(Turn::SLEEP, Ordering::Release);
                 }

@@ -26,8 +26,9 @@ NOT_COPIED = {".git", "target", "corpus", "artifacts"}
 
 # Takes no lock that the simulator would notice, so a seed is the same until the bug has an effect.
 SWITCH = """
-mod mutant {
-    pub(crate) fn is_on(name: &str) -> bool {
+#[allow(missing_docs)]
+pub mod mutant {
+    pub fn is_on(name: &str) -> bool {
         static CHOSEN: std::sync::OnceLock<String> = std::sync::OnceLock::new();
         CHOSEN.get_or_init(|| std::env::var("SIM_MUTANT").unwrap_or_default()) == name
     }
@@ -58,7 +59,10 @@ def read_sources():
 def write_copy(tree, mutants):
     """Leaves unchanged files alone, so that cargo builds as little as possible."""
     files, misfits = read_sources(), []
-    files["src/lib.rs"] += SWITCH.encode()
+    files["src/base/lib.rs"] += SWITCH.encode()
+    files["src/lib.rs"] += b"use zabkeeper_base::mutant;"
+    for crate in ("store", "server", "quorum"):
+        files[f"src/{crate}/lib.rs"] += b"use zabkeeper_base::mutant;"
     for mutant in mutants:
         for file, old, new in mutant.edits:
             count = files[file].count(old.encode())

@@ -13,7 +13,7 @@ use std::time::Duration;
 use serde_json::Value;
 use tempfile::TempDir;
 use zabkeeper::client::ZooKeeper;
-use zabkeeper::compare::launch::port::Port;
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::compare::launch::process::Process;
 
 use crate::support::{TIMEOUT, wait_until};

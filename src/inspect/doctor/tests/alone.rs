@@ -7,18 +7,18 @@ use std::path::Path;
 use super::directory::{
     Directory, HEADER_BYTES, Writer, codes, diagnose, files_of, in_record, records,
 };
-use crate::inspect::config_check::TakenPort;
-use crate::inspect::doctor::examine::examine;
-use crate::inspect::doctor::finding::Severity;
-use crate::inspect::doctor::others::Others;
-use crate::inspect::doctor::repair::Repair;
-use crate::inspect::doctor::server::Server;
-use crate::inspect::doctor::server_directories::{Role, ServerDirectories};
-use crate::inspect::doctor::{Diagnosis, set_aside};
-use crate::inspect::user_process::User;
+use crate::config_check::TakenPort;
+use crate::doctor::examine::examine;
+use crate::doctor::finding::Severity;
+use crate::doctor::others::Others;
+use crate::doctor::repair::Repair;
+use crate::doctor::server::Server;
+use crate::doctor::server_directories::{Role, ServerDirectories};
+use crate::doctor::{Diagnosis, set_aside};
 use crate::persistence::StreamMode::{Checked, Gzip, Snappy};
 use crate::persistence::{Sessions, SnapshotSource, TreeSnapshot};
 use crate::tree::DataTree;
+use crate::user_process::User;
 
 /// The last transaction of `Directory::standalone`.
 pub(super) const ALL: i64 = 12;

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use tempfile::TempDir;
 
-use crate::inspect::doctor::diagnosis::Diagnosis;
-use crate::inspect::doctor::server_directories::{Role, ServerDirectories};
+use crate::doctor::diagnosis::Diagnosis;
+use crate::doctor::server_directories::{Role, ServerDirectories};
 use crate::metrics::ServerMetrics;
 use crate::persistence::disk::{Disk, read_file};
 use crate::persistence::real_disk::RealDisk;

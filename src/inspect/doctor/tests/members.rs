@@ -4,11 +4,11 @@ use std::fs;
 
 use super::alone::{FuzzySnapshot, carry_out, follow};
 use super::directory::{Directory, Writer, codes, diagnose_members, records};
-use crate::inspect::doctor::Diagnosis;
-use crate::inspect::doctor::ensemble::{QuorumCoverage, consult};
-use crate::inspect::doctor::finding::Severity;
-use crate::inspect::doctor::server::Server;
-use crate::inspect::doctor::server_directories::Role;
+use crate::doctor::Diagnosis;
+use crate::doctor::ensemble::{QuorumCoverage, consult};
+use crate::doctor::finding::Severity;
+use crate::doctor::server::Server;
+use crate::doctor::server_directories::Role;
 use crate::persistence::StreamMode::Checked;
 
 /// The doctor must propose these repairs for the servers, and find at least these kinds: `SERVER
@@ -498,7 +498,7 @@ fn a_directory_that_is_named_twice_is_one() {
     let servers = with(|servers| servers[0].damage(NEWEST_LOG, 2));
     let link = servers[0].data_dir().with_file_name("link");
     std::os::unix::fs::symlink(servers[1].data_dir(), &link).unwrap();
-    let linked = crate::inspect::doctor::ServerDirectories::of_argument(link.to_str().unwrap());
+    let linked = crate::doctor::ServerDirectories::of_argument(link.to_str().unwrap());
     let places = vec![servers[0].place(), servers[1].place(), servers[1].place(), linked];
     assert_eq!(Diagnosis::make(places).servers.len(), 2);
 }

@@ -4,7 +4,7 @@ use std::fs;
 
 use super::alone::{ALL, check, gzip, sound, with};
 use super::directory::{Directory, Writer, codes, diagnose};
-use crate::inspect::doctor::finding::Severity;
+use crate::doctor::finding::Severity;
 use crate::persistence::StreamMode::Checked;
 
 #[test]

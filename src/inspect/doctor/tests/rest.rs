@@ -1,7 +1,7 @@
 //! The transactions that are whole after damage.
 
 use super::directory::{Directory, records};
-use crate::inspect::doctor::server_directories::Role;
+use crate::doctor::server_directories::Role;
 use crate::persistence::file_names::ZxidFile;
 use crate::persistence::find_log_rest;
 use crate::persistence::real_disk::RealDisk;

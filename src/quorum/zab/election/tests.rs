@@ -10,8 +10,8 @@ use std::path::Path;
 use proptest::prelude::*;
 
 use super::*;
-use crate::quorum::verifier::{QuorumVerifier, VerifierOptions};
-use crate::quorum::zab::election_replies::{OwnElectionState, react};
+use crate::verifier::{QuorumVerifier, VerifierOptions};
+use crate::zab::election_replies::{OwnElectionState, react};
 
 fn config(lines: &[String], has_oracle: bool) -> QuorumVerifier {
     let options = VerifierOptions { has_oracle, ..VerifierOptions::default() };
@@ -126,7 +126,7 @@ fn replay(scenario: &str) -> String {
 
 #[test]
 fn scenarios_give_their_recorded_output() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/election");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/golden/election");
     let mut count = 0;
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::proto::txn::{ErrorTxn, TxnHeader};
 use crate::proto::{OpCode, Txn};
-use crate::quorum::zab::testing::{reconfig, voters};
+use crate::zab::testing::{reconfig, voters};
 
 mod reconfig_scenarios;
 

@@ -2,9 +2,9 @@
 
 use super::*;
 use crate::common::config::QuorumServer;
-use crate::quorum::verifier::{QuorumVerifier, VerifierOptions};
-use crate::quorum::zab::Membership;
-use crate::quorum::zab::testing::{entry, reconfig};
+use crate::verifier::{QuorumVerifier, VerifierOptions};
+use crate::zab::Membership;
+use crate::zab::testing::{entry, reconfig};
 
 /// `leader` begins a scenario: the leader's id and the members. Each `propose` and `reconfig` makes
 /// the next proposal, numbered from 1. `ack` has a server and the numbers that it has logged, then

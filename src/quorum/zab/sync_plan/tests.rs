@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::proto::Epoch;
-use crate::quorum::zab::testing::entry;
+use crate::zab::testing::entry;
 
 const OPTIONS: SyncOptions = SyncOptions { force_snapshot: false, is_txn_log_sync_enabled: true };
 

@@ -7,15 +7,15 @@ use super::writable;
 use crate::common::log::logging;
 use crate::common::sync::live_setting::LiveAdmission;
 use crate::common::time;
-use crate::server::report::{
+use crate::report::{
     CnxnReport, DirectorySizes, EnsembleMemberReport, EnsembleReport, ServerReport,
 };
-use crate::server::state::server_role::ServerRole;
-use crate::server::state::zk_database::ZkDatabase;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
-use crate::server::throttle::blue_throttle::LiveThrottle;
-use crate::server::version;
+use crate::state::server_role::ServerRole;
+use crate::state::zk_database::ZkDatabase;
+use crate::state::zookeeper_server::ZooKeeperServer;
+use crate::throttle::blue_throttle::LiveThrottle;
 use crate::tree::DataTree;
+use crate::version;
 
 /// A list of attributes under construction.
 #[derive(Default)]

@@ -10,14 +10,14 @@ use super::attributes::{self, Attributes, OwnSettings};
 use super::object_name::ObjectName;
 use super::protocol::{Attribute, BeanServer, Failure, Operation};
 use super::{operations, writable};
+use crate::admin::process_view::ProcessView;
+use crate::cnxn::server_cnxn::ServerCnxn;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::time;
 use crate::proto::ServerId;
-use crate::server::admin::process_view::ProcessView;
-use crate::server::cnxn::server_cnxn::ServerCnxn;
-use crate::server::report::{CnxnReport, EnsembleReport, LearnerReport};
-use crate::server::state::zookeeper_server::ZooKeeperServer;
-use crate::server::version;
+use crate::report::{CnxnReport, EnsembleReport, LearnerReport};
+use crate::state::zookeeper_server::ZooKeeperServer;
+use crate::version;
 
 const DOMAIN: &str = "org.apache.ZooKeeperService";
 /// The levels of the log, as logback shows them with `<jmxConfigurator/>`.

@@ -8,13 +8,13 @@ use std::fmt::Write;
 use serde_json::Value;
 
 use super::protocol::{Failure, Operation};
+use crate::cnxn::server_cnxn::ServerCnxn;
 use crate::common::log::log_levels::{LogLevels, ROOT, parse_level};
 use crate::common::log::logging;
-use crate::server::cnxn::server_cnxn::ServerCnxn;
-use crate::server::report::{EnsembleReport, LearnerReport};
-use crate::server::state::server_role::ServerRole;
-use crate::server::state::server_stats::ServerStats;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::report::{EnsembleReport, LearnerReport};
+use crate::state::server_role::ServerRole;
+use crate::state::server_stats::ServerStats;
+use crate::state::zookeeper_server::ZooKeeperServer;
 use crate::tree::DataTree;
 
 const TEXT: &str = "java.lang.String";

@@ -10,9 +10,9 @@ use serde_json::Value;
 
 use super::protocol::{Attribute, Failure};
 use crate::common::sync::live_setting::LiveSetting;
-use crate::server::live_settings::{LiveQuorumSettings, LiveSettings};
-use crate::server::state::zookeeper_server::ZooKeeperServer;
-use crate::server::throttle::blue_throttle::LiveThrottle;
+use crate::live_settings::{LiveQuorumSettings, LiveSettings};
+use crate::state::zookeeper_server::ZooKeeperServer;
+use crate::throttle::blue_throttle::LiveThrottle;
 
 /// The longest wait before a flush that a request may set. Clients wait for it with each write.
 const FLUSH_WAIT_MAX_MS: i64 = 1000;

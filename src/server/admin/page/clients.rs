@@ -1,12 +1,12 @@
 //! The connections of clients. With very many, a part of them.
 
 use super::json_response::json_response;
+use crate::admin::json::Json;
+use crate::cnxn::cnxn_table::CnxnTable;
 use crate::common::net::inet_address::socket_address_text;
 use crate::common::time;
 use crate::http::Response;
-use crate::server::admin::json::Json;
-use crate::server::cnxn::cnxn_table::CnxnTable;
-use crate::server::report::CnxnReport;
+use crate::report::CnxnReport;
 
 /// The highest number of connections in an answer. A list of all would hold up those that come and
 /// go.

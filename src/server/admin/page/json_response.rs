@@ -1,7 +1,7 @@
 //! The form of all answers with JSON.
 
+use crate::admin::json::Json;
 use crate::http::Response;
-use crate::server::admin::json::Json;
 
 /// An answer that nobody keeps, because it may have the data of nodes.
 pub(super) fn json_response(status: u16, json: Json) -> Response {

@@ -6,13 +6,13 @@ use std::io;
 use std::sync::Arc;
 
 use super::others::{Answers, FRESH_MS, Others, describe_self};
+use crate::admin::json::Json;
+use crate::admin::process_view::ProcessView;
 use crate::common::millis::ElapsedMs;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
 use crate::proto::{ServerId, Zxid};
-use crate::server::admin::json::Json;
-use crate::server::admin::process_view::ProcessView;
-use crate::server::report::{LearnerReport, ViewReport};
+use crate::report::{LearnerReport, ViewReport};
 use crate::status::verdict::{Ensemble, Role, Server, lag};
 use crate::tls::context::TlsContext;
 

@@ -35,10 +35,10 @@ use resources::Resources;
 use super::authorization::{Authorizer, Denied};
 use super::json::Json;
 use super::process_view::ProcessView;
+use crate::command::four_letter_commands::NOT_SERVING;
 use crate::http::{Request, Response, refuse_method};
 use crate::metrics::ServerMetrics;
-use crate::server::command::four_letter_commands::NOT_SERVING;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::state::zookeeper_server::ZooKeeperServer;
 
 /// The page, and the threads that collect its history and ask the other members.
 pub(super) struct Page {

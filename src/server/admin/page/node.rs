@@ -6,13 +6,13 @@
 use std::sync::Arc;
 
 use super::json_response::json_response;
+use crate::admin::authorization::{Caller, Denied};
+use crate::admin::json::Json;
 use crate::auth::redact_digest_ids;
 use crate::http::Response;
 use crate::jute::Buffer;
 use crate::proto::{Acl, EphemeralType, Stat, perms};
-use crate::server::admin::authorization::{Caller, Denied};
-use crate::server::admin::json::Json;
-use crate::server::state::zk_database::ZkDatabase;
+use crate::state::zk_database::ZkDatabase;
 use crate::tree::{DataTree, NodeRef};
 
 /// The number of children in an answer.

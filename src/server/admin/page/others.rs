@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, TryRecvError, bounded};
 
+use crate::admin::process_view::ProcessView;
 use crate::common::config::QuorumServer;
 use crate::common::millis::ElapsedMs;
 use crate::common::net::net_utils::HostPort;
@@ -19,13 +20,12 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 use crate::common::time;
 use crate::proto::ServerId;
-use crate::server::admin::process_view::ProcessView;
-use crate::server::report::ServerReport;
-use crate::server::version;
+use crate::report::ServerReport;
 use crate::status::srvr;
 use crate::status::survey::{client_address, own_host};
 use crate::status::verdict::{Role, Server, short_version};
 use crate::tls::context::TlsContext;
+use crate::version;
 
 /// The least time between two rounds. The page asks every two seconds.
 const INTERVAL_MS: i64 = 1500;

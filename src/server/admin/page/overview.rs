@@ -5,18 +5,18 @@ use std::sync::Arc;
 use super::json_response::json_response;
 use super::members::Members;
 use super::resources::Resources;
+use crate::admin::authorization::{Authorizer, Caller};
+use crate::admin::json::Json;
+use crate::admin::process_view::ProcessView;
 use crate::http::{Request, Response};
 use crate::metrics::prometheus::resident_bytes;
 use crate::proto::{Acl, perms};
-use crate::server::admin::authorization::{Authorizer, Caller};
-use crate::server::admin::json::Json;
-use crate::server::admin::process_view::ProcessView;
-use crate::server::report::{MemoryReport, ServerReport};
-use crate::server::state::zk_database::ZkDatabase;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
-use crate::server::timers::request_path_metrics_collector::RequestPathMetricsCollector;
-use crate::server::version;
+use crate::report::{MemoryReport, ServerReport};
+use crate::state::zk_database::ZkDatabase;
+use crate::state::zookeeper_server::ZooKeeperServer;
+use crate::timers::request_path_metrics_collector::RequestPathMetricsCollector;
 use crate::tree::DataTree;
+use crate::version;
 
 /// The number of paths in the list of the most requested ones.
 const PATHS_MAX: usize = 10;

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use rustix::fs::statvfs;
 
+use crate::admin::json::Json;
 use crate::common::config::{ServerConfig, TlsSettings};
 use crate::common::time;
 use crate::persistence::VERSION_DIR;
 use crate::persistence::disk::Disk;
 use crate::persistence::file_names::{SNAPSHOT_FILE_PREFIX, sort_data_dir};
 use crate::persistence::real_disk::RealDisk;
-use crate::server::admin::json::Json;
-use crate::server::report::ViewReport;
+use crate::report::ViewReport;
 use crate::tls::context::TlsContext;
 
 /// The keys of the ports for clients and of the admin server. They follow their files as those of the

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use super::check::{acl_bytes, data_bytes, join, path_bytes, txn_capacity};
 use crate::jute::Buffer;
 use crate::proto::{Acl, EphemeralType, StatPersisted};
-use crate::server::restore_request::{Change, NodeImage, RestoreRequest};
-use crate::server::state::zk_database::ZkDatabase;
+use crate::restore_request::{Change, NodeImage, RestoreRequest};
+use crate::state::zk_database::ZkDatabase;
 use crate::tree::quotas::{CONFIG_NODE, PROC_ZOOKEEPER, QUOTA_ZOOKEEPER, STAT_NODE};
 use crate::tree::{DataTree, NodeRef};
 
@@ -293,15 +293,15 @@ mod tests {
     use crate::common::millis::{ElapsedMs, WallMs};
     use crate::jute::{Jute, OutputExt};
     use crate::metrics::ServerMetrics;
+    use crate::prep::{
+        self, OutstandingChanges, PrepContext, PrepOptions, PrepRequest, PrepSessions, PrepState,
+        prepare,
+    };
     use crate::proto::txn::{
         CreateContainerTxn, CreateTtlTxn, CreateTxn, SetAclTxn, SetDataTxn, Txn,
     };
     use crate::proto::{Code, SessionId, TxnLogEntry, Zxid, perms};
-    use crate::server::prep::{
-        self, OutstandingChanges, PrepContext, PrepOptions, PrepRequest, PrepSessions, PrepState,
-        prepare,
-    };
-    use crate::server::request_body::RequestBody;
+    use crate::request_body::RequestBody;
     use crate::session::Owner;
     use crate::tree::{NoWatches, TreeOptions};
 
@@ -643,6 +643,13 @@ mod tests {
         wanted.process_txn(&header, &txn, &mut NoWatches);
         let db = restore(tree_of(&names), &wanted);
         assert_eq!(db.tree().node("/a").unwrap().stat_persisted().cversion, 2);
+    }
+
+    #[test]
+    fn a_parent_becomes_a_container_without_its_child() {
+        let current = nodes(&[("/c", "", 0, 'p'), ("/c/b", "", 0, 'p')]);
+        let wanted = nodes(&[("/c", "", 0, 'c')]);
+        assert_eq!(nodes_of(&restore(tree_of(&current), &tree_of(&wanted)).tree()), wanted);
     }
 
     /// Nodes below each other. Only some kinds can have children.

@@ -27,14 +27,14 @@ use super::json::Json;
 use super::process_view::ProcessView;
 use crate::common::time;
 use crate::http::Request;
+use crate::prep::txn_bytes_max;
 use crate::proto::{Code, SessionId};
-use crate::server::prep::txn_bytes_max;
-use crate::server::request::Request as ChainRequest;
-use crate::server::request_body::RequestBody;
-use crate::server::restore_request::RestoreRequest;
-use crate::server::state::restore::tree_options;
-use crate::server::state::zk_database::ZkDatabase;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::request::Request as ChainRequest;
+use crate::request_body::RequestBody;
+use crate::restore_request::RestoreRequest;
+use crate::state::restore::tree_options;
+use crate::state::zk_database::ZkDatabase;
+use crate::state::zookeeper_server::ZooKeeperServer;
 use crate::tree::DataTree;
 
 /// The number of transactions that may be in flight, each of about 256 KiB or 500 nodes.

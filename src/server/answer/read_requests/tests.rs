@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use super::*;
 use crate::auth::ProviderRegistry;
+use crate::cnxn::unsent::SharedBytes;
 use crate::common::config::AuthSettings;
 use crate::jute::{Buffer, Input};
 use crate::proto::messages::{CheckVersionRequest, GetAclResponse, GetDataResponse, SetWatches};
 use crate::proto::multi::{MultiResponse, MultiResult};
 use crate::proto::txn::{CreateTxn, Txn, TxnHeader};
 use crate::proto::{SessionId, Stat, Zxid};
-use crate::server::cnxn::unsent::SharedBytes;
 use crate::tree::{Listed, NoWatches, TreeOptions};
 
 const ALICE: SessionId = SessionId(0x100);

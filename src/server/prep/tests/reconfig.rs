@@ -3,9 +3,9 @@
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use super::*;
+use crate::answer::write_replies::encode_write_reply;
 use crate::jute::{Input, Jute};
 use crate::proto::messages::GetDataResponse;
-use crate::server::answer::write_replies::encode_write_reply;
 
 /// Refuses requests that expect version 99, and agrees to all others.
 #[derive(Default)]

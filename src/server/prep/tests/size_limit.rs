@@ -1,7 +1,7 @@
 //! Tests `treeMaxBytes`.
 
 use super::*;
-use crate::server::restore_request::{Change, RestoreRequest};
+use crate::restore_request::{Change, RestoreRequest};
 
 const FULL: i32 = -8;
 /// A node such as "/a" with the open ACL and one byte of data.

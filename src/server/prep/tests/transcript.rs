@@ -13,15 +13,15 @@
 use std::collections::{HashMap, VecDeque};
 
 use super::Server;
+use crate::answer::read_requests::{ReadContext, process_read};
+use crate::answer::write_replies::encode_write_reply;
 use crate::jute::{Input, Jute};
+use crate::prep::*;
 use crate::proto::messages::{GetChildren2Response, GetChildrenResponse};
 use crate::proto::multi::{MultiOp, MultiResponse, MultiResult};
 use crate::proto::txn::CloseSessionTxn;
 use crate::proto::{CreateMode, TxnLogEntry};
-use crate::server::answer::read_requests::{ReadContext, process_read};
-use crate::server::answer::write_replies::encode_write_reply;
-use crate::server::prep::*;
-use crate::server::throttle::reply_limits::ReplyLimits;
+use crate::throttle::reply_limits::ReplyLimits;
 use crate::tree::NoWatches;
 
 fn bytes(hex: &str) -> Vec<u8> {

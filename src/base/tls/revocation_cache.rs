@@ -1,0 +1,416 @@
+//! Fetches CRLs and answers of OCSP responders over HTTP, and keeps them.
+//!
+//! A CRL is kept up to date while certificates that need it are shown, and serves until its
+//! `nextUpdate` if its server is away. An answer of OCSP serves for half a minute. So in both cases
+//! a revocation counts within half a minute. The caller checks the signatures.
+
+use std::collections::BTreeMap;
+use std::net::Shutdown;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use std::{fmt, io};
+
+use crossbeam_channel::{Receiver, Sender, bounded};
+use log::{info, warn};
+use openssl::nid::Nid;
+use openssl::ocsp::{OcspBasicResponse, OcspResponse};
+use openssl::x509::X509Crl;
+
+use super::der::{DerReader, OCTET_STRING, SEQUENCE, context};
+use super::http_client::{self, Answer};
+use super::validity::moment;
+use super::{library, path_rules};
+use crate::common::millis::WallMs;
+use crate::common::net::wire::{Wire, release_handshake_permit};
+use crate::common::sync::stop_signal::StopSignal;
+use crate::common::sync::{Condvar, Mutex, Rank};
+use crate::common::thread::{self, OwnedThread};
+use crate::common::time::wall_ms;
+
+/// The JDK lets the clock of a CA differ by this much.
+pub(super) const CLOCK_SKEW_SECS: u32 = 15 * 60;
+/// The number of requests in flight, so that a server that does not answer delays no other.
+const FETCHERS: usize = 4;
+/// The time after which a server is asked again.
+const REFRESH: Duration = Duration::from_secs(30);
+/// The same after an error.
+const RETRY: Duration = Duration::from_secs(10);
+/// A CRL that no certificate has needed for so long is forgotten.
+const FORGET: Duration = Duration::from_secs(60 * 60);
+/// Certificates are checked before anything is fetched, so only a CA can reach these limits.
+const CRLS_MAX: usize = 100;
+const OCSP_ANSWERS_MAX: usize = 10_000;
+
+/// A place to ask.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct RevocationSource {
+    /// The request for an OCSP responder; `None` for a CRL.
+    pub(super) request: Option<Vec<u8>>,
+    pub(super) url: String,
+}
+
+/// What a source has said.
+pub(super) enum RevocationStatus {
+    Crl(X509Crl),
+    Ocsp(OcspBasicResponse),
+}
+
+/// The answers, and the threads that fetch them. Dropping it ends the threads.
+pub(super) struct RevocationCache {
+    shared: Arc<Shared>,
+    threads: Vec<OwnedThread>,
+}
+
+struct Shared {
+    state: Mutex<State>,
+    /// Something is wanted, has come, or the cache is closing.
+    changed: Condvar,
+}
+
+impl RevocationCache {
+    /// Starts the threads. Errors: the kernel refuses one.
+    pub(super) fn start() -> io::Result<RevocationCache> {
+        library::init();
+        let state = Mutex::new(Rank::Leaf, State::default());
+        let shared = Arc::new(Shared { state, changed: Condvar::new() });
+        let mut cache = RevocationCache { shared, threads: Vec::new() };
+        for _ in 0..FETCHERS {
+            let fetcher = Arc::clone(&cache.shared);
+            let run = move || fetcher.run();
+            cache.threads.push(thread::spawn("CrlFetcher", thread::STACK_BYTES, run)?);
+        }
+        Ok(cache)
+    }
+
+    /// Begins to fetch from these sources.
+    pub(super) fn prefetch(&self, sources: &[RevocationSource]) {
+        // A missing answer is reported when it is needed.
+        let _ = self.shared.state.lock().want(sources, Instant::now());
+        self.shared.changed.notify_all();
+    }
+
+    /// A current answer from one of these sources. Waits only for those that were not asked before,
+    /// until the deadline or the end of the connection. Errors: why there is none.
+    pub(super) fn get(
+        &self,
+        sources: &[RevocationSource],
+        deadline: Instant,
+        end: &StopSignal,
+    ) -> Result<Arc<RevocationStatus>, String> {
+        let mut state = self.shared.state.lock();
+        state.want(sources, Instant::now())?;
+        if let Some(found) = state.find(sources, wall_ms()) {
+            return found;
+        }
+        drop(state);
+        self.shared.changed.notify_all();
+        release_handshake_permit();
+        loop {
+            let mut state = self.shared.state.lock();
+            if let Some(found) = state.find(sources, wall_ms()) {
+                return found;
+            }
+            let left = deadline.saturating_duration_since(Instant::now());
+            if end.is_stopped() || left.is_zero() {
+                return Err("its server is slow".to_owned());
+            }
+            let next_result = state.next_result.get_or_insert_with(|| bounded(0)).1.clone();
+            drop(state);
+            let _ = end.receive(&next_result, left); // The state tells the result.
+        }
+    }
+}
+
+impl fmt::Debug for RevocationCache {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RevocationCache").finish_non_exhaustive()
+    }
+}
+
+impl Drop for RevocationCache {
+    fn drop(&mut self) {
+        let mut state = self.shared.state.lock();
+        state.is_closing = true;
+        for wire in std::mem::take(&mut state.connections).into_values() {
+            let _ = wire.shutdown(Shutdown::Both); // It may have ended by itself.
+        }
+        self.shared.changed.notify_all();
+    }
+}
+
+impl Shared {
+    fn run(&self) {
+        let mut state = self.state.lock();
+        while !state.is_closing {
+            match state.next(Instant::now()) {
+                FetcherTask::Nothing => self.changed.wait(&mut state),
+                FetcherTask::At(time) => {
+                    self.changed.wait_until(&mut state, time);
+                }
+                FetcherTask::Fetch { source, modified, is_broken } => {
+                    drop(state);
+                    let result = self.fetch(&source, modified.as_deref());
+                    match &result {
+                        _ if source.request.is_some() => {} // A refusal has the reason.
+                        Err(why) if !is_broken => warn!("CRL {}: {why}", source.url),
+                        Ok(Some(_)) => info!("Fetched the CRL {}", source.url),
+                        _ => {}
+                    }
+                    state = self.state.lock();
+                    state.connections.remove(&source);
+                    state.store(&source, result, Instant::now());
+                    state.next_result = None;
+                    self.changed.notify_all();
+                }
+            }
+        }
+    }
+
+    /// `None`: there is nothing newer.
+    fn fetch(
+        &self,
+        source: &RevocationSource,
+        modified: Option<&str>,
+    ) -> Result<Option<Fetched>, String> {
+        let register = |wire: &Wire| {
+            let mut state = self.state.lock();
+            state.connections.insert(source.clone(), wire.clone());
+            if state.is_closing { Err(io::ErrorKind::Interrupted.into()) } else { Ok(()) }
+        };
+        let answer =
+            http_client::fetch(&source.url, source.request.as_deref(), modified, &register);
+        match answer.map_err(|error| error.to_string())? {
+            Answer::Unchanged => Ok(None),
+            Answer::File { content, .. } if source.request.is_some() => {
+                Fetched::ocsp(&content).map(Some)
+            }
+            Answer::File { content, modified } => Fetched::crl(&content, modified).map(Some),
+        }
+    }
+}
+
+struct Fetched {
+    status: Arc<RevocationStatus>,
+    expires: WallMs,
+    /// The text of the server about its age.
+    modified: Option<String>,
+}
+
+impl Fetched {
+    fn crl(content: &[u8], modified: Option<String>) -> Result<Fetched, String> {
+        let crl = X509Crl::from_der(content).or_else(|_| X509Crl::from_pem(content));
+        let crl = crl.map_err(|_| "not a CRL in DER or PEM")?;
+        path_rules::check_signature(&crl.to_der().map_err(|_| "it cannot be read")?, &[])?;
+        if library::is_delta(&crl) {
+            return Err("it is a delta CRL, which lacks earlier revocations".to_owned());
+        }
+        let skew = i64::from(CLOCK_SKEW_SECS) * 1000;
+        let next = crl.next_update().and_then(moment).ok_or("it has no nextUpdate")?;
+        let (expires, latest) = (WallMs(next.0 + skew), wall_ms().0 + skew);
+        if moment(crl.last_update()).is_none_or(|made| made.0 > latest) {
+            return Err("its thisUpdate is in the future".to_owned());
+        }
+        Ok(Fetched { status: Arc::new(RevocationStatus::Crl(crl)), expires, modified })
+    }
+
+    fn ocsp(content: &[u8]) -> Result<Fetched, String> {
+        let answer = OcspResponse::from_der(content).map_err(|_| "not an answer of OCSP")?;
+        let failed = |_| format!("the responder answers with status {}", answer.status().as_raw());
+        let status = Arc::new(RevocationStatus::Ocsp(answer.basic().map_err(failed)?));
+        let signed = DerReader::new(content).inside(SEQUENCE).and_then(|mut fields| {
+            let mut body =
+                fields.next().and_then(|_| fields.inside(context(0)))?.inside(SEQUENCE)?;
+            body.next().and_then(|_| body.content(OCTET_STRING))
+        });
+        path_rules::check_signature(signed.ok_or("it is not in DER")?, &[Nid::SHA1, Nid::SHA224])?;
+        Ok(Fetched { status, expires: WallMs(i64::MAX), modified: None })
+    }
+}
+
+/// The state of all sources. Its methods decide without waiting or fetching.
+#[derive(Default)]
+struct State {
+    /// CRLs come first.
+    entries: BTreeMap<RevocationSource, Entry>,
+    /// The connections of the requests in flight.
+    connections: BTreeMap<RevocationSource, Wire>,
+    /// Dropped when a request has ended, which wakes the handshakes that wait for one.
+    next_result: Option<(Sender<()>, Receiver<()>)>,
+    is_closing: bool,
+}
+
+struct Entry {
+    fetched: Option<Fetched>,
+    /// The reason why the last attempt failed.
+    problem: Option<String>,
+    due: Instant,
+    is_in_flight: bool,
+    wanted: Instant,
+}
+
+impl Entry {
+    fn is_obsolete(&self, source: &RevocationSource, now: Instant) -> bool {
+        match source.request {
+            None => now.saturating_duration_since(self.wanted) >= FORGET,
+            Some(_) => (self.fetched.is_some() || self.problem.is_some()) && self.due <= now,
+        }
+    }
+}
+
+enum FetcherTask {
+    Nothing,
+    At(Instant),
+    Fetch { source: RevocationSource, modified: Option<String>, is_broken: bool },
+}
+
+impl State {
+    /// Remembers that a certificate needs one of these sources.
+    fn want(&mut self, sources: &[RevocationSource], now: Instant) -> Result<(), String> {
+        for source in sources {
+            let entry = self.entries.get_mut(source);
+            if let Some(entry) = entry.filter(|entry| !entry.is_obsolete(source, now)) {
+                entry.wanted = now;
+                continue;
+            }
+            let crls = self.entries.keys().take_while(|known| known.request.is_none()).count();
+            let is_full = match source.request {
+                None => crls >= CRLS_MAX,
+                Some(_) => self.entries.len() - crls >= OCSP_ANSWERS_MAX,
+            };
+            if is_full {
+                return Err("too many others are needed".to_owned());
+            }
+            let entry =
+                Entry { fetched: None, problem: None, due: now, is_in_flight: false, wanted: now };
+            self.entries.insert(source.clone(), entry);
+        }
+        Ok(())
+    }
+
+    /// A current answer from one of these sources, or why there is none. `None`: one may still come.
+    fn find(
+        &self,
+        sources: &[RevocationSource],
+        now: WallMs,
+    ) -> Option<Result<Arc<RevocationStatus>, String>> {
+        let mut problems = Vec::new();
+        for source in sources {
+            let Some(entry) = self.entries.get(source) else { continue };
+            match (&entry.fetched, &entry.problem) {
+                (Some(found), _) if found.expires > now => {
+                    return Some(Ok(Arc::clone(&found.status)));
+                }
+                (_, Some(problem)) => problems.push(format!("{}: {problem}", source.url)),
+                (Some(_), None) => problems.push(format!("{}: it has expired", source.url)),
+                (None, None) => {}
+            }
+        }
+        (problems.len() == sources.len()).then(|| Err(problems.join(", ")))
+    }
+
+    /// The next task of a thread. Forgets what nobody needs any more.
+    fn next(&mut self, now: Instant) -> FetcherTask {
+        self.entries.retain(|source, entry| !entry.is_obsolete(source, now));
+        let waiting = self.entries.iter_mut().filter(|(_, entry)| !entry.is_in_flight);
+        // First CRLs, which each serve many certificates, and those that have not failed.
+        let next = waiting.min_by_key(|(source, entry)| match entry.due > now {
+            true => (true, false, false, entry.due),
+            false => (false, source.request.is_some(), entry.problem.is_some(), entry.due),
+        });
+        let Some((source, entry)) = next else { return FetcherTask::Nothing };
+        if entry.due > now {
+            return FetcherTask::At(entry.due);
+        }
+        entry.is_in_flight = true;
+        FetcherTask::Fetch {
+            source: source.clone(),
+            modified: entry.fetched.as_ref().and_then(|fetched| fetched.modified.clone()),
+            is_broken: entry.problem.is_some(),
+        }
+    }
+
+    fn store(
+        &mut self,
+        source: &RevocationSource,
+        result: Result<Option<Fetched>, String>,
+        now: Instant,
+    ) {
+        let Some(entry) = self.entries.get_mut(source) else { return };
+        entry.is_in_flight = false;
+        entry.due = now + if result.is_ok() { REFRESH } else { RETRY };
+        match result {
+            Ok(fetched) => {
+                (entry.problem, entry.fetched) = (None, fetched.or(entry.fetched.take()))
+            }
+            Err(problem) => entry.problem = Some(problem),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use super::*;
+
+    fn crl() -> Result<Option<Fetched>, String> {
+        library::init();
+        Fetched::crl(include_bytes!("../../../tests/golden/tls/list.crl"), Some("then".into()))
+            .map(Some)
+    }
+
+    #[test]
+    fn an_old_crl_serves_while_its_server_is_away_and_unneeded_ones_are_forgotten() {
+        let sources = [RevocationSource { url: "http://a/".to_owned(), request: None }];
+        let (start, mut state) = (Instant::now(), State::default());
+        state.want(&sources, start).unwrap();
+        assert!(matches!(state.next(start), FetcherTask::Fetch { modified: None, .. }));
+        state.store(&sources[0], crl(), start);
+        let is_there = |state: &State| matches!(state.find(&sources, WallMs(0)), Some(Ok(_)));
+        assert!(matches!(state.next(start), FetcherTask::At(time) if time == start + REFRESH));
+        let next = state.next(start + REFRESH);
+        assert!(matches!(next, FetcherTask::Fetch { modified: Some(time), .. } if time == "then"));
+        state.store(&sources[0], Err("away".to_owned()), start + REFRESH);
+        assert!(is_there(&state));
+        assert!(
+            matches!(state.next(start + REFRESH), FetcherTask::At(t) if t == start + REFRESH + RETRY)
+        );
+        state.store(&sources[0], Ok(None), start + REFRESH);
+        assert!(is_there(&state));
+        assert!(
+            matches!(state.next(start + FORGET), FetcherTask::Nothing) && state.entries.is_empty()
+        );
+    }
+
+    #[test]
+    fn an_answer_of_ocsp_serves_for_half_a_minute() {
+        let sources = [RevocationSource { url: "http://a/".to_owned(), request: Some(vec![1]) }];
+        let (start, mut state) = (Instant::now(), State::default());
+        state.want(&sources, start).unwrap();
+        state.store(&sources[0], crl(), start);
+        for (now, is_known) in [(start + RETRY, true), (start + REFRESH, false)] {
+            state.want(&sources, now).unwrap();
+            assert_eq!(state.find(&sources, WallMs(0)).is_some(), is_known);
+        }
+    }
+
+    #[test]
+    fn nothing_waits_for_a_silent_server_after_the_end_of_the_connection() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}/", listener.local_addr().unwrap());
+        let (wire, _other) = crate::common::net::wire::testing::pair();
+        let (cache, end) = (RevocationCache::start().unwrap(), wire.end_signal());
+        let _silent = std::thread::scope(|scope| {
+            let never = Instant::now() + FORGET;
+            let (cache, sources) = (&cache, [RevocationSource { url, request: None }]);
+            let waiting = scope.spawn(move || cache.get(&sources, never, end).err());
+            let silent = listener.accept().unwrap();
+            wire.shutdown(Shutdown::Both).unwrap();
+            assert_eq!(waiting.join().unwrap().as_deref(), Some("its server is slow"));
+            silent
+        });
+        let start = Instant::now();
+        drop(cache);
+        assert!(start.elapsed() < Duration::from_secs(8), "the answer may take ten");
+    }
+}

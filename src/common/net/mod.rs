@@ -1,9 +1,0 @@
-//! Addresses, DNS, and connections with or without TLS.
-
-pub mod hosts_file;
-pub mod inet_address;
-pub mod net_utils;
-pub mod resolver;
-pub mod send_queue;
-mod tls_session;
-pub mod wire;

@@ -1,0 +1,449 @@
+//! Starts servers for comparisons, on free ports and in their own directories: Java's from an
+//! unpacked release, zabkeeper, or any command that takes a configuration file.
+
+mod error;
+pub mod flavor;
+pub mod process;
+pub mod protection;
+pub mod side;
+pub mod side_spec;
+
+use std::fmt;
+use std::fs::{self, File};
+use std::io;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::{Duration, Instant};
+
+use rustix::process::Signal;
+
+use crate::client::{Endpoint, Security, four_letter_word};
+use crate::common::net::reserved_port::Port;
+pub use error::LaunchError;
+use process::Process;
+use protection::Protection;
+
+/// `super:secret` as `digest` super user, for every started server.
+pub const SUPER_DIGEST: &str = "super:lK75jTNcA+U9vtVEw5vB51mj/w4=";
+
+/// The credentials of that super user.
+pub const SUPER_TOKEN: &str = "super:secret";
+
+/// How long a server may take to start. A JVM under load is slow.
+const START_MAX: Duration = Duration::from_secs(60);
+/// How long to ask on one connection. A starting server may accept a connection and never answer
+/// it, but it answers the next one.
+const ASK_MAX: Duration = Duration::from_secs(2);
+/// How long a server may take to end after SIGTERM.
+const STOP_MAX: Duration = Duration::from_secs(20);
+
+/// The kind of server.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Implementation {
+    /// Apache ZooKeeper, from an unpacked release: `lib/*.jar`.
+    Java {
+        /// The release's directory.
+        home: PathBuf,
+    },
+    /// The binary of this package.
+    Zabkeeper {
+        /// The binary.
+        binary: PathBuf,
+    },
+}
+
+impl fmt::Display for Implementation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Implementation::Java { .. } => "java",
+            Implementation::Zabkeeper { .. } => "zabkeeper",
+        })
+    }
+}
+
+impl Implementation {
+    /// Java's release in `ZOOKEEPER_HOME`.
+    pub fn java_from_environment() -> Result<Implementation, LaunchError> {
+        let home = std::env::var_os("ZOOKEEPER_HOME")
+            .ok_or_else(|| LaunchError::Missing("ZOOKEEPER_HOME is not set".into()))?;
+        Implementation::java(PathBuf::from(home))
+    }
+
+    /// Java's release in `home`.
+    pub fn java(home: PathBuf) -> Result<Implementation, LaunchError> {
+        let lib = home.join("lib");
+        let jars = fs::read_dir(&lib).map_err(|e| LaunchError::Io(lib.display().to_string(), e))?;
+        let has_server =
+            jars.flatten().any(|jar| jar.file_name().to_string_lossy().starts_with("zookeeper-3"));
+        if !has_server {
+            let why = format!("there is no zookeeper-3*.jar in {}", lib.display());
+            return Err(LaunchError::Missing(why));
+        }
+        match Command::new("java").arg("-version").stderr(Stdio::null()).status() {
+            Ok(status) if status.success() => Ok(Implementation::Java { home }),
+            _ => Err(LaunchError::Missing("`java` does not run".into())),
+        }
+    }
+
+    /// The release: Java's from the name of the server's jar, zabkeeper's from its binary.
+    pub fn version(&self) -> Option<String> {
+        match self {
+            Implementation::Java { home } => {
+                fs::read_dir(home.join("lib")).ok()?.flatten().find_map(|jar| {
+                    let name = jar.file_name().into_string().ok()?;
+                    let version = name.strip_prefix("zookeeper-")?.strip_suffix(".jar")?;
+                    version.starts_with('3').then(|| version.to_owned())
+                })
+            }
+            Implementation::Zabkeeper { binary } => {
+                let output = Command::new(binary).arg("version").output().ok()?;
+                Some(release_of(str::from_utf8(&output.stdout).ok()?.split_once("version ")?.1))
+            }
+        }
+    }
+
+    /// This program's own binary.
+    pub fn this_binary() -> Result<Implementation, LaunchError> {
+        let binary = std::env::current_exe()
+            .map_err(|e| LaunchError::Io("the path of this program".into(), e))?;
+        Ok(Implementation::Zabkeeper { binary })
+    }
+
+    /// The command that starts a server with this configuration file, and with the settings of
+    /// `setup` that the file cannot have.
+    pub fn command(&self, conf: &Path, setup: &Setup) -> Command {
+        let defines = setup.properties.iter().map(|property| format!("-D{property}"));
+        match self {
+            Implementation::Java { home } => {
+                let mut java = java_command(home);
+                java.args(&setup.jvm).args(defines);
+                java.arg("org.apache.zookeeper.server.quorum.QuorumPeerMain").arg(conf);
+                java
+            }
+            Implementation::Zabkeeper { binary } => {
+                let mut zabkeeper = Command::new(binary);
+                zabkeeper.arg("server").arg(conf).args(defines);
+                zabkeeper
+            }
+        }
+    }
+}
+
+/// The release in a version line: zabkeeper's own with its commit, or else Java's.
+fn release_of(line: &str) -> String {
+    let (text, end) = match line.split_once("-zabkeeper-") {
+        Some((_, own)) => (own, ','),
+        None => (line, '-'),
+    };
+    text.chars().take_while(|c| ![',', end].contains(c)).collect()
+}
+
+/// `java` with ZooKeeper's class path, and options for a fast start.
+pub fn java_command(home: &Path) -> Command {
+    let mut java = Command::new("java");
+    // Java's digests use the encoding of the locale for paths; ours use UTF-8.
+    java.arg("-Dfile.encoding=UTF-8");
+    // No script runs for so long that a better compiler would pay.
+    java.args(["-Xmx512m", "-Xshare:auto", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]);
+    // Of the server's classes; `scripts/test.sh` makes it.
+    if let Ok(archive) = std::env::var("ZABKEEPER_JAVA_ARCHIVE") {
+        java.arg(format!("-XX:SharedArchiveFile={archive}"));
+    }
+    let logging = home.join("log4j2.properties");
+    if logging.exists() {
+        java.arg(format!("-Dlog4j2.configurationFile={}", logging.display()));
+    }
+    java.arg("-cp").arg(class_path(home));
+    java
+}
+
+/// The class path of an unpacked release.
+pub fn class_path(home: &Path) -> String {
+    format!("{0}/lib/*:{0}/conf", home.display())
+}
+
+/// The configuration of a server.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Setup {
+    /// Lines of zoo.cfg, in addition to `clientPort`, `dataDir` and `tickTime`. Each `{port}`
+    /// becomes a free port. A server with the line `server.1` is a member of an ensemble, with the
+    /// id 1 unless its data directory has a `myid`.
+    pub conf: Vec<String>,
+    /// System properties, `key=value` without `-D`.
+    pub properties: Vec<String>,
+    /// `tickTime` in ms; 0 means 500.
+    pub tick_ms: u32,
+    /// Options of the JVM, for Java's server.
+    pub jvm: Vec<String>,
+    /// TLS and SASL for clients.
+    pub protection: Protection,
+}
+
+impl Setup {
+    /// Creates a setup from lines of zoo.cfg and `key=value` properties.
+    pub fn new(conf: &[&str], properties: &[&str]) -> Setup {
+        Setup {
+            conf: conf.iter().map(|line| (*line).into()).collect(),
+            properties: properties.iter().map(|line| (*line).into()).collect(),
+            ..Setup::default()
+        }
+    }
+
+    /// Changes the tick.
+    pub fn tick(mut self, tick_ms: u32) -> Setup {
+        self.tick_ms = tick_ms;
+        self
+    }
+}
+
+/// A running or stopped server with its directory. Dropping it kills the process and removes the
+/// directory. So does the end of this process, even by a kill.
+pub struct Server {
+    implementation: Implementation,
+    setup: Setup,
+    port: Option<Port>,
+    /// Those for `{port}`.
+    other_ports: Vec<Port>,
+    dir: PathBuf,
+    owns_dir: bool,
+    running: Option<Process>,
+    /// The settings with which this program connects to it.
+    security: Security,
+}
+
+impl Server {
+    /// Starts a server with a fresh data directory and waits until it serves.
+    pub fn start(implementation: &Implementation, setup: &Setup) -> Result<Server, LaunchError> {
+        let dir = fresh_dir()?;
+        let mut server = Server {
+            implementation: implementation.clone(),
+            setup: setup.clone(),
+            port: None,
+            other_ports: Vec::new(),
+            dir,
+            owns_dir: true,
+            running: None,
+            security: setup.protection.security()?,
+        };
+        server.restart()?;
+        Ok(server)
+    }
+
+    /// A stopped server in a directory that belongs to the caller, with the data directory
+    /// `dir/data`. For handing the data from one implementation to the other.
+    pub fn on_dir(dir: &Path, implementation: &Implementation, setup: &Setup) -> Server {
+        Server {
+            implementation: implementation.clone(),
+            setup: setup.clone(),
+            port: None,
+            other_ports: Vec::new(),
+            dir: dir.to_owned(),
+            owns_dir: false,
+            running: None,
+            security: Security::default(),
+        }
+    }
+
+    /// The kind of this server.
+    pub fn implementation(&self) -> &Implementation {
+        &self.implementation
+    }
+
+    /// The address for clients, valid after the first start.
+    pub fn addr(&self) -> SocketAddr {
+        self.port.as_ref().map_or(SocketAddr::from(([127, 0, 0, 1], 0)), Port::addr)
+    }
+
+    /// The address with the settings that a client needs.
+    pub fn endpoint(&self) -> Endpoint {
+        Endpoint::from(self.addr()).with(&self.security)
+    }
+
+    /// The directory of zoo.cfg, the log and `data`.
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
+    /// `data/version-2`.
+    pub fn version_dir(&self) -> PathBuf {
+        self.dir.join("data/version-2")
+    }
+
+    /// The configuration for the next start.
+    #[cfg(any(test, feature = "testing"))]
+    pub fn setup_mut(&mut self) -> &mut Setup {
+        &mut self.setup
+    }
+
+    /// The process id while it runs.
+    #[cfg(any(test, feature = "testing"))]
+    pub fn pid(&self) -> Option<u32> {
+        self.running.as_ref().map(Process::id)
+    }
+
+    /// Whether it runs. False after it was stopped or has ended.
+    #[cfg(any(test, feature = "testing"))]
+    pub fn is_running(&mut self) -> bool {
+        self.running.is_some() && self.ended().is_none()
+    }
+
+    /// The exit status, if it has ended by itself.
+    fn ended(&mut self) -> Option<ExitStatus> {
+        let status = self.running.as_mut()?.ended()?;
+        self.running = None;
+        Some(status)
+    }
+
+    /// Starts a stopped server with the same data, and waits until it serves.
+    pub fn restart(&mut self) -> Result<(), LaunchError> {
+        self.spawn()?;
+        let deadline = Instant::now() + START_MAX;
+        loop {
+            if let Some(status) = self.ended() {
+                return Err(self.dead(format!("exit status {status}")));
+            }
+            let answer = four_letter_word(self.endpoint(), "srvr", ASK_MAX);
+            if answer.is_ok_and(|text| text.contains("Mode: ")) {
+                return Ok(());
+            }
+            if Instant::now() > deadline {
+                self.kill();
+                return Err(self.dead(format!("no answer to srvr in {} s", START_MAX.as_secs())));
+            }
+            // Answering slows down a server that starts.
+            std::thread::sleep(Duration::from_millis(40));
+        }
+    }
+
+    fn dead(&self, why: String) -> LaunchError {
+        LaunchError::Dead { name: self.implementation.to_string(), why, log: self.log_tail() }
+    }
+
+    fn spawn(&mut self) -> Result<(), LaunchError> {
+        self.kill();
+        let port = self.port.insert(claim_port()?).number();
+        self.other_ports.clear();
+        let conf = self.dir.join(format!("{}.cfg", self.implementation));
+        let tick = if self.setup.tick_ms == 0 { 500 } else { self.setup.tick_ms };
+        let data = self.dir.join("data");
+        let mut text = format!(
+            "clientPort={port}\nclientPortAddress=127.0.0.1\ndataDir={}\ntickTime={tick}\n\
+             admin.enableServer=false\n",
+            data.display(),
+        );
+        let mut setup = self.setup.clone();
+        self.setup.protection.configure(&mut setup.conf, &mut setup.properties)?;
+        for line in &setup.conf {
+            for (index, part) in line.split("{port}").enumerate() {
+                if index > 0 {
+                    let port = claim_port()?;
+                    text.push_str(&port.number().to_string());
+                    self.other_ports.push(port);
+                }
+                text.push_str(part);
+            }
+            text.push('\n');
+        }
+        let io = |path: &Path| {
+            let path = path.display().to_string();
+            move |error| LaunchError::Io(path, error)
+        };
+        fs::create_dir_all(&data).map_err(io(&data))?;
+        fs::write(&conf, text).map_err(io(&conf))?;
+        let my_id = data.join("myid");
+        if setup.conf.iter().any(|line| line.starts_with("server.1=")) && !my_id.exists() {
+            fs::write(&my_id, "1\n").map_err(io(&my_id))?;
+        }
+        let path = self.log_path();
+        let log = File::options().create(true).append(true).open(&path).map_err(io(&path))?;
+        let copy = log.try_clone().map_err(io(&path))?;
+        let mut command = self.implementation.command(&conf, &setup);
+        command.current_dir(&self.dir).stdin(Stdio::null()).stdout(copy).stderr(log);
+        let leaves = self.owns_dir.then_some(&*self.dir);
+        let process = Process::spawn(&mut command, leaves)
+            .map_err(|e| LaunchError::Io(self.implementation.to_string(), e))?;
+        self.running = Some(process);
+        Ok(())
+    }
+
+    /// Sends SIGTERM and waits for the end, or kills the server if it takes too long. `None` if it
+    /// was not running, or had to be killed.
+    pub fn stop(&mut self) -> Option<ExitStatus> {
+        let _ = self.running.as_ref()?.signal(Signal::TERM); // It may be gone.
+        let deadline = Instant::now() + STOP_MAX;
+        while Instant::now() < deadline {
+            if let Some(status) = self.ended() {
+                return Some(status);
+            }
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        self.kill();
+        None
+    }
+
+    /// SIGKILL.
+    pub fn kill(&mut self) {
+        self.running = None;
+    }
+
+    /// Removes the data of a stopped server.
+    pub fn clear_data(&mut self) -> Result<(), LaunchError> {
+        let data = self.dir.join("data");
+        match fs::remove_dir_all(&data) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                Err(LaunchError::Io(data.display().to_string(), error))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn log_path(&self) -> PathBuf {
+        self.dir.join("server.log")
+    }
+
+    /// The server's output.
+    pub fn log(&self) -> String {
+        let bytes = fs::read(self.log_path()).unwrap_or_default();
+        String::from_utf8_lossy(&bytes).into_owned()
+    }
+
+    /// The last lines of the server's output, for messages.
+    pub fn log_tail(&self) -> String {
+        let log = self.log();
+        let lines: Vec<&str> = log.lines().collect();
+        let (_, tail) = lines.split_at(lines.len().saturating_sub(40));
+        format!("--- the log of {} ends with\n{}\n---", self.implementation, tail.join("\n"))
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        self.kill();
+        if self.owns_dir {
+            let _ = fs::remove_dir_all(&self.dir); // The end of a temporary directory.
+        }
+    }
+}
+
+fn claim_port() -> Result<Port, LaunchError> {
+    Port::claim().map_err(|e| LaunchError::Io("a free port".into(), e))
+}
+
+/// Creates a new temporary directory.
+pub fn fresh_dir() -> Result<PathBuf, LaunchError> {
+    static COUNT: AtomicU32 = AtomicU32::new(0);
+    let io = |path: &Path, error| LaunchError::Io(path.display().to_string(), error);
+    loop {
+        let number = COUNT.fetch_add(1, Ordering::Relaxed);
+        let name = format!("zabkeeper-compare-{}-{number}", std::process::id());
+        let dir = std::env::temp_dir().join(name);
+        match fs::create_dir(&dir) {
+            Ok(()) => return Ok(dir),
+            // An earlier process with the same number has left it behind.
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            Err(error) => return Err(io(&dir, error)),
+        }
+    }
+}

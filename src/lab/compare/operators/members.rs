@@ -1,0 +1,255 @@
+//! Starts servers with everything for operators turned on: one alone, and an ensemble of two voters and
+//! an observer.
+
+use std::borrow::Cow;
+use std::fs;
+use std::path::PathBuf;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, anyhow, bail, ensure};
+
+use crate::client::{RawConnection, four_letter_word};
+use crate::common::net::reserved_port::Port;
+use crate::compare::launch::{Implementation, Server, Setup, fresh_dir};
+
+/// How long to wait for anything that a healthy server does at once.
+const TIMEOUT: Duration = Duration::from_secs(20);
+/// The class of the metrics for Prometheus.
+const PROMETHEUS: &str = "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
+
+/// A server with its ports for operators.
+pub(super) struct Member {
+    pub(super) server: Server,
+    admin: Port,
+    /// `None` without metrics for Prometheus.
+    metrics: Option<Port>,
+}
+
+/// Whether a server has metrics for Prometheus. The jars are not in every installation of Java's.
+pub fn has_metrics(implementation: &Implementation) -> bool {
+    let Implementation::Java { home } = implementation else { return true };
+    let jars = fs::read_dir(home.join("lib")).into_iter().flatten().flatten();
+    let mut names = jars.map(|jar| jar.file_name().to_string_lossy().into_owned());
+    names.any(|name| name.starts_with("zookeeper-prometheus-metrics"))
+}
+
+/// The answer to a request over HTTP.
+pub(super) struct Answer {
+    pub(super) status: String,
+    /// The lines after the status.
+    pub(super) headers: String,
+    pub(super) content: Vec<u8>,
+}
+
+impl Answer {
+    /// The content as text. Bytes that are none are replaced.
+    pub(super) fn text(&self) -> Cow<'_, str> {
+        String::from_utf8_lossy(&self.content)
+    }
+}
+
+impl Member {
+    /// Starts a server alone.
+    pub(super) fn alone(
+        implementation: &Implementation,
+        with_metrics: bool,
+    ) -> anyhow::Result<Member> {
+        let (admin, metrics) = ports(with_metrics)?;
+        let server = Server::start(implementation, &setup(&admin, metrics.as_ref(), &[]))?;
+        Ok(Member { server, admin, metrics })
+    }
+
+    /// Asks the admin server.
+    pub(super) fn admin(&self, path: &str) -> anyhow::Result<Answer> {
+        ask(&self.admin, &format!("GET {path} HTTP/1.0"), &[])
+    }
+
+    /// Asks it for something that needs all permissions on `/`, which everybody has here. `line` is the
+    /// method and the path.
+    pub(super) fn admin_as_owner(&self, line: &str, content: &[u8]) -> anyhow::Result<Answer> {
+        let length = content.len();
+        let head = format!("{line} HTTP/1.0\r\nAuthorization: ip\r\nContent-Length: {length}");
+        ask(&self.admin, &head, content)
+    }
+
+    /// The page for Prometheus, if there is one.
+    pub(super) fn metrics(&self) -> anyhow::Result<Option<String>> {
+        let page = |port| ask(port, "GET /metrics HTTP/1.0", &[]);
+        let answer = self.metrics.as_ref().map(page).transpose()?;
+        Ok(answer.map(|answer| answer.text().into_owned()))
+    }
+
+    /// A line of `srvr`, after its name.
+    fn srvr(&self, name: &str) -> Option<String> {
+        let answer = four_letter_word(self.server.endpoint(), "srvr", TIMEOUT).ok()?;
+        answer.lines().find_map(|line| line.strip_prefix(name)).map(str::to_owned)
+    }
+}
+
+/// The members of an ensemble. Dropping it ends them.
+pub(super) struct Ensemble {
+    pub(super) members: Vec<Member>,
+    directory: PathBuf,
+    /// The lines that all members have in their configurations.
+    lines: Vec<String>,
+    /// The ports between the members, for as long as members may start again.
+    _reserved: Vec<(Port, Port)>,
+}
+
+impl Drop for Ensemble {
+    fn drop(&mut self) {
+        self.members.clear();
+        let _ = fs::remove_dir_all(&self.directory); // The end of a temporary directory.
+    }
+}
+
+impl Ensemble {
+    /// Starts two voters and an observer, which is the last member.
+    pub(super) fn start(
+        implementation: &Implementation,
+        with_metrics: bool,
+    ) -> anyhow::Result<Ensemble> {
+        let mut lines = vec!["initLimit=20".to_owned(), "syncLimit=8".to_owned()];
+        let mut reserved = Vec::new();
+        for (id, role) in [(1, ""), (2, ""), (3, ":observer")] {
+            let (quorum, election) = (Port::claim()?, Port::claim()?);
+            let (to_learners, to_voters) = (quorum.number(), election.number());
+            lines.push(format!("server.{id}=127.0.0.1:{to_learners}:{to_voters}{role}"));
+            reserved.push((quorum, election));
+        }
+        let directory = fresh_dir()?;
+        let mut ensemble = Ensemble { members: Vec::new(), directory, lines, _reserved: reserved };
+        for id in 1..=3 {
+            let data = ensemble.directory.join(format!("{id}/data"));
+            fs::create_dir_all(&data).with_context(|| data.display().to_string())?;
+            fs::write(data.join("myid"), id.to_string())?;
+            let (admin, metrics) = ports(with_metrics)?;
+            let setup = setup(&admin, metrics.as_ref(), &ensemble.lines);
+            let directory = ensemble.directory.join(id.to_string());
+            let server = Server::on_dir(&directory, implementation, &setup);
+            ensemble.members.push(Member { server, admin, metrics });
+        }
+        // None of them serves alone.
+        thread::scope(|scope| {
+            let starts: Vec<_> = ensemble
+                .members
+                .iter_mut()
+                .map(|member| scope.spawn(|| member.server.restart()))
+                .collect();
+            for start in starts {
+                start.join().map_err(|_| anyhow!("a thread has died"))??;
+            }
+            anyhow::Ok(())
+        })?;
+        Ok(ensemble)
+    }
+
+    /// Puts the members into the order of these roles.
+    pub(super) fn sort_by_role(&mut self, roles: &[&str]) -> anyhow::Result<()> {
+        let place_of = |member: &Member| {
+            let mode = member.srvr("Mode: ").unwrap_or_default();
+            roles.iter().position(|role| *role == mode)
+        };
+        self.members.sort_by_cached_key(place_of);
+        let is_there = self.members.iter().map(place_of).eq((0..roles.len()).map(Some));
+        ensure!(is_there, "the members do not have the roles {roles:?}");
+        Ok(())
+    }
+
+    /// Waits until all have applied the same transactions.
+    pub(super) fn await_same_zxid(&self) -> anyhow::Result<()> {
+        await_that("all members have the same zxid", || {
+            let zxids: Vec<_> = self.members.iter().map(|member| member.srvr("Zxid: ")).collect();
+            zxids.windows(2).all(|pair| pair.first() == pair.last())
+        })
+    }
+
+    /// Ends all but the last one, the observer, and waits until that has no role any more.
+    pub(super) fn leave_observer_alone(&mut self) -> anyhow::Result<&Member> {
+        let Some((observer, voters)) = self.members.split_last_mut() else { bail!("no members") };
+        for voter in voters {
+            voter.server.stop();
+        }
+        await_that("the observer notices that its leader is gone", || {
+            let answer = observer.admin("/commands/ruok");
+            answer.is_ok_and(|answer| answer.text().contains("not currently serving"))
+        })?;
+        Ok(observer)
+    }
+
+    /// Starts the second member again, a voter without a quorum, and waits until it serves read-only
+    /// clients. It gives them local sessions, because it could not give them others.
+    pub(super) fn serve_read_only(&mut self) -> anyhow::Result<&Member> {
+        let [_, member, ..] = self.members.as_mut_slice() else { bail!("no second member") };
+        let lines = [&self.lines[..], &["localSessionsEnabled=true".to_owned()]].concat();
+        let mut setup = setup(&member.admin, member.metrics.as_ref(), &lines);
+        setup.properties.push("readonlymode.enabled=true".to_owned());
+        let (directory, implementation) = (member.server.dir(), member.server.implementation());
+        member.server = Server::on_dir(directory, implementation, &setup);
+        member.server.restart()?;
+        let mode = member.srvr("Mode: ").unwrap_or_default();
+        ensure!(mode == "read-only", "a voter without a quorum has the mode {mode}");
+        await_that("the admin server knows the read-only server", || {
+            let answer = member.admin("/commands/ruok");
+            answer.is_ok_and(|answer| !answer.text().contains("not currently serving"))
+        })?;
+        Ok(member)
+    }
+}
+
+fn await_that(what: &str, mut is_so: impl FnMut() -> bool) -> anyhow::Result<()> {
+    let deadline = Instant::now() + TIMEOUT;
+    while !is_so() {
+        if Instant::now() > deadline {
+            bail!("{what}: not within {} s", TIMEOUT.as_secs());
+        }
+        thread::sleep(Duration::from_millis(20));
+    }
+    Ok(())
+}
+
+fn ports(with_metrics: bool) -> anyhow::Result<(Port, Option<Port>)> {
+    let metrics = with_metrics.then(Port::claim).transpose()?;
+    Ok((Port::claim()?, metrics))
+}
+
+fn setup(admin: &Port, metrics: Option<&Port>, more: &[String]) -> Setup {
+    let mut conf = vec![
+        "admin.enableServer=true".to_owned(),
+        "admin.serverAddress=127.0.0.1".to_owned(),
+        format!("admin.serverPort={}", admin.number()),
+        // Two snapshots in a row.
+        "admin.rateLimiterIntervalInMS=1".to_owned(),
+        "audit.enable=true".to_owned(),
+    ];
+    if let Some(port) = metrics {
+        conf.push(format!("metricsProvider.className={PROMETHEUS}"));
+        conf.push(format!("metricsProvider.httpPort={}", port.number()));
+    }
+    conf.extend_from_slice(more);
+    // Both log it as the user of the server itself.
+    Setup { conf, properties: vec!["user.name=operator".to_owned()], ..Setup::default() }
+}
+
+/// Sends a request with this head, without its last line break, and reads the answer to its end.
+#[expect(
+    clippy::indexing_slicing,
+    reason = "the content begins with the empty line that was found"
+)]
+fn ask(port: &Port, head: &str, content: &[u8]) -> anyhow::Result<Answer> {
+    const END: &[u8] = b"\r\n\r\n";
+    let mut connection = RawConnection::connect(port.addr(), TIMEOUT)?;
+    connection.send_bytes(&[head.as_bytes(), END, content].concat())?;
+    let answer = connection.read_to_end()?;
+    let end = answer.windows(END.len()).position(|bytes| bytes == END);
+    let (head, content) =
+        end.and_then(|end| answer.split_at_checked(end)).context("no answer of HTTP")?;
+    let head = String::from_utf8_lossy(head);
+    let (status, headers) = head.split_once("\r\n").unwrap_or((&head, ""));
+    Ok(Answer {
+        status: status.split(' ').nth(1).unwrap_or_default().to_owned(),
+        headers: headers.to_owned(),
+        content: content[END.len()..].to_vec(),
+    })
+}

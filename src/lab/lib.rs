@@ -1,0 +1,11 @@
+//! The laboratory: commands that measure, compare and stress servers. They meet a server only as a
+//! process, and use none of its code.
+
+pub mod bench;
+pub mod cluster;
+pub mod compare;
+pub mod soak;
+pub mod workload;
+
+use zabkeeper_base::{client, common, jute, metrics, proto, status};
+use zabkeeper_store::tree;

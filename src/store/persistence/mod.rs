@@ -1,0 +1,74 @@
+//! `org.apache.zookeeper.server.persistence`: transaction log and snapshots, byte-compatible with
+//! Java's in both directions.
+//!
+//! [`FileTxnSnapLog`] is a whole data directory. [`FileTxnLog`] appends to and reads logs,
+//! [`FileSnap`] writes and reads snapshots. Both use a [`disk::Disk`], which tests can simulate.
+//! All parts follow two rules: nothing is acknowledged before it is durable, directory entries
+//! included, and Java can read the files at any instant.
+
+mod apply_txn;
+pub mod disk;
+mod error;
+mod file_content;
+pub mod file_names;
+mod file_snap;
+mod file_txn_log;
+mod file_txn_snap_log;
+mod log_end;
+mod log_feed;
+mod log_index;
+mod log_reader;
+mod log_records;
+mod log_rest;
+mod log_scan;
+mod log_since_snapshot;
+mod log_survey;
+mod log_tail;
+mod mapped_file;
+mod options;
+mod purge_txn_log;
+mod read_ahead;
+pub mod real_disk;
+mod replaced;
+mod restore_marks;
+#[cfg(any(test, feature = "testing"))]
+pub mod sim_disk;
+pub mod snap_stream;
+mod snapshot_check;
+mod stream_mode;
+mod sync_mark;
+#[cfg(test)]
+mod testing;
+mod tree_snapshot;
+mod trial_disk;
+mod txn_log_iterator;
+
+pub use apply_txn::{apply_txn, change_sessions};
+pub use error::{PersistenceError, describe_position, packed_with};
+pub use file_content::FileContent;
+pub use file_snap::{
+    FileSnap, LoadedSnapshot, Sessions, SnapshotInfo, SnapshotSink, SnapshotSource,
+    SnapshotTrailer, TEMPORARY_PREFIX, read_snapshot,
+};
+pub use file_txn_log::{CommitReport, FileTxnLog, TxnLogOptions};
+pub use file_txn_snap_log::{
+    FileTxnSnapLog, ReplayedTxn, RestoreReport, RestoreTarget, SnapLogOptions, VERSION_DIR,
+};
+pub use log_index::LogIndex;
+pub use log_reader::{FILE_HEADER_BYTES, RECORD_BYTES_MAX, RECORD_HEAD_BYTES, RECORD_TRAILER};
+pub use log_records::LogRecords;
+pub use log_rest::{LogRest, find_log_rest};
+pub use log_scan::{LogScan, RawRecord, ScanError};
+pub use log_since_snapshot::LogSinceSnapshot;
+pub use log_survey::{LogSurvey, survey_log};
+pub use log_tail::{LogRecord, LogTail};
+pub use options::snap_log_options;
+pub use purge_txn_log::{RETAIN_COUNT_MIN, purge, purge_with};
+pub use replaced::{REPLACED_DIR, REPLACING_DIR};
+pub use restore_marks::{begin_restore, check_restored, end_restore, restored_at};
+pub use snap_stream::SnapReader;
+pub use snapshot_check::SnapshotCheck;
+pub use stream_mode::StreamMode;
+pub use tree_snapshot::TreeSnapshot;
+pub use trial_disk::{TrialChange, TrialDisk};
+pub use txn_log_iterator::{TornTail, TxnLogIterator};

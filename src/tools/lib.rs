@@ -1,0 +1,83 @@
+//! The offline tools, and the clients for four letter words and reconfigurations, each under the name
+//! of Java's script: `scripts/zk*.sh` call the subcommands in [`TOOLS`]. Their output and exit codes
+//! are Java's, unless the tool's file names a difference.
+//! `docs/TOOLS.md` has examples and lists the differences.
+//!
+//! The files may be damaged or malicious. So memory grows with the bytes that a file holds, never
+//! with a length that it claims, and nothing recurses.
+
+mod admin_client;
+mod backup;
+pub mod cli;
+mod client_login;
+mod connect_failure;
+mod default_parser;
+mod error;
+mod four_letter_word_main;
+mod help;
+mod host_and_port;
+mod java_flags;
+pub mod leader;
+mod log_chopper;
+mod new_file;
+mod output;
+mod purge_txn_log;
+mod reconfig;
+mod reconfig_options;
+mod scanner;
+mod snapshot_comparer;
+mod snapshot_file;
+mod snapshot_formatter;
+mod snapshot_recursive_summary;
+pub mod status;
+mod txn_log_toolkit;
+mod txn_log_verifier;
+mod txn_records;
+mod txn_text;
+
+use zabkeeper_base::{client, common, jute, proto};
+use zabkeeper_store::{persistence, tree};
+
+use std::ffi::OsString;
+
+pub use self::error::ToolError;
+use self::output::Output;
+use crate::common::os::exit_code::ExitCode;
+
+/// The function of a tool. An error that it returns is printed to standard error.
+type Run = fn(&[String], &mut Output) -> Result<ExitCode, ToolError>;
+
+/// The subcommands: Java's class names, in kebab case.
+const TOOLS: [(&str, Run); 9] = [
+    ("txn-log-toolkit", txn_log_toolkit::run),
+    ("snapshot-formatter", snapshot_formatter::run),
+    ("snapshot-comparer", snapshot_comparer::run),
+    ("snapshot-recursive-summary", snapshot_recursive_summary::run),
+    ("purge-txn-log", purge_txn_log::run),
+    ("four-letter-word", four_letter_word_main::run),
+    ("reconfig", reconfig::run),
+    ("backup", backup::backup),
+    ("restore", backup::restore),
+];
+
+/// Runs the tool with this name; `None` if there is none. Hides the log lines of shared parts,
+/// which are meant for a server's log.
+pub fn run(name: &str, args: impl Iterator<Item = OsString>) -> Option<std::process::ExitCode> {
+    let (_, run) = TOOLS.iter().find(|(tool, _)| *tool == name)?;
+    let args: Vec<String> = args.map(|arg| arg.to_string_lossy().into_owned()).collect();
+    let result = Output::stdout().map_err(ToolError::from).and_then(|mut out| {
+        let result = run(&args, &mut out);
+        // Keep the order of events: first the printed text, then the error.
+        let printed = out.finish();
+        let code = result?;
+        printed.map_err(|error| ToolError::unexpected(format!("standard output: {error}")))?;
+        Ok(code)
+    });
+    Some(match result {
+        Ok(code) => code.into(),
+        Err(error) => {
+            eprintln!("{error}");
+            error.exit_code().into()
+        }
+    })
+}
