@@ -251,6 +251,7 @@ pub fn run(choices: &[u8], lag: usize) -> Outcome {
         enforce_quota: choices.next() % 2 == 1,
         close_session_txn_enabled: choices.next() % 4 > 0,
         reconfig_enabled: false,
+        container_never_used_ms: 0,
         txn_bytes_max: 2 * 0xf_ffff,
         tree_max_bytes: None,
     };

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use crate::jute::Buffer;
-use crate::proto::{Acl, OpCode};
+use crate::proto::{Acl, OpCode, Zxid};
 
 /// A part of a restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,7 +27,12 @@ pub enum RestoreRequest {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
     /// Deletes a node without children.
-    Delete(String),
+    Delete {
+        /// The node.
+        path: String,
+        /// The last transaction before the comparison. A younger node is not the one that was meant.
+        compared_at: Zxid,
+    },
     /// Creates a node.
     Create(NodeImage),
     /// Sets data and its version.

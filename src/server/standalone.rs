@@ -99,7 +99,12 @@ pub fn start(
         }
         let last = Arc::new(FinalRequestProcessor::new(Arc::clone(server)));
         let sync = log_stage::start(server, log, last)?;
-        let options = PrepOptions::new(&config.data, &config.packets, config.reconfig_enabled);
+        let options = PrepOptions::new(
+            &config.data,
+            &config.packets,
+            &config.containers,
+            config.reconfig_enabled,
+        );
         let state = PrepState::new(last_zxid, options);
         let first = prep_request_processor::start(server, state, sync)?;
         Ok(StandaloneChain { server: Arc::clone(server), first })

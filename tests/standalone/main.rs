@@ -25,6 +25,7 @@ mod settings;
 mod signals;
 mod starts;
 mod storage_settings;
+mod sweeps;
 mod tls;
 mod tree_limit;
 mod words;

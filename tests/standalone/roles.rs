@@ -201,6 +201,7 @@ fn start_chain(server: &Arc<ZooKeeperServer>, log: &LogHolder) -> io::Result<Sta
         enforce_quota: false,
         close_session_txn_enabled: true,
         reconfig_enabled: false,
+        container_never_used_ms: 0,
         txn_bytes_max: 2 << 20,
         tree_max_bytes: None,
     };

@@ -288,7 +288,12 @@ impl LeaderChain {
             logger,
         ));
         let config = server.config();
-        let options = PrepOptions::new(&config.data, &config.packets, config.reconfig_enabled);
+        let options = PrepOptions::new(
+            &config.data,
+            &config.packets,
+            &config.containers,
+            config.reconfig_enabled,
+        );
         let state = PrepState::new(start, options);
         let first = prep_request_processor::start(server, state, proposal)?;
         Ok(LeaderChain { leader: Arc::clone(leader), tracker, first, commit_processor })

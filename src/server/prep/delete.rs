@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::changes::SharedPath;
-use super::{PendingNode, Preparation, check_and_inc_version, parent_path};
+use super::{Lifetime, PendingNode, Preparation, check_and_inc_version, parent_path};
 use crate::proto::messages::DeleteRequest;
 use crate::proto::txn::{DeleteTxn, Txn};
-use crate::proto::{Code, SessionId, perms};
+use crate::proto::{Code, EphemeralType, SessionId, perms};
 use crate::session::Owner;
 use crate::tree::{Counters, DataTree};
 
@@ -37,7 +37,12 @@ impl Preparation<'_, '_, '_> {
         if node.child_count > 0 {
             return Err(Code::NotEmpty);
         }
-        if self.is_ephemeral(&node) {
+        // The manager listed the node a while ago. A client may have refreshed or replaced it since.
+        let context = &*self.context;
+        let kind =
+            EphemeralType::of(node.stat.ephemeral_owner, context.tree.options().extended_types);
+        let never_used_ms = context.state.options.container_never_used_ms;
+        if !Lifetime::of(&node.stat, 0, kind).is_over(never_used_ms, context.wall_ms) {
             return Err(Code::BadVersion);
         }
         let parent = self.record_for_path(parent_path)?;

@@ -22,6 +22,7 @@ mod create;
 mod delete;
 mod digest;
 mod ensemble;
+mod lifetime;
 mod multi;
 mod quota;
 mod quota_log;
@@ -38,13 +39,14 @@ use std::sync::Arc;
 pub use changes::{OutstandingChanges, Pending, PendingNode};
 pub use delete::deletable_parent_path;
 pub use ensemble::{Ensemble, ReconfigRefusal};
+pub use lifetime::Lifetime;
 
 use log::Level;
 use quota_log::QuotaLog;
 use size_limit::SizeLimit;
 
 use crate::auth::AclPolicy;
-use crate::common::config::{DataSettings, PacketSettings};
+use crate::common::config::{ContainerSettings, DataSettings, PacketSettings};
 use crate::common::log::client_lines::{LineLimit, Shown};
 use crate::common::log::notes::Notes;
 use crate::common::millis::{ElapsedMs, WallMs};
@@ -65,6 +67,8 @@ pub struct PrepOptions {
     pub close_session_txn_enabled: bool,
     /// `reconfigEnabled`.
     pub reconfig_enabled: bool,
+    /// `znode.container.maxNeverUsedIntervalMs`.
+    pub container_never_used_ms: i64,
     /// See [`txn_bytes_max`].
     pub txn_bytes_max: usize,
     /// `treeMaxBytes`, if it is set.
@@ -74,11 +78,17 @@ pub struct PrepOptions {
 impl PrepOptions {
     /// Takes the options from these settings.
     #[must_use]
-    pub fn new(data: &DataSettings, packets: &PacketSettings, reconfig_enabled: bool) -> Self {
+    pub fn new(
+        data: &DataSettings,
+        packets: &PacketSettings,
+        containers: &ContainerSettings,
+        reconfig_enabled: bool,
+    ) -> Self {
         PrepOptions {
             enforce_quota: data.enforce_quota,
             close_session_txn_enabled: data.close_session_txn_enabled,
             reconfig_enabled,
+            container_never_used_ms: containers.max_never_used_interval_ms,
             txn_bytes_max: txn_bytes_max(packets),
             tree_max_bytes: data.tree_max_bytes,
         }

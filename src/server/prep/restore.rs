@@ -43,8 +43,11 @@ impl Preparation<'_, '_, '_> {
 
     fn restore_change(&mut self, change: &Change, txns: &mut Vec<Txn>) -> Result<(), Code> {
         match change {
-            Change::Delete(path) => {
+            Change::Delete { path, compared_at } => {
                 let node = self.record_for_path(path)?;
+                if node.stat.czxid > *compared_at {
+                    return Err(Code::BadVersion);
+                }
                 if node.child_count > 0 {
                     return Err(Code::NotEmpty);
                 }

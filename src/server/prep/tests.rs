@@ -98,6 +98,7 @@ impl Server {
             enforce_quota: false,
             close_session_txn_enabled: true,
             reconfig_enabled: false,
+            container_never_used_ms: 0,
             txn_bytes_max: 2 * 0xf_ffff,
             tree_max_bytes: None,
         };
@@ -410,7 +411,8 @@ fn delete_checks_in_javas_order() {
                 (delete_container("/m"), -101),
                 (delete_container("/a"), -111),
                 (delete_container("/e"), -103),
-                (delete_container("/a/0"), 0),
+                (delete_container("/a/0"), -103),
+                (delete("/a/0", 0), 0),
                 (delete("/a", 0), 0),
                 (delete("/a", 0), -101),
             ],

@@ -13,65 +13,22 @@ use crate::common::log::client_lines::Shown;
 use crate::common::millis::WallMs;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::thread::{self, StoppableThread};
-use crate::proto::EphemeralType;
+use crate::prep::Lifetime;
 use crate::tree::{DataTree, NodeRef};
 
 /// The paths of the nodes to be deleted at `now_ms`: empty containers that had
 /// children, and TTL nodes whose time is over.
 #[must_use]
 pub fn candidates(tree: &DataTree, settings: &ContainerSettings, now_ms: WallMs) -> Vec<String> {
-    let is_spent = |node: NodeRef<'_>| Lifetime::of(node).is_spent_container(settings, now_ms);
-    let is_expired = |node: NodeRef<'_>| Lifetime::of(node).is_expired_ttl(now_ms);
+    let is_due = |node: NodeRef<'_>| {
+        let lifetime =
+            Lifetime::of(&node.stat_persisted(), node.child_count(), node.ephemeral_type());
+        lifetime.is_over(settings.max_never_used_interval_ms, now_ms)
+    };
     let mut paths = tree.containers();
-    paths.retain(|path| tree.node(path).is_some_and(is_spent));
-    paths.extend(tree.ttls().into_iter().filter(|path| tree.node(path).is_some_and(is_expired)));
+    paths.extend(tree.ttls());
+    paths.retain(|path| tree.node(path).is_some_and(is_due));
     paths
-}
-
-/// The fields of a container or TTL node that decide about its deletion.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Lifetime {
-    child_count: usize,
-    ephemeral_type: EphemeralType,
-    ephemeral_owner: i64,
-    /// The stored value: the number of children ever created.
-    cversion: i32,
-    mtime_ms: i64,
-}
-
-impl Lifetime {
-    fn of(node: NodeRef<'_>) -> Lifetime {
-        let stat = node.stat_persisted();
-        Lifetime {
-            child_count: node.child_count(),
-            ephemeral_type: node.ephemeral_type(),
-            ephemeral_owner: stat.ephemeral_owner,
-            cversion: stat.cversion,
-            mtime_ms: stat.mtime,
-        }
-    }
-
-    /// Whether to delete a container: it had children and has none now. A container that never had
-    /// any stays for its creator, unless a time limit is set.
-    fn is_spent_container(&self, settings: &ContainerSettings, now_ms: WallMs) -> bool {
-        let limit_ms = settings.max_never_used_interval_ms;
-        self.child_count == 0
-            && (self.cversion > 0 || (limit_ms != 0 && self.age_ms(now_ms) > limit_ms))
-    }
-
-    /// Whether to delete a TTL node: it has no children, and its data has not changed for its time
-    /// to live.
-    fn is_expired_ttl(&self, now_ms: WallMs) -> bool {
-        let ttl_ms = EphemeralType::ttl_of(self.ephemeral_owner);
-        self.child_count == 0
-            && self.ephemeral_type == EphemeralType::Ttl
-            && ttl_ms != 0
-            && self.age_ms(now_ms) > ttl_ms
-    }
-
-    fn age_ms(&self, now_ms: WallMs) -> i64 {
-        now_ms.0.wrapping_sub(self.mtime_ms)
-    }
 }
 
 /// The server, as a [`ContainerManager`] uses it. Called on the manager's thread.
@@ -154,41 +111,6 @@ mod tests {
             max_per_minute: 60_000,
             max_never_used_interval_ms,
         }
-    }
-
-    fn node(child_count: usize, cversion: i32, ephemeral_owner: i64) -> Lifetime {
-        let types = ExtendedTypes { enabled: true, emulate_353: false };
-        let ephemeral_type = EphemeralType::of(ephemeral_owner, types);
-        Lifetime { child_count, ephemeral_type, ephemeral_owner, cversion, mtime_ms: 1000 }
-    }
-
-    #[test]
-    fn containers_go_when_their_last_child_has_gone() {
-        let check = |child_count, cversion, limit_ms, now_ms, expected| {
-            let node = node(child_count, cversion, EphemeralType::CONTAINER_OWNER);
-            assert_eq!(node.is_spent_container(&settings(limit_ms), WallMs(now_ms)), expected);
-        };
-        check(0, 1, 0, 1000, true);
-        check(1, 1, 0, 1000, false);
-        check(0, 0, 0, i64::MAX, false);
-        check(0, 0, 500, 1500, false);
-        check(0, 0, 500, 1501, true);
-        check(1, 0, 500, 1501, false);
-        // The counter of created children wraps.
-        check(0, -1, 0, 1000, false);
-    }
-
-    #[test]
-    fn ttl_nodes_go_when_they_were_not_set_for_their_time() {
-        let check = |child_count, ttl, now_ms, expected| {
-            let node = node(child_count, 0, EphemeralType::ttl_owner(ttl).unwrap());
-            assert_eq!(node.is_expired_ttl(WallMs(now_ms)), expected);
-        };
-        check(0, 500, 1500, false);
-        check(0, 500, 1501, true);
-        check(1, 500, 1501, false);
-        assert!(!node(0, 0, EphemeralType::CONTAINER_OWNER).is_expired_ttl(WallMs(i64::MAX)));
-        assert!(!node(0, 0, 0xff << 56).is_expired_ttl(WallMs(i64::MAX)));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::check::{acl_bytes, data_bytes, join, path_bytes, txn_capacity};
 use crate::jute::Buffer;
-use crate::proto::{Acl, EphemeralType, StatPersisted};
+use crate::proto::{Acl, EphemeralType, StatPersisted, Zxid};
 use crate::restore_request::{Change, NodeImage, RestoreRequest};
 use crate::state::zk_database::ZkDatabase;
 use crate::tree::quotas::{CONFIG_NODE, PROC_ZOOKEEPER, QUOTA_ZOOKEEPER, STAT_NODE};
@@ -65,6 +65,7 @@ type Sink<'s> = &'s mut dyn FnMut(RestoreRequest) -> io::Result<()>;
 pub(super) struct Differences<'a> {
     wanted: &'a DataTree,
     db: &'a ZkDatabase,
+    began_at: Zxid,
     changes: Vec<Change>,
     bytes: usize,
     bytes_max: usize,
@@ -79,7 +80,8 @@ impl<'a> Differences<'a> {
         txn_bytes_max: usize,
     ) -> Differences<'a> {
         let bytes_max = txn_capacity(txn_bytes_max).min(BYTES_MAX);
-        Differences { wanted, db, changes: Vec::new(), bytes: 0, bytes_max, count: 0 }
+        let began_at = db.last_processed_zxid();
+        Differences { wanted, db, began_at, changes: Vec::new(), bytes: 0, bytes_max, count: 0 }
     }
 
     /// Deletes the nodes that the snapshot does not have, deepest ones first. Returns the number of
@@ -116,7 +118,7 @@ impl<'a> Differences<'a> {
             at += 1;
         }
         for path in paths.into_iter().rev() {
-            self.add(path_bytes(&path), Change::Delete(path), sink)?;
+            self.add(path_bytes(&path), Change::Delete { path, compared_at: self.began_at }, sink)?;
         }
         Ok(())
     }
@@ -300,7 +302,7 @@ mod tests {
     use crate::proto::txn::{
         CreateContainerTxn, CreateTtlTxn, CreateTxn, SetAclTxn, SetDataTxn, Txn,
     };
-    use crate::proto::{Code, SessionId, TxnLogEntry, Zxid, perms};
+    use crate::proto::{Code, SessionId, TxnLogEntry, perms};
     use crate::request_body::RequestBody;
     use crate::session::Owner;
     use crate::tree::{NoWatches, TreeOptions};
@@ -415,7 +417,7 @@ mod tests {
             let providers = ProviderRegistry::new(&AuthSettings::default(), &metrics).unwrap();
             let acl_policy = AclPolicy::new(Arc::new(providers), false);
             let (data, packets) = (DataSettings::default(), PacketSettings::default());
-            let options = PrepOptions::new(&data, &packets, false);
+            let options = PrepOptions::new(&data, &packets, &Default::default(), false);
             let state = PrepState::new(db.last_processed_zxid(), options);
             let changes = OutstandingChanges::default();
             Leader { db, state, changes, acl_policy, metrics, deleted: Vec::new() }
@@ -424,7 +426,7 @@ mod tests {
 
     impl Chain for Leader<'_> {
         fn send(&mut self, request: RestoreRequest) -> io::Result<()> {
-            let is_delete = |change: &Change| matches!(change, Change::Delete(_));
+            let is_delete = |change: &Change| matches!(change, Change::Delete { .. });
             self.deleted.push(
                 matches!(&request, RestoreRequest::Changes(all) if all.iter().any(is_delete)),
             );
@@ -619,6 +621,22 @@ mod tests {
                 assert_eq!((node.data(), node.acl()), (expected.data(), expected.acl()));
             }
         }
+    }
+
+    #[test]
+    fn a_node_that_replaces_a_listed_one_is_not_deleted() {
+        let db = ZkDatabase::new(tree_of(&nodes(&[("/lock", "", 0, 'p')])), HashMap::new());
+        let (wanted, mut listed) = (tree_of(&Nodes::new()), Vec::new());
+        let mut keep = |request| {
+            listed.push(request);
+            Ok(())
+        };
+        Differences::new(&wanted, &db, txn_bytes_max()).delete_others(&mut keep).unwrap();
+        let later = nodes(&[("/a", "", 0, 'p'), ("/lock", "", 0, 'e')]);
+        let db = ZkDatabase::new(tree_of(&later), HashMap::new());
+        assert_eq!(listed.len(), 1);
+        Leader::new(&db).send(listed.remove(0)).unwrap();
+        assert_eq!(nodes_of(&db.tree()), later);
     }
 
     #[test]

@@ -46,6 +46,7 @@ fn java_writes_some_characters_longer_than_they_came() {
 fn only_the_server_itself_deletes_containers() {
     let mut server = Server::new(0);
     assert_eq!(server.code(create_container("/c", 4)), 0);
+    server.state.options.container_never_used_ms = i64::MIN;
     let body = delete_container("/c");
     let mut ask = |session, owner| {
         let mut context = PrepContext {
