@@ -195,6 +195,9 @@ struct Sessions {
 }
 
 impl PrepSessions for Sessions {
+    fn move_session(&self, _: SessionId, _: Zxid) -> Result<(), Code> {
+        Err(Code::Unimplemented)
+    }
     fn check_session(&self, session: SessionId, _: Owner) -> Result<(), Code> {
         if self.closing.borrow().contains(&session) { Err(Code::SessionExpired) } else { Ok(()) }
     }

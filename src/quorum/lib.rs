@@ -5,6 +5,7 @@
 
 pub mod activated_config;
 pub mod auth;
+mod client_hold;
 pub mod commit_processor;
 pub mod config_files;
 mod config_writer;

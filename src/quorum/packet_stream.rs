@@ -80,6 +80,12 @@ pub enum PacketType {
     Paused = 105,
     /// Our own type, the last packet of a hand-over: | long id of the next leader |.
     NextLeader = 106,
+    /// Our own type, from a leader that logs the moves of sessions: how long the learner may hold its
+    /// clients, | int ms after a failure | int ms in a hand-over |.
+    HoldTimes = 107,
+    /// Our own type, from a learner: the connections that it has kept from its last role, each as
+    /// | long session | long zxid of the session's move to it |.
+    KeptSessions = 108,
 }
 
 impl PacketType {
@@ -115,6 +121,8 @@ impl PacketType {
             PacketType::Pause,
             PacketType::Paused,
             PacketType::NextLeader,
+            PacketType::HoldTimes,
+            PacketType::KeptSessions,
         ];
         if let Some(found) = of_our_own.into_iter().find(|kind| kind.as_i32() == value) {
             return Some(found);

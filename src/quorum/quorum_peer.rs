@@ -26,12 +26,12 @@ use super::reconfiguration::{Activated, Reconfiguration};
 use super::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
 use super::zab::divergence::DivergenceState;
 use super::zab::election_replies::LookingVoter;
+use super::zab::hold_times::HoldTimes;
 use super::zab::learner_masters::LearnerMasters;
 use super::zab::{Membership, ServerState, Vote};
 use crate::common::config::{
     ClientAuth, LeaderPriority, LearnerType, QuorumSettings, ServerConfig,
 };
-use crate::common::millis::ElapsedMs;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::ServerListener;
@@ -41,7 +41,6 @@ use crate::persistence::real_disk::RealDisk;
 use crate::persistence::{FileSnap, PersistenceError, VERSION_DIR};
 use crate::proto::{Epoch, ServerId, Zxid};
 use crate::server::cnxn::client_ports::ClientPorts;
-use crate::server::cnxn::hold::HoldLimits;
 use crate::server::cnxn::server_slot::ServerSlot;
 use crate::server::live_settings::LiveQuorumSettings;
 use crate::server::state::server_role::ServerRole;
@@ -110,6 +109,7 @@ pub struct QuorumPeer {
     learner_masters: Mutex<LearnerMasters>,
     /// The leader's callback for voters that look for another leader.
     on_looking_voter: Mutex<Option<OnLookingVoter>>,
+    last_served: Mutex<(Epoch, HoldTimes)>,
     metrics: Arc<ServerMetrics>,
     listener: Arc<dyn ServerListener>,
     server_slot: Arc<ServerSlot>,
@@ -157,6 +157,7 @@ impl QuorumPeer {
             divergence: Mutex::new(Rank::Leaf, DivergenceState::default()),
             learner_masters: Mutex::new(Rank::Leaf, LearnerMasters::default()),
             on_looking_voter: Mutex::new(Rank::Leaf, None),
+            last_served: Mutex::new(Rank::Leaf, (Epoch(-1), HoldTimes::default())),
             metrics: parts.metrics,
             listener: parts.listener,
             server_slot: parts.server_slot,
@@ -412,19 +413,9 @@ impl QuorumPeer {
         &self.server_slot
     }
 
-    /// How long clients may be held from now on; `None` if their connections have to be closed.
-    /// `heard_ms` is when the leader was last heard, or on a leader its quorum.
-    pub fn hold_limits(&self, heard_ms: ElapsedMs) -> Option<HoldLimits> {
-        let hold_ms = i64::from(self.settings.maintenance.hold_time_ms);
-        let (until_ms, tick_ms) = (time::elapsed_ms() + hold_ms, self.tick_time_ms().into());
-        (hold_ms > 0 && self.is_running()).then_some(HoldLimits { until_ms, heard_ms, tick_ms })
-    }
-
-    /// Holds the clients while the present role ends in order: requests in flight are still answered.
-    /// Returns false if clients are not held.
-    pub fn pause_clients(&self, heard_ms: ElapsedMs) -> bool {
-        let limits = self.hold_limits(heard_ms);
-        limits.inspect(|limits| self.server_slot.pause(*limits)).is_some()
+    /// The epoch in which this server served last, and how long it could hold its clients then.
+    pub(crate) fn last_served(&self) -> &Mutex<(Epoch, HoldTimes)> {
+        &self.last_served
     }
 
     /// The server of the present role, if that serves.

@@ -14,6 +14,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::client_hold;
 use super::peer_state::ZabState;
 use super::quorum_database::QuorumDatabase;
 use super::quorum_peer::QuorumPeer;
@@ -165,6 +166,7 @@ fn run(
             continue;
         }
         log::warn!("PeerState set to LOOKING");
+        client_hold::election_begins(peer);
         if state == ServerState::Observing {
             // A random delay, because observers lose their leader all at once.
             let bound_ms = peer.live_settings().observer_election_delay_ms.get();

@@ -1,7 +1,8 @@
 //! Carries the connections of a member from one role to the next. Java closes them all.
 //!
 //! A client may keep its connection if nothing of it is in doubt: each write that was handled has
-//! its answer, and no event is missing. `docs/MAINTENANCE.md` has the argument.
+//! its answer, no event is missing, and its session has not moved. `docs/internals/REPLICATION.md`
+//! has the argument.
 
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use crate::common::millis::ElapsedMs;
 use crate::common::time;
 use crate::jute::Jute;
 use crate::session::{Owner, Session};
-use crate::tree::HeldChanges;
+use crate::tree::DataTree;
 
 /// Called when the chain of a paused server has ended. Returns the requests that the next role can
 /// handle again, because they change nothing.
@@ -68,7 +69,7 @@ pub(super) fn resume(server: &ZooKeeperServer, is_in_time: bool) {
     let (mut kept, mut closed) = (0, 0);
     for cnxn in server.cnxns().all().iter().filter(|cnxn| !cnxn.outbox().is_closed()) {
         let Some(session) = cnxn.session() else { continue };
-        let may_stay = changes.as_ref().is_some_and(|it| is_still_here(cnxn, session, it, now_ms));
+        let may_stay = changes.is_some() && is_still_here(cnxn, session, &tree, now_ms);
         if may_stay && adopt(server, session) {
             kept += 1;
         } else {
@@ -94,27 +95,19 @@ pub(super) fn resume(server: &ZooKeeperServer, is_in_time: bool) {
     }
 }
 
-/// Whether nothing says that the client has left. The new leader does not know where sessions were,
-/// so it would accept a late request from a connection that its client has given up.
-fn is_still_here(
-    cnxn: &ServerCnxn,
-    session: &Session,
-    changes: &HeldChanges,
-    now_ms: ElapsedMs,
-) -> bool {
-    // Clients give up after two thirds of their timeout without an answer.
+/// Whether the session is still on this connection, by the history up to here. The leader refuses
+/// the connection's writes if the session moves later.
+fn is_still_here(cnxn: &ServerCnxn, session: &Session, tree: &DataTree, now_ms: ElapsedMs) -> bool {
+    // Clients give up after two thirds of their timeout without an answer. Keeping such a connection
+    // would extend the session of a client that may be dead.
     let has_waited_too_long = session.deadline_ms() - now_ms <= i64::from(session.timeout_ms() / 3);
-    let has_written_elsewhere = cnxn.has_written_elsewhere() || changes.has_written(session.id());
-    !(cnxn.is_stale()
-        || session.is_closing()
-        || session.has_moved()
-        || has_written_elsewhere
-        || has_waited_too_long)
+    let has_moved =
+        session.has_moved() || tree.has_session_moved_after(session.id(), session.moved_at());
+    !(cnxn.is_stale() || session.is_closing() || has_moved || has_waited_too_long)
 }
 
 fn adopt(server: &ZooKeeperServer, session: &Arc<Session>) -> bool {
-    // As after any election, the session's next write tells the leader where it is.
-    session.set_owner(Owner::Unclaimed);
+    session.set_owner(Owner::Me);
     // A global session that has ended meanwhile has a transaction, and does not come here.
     let is_global = server.db().session_timeout_ms(session.id()).is_some();
     server.tracker().adopt_session(session, is_global)

@@ -26,6 +26,8 @@ macro_rules! request_body {
                 timeout_ms: i32,
             },
             CloseSession,
+            /// A leader logs that a client has reconnected. Nobody else can send it.
+            MoveSession,
             /// The body of this operation cannot be decoded. The answer is `MarshallingError`.
             Malformed(OpCode),
             /// A part of a snapshot that the server restores. Nobody else can send it.
@@ -60,6 +62,7 @@ macro_rules! request_body {
                     $($(RequestBody::$name { .. } => OpCode::$name,)*)*
                     RequestBody::CreateSession { .. } => OpCode::CreateSession,
                     RequestBody::CloseSession => OpCode::CloseSession,
+                    RequestBody::MoveSession => OpCode::Error,
                     RequestBody::Restore(request) => request.op_code(),
                     RequestBody::Malformed(op) => *op,
                     RequestBody::Unknown(_) => return None,
@@ -111,7 +114,8 @@ impl RequestBody {
     /// Whether it becomes a transaction (`Request.isQuorum` without sync).
     pub fn is_write(&self) -> bool {
         self.op_code().is_some_and(|op| {
-            op.is_change() || matches!(op, OpCode::CreateSession | OpCode::CloseSession)
+            op.is_change()
+                || matches!(op, OpCode::CreateSession | OpCode::CloseSession | OpCode::Error)
         })
     }
 

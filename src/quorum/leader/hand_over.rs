@@ -23,6 +23,7 @@ use super::hand_over_steps::{
 use super::leader::Leader;
 use super::learner_link::LearnerLink;
 use super::learner_master::LearnerMaster;
+use crate::client_hold;
 use crate::peer_state::ZabState;
 use crate::proto::ServerId;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
@@ -88,7 +89,8 @@ pub(super) fn prepare(
     log::info!("Handing over the leadership: {}", describe(cause));
     ensure_transaction(leader, server);
     let are_learners_paused = leader.learners.pause(peer.metrics());
-    let is_holding = peer.pause_clients(leader.quorum_heard_ms());
+    let hold_ms = leader.learners.hold_times().hand_over_ms;
+    let is_holding = client_hold::pause(peer, hold_ms, leader.quorum_heard_ms());
     let is_quiet = || !is_holding || (!peer.server_slot().is_working() && has_answered_all(server));
     wait_until(STEP_TIMEOUT, || is_quiet() && are_learners_paused());
     leader.broadcast.stop_proposing();
@@ -131,7 +133,7 @@ pub(super) fn finish(leader: &Leader, server: &ZooKeeperServer, successor: Succe
         }
     };
     release_learners(leader, FLUSH_TIMEOUT);
-    if peer.settings().maintenance.hold_time_ms == 0 {
+    if !peer.server_slot().is_holding() {
         server.await_replies(leader.broadcast.last_committed(), FLUSH_TIMEOUT);
     }
     why
@@ -139,7 +141,8 @@ pub(super) fn finish(leader: &Leader, server: &ZooKeeperServer, successor: Succe
 
 /// Sends the last packets to the learners before they lose their leader.
 pub(super) fn release_learners(leader: &Leader, timeout: Duration) {
-    leader.peer().pause_clients(leader.quorum_heard_ms());
+    let hold_ms = leader.learners.hold_times().failure_ms;
+    client_hold::pause(leader.peer(), hold_ms, leader.quorum_heard_ms());
     let learners = leader.learners.all();
     learners.iter().for_each(|link| link.close_after_flush());
     wait_until(timeout, || learners.iter().all(|link| link.is_closed()));

@@ -7,6 +7,8 @@ use crate::common::config::LeaderPriority;
 pub struct HandOverState {
     /// Set from UPTODATE on, if the learner knows hand-overs.
     pub priority: Option<LeaderPriority>,
+    /// Whether it is told how long it may hold its clients.
+    pub gets_hold_times: bool,
     /// Whether it has answered PAUSE.
     pub is_paused: bool,
     /// Whether it has said that it is about to stop.

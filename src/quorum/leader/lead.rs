@@ -20,6 +20,7 @@ use super::leader_zookeeper_server;
 use super::learner_cnx_acceptor::{self, LearnerCnxAcceptor};
 use super::learner_master::{EpochMaster, LearnerError, LearnerMaster};
 use super::txn_log_source::TxnLogSource;
+use crate::client_hold;
 use crate::common::time;
 use crate::config_writer::ConfigWriter;
 use crate::peer_state::ZabState;
@@ -110,6 +111,7 @@ fn lead_with(
         shut_down(leader, &mut acceptor, &error.to_string());
         return Err(error.into());
     }
+    client_hold::role_begins(leader.peer(), start.epoch(), leader.sessions.logs_moves());
     let log = match leader_zookeeper_server::start(leader, start, database.snap_log) {
         Ok(mut server) => {
             leader.peer().state().update_election_vote(start.epoch());
@@ -119,7 +121,8 @@ fn lead_with(
                 Ok(writer) => tick(leader, &mut acceptor, server.server(), start, writer, events),
                 Err(error) => error.to_string(),
             };
-            server.hold_clients(leader.peer().hold_limits(leader.quorum_heard_ms()));
+            let (times, heard_ms) = (leader.learners.hold_times(), leader.quorum_heard_ms());
+            server.hold_clients(client_hold::role_ends(leader.peer(), times, heard_ms));
             shut_down(leader, &mut acceptor, &why);
             server.shutdown()
         }
@@ -301,6 +304,8 @@ impl PendingReports {
 /// Brings files and all ports to the active configuration.
 fn settle(leader: &Leader, acceptor: &mut LearnerCnxAcceptor, writer: &ConfigWriter) {
     writer.write_members();
+    let membership = leader.peer().membership();
+    leader.learners.retain_voters(|sid| membership.is_voter(sid), leader.peer().metrics());
     leader.peer().reconfiguration().settle_ports();
     move_listeners(leader, acceptor);
 }

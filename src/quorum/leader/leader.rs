@@ -22,6 +22,7 @@ use super::learner_sync_throttler::{LearnerSyncThrottler, SyncType};
 use super::learners::Learners;
 use super::tree_poll::TreePoll;
 use super::txn_log_source::TxnLogSource;
+use crate::client_hold;
 use crate::client_line;
 use crate::commit_processor::CommitProcessor;
 use crate::common::millis::ElapsedMs;
@@ -38,6 +39,7 @@ use crate::tree::SnapshotWalk;
 use crate::zab::ack_connections::AckStatus;
 use crate::zab::divergence::{TreeDigest, TreeVote};
 use crate::zab::epoch::StateSummary;
+use crate::zab::hold_times::HoldTimes;
 use crate::zab::sync_plan::{SyncOptions, SyncPacket};
 use crate::zab::unconfirmed_syncs::NumberedSync;
 
@@ -83,11 +85,15 @@ impl Leader {
     ) -> Arc<Leader> {
         let (db, live) = (&database.db, peer.live_settings());
         let throttler = LearnerSyncThrottler::new;
+        let (hold_ms, learners) = (client_hold::own_hold_ms(peer), Learners::default());
+        if hold_ms > 0 {
+            learners.allow_hold(HoldTimes::both(hold_ms), peer.metrics());
+        }
         Arc::new(Leader {
             epoch: EpochGate::new(peer, summary),
             broadcast: Broadcast::new(peer, db, database.last_txn_zxid(), events),
-            learners: Learners::default(),
-            sessions: LearnerSessions::new(peer.metrics()),
+            learners,
+            sessions: LearnerSessions::new(peer.metrics(), hold_ms > 0),
             tree_poll: TreePoll::new(peer, db, has_changed_tree),
             txn_log_source,
             snapshot_required: Mutex::new(Rank::Leaf, BTreeSet::new()),

@@ -20,8 +20,10 @@ use super::leader::Leader;
 use super::learner_link::LearnerLink;
 use super::proposal_request_processor::ProposalRequestProcessor;
 use super::to_be_applied_request_processor::ToBeAppliedRequestProcessor;
+use crate::client_hold;
 use crate::commit_processor::CommitProcessor;
 use crate::common::thread::ServerListener;
+use crate::common::time;
 use crate::metrics::{Gauges, MetricValue};
 use crate::persistence::FileTxnSnapLog;
 use crate::proto::{Code, ServerId, SessionId, Zxid};
@@ -42,6 +44,7 @@ use crate::server::state::server_stats::BufferSizes;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::session::leader_session_tracker::LeaderSessionTracker;
 use crate::txn_logger::TxnLogger;
+use crate::zab::hold_times::{self, SessionHome};
 use crate::zab::successor::Cause;
 use zabkeeper_store::session::{
     Owner, Session, SessionExpirer, SessionTracker, SessionTrackerSettings, SessionTrackerThread,
@@ -121,21 +124,23 @@ impl ServerRole for LeaderRole {
         timeout_ms: i32,
     ) -> Revalidation {
         let tracker = &self.tracker;
-        if tracker.touch(id, timeout_ms) && tracker.set_owner(id, Owner::Me).is_ok() {
+        let is_logged = self.leader.sessions.logs_moves() && tracker.is_global_session(id);
+        if !is_logged && tracker.touch(id, timeout_ms) && tracker.set_owner(id, Owner::Me).is_ok() {
             // The session has just ended, so answer as if it had ended before.
             return tracker.session(id).map_or(Revalidation::Invalid, Revalidation::Valid);
         }
         if !tracker.is_global_session(id) {
             return Revalidation::Invalid;
         }
-        // The session is closing. Answer the client when that is committed.
+        // Answer the client when its move is committed, or the closeSession of a closing session.
         let (server, cnxn) = (self.server.get().cloned().unwrap_or_default(), Arc::clone(cnxn));
-        let answer = move |_| {
+        let answer = move |moved_at: Option<Zxid>| {
             if let Some(server) = server.upgrade() {
-                finish_session_init(&server, &cnxn, id, None);
+                let session = moved_at.and_then(|_| server.tracker().session(id));
+                finish_session_init(&server, &cnxn, id, session);
             }
         };
-        tracker.wait_for_end(id, Box::new(answer));
+        self.leader.sessions.revalidate(id, timeout_ms, Owner::Me, Box::new(answer));
         Revalidation::Later
     }
 
@@ -209,7 +214,7 @@ impl ServerRole for LeaderRole {
     }
 }
 
-/// Expires sessions only while the leader hears of a quorum.
+/// Expires sessions only while the leader hears of a quorum, and later if their connections may be held.
 struct LeaderExpirer {
     leader: Arc<Leader>,
     server: Arc<dyn SessionExpirer>,
@@ -221,7 +226,24 @@ impl SessionExpirer for LeaderExpirer {
     }
 
     fn may_expire(&self) -> bool {
-        self.leader.has_live_quorum()
+        // In a hand-over no member reads its clients' pings.
+        self.leader.has_live_quorum() && !self.leader.peer().server_slot().is_holding()
+    }
+
+    fn grace_ms(&self, session: &Session) -> i64 {
+        let peer = self.leader.peer();
+        // A learner answers a PING every half tick.
+        let since_ms = time::elapsed_ms() + -i64::from(peer.tick_time_ms());
+        let home = match session.owner() {
+            _ if peer.settings().is_like_java() => SessionHome::Serving,
+            Owner::Me => SessionHome::Serving,
+            Owner::Unclaimed => SessionHome::Unknown,
+            owner @ Owner::Learner(_) => match self.leader.learners.owner(owner) {
+                Some(link) if link.last_heard_ms() >= since_ms => SessionHome::Serving,
+                _ => SessionHome::Lost,
+            },
+        };
+        hold_times::grace_ms(home, client_hold::own_hold_ms(peer), session.timeout_ms())
     }
 }
 

@@ -42,11 +42,12 @@ use crate::peer_state::ZabState;
 use crate::proto::{Epoch, ServerId, SessionId, Zxid};
 use crate::zab::divergence::TreeVote;
 use crate::zab::epoch::StateSummary;
+use crate::zab::hold_times::HoldTimes;
 use crate::zab::proposals::LearnerAcks;
 
 /// From this version on learners receive the epoch before they report their state.
 const PROTOCOL_VERSION: i32 = 0x10000;
-/// The limit on packets before the introduction. No more than 22 bytes are useful.
+/// The limit on packets before the introduction. No more than 26 bytes are useful.
 const INTRODUCTION_LIMITS: Limits = Limits { buffer_bytes_max: 1024 };
 /// A larger buffer for requests is freed when they are submitted.
 const KEEP_BYTES_MAX: usize = 512 << 10;
@@ -84,6 +85,8 @@ struct Introduction {
     config_version: Zxid,
     /// Only a learner that knows hand-overs names one.
     priority: Option<LeaderPriority>,
+    /// Its `leaderChange.holdTime`, if it logs moves and extends sessions when it leads.
+    hold_ms: Option<i32>,
 }
 
 impl LearnerHandler {
@@ -149,6 +152,9 @@ impl LearnerHandler {
         self.synced(kind, slot)?;
         self.master.epochs().wait_for_startup()?;
         self.keep_stopping_learner();
+        if learner.hold_ms.is_some() {
+            self.master.learners().tell_hold_times(&self.link);
+        }
         log::debug!("Sending UPTODATE message to {}", learner.sid);
         let packet = PacketType::UpToDate.packet(Zxid::NONE, None);
         self.link.send(OutPacket::Other(packet), self.master.peer().metrics());
@@ -213,11 +219,12 @@ impl LearnerHandler {
             accepted: packet.zxid,
             config_version: Zxid(0),
             priority: None,
+            hold_ms: None,
         };
         match &packet.data {
             None => learner.sid = self.master.learners().next_follower_counter(),
             Some(data) => {
-                // 8, 12 or 20 bytes, depending on the learner's version. Ours add two.
+                // 8, 12 or 20 bytes, depending on the learner's version. Ours add six.
                 let mut input = Input::unbounded(data);
                 if let Ok(sid) = input.read_i64() {
                     learner.sid = ServerId(sid);
@@ -240,6 +247,8 @@ impl LearnerHandler {
                                 input.rest().first().copied().and_then(LeaderPriority::from_u8);
                             self.link.hand_over().lock().is_stopping =
                                 input.rest().get(1) == Some(&1);
+                            let hold = input.rest().get(2..).and_then(<[u8]>::first_chunk);
+                            learner.hold_ms = hold.copied().map(i32::from_be_bytes);
                         }
                     }
                 }
@@ -263,6 +272,10 @@ impl LearnerHandler {
         }
         self.master.epochs().learner(learner.sid, learner_type, learner.config_version);
         self.link.set_learner(learner.sid, learner_type);
+        if learner_type == LearnerType::Participant && membership.is_voter(learner.sid) {
+            let allows = HoldTimes::of_voter(learner.hold_ms, learner.priority.is_some());
+            self.master.learners().note_voter(learner.sid, allows, self.master.peer().metrics());
+        }
         Ok(learner)
     }
 
@@ -472,6 +485,9 @@ impl LearnerHandler {
                 let session = SessionId(input.read_i64().map_err(malformed)?);
                 let timeout_ms = input.read_i32().map_err(malformed)?;
                 self.master.sessions().revalidate_session(&self.link, session, timeout_ms);
+            }
+            Some(PacketType::KeptSessions) => {
+                self.master.sessions().claim_sessions(&self.link, data)?
             }
             Some(PacketType::Request) => {
                 taken.requests.extend_from_slice(packet.bytes);

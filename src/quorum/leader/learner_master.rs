@@ -11,7 +11,7 @@ use super::learner_sync_throttler::{LearnerSyncThrottler, SyncThrottleError};
 use super::learners::Learners;
 use super::txn_log_source::TxnLogSource;
 use crate::common::config::LearnerType;
-use crate::jute::{JuteError, Limits};
+use crate::jute::{Input, JuteError, Limits};
 use crate::metrics::ServerMetrics;
 use crate::proto::{Epoch, ServerId, SessionId, Zxid};
 use crate::quorum_peer::QuorumPeer;
@@ -190,6 +190,11 @@ pub(crate) trait SessionMaster {
     /// later.
     fn revalidate_session(&self, link: &Arc<LearnerLink>, session: SessionId, timeout_ms: i32);
 
+    /// Gives a learner the sessions in the data of its KeptSessions, unless they have moved since.
+    ///
+    /// Errors: the data are malformed.
+    fn claim_sessions(&self, link: &LearnerLink, claims: &[u8]) -> Result<(), LearnerError>;
+
     /// Submits the REQUEST packets of a learner, which follow each other in `requests`. `limits` are
     /// those of strings and buffers.
     ///
@@ -200,4 +205,14 @@ pub(crate) trait SessionMaster {
         requests: &[u8],
         limits: Limits,
     ) -> Result<(), LearnerError>;
+}
+
+/// The sessions in the data of a KeptSessions, each with the zxid of its move to the learner.
+pub(crate) fn session_claims(data: &[u8]) -> Result<Vec<(SessionId, Zxid)>, LearnerError> {
+    let (mut input, mut claims) = (Input::unbounded(data), Vec::new());
+    while !input.is_empty() {
+        let session = SessionId(input.read_i64().map_err(malformed)?);
+        claims.push((session, Zxid(input.read_i64().map_err(malformed)?)));
+    }
+    Ok(claims)
 }

@@ -1,24 +1,26 @@
 //! The leader's handling of the sessions that learners' clients have (Java: the parts of `Leader`
 //! and `LeaderZooKeeperServer` that `LearnerHandler` calls for PING, REVALIDATE and REQUEST).
 //!
-//! Deliberate difference: a learner hears of an expired session only when its closeSession is
-//! committed.
+//! Deliberate differences: a learner hears of an expired session only when its closeSession is
+//! committed. A reconnection is a transaction, so that members that hold connections learn of it.
 
 use std::sync::Arc;
 
 use super::learner_link::LearnerLink;
-use super::learner_master::{LearnerError, SessionMaster, malformed};
+use super::learner_master::{LearnerError, SessionMaster, malformed, session_claims};
 use super::out_packet::OutPacket;
 use crate::common::millis::ElapsedMs;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
-use crate::jute::{Limits, OutputExt};
+use crate::jute::Limits;
 use crate::metrics::ServerMetrics;
-use crate::packet_stream::{PacketType, packets};
-use crate::proto::{Id, SessionId, Zxid};
+use crate::packet_stream::packets;
+use crate::proto::{Id, SessionId};
 use crate::server::request::Request;
+use crate::server::request_body::RequestBody;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
-use crate::session::leader_session_tracker::LeaderSessionTracker;
+use crate::session::leader_session_tracker::{LeaderSessionTracker, RevalidationAnswer};
+use crate::tree::SESSION_MOVE_CXID;
 use zabkeeper_store::session::Owner;
 
 /// The server and its sessions, while it handles requests.
@@ -31,13 +33,19 @@ struct Serving {
 /// Handles the sessions of the learners' clients.
 pub struct LearnerSessions {
     metrics: Arc<ServerMetrics>,
+    /// False with `leaderChange.holdTime=0`, with which no member holds connections.
+    logs_moves: bool,
     serving: Mutex<Option<Arc<Serving>>>,
 }
 
 impl LearnerSessions {
     /// Starts without a server.
-    pub fn new(metrics: &Arc<ServerMetrics>) -> LearnerSessions {
-        LearnerSessions { metrics: Arc::clone(metrics), serving: Mutex::new(Rank::Leaf, None) }
+    pub fn new(metrics: &Arc<ServerMetrics>, logs_moves: bool) -> LearnerSessions {
+        LearnerSessions {
+            metrics: Arc::clone(metrics),
+            logs_moves,
+            serving: Mutex::new(Rank::Leaf, None),
+        }
     }
 
     /// Starts passing the learners' requests to `server`.
@@ -54,6 +62,29 @@ impl LearnerSessions {
     pub fn stop(&self) {
         let serving = self.serving.lock().take();
         drop(serving);
+    }
+
+    /// Whether a reconnection is a transaction.
+    pub fn logs_moves(&self) -> bool {
+        self.logs_moves
+    }
+
+    /// Passes a global session to a new connection at `owner`, if it is alive. The answer may come
+    /// later, and never if the role ends.
+    pub fn revalidate(
+        &self,
+        id: SessionId,
+        timeout_ms: i32,
+        owner: Owner,
+        answer: RevalidationAnswer,
+    ) {
+        let Some(serving) = self.serving() else { return };
+        if !self.logs_moves {
+            serving.tracker.revalidate(id, timeout_ms, owner, answer);
+        } else if serving.tracker.queue_move(id, timeout_ms, owner, answer) {
+            let request = Request::internal(id, RequestBody::MoveSession, time::elapsed_ms());
+            serving.server.intake().enqueue(Request { cxid: SESSION_MOVE_CXID, ..request });
+        }
     }
 
     /// The time since the leader began to serve; 0 if it does not serve.
@@ -74,18 +105,21 @@ impl SessionMaster for LearnerSessions {
     }
 
     fn revalidate_session(&self, link: &Arc<LearnerLink>, session: SessionId, timeout_ms: i32) {
-        let Some(serving) = self.serving() else { return };
         let (link, owner) = (Arc::clone(link), Owner::Learner(link.id()));
         let metrics = Arc::clone(&self.metrics);
         let request = link.asked();
-        let answer = move |is_valid: bool| {
-            let mut data = Vec::with_capacity(9);
-            data.put_i64(session.0);
-            data.put_bool(is_valid);
-            let packet = PacketType::Revalidate.packet(Zxid::NONE, Some(data.into()));
-            link.answer(request, OutPacket::Other(packet), &metrics);
+        let answer = move |moved_at| {
+            link.answer(request, OutPacket::revalidated(session, moved_at), &metrics)
         };
-        serving.tracker.revalidate(session, timeout_ms, owner, Box::new(answer));
+        self.revalidate(session, timeout_ms, owner, Box::new(answer));
+    }
+
+    fn claim_sessions(&self, link: &LearnerLink, claims: &[u8]) -> Result<(), LearnerError> {
+        let Some(serving) = self.serving().filter(|_| self.logs_moves) else { return Ok(()) };
+        for (id, moved_at) in session_claims(claims)? {
+            serving.tracker.claim(id, Owner::Learner(link.id()), moved_at);
+        }
+        Ok(())
     }
 
     fn submit_learner_requests(

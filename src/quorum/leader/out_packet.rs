@@ -10,7 +10,7 @@ use crate::common::millis::ElapsedMs;
 use crate::jute::{Jute, OutputExt};
 use crate::packet_stream::PacketType;
 use crate::proto::quorum::QuorumPacket;
-use crate::proto::{TxnLogEntry, Zxid};
+use crate::proto::{SessionId, TxnLogEntry, Zxid};
 
 /// A packet for a learner, or several that belong together.
 #[derive(Debug, Clone)]
@@ -63,6 +63,14 @@ impl Encoded {
 }
 
 impl OutPacket {
+    /// The answer to REVALIDATE. `moved_at` is the transaction that has moved the session, or -1 as in
+    /// Java if none was made; `None` if the session has expired.
+    pub(crate) fn revalidated(session: SessionId, moved_at: Option<Zxid>) -> OutPacket {
+        let data = [&session.0.to_be_bytes()[..], &[moved_at.is_some().into()]].concat();
+        let zxid = moved_at.unwrap_or(Zxid::NONE);
+        OutPacket::Other(PacketType::Revalidate.packet(zxid, Some(data.into())))
+    }
+
     /// A PROPOSAL for each transaction.
     pub fn proposals(entries: &[Arc<TxnLogEntry>]) -> Vec<OutPacket> {
         let is_large = |entry: &Arc<TxnLogEntry>| entry.bytes().len() > ENCODED_TXN_BYTES_MAX;

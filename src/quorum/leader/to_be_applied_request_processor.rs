@@ -42,8 +42,8 @@ impl Applier for ToBeAppliedRequestProcessor {
         if let Some(zxid) = last {
             self.leader.broadcast.applied(zxid);
         }
-        // Answer learners whose clients' sessions have just ended.
-        self.tracker.deliver();
+        // Answer clients whose sessions have just moved or ended.
+        self.tracker.deliver(last.unwrap_or(Zxid::NONE));
     }
 
     fn shutdown(&self) {

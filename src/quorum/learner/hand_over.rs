@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::leader_link::LeaderLink;
 use super::observer_master::ObserverMaster;
+use crate::client_hold;
 use crate::common::thread::{self, StoppableThread};
 use crate::common::time;
 use crate::jute::{Input, JuteError};
@@ -15,6 +16,7 @@ use crate::proto::quorum::QuorumPacket;
 use crate::proto::{ServerId, Zxid};
 use crate::quorum_peer::QuorumPeer;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::zab::hold_times::HoldTimes;
 
 /// A little less than the leader waits for the answer.
 pub(super) const PAUSE_TIMEOUT: Duration = Duration::from_millis(400);
@@ -22,23 +24,32 @@ pub(super) const PAUSE_TIMEOUT: Duration = Duration::from_millis(400);
 /// This server takes no clients until its role ends, so that has to come.
 const NEXT_LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The leader's packets of a hand-over.
+/// The leader's packets about a change of the leader.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum HandOverPacket {
     /// Hold the clients.
     Pause,
     /// This server leads next, and has all up to this proposal.
     NextLeader(ServerId, Zxid),
+    /// How long clients may be held from now on. The first of these comes before UPTODATE.
+    HoldTimes(HoldTimes),
 }
 
 impl HandOverPacket {
-    /// `None` for all other packets.
-    pub(super) fn decode(packet: &QuorumPacket) -> Result<Option<HandOverPacket>, JuteError> {
+    /// `None` for all other packets, and for the steps of a hand-over unless the learner serves.
+    pub(super) fn decode(
+        packet: &QuorumPacket,
+        is_serving: bool,
+    ) -> Result<Option<HandOverPacket>, JuteError> {
+        let mut input = Input::unbounded(packet.data.as_deref().unwrap_or_default());
         Ok(match PacketType::from_i32(packet.packet_type) {
-            Some(PacketType::Pause) => Some(HandOverPacket::Pause),
-            Some(PacketType::NextLeader) => {
-                let id = Input::unbounded(packet.data.as_deref().unwrap_or_default()).read_i64()?;
-                Some(HandOverPacket::NextLeader(ServerId(id), packet.zxid))
+            Some(PacketType::Pause) if is_serving => Some(HandOverPacket::Pause),
+            Some(PacketType::NextLeader) if is_serving => {
+                Some(HandOverPacket::NextLeader(ServerId(input.read_i64()?), packet.zxid))
+            }
+            Some(PacketType::HoldTimes) => {
+                let (failure_ms, hand_over_ms) = (input.read_i32()?, input.read_i32()?);
+                Some(HandOverPacket::HoldTimes(HoldTimes { failure_ms, hand_over_ms }))
             }
             _ => None,
         })
@@ -52,9 +63,10 @@ pub(super) fn pause(
     server: &Arc<ZooKeeperServer>,
     observers: Option<&ObserverMaster>,
     link: &Arc<LeaderLink>,
+    times: HoldTimes,
 ) -> io::Result<StoppableThread> {
     let are_observers_paused = observers.map(|master| master.learners.pause(peer.metrics()));
-    let is_holding = peer.pause_clients(time::elapsed_ms());
+    let is_holding = client_hold::pause(peer, times.hand_over_ms, time::elapsed_ms());
     let (slot, server, link) =
         (Arc::clone(peer.server_slot()), Arc::clone(server), Arc::clone(link));
     StoppableThread::spawn("HandOver", thread::STACK_BYTES, move |stop| {

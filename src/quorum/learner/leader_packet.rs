@@ -50,7 +50,7 @@ pub fn decode(packet: QuorumPacket) -> Result<LeaderPacket, JuteError> {
         PacketType::Ping => LeaderPacket::Ping(zxid),
         PacketType::Revalidate => LeaderPacket::Revalidate {
             session: SessionId(input.read_i64()?),
-            is_valid: input.read_bool()?,
+            moved_at: input.read_bool()?.then_some(zxid),
         },
         PacketType::Sync => LeaderPacket::Sync,
         PacketType::Request
@@ -63,7 +63,9 @@ pub fn decode(packet: QuorumPacket) -> Result<LeaderPacket, JuteError> {
         | PacketType::TreeCopied
         | PacketType::Pause
         | PacketType::Paused
-        | PacketType::NextLeader => unknown,
+        | PacketType::NextLeader
+        | PacketType::HoldTimes
+        | PacketType::KeptSessions => unknown,
     })
 }
 
@@ -121,7 +123,7 @@ mod tests {
         check(17, None, Some(LeaderPacket::LeaderInfo { zxid, version: None }));
         check(10, Some(b"x"), Some(LeaderPacket::NewLeader { zxid, config: None }));
         check(6, Some(&[0, 0, 0, 0, 0, 0, 0, 7, 1]), {
-            Some(LeaderPacket::Revalidate { session: SessionId(7), is_valid: true })
+            Some(LeaderPacket::Revalidate { session: SessionId(7), moved_at: Some(Zxid(5)) })
         });
         for unknown in [0, 1, 3, 11, 16, 18, 20, -1, i32::MIN, i32::MAX] {
             check(unknown, None, Some(LeaderPacket::Unknown(unknown)));

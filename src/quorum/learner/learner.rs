@@ -20,6 +20,7 @@ use super::leader_queries::LeaderStep;
 use super::learner_zookeeper_server::LearnerZooKeeperServer;
 use super::quorum_loss_watch::QuorumLossWatch;
 use super::tree_check::{ToLeader, TreeCheck, TreeDiffers};
+use crate::client_hold;
 use crate::common::config::QuorumServer;
 use crate::common::log::rate_logger::RateLogger;
 use crate::common::millis::{ElapsedMs, WallMs};
@@ -45,6 +46,7 @@ use crate::server::state::count_writes::CountWrites;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::verifier::QuorumVerifier;
 use crate::zab::epoch::StateSummary;
+use crate::zab::hold_times::HoldTimes;
 use crate::zab::learner_sync::{
     LeaderPacket, LearnerAction, LearnerKind, LearnerStart, LearnerSync, LearnerSyncError,
     PROTOCOL_VERSION,
@@ -139,6 +141,7 @@ pub(super) fn learn(
         connected: None,
         is_synced: false,
         heard_ms: time::elapsed_ms(),
+        hold_times: None,
         new_role_at: None,
         notes: RateLogger::default(),
     };
@@ -174,6 +177,8 @@ struct Learner<'a> {
     is_synced: bool,
     /// When the last packet of the leader was read.
     heard_ms: ElapsedMs,
+    /// `None` under a leader that logs no moves of sessions, such as Java's.
+    hold_times: Option<HoldTimes>,
     /// The reconfiguration that ends this role.
     new_role_at: Option<Zxid>,
     /// Limits log lines about ignored packets, which may be many.
@@ -259,7 +264,8 @@ impl Learner<'_> {
             }
             match outcome? {
                 Some(HandOverPacket::Pause) if pausing.is_none() => {
-                    pausing = Some(self.server()?.pause(self.peer)?);
+                    pausing =
+                        Some(self.server()?.pause(self.peer, self.hold_times.unwrap_or_default())?);
                 }
                 Some(HandOverPacket::NextLeader(next, last)) => {
                     log::info!("The leader hands over to server {next}");
@@ -269,6 +275,12 @@ impl Learner<'_> {
                     self.server()?.name_leader(next, last);
                     self.peer.designate_leader(next, last);
                     return Ok(());
+                }
+                Some(HandOverPacket::HoldTimes(times)) => {
+                    self.hold_times = Some(times);
+                    if let Ok(server) = self.server() {
+                        server.pass_on_hold_times(times);
+                    }
                 }
                 Some(HandOverPacket::Pause) | None => {}
             }
@@ -547,8 +559,8 @@ impl Learner<'_> {
             }
             LearnerAction::StartServing(epoch) => self.start_serving(epoch)?,
             LearnerAction::AnswerPing(zxid) => self.answer_ping(zxid)?,
-            LearnerAction::FinishRevalidation { session, is_valid } => {
-                self.server()?.revalidated(session, is_valid);
+            LearnerAction::FinishRevalidation { session, moved_at } => {
+                self.server()?.revalidated(session, moved_at);
             }
             LearnerAction::Note(note) => self.notes.rate_limit_log(note, None),
             LearnerAction::Log(_)
@@ -654,6 +666,7 @@ impl Learner<'_> {
             // Java's leaders read no further.
             data.push(self.peer.leader_priority() as u8);
             data.push(self.peer.server_slot().is_stopping().into());
+            data.extend(client_hold::own_hold_ms(self.peer).to_be_bytes());
         }
         self.connected()?.link.send(&[kind.packet(zxid, Some(data.into()))]);
         Ok(())
@@ -700,7 +713,9 @@ impl Learner<'_> {
         self.peer.divergence().lock().serves();
         database.show_config();
         database.db.tree_mut().begin_comparing();
-        match LearnerZooKeeperServer::start(self.peer, self.kind, leader, &link, *database) {
+        let times = self.hold_times;
+        client_hold::role_begins(self.peer, epoch, times.is_some());
+        match LearnerZooKeeperServer::start(self.peer, self.kind, leader, &link, times, *database) {
             Ok(server) => {
                 if self.tree_check.is_confirmed() {
                     server.tree_confirmed();
@@ -812,7 +827,10 @@ impl Learner<'_> {
                 database.snap_log.close()?;
                 *database
             }
-            Phase::Serving(server) => server.shutdown(self.peer.hold_limits(self.heard_ms))?,
+            Phase::Serving(server) => {
+                let times = self.hold_times.unwrap_or_default();
+                server.shutdown(times, client_hold::role_ends(self.peer, times, self.heard_ms))?
+            }
             Phase::Changing => {
                 let why = "the server of the role did not start".to_owned();
                 return Err(PersistenceError::Poisoned(why));
@@ -836,7 +854,7 @@ fn read_batch(
 ) -> Result<Option<HandOverPacket>, FollowError> {
     let (mut packet, mut count) = (reader.read_packet()?, 1);
     loop {
-        if let Some(step) = HandOverPacket::decode(&packet)?.filter(|_| core.is_serving()) {
+        if let Some(step) = HandOverPacket::decode(&packet, core.is_serving())? {
             return Ok(Some(step));
         }
         let decoded = leader_packet::decode(packet)?;

@@ -11,11 +11,9 @@ use super::observer_master::ObserverMaster;
 use super::proposed_paths::ProposedPaths;
 use crate::common::net::net_utils::HostPort;
 use crate::common::thread::ServerListener;
-use crate::jute::OutputExt;
 use crate::leader::hand_over_steps::wait_until;
 use crate::leader::out_packet::OutPacket;
 use crate::metrics::{Gauges, MetricValue};
-use crate::packet_stream::PacketType;
 use crate::proto::{Code, ServerId, SessionId, Zxid};
 use crate::quorum_peer::QuorumPeer;
 use crate::server::answer::connect::finish_session_init;
@@ -66,18 +64,23 @@ impl LearnerRole {
     }
 
     /// Handles the leader's answer about a session (`Learner.revalidate`).
-    pub(super) fn revalidated(&self, server: &ZooKeeperServer, id: SessionId, is_valid: bool) {
+    pub(super) fn revalidated(
+        &self,
+        server: &ZooKeeperServer,
+        id: SessionId,
+        moved_at: Option<Zxid>,
+    ) {
         match self.queries.session_answered(id) {
             Some(Requester::Client(cnxn)) => {
-                let session = is_valid.then(|| self.tracker.attach(id, cnxn.session_timeout_ms()));
+                let session = moved_at.map(|zxid| {
+                    let session = self.tracker.attach(id, cnxn.session_timeout_ms());
+                    session.set_moved_at(zxid);
+                    session
+                });
                 finish_session_init(server, &cnxn, id, session);
             }
             Some(Requester::Observer(link)) => {
-                let mut data = Vec::with_capacity(9);
-                data.put_i64(id.0);
-                data.put_bool(is_valid);
-                let packet = PacketType::Revalidate.packet(Zxid::NONE, Some(data.into()));
-                link.send(OutPacket::Other(packet), self.peer.metrics());
+                link.send(OutPacket::revalidated(id, moved_at), self.peer.metrics());
             }
             Some(Requester::Superseded) => {}
             None => crate::client_line!(Warn, "Missing session {id} for validation"),

@@ -21,6 +21,7 @@ use super::send_ack_request_processor;
 use crate::commit_processor::{Commit, CommitProcessor};
 use crate::common::thread::StoppableThread;
 use crate::jute::OutputExt;
+use crate::packet_stream::PacketType;
 use crate::persistence::PersistenceError;
 use crate::proto::{ServerId, SessionId, TxnLogEntry, Zxid};
 use crate::quorum_database::{LentDatabase, QuorumDatabase};
@@ -34,9 +35,13 @@ use crate::server::running_server::{Chain, NotStarted, RunningServer};
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::session::LearnerSessionTracker;
 use crate::txn_logger::TxnLogger;
+use crate::zab::hold_times::HoldTimes;
 use crate::zab::learner_sync::LearnerKind;
 use crate::zab::pending_queries::Requester;
 use zabkeeper_store::session::SessionTrackerSettings;
+
+/// Keeps a packet far below any usable `jute.maxbuffer`.
+const CLAIMS_PER_PACKET: usize = 64;
 
 /// A learner's running server. [`LearnerZooKeeperServer::shutdown`] ends it and returns the
 /// database.
@@ -60,6 +65,7 @@ impl LearnerZooKeeperServer {
         kind: LearnerKind,
         leader: ServerId,
         link: &Arc<LeaderLink>,
+        hold_times: Option<HoldTimes>,
         database: QuorumDatabase,
     ) -> Result<LearnerZooKeeperServer, (io::Error, Option<Box<QuorumDatabase>>)> {
         let tracker = Arc::new(LearnerSessionTracker::new(
@@ -79,6 +85,9 @@ impl LearnerZooKeeperServer {
         };
         let master =
             sockets.is_some().then(|| ObserverMaster::new(peer, &database, &queries, &tracker));
+        if let (Some(master), Some(times)) = (&master, hold_times) {
+            master.allow_hold_in_hand_overs(times);
+        }
         let role =
             LearnerRole::new(peer, kind, leader, &queries, &tracker, master.clone(), &database.db);
         let snap = database.snap_log.snap_log();
@@ -106,7 +115,12 @@ impl LearnerZooKeeperServer {
             log::info!("Starting ObserverMaster");
             match RunningObserverMaster::start(&master, sockets) {
                 Ok(running) => server.observer_master = Some(running),
-                Err(error) => return Err((error, server.shutdown(None).ok().map(Box::new))),
+                Err(error) => {
+                    return Err((
+                        error,
+                        server.shutdown(HoldTimes::default(), None).ok().map(Box::new),
+                    ));
+                }
             }
         }
         Ok(server)
@@ -182,14 +196,25 @@ impl LearnerZooKeeperServer {
     }
 
     /// Handles the leader's answer about a session.
-    pub fn revalidated(&self, id: SessionId, is_valid: bool) {
-        self.role.revalidated(self.running.server(), id, is_valid);
+    pub fn revalidated(&self, id: SessionId, moved_at: Option<Zxid>) {
+        self.role.revalidated(self.running.server(), id, moved_at);
     }
 
     /// See [`hand_over::pause`].
-    pub(super) fn pause(&self, peer: &Arc<QuorumPeer>) -> io::Result<StoppableThread> {
+    pub(super) fn pause(
+        &self,
+        peer: &Arc<QuorumPeer>,
+        times: HoldTimes,
+    ) -> io::Result<StoppableThread> {
         let observers = self.observer_master.as_ref().map(RunningObserverMaster::master);
-        hand_over::pause(peer, self.running.server(), observers, self.queries.link())
+        hand_over::pause(peer, self.running.server(), observers, self.queries.link(), times)
+    }
+
+    /// Called when the leader allows other holds than before.
+    pub(super) fn pass_on_hold_times(&self, times: HoldTimes) {
+        if let Some(running) = &self.observer_master {
+            running.master().allow_hold_in_hand_overs(times);
+        }
     }
 
     /// Tells the observers who leads next.
@@ -206,14 +231,20 @@ impl LearnerZooKeeperServer {
 
     /// Shuts down the server: all commits are applied, and all proposals are on the disk. Close the
     /// link to the leader first. With `hold` the connections of clients stay open for the next role.
+    /// `times` is what the leader has allowed.
     ///
     /// Errors: the logging thread has died, which ends the process.
     pub fn shutdown(
         mut self,
+        times: HoldTimes,
         hold: Option<HoldLimits>,
     ) -> Result<QuorumDatabase, PersistenceError> {
         // Observers soon know more than this server, whose clients must not see that.
         self.running.hold_clients(hold);
+        if let Some(running) = &self.observer_master {
+            // The leader loses this server, so it extends the sessions of its observers too.
+            running.master().learners.allow_hold(times, self.running.server().metrics());
+        }
         drop(self.observer_master);
         let died = || PersistenceError::Poisoned("the thread that logs has died".to_owned());
         Ok(self.database.give_back(self.running.shutdown().ok_or_else(died)?))
@@ -233,6 +264,7 @@ fn own_step(step: LeaderStep) -> Option<Commit> {
 
 /// The processors of a learner.
 struct LearnerChain {
+    link: Arc<LeaderLink>,
     first: Stage,
     commit_processor: Arc<CommitProcessor>,
     /// `None` for an observer without a log.
@@ -263,15 +295,31 @@ impl LearnerChain {
             LearnerKind::Follower => "FollowerRequestProcessor",
             LearnerKind::Observer { .. } => "ObserverRequestProcessor",
         };
+        let link = Arc::clone(queries.link());
         let (queries, next) = (Arc::clone(queries), Arc::clone(&commit_processor));
         let first = follower_request_processor::start(name, server, queries, next)?;
-        Ok(LearnerChain { first, commit_processor, logger })
+        Ok(LearnerChain { link, first, commit_processor, logger })
     }
 }
 
 impl Chain for LearnerChain {
     fn first(&self) -> &Stage {
         &self.first
+    }
+
+    /// Claims the sessions of the kept connections, before these can write. The leader may know them
+    /// by this server's last link, or by another follower's.
+    fn opened(&self, server: &Arc<ZooKeeperServer>) {
+        let cnxns = server.cnxns().all();
+        let sessions = cnxns.iter().filter(|cnxn| !cnxn.is_stale()).filter_map(|it| it.session());
+        let claims: Vec<[[u8; 8]; 2]> = sessions
+            .filter(|session| server.tracker().is_global_session(session.id()))
+            .map(|session| [session.id().0.to_be_bytes(), session.moved_at().0.to_be_bytes()])
+            .collect();
+        for claims in claims.chunks(CLAIMS_PER_PACKET) {
+            let data = claims.as_flattened().as_flattened();
+            self.link.send(&[PacketType::KeptSessions.packet(Zxid::NONE, Some(data.into()))]);
+        }
     }
 
     fn end(&self) {

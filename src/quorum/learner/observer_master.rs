@@ -45,6 +45,7 @@ use crate::quorum_peer::QuorumPeer;
 use crate::server::report::ObserverReport;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::session::LearnerSessionTracker;
+use crate::zab::hold_times::HoldTimes;
 use crate::zab::pending_queries::Requester;
 use crate::zab::retained_informs::RetainedInforms;
 
@@ -129,6 +130,12 @@ impl ObserverMaster {
     pub(super) fn tree_confirmed(&self) {
         self.is_tree_confirmed.store(true, Ordering::Relaxed);
         self.learners.all().iter().for_each(|link| tell_confirmed(link, self.peer.metrics()));
+    }
+
+    /// Passes on what the leader allows for a hand-over. An observer that loses only this follower may
+    /// not hold its clients: the leader would not notice that, and so not extend their sessions.
+    pub(super) fn allow_hold_in_hand_overs(&self, times: HoldTimes) {
+        self.learners.allow_hold(HoldTimes { failure_ms: 0, ..times }, self.peer.metrics());
     }
 
     /// Called before the commit of the reconfiguration `zxid`, when its configuration is in effect

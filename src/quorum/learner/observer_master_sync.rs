@@ -14,6 +14,7 @@ use crate::leader::forwarding::{Forwarding, Receivers};
 use crate::leader::learner_link::LearnerLink;
 use crate::leader::learner_master::{
     EpochMaster, LearnerError, LearnerMaster, SessionMaster, SyncBegin, SyncMaster, malformed,
+    session_claims,
 };
 use crate::leader::learner_sync_throttler::LearnerSyncThrottler;
 use crate::leader::learners::Learners;
@@ -208,6 +209,14 @@ impl SessionMaster for ObserverMaster {
 
     fn revalidate_session(&self, link: &Arc<LearnerLink>, session: SessionId, timeout_ms: i32) {
         self.queries.ask_session(session, timeout_ms, Requester::Observer(Arc::clone(link)));
+    }
+
+    /// The leader knows them as this follower's.
+    fn claim_sessions(&self, _link: &LearnerLink, claims: &[u8]) -> Result<(), LearnerError> {
+        let packet = PacketType::KeptSessions.packet(Zxid::NONE, Some(claims.into()));
+        session_claims(claims)?;
+        self.queries.link().send(&[packet]);
+        Ok(())
     }
 
     /// Passes the packets on as they are. They were checked by the observer, and the leader will

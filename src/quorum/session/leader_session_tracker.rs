@@ -6,7 +6,7 @@
 //! this leader has been replaced without noticing, the session lives on elsewhere, with its
 //! ephemeral nodes.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::io;
 use std::sync::Arc;
 
@@ -14,15 +14,16 @@ use super::{UpgradeableSessionTracker, check_upgrade_session};
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::ServerListener;
 use crate::metrics::ServerMetrics;
-use crate::proto::{Code, ServerId, SessionId};
+use crate::proto::{Code, ServerId, SessionId, Zxid};
 use crate::server::request::Request;
 use zabkeeper_store::session::{
     GlobalSessions, Owner, Session, SessionExpirer, SessionTracker, SessionTrackerImpl,
     SessionTrackerSettings, SessionTrackerThread, SessionsReport,
 };
 
-/// Receives whether a session is alive. Must not block.
-pub type RevalidationAnswer = Box<dyn FnOnce(bool) + Send>;
+/// Receives the transaction that has moved a session, or -1 if none was made; `None` if the session
+/// has expired. Must not block.
+pub type RevalidationAnswer = Box<dyn FnOnce(Option<Zxid>) + Send>;
 
 #[derive(Default)]
 struct Waiting {
@@ -30,6 +31,10 @@ struct Waiting {
     by_session: HashMap<SessionId, Vec<RevalidationAnswer>>,
     /// Requests whose session is now closed, and that have to be answered.
     due: Vec<RevalidationAnswer>,
+    /// Moves whose requests have not reached Prep, the oldest first.
+    queued_moves: HashMap<SessionId, VecDeque<(Owner, RevalidationAnswer)>>,
+    /// Moves that are not applied yet. Invariant: their zxids rise.
+    proposed_moves: VecDeque<(Zxid, SessionId, RevalidationAnswer)>,
 }
 
 /// The sessions of a leader.
@@ -95,11 +100,35 @@ impl LeaderSessionTracker {
         if self.global.touch_session(id, timeout_ms) {
             let is_valid = self.global.set_owner(id, owner).is_ok();
             if is_valid {
-                answer(true);
+                answer(Some(Zxid::NONE));
                 return;
             }
         }
         self.wait_for_end(id, answer);
+    }
+
+    /// Like [`revalidate`](Self::revalidate), but the session moves by a transaction, and the answer
+    /// waits for its commit. Returns true if the caller has to submit a `MoveSession` for that.
+    pub fn queue_move(
+        &self,
+        id: SessionId,
+        timeout_ms: i32,
+        owner: Owner,
+        answer: RevalidationAnswer,
+    ) -> bool {
+        let is_alive = self.global.touch_session(id, timeout_ms);
+        if is_alive {
+            self.waiting.lock().queued_moves.entry(id).or_default().push_back((owner, answer));
+        } else {
+            self.wait_for_end(id, answer);
+        }
+        is_alive
+    }
+
+    /// Passes a session to a learner that has kept its connection, unless it has moved after
+    /// `moved_at`. The writes of that connection are then refused.
+    pub fn claim(&self, id: SessionId, owner: Owner, moved_at: Zxid) {
+        let _ = self.global.claim(id, owner, moved_at); // The learner gets the move or the expiry.
     }
 
     /// Answers no after the session has ended.
@@ -109,15 +138,26 @@ impl LeaderSessionTracker {
         // there.
         if self.global.session(id).is_none() {
             self.closed(id);
-            self.deliver();
+            self.deliver(Zxid::NONE);
         }
     }
 
-    /// Sends the answers for sessions that have ended. Call it without holding any lock.
-    pub fn deliver(&self) {
-        let due = std::mem::take(&mut self.waiting.lock().due);
+    /// Sends the answers for sessions that have ended, and for moves up to the transaction `applied`.
+    /// Call it without holding any lock.
+    pub fn deliver(&self, applied: Zxid) {
+        let mut waiting = self.waiting.lock();
+        let due = std::mem::take(&mut waiting.due);
+        let count = waiting.proposed_moves.partition_point(|(zxid, ..)| *zxid <= applied);
+        let moves: Vec<_> = waiting.proposed_moves.drain(..count).collect();
+        drop(waiting);
         for answer in due {
-            answer(false);
+            answer(None);
+        }
+        for (zxid, id, answer) in moves {
+            match self.global.session(id) {
+                Some(session) if !session.is_closing() => answer(Some(zxid)),
+                _ => self.wait_for_end(id, answer),
+            }
         }
     }
 
@@ -213,6 +253,19 @@ impl SessionTracker for LeaderSessionTracker {
         self.global.set_owner(id, owner)
     }
 
+    #[expect(clippy::expect_used, reason = "`queue_move` precedes each request")]
+    fn move_session(&self, id: SessionId, zxid: Zxid) -> Result<(), Code> {
+        let mut waiting = self.waiting.lock();
+        let mut queued = waiting.queued_moves.remove(&id).unwrap_or_default();
+        let (owner, answer) = queued.pop_front().expect("a move is queued for each request");
+        if !queued.is_empty() {
+            waiting.queued_moves.insert(id, queued);
+        }
+        waiting.proposed_moves.push_back((zxid, id, answer));
+        drop(waiting);
+        self.global.claim(id, owner, zxid)
+    }
+
     fn set_session_closing(&self, id: SessionId) {
         if let Some(local) = self.local() {
             local.set_session_closing(id);
@@ -289,8 +342,8 @@ mod tests {
     fn ask(tracker: &LeaderSessionTracker, id: SessionId) -> Arc<AtomicU32> {
         let answers = Arc::new(AtomicU32::new(0));
         let told = Arc::clone(&answers);
-        let answer = move |is_valid: bool| {
-            told.fetch_add(if is_valid { 1 } else { 100 }, Ordering::SeqCst);
+        let answer = move |moved_at: Option<Zxid>| {
+            told.fetch_add(if moved_at.is_some() { 1 } else { 100 }, Ordering::SeqCst);
         };
         tracker.revalidate(id, 5_000, HANDLER, Box::new(answer));
         answers
@@ -307,9 +360,26 @@ mod tests {
         let answers = ask(&tracker, ID);
         assert_eq!(answers.load(Ordering::SeqCst), 0);
         tracker.remove_session(ID);
-        tracker.deliver();
-        tracker.deliver();
+        tracker.deliver(Zxid::NONE);
+        tracker.deliver(Zxid::NONE);
         assert_eq!(answers.load(Ordering::SeqCst), 100);
+    }
+
+    #[test]
+    fn a_move_is_answered_once_it_is_applied_and_beats_an_older_claim() {
+        let (tracker, (answer, answers)) = (tracker(false), crossbeam_channel::unbounded());
+        let answer = Box::new(move |moved_at| answer.send(moved_at).unwrap());
+        assert!(tracker.queue_move(ID, 5_000, HANDLER, answer));
+        tracker.move_session(ID, Zxid(5)).unwrap();
+        tracker.deliver(Zxid(4));
+        assert!(answers.is_empty());
+        tracker.deliver(Zxid(5));
+        assert_eq!(answers.try_recv(), Ok(Some(Zxid(5))));
+        let next_link = Owner::Learner(8);
+        tracker.claim(ID, next_link, Zxid(4));
+        assert_eq!(tracker.check_session(ID, next_link), Err(Code::SessionMoved));
+        tracker.claim(ID, next_link, Zxid(5));
+        assert_eq!(tracker.check_session(ID, next_link), Ok(()));
     }
 
     #[test]

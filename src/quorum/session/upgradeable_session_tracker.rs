@@ -144,6 +144,7 @@ fn creates_ephemeral(body: &RequestBody) -> Result<bool, Code> {
         | RequestBody::CreateSession { .. }
         | RequestBody::CloseSession
         | RequestBody::Malformed(_)
+        | RequestBody::MoveSession
         | RequestBody::Restore(_)
         | RequestBody::Unknown(_)
         | reads!(RequestBody) => Ok(false),

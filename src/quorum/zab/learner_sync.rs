@@ -114,8 +114,8 @@ pub enum LeaderPacket {
     Revalidate {
         /// The session.
         session: SessionId,
-        /// Whether it is alive.
-        is_valid: bool,
+        /// The transaction that has moved it here, or -1 if none was made. `None` if it has expired.
+        moved_at: Option<Zxid>,
     },
     /// The answer to the oldest pending sync.
     Sync,
@@ -263,8 +263,8 @@ pub enum LearnerAction {
     FinishRevalidation {
         /// The session.
         session: SessionId,
-        /// Whether it is alive.
-        is_valid: bool,
+        /// The transaction that has moved it here, or -1 if none was made. `None` if it has expired.
+        moved_at: Option<Zxid>,
     },
     /// Answer the oldest pending sync, after all commits so far.
     CommitSync,
@@ -681,8 +681,8 @@ impl LearnerSync {
     fn broadcast(&mut self, packet: LeaderPacket, actions: &mut Vec<LearnerAction>) -> Outcome {
         match packet {
             LeaderPacket::Ping(zxid) => actions.push(LearnerAction::AnswerPing(zxid)),
-            LeaderPacket::Revalidate { session, is_valid } => {
-                actions.push(LearnerAction::FinishRevalidation { session, is_valid });
+            LeaderPacket::Revalidate { session, moved_at } => {
+                actions.push(LearnerAction::FinishRevalidation { session, moved_at });
             }
             LeaderPacket::Sync => actions.push(LearnerAction::CommitSync),
             LeaderPacket::Proposal(entry) if self.start.kind.is_follower() => {

@@ -12,6 +12,7 @@ pub mod election;
 pub mod election_replies;
 pub mod epoch;
 pub mod history_cut;
+pub mod hold_times;
 mod joint;
 pub mod learner_masters;
 pub mod learner_sync;

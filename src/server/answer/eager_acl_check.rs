@@ -57,6 +57,7 @@ fn check(db: &ZkDatabase, policy: &AclPolicy, body: &RequestBody, auth: &[Id]) -
         | RequestBody::CreateSession { .. }
         | RequestBody::CloseSession
         | RequestBody::Malformed(_)
+        | RequestBody::MoveSession
         | RequestBody::Restore(_)
         | RequestBody::Unknown(_)
         | reads!(RequestBody) => return Ok(()),

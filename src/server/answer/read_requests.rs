@@ -125,6 +125,7 @@ pub fn process_read(
         RequestBody::Unknown(_) => Err(Code::Unimplemented),
         writes!(RequestBody)
         | RequestBody::Malformed(_)
+        | RequestBody::MoveSession
         | RequestBody::Restore(_)
         | RequestBody::CreateSession { .. }
         | RequestBody::CloseSession => Err(Code::MarshallingError),

@@ -165,11 +165,8 @@ impl Batch<'_> {
         let (entry, reads) = match next {
             ToApply::Txn(entry, found) => {
                 apply_txn(server, tree, &mut target, &entry, found);
-                let session = entry.header.client_id;
-                match entry.session_change() {
-                    Some(SessionChange::Closed) => drop(server.cnxns().close_session(session)),
-                    Some(SessionChange::Created { .. }) => {}
-                    None => server.cnxns().note_write_elsewhere(session),
+                if matches!(entry.session_change(), Some(SessionChange::Closed)) {
+                    server.cnxns().close_session(entry.header.client_id);
                 }
                 (Some(entry), 0)
             }

@@ -162,13 +162,6 @@ impl CnxnTable {
         }
     }
 
-    /// Called with each transaction that none of this server's connections has asked for.
-    pub fn note_write_elsewhere(&self, id: SessionId) {
-        if let Some(cnxn) = self.by_session.lock().get(&id) {
-            cnxn.set_written_elsewhere();
-        }
-    }
-
     /// Calls `visit` with the connections of these watchers, if they still exist.
     pub fn for_watchers(&self, watchers: &[WatcherId], mut visit: impl FnMut(&Arc<ServerCnxn>)) {
         let by_id = self.by_id.read();

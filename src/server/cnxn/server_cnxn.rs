@@ -94,8 +94,6 @@ pub struct ServerCnxn {
     has_read_only: AtomicBool,
     /// Whether it came over `secureClientPort`.
     is_secure: AtomicBool,
-    /// Whether a transaction of its session came through another connection while it was open.
-    has_written_elsewhere: AtomicBool,
     /// See [`ServerCnxn::drain`].
     is_draining: AtomicBool,
     established_ms: WallMs,
@@ -128,7 +126,6 @@ impl ServerCnxn {
             awaits_flush: AtomicBool::new(false),
             has_read_only: AtomicBool::new(true),
             is_secure: AtomicBool::new(false),
-            has_written_elsewhere: AtomicBool::new(false),
             is_draining: AtomicBool::new(false),
             established_ms: time::wall_ms(),
         }
@@ -295,16 +292,6 @@ impl ServerCnxn {
         let is_first = !self.is_stale.swap(true, Ordering::SeqCst);
         self.gate.close();
         is_first
-    }
-
-    /// Whether its session has written through another connection, so that its client may have left.
-    pub fn has_written_elsewhere(&self) -> bool {
-        self.has_written_elsewhere.load(Ordering::Relaxed)
-    }
-
-    /// Called by the applying thread with such a transaction.
-    pub(super) fn set_written_elsewhere(&self) {
-        self.has_written_elsewhere.store(true, Ordering::Relaxed);
     }
 
     /// Reads only what has arrived, and closes when all of that is answered.

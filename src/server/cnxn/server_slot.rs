@@ -293,6 +293,22 @@ impl ServerSlot {
         self.state.lock().is_holding
     }
 
+    /// Whether connections wait for the next server.
+    pub fn is_holding(&self) -> bool {
+        self.state.lock().is_holding
+    }
+
+    /// Ends the hold now, and closes the connections of sessions.
+    pub fn close_held(&self) {
+        if self.stop_hold_timer() {
+            for cnxn in self.cnxns.all().iter().filter(|cnxn| cnxn.session().is_some()) {
+                cnxn.set_stale();
+                cnxn.close();
+            }
+            self.end_hold();
+        }
+    }
+
     /// Removes a paused server, and leaves its connections open.
     pub fn remove_paused(&self) {
         let server = self.state.lock().server.take();

@@ -110,6 +110,8 @@ pub trait PrepSessions {
     fn check_global_session(&self, session: SessionId, owner: Owner) -> Result<(), Code>;
     /// `SessionTracker.trackSession`, `setOwner`: makes the session usable, through `owner`.
     fn track_session(&self, session: SessionId, timeout_ms: i32, owner: Owner);
+    /// See [`SessionTracker::move_session`].
+    fn move_session(&self, session: SessionId, zxid: Zxid) -> Result<(), Code>;
     /// `SessionTracker.setSessionClosing`: makes its further requests fail.
     fn set_session_closing(&self, session: SessionId);
 }
@@ -150,6 +152,10 @@ impl PrepSessions for TrackedSessions<'_> {
             // If it is closing, its owner no longer matters.
             let _ = self.tracker.set_owner(session, owner);
         }
+    }
+    fn move_session(&self, session: SessionId, zxid: Zxid) -> Result<(), Code> {
+        self.valid.set(None);
+        self.tracker.move_session(session, zxid)
     }
     fn set_session_closing(&self, session: SessionId) {
         self.valid.set(None);
@@ -388,6 +394,7 @@ impl Preparation<'_, '_, '_> {
             RequestBody::Multi(request) => self.multi(request),
             RequestBody::CreateSession { timeout_ms } => Ok(self.create_session(*timeout_ms)),
             RequestBody::CloseSession => Ok(self.close_session()),
+            RequestBody::MoveSession => Err(self.move_session()),
             RequestBody::Restore(request) => self.restore(request),
             RequestBody::Malformed(op) => {
                 let now_ms = self.context.elapsed_ms;

@@ -1,8 +1,9 @@
-//! createSession and closeSession.
+//! createSession, closeSession, and the move of a session to another connection.
 
 use std::collections::BTreeMap;
 
 use super::{PendingNode, Preparation, parent_path};
+use crate::proto::Code;
 use crate::proto::txn::{CloseSessionTxn, CreateSessionTxn, Txn};
 use crate::tree::Counters;
 
@@ -20,6 +21,12 @@ impl Preparation<'_, '_, '_> {
     pub(super) fn create_session(&mut self, timeout_ms: i32) -> Txn {
         self.context.sessions.track_session(self.header.client_id, timeout_ms, self.owner);
         Txn::CreateSession(CreateSessionTxn { timeout_ms })
+    }
+
+    /// The code of the error transaction that records the move.
+    pub(super) fn move_session(&mut self) -> Code {
+        let moved = self.context.sessions.move_session(self.header.client_id, self.header.zxid);
+        moved.err().unwrap_or(Code::SessionMoved)
     }
 
     /// Lists the nodes to delete with the session: those in the tree, corrected by the outstanding

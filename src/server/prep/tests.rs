@@ -39,6 +39,9 @@ pub(super) struct Sessions {
 }
 
 impl PrepSessions for Sessions {
+    fn move_session(&self, _: SessionId, _: Zxid) -> Result<(), Code> {
+        Err(Code::Unimplemented)
+    }
     fn check_global_session(&self, session: SessionId, owner: Owner) -> Result<(), Code> {
         self.check_session(session, owner).map_err(|code| match code {
             Code::UnknownSession => Code::SessionExpired,

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU32, AtomicU64, 
 
 use super::Owner;
 use crate::common::millis::ElapsedMs;
-use crate::proto::SessionId;
+use crate::proto::{SessionId, Zxid};
 
 /// A session. Its connection, the tracker and its requests in flight share it.
 pub struct Session {
@@ -28,6 +28,8 @@ pub struct Session {
     in_flight: AtomicU32,
     /// An [`Owner`].
     owner: AtomicU64,
+    /// See [`Session::moved_at`]. Relaxed: a lock, or the end of a role, lies between write and read.
+    moved_at: AtomicI64,
 }
 
 impl Session {
@@ -41,6 +43,7 @@ impl Session {
             deadline_ms: AtomicI64::new((now_ms + i64::from(timeout_ms)).0),
             in_flight: AtomicU32::new(0),
             owner: AtomicU64::new(Owner::Unclaimed.as_u64()),
+            moved_at: AtomicI64::new(0),
         }
     }
 
@@ -110,6 +113,18 @@ impl Session {
     #[must_use]
     pub fn has_moved(&self) -> bool {
         matches!(self.owner(), Owner::Learner(_))
+    }
+
+    /// The transaction that moved the session to its connection; 0 if it is still on its first one. On
+    /// a learner that is the connection here, and on a leader the latest one anywhere.
+    #[must_use]
+    pub fn moved_at(&self) -> Zxid {
+        Zxid(self.moved_at.load(Ordering::Relaxed))
+    }
+
+    /// Notes a move. Only trackers call this.
+    pub fn set_moved_at(&self, zxid: Zxid) {
+        self.moved_at.fetch_max(zxid.0, Ordering::Relaxed);
     }
 
     /// Sets the owner of the session. Only trackers call this.

@@ -23,7 +23,7 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, ServerListener, StoppableThread};
 use crate::common::time;
 use crate::metrics::ServerMetrics;
-use crate::proto::{Code, EphemeralType, ServerId, SessionId};
+use crate::proto::{Code, EphemeralType, ServerId, SessionId, Zxid};
 
 /// Handles expired sessions (`SessionTracker.SessionExpirer`).
 pub trait SessionExpirer: Send + Sync {
@@ -35,6 +35,11 @@ pub trait SessionExpirer: Send + Sync {
     /// may live on elsewhere.
     fn may_expire(&self) -> bool {
         true
+    }
+
+    /// How long the session outlives its timeout, as things stand. Called under the tracker's lock.
+    fn grace_ms(&self, _session: &Session) -> i64 {
+        0
     }
 }
 
@@ -146,6 +151,19 @@ impl SessionTrackerImpl {
         true
     }
 
+    /// Passes the session to `owner`, whose connection has it since the transaction `moved_at`.
+    /// Errors: `SessionMoved` if it has moved on since, `SessionExpired` if it is unknown or closing.
+    pub fn claim(&self, id: SessionId, owner: Owner, moved_at: Zxid) -> Result<(), Code> {
+        let state = self.state.lock();
+        let session = state.checked(id).map_err(unknown_is_expired)?;
+        if session.moved_at() > moved_at {
+            return Err(Code::SessionMoved);
+        }
+        session.set_owner(owner);
+        session.set_moved_at(moved_at);
+        Ok(())
+    }
+
     /// Starts the thread that expires sessions. Drop the returned owner to end it.
     ///
     /// Errors: the kernel refused the thread.
@@ -195,7 +213,7 @@ impl SessionTrackerImpl {
                 return MAY_NOT_EXPIRE_WAIT_MS;
             }
             let mut state = self.state.lock();
-            let expired = state.poll(now_ms);
+            let expired = state.poll(now_ms, expirer);
             drop(state);
             for session in &expired {
                 self.metrics.stale_sessions_expired.increment();
@@ -334,10 +352,10 @@ impl State {
         self.by_id.get(&id).map_or(ElapsedMs(i64::MIN), |session| session.deadline_ms())
     }
 
-    fn poll(&mut self, now_ms: ElapsedMs) -> Vec<Arc<Session>> {
+    fn poll(&mut self, now_ms: ElapsedMs, expirer: &dyn SessionExpirer) -> Vec<Arc<Session>> {
         let State { by_id, queue, .. } = self;
-        let deadline_ms =
-            |id| by_id.get(&id).map_or(ElapsedMs(i64::MIN), |session| session.deadline_ms());
+        let end_ms = |session: &Arc<Session>| session.deadline_ms() + expirer.grace_ms(session);
+        let deadline_ms = |id| by_id.get(&id).map_or(ElapsedMs(i64::MIN), end_ms);
         let expired = queue.poll(now_ms, deadline_ms);
         let sessions: Vec<_> = expired.iter().filter_map(|id| by_id.get(id)).cloned().collect();
         for session in &sessions {

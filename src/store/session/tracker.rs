@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use super::{Owner, Session, SessionsReport};
-use crate::proto::{Code, SessionId};
+use crate::proto::{Code, SessionId, Zxid};
 
 /// The sessions of a server. Any thread may call these methods. They block only on the tracker's
 /// own lock (rank `Sessions`).
@@ -47,6 +47,12 @@ pub trait SessionTracker: Send + Sync {
 
     /// Passes the session to `owner` (`setOwner`). `SessionExpired` if it is unknown or closing.
     fn set_owner(&self, id: SessionId, owner: Owner) -> Result<(), Code>;
+
+    /// Carries out the oldest waiting move of the session, as the transaction `zxid`. Only a leader
+    /// has such moves. `SessionExpired` if the session is unknown or closing.
+    fn move_session(&self, _id: SessionId, _zxid: Zxid) -> Result<(), Code> {
+        Err(Code::Unimplemented)
+    }
 
     /// Makes the server refuse all further requests of the session (`setSessionClosing`).
     fn set_session_closing(&self, id: SessionId);

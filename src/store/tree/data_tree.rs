@@ -15,6 +15,7 @@ use super::node_ref::Tables;
 use super::node_store::{FoundNode, NodeHashMap};
 use super::path_index::PathHash;
 use super::quotas::{CONFIG_NODE, PROC_ZOOKEEPER, QUOTA_ZOOKEEPER, QuotaPaths};
+use super::session_moves::SessionMoves;
 use super::size::{PLAIN_NODE_BYTES, java_length, node_size};
 use super::watch::TreeWatches;
 use super::{AdHash, Counters, DIGEST_VERSION, DigestCalculator, NodeRef, WatchSink, ZxidDigest};
@@ -56,6 +57,7 @@ pub struct DataTree {
     pub(super) ephemerals: Ephemerals,
     pub(super) quotas: QuotaPaths,
     pub(super) watches: TreeWatches,
+    pub(super) session_moves: SessionMoves,
     pub(super) last_processed_zxid: Zxid,
     pub(super) digest_log: DigestLog,
     digest_from_loaded_snapshot: Option<ZxidDigest>,
@@ -82,6 +84,12 @@ impl DataTree {
         tree
     }
 
+    /// Whether a transaction after `zxid` has moved the session to another connection.
+    #[must_use]
+    pub fn has_session_moved_after(&self, session: SessionId, zxid: Zxid) -> bool {
+        self.session_moves.has_moved_after(session, zxid)
+    }
+
     /// A tree with a root only.
     pub(super) fn bare(options: TreeOptions) -> DataTree {
         let stat = StatPersisted::default();
@@ -97,6 +105,7 @@ impl DataTree {
             ephemerals: Ephemerals::default(),
             quotas: QuotaPaths::default(),
             watches: TreeWatches::default(),
+            session_moves: SessionMoves::default(),
             last_processed_zxid: Zxid(0),
             digest_log: DigestLog::default(),
             digest_from_loaded_snapshot: None,

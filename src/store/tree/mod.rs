@@ -29,6 +29,7 @@ mod prefix_table;
 mod quota_usage;
 pub mod quotas;
 mod serialize;
+mod session_moves;
 mod size;
 mod slabs;
 mod watch;
@@ -44,6 +45,7 @@ pub use node_store::FoundNode;
 pub use quota_usage::QuotaUsage;
 pub use quotas::StatsTrack;
 pub use serialize::SnapshotWalk;
+pub use session_moves::SESSION_MOVE_CXID;
 pub use size::node_size_bytes;
 pub use watch::{
     HeldChanges, NoWatches, WatchManager, WatchSink, WatchStats, WatcherId, WatcherMode,

@@ -4,7 +4,6 @@ use crate::harness::administered::{Administered, patient};
 use crate::harness::release::Release;
 use crate::harness::scenarios::{create, stop_and_compare};
 use crate::harness::steady::Steady;
-use crate::operations::held_clients::changed_paths;
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
 
 /// `None` without Java.
@@ -65,21 +64,21 @@ fn after_a_transfer_the_old_leader_and_java_restart_as_followers() {
 }
 
 #[test]
-fn our_leader_yields_to_java_and_outlives_it() {
+fn our_leader_yields_to_java() {
     let Some(cluster) = beside_java([J, J, Z]) else { return };
-    yield_and_outlive(cluster);
+    yield_to_others(cluster);
 }
 
 #[test]
-fn our_leader_yields_to_release_547e723_and_outlives_it() {
+fn our_leader_yields_to_release_547e723() {
     let Some(cluster) = beside_earlier_release([J, J, Z]) else { return };
-    yield_and_outlive(cluster);
+    yield_to_others(cluster);
 }
 
 /// With the highest id ours would win any usual election.
-fn yield_and_outlive(mut cluster: Administered) {
+fn yield_to_others(mut cluster: Administered) {
     cluster.start_with_leader(3);
-    let mut clients = Steady::start(&cluster, &[3]);
+    let mut client = cluster.client(3);
     cluster.try_transfer("--to 2").assert_refused("Server 2 cannot be named");
     // It yields only for a while, and on a slow machine the others may take longer to stand.
     let has_yielded = (0..5).any(|_| {
@@ -88,27 +87,18 @@ fn yield_and_outlive(mut cluster: Administered) {
             outcome.assert_refused("The hand-over has failed, and server 3 leads");
             cluster.await_followers(3);
         }
-        clients.await_progress(&cluster);
         outcome.code == Some(0)
     });
     assert!(has_yielded, "{}", cluster.report());
     let leader = cluster.await_leader(&[1, 2]);
     cluster.await_followers(leader);
-    clients.finish(&cluster);
+    // The next leader might not have extended its session.
+    client.raw().expect_closed().unwrap();
     if cluster.node(leader).target() == J {
         cluster.try_transfer("").assert_refused(&format!("Server {leader} leads, and cannot hand"));
         assert_eq!(cluster.try_transfer(&format!("--to {leader}")).code, Some(0));
     }
-
-    let mut idle = cluster.client(3);
-    idle.exists("/later", true).unwrap();
-    idle.get("/zookeeper/config", true).unwrap();
-    cluster.await_same_zxid(&[1, 2, 3]);
-    cluster.node_mut(leader).kill();
-    let next = cluster.await_leader(&[3 - leader, 3]);
-    cluster.await_followers(next);
-    create(&mut cluster.client(3 - leader), "/later", b"");
-    assert_eq!(changed_paths(&mut idle), ["/later"]);
+    create(&mut cluster.client(3), "/later", b"");
 }
 
 /// Ours has more history than server 1, so it wins the election after the crash of server 2.
@@ -117,11 +107,10 @@ fn a_member_of_last_resort_leaves_the_leadership_to_java() {
     let Some(mut cluster) = beside_java([J, J, Z]) else { return };
     cluster.node(3).set_conf("leader.priority", "last-resort");
     cluster.start_with_leader(2);
-    let mut client = cluster.client(3);
     cluster.node_mut(1).kill();
-    create(&mut client, "/missed", b"");
+    create(&mut cluster.client(3), "/missed", b"");
     cluster.node_mut(2).kill();
     cluster.spawn(1);
     cluster.await_followers(1);
-    client.delete("/missed", -1).unwrap();
+    cluster.client(3).delete("/missed", -1).unwrap();
 }

@@ -15,7 +15,7 @@ fn await_no_role(cluster: &Administered, id: usize) {
 }
 
 /// The paths of a client's events, after all that is committed.
-pub fn changed_paths(client: &mut ZooKeeper) -> Vec<String> {
+fn changed_paths(client: &mut ZooKeeper) -> Vec<String> {
     client.sync("/").unwrap();
     events(client).into_iter().map(|it| it.event.path).collect()
 }

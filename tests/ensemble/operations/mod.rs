@@ -8,6 +8,7 @@ pub mod drain;
 pub mod hand_over;
 pub mod hand_over_mixed;
 pub mod held_clients;
+mod held_guarantees;
 pub mod leader_tool;
 pub mod metrics_page;
 pub mod page;

@@ -368,6 +368,18 @@ impl Kernel {
         }
     }
 
+    /// Resets all connections between two hosts.
+    pub fn reset_between(&mut self, host: HostId, other: HostId) {
+        for id in self.sockets_of(host) {
+            if let State::Connected(peer) = self.socket(id).state
+                && self.socket(peer).host == other
+            {
+                self.break_off(id, ECONNRESET);
+                self.break_off(peer, ECONNRESET);
+            }
+        }
+    }
+
     /// Resets about one of `odds` connections of a host, as a firewall might.
     pub fn reset_connections(&mut self, host: HostId, odds: u64) {
         for id in self.sockets_of(host) {

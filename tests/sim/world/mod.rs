@@ -3,6 +3,7 @@
 mod admin;
 mod ensemble;
 mod fault;
+mod held_connections;
 mod java;
 mod load;
 pub mod log;
@@ -50,6 +51,9 @@ pub fn run(seed: u64) {
     }
     if procedure.is_none() && maintenance::fits(&ensemble) {
         maintenance::check(&mut ensemble);
+    }
+    if procedure.is_none() && held_connections::fits(&ensemble) && ensemble.rng.is_one_in(3) {
+        held_connections::check(&mut ensemble);
     }
     let load = Load::start(&mut ensemble, "/load");
     if ensemble.rng.is_one_in(8) {

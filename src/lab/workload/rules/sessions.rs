@@ -11,6 +11,8 @@ use crate::workload::history::{Answer, History, Operation, Request};
 
 /// A silent session gets this time and some ticks beyond its timeout, for a busy machine.
 const EXPIRY_DELAY: Duration = Duration::from_millis(500);
+/// A leader that has lost a session's member, or is new, adds this and up to half of the timeout.
+const ELECTION_GRACE: Duration = Duration::from_secs(1);
 
 type Answered<'a> = (&'a Operation, &'a Answer);
 
@@ -199,8 +201,14 @@ impl<'a> Life<'a> {
             silent_since = silent_since.max(last.answer.as_ref().map_or(last.sent, |one| one.at));
             let end = contacts.peek().map_or(Duration::MAX, |next| next.sent);
             let mut from = silent_since;
+            let grace = |began: &Answer| {
+                let epoch = last.answer.as_ref().map(|answer| answer.zxid.epoch());
+                let is_served =
+                    epoch == Some(began.zxid.epoch()) && verdict.is_calm(last.sent, began.at);
+                if is_served { Duration::ZERO } else { self.timeout / 2 + ELECTION_GRACE }
+            };
             while let Some((first, began)) = first_after(from)
-                && let Some((second, ended)) = first_after(began.at + allowed)
+                && let Some((second, ended)) = first_after(began.at + allowed + grace(began))
                 && ended.at < end
             {
                 // A delayed request of the session may arrive until a disturbance is over.

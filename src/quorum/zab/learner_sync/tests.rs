@@ -79,7 +79,7 @@ fn packet(token: &str) -> LeaderPacket {
         "upto" => LeaderPacket::UpToDate,
         "ping" => LeaderPacket::Ping(zxid),
         "sync" => LeaderPacket::Sync,
-        "valid" => LeaderPacket::Revalidate { session: SessionId(1), is_valid: true },
+        "valid" => LeaderPacket::Revalidate { session: SessionId(1), moved_at: Some(Zxid::NONE) },
         "junk" => LeaderPacket::Unknown(99),
         _ => panic!("no packet {token}"),
     }

@@ -311,6 +311,9 @@ mod tests {
     struct NoSessions;
 
     impl PrepSessions for NoSessions {
+        fn move_session(&self, _: SessionId, _: Zxid) -> Result<(), Code> {
+            Err(Code::Unimplemented)
+        }
         fn check_session(&self, _: SessionId, _: Owner) -> Result<(), Code> {
             Err(Code::SessionExpired)
         }

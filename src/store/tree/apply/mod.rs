@@ -89,9 +89,7 @@ impl DataTree {
             Txn::Multi(txns) => self.process_multi(header, txns, sink),
             _ => self.process_single(header, txn, sink),
         };
-        if let Some(held) = &mut self.watches.held {
-            held.add_writer(header.client_id);
-        }
+        self.session_moves.note(header, txn);
         self.finish_recounts();
         self.finish_txn(header.zxid);
         result

@@ -3,14 +3,12 @@
 //! Transactions that are applied then may never be committed, so their events have to wait until
 //! the next role serves. A tree that is cut back or replaced is a new one, and has no such record.
 
-use std::collections::BTreeSet;
-
 use super::{WatchSink, WatcherId};
-use crate::proto::{Acl, EventType, SessionId, Zxid};
+use crate::proto::{Acl, EventType, Zxid};
 
 /// The record is given up beyond this size. Reconnecting clients find their events by themselves.
 const BYTES_MAX: usize = 32 << 20;
-/// About the memory of an event or a session, without its path, ACL and watchers.
+/// About the memory of an event, without its path, ACL and watchers.
 const ENTRY_BYTES: usize = 128;
 
 #[derive(Debug)]
@@ -22,20 +20,14 @@ struct Event {
     watchers: Vec<WatcherId>,
 }
 
-/// The events of some transactions, and the sessions that have made these.
+/// The events of some transactions.
 #[derive(Debug, Default)]
 pub struct HeldChanges {
     events: Vec<Event>,
-    writers: BTreeSet<SessionId>,
     bytes: usize,
 }
 
 impl HeldChanges {
-    /// Whether one of the transactions is of this session.
-    pub fn has_written(&self, session: SessionId) -> bool {
-        self.writers.contains(&session)
-    }
-
     /// Passes the events to `sink`, in their order.
     pub fn deliver_to(&self, sink: &mut dyn WatchSink) {
         for Event { kind, path, zxid, acl, watchers } in &self.events {
@@ -45,12 +37,6 @@ impl HeldChanges {
 
     pub(in crate::tree) fn is_complete(&self) -> bool {
         self.bytes <= BYTES_MAX
-    }
-
-    pub(in crate::tree) fn add_writer(&mut self, session: SessionId) {
-        if self.is_complete() && self.writers.insert(session) {
-            self.bytes += ENTRY_BYTES;
-        }
     }
 }
 
