@@ -363,10 +363,16 @@ impl ElectionCore {
         if view.membership.is_voter(sid) && view.membership.is_voter(vote.id) {
             if let Phase::Finalizing { .. } = self.phase {
                 let is_old = vote.state == ServerState::Looking && vote.election_epoch < self.clock;
-                if is_old || !view.supersedes(&vote.candidate(), &self.proposal) {
+                let has_other_leader = !self.is_java
+                    && matches!(vote.state, ServerState::Following | ServerState::Leading)
+                    && vote.id != self.proposal.id;
+                if !is_old && view.supersedes(&vote.candidate(), &self.proposal) {
+                    self.phase = Phase::Looking;
+                } else if has_other_leader {
+                    self.withdraw_vote(view, sid);
+                } else {
                     return self.while_finalizing(view, sid, vote, actions);
                 }
-                self.phase = Phase::Looking;
             }
             match vote.state {
                 ServerState::Looking => self.looking(view, sid, vote, actions),
@@ -384,6 +390,16 @@ impl ElectionCore {
             self.count_votes(view, actions);
         }
         self.set_looking_timer(actions);
+    }
+
+    /// Forgets the vote of a server that has another leader by now. Java ignores that news, and its
+    /// winner then waits `initLimit` for followers that serve elsewhere.
+    fn withdraw_vote(&mut self, view: &ElectionView, sid: ServerId) {
+        self.received.remove(&sid);
+        self.agreeing.remove(&sid);
+        if !self.has_quorum(view) {
+            self.phase = Phase::Looking;
+        }
     }
 
     /// Handles a vote that is not better than the quorum's.

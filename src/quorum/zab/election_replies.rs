@@ -101,8 +101,13 @@ pub fn react(
                 &own.current_vote.candidate(),
             ),
     };
+    // It will not connect, no more than one that looks.
+    let has_other_leader = own.state == ServerState::Leading
+        && matches!(state, ServerState::Following | ServerState::Leading)
+        && vote.id != own.current_vote.id;
+    let astray = LookingVoter { sid, has_left: false, knows_better: false };
     Reaction {
-        report_looking: is_sender_looking.then_some(report),
+        report_looking: is_sender_looking.then_some(report).or(has_other_leader.then_some(astray)),
         deliver: None,
         answer: is_sender_looking.then_some(Vote { state: own.state, ..own.current_vote }),
     }

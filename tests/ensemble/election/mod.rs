@@ -7,6 +7,7 @@ mod java;
 mod moves;
 mod ours;
 pub mod raw;
+mod stale_votes;
 mod starts;
 mod wire;
 

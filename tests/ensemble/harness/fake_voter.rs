@@ -79,6 +79,11 @@ impl FakeVoter {
         self.shared.connect(Some(&notification(LOOKING, vote, config)));
     }
 
+    /// Says unasked that it is in this state, with this vote.
+    pub fn tell(&self, state: i32, vote: [i64; 4], config: &str) {
+        self.shared.connect(Some(&notification(state, vote, config)));
+    }
+
     /// All that the server has said: its state and its vote.
     pub fn heard(&self) -> Vec<(i32, [i64; 4])> {
         self.shared.heard.lock().unwrap().clone()
