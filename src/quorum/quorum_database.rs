@@ -33,7 +33,7 @@ use crate::persistence::{FileTxnSnapLog, PersistenceError, ReplayedTxn, RestoreT
 use crate::proto::{SessionId, Zxid};
 use crate::server::state::committed_log::{CommittedLog, ReplayedLog};
 use crate::server::state::count_writes::CountWrites;
-use crate::server::state::restore::{self, CountedTree, tree_options};
+use crate::server::state::restore::{self, CountedTree, WHOLE_LOG, tree_options};
 use crate::server::state::snapshot_taker::take_snapshot;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::tree::DataTree;
@@ -102,7 +102,7 @@ impl QuorumDatabase {
         membership: &CurrentMembership,
     ) -> Result<QuorumDatabase, PersistenceError> {
         let mut committed = CommittedLog::new(commit_log_count(config));
-        let (mut tree, sessions) = load(&mut snap_log, config, metrics, &mut committed)?;
+        let (mut tree, sessions) = load(&mut snap_log, config, metrics, WHOLE_LOG, &mut committed)?;
         settle_config_node(&mut tree, &membership.load(), config, metrics);
         Ok(QuorumDatabase {
             db: Arc::new(ZkDatabase::new(tree, sessions).with_committed_log(committed)),
@@ -198,11 +198,25 @@ impl QuorumDatabase {
 
     /// Drops the state in memory and restores it from the disk.
     pub fn reload(&mut self) -> Result<Zxid, PersistenceError> {
+        self.reload_up_to(WHOLE_LOG)
+    }
+
+    /// Takes the transactions after `last` out of the tree, unless a snapshot has them. They stay in
+    /// the log, and [`fast_forward`](Self::fast_forward) applies them again.
+    pub fn rewind(&mut self, last: Zxid) -> Result<(), PersistenceError> {
+        // Clients may have seen the start of an epoch, which is in no log.
+        if self.reload_up_to(last)? < last && last.counter() == 0 {
+            self.set_last_processed_zxid(last);
+        }
+        Ok(())
+    }
+
+    fn reload_up_to(&mut self, last: Zxid) -> Result<Zxid, PersistenceError> {
         self.snap_log.close()?;
         self.clear();
         let mut committed = CommittedLog::new(commit_log_count(&self.config));
         let (mut tree, sessions) =
-            load(&mut self.snap_log, &self.config, &self.metrics, &mut committed)?;
+            load(&mut self.snap_log, &self.config, &self.metrics, last, &mut committed)?;
         let membership = self.membership.load();
         settle_config_node(&mut tree, &membership, &self.config, &self.metrics);
         self.db.replace(tree, sessions);
@@ -348,11 +362,12 @@ fn load(
     snap_log: &mut FileTxnSnapLog,
     config: &ServerConfig,
     metrics: &ServerMetrics,
+    last: Zxid,
     committed: &mut CommittedLog,
 ) -> Result<(DataTree, Sessions), PersistenceError> {
     let mut replayed = ReplayedLog::for_log(committed);
     let mut add = |txn: ReplayedTxn<'_>| replayed.push(txn.zxid, txn.payload);
-    let (tree, sessions, _) = restore::load(snap_log, &config.data, metrics, &mut add)?;
+    let (tree, sessions, _) = restore::load_up_to(snap_log, &config.data, metrics, last, &mut add)?;
     replayed.add_to(committed);
     return_freed_memory(); // That of the replayed log.
     Ok((tree, sessions))

@@ -10,9 +10,12 @@
 //!   has.
 //! - If a role ends before it has served, the next attempt follows after a growing pause. In Java a
 //!   learner returns a hundred times a second to a leader that cannot serve it.
+//! - Read-only clients see no transaction that this server has only logged. Java shows its whole log.
 
 use std::sync::Arc;
 use std::time::Duration;
+
+use crossbeam_channel::bounded;
 
 use super::client_hold;
 use super::peer_state::ZabState;
@@ -20,8 +23,10 @@ use super::quorum_database::QuorumDatabase;
 use super::quorum_peer::QuorumPeer;
 use super::zab::{ServerState, Vote};
 use crate::common::os::exit_code::ExitCode;
+use crate::common::sync::stop_signal::StopSignal;
 use crate::common::thread::{self, CriticalError, OwnedThread, StoppableThread};
 use crate::persistence::{FileSnap, VERSION_DIR};
+use crate::proto::Zxid;
 use crate::server::running_server::Service;
 use crate::server::state::zk_database::ZkDatabase;
 
@@ -120,6 +125,8 @@ fn run(
     log::debug!("Starting quorum peer");
     let mut retries = Retries::default();
     let mut has_log = peer.is_sync_enabled();
+    // The last transaction that this process has served. After a start nothing tells what is committed.
+    let mut committed = None;
     while peer.is_running() {
         let state = peer.server_state();
         let had_log = std::mem::replace(&mut has_log, peer.is_sync_enabled());
@@ -131,7 +138,7 @@ fn run(
         log::info!("{state}");
         database = match state {
             ServerState::Looking => {
-                run_election(peer, &database, roles)?;
+                database = run_election(peer, database, committed.filter(|_| has_log), roles)?;
                 continue;
             }
             ServerState::Following => roles.follow(peer, database)?,
@@ -147,6 +154,9 @@ fn run(
             break;
         }
         let has_served = peer.state().zab_state() == ZabState::Broadcast;
+        if has_served {
+            committed = Some(database.db.last_processed_zxid());
+        }
         if !has_log && peer.is_sync_enabled() {
             // The same, before its log is asked for the members.
             database.reload()?;
@@ -199,22 +209,39 @@ impl Retries {
 
 fn run_election(
     peer: &Arc<QuorumPeer>,
-    database: &QuorumDatabase,
+    database: QuorumDatabase,
+    committed: Option<Zxid>,
     roles: &Arc<dyn Roles>,
-) -> Result<(), CriticalError> {
+) -> RoleResult {
     peer.metrics().looking_count.increment();
     // The last election may have brought a new configuration.
     peer.reconfiguration().settle();
-    let read_only = if peer.config().connections.readonlymode_enabled {
-        Some(start_read_only_later(peer, database, roles)?)
-    } else {
-        None
+    if !peer.config().connections.readonlymode_enabled {
+        look_for_leader(peer, &**roles);
+        return Ok(database);
+    }
+    let (stop, (give_back, given_back)) = (StopSignal::default(), bounded(1));
+    let (serving, its_roles, stopped) = (Arc::clone(peer), Arc::clone(roles), stop.clone());
+    let body = move || {
+        let database = serve_read_only(&serving, database, committed, &*its_roles, &stopped)?;
+        let _ = give_back.send(database); // The receiver outlives this thread.
+        Ok(())
     };
+    let (name, stack_bytes) = ("ReadOnlyZooKeeperServerStarter", thread::COMPRESSING_STACK_BYTES);
+    let read_only = StoppableThread::new(
+        stop,
+        thread::spawn_critical(name, stack_bytes, peer.listener(), body)?,
+    );
+    look_for_leader(peer, &**roles);
+    drop(read_only);
+    let why = "the read-only server has failed";
+    given_back.try_recv().map_err(|_| CriticalError::new(ExitCode::UnexpectedError, why))
+}
+
+fn look_for_leader(peer: &QuorumPeer, roles: &dyn Roles) {
     peer.set_is_candidate(peer.divergence().lock().stands_for_election());
     peer.state().start_election();
-    let vote = roles.look_for_leader();
-    drop(read_only);
-    match vote {
+    match roles.look_for_leader() {
         Some(vote) => {
             peer.state().log();
             peer.state().set_current_vote(vote);
@@ -225,27 +252,35 @@ fn run_election(
         }
         None => {}
     }
-    Ok(())
 }
 
-/// Starts a read-only server if the election takes too long. Dropping the thread ends the server.
-fn start_read_only_later(
+/// Serves read-only clients until `stop`, if the election takes too long. They see the tree as it was
+/// at `committed`. Returns the database with the whole log in the tree again.
+fn serve_read_only(
     peer: &Arc<QuorumPeer>,
-    database: &QuorumDatabase,
-    roles: &Arc<dyn Roles>,
-) -> std::io::Result<StoppableThread> {
-    let (peer, roles) = (Arc::clone(peer), Arc::clone(roles));
-    let (db, snap) = (Arc::clone(&database.db), Arc::clone(database.snap_log.snap_log()));
-    StoppableThread::spawn("ReadOnlyZooKeeperServerStarter", thread::STACK_BYTES, move |stop| {
-        let grace = READ_ONLY_GRACE.max(Duration::from_millis(peer.ticks_ms(1)));
-        if stop.wait_for(grace) || peer.server_state() != ServerState::Looking {
-            return;
-        }
-        match roles.serve_read_only(&peer, &db, &snap) {
-            Ok(_server) => stop.wait(),
-            Err(error) => log::error!("FAILED to start ReadOnlyZooKeeperServer: {error}"),
-        }
-    })
+    mut database: QuorumDatabase,
+    committed: Option<Zxid>,
+    roles: &dyn Roles,
+    stop: &StopSignal,
+) -> RoleResult {
+    let grace = READ_ONLY_GRACE.max(Duration::from_millis(peer.ticks_ms(1)));
+    if stop.wait_for(grace) || peer.server_state() != ServerState::Looking {
+        return Ok(database);
+    }
+    let rewound = committed.filter(|zxid| *zxid < database.db.last_processed_zxid());
+    if let Some(zxid) = rewound {
+        log::info!("Read-only clients get the data of {zxid}: later ones may not be committed");
+        peer.server_slot().close_held();
+        database.rewind(zxid)?;
+    }
+    match roles.serve_read_only(peer, &database.db, database.snap_log.snap_log()) {
+        Ok(_server) => stop.wait(),
+        Err(error) => log::error!("FAILED to start ReadOnlyZooKeeperServer: {error}"),
+    }
+    if rewound.is_some() {
+        database.fast_forward()?;
+    }
+    Ok(database)
 }
 
 #[cfg(test)]

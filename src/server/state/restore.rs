@@ -14,6 +14,9 @@ use crate::persistence::{
 use crate::proto::{ExtendedTypes, TxnDigest, TxnLogEntry, Zxid};
 use crate::tree::{DataTree, NoWatches, TreeOptions, ZxidDigest};
 
+/// For [`load_up_to`]: no transaction is left out.
+pub const WHOLE_LOG: Zxid = Zxid(i64::MAX);
+
 /// The result of a restore.
 pub struct Restored {
     /// The tree, including its last processed zxid.
@@ -53,12 +56,20 @@ pub fn tree_options(settings: &DataSettings) -> TreeOptions {
 pub struct CountedTree<'a> {
     tree: &'a mut DataTree,
     writes: CountWrites<'a>,
+    /// Later transactions are left out.
+    last: Zxid,
+    has_left_out: bool,
 }
 
 impl<'a> CountedTree<'a> {
     /// Restores into `tree`.
     pub fn new(tree: &'a mut DataTree, metrics: &'a ServerMetrics) -> CountedTree<'a> {
-        CountedTree { tree, writes: CountWrites::new(metrics) }
+        CountedTree {
+            tree,
+            writes: CountWrites::new(metrics),
+            last: WHOLE_LOG,
+            has_left_out: false,
+        }
     }
 }
 
@@ -79,6 +90,10 @@ impl RestoreTarget for CountedTree<'_> {
     }
 
     fn process_txn(&mut self, entry: &TxnLogEntry, sessions: &mut Sessions) {
+        self.has_left_out |= entry.zxid() > self.last;
+        if self.has_left_out {
+            return;
+        }
         apply_txn(self.tree, || sessions, entry, None, &mut self.writes);
         self.tree.notes().write();
     }
@@ -89,7 +104,7 @@ impl RestoreTarget for CountedTree<'_> {
     }
 
     fn fits_digest(&self, digest: &TxnDigest) -> Option<bool> {
-        self.tree.fits_digest(digest)
+        self.tree.fits_digest(digest).filter(|_| !self.has_left_out)
     }
 
     fn last_processed_zxid(&self) -> Zxid {
@@ -133,11 +148,26 @@ pub fn load(
     metrics: &ServerMetrics,
     listener: &mut dyn FnMut(ReplayedTxn<'_>),
 ) -> Result<(DataTree, Sessions, RestoreReport), PersistenceError> {
+    load_up_to(snap_log, settings, metrics, WHOLE_LOG, listener)
+}
+
+/// Like [`load`], without the logged transactions after `last`.
+pub fn load_up_to(
+    snap_log: &mut FileTxnSnapLog,
+    settings: &DataSettings,
+    metrics: &ServerMetrics,
+    last: Zxid,
+    listener: &mut dyn FnMut(ReplayedTxn<'_>),
+) -> Result<(DataTree, Sessions, RestoreReport), PersistenceError> {
     let started_ms = time::elapsed_ms();
     let mut tree = DataTree::new(tree_options(settings));
     let mut sessions = Sessions::new();
-    let mut target = CountedTree::new(&mut tree, metrics);
-    let report = snap_log.restore(&mut target, &mut sessions, listener)?;
+    let mut target = CountedTree { last, ..CountedTree::new(&mut tree, metrics) };
+    let report = snap_log.restore(&mut target, &mut sessions, &mut |txn| {
+        if txn.zxid <= last {
+            listener(txn);
+        }
+    })?;
     drop(target);
     let millis = i64::try_from(report.snap_load_time.as_millis()).unwrap_or(i64::MAX);
     metrics.startup_snap_load_time.add(millis);

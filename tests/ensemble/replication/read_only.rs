@@ -11,11 +11,12 @@ use zabkeeper::proto::messages::{
 use zabkeeper::proto::{Acl, CreateMode, OpCode, SessionId};
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
-use crate::support::beans;
+use crate::harness::scenarios::{create, newest_log, read, send_create, start_with_leader_3};
 use crate::support::http::get;
 use crate::support::server::Target::{self, Java, Zabkeeper};
 use crate::support::server::java_home;
 use crate::support::wire::{Received, Wire, new_session, old_session, parse_packet};
+use crate::support::{TIMEOUT, beans};
 
 fn read_only(request: ConnectRequest) -> ConnectRequest {
     ConnectRequest { read_only: Some(true), ..request }
@@ -172,4 +173,36 @@ fn without_local_sessions_nobody_gets_one() {
             "new: header xid 0 err -119",
         ],
     );
+}
+
+/// Java's server shows `new`.
+#[test]
+fn a_read_only_server_shows_no_write_that_it_has_only_logged() {
+    let setup = ClusterSetup::new(&[Zabkeeper; 3]).property("readonlymode.enabled=true");
+    let mut cluster = Cluster::prepare(&setup.conf("localSessionsEnabled=true"));
+    start_with_leader_3(&mut cluster);
+    create(&mut cluster.node(3).client(20_000), "/committed", b"");
+    leave_uncommitted_txn_while_3_runs(&mut cluster, "/logged");
+    let request = read_only(new_session(20_000));
+    let mut reader = cluster.await_that("a read-only session", || {
+        let client = ZooKeeper::connect_with(cluster.node(3).addr(), &request, TIMEOUT).ok()?;
+        (client.connect_response().read_only == Some(true)).then_some(client)
+    });
+    assert!(read(&mut reader, "/committed").is_some());
+    assert_eq!(read(&mut reader, "/logged"), None);
+    // It still has the transaction, and so wins the next election.
+    cluster.spawn(1);
+    cluster.await_leader(&[3]);
+    assert!(read(&mut cluster.node(1).client(20_000), "/logged").is_some());
+}
+
+fn leave_uncommitted_txn_while_3_runs(cluster: &mut Cluster, path: &str) {
+    let mut writer = cluster.node(3).client(20_000);
+    [1, 2].into_iter().for_each(|id| cluster.node(id).pause());
+    send_create(&mut writer, path);
+    cluster.await_that("the write is logged", || {
+        let log = std::fs::read(newest_log(cluster.node(3))).unwrap();
+        log.windows(path.len()).any(|bytes| bytes == path.as_bytes()).then_some(())
+    });
+    [1, 2].into_iter().for_each(|id| cluster.node_mut(id).kill());
 }
