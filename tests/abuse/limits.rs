@@ -4,12 +4,13 @@ use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
-use zabkeeper::client::{RawConnection, new_session_request};
+use zabkeeper::client::{RawConnection, ZooKeeper, four_letter_word, new_session_request};
 use zabkeeper::compare::launch::{Implementation, Server, Setup};
 use zabkeeper::proto::OpCode;
 use zabkeeper::proto::messages::SetDataRequest;
 
 use crate::support::server::{Target, TestServer};
+use crate::support::skip::skip_unless_required;
 use crate::support::{TIMEOUT, wait_until};
 
 /// Without a descriptor for the next log or snapshot a server would end.
@@ -80,4 +81,40 @@ fn no_session_expires_because_the_server_stood_still() {
     ping_for(Duration::from_millis(2500));
     assert!(!server.log().contains("Expiring session"), "{}", server.log_tail());
     assert!(server.log().contains("stood still"));
+}
+
+/// The kernel does not hold root to this limit, so the test counts the threads too.
+#[test]
+fn clients_leave_threads_for_probes_and_for_the_server() {
+    const CLIENTS: usize = 300;
+    let dir = tempfile::tempdir().unwrap();
+    let limited = dir.path().join("zabkeeper");
+    if !rustix::process::geteuid().is_root() {
+        return skip_unless_required("ROOT", "a limit on threads would count those of other tests");
+    }
+    let binary = env!("CARGO_BIN_EXE_zabkeeper");
+    let script = format!("#!/bin/bash\nulimit -u 128\nexec {binary} \"$@\"\n");
+    std::fs::write(&limited, script).unwrap();
+    std::fs::set_permissions(&limited, std::fs::Permissions::from_mode(0o755)).unwrap();
+    for park in ["idleConnectionParkMs=60000", "idleConnectionParkMs=0"] {
+        let setup = Setup::new(
+            &["maxClientCnxns=0", "maxSessionTimeout=600000", "4lw.commands.whitelist=ruok", park],
+            &[],
+        );
+        let binary = limited.clone();
+        let server = Server::start(&Implementation::Zabkeeper { binary }, &setup).unwrap();
+        let connect = || ZooKeeper::connect(server.addr(), 600_000, TIMEOUT).unwrap();
+        let mut clients: Vec<ZooKeeper> = (0..CLIENTS).map(|_| connect()).collect();
+        for _ in 0..3 {
+            for client in &mut clients {
+                client.sync("/").unwrap();
+                client.children("/", false).unwrap();
+            }
+            let threads =
+                std::fs::read_dir(format!("/proc/{}/task", server.pid().unwrap())).unwrap().count();
+            assert!(threads < 100, "{threads} threads with {park}");
+            assert_eq!(four_letter_word(server.addr(), "ruok", TIMEOUT).unwrap(), "imok");
+            connect().set("/", None, -1).unwrap();
+        }
+    }
 }

@@ -1,7 +1,7 @@
 //! `CnxnPool`: gives work on connections to threads.
 //!
 //! A thread without work waits a moment for more, because making a thread is the most expensive
-//! part of a short connection.
+//! part of a short connection. Near the system's limit on threads, work [waits](super::thread_budget).
 
 use std::io;
 use std::sync::Arc;
@@ -14,6 +14,8 @@ use super::disconnect::Disconnect;
 use super::idleness::{Busy, BusyCount};
 use super::open_cnxn::OpenCnxn;
 use super::parked_cnxns::ParkedCnxns;
+use super::thread_budget::{Priority, ThreadBudget};
+use crate::client_line;
 use crate::common::hashing::FastMap;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
@@ -35,6 +37,15 @@ pub(super) enum Job {
     End(Vec<(OpenCnxn, Disconnect)>),
 }
 
+impl Job {
+    fn priority(&self) -> Priority {
+        match self {
+            Job::Serve(_, Start::Accepted(_)) => Priority::New,
+            Job::Serve(..) | Job::End(_) => Priority::Session,
+        }
+    }
+}
+
 /// The threads of connections.
 pub(super) struct CnxnPool {
     /// Each has a thread that listens to it. Clients that send several requests at once are spread over
@@ -49,6 +60,7 @@ pub(super) struct CnxnPool {
 struct State {
     /// Has no capacity, so only a waiting thread can take a job. `None` after the end.
     hand_over: Option<Sender<Job>>,
+    budget: ThreadBudget<Job>,
     /// By number.
     threads: FastMap<u64, OwnedThread>,
     /// The threads that are ending. The next one to end joins them, because the stack of a thread
@@ -60,10 +72,12 @@ struct State {
 
 impl CnxnPool {
     /// No threads yet. There is a set of parked connections for each of the `cores`, up to a limit.
-    pub(super) fn new(cores: usize) -> io::Result<CnxnPool> {
+    /// The process may have `thread_limit` threads.
+    pub(super) fn new(cores: usize, thread_limit: Option<u64>) -> io::Result<CnxnPool> {
         let (hand_over, next) = bounded(0);
         let state = State {
             hand_over: Some(hand_over),
+            budget: ThreadBudget::new(thread_limit),
             threads: FastMap::default(),
             ended: Vec::new(),
             started: 0,
@@ -92,13 +106,25 @@ impl CnxnPool {
         }
     }
 
-    /// Gives a job to a waiting thread, or to a new one. Errors, with the job: the system refuses
-    /// threads, or [`CnxnPool::end`] was called.
+    /// Gives a job to a waiting thread or a new one, or lets it wait for one. Errors, with the job: the
+    /// system refuses even one thread, or [`CnxnPool::end`] was called.
     pub(super) fn give(self: &Arc<Self>, job: Job) -> Result<(), (Job, io::Error)> {
         let (job, number) = {
             let mut state = self.state.lock();
-            let Some(hand_over) = &state.hand_over else {
+            let State { hand_over: Some(hand_over), budget, .. } = &mut *state else {
                 return Err((job, io::Error::other("shutting down")));
+            };
+            let priority = job.priority();
+            let admitted = budget.admit(job, priority);
+            self.busy_count.set_scarce(budget.is_scarce());
+            let Some(job) = admitted else {
+                let max = budget.max();
+                drop(state);
+                client_line!(
+                    Warn,
+                    "Clients share {max} threads, because the system limits them (ulimit -u, pids.max)"
+                );
+                return Ok(());
             };
             let job = match hand_over.try_send(job) {
                 Ok(()) => return Ok(()),
@@ -124,8 +150,11 @@ impl CnxnPool {
                 Ok(())
             }
             Err(error) => {
-                let job = job.lock().take();
-                job.map_or(Ok(()), |job| Err((job, error)))
+                let Some(job) = job.lock().take() else { return Ok(()) };
+                let (priority, mut state) = (job.priority(), self.state.lock());
+                let waits = state.budget.refused(job, priority);
+                self.busy_count.set_scarce(state.budget.is_scarce());
+                waits.map_err(|job| (job, error))
             }
         }
     }
@@ -149,21 +178,30 @@ impl CnxnPool {
                     }
                 }
             }
-            match self.next.recv_timeout(KEEP_THREAD) {
-                Ok(another) => job = another,
-                Err(_) => return, // Nothing to do, or the server ends.
+            match self.finish_job().or_else(|| self.next.recv_timeout(KEEP_THREAD).ok()) {
+                Some(another) => job = another,
+                None => return, // Nothing to do, or the server ends.
             }
         }
+    }
+
+    /// Returns a job that has waited for a thread.
+    fn finish_job(&self) -> Option<Job> {
+        let mut state = self.state.lock();
+        let next = state.budget.finish();
+        self.busy_count.set_scarce(state.budget.is_scarce());
+        next
     }
 
     /// Ends the threads that wait for work, and all parked connections. Returns the threads, some of
     /// which may still serve a connection.
     pub(super) fn end(&self) -> Vec<OwnedThread> {
-        let threads = {
+        let (threads, waiting) = {
             let mut state = self.state.lock();
             state.hand_over = None;
-            std::mem::take(&mut state.threads)
+            (std::mem::take(&mut state.threads), state.budget.take_waiting())
         };
+        drop(waiting);
         self.parked.iter().for_each(ParkedCnxns::end);
         threads.into_values().collect()
     }
@@ -179,7 +217,10 @@ impl Drop for Ending<'_> {
     fn drop(&mut self) {
         let ended: Vec<OwnedThread> = {
             let mut state = self.pool.state.lock();
-            let State { hand_over, threads, ended, .. } = &mut *state;
+            let State { hand_over, budget, threads, ended, .. } = &mut *state;
+            if std::thread::panicking() {
+                budget.abandon();
+            }
             if hand_over.is_none() {
                 return; // All threads have another owner now.
             }

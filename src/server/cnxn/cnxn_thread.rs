@@ -26,6 +26,8 @@ const FINAL_REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 /// A connection that sends its last replies checks at this interval whether the server is stopping,
 /// because the end of an ensemble member's role waits for it.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// While threads are scarce, a new connection may hold one this long without a byte.
+const FIRST_BYTES_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long to wait for a client to notice the end of the connection.
 const LINGER: Duration = Duration::from_millis(200);
 
@@ -50,7 +52,7 @@ pub(super) enum Start {
 /// The reason why a connection needs no thread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Idle {
-    /// Its client is silent, and nothing of it is in flight.
+    /// Its client is silent, and nothing of it is in flight; or others need the thread.
     Silent,
     /// Its client is one of many on the fast path.
     FastPath {
@@ -99,6 +101,13 @@ fn converse(
     let limits = IdleLimits::new(open.slot().config().connections.idle_connection_park_ms);
     let mut idle_timeout = match start {
         Start::Accepted(security) => {
+            if busy.are_threads_scarce() {
+                let deadline = Instant::now() + FIRST_BYTES_TIMEOUT;
+                open.cnxn()
+                    .wire()
+                    .wait_until_readable(deadline)
+                    .map_err(|_| Disconnect::Sessionless)?;
+            }
             greet(open, security, frames)?;
             IdleTimeout::new(limits)
         }
@@ -295,6 +304,11 @@ fn serve_requests(
                 }
             } else if is_fast_path && !has_more && idle_timeout.may_park() && cnxn.is_ready() {
                 return Ok(Some(Idle::FastPath { sends_several: streak.sends_several() }));
+            } else if busy.are_threads_scarce() && !has_more && idle_timeout.can_park() {
+                cnxn.wait_until_established();
+                if cnxn.is_ready() {
+                    return Ok(Some(Idle::Silent));
+                }
             }
             if !fill(cnxn, frames)? && frames.is_empty() && cnxn.rest() {
                 return Ok(Some(Idle::Silent));

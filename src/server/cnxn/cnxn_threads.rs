@@ -16,6 +16,7 @@ use super::idleness::IdleLimits;
 use super::open_cnxn::OpenCnxn;
 use super::parked_thread;
 use super::server_slot::ServerSlot;
+use crate::common::os::thread_limit::thread_limit;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 
@@ -40,7 +41,7 @@ impl CnxnThreads {
     /// Starts the threads `ParkedCnxns`, for the connections of `slot`.
     pub(super) fn start(slot: &Arc<ServerSlot>) -> io::Result<CnxnThreads> {
         let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-        let pool = Arc::new(CnxnPool::new(cores)?);
+        let pool = Arc::new(CnxnPool::new(cores, thread_limit())?);
         let limits = IdleLimits::new(slot.config().connections.idle_connection_park_ms);
         let mut threads = CnxnThreads {
             slot: Arc::clone(slot),

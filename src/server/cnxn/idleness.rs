@@ -19,7 +19,7 @@
 //! parked ones.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use super::frame::split_frame;
@@ -151,12 +151,23 @@ pub(super) struct BusyCount {
     /// Only a hint, so no other data depends on it.
     busy: AtomicUsize,
     many: usize,
+    /// See [`Busy::are_threads_scarce`]. Only a hint too.
+    is_scarce: AtomicBool,
 }
 
 impl BusyCount {
     /// Starts without clients. More than two busy clients for each of the `cores` are many.
     pub(super) fn new(cores: usize) -> Arc<BusyCount> {
-        Arc::new(BusyCount { busy: AtomicUsize::new(0), many: 2 * cores })
+        Arc::new(BusyCount {
+            busy: AtomicUsize::new(0),
+            many: 2 * cores,
+            is_scarce: AtomicBool::new(false),
+        })
+    }
+
+    /// Called when a job has begun or ended.
+    pub(super) fn set_scarce(&self, is_scarce: bool) {
+        self.is_scarce.store(is_scarce, Ordering::Relaxed);
     }
 
     /// Counts a client.
@@ -171,6 +182,11 @@ impl BusyCount {
 pub(super) struct Busy(Arc<BusyCount>);
 
 impl Busy {
+    /// Whether it has to give its thread back as soon as it can.
+    pub(super) fn are_threads_scarce(&self) -> bool {
+        self.0.is_scarce.load(Ordering::Relaxed)
+    }
+
     /// Whether it is one of many.
     pub(super) fn is_one_of_many(&self) -> bool {
         self.0.busy.load(Ordering::Relaxed) > self.0.many
@@ -188,22 +204,28 @@ impl Drop for Busy {
 pub(super) struct IdleTimeout {
     limits: IdleLimits,
     is_busy: bool,
+    can_park: bool,
 }
 
 impl IdleTimeout {
     /// For a client that has just got a thread.
     pub(super) fn new(limits: IdleLimits) -> IdleTimeout {
-        IdleTimeout { limits, is_busy: false }
+        IdleTimeout { limits, is_busy: false, can_park: true }
     }
 
     /// For a connection that cannot be parked.
     pub(super) fn endless() -> IdleTimeout {
-        IdleTimeout { limits: IdleLimits { park: None }, is_busy: true }
+        IdleTimeout { limits: IdleLimits { park: None }, is_busy: true, can_park: false }
     }
 
     /// The timeout of the next read; `None` is for ever.
     pub(super) fn timeout(&self) -> Option<Duration> {
         if self.is_busy { self.limits.park } else { self.limits.brief() }
+    }
+
+    /// Whether parking would work, even if the settings do not ask for it.
+    pub(super) fn can_park(&self) -> bool {
+        self.can_park
     }
 
     /// Whether the connection may be parked.

@@ -28,4 +28,5 @@ pub mod quick_request;
 pub mod selector_thread;
 pub mod server_cnxn;
 pub mod server_slot;
+mod thread_budget;
 pub mod unsent;

@@ -1,17 +1,12 @@
 //! The memory that this process may use: the machine's, within the limits of its control groups.
-//!
-//! A container or a systemd unit (`MemoryMax=`) is such a group. The limit of each group above the
-//! process's own counts too.
 
 use std::path::Path;
 
+use super::cgroup;
 use super::procfs::{self, Fields};
 
 /// The names in one version of control groups.
 struct Version {
-    mount: &'static str,
-    /// Its name in `/proc/self/cgroup`.
-    controller: &'static str,
     limit: &'static str,
     usage: &'static str,
     /// The lines of `memory.stat` with the file cache, which the kernel frees when the group needs
@@ -21,15 +16,11 @@ struct Version {
 
 const VERSIONS: [Version; 2] = [
     Version {
-        mount: "sys/fs/cgroup",
-        controller: "",
         limit: "memory.max",
         usage: "memory.current",
         cache: ["active_file", "inactive_file"],
     },
     Version {
-        mount: "sys/fs/cgroup/memory",
-        controller: "memory",
         limit: "memory.limit_in_bytes",
         usage: "memory.usage_in_bytes",
         cache: ["total_active_file", "total_inactive_file"],
@@ -59,14 +50,10 @@ impl Memory {
         let bytes = |key| machine.number(key).map_or(u64::MAX, |kib| kib.saturating_mul(1024));
         let mut lowest =
             Memory { limit_bytes: bytes("MemTotal:"), free_bytes: bytes("MemAvailable:") };
-        let groups = procfs::text(&root.join("proc/self/cgroup"));
-        for version in &VERSIONS {
-            // In a container only the top of this path may exist, and is the container's group.
-            for group in Path::new(version.own_group(&groups)).ancestors() {
-                if let Some(group) = version.read(&root.join(version.mount).join(group)) {
-                    lowest.limit_bytes = lowest.limit_bytes.min(group.limit_bytes);
-                    lowest.free_bytes = lowest.free_bytes.min(group.free_bytes);
-                }
+        for folder in cgroup::folders(root, "memory") {
+            for group in VERSIONS.iter().filter_map(|version| version.read(&folder)) {
+                lowest.limit_bytes = lowest.limit_bytes.min(group.limit_bytes);
+                lowest.free_bytes = lowest.free_bytes.min(group.free_bytes);
             }
         }
         lowest
@@ -74,13 +61,6 @@ impl Memory {
 }
 
 impl Version {
-    /// The path of the process's group below the mount. `groups` has lines `id:controllers:path`.
-    fn own_group<'a>(&self, groups: &'a str) -> &'a str {
-        let mut lines = groups.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
-        let own = lines.find(|(names, _)| names.split(',').any(|name| name == self.controller));
-        own.map_or("", |(_, path)| path.trim_start_matches('/'))
-    }
-
     /// `None` if there is no such group, or it has no limit.
     fn read(&self, group: &Path) -> Option<Memory> {
         let number = |name| procfs::number(&group.join(name));

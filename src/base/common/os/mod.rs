@@ -2,8 +2,10 @@
 
 pub mod allocator;
 pub mod atomic_file;
+mod cgroup;
 pub mod console;
 pub mod exit_code;
 pub mod memory;
 pub mod priority;
 pub mod procfs;
+pub mod thread_limit;
