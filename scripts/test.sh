@@ -19,8 +19,8 @@
 # packages. Java's metrics for Prometheus are compared if it has their jars, or if Apache's release can
 # be fetched: ZOOKEEPER_RELEASES names a mirror of https://archive.apache.org/dist/zookeeper.
 # CARGO_TARGET_DIR as for cargo.
-# ZABKEEPER_COMMITS names the earlier releases to build and test beside this one: 547e723 by default,
-# "709183c 547e723" for all. Each takes minutes, once.
+# ZABKEEPER_COMMITS names the earlier releases to build and test beside this one:
+# "547e723 4b6048d4" by default; add 709183c for all. Each takes a minute or two, once.
 # ZABKEEPER_FUZZ_ITERATIONS makes the fuzz run longer.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
@@ -102,7 +102,7 @@ if [ -z "$quick" ]; then
   for version in 3.4.14 3.9.5; do
     ensure_java_release "$target" "$version" || leave_out "tests beside ZooKeeper $version"
   done
-  for commit in ${ZABKEEPER_COMMITS-547e723}; do
+  for commit in ${ZABKEEPER_COMMITS-547e723 4b6048d4}; do
     ensure_zabkeeper_release "$target" "$commit" || leave_out "tests beside zabkeeper $commit"
   done
   export ZABKEEPER_REQUIRE_JAVA=1 ZABKEEPER_REQUIRE_INTEROP=1 ZABKEEPER_REQUIRE_BROWSER=1

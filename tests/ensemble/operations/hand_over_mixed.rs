@@ -34,6 +34,22 @@ fn two_of_ours_hand_over_beside_release_547e723() {
     hand_over_between_ours(cluster);
 }
 
+/// That release knows hand-overs, but extends no session after one. So nobody holds a connection.
+#[test]
+fn the_leadership_moves_to_release_4b6048d4_and_back() {
+    let Some(release) = Release::zabkeeper("4b6048d4") else { return };
+    let mut cluster = Administered::prepare(&patient(&[Z; 3]));
+    cluster.node_mut(1).set_release(Some(release));
+    cluster.start_with_leader(3);
+    for leader in [1, 2] {
+        let mut client = cluster.client(3);
+        create(&mut client, &format!("/before-{leader}"), b"");
+        assert_eq!(cluster.transfer(&format!("--to {leader}")), leader);
+        client.raw().expect_closed().unwrap();
+    }
+    stop_and_compare(&mut cluster);
+}
+
 fn hand_over_between_ours(mut cluster: Administered) {
     cluster.start_with_leader(3);
     let mut clients = Steady::start(&cluster, &[2, 3]);

@@ -18,6 +18,11 @@ fn release_547e723_is_replaced_and_put_back_under_load() {
     replace_and_put_back("547e723");
 }
 
+#[test]
+fn release_4b6048d4_is_replaced_and_put_back_under_load() {
+    replace_and_put_back("4b6048d4");
+}
+
 fn replace_and_put_back(commit: &'static str) {
     let Some(release) = Release::zabkeeper(commit) else { return };
     let mut replacement = Replacement::start(ClusterSetup::new(&[Z; 3]), release);
@@ -26,11 +31,20 @@ fn replace_and_put_back(commit: &'static str) {
     replacement.finish();
 }
 
-/// At the second upgrade the data directories have files of both releases, and the earlier one has
-/// changed the members without knowing those of the later one.
 #[test]
 fn release_547e723_is_replaced_and_put_back_between_reconfigurations() {
-    let Some(release) = Release::zabkeeper("547e723") else { return };
+    replace_between_reconfigurations("547e723");
+}
+
+#[test]
+fn release_4b6048d4_is_replaced_and_put_back_between_reconfigurations() {
+    replace_between_reconfigurations("4b6048d4");
+}
+
+/// At the second upgrade the data directories have files of both releases, and the earlier one has
+/// changed the members last.
+fn replace_between_reconfigurations(commit: &'static str) {
+    let Some(release) = Release::zabkeeper(commit) else { return };
     let setup = ClusterSetup::new(&[Z; 4]).conf("reconfigEnabled=true").conf("skipACL=yes");
     let mut replacement = Replacement::start(setup.conf("standaloneEnabled=false"), release);
     let steps = [
@@ -56,6 +70,11 @@ fn data_of_release_709183c_open_whole() {
 #[test]
 fn data_of_release_547e723_open_whole() {
     open_data_of("547e723");
+}
+
+#[test]
+fn data_of_release_4b6048d4_open_whole() {
+    open_data_of("4b6048d4");
 }
 
 /// Several snapshots and logs, of servers that were all killed: none can get its tree from another
