@@ -159,17 +159,16 @@ def main():
     if args.replay is not None:
         return simulate(program, args.names[0], ["--replay", args.replay]).returncode
 
-    table, is_missing = ["| mutant | bug | first seed | broken rule |", "| --- | --- | --- | --- |"], False
-    print(*table, sep="\n", flush=True)
+    table, is_missing = ["| mutant | bug | broken rule |", "| --- | --- | --- |"], False
     chosen = [mutant for mutant in mutants if not args.names or mutant.name in args.names]
     for mutant in sorted(chosen, key=lambda mutant: not mutant.edits):
-        result = "- | -"
+        rule = "-"
         if mutant.edits:
             found = search(program, mutant.name, range(args.first, args.first + args.seeds), args.jobs)
             is_missing |= not found
-            result = f"{found[0]} | `{found[1]}`" if found else f"none of {args.seeds} | -"
-        table.append(f"| `{mutant.name}` | {mutant.description} | {result} |")
-        print(table[-1], flush=True)
+            rule = f"`{found[1]}`" if found else f"none in {args.seeds} seeds"
+            print(f"{mutant.name}: {f'seed {found[0]} breaks ' if found else ''}{rule}", flush=True)
+        table.append(f"| `{mutant.name}` | {mutant.description} | {rule} |")
     if args.write:
         write_table(table)
     return int(is_missing)
