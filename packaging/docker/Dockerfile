@@ -30,6 +30,7 @@ RUN groupadd --system --gid 1000 zookeeper \
     && chmod 775 /conf /data /datalog /logs
 COPY --from=build /zabkeeper /zabkeeper
 COPY packaging/docker/docker-entrypoint.sh /
+RUN mkdir -p /etc/confluent/docker && ln -s /docker-entrypoint.sh /etc/confluent/docker/run
 WORKDIR /zabkeeper
 VOLUME ["/data", "/datalog", "/logs"]
 EXPOSE 2181 2888 3888 8080
@@ -57,6 +58,19 @@ COPY packaging/docker/bitnami-keytool.sh /usr/local/bin/keytool
 USER 1001
 ENTRYPOINT ["/entrypoint.sh"]
 CMD ["/run.sh"]
+
+# In place of Confluent's cp-zookeeper, with its volumes and its user's id: --target confluent.
+FROM zabkeeper AS confluent
+ENV ZOO_DATA_DIR=/var/lib/zookeeper/data \
+    ZOO_DATA_LOG_DIR=/var/lib/zookeeper/log \
+    ZABKEEPER_IMAGE=confluent
+RUN mkdir -p /var/lib/zookeeper/data /var/lib/zookeeper/log /etc/zookeeper/secrets \
+    && chown zookeeper:0 /var/lib/zookeeper /var/lib/zookeeper/* /etc/zookeeper/secrets \
+    && chmod 775 /var/lib/zookeeper /var/lib/zookeeper/* /etc/zookeeper/secrets
+VOLUME ["/var/lib/zookeeper/data", "/var/lib/zookeeper/log", "/etc/zookeeper/secrets"]
+USER 1000
+ENTRYPOINT []
+CMD ["/etc/confluent/docker/run"]
 
 # For pravega's zookeeper-operator: --target pravega. The scripts are the operator's own.
 FROM pravega/zookeeper:0.2.15 AS operator

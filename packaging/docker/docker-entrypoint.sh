@@ -1,18 +1,69 @@
 #!/usr/bin/env bash
-# Starts the server in a container. Obeys the environment variables of the official image of ZooKeeper, and
-# the common ones of Bitnami's: docs/INSTALL.md lists them. They make zoo.cfg and myid only if these
-# files are missing.
+# Starts the server in a container. Obeys the environment variables of the official image of ZooKeeper, of
+# Bitnami's and of Confluent's: docs/INSTALL.md lists them. The first two make zoo.cfg and myid only if
+# these files are missing, and Confluent's at each start. A variable without effect gets a warning.
 set -euo pipefail
 set -f # "4lw.commands.whitelist=*" is no pattern for files.
 
 note() { echo "docker-entrypoint.sh: $*" >&2; }
 
+refuse() {
+  note "$@"
+  exit 2
+}
+
 is_bitnami() { [ "${ZABKEEPER_IMAGE:-}" = bitnami ]; }
+is_confluent() { [ "${ZABKEEPER_IMAGE:-}" = confluent ]; }
+
+# Kubernetes makes variables such as ZOOKEEPER_CLIENT_PORT=tcp://... from the names of services.
+is_of_service() { # VARIABLE
+  [[ "${!1}" =~ ^(tcp|udp|sctp):// || "$1" =~ _SERVICE_(HOST|PORT)|_PORT_[0-9]+_(TCP|UDP|SCTP) ]]
+}
+
+# A member's host:port:port, and a whole entry of a list of members.
+address='(\[[^]]+\]|[[:alnum:]._-]+):[0-9]+:[0-9]+'
+member="^$address(:observer|:participant)?"
+
+# The keys that Confluent's image has a variable for. Apart from case and separators the names are the same.
+confluent_keys=(
+  clientPort clientPortAddress secureClientPort client.portUnification tickTime initLimit syncLimit
+  globalOutstandingLimit preAllocSize snapCount traceFile maxClientCnxns {min,max}SessionTimeout
+  fsync.warningthresholdms autopurge.{snapRetainCount,purgeInterval} syncEnabled electionAlg leaderServes
+  cnxTimeout forceSync jute.maxbuffer skipACL quorumListenOnAllIPs {client,server}CnxnSocket
+  serverCnxnFactory X509AuthenticationProvider.superUser authProvider.{x509,sasl} ssl.authProvider sslQuorum
+  ssl.{,quorum.}{key,trust}Store.{location,password,type}
+  ssl.{,quorum.}{clientAuth,enabledProtocols,ciphersuites,context.supplier.class,hostnameVerification}
+  ssl.{,quorum.}{crl,ocsp,handshakeDetectionTimeoutMillis}
+  admin.{enableServer,serverAddress,serverPort,idleTimeout,commandURL} 4lw.commands.whitelist
+)
+# Confluent's variables that are set. Each has its key, or "-" if it is not simply a line of zoo.cfg.
+declare -A confluent=()
+
+# Those variables make this Confluent's image, unless others say that it replaces another one: many
+# compose files for the other images have a stray ZOOKEEPER_CLIENT_PORT.
+choose_image() {
+  local variable name key upper
+  for variable in "${!ZOOKEEPER_@}"; do
+    if [ -z "${!variable}" ] || is_of_service "$variable"; then continue; fi
+    name="${variable#ZOOKEEPER_}"
+    case "$name" in
+      SERVERS | SERVER_ID | GROUPS | WEIGHTS | LOG4J_ROOT_LOGLEVEL | LOG4J_LOGGERS) confluent[$variable]=- ;;
+      *_OCPS) name="${name%OCPS}OCSP" ;; # Confluent's spelling.
+    esac
+    for key in "${confluent_keys[@]}"; do
+      upper="${key^^}"
+      if [ "${name//_/}" = "${upper//./}" ]; then confluent[$variable]="$key"; fi
+    done
+  done
+  if [[ "${#confluent[@]}" -gt 0 && -z "${ZABKEEPER_IMAGE:-}${ZOO_SERVERS:-}${ZOO_MY_ID:-}${ZOO_SERVER_ID:-}" ]]; then
+    ZABKEEPER_IMAGE=confluent
+  fi
+}
 
 # NAME_FILE=FILE means NAME=(content of the file), so that passwords are in no environment. That holds only
 # for the variables of this script: ZOO_LOG_FILE and others name a file of their own.
 read_files() {
-  local variable
+  local variable name
   for variable in "${!ZOO_@}" "${!JVMFLAGS_@}"; do
     if [[ "$variable" != *_FILE || -z "${!variable}" ]]; then continue; fi
     case "${variable%_FILE}" in
@@ -28,7 +79,15 @@ read_files() {
       export "${variable%_FILE}=$(LC_ALL=C sed 's/^\xef\xbb\xbf//; s/\r$//' <"${!variable}")"
       unset "$variable"
     else
+      name="${variable%_FILE}"
+      # Without these the server would run alone or unprotected.
+      case "$name" in
+        JVMFLAGS | ZOO_SERVERS | ZOO_*_ID | ZOO_CFG_* | ZOO_ENABLE*_AUTH | ZOO_TLS_*_ENABLE)
+          if [ -z "${!name:-}" ]; then refuse "$variable: cannot read ${!variable}"; fi
+          ;;
+      esac
       note "$variable is ignored: cannot read ${!variable}"
+      unset "$variable"
     fi
   done
 }
@@ -49,7 +108,14 @@ choose_variables() {
     admin="${ZOO_ADMINSERVER_ENABLED:-${admin:-true}}"
     retain_count="${ZOO_AUTOPURGE_SNAPRETAINCOUNT:-${ZOO_AUTOPURGE_RETAIN_COUNT:-3}}"
     purge_interval="${ZOO_AUTOPURGE_PURGEINTERVAL:-${ZOO_AUTOPURGE_INTERVAL:-0}}"
-    : "${ZOO_SERVERS:=server.1=localhost:2888:3888;${ZOO_PORT_NUMBER:-2181}}"
+    if is_confluent; then
+      if [ -n "${confluent[ZOOKEEPER_SERVER_ID]:-}" ]; then id="$ZOOKEEPER_SERVER_ID"; fi
+      : "${ZOO_TICK_TIME:=3000}" "${ZOO_INIT_LIMIT:=10}" "${ZOO_SYNC_LIMIT:=5}"
+      local flags="${KAFKA_JVM_PERFORMANCE_OPTS:-} ${KAFKA_JMX_OPTS:-} ${KAFKA_OPTS:-} ${EXTRA_ARGS:-}"
+      export SERVER_JVMFLAGS="$flags ${SERVER_JVMFLAGS:-}"
+    else
+      : "${ZOO_SERVERS:=server.1=localhost:2888:3888;${ZOO_PORT_NUMBER:-2181}}"
+    fi
   fi
 }
 
@@ -65,7 +131,28 @@ choose_directories() {
     note "Build the image with --target bitnami, or set ZOO_DATA_DIR=/bitnami/zookeeper/data ZOO_DATA_LOG_DIR="
     exit 2
   fi
+  if [ "$ZOO_DATA_DIR" = /data ] && is_generated; then choose_confluents_volumes; fi
   mkdir -p "$ZOO_CONF_DIR" "$ZOO_DATA_DIR" "${ZOO_DATA_LOG_DIR:-$ZOO_DATA_DIR}" "$ZOO_LOG_DIR"
+}
+
+# The image itself has no /var/lib/zookeeper, so one that exists is a volume.
+choose_confluents_volumes() {
+  local home=/var/lib/zookeeper
+  if [ -d "$home/data/version-2" ] && { ! is_confluent || [ -d /data/version-2 ]; }; then
+    refuse "$home/data has data, which a server in /data would not use. To use them, set" \
+      "ZOO_DATA_DIR=$home/data ZOO_DATA_LOG_DIR=$home/log; otherwise remove that volume"
+  fi
+  if is_confluent && [ -d "$home" ] && [ ! -d /data/version-2 ]; then
+    ZOO_DATA_DIR="$home/data"
+    if [ "$ZOO_DATA_LOG_DIR" = /datalog ]; then ZOO_DATA_LOG_DIR="$home/log"; fi
+  fi
+}
+
+rewritten='# Made from the environment at each start.'
+
+# Whether this start writes zoo.cfg.
+is_generated() {
+  [ ! -f "$ZOO_CONF_DIR/zoo.cfg" ] || { is_confluent && grep -qxF "$rewritten" "$ZOO_CONF_DIR/zoo.cfg"; }
 }
 
 # The lines of zoo.cfg.
@@ -79,12 +166,11 @@ put() { # KEY VALUE
   lines[n]="$1=$2"
 }
 
-# Bitnami's variables say yes and no. This makes each true, false or empty. To take another value for no would
-# leave a server without its TLS or logins.
+# Bitnami's variables say yes and no. This makes each true, false or empty.
 read_switches() {
   local variable value pattern=$'^[[:space:]"\']*([[:alnum:]]*)[[:space:]"\']*$'
   for variable in ZOO_ENABLE_{ADMIN_SERVER,AUTH,QUORUM_AUTH,PROMETHEUS_METRICS} ZOO_TLS_{CLIENT,QUORUM}_ENABLE \
-    ZOO_{LISTEN_ALLIPS,RECONFIG}_ENABLED ZOO_FIPS_MODE; do
+    ZOO_{LISTEN_ALLIPS,RECONFIG,ADMINSERVER}_ENABLED ZOO_FIPS_MODE ALLOW_ANONYMOUS_LOGIN; do
     value="${!variable:-}"
     if [[ "$value" =~ $pattern ]]; then value="${BASH_REMATCH[1]}"; fi
     case "${value,,}" in
@@ -92,9 +178,12 @@ read_switches() {
       yes | y | true | on | 1 | enabled) value=true ;;
       no | n | false | off | 0 | disabled) value=false ;;
       *)
-        note "$variable must be yes or no"
-        # With a zoo.cfg the variable has no effect.
-        if [ ! -f "$ZOO_CONF_DIR/zoo.cfg" ]; then exit 2; fi
+        # To take these for no would leave a server without its TLS or logins.
+        if [[ "$variable" = *_AUTH || "$variable" = ZOO_TLS_* ]] && is_generated; then
+          refuse "$variable must be yes or no"
+        fi
+        if [[ "$variable" = *_ENABLE* ]]; then value=false; else value=; fi
+        note "WARNING: $variable must be yes or no, and counts as ${value:-not set}"
         ;;
     esac
     printf -v "$variable" %s "$value"
@@ -113,6 +202,12 @@ put_servers() {
     esac
   done
   if [ "${#members[@]}" -gt 0 ] || { is_bitnami && [ "$n" -eq 0 ]; }; then put clientPort "$port"; fi
+  if [ "${#members[@]}" -eq 1 ]; then
+    if [[ "${ZOO_SERVERS}" = *server.*=* || ! "${members[0]}" =~ $member(::[0-9]+)?$|^[[:alnum:]._-]+(:[0-9]+)?$ ]]; then
+      refuse "ZOO_SERVERS: cannot understand ${members[0]}. Write server.1=HOST:2888:3888;2181 or" \
+        "HOST:2888:3888 for each member, with blanks between them"
+    fi
+  fi
   if [ "${#members[@]}" -lt 2 ]; then return 0; fi
   for n in "${!members[@]}"; do
     server="${members[n]}"
@@ -122,6 +217,33 @@ put_servers() {
       put "server.$((n + 1))" "$server;$port"
     fi
   done
+}
+
+# Numbers the entries of one of Confluent's lists from 1.
+put_list() { # KEY VARIABLE PATTERN EXAMPLE
+  local list="${!2:-}" entry n=0
+  for entry in ${list//[;,$'\r']/ }; do
+    if [[ ! "$entry" =~ $3$ ]]; then refuse "$2: cannot understand $entry. Write a list such as $4"; fi
+    n=$((n + 1))
+    put "$1.$n" "$entry"
+  done
+}
+
+put_confluents_settings() {
+  local variable logger loggers="${ZOOKEEPER_LOG4J_LOGGERS:-}"
+  if [ -z "${confluent[ZOOKEEPER_SECURE_CLIENT_PORT]:-}${ZOO_SERVERS:-}" ]; then
+    put clientPort "${ZOO_PORT_NUMBER:-2181}"
+  fi
+  for variable in "${!ZOOKEEPER_@}"; do
+    if [ "${confluent[$variable]:--}" != - ]; then put "${confluent[$variable]}" "${!variable}"; fi
+  done
+  put log.level "${ZOOKEEPER_LOG4J_ROOT_LOGLEVEL:-}"
+  for logger in ${loggers//,/ }; do put "log.level.${logger%%=*}" "${logger#*=}"; done
+  if [[ -n "${ZOOKEEPER_SERVERS:-}" && -z "$id" ]]; then refuse "ZOOKEEPER_SERVERS needs ZOOKEEPER_SERVER_ID"; fi
+  put_list server ZOOKEEPER_SERVERS "$member" 'zk1:2888:3888;zk2:2888:3888;zk3:2888:3888'
+  put_list group ZOOKEEPER_GROUPS '^[0-9:]+' '1:2:3;4:5:6'
+  put_list weight ZOOKEEPER_WEIGHTS '^[0-9]+' '1;1;1'
+  lines+=("$rewritten")
 }
 
 put_tls() { # KEY_PREFIX VARIABLE_PREFIX CLIENT_AUTH
@@ -182,6 +304,8 @@ put_settings() {
     put quorum.auth.serverRequireSasl true
   fi
 
+  if is_confluent; then put_confluents_settings; fi
+
   # ZOO_CFG_EXTRA has whole lines; ZOO_CFG_a_b=c means a.b=c.
   local variable key
   for variable in "${!ZOO_CFG_@}"; do
@@ -237,7 +361,10 @@ make_file() { # FILE FUNCTION
 
 configure() {
   local config="$ZOO_CONF_DIR/zoo.cfg" logins="$ZOO_CONF_DIR/zoo_jaas.conf"
-  if [ ! -f "$config" ]; then
+  if is_generated; then
+    if [[ "$ALLOW_ANONYMOUS_LOGIN" = false && "$ZOO_ENABLE_AUTH" != true ]]; then
+      refuse "ALLOW_ANONYMOUS_LOGIN=no needs ZOO_ENABLE_AUTH=yes"
+    fi
     case "${ZOO_ENABLE_AUTH:-} ${ZOO_ENABLE_QUORUM_AUTH:-}" in
       *true*) make_file "$logins" put_logins ;;
     esac
@@ -245,38 +372,178 @@ configure() {
       make_file "$ZOO_CONF_DIR/java.env" put_client_flags
     fi
     make_file "$config" put_settings
-  elif is_bitnami && [ -n "${ZOO_PEER_TYPE:-}" ] && ! grep -qxF "peerType=$ZOO_PEER_TYPE" "$config"; then
-    # The one variable that Bitnami's image also puts into a mounted file.
-    mapfile -t lines <"$config"
-    put peerType "$ZOO_PEER_TYPE"
-    printf '%s\n' "${lines[@]}" >"$config"
+    is_new_config=true
+  else
+    if is_bitnami && [ -n "${ZOO_PEER_TYPE:-}" ] && ! grep -qxF "peerType=$ZOO_PEER_TYPE" "$config"; then
+      # The one variable that Bitnami's image also puts into a mounted file.
+      mapfile -t lines <"$config"
+      put peerType "$ZOO_PEER_TYPE"
+      printf '%s\n' "${lines[@]}" >"$config"
+      lines=()
+    fi
+    # A container that starts again finds the file that it has made.
+    if [[ "${#given[@]}" -gt 0 && "$(put_settings 2>/dev/null)" != "$(tr -d '\0' <"$config")" ]]; then
+      note "WARNING: $config exists, so these variables do not change it: ${given[*]}"
+    fi
   fi
   if [ -f "$logins" ]; then
     export SERVER_JVMFLAGS="-Djava.security.auth.login.config=$logins ${SERVER_JVMFLAGS:-}"
   fi
-  if [ ! -f "$ZOO_DATA_DIR/myid" ]; then
+}
+
+write_id() {
+  if [ ! -f "$ZOO_DATA_DIR/myid" ] || { is_confluent && [ -n "$id" ]; }; then
     echo "${id:-1}" >"$ZOO_DATA_DIR/myid"
   elif [ -n "$id" ] && [ "$id" != "$(<"$ZOO_DATA_DIR/myid")" ]; then
     note "this is server $(<"$ZOO_DATA_DIR/myid") by $ZOO_DATA_DIR/myid, and not $id as the environment says"
   fi
 }
 
-# Bitnami's image starts server 1 once more to set these ACLs, if its data directory is empty.
-warn_of_open_root() {
-  local users acl
-  read -r -a users <<<"${ZOO_SERVER_USERS//[;,]/ }"
-  printf -v acl 'sasl:%s:cdrwa,' "${users[@]}"
-  note "WARNING: ZOO_ENABLE_AUTH sets no ACLs here. Until / has one, clients without a login can create nodes."
-  note "Unless that is done: for node in / /zookeeper /zookeeper/quota;" \
-    "do zkCli.sh -server localhost:${ZOO_PORT_NUMBER:-2181} setAcl \$node ${acl%,}; done"
+# The variables for zoo.cfg that the user has set.
+given=()
+
+warn_of_unused_variables() {
+  local variable why
+  for variable in "${!ZOO_@}" "${!ZOOKEEPER_@}" "${!KAFKA_@}" "${!ZK_SERVER_@}" "${!JMX_@}"; do
+    if [ -z "${!variable}" ] || is_of_service "$variable"; then continue; fi
+    why=
+    case "$variable" in
+      ZOO_CONF_DIR | ZOO_DATA_DIR | ZOO_DATA_LOG_DIR | ZOO_LOG_DIR | ZOO_MY_ID | ZOO_SERVER_ID | ZOO_HC_TIMEOUT) continue ;;
+      ZOO_DATADIR_AUTOCREATE_DISABLE | ZOO_NOEXEC | ZOOKEEPER_HOME) continue ;;
+      ZOO_HEAP_SIZE | ZK_SERVER_HEAP | KAFKA_HEAP_OPTS | KAFKA_GC_LOG_OPTS) why="there is no JVM" ;;
+      KAFKA_JMX_PORT | KAFKA_JMX_HOSTNAME | JMX_*) why="there is no JMX" ;;
+      KAFKA_OPTS | KAFKA_JMX_OPTS | KAFKA_JVM_PERFORMANCE_OPTS)
+        if is_confluent; then continue; fi
+        why="it is for Confluent's image; use SERVER_JVMFLAGS"
+        ;;
+      KAFKA_LOG4J_OPTS) why="set ZOOKEEPER_LOG4J_ROOT_LOGLEVEL and ZOOKEEPER_LOG4J_LOGGERS" ;;
+      KAFKA_*) continue ;; # For a broker.
+      ZOO_SERVER_USERS | ZOO_SERVER_PASSWORDS | ZOO_CLIENT_USER | ZOO_CLIENT_PASSWORD) needs ZOO_ENABLE_AUTH ;;
+      ZOO_QUORUM_LEARNER_USER | ZOO_QUORUM_LEARNER_PASSWORD) needs ZOO_ENABLE_QUORUM_AUTH ;;
+      ZOO_QUORUM_SERVER_USERS | ZOO_QUORUM_SERVER_PASSWORDS) needs ZOO_ENABLE_QUORUM_AUTH ;;
+      ZOO_TLS_PORT_NUMBER | ZOO_TLS_CLIENT_AUTH | ZOO_TLS_CLIENT_*STORE_*) needs ZOO_TLS_CLIENT_ENABLE ;;
+      ZOO_TLS_QUORUM_CLIENT_AUTH | ZOO_TLS_QUORUM_*STORE_*) needs ZOO_TLS_QUORUM_ENABLE ;;
+      ZOO_PROMETHEUS_METRICS_PORT_NUMBER) needs ZOO_ENABLE_PROMETHEUS_METRICS ;;
+      ZOO_ENABLE_AUTH | ZOO_ENABLE_QUORUM_AUTH | ZOO_TLS_CLIENT_ENABLE | ZOO_TLS_QUORUM_ENABLE | ZOO_FIPS_MODE) ;;
+      ZOO_SERVERS | ZOO_PORT_NUMBER | ZOO_PEER_TYPE | ZOO_TICK_TIME | ZOO_INIT_LIMIT | ZOO_SYNC_LIMIT | ZOO_CFG_*) ;;
+      ZOO_STANDALONE_ENABLED | ZOO_RECONFIG_ENABLED | ZOO_LISTEN_ALLIPS_ENABLED | ZOO_ENABLE_PROMETHEUS_METRICS) ;;
+      ZOO_ADMINSERVER_ENABLED | ZOO_ENABLE_ADMIN_SERVER | ZOO_ADMIN_SERVER_ADDRESS | ZOO_ADMIN_SERVER_PORT_NUMBER) ;;
+      ZOO_AUTOPURGE_PURGEINTERVAL | ZOO_AUTOPURGE_INTERVAL | ZOO_AUTOPURGE_SNAPRETAINCOUNT | ZOO_AUTOPURGE_RETAIN_COUNT) ;;
+      ZOO_MAX_CNXNS | ZOO_MAX_CLIENT_CNXNS | ZOO_MAX_SESSION_TIMEOUT | ZOO_PRE_ALLOC_SIZE | ZOO_SNAPCOUNT) ;;
+      ZOO_4LW_COMMANDS_WHITELIST | ZOO_LOG_LEVEL) ;;
+      *)
+        if [ -z "${confluent[$variable]:-}" ]; then
+          why="this image has no such setting"
+        elif ! is_confluent; then
+          why="it is for Confluent's image, and this container replaces another one"
+        fi
+        ;;
+    esac
+    if [ -n "$why" ]; then note "WARNING: $variable has no effect: $why"; else given+=("$variable"); fi
+  done
 }
 
-# Bitnami's name for the command.
+needs() { # SWITCH
+  if [ "${!1}" != true ]; then why="it needs $1=yes"; fi
+}
+
+# The configuration that the server reads, also if it is UTF-16.
+config_text() { # [NAME]
+  local file="${1:-${ZOOCFG:-zoo.cfg}}"
+  if [[ "$file" != */* ]]; then file="$ZOOCFGDIR/$file"; fi
+  tr -d '\0' <"$file" | tr '\r' '\n'
+}
+
+# Whatever the name of a variable and the form of its list: if it has several members, so must the
+# configuration. Otherwise each of them would accept writes alone.
+check_members() { # CONFIGURATION
+  local variable list
+  if [ "$(grep -aoE '^[^#!=]*server\.[0-9]+' <<<"$1" | sort -u | wc -l)" -gt 1 ]; then return 0; fi
+  if grep -aqE '^[^#!]*dynamicConfigFile' <<<"$1"; then return 0; fi
+  for variable in "${!ZOO@}" "${!ZK@}"; do
+    list="${!variable}"
+    # In a line server.N, "|" joins the addresses of one member.
+    if [[ "$list" = *server.*=* ]]; then list="$(sed -E "s/\|$address//g" <<<"$list")"; fi
+    if [ "$(grep -oE "$address" <<<"$list" | sort -u | wc -l)" -lt 2 ]; then continue; fi
+    if ! "$is_new_config"; then
+      refuse "$variable lists several members, but the zoo.cfg that exists has no ensemble, so this server" \
+        "would run alone. Add the members to the file, or remove the file or the variable"
+    fi
+    rm "$ZOO_CONF_DIR/zoo.cfg" # Or it would outlive the correction.
+    refuse "$variable lists several members, but this server would run alone. List them in ZOO_SERVERS, each" \
+      "with an id of its own: server.1=zk1:2888:3888;2181 server.2=zk2:2888:3888;2181"
+  done
+}
+
+# As in Bitnami's image, a new ensemble with ZOO_ENABLE_AUTH belongs to its users. The file stays until the
+# ACLs are set, so that the next start does it if this one is interrupted.
+plan_acls() {
+  acls_pending="$ZOO_DATA_DIR/.acls-pending"
+  if [[ "$ZOO_ENABLE_AUTH" != true || -z "${ZOO_SERVER_USERS:-}" ]]; then
+    rm -f "$acls_pending"
+  elif [[ ! -e "$ZOO_DATA_DIR/myid" && ! -e "$ZOO_DATA_DIR/version-2" ]]; then
+    touch "$acls_pending"
+  fi
+}
+
+# Tries for as long as the process PID runs. Version 0 leaves an ACL alone that anybody has set before.
+set_acls() { # HOST:PORT PID SHELL...
+  local users acl node answer previous=
+  read -r -a users <<<"${ZOO_SERVER_USERS//[;,]/ }"
+  printf -v acl 'sasl:%s:cdrwa,' "${users[@]}"
+  for node in / /zookeeper /zookeeper/quota; do
+    until answer="$("${@:3}" -q -server "$1" setAcl -v 0 "$node" "${acl%,}" 2>&1)"; do
+      if [[ "$answer" = *'version No is not valid'* || "$answer" = *'Insufficient permission'* ]]; then break; fi
+      if ! kill -0 "$2" 2>/dev/null; then return 1; fi
+      if [ "$answer" != "$previous" ]; then note "the ACL of $node is not set yet: $answer"; fi
+      previous="$answer"
+      sleep 0.2
+    done
+  done
+  rm "$acls_pending"
+  note "/, /zookeeper and /zookeeper/quota have their ACLs"
+}
+
+# A standalone server gets them before any client can connect: from a first run on an address that nobody
+# asks. A member needs its quorum, so server 1 sets them as soon as it serves.
+start_with_acls() { # CONFIGURATION
+  local host port first="$ZOO_CONF_DIR/first-start.cfg" server
+  local plain=(env -i "PATH=$PATH") # The user's flags may require a login, or open other ports.
+  host="$(sed -n 's/^clientPortAddress *= *//p' <<<"$1" | tail -n 1)"
+  port="$(sed -n -E 's/^(clientPort *= *|server\.1=[^;]*;([^;]*:)?)([0-9]+).*/\3/p' <<<"$1" | head -n 1)"
+  port="${port:-${ZOO_PORT_NUMBER:-2181}}"
+  if "$is_new_config" && [ "$(grep -c '^server\.' <<<"$1")" -lt 2 ] && ! grep -q '^standaloneEnabled=false' <<<"$1"; then
+    {
+      grep -E '^(dataDir|dataLogDir|authProvider\.1|preAllocSize|digest\.enabled)=' <<<"$1"
+      printf '%s\n' "clientPort=$port" clientPortAddress=127.0.0.2 admin.enableServer=false log.level=ERROR
+    } >"$first"
+    "${plain[@]}" zabkeeper server "$first" &
+    server=$!
+    set_acls "127.0.0.2:$port" "$server" "${plain[@]}" zabkeeper cli 2>/dev/null ||
+      refuse "ZOO_ENABLE_AUTH: the server that was to set the ACLs has ended"
+    kill "$server"
+    wait "$server"
+    rm "$first"
+    note "/, /zookeeper and /zookeeper/quota have their ACLs"
+  elif [ "$(<"$ZOO_DATA_DIR/myid")" = 1 ]; then
+    set_acls "${host:-localhost}:$port" "$$" zkCli.sh &
+  else
+    rm "$acls_pending"
+  fi
+}
+
+# Bitnami's and Confluent's names for the command.
+if [[ "$0" = */confluent/docker/run && "$#" -eq 0 ]]; then set -- "$0"; fi
 case "${1:-}" in
   */run.sh) set -- zkServer.sh start-foreground ;;
+  */confluent/docker/run)
+    export ZABKEEPER_IMAGE=confluent
+    set -- zkServer.sh start-foreground
+    ;;
 esac
 
 read_files
+choose_image
 choose_directories
 # Containers may also run as another user from the start (--user).
 if [ "${1:-}" = zkServer.sh ] && [ "$(id -u)" -eq 0 ]; then
@@ -286,7 +553,24 @@ if [ "${1:-}" = zkServer.sh ] && [ "$(id -u)" -eq 0 ]; then
   exec setpriv --reuid=zookeeper --regid=zookeeper --init-groups "$0" "$@"
 fi
 read_switches
+warn_of_unused_variables
 choose_variables
+is_new_config=false
 configure
-if [[ "${ZOO_ENABLE_AUTH:-}" = true && -n "${ZOO_SERVER_USERS:-}" ]]; then warn_of_open_root; fi
+starts=false
+# Another command may complete the configuration before it starts the server.
+if [[ "${1:-}" = *zkServer.sh && "${2:-}" = start* ]]; then
+  starts=true
+  settings="$(config_text "${3:-}")"
+  check_members "$settings"
+fi
+plan_acls
+write_id
+if [ -e "$acls_pending" ]; then
+  if "$starts"; then
+    start_with_acls "$settings"
+  else
+    note "WARNING: ZOO_ENABLE_AUTH sets the ACLs only if the command is zkServer.sh start-foreground"
+  fi
+fi
 exec "$@"

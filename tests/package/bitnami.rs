@@ -3,8 +3,11 @@
 use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
 use zabkeeper::common::net::reserved_port::Port;
+use zabkeeper::compare::launch::process::Process;
 
 use crate::certificates::Certificates;
 use crate::image::Image;
@@ -65,8 +68,15 @@ fn bitnamis_chart_gets_what_it_expects() {
     let status = fs::read_to_string(format!("/proc/{}/status", server.process.id())).unwrap();
     assert!(status.contains("Uid:\t1001\t1001\t"), "{status}");
 
-    let log = image.run("cat /server.out");
-    assert!(log.contains("setAcl $node sasl:carol:cdrwa,sasl:dave:cdrwa;"), "{log}");
+    let anonymous =
+        image.run(&format!("zabkeeper cli -server localhost:{clients} create /a 2>&1 || :"));
+    assert!(anonymous.contains("Insufficient permission"), "{anonymous}");
+    for node in ["/", "/zookeeper", "/zookeeper/quota"] {
+        let acl = image
+            .tree
+            .run(&in_pod(&format!("zkCli.sh -q -server localhost:{clients} getAcl {node}")));
+        assert!(acl.contains("carol") && acl.contains("dave") && !acl.contains("world"), "{acl}");
+    }
 
     const PROBE: &str = "/opt/bitnami/scripts/zookeeper/healthcheck.sh";
     image.tree.run(&in_pod(PROBE));
@@ -90,6 +100,45 @@ fn bitnamis_chart_gets_what_it_expects() {
     server.stop();
     let probe = image.tree.command(&in_pod(PROBE)).output().unwrap();
     assert!(!probe.status.success(), "nobody answers");
+}
+
+#[test]
+fn server_1_closes_a_new_ensemble_once() {
+    let Some(image) = Image::build("bitnami") else { return };
+    let claimed = [(); 6].map(|()| Port::claim().unwrap());
+    let [one, two, a, b, c, d] = claimed.each_ref().map(Port::number);
+    let start = |id: u16, port: u16| {
+        let script = format!(
+            "export ZOO_CONF_DIR=/tmp/{id} ZOO_DATA_DIR=/tmp/{id}/data ZOO_LOG_DIR=/tmp/{id}
+             export ZOO_SERVERS=127.0.0.1:{a}:{b},127.0.0.1:{c}:{d} ZOO_SERVER_ID={id} ZOO_PORT_NUMBER={port}
+             export ZOO_ENABLE_AUTH=yes ZOO_SERVER_USERS=carol ZOO_SERVER_PASSWORDS=p
+             export ZOO_CLIENT_USER=carol ZOO_CLIENT_PASSWORD=p ZOO_FIPS_MODE=no
+             exec {AS_POD} /entrypoint.sh /run.sh >/tmp/{id}.out 2>&1"
+        );
+        Process::spawn(&mut image.tree.command(&image.script(&script)), None).unwrap()
+    };
+    let said = |command: &str| image.run(&format!("{command} 2>&1 || :"));
+    let await_answer = |command: &str, part: &str| {
+        let deadline = Instant::now() + Duration::from_secs(120);
+        while !said(command).contains(part) {
+            assert!(Instant::now() < deadline, "{}\n{}", said(command), said("cat /tmp/1.out"));
+            sleep(Duration::from_millis(100));
+        }
+    };
+    let (first, _second) = (start(1, one), start(2, two));
+    await_answer("cat /tmp/1.out", "have their ACLs");
+    let anonymous = format!("zabkeeper cli -server localhost:{one} create /a");
+    assert!(said(&anonymous).contains("Insufficient permission"));
+
+    // The operator opens it, and server 1 loses its disk.
+    image.run(&format!(
+        "ZOOCFGDIR=/tmp/1 zkCli.sh -server localhost:{one} setAcl / world:anyone:cdrwa"
+    ));
+    drop(first);
+    image.run("rm -r /tmp/1 /tmp/1.out");
+    let _first = start(1, one);
+    await_answer("cat /tmp/1.out", "have their ACLs");
+    image.run(&anonymous);
 }
 
 fn page(port: u16) -> String {

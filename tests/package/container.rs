@@ -11,6 +11,12 @@ use crate::{output, source};
 
 /// The entry point of a stage, with these variables and its directories in `home`.
 fn entry_point(home: &TempDir, stage: &str, variables: &[(&str, &str)]) -> Command {
+    let mut command = without_command(home, stage, variables);
+    command.arg("true");
+    command
+}
+
+fn without_command(home: &TempDir, stage: &str, variables: &[(&str, &str)]) -> Command {
     let mut command = Command::new("sh");
     command.env_clear().env("PATH", std::env::var_os("PATH").unwrap());
     // The arguments are variables that replace those of the stage, and then the command.
@@ -21,13 +27,13 @@ fn entry_point(home: &TempDir, stage: &str, variables: &[(&str, &str)]) -> Comma
         command.arg(format!("ZOO_{variable}_DIR={}", home.path().join(directory).display()));
     }
     command.args(variables.iter().map(|(name, value)| format!("{name}={value}")));
-    command.arg(source("packaging/docker/docker-entrypoint.sh")).arg("true");
+    command.arg(source("packaging/docker/docker-entrypoint.sh"));
     command
 }
 
 /// The files that the entry point of a stage makes with these variables: `zoo.cfg` without the
 /// directories, `myid`, and the logins, if there are any.
-fn configure(stage: &str, variables: &[(&str, &str)]) -> (String, String, String) {
+pub fn configure(stage: &str, variables: &[(&str, &str)]) -> (String, String, String) {
     let home = TempDir::with_prefix("zabkeeper container ").unwrap();
     output(&mut entry_point(&home, stage, variables));
     let read = |name: &str| fs::read_to_string(home.path().join(name)).unwrap_or_default();
@@ -107,6 +113,72 @@ fn no_unknown_value_counts_as_no() {
         assert!(ended.status.code() == Some(2) && is_named, "{ended:?}");
         assert!(!home.path().join("conf/zoo.cfg").exists());
     }
+}
+
+/// The exit code and the messages of the entry point, where the command starts no real server.
+fn start(home: &TempDir, stage: &str, variables: &[(&str, &str)]) -> (Option<i32>, String) {
+    let script = home.path().join("zkServer.sh");
+    let _ = std::os::unix::fs::symlink("/bin/true", &script); // A second start has it.
+    let mut command = without_command(home, stage, variables);
+    let ended = command.arg(script).arg("start-foreground").output().unwrap();
+    (ended.status.code(), String::from_utf8_lossy(&ended.stderr).into_owned())
+}
+
+#[test]
+fn a_list_of_members_that_is_not_understood_stops_the_start() {
+    for (variable, list) in [
+        ("ZOO_SERVERS", "a:2888:3888|b:2888:3888"),
+        ("ZOO_SERVERS", "a:2888:3888\\nb:2888:3888"),
+        ("ZOO_SERVERS", "${MEMBERS}"),
+        ("ZOO_SERVERS", "a:2888:3888::1,b:2888:3888::1"),
+        ("ZOO_SERVERS", "server.1=a:2888:3888;2181 b:2888:3888"),
+        ("ZOO_SERVERS", "server.1=a:2888:3888;2181,server.2=b:2888:3888;2181"),
+        ("ZOO_SERVERS", "server1=a:2888:3888;2181 server2=b:2888:3888;2181"),
+        ("ZOO_SERVERS_FILE", "no-such-file"),
+        ("ZOO_SERVER", "a:2888:3888 b:2888:3888"),
+        ("ZK_SERVERS", "a:2888:3888,b:2888:3888"),
+        ("ZOOKEEPER_SERVERS", "a:2888:3888/b:2888:3888"),
+        // It lacks the server's id.
+        ("ZOOKEEPER_SERVERS", "a:2888:3888;b:2888:3888"),
+    ] {
+        for stage in ["zabkeeper", "bitnami"] {
+            let home = TempDir::with_prefix("zabkeeper container ").unwrap();
+            let (code, said) = start(&home, stage, &[(variable, list)]);
+            assert!(code == Some(2) && said.contains(variable), "{stage} {list}: {said}");
+            assert!(!home.path().join("conf/zoo.cfg").exists(), "{stage} {list}");
+        }
+    }
+    let home = TempDir::with_prefix("zabkeeper container ").unwrap();
+    let one = [("ZOO_SERVERS", "server.1=a:2888:3888|b:2888:3888;2181")];
+    for _ in 0..2 {
+        assert_eq!(start(&home, "zabkeeper", &one), (Some(0), String::new()));
+    }
+    let (code, said) = start(&home, "zabkeeper", &[("ZOO_SERVERS", "a:2888:3888 b:2888:3888")]);
+    assert!(code == Some(2) && said.contains("the zoo.cfg that exists has no ensemble"), "{said}");
+}
+
+#[test]
+fn a_variable_without_effect_gets_a_warning() {
+    let home = TempDir::with_prefix("zabkeeper container ").unwrap();
+    let variables = [
+        ("ZOO_TICKTIME", "500"),
+        ("ZOO_HEAP_SIZE", "1024"),
+        ("ZOO_SERVER_USERS", "carol"),
+        ("ZOO_TLS_CLIENT_KEYSTORE_FILE", "keys.jks"),
+        ("ZOO_RECONFIG_ENABLED", "maybe"),
+        ("ZOOKEEPER_TICK_TIME", "500"),
+        ("ZOOKEEPER_NO_SUCH_KEY", "1"),
+        ("KAFKA_JMX_PORT", "9101"),
+    ];
+    let (code, said) = start(&home, "bitnami", &variables);
+    let is_named = |(name, _): &(&str, &str)| said.contains(&format!("WARNING: {name} "));
+    assert!(code == Some(0) && variables.iter().all(is_named), "{said}");
+    let (code, said) = start(&home, "bitnami", &[("ZOO_TICK_TIME", "500")]);
+    assert!(code == Some(0) && said.contains("do not change it: ZOO_TICK_TIME\n"), "{said}");
+
+    let home = TempDir::with_prefix("zabkeeper container ").unwrap();
+    let (code, said) = start(&home, "bitnami", &[("ALLOW_ANONYMOUS_LOGIN", "no")]);
+    assert!(code == Some(2) && said.contains("needs ZOO_ENABLE_AUTH"), "{said}");
 }
 
 #[test]

@@ -12,6 +12,7 @@ mod bitnami;
 #[path = "../support/certificates.rs"]
 #[allow(dead_code, reason = "the tests of TLS use the rest")]
 mod certificates;
+mod confluent;
 mod container;
 mod debian;
 mod image;
