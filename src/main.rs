@@ -6,7 +6,7 @@
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use clap::{Arg, Command};
+use clap::Command;
 use tikv_jemallocator::Jemalloc;
 use zabkeeper::common::os::{console, exit_code};
 use zabkeeper::inspect::{config_check, doctor, membership_tool};
@@ -62,9 +62,18 @@ fn main() -> ExitCode {
     version::set_build(env!("ZABKEEPER_COMMIT_SUFFIX"), env!("ZABKEEPER_BUILT_ON"));
     let args: Vec<OsString> = std::env::args_os().skip(1).collect();
     let (name, rest) = match args.as_slice() {
-        [help, name] if help == "help" => (name, vec!["--help".into()]),
         [help, name, sub] if help == "help" && WITH_SUBCOMMANDS.iter().any(|with| name == with) => {
-            (name, vec![help.clone(), sub.clone()])
+            // An option is no subcommand.
+            let is_option = sub.as_encoded_bytes().starts_with(b"-");
+            (name, if is_option { vec!["--help".into()] } else { vec![help.clone(), sub.clone()] })
+        }
+        [help, name, more @ ..] if help == "help" && COMMANDS.iter().any(|it| name == it.0) => {
+            warn_of_ignored("help", more);
+            (name, vec!["--help".into()])
+        }
+        [help, more @ ..] if help == "help" => {
+            warn_of_ignored("help", more);
+            return without_command(&["--help".into()]);
         }
         [name, rest @ ..] => (name, rest.to_vec()),
         [] => return without_command(&args),
@@ -93,17 +102,24 @@ fn without_command(args: &[OsString]) -> ExitCode {
     console::fail(program.render_help(), exit_code::ExitCode::InvalidInvocation).into()
 }
 
+/// Wrappers pass the same arguments to every command. Values may be passwords, and stay out.
+fn warn_of_ignored(command: &str, args: &[OsString]) {
+    for arg in args.iter().map(|arg| arg.to_string_lossy()) {
+        let name = arg.split_once('=').map_or(&*arg, |(name, _)| name);
+        eprintln!("Warning: '{name}' has no effect on {command}");
+    }
+}
+
 fn print_version(args: Args) -> ExitCode {
-    // Wrappers pass every command the same configuration file and flags for a JVM.
-    let is_for_jvm = |arg: &String| arg.starts_with("-D") || arg.starts_with("-X");
-    Command::new("zabkeeper version")
-        .about("Prints the version.")
-        .no_binary_name(true)
-        .arg(Arg::new("ignored").num_args(0..).hide(true))
-        .after_help(
-            "Example:\n  zabkeeper version\n\nExit codes:\n  0  printed\n  2  wrong arguments",
-        )
-        .get_matches_from(lossy(args).filter(|arg| !is_for_jvm(arg)));
+    const HELP: &str = "Prints the version.\n\nUsage: zabkeeper version\n\n\
+                        Example:\n  zabkeeper version\n\nExit codes:\n  0  printed\n";
+    let mut args = Vec::from_iter(args);
+    if args.iter().any(|arg| arg == "--help" || arg == "-h") {
+        return console::finish(HELP, exit_code::ExitCode::ExecutionFinished).into();
+    }
+    // A configuration file and flags for a JVM are what zkServer.sh passes.
+    args.retain(|arg| matches!(arg.as_encoded_bytes(), [b'-', next, ..] if !b"DX".contains(next)));
+    warn_of_ignored("version", &args);
     let text = format!("Apache ZooKeeper, version {}\n", version::full());
     console::finish(&text, exit_code::ExitCode::ExecutionFinished).into()
 }

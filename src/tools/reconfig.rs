@@ -71,6 +71,9 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
     }
     let line = default_parser::parse(&OPTIONS, args).map_err(|why| wrong(&why))?;
     let [servers] = line.args.as_slice() else { return Err(wrong("Which server?")) };
+    if let Some(warning) = reconfig_options::repeated(&line) {
+        out.complain(&format!("Warning: {warning}"));
+    }
     let request = request(&line)?;
     let mut zk = open_session(servers, line.has_option("secure"), line.value("authFile"), out)?;
     let answer = match &request {
@@ -133,9 +136,6 @@ fn wrong(why: &str) -> ToolError {
 
 /// `None` if nothing is to be changed.
 fn request(line: &CommandLine) -> Result<Option<ReconfigRequest>, ToolError> {
-    if let Some(why) = reconfig_options::repeated(line) {
-        return Err(wrong(&why));
-    }
     match reconfig_options::request(line) {
         Ok(Some(request)) => {
             reconfig_options::check(&request).map_err(ToolError::unexpected)?;
@@ -242,7 +242,6 @@ mod tests {
             ("h:1 -v 5", "-v needs a change"),
             ("h:1 -v x -remove 1", "-v must be followed by a long"),
             ("h:1 -wings", "-wings"),
-            ("h:1 -remove 1 -remove 2", "Only the first -remove counts"),
             ("h:1 -remove 1,server.2", "-remove: `server.2` is not the number of a server"),
             ("h:1 -add server.5=foo:1", "-add server.5=foo:1: foo:1 does not have the form"),
             ("h:1 -add server.5=foo:1:2", "the client port is missing"),

@@ -211,12 +211,19 @@ fn user_of_debians_packages_loses_nothing() {
     let log = fs::read_to_string(tree.path("var/log/zookeeper/zookeeper.log")).unwrap();
     assert!(log.contains("[myid:7]") && log.contains("-Xmx1g"), "{log}");
 
+    // As systemd read the file for the first packages.
+    tree.run(
+        "echo 'JAVA_OPTS=-Dzookeeper.admin.enableServer=false -Xmx2g' >/etc/default/zookeeper",
+    );
+    start_service(&tree).stop();
+    tree.run("grep -e -Xmx2g /var/log/zookeeper/zookeeper.log");
+
     // Settings that would be lost end the service, with the code that systemd does not retry.
     for (mistake, message) in [
-        ("echo 'JAVA_OPTS=-Da=b -Dc=d' >/etc/default/zookeeper", "line 1: a value with blanks"),
+        ("echo 'JAVA_OPTS=-Da=b -Dc=$d' >/etc/default/zookeeper", "line 1: a value with blanks"),
         ("echo 'JAVA_OPTS=\"-Da=b' >/etc/default/zookeeper", "is no valid shell script"),
-        (r"printf '\357\273\277A=-Da -Db' >/etc/default/zookeeper", "line 1: a value with blanks"),
-        (r"printf '# a\rA=-Da -Db\r' >/etc/default/zookeeper", "line 2: a value with blanks"),
+        (r"printf '\357\273\277A=-Da -D$b' >/etc/default/zookeeper", "line 1: a value with blanks"),
+        (r"printf '# a\rA=-Da -Db # c\r' >/etc/default/zookeeper", "line 2: a value with blanks"),
         ("echo A=b | iconv -t UTF-16 >/etc/default/zookeeper", "Save it as UTF-8"),
         ("chmod 600 /etc/default/zookeeper", "chgrp zookeeper /etc/default/zookeeper"),
     ] {

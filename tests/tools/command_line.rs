@@ -9,6 +9,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
+use zabkeeper::common::net::reserved_port::Port;
 
 use crate::support::{TIMEOUT, wait_until};
 
@@ -74,6 +75,11 @@ fn faults(command: &str) -> Vec<String> {
     let example = help.out.split_once("Example").map(|(_, rest)| rest);
     let piped = run_into_closed_pipe(dir.path(), &format!("{line} --help"));
     let unknown = run(dir.path(), &format!("{line} --no-such-option"));
+    let is_unknown_reported = match command {
+        // Their first releases took any option.
+        "cli" | "version" => unknown.err.contains("--no-such-option"),
+        _ => unknown.code.is_some_and(|code| code != 0 && code != 101),
+    };
     let checks = [
         (help.code == Some(0), "--help does not exit with 0"),
         (!help.out.is_empty() && help.err.is_empty(), "--help is not on standard output alone"),
@@ -81,7 +87,7 @@ fn faults(command: &str) -> Vec<String> {
         (help.out.to_lowercase().contains("exit code"), "no exit codes"),
         (!has_started, "--help starts something"),
         (piped.code == Some(0) && piped.err.is_empty(), "--help fails on a closed pipe"),
-        (unknown.code.is_some_and(|code| code != 0 && code != 101), "accepts an unknown option"),
+        (is_unknown_reported, "accepts an unknown option in silence"),
     ];
     let failed = checks.iter().filter(|(is_right, _)| !is_right);
     let mut found: Vec<String> = failed.map(|(_, fault)| format!("{command}: {fault}")).collect();
@@ -128,7 +134,6 @@ fn bench_exits_with_2_for_wrong_arguments() {
     for (line, part) in [
         ("bench echo --fdatasync --members 1 --followers-only", "at least two --members"),
         ("bench echo --fdatasync --workload watch --dir missing", "does not go with watches"),
-        ("bench echo --workload watch --rate 1", "--rate does not go with watches"),
         ("bench get --servers 127.0.0.1", "127.0.0.1: not host:port"),
         ("bench first-read --server 127.0.0.1:65536", "127.0.0.1:65536: not host:port"),
         ("bench maintenance --servers , --command true", "no servers"),
@@ -137,6 +142,32 @@ fn bench_exits_with_2_for_wrong_arguments() {
         let Outcome { code, out, err } = run(dir.path(), line);
         assert!(code == Some(2) && out.is_empty() && err.contains(part), "{line}: {code:?} {err}");
     }
+}
+
+#[test]
+fn what_the_first_releases_ignored_gets_a_warning() {
+    let dir = TempDir::new().unwrap();
+    for (line, printed, warning) in [
+        ("version --verbose conf/zoo.cfg", "version 3.9.4", "'--verbose' has no effect"),
+        ("help docter", "Commands:", "'docter' has no effect"),
+        ("help --all me", "Commands:", "'--all' has no effect"),
+        ("help server zoo.cfg", "Usage: zabkeeper server", "'zoo.cfg' has no effect"),
+        ("cluster help --dir d --wait 5", "Commands:", "--wait has no effect"),
+        ("bench echo --workload watch --rate 1 --sessions 2 --count 4", "watch", "--rate has no"),
+    ] {
+        let Outcome { code, out, err } = run(dir.path(), line);
+        let is_accepted = code == Some(0) && out.contains(printed) && err.contains(warning);
+        assert!(is_accepted, "{line}: {code:?}\n{out}\n{err}");
+    }
+}
+
+#[test]
+fn reconfig_goes_on_after_a_repeated_option() {
+    let closed = Port::claim().unwrap();
+    let line = format!("reconfig {} -remove 1 -remove 2", closed.addr());
+    let Outcome { code, err, .. } = run(Path::new("."), &line);
+    let has_tried = code == Some(1) && err.contains(&closed.addr().to_string());
+    assert!(has_tried && err.contains("Warning: Only the first -remove counts"), "{code:?} {err}");
 }
 
 #[test]
@@ -157,7 +188,6 @@ fn a_wrong_command_gets_a_suggestion() {
         ("checkconfig", "'check-config'"),
         ("membership sho zoo.cfg", "'show'"),
         ("doctor --jsno data", "'--json'"),
-        ("help docter", "'docter'"),
         ("", "Commands:"),
     ] {
         let Outcome { code, out, err } = run(here, line);

@@ -394,7 +394,11 @@ fn echo(args: &EchoArgs) -> anyhow::Result<Report> {
     );
     if args.workload == EchoWorkload::Watch {
         ensure!(!args.fdatasync, ArgumentError("--fdatasync does not go with watches"));
-        ensure!(load.rate.is_none(), ArgumentError("--rate does not go with watches"));
+        if load.rate.is_some() {
+            eprintln!("zabkeeper bench: --rate has no effect on watches");
+            let load = LoadArgs { rate: None, ..load.clone() };
+            return echo(&EchoArgs { load, ..args.clone() });
+        }
     }
     if load.security.has_tls() || load.security.sasl_login.is_some() {
         eprintln!("zabkeeper bench: echo knows neither TLS nor SASL, and measures without them");

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use super::error::{Result, refused};
+use super::error::{Result, refused, warn};
 use super::model::{ID_MAX, NodeId, Role};
+use super::unused::without_unused;
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -250,11 +251,7 @@ impl Nodes {
 
     /// The ids, and the role that stands among them.
     pub(super) fn ids_and_role(&self) -> Result<(Vec<NodeId>, Option<Role>)> {
-        let mut roles = self.ids.iter().filter_map(|token| Role::parse(token));
-        let role = roles.next();
-        if roles.next().is_some() {
-            return Err(refused("more than one role"));
-        }
+        let role = self.ids.iter().find_map(|token| Role::parse(token));
         let ids = self.ids.iter().filter(|token| Role::parse(token).is_none());
         let ids = parse_ids(&ids.cloned().collect::<Vec<_>>().join(","));
         Ok((ids.map_err(refused)?, role))
@@ -280,6 +277,8 @@ impl CommandLine {
             command.after_help(format!("{examples}\n\n{EXIT_CODES}"))
         };
         let command = with_exit_codes(CommandLine::command()).mut_subcommands(with_exit_codes);
+        let (args, warnings) = without_unused(&command, args.collect());
+        warnings.iter().for_each(warn);
         let matches = command.no_binary_name(true).get_matches_from(args);
         let line = CommandLine::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
         line.with_trailing_dir()

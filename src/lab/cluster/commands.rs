@@ -10,7 +10,7 @@ use rustix::process::Signal;
 
 use super::args::{Command, Kinds, Nodes, Shape, parse_ids, parse_sets};
 use super::directory::Directory;
-use super::error::{ClusterError, Result, at, failed, refused};
+use super::error::{ClusterError, Result, at, failed, refused, warn};
 use super::lifecycle::Pace;
 use super::members::Members;
 use super::model::{Cluster, NodeId, connect_string};
@@ -29,12 +29,8 @@ pub(super) fn execute(dir: &Directory, command: Command) -> Result<bool> {
             start(dir, &nodes, (&shape, &kinds), fresh)
         }
         Command::Stop(nodes) => locked(dir, |cluster| {
-            lifecycle::end(
-                dir,
-                &cluster.select(&nodes.ids()?)?,
-                Signal::TERM,
-                nodes.wait.timeout(),
-            )?;
+            let ids = to_stop(cluster, &nodes.ids()?)?;
+            lifecycle::end(dir, &ids, Signal::TERM, nodes.wait.timeout())?;
             relay_control::reconcile(dir, cluster).map(done)
         }),
         Command::Restart { nodes, kinds } => locked(dir, |cluster| {
@@ -55,9 +51,9 @@ pub(super) fn execute(dir: &Directory, command: Command) -> Result<bool> {
         }),
         Command::Kill(nodes) => locked(dir, |cluster| {
             let ids = named(cluster, &nodes.ids()?)?;
-            lifecycle::signal(dir, &ids, Signal::KILL)?;
+            let sent = lifecycle::signal(dir, &ids, Signal::KILL);
             lifecycle::end(dir, &ids, Signal::KILL, nodes.wait.timeout())?;
-            relay_control::reconcile(dir, cluster).map(done)
+            relay_control::reconcile(dir, cluster).and(sent).map(done)
         }),
         Command::Pause(nodes) => locked(dir, |cluster| pause(dir, cluster, &nodes).map(done)),
         Command::Resume(nodes) => locked(dir, |cluster| {
@@ -116,6 +112,14 @@ fn named(cluster: &Cluster, ids: &[NodeId]) -> Result<Vec<NodeId>> {
     if ids.is_empty() { Err(refused("which nodes?")) } else { cluster.select(ids) }
 }
 
+/// A node that the cluster does not have is not running, which is all that `stop` asks for.
+fn to_stop(cluster: &Cluster, ids: &[NodeId]) -> Result<Vec<NodeId>> {
+    if ids.is_empty() {
+        return Ok(cluster.ids());
+    }
+    Ok(ids.iter().copied().filter(|id| cluster.node(*id).map_err(warn).is_ok()).collect())
+}
+
 fn start(dir: &Directory, nodes: &Nodes, new: (&Shape, &Kinds), is_fresh: bool) -> Result<bool> {
     let ((shape, kinds), ids, timeout) = (new, nodes.ids()?, nodes.wait.timeout());
     let (lock, is_new_directory) = dir.create_and_lock()?;
@@ -142,21 +146,25 @@ fn start(dir: &Directory, nodes: &Nodes, new: (&Shape, &Kinds), is_fresh: bool) 
     status(dir, false, Duration::ZERO)
 }
 
-/// Scripts repeat their `--tick` with every `start`, which asks for nothing new.
+/// Scripts repeat their `--tick` with every `start`.
 fn needs_new_cluster(dir: &Directory, shape: &Shape) -> Result<bool> {
     let tick = dir.common_settings()?.get("tickTime").and_then(|tick| tick.parse().ok());
-    Ok(*shape != Shape::default() && *shape != Shape { tick, ..Shape::default() })
+    let is_needed = *shape != Shape { tick: shape.tick, ..Shape::default() };
+    if !is_needed && shape.tick.is_some() && shape.tick != tick {
+        warn("--tick has no effect on a cluster that exists");
+    }
+    Ok(is_needed)
 }
 
 /// Returns when the nodes have stopped, which is a moment after the signal.
 fn pause(dir: &Directory, cluster: &Cluster, nodes: &Nodes) -> Result {
     let ids = named(cluster, &nodes.ids()?)?;
-    lifecycle::signal(dir, &ids, Signal::STOP)?;
+    let sent = lifecycle::signal(dir, &ids, Signal::STOP);
     let deadline = Instant::now() + nodes.wait.timeout();
     while active(dir, cluster).iter().any(|id| ids.contains(id)) && Instant::now() < deadline {
         sleep(POLL_INTERVAL / 10);
     }
-    Ok(())
+    sent
 }
 
 fn status(dir: &Directory, is_json: bool, timeout: Duration) -> Result<bool> {
@@ -178,10 +186,10 @@ fn status(dir: &Directory, is_json: bool, timeout: Duration) -> Result<bool> {
 fn clean(dir: &Directory, timeout: Duration) -> Result {
     let Some(_lock) = dir.lock()? else { return Ok(()) };
     let Some(cluster) = dir.find()? else {
-        return match fs::read_dir(dir.path()).map_err(at(dir.path()))?.next() {
-            Some(_) => Err(dir.no_cluster()),
-            None => Ok(()),
-        };
+        if fs::read_dir(dir.path()).map_err(at(dir.path()))?.next().is_some() {
+            warn(dir.no_cluster());
+        }
+        return Ok(());
     };
     lifecycle::remove(dir, &cluster, timeout)?;
     dir.remove_if_empty();

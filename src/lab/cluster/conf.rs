@@ -1,7 +1,6 @@
 //! The text of a cluster's configuration: `common.cfg`, each node's `zoo.cfg`, and the members' lines.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 
 use super::error::{Result, refused};
 use super::model::{Cluster, Node, NodeId, Role};
@@ -10,12 +9,6 @@ use crate::common::text::properties::{self, escape_value};
 
 /// The settings of a file, without blanks around the values.
 pub(super) type Settings = BTreeMap<String, String>;
-
-/// The ports that only one node can have. With 0 the system chooses one for each.
-const PORT_KEYS: [&str; 4] =
-    ["secureClientPort", "admin.serverPort", "metricsProvider.httpPort", "observerMasterPort"];
-const ADDRESS_KEYS: [&str; 3] =
-    ["secureClientPortAddress", "admin.serverAddress", "metricsProvider.httpHost"];
 
 pub(super) fn parse(text: &[u8]) -> Result<Settings> {
     let settings = properties::load(text).map_err(refused)?;
@@ -28,25 +21,11 @@ pub(super) fn parse_extra(lines: &[String], has_tls: bool) -> Result<Settings> {
         return Err(refused(format!("--conf {line}: the backslash would take the next line")));
     }
     let extra = parse(lines.join("\n").as_bytes()).map_err(|error| error.and("in --conf"))?;
-    for (key, value) in &extra {
-        let is_loopback = value.parse().is_ok_and(|address: IpAddr| address.is_loopback());
+    let of_tls = ["secureClientPort", "ssl.keyStore.location", "ssl.quorum.keyStore.location"];
+    for key in extra.keys() {
         let why = match key.as_str() {
-            _ if lines.iter().any(|line| line.trim() == key) => "expected KEY=VALUE",
-            "clientPort" => "each node has its own; see --port",
-            "dataDir" | "dynamicConfigFile" => "each node has its own; see --dir",
-            "clientPortAddress" if value != "127.0.0.1" => "clients connect to 127.0.0.1",
-            "secureClientPort" | "ssl.keyStore.location" | "ssl.quorum.keyStore.location"
-                if has_tls =>
-            {
-                "--tls sets it for each node"
-            }
-            "quorumListenOnAllIPs" if value != "false" => "a local cluster listens on loopback",
-            key if ADDRESS_KEYS.contains(&key) && !is_loopback => {
-                "a local cluster listens on loopback, such as 127.0.0.1"
-            }
-            key if key.starts_with("server.") && key.ends_with(|c: char| c.is_ascii_digit()) => {
-                "the cluster names its members itself; see -n"
-            }
+            "dynamicConfigFile" => "each node has its own; see --dir",
+            key if has_tls && of_tls.contains(&key) => "--tls sets it for each node",
             _ => continue,
         };
         return Err(refused(format!("--conf {key}: {why}")));
@@ -54,19 +33,47 @@ pub(super) fn parse_extra(lines: &[String], has_tls: bool) -> Result<Settings> {
     Ok(extra)
 }
 
-/// Refuses settings that several nodes cannot share.
+/// The lines of `--conf` without those that the cluster sets itself for its `count` nodes, and a
+/// warning for each of these.
+pub(super) fn without_own_keys(lines: &[String], count: u16) -> (Vec<String>, Vec<String>) {
+    let (mut kept, mut warnings) = (Vec::new(), Vec::new());
+    for line in lines.iter().flat_map(|lines| lines.lines()) {
+        let (key, value) = parse(line.as_bytes()).ok().and_then(|mut it| it.pop_first()).unzip();
+        let (key, value) = (key.unwrap_or_default(), value.unwrap_or_default());
+        let why = match key.as_str() {
+            key if !key.is_empty() && line.trim() == key => "expected KEY=VALUE",
+            "clientPort" => "each node has its own; see --port",
+            "dataDir" => "each node has its own; see --dir",
+            "clientPortAddress" if value != "127.0.0.1" => "clients connect to 127.0.0.1",
+            "admin.serverPort" if count > 1 && value != "0" => "each node has a page of its own",
+            key if key.starts_with("server.") && key.ends_with(|c: char| c.is_ascii_digit()) => {
+                "the cluster names its members itself; see -n"
+            }
+            _ => {
+                kept.push(line.to_owned());
+                continue;
+            }
+        };
+        warnings.push(format!("--conf {key} has no effect: {why}"));
+    }
+    (kept, warnings)
+}
+
+/// Refuses settings with which only one node could start. With port 0 the system chooses one for each.
 pub(super) fn check_shared(settings: &Settings) -> Result {
-    let is_fixed = |key: &&str| settings.get(*key).is_some_and(|port| port != "0");
-    let has_default_port =
-        has_prometheus(settings) && !settings.contains_key("metricsProvider.httpPort");
-    let key = PORT_KEYS.into_iter().find(is_fixed);
-    let key = key.or(has_default_port.then_some("metricsProvider.httpPort"));
-    let hint = match key.or(settings.contains_key("dataLogDir").then_some("dataLogDir")) {
-        None => return Ok(()),
-        Some("secureClientPort") => "secureClientPort; use --tls",
-        Some("admin.serverPort") => "admin.serverPort; each has a page of its own already",
-        Some("metricsProvider.httpPort") => "metricsProvider.httpPort; set it to 0",
-        Some(key) => key,
+    let is_fixed = |key: &str| settings.get(key).is_some_and(|port| port != "0");
+    let hint = if is_fixed("secureClientPort") {
+        "secureClientPort; use --tls"
+    } else if has_admin_server(settings) && is_fixed("admin.serverPort") {
+        "admin.serverPort; each has a page of its own already"
+    } else if has_prometheus(settings)
+        && settings.get("metricsProvider.httpPort").is_none_or(|port| port != "0")
+    {
+        "metricsProvider.httpPort; set it to 0"
+    } else if settings.contains_key("dataLogDir") {
+        "dataLogDir"
+    } else {
+        return Ok(());
     };
     Err(refused(format!("--conf: the nodes would collide on {hint}")))
 }

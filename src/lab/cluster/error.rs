@@ -45,3 +45,8 @@ pub(super) fn failed(why: impl Display) -> ClusterError {
 pub(super) fn at<E: Display>(path: impl AsRef<Path>) -> impl FnOnce(E) -> ClusterError {
     move |error| failed(format!("{}: {error}", path.as_ref().display()))
 }
+
+/// Says that an argument has no effect, or not the usual one.
+pub(super) fn warn(text: impl Display) {
+    eprintln!("zabkeeper cluster: warning: {text}");
+}

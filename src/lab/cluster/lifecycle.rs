@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use super::args::{Kinds, Shape};
 use super::credentials::{self, SuperUser};
 use super::directory::{self, Directory, Lock};
-use super::error::{ClusterError, Result, failed};
+use super::error::{ClusterError, Result, failed, warn};
 use super::launch::{self, Launch};
 use super::model::{Cluster, NodeId};
 use super::plan::{self, NewCluster};
@@ -35,6 +35,7 @@ pub(super) fn create(
 ) -> Result {
     let mut unused_ports = ports::unused()?;
     let mut new = plan::new_cluster(shape, kinds, &mut unused_ports)?;
+    new.warnings.iter().for_each(warn);
     dir.check_unused(&new.cluster, old)?;
     let launches = launch::prepare(dir, &new.cluster, &new.cluster.ids())?;
     let running = old.iter().flat_map(|old| &old.nodes).filter(|node| is_running(dir, node.id));
@@ -149,12 +150,12 @@ pub(super) fn end(dir: &Directory, ids: &[NodeId], how: Signal, timeout: Duratio
     results.into_iter().collect()
 }
 
-/// Sends a signal to these nodes, or to none if one of them does not run.
+/// Sends a signal to those of these nodes that run. Errors: one does not.
 pub(super) fn signal(dir: &Directory, ids: &[NodeId], signal: Signal) -> Result {
-    if let Some(id) = ids.iter().find(|id| !is_running(dir, **id)) {
-        return Err(failed(format!("node {id} does not run")));
-    }
-    ids.iter().try_for_each(|id| process::signal(&dir.node(*id), signal))
+    let (running, down): (Vec<NodeId>, Vec<NodeId>) =
+        ids.iter().partition(|id| is_running(dir, **id));
+    running.iter().try_for_each(|id| process::signal(&dir.node(*id), signal))?;
+    down.first().map_or(Ok(()), |id| Err(failed(format!("node {id} does not run"))))
 }
 
 /// Kills what runs, and removes the cluster's files.
@@ -167,7 +168,7 @@ pub(super) fn remove(dir: &Directory, cluster: &Cluster, timeout: Duration) -> R
 /// The cluster after `--java` and `--ours`. Checks the servers also of nodes that start later.
 pub(super) fn with_kinds(dir: &Directory, old: &Cluster, kinds: &Kinds) -> Result<Cluster> {
     let mut cluster = old.clone();
-    plan::choose_kinds(&mut cluster, kinds)?;
+    plan::choose_kinds(&mut cluster, kinds).iter().for_each(warn);
     let changed = old.ids().into_iter().filter(|id| cluster.node(*id) != old.node(*id));
     launch::prepare(dir, &cluster, &Vec::from_iter(changed))?;
     Ok(cluster)
@@ -178,13 +179,13 @@ fn is_running(dir: &Directory, id: NodeId) -> bool {
 }
 
 fn write_files(dir: &Directory, new: &NewCluster, shape: &Shape) -> Result {
-    let NewCluster { cluster, groups, extra } = new;
+    let NewCluster { cluster, groups, extra, lines, .. } = new;
     let super_user = SuperUser::new()?;
     let common = conf::Common {
         dir: dir.path(),
         tick_ms: shape.tick.unwrap_or(TICK_MS),
         super_digest: &super_user.digest(),
-        lines: &shape.conf,
+        lines,
         extra,
     };
     // With these first, `clean` can remove whatever an interrupted command leaves.

@@ -27,6 +27,7 @@ mod relay;
 mod relay_control;
 mod roll;
 mod status;
+mod unused;
 
 use std::ffi::OsString;
 use std::process::ExitCode;

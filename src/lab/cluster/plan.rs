@@ -15,6 +15,10 @@ pub(super) struct NewCluster {
     pub groups: Vec<Vec<NodeId>>,
     /// The settings of `--conf`.
     pub extra: Settings,
+    /// The lines of `--conf` that count.
+    pub lines: Vec<String>,
+    /// About the options that have no effect.
+    pub warnings: Vec<String>,
 }
 
 pub(super) fn new_cluster(
@@ -24,14 +28,21 @@ pub(super) fn new_cluster(
 ) -> Result<NewCluster> {
     let voters = shape.voters.unwrap_or(3);
     let count = voters + shape.observers.unwrap_or(0);
-    let extra = conf::parse_extra(&shape.conf, shape.tls)?;
+    let (lines, mut warnings) = conf::without_own_keys(&shape.conf, count);
+    let extra = conf::parse_extra(&lines, shape.tls)?;
     if shape.tick.is_some() && extra.contains_key("tickTime") {
-        return Err(refused("--tick and --conf both set tickTime"));
+        warnings.push("--tick has no effect: --conf sets tickTime".to_owned());
+    }
+    // The relay listens at the members' ports, on other addresses.
+    let listens_everywhere =
+        extra.get("quorumListenOnAllIPs").is_some_and(|value| value.eq_ignore_ascii_case("true"));
+    if listens_everywhere && !shape.no_relay {
+        warnings.push("--conf quorumListenOnAllIPs implies --no-relay".to_owned());
     }
     let mut cluster = Cluster {
         has_tls: shape.tls,
         has_sasl: shape.sasl,
-        has_relay: !shape.no_relay && count <= RELAYED_NODES_MAX,
+        has_relay: !shape.no_relay && !listens_everywhere && count <= RELAYED_NODES_MAX,
         first_port: shape.port,
         ..Cluster::default()
     };
@@ -39,14 +50,14 @@ pub(super) fn new_cluster(
         let role = if id <= voters { Role::Voter } else { Role::Observer };
         add_node(&mut cluster, Node { id, role, ..Node::default() }, &extra, unused_ports)?;
     }
-    choose_kinds(&mut cluster, kinds)?;
+    warnings.extend(choose_kinds(&mut cluster, kinds));
     let groups = shape.groups.as_deref().map(parse_sets).transpose()?.unwrap_or_default();
     let (grouped, voters) = (groups.concat(), Vec::from_iter(1..=voters));
     let is_exact = grouped.len() == voters.len() && voters.iter().all(|id| grouped.contains(id));
     if !groups.is_empty() && !is_exact {
         return Err(refused(format!("--groups must name each voter once: {}", list(&voters))));
     }
-    Ok(NewCluster { cluster, groups, extra })
+    Ok(NewCluster { cluster, groups, extra, lines, warnings })
 }
 
 /// Gives `node` its ports, and appends it. `common` are the settings that all nodes share.
@@ -93,30 +104,30 @@ pub(super) fn next_id(cluster: &Cluster) -> NodeId {
     cluster.ids().into_iter().max().map_or(1, |highest| highest + 1)
 }
 
-/// Applies `--java` and `--ours`. "all" counts first, so that named nodes are exceptions to it.
-pub(super) fn choose_kinds(cluster: &mut Cluster, kinds: &Kinds) -> Result {
-    for (java, ours) in kinds.java.iter().flat_map(|j| kinds.ours.iter().map(move |o| (j, o))) {
-        let is_contradiction = match (&java.ids, &ours.ids) {
-            (Some(java), Some(ours)) => java.iter().any(|id| ours.contains(id)),
-            (_, None) => true,
-            (None, Some(_)) => false,
-        };
-        if is_contradiction {
-            return Err(refused("--java and --ours name the same node"));
-        }
-    }
-    let java = kinds.java.iter().map(|choice| (choice, Kind::Java));
-    let mut choices: Vec<(&Choice, Kind)> =
-        java.chain(kinds.ours.iter().map(|choice| (choice, Kind::Zabkeeper))).collect();
-    choices.sort_by_key(|(choice, _)| choice.ids.is_some());
-    for (choice, kind) in choices {
-        let ids = cluster.select(choice.ids.as_deref().unwrap_or(&[]))?;
-        for node in cluster.nodes.iter_mut().filter(|node| ids.contains(&node.id)) {
+/// Applies `--java` and `--ours`, and returns warnings. Named nodes are exceptions to `--java all`,
+/// and `--ours` wins over both.
+pub(super) fn choose_kinds(cluster: &mut Cluster, kinds: &Kinds) -> Vec<String> {
+    let mut java: Vec<(&Choice, Kind)> = kinds.java.iter().map(|it| (it, Kind::Java)).collect();
+    java.sort_by_key(|(choice, _)| choice.ids.is_some());
+    let mut warnings = Vec::new();
+    for (choice, kind) in java.into_iter().chain(kinds.ours.iter().map(|it| (it, Kind::Zabkeeper)))
+    {
+        for id in choice.ids.clone().unwrap_or_else(|| cluster.ids()) {
+            let Some(node) = cluster.nodes.iter_mut().find(|node| node.id == id) else {
+                warnings.push(format!("--java or --ours has no effect: there is no node {id}"));
+                continue;
+            };
+            let is_contradicted = |java: &Choice| {
+                java.ids.as_ref().map_or(choice.ids.is_none(), |ids| ids.contains(&id))
+            };
+            if kind == Kind::Zabkeeper && kinds.java.iter().any(is_contradicted) {
+                warnings.push(format!("--java has no effect on node {id}, which --ours names"));
+            }
             node.kind = kind;
             node.java_home = choice.home.clone().or(node.java_home.take());
         }
     }
-    Ok(())
+    warnings
 }
 
 /// Refuses any change of the members where the cluster cannot make one.
@@ -182,7 +193,7 @@ mod tests {
 
     #[test]
     fn one_node_may_have_what_several_cannot_share() {
-        for conf in ["secureClientPort=2281", "dataLogDir=/logs", "admin.serverPort=8080"] {
+        for conf in ["secureClientPort=2281", "dataLogDir=/logs"] {
             assert!(plan(&format!("-n 1 --conf {conf}")).is_ok(), "{conf}");
             assert!(plan(&format!("-n 2 --conf {conf}")).is_err(), "{conf}");
         }

@@ -40,9 +40,6 @@ mentions are failures too, such as \"Not connected\".
 Commands (`exit` is `quit`):
 ";
 
-/// The options with a value that Java has.
-const JAVA_VALUES: [&str; 3] = ["-server", "-timeout", "-client-configuration"];
-
 /// The options before a command, and the command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct MyCommandOptions {
@@ -71,7 +68,7 @@ pub(super) struct MyCommandOptions {
 }
 
 impl MyCommandOptions {
-    /// Reads the arguments of the process. As in Java an unknown option with one dash is skipped,
+    /// Reads the arguments of the process. As in Java an unknown option is skipped,
     /// unless [`MyCommandOptions::is_strict`]. The error is a message.
     pub(super) fn parse(args: &[String]) -> Result<MyCommandOptions, String> {
         let mut options = MyCommandOptions {
@@ -98,13 +95,12 @@ impl MyCommandOptions {
             if matches!(name, "server" | "timeout" | "client-configuration" | "history") {
                 match attached.or_else(|| tokens.next().map(String::as_str)) {
                     Some(value) => options.set(name, value.to_owned()),
-                    None if JAVA_VALUES.contains(&option) => {
+                    None => {
                         options
                             .warnings
                             .push(format!("Error: no argument found for option {option}"));
                         mistake = Some(format!("{option} needs a value"));
                     }
-                    None => return Err(format!("{option} needs a value")),
                 }
                 continue;
             }
@@ -121,10 +117,12 @@ impl MyCommandOptions {
                 ("h" | "help", None) => options.wants_help = true,
                 ("", None) => {}
                 // Without the value, which may be a password.
-                (_, Some(_)) if option.starts_with("--") => {
-                    return Err(format!("Unknown option, or one that takes no value: {option}"));
+                (_, Some(_)) => {
+                    options
+                        .warnings
+                        .push(format!("Warning: ignoring the unknown option {option}=…"));
+                    mistake = Some(format!("Unknown option, or one that takes no value: {option}"));
                 }
-                _ if option.starts_with("--") => return Err(format!("Unknown option: {option}")),
                 _ => {
                     options.warnings.push(format!("Warning: ignoring the unknown option {option}"));
                     mistake = Some(format!("Unknown option: {option}"));

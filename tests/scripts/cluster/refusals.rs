@@ -22,16 +22,11 @@ fn no_cluster_is_made_from_wrong_options() {
         ("status", "there is no cluster"),
         ("kill", "there is no cluster"),
         ("add", "there is no cluster"),
-        ("start --java 9", "no node 9"),
-        ("start --java 2 --ours 2", "name the same node"),
         ("start --java 2=nowhere", "no jars of ZooKeeper"),
         ("start --groups 1/2", "each voter once"),
         ("start --port 65535", "no port for node 2"),
         ("start --conf secureClientPort=2281", "use --tls"),
-        ("start --conf clientPort=2181", "see --port"),
         ("start --conf dataLogDir=logs", "collide on dataLogDir"),
-        ("start --conf quorumListenOnAllIPs=true", "loopback"),
-        ("start --conf snapCount", "KEY=VALUE"),
     ] {
         cluster.refuses(line, reason);
     }
@@ -52,13 +47,11 @@ fn a_cluster_is_not_changed_by_senseless_commands() {
     let cluster = Cluster::new();
     let pids = column(&cluster.run("start -n 2"), "pid");
     for (line, reason) in [
-        ("stop 1 9", "no node 9"),
-        ("restart --java 9", "no node 9"),
+        ("restart 1 9", "no node 9"),
         ("restart --java 2=nowhere", "no jars"),
-        ("stop --java 1", "--java"),
-        ("start --tick 100", "there is a cluster"),
+        ("stop --wings", "--wings"),
         ("start --tls", "there is a cluster"),
-        ("start --fresh --java 9", "no node 9"),
+        ("start --fresh --java 2=nowhere", "no jars"),
         ("start --fresh 1", "takes no ids"),
         ("logs 9", "no node 9"),
         ("cli 9 ls /", "no node 9"),
@@ -84,11 +77,40 @@ fn a_cluster_is_not_changed_by_senseless_commands() {
     cluster.refuses("add", "too few voters run");
 }
 
+/// The first releases took every option with every command.
+#[test]
+fn what_has_no_effect_gets_a_warning() {
+    let cluster = Cluster::new();
+    let warns = |line: &str, code: i32, warnings: &[&str]| {
+        let output = cluster.expect(&format!("{line} {WAIT}"), code);
+        assert!(warnings.iter().all(|part| output.contains(part)), "{line}: {output}");
+        output
+    };
+    let start = "start -n 2 -f voter --java 2,9 --ours 2 --tick 100 --conf tickTime=500 \
+                 --conf clientPort=2181 --conf dataDir=none --conf admin.serverPort=8080";
+    let unused =
+        ["-f has", "voter has", "no node 9", "--ours names", "--tick has", "clientPort has"];
+    let table = warns(start, 0, &unused);
+    assert_eq!(column(&table, "kind"), ["zabkeeper"; 2]);
+    assert!(warns("logs 2", 0, &["--wait has no effect on logs"]).contains("myid:2"));
+    warns("start --tick 100", 0, &["--tick has no effect"]);
+    let all =
+        "-n 3 --observers 1 --java 1 --ours 2 --tick 9 --conf a=b --groups 1/2 --fresh -f observer";
+    for command in ["status 1", "pause 1", "resume 1", "stop 1 9"] {
+        warns(&format!("{command} {all}"), 0, &["--fresh has no effect", "--java has no effect"]);
+    }
+    // The nodes that run get their signal.
+    warns("kill 1 2", 1, &["node 1 does not run"]);
+    assert_eq!(column(&cluster.expect("status", 1), "role"), ["stopped"; 2]);
+    warns(&format!("clean 1 {all}"), 0, &["1 has no effect on clean"]);
+    assert_eq!(cluster.files(), None);
+}
+
 #[test]
 fn other_files_and_processes_are_left_alone() {
     let cluster = Cluster::new();
     fs::create_dir_all(cluster.dir().join("1")).unwrap();
-    cluster.refuses("clean", "there is no cluster");
+    assert!(cluster.expect("clean", 0).contains("warning: there is no cluster"));
     cluster.refuses("start", "is in the way");
     fs::write(cluster.dir().join("nodes.tsv"), "1\tmy own table\n").unwrap();
     cluster.refuses("clean", "is no cluster");
