@@ -2,7 +2,7 @@
 //! properties among them and in the environment.
 
 use crate::common::config::jvm_flags::{JvmFlags, SERVER_VARIABLES};
-use crate::common::config::{ConfigError, SystemProperties};
+use crate::common::config::{ConfigError, SystemProperties, jvm_properties};
 
 /// The beginnings of the flags for a JVM that cannot be a misspelt option of ours.
 const JVM_FLAGS: [&str; 4] = ["-X", "-javaagent:", "-agentlib:", "-agentpath:"];
@@ -25,7 +25,8 @@ pub struct CommandLine {
 }
 
 impl CommandLine {
-    /// Takes the properties out of the environment and of `args`.
+    /// Takes the properties out of the environment and of `args`. Those about names and addresses
+    /// take effect at once.
     pub fn read(args: impl IntoIterator<Item = String>) -> CommandLine {
         let args = Vec::from_iter(args);
         let (flags, refusal) = match JvmFlags::read(SERVER_VARIABLES, args.clone()) {
@@ -39,7 +40,8 @@ impl CommandLine {
                 (flags, Some(error))
             }
         };
-        let JvmFlags { system, places, arguments, ignored, warnings } = flags;
+        let JvmFlags { system, places, arguments, ignored, warnings, .. } = flags;
+        jvm_properties::install(&system);
         CommandLine { system, places, arguments, ignored, warnings, refusal }
     }
 

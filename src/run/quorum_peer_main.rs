@@ -19,7 +19,6 @@ use crate::common::config::{
     AuditSettings, ConfigError, Configuration, LoggingSettings, QuorumSettings, SystemProperties,
 };
 use crate::common::log::logging;
-use crate::common::net::hosts_file;
 use crate::common::os::console;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::krb5_conf;
@@ -86,7 +85,6 @@ fn initialize_and_run(args: impl IntoIterator<Item = String>) -> ExitCode {
     let line = CommandLine::read(args);
     let system = &line.system;
     let args: Vec<_> = line.arguments.iter().filter(|arg| !arg.starts_with('-')).cloned().collect();
-    hosts_file::install(system.get(hosts_file::PROPERTY));
     let krb5_conf = krb5_conf::set_environment(system);
     logging::init(&LoggingSettings::of_properties(system));
     if let Err(error) = krb5_conf {
@@ -104,6 +102,9 @@ fn initialize_and_run(args: impl IntoIterator<Item = String>) -> ExitCode {
         Ok(configuration) => configuration,
         Err(error) => return refuse(&error, system),
     };
+    if let Some(error) = configuration.refused_jvm_properties().first() {
+        return refuse(error, system);
+    }
     logging::configure(&configuration.server.logging);
     if let Some(id) = configuration.server_id {
         logging::set_my_id(id);

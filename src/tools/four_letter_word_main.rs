@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use super::java_flags::{NO_FILE, client_properties};
+use super::java_flags::{NO_FILE, client_properties, install_network};
 use super::output::Output;
 use super::{ToolError, help};
 use crate::client::{Endpoint, Security, four_letter_word};
@@ -61,6 +61,7 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
     let port = port.ok_or_else(|| ToolError::unexpected("The port is not a number up to 65535"))?;
     let at_host =
         |error: &dyn std::fmt::Display| ToolError::unexpected(format!("{host}:{port}: {error}"));
+    install_network(&STATUS_FLAGS);
     let mut server = Endpoint::resolve(host, port).map_err(|error| at_host(&error))?;
     if is_secure {
         let settings = TlsSettings::of_client(&client_properties(&STATUS_FLAGS, NO_FILE)?);

@@ -2,7 +2,7 @@
 
 use super::error::ToolError;
 use crate::common::config::jvm_flags::{JvmFlags, TOOL_VARIABLES};
-use crate::common::config::{SystemProperties, client_settings};
+use crate::common::config::{SystemProperties, client_settings, jvm_properties};
 use crate::common::text::properties::Entry;
 
 /// The settings of an offline tool. Errors: a JVM would not start with this environment.
@@ -21,12 +21,21 @@ pub(super) fn client_properties(
 ) -> Result<SystemProperties, ToolError> {
     let flags = JvmFlags::read(variables, Vec::new());
     let flags = flags.map_err(ToolError::unexpected)?;
+    jvm_properties::install(&flags.system);
     let (system, warnings) = client_settings(&flags.system, path, entries)
         .map_err(|error| ToolError::new(error.exit_code(), error))?;
     for warning in flags.warnings.iter().chain(&warnings) {
         eprintln!("Warning: {warning}");
     }
     Ok(system)
+}
+
+/// Applies only the settings about names and addresses, for a client that may need no others. A
+/// health probe must not fail because of flags that it does not use.
+pub(super) fn install_network(variables: &[&str]) {
+    if let Ok(flags) = JvmFlags::read(variables, Vec::new()) {
+        jvm_properties::install(&flags.system);
+    }
 }
 
 /// For a client without a file of settings.

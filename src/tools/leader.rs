@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::ToolError;
 use super::admin_client::{AdminClient, Answer};
 use super::host_and_port::host_and_port;
-use super::java_flags::{NO_FILE, client_properties};
+use super::java_flags::{NO_FILE, client_properties, install_network};
 use crate::client::Security;
 use crate::common::config::TlsSettings;
 use crate::common::config::jvm_flags::CLIENT_VARIABLES;
@@ -117,6 +117,7 @@ impl Transfer {
 
     fn security(&self) -> Result<Security, ToolError> {
         if !self.secure {
+            install_network(CLIENT_VARIABLES);
             return Ok(Security::default());
         }
         let settings = TlsSettings::of_client(&client_properties(CLIENT_VARIABLES, NO_FILE)?);

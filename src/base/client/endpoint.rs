@@ -12,6 +12,7 @@ use rustls::ClientConnection;
 
 use crate::common::config::{SaslSettings, SystemProperties, TlsSettings};
 use crate::common::net::inet_address::host_name;
+use crate::common::net::net_utils::HostPort;
 use crate::common::net::wire::Wire;
 use crate::sasl::digest_md5::CLIENT_DOMAIN;
 use crate::sasl::{ClientLogin, SaslError, login};
@@ -118,7 +119,7 @@ impl Endpoint {
 
     /// Resolves a name. Errors: there is no such name.
     pub fn resolve(host: &str, port: u16) -> io::Result<Endpoint> {
-        let addresses = (host, port).to_socket_addrs()?.collect();
+        let addresses = HostPort::new(host, port).resolve_all()?;
         Ok(Endpoint { addresses, host: host.to_owned(), security: Security::default() })
     }
 

@@ -97,18 +97,17 @@ fn examine(file: &str, line: &CommandLine) -> Report {
         let subject = "no configuration".to_owned();
         return Report { file: file.to_owned(), subject, options: Vec::new(), findings };
     }
-    let (configuration, refusals) = read(file, &line.system);
+    let (configuration, mut refusals) = read(file, &line.system);
+    refusals.extend(configuration.refused_jvm_properties());
     let written = written(Some(file), line);
-    let options = effective_options(&configuration, &written);
+    let mut options = effective_options(&configuration, &written);
+    options.iter_mut().for_each(|option| mark_if_refused(option, &refusals));
     let members = members(&configuration);
     let my_id = configuration.server_id;
     let me = members.iter().find(|member| Some(member.id) == my_id);
     let mut findings: Vec<Finding> = line.refusal.iter().chain(&refusals).map(error).collect();
     findings.extend(local_findings(&configuration, Some(file), line, &options));
     let notes = configuration.notes.iter().filter(|(level, _)| *level <= Level::Warn);
-    // Java's warning about the path of the file itself is about our argument, not about the settings.
-    let of_argument = format!("{file} is relative.");
-    let notes = notes.filter(|(_, text)| !text.starts_with(&of_argument));
     findings.extend(notes.map(|(_, text)| warning(text)));
     let addresses = names::look_up(hosts(&configuration, &members));
     findings.extend(unknown_names(&members, me, &addresses));
@@ -228,9 +227,21 @@ fn written(file: Option<&str>, line: &CommandLine) -> Written {
     }
 }
 
+/// No value counts for a setting that ends the start, so the report must claim none.
+fn mark_if_refused(option: &mut EffectiveOption, refusals: &[ConfigError]) {
+    let claims_more = matches!(option.effect, Effect::Mistake(_)) || option.written.is_some();
+    let Some(text) = option.written.clone().or_else(|| option.value.clone()) else { return };
+    let key = option.key.strip_prefix("zookeeper.").unwrap_or(&option.key);
+    let mentions = [format!("{key}={text}"), format!("{key}: `{text}`"), format!("-D{key}: ")];
+    let is_named = |refusal: &ConfigError| mentions.iter().any(|it| refusal.message.contains(it));
+    if claims_more && refusals.iter().any(is_named) {
+        (option.value, option.written, option.effect) = (Some(text), None, Effect::Refused);
+    }
+}
+
 fn of_option(option: &EffectiveOption) -> Option<Finding> {
     let why = match &option.effect {
-        Effect::InEffect | Effect::NotNeeded(_) => return None,
+        Effect::InEffect | Effect::NotNeeded(_) | Effect::Refused => return None,
         Effect::Overridden(by) => format!("overridden by {by}"),
         Effect::Mistake(why) => why.clone(),
     };

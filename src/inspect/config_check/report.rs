@@ -96,6 +96,7 @@ fn place(source: &Source) -> String {
 fn effect(effect: &Effect) -> String {
     match effect {
         Effect::InEffect => String::new(),
+        Effect::Refused => "refused".to_owned(),
         Effect::Overridden(by) => format!("overridden by {by}"),
         Effect::NotNeeded(why) | Effect::Mistake(why) => why.clone(),
     }

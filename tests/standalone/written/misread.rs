@@ -80,8 +80,8 @@ fn a_start_logs_the_warnings_of_the_check() {
     // The free space may have changed.
     home.check_logged(&Vec::from_iter(warnings.into_iter().filter(|text| !text.contains("MiB"))));
     home.check_logged(&[
-        "./zoo.cfg:6: snapCount: `100,000` counts as 100000: expected a number",
-        "JVMFLAGS: jute.maxbuffer: `4M` counts as 1048575",
+        "./zoo.cfg:6: snapCount: `100,000` counts as not set, so the default 100000 applies: expected",
+        "JVMFLAGS: jute.maxbuffer: `4M` counts as not set, so the default 1048575 applies",
         "JVMFLAGS: jdk.tls.ephemeralDHKeySize: a security setting of the JVM",
         "./zoo.cfg:7: tickTime: overridden by ./zoo.cfg:8",
         "forceSync=no: a power failure",

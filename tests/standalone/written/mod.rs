@@ -3,7 +3,10 @@
 
 mod flags;
 mod forms;
+mod jvm;
+mod members;
 mod misread;
+mod units;
 
 use std::fs::{self, File};
 use std::path::PathBuf;

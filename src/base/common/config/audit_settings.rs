@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use super::error::ConfigError;
 use super::settings::{Checked, Reader, options};
 use super::system_properties::SystemProperties;
+use super::units::parse_bytes;
 
 /// The only class that writes the audit log.
 const SLF4J_AUDIT_LOGGER: &str = "org.apache.zookeeper.audit.Slf4jAuditLogger";
@@ -56,17 +57,8 @@ fn file(reader: &mut Reader<'_>, property: &str, _: Option<PathBuf>) -> Checked<
 /// A number of bytes, as log4j and logback write it.
 pub(super) fn size(reader: &mut Reader<'_>, property: &str, default: u64) -> Checked<u64> {
     let Some(text) = reader.system.get(property) else { return Ok(default) };
-    let upper = text.trim().to_ascii_uppercase();
-    let digits = upper.trim_end_matches(|c: char| !c.is_ascii_digit());
-    let unit = match upper.get(digits.len()..).unwrap_or_default().trim() {
-        "" | "B" => Some(1),
-        "KB" | "K" => Some(1 << 10),
-        "MB" | "M" => Some(1 << 20),
-        "GB" | "G" => Some(1 << 30),
-        _ => None,
-    };
-    let number = digits.parse::<u64>().ok().filter(|number| *number > 0);
-    number.zip(unit).and_then(|(number, unit)| number.checked_mul(unit)).ok_or_else(|| {
+    let bytes = parse_bytes(text).and_then(|bytes| u64::try_from(bytes).ok());
+    bytes.filter(|bytes| *bytes > 0).ok_or_else(|| {
         ConfigError::arguments(format!("{property}={text} is not a size such as 500KB or 10MB"))
     })
 }

@@ -4,6 +4,8 @@
 
 use super::error::ConfigError;
 use super::guards::{GivenSetting, GuardOutcome};
+use super::host_environment::Machine;
+use super::jvm_properties::{self, Process};
 use super::misreading::misread;
 use super::options::OPTIONS;
 use super::spelling::suggest_key;
@@ -28,6 +30,10 @@ pub fn client_settings(
         system.set(trim(&entry.key), trim(&entry.value));
     }
     verdict.apply(&mut system);
+    let process = Process { system: &system, is_member: false, environment: &Machine };
+    if let Some(refusal) = process.refusals().into_iter().next() {
+        return Err(refusal);
+    }
     let of_flags = flags.iter().map(|(name, text)| ("-D".to_owned(), name, text));
     let of_file = entries
         .iter()
@@ -41,6 +47,7 @@ pub fn client_settings(
                 };
                 misread(option, text, counts.as_deref())?
             }
+            None if jvm_properties::is_known(name) => jvm_properties::warning(name, text)?,
             None => {
                 let meant = suggest_key(name).filter(|key| key.starts_with("ssl."))?;
                 format!("unknown; did you mean zookeeper.{meant}?")

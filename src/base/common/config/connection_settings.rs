@@ -2,6 +2,7 @@
 
 use super::error::ConfigError;
 use super::settings::{Checked, Reader, only_true, options};
+use super::units::lenient_ms;
 
 options! {
     /// The connections of clients, and the four letter words they may send.
@@ -15,7 +16,8 @@ options! {
         sessionless_cnxn_timeout_ms: i32 = 10_000 => "nio.sessionlessCnxnTimeout", note "ms";
         /// a connection that is idle for this long releases its thread; 0 or less = never. Not in
         /// Java
-        idle_connection_park_ms: i32 = 1000 => "idleConnectionParkMs", note "ms";
+        idle_connection_park_ms: i32 = 1000 => "idleConnectionParkMs", kind "duration", note "ms",
+            by lenient_ms;
         /// selector threads
         num_selector_threads: i32 = 1 => "nio.numSelectorThreads", shown "max(1, sqrt(cores/2))",
             by num_selector_threads;

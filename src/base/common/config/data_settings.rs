@@ -3,7 +3,7 @@
 
 use super::error::ConfigError;
 use super::settings::{Checked, Reader, options};
-use crate::common::text::java_number::parse_long;
+use super::units::parse_bytes;
 
 /// The least `treeMaxBytes`. A lower number was probably meant in another unit.
 const TREE_MAX_BYTES_MIN: i64 = 1 << 20;
@@ -19,8 +19,8 @@ options! {
         /// hard quota limits reject with -125, else only log
         enforce_quota: bool = false => "enforceQuota";
         /// size of the tree beyond which the leader refuses writes that add data, with
-        /// BADARGUMENTS; at least 1048576, or 0 for no limit. Not in Java
-        tree_max_bytes: Option<i64> = None => "treeMaxBytes", shown "no limit", by tree_max_bytes;
+        /// BADARGUMENTS; at least 1MB, or 0 for no limit. Not in Java
+        tree_max_bytes: Option<i64> = None => "treeMaxBytes", kind "size", shown "no limit", by tree_max_bytes;
         /// allow TTL nodes; server ids are then at most 254
         extended_types_enabled: bool = false => "extendedTypesEnabled",
             after "readonlymode.enabled";
@@ -49,12 +49,12 @@ options! {
 /// A wrong value stops the start: the operator would rely on a limit that is not there.
 fn tree_max_bytes(reader: &mut Reader<'_>, property: &str, _: Option<i64>) -> Checked<Option<i64>> {
     let Some(text) = reader.system.get(property) else { return Ok(None) };
-    match parse_long(text) {
+    match parse_bytes(text) {
         Some(0) => Ok(None),
         Some(bytes) if bytes >= TREE_MAX_BYTES_MIN => Ok(Some(bytes)),
         _ => Err(ConfigError::config(format!(
-            "treeMaxBytes={text}: write a number of bytes without a unit, at least \
-             {TREE_MAX_BYTES_MIN}, or 0 for no limit"
+            "treeMaxBytes={text}: write a number of bytes or a size such as 2GB, at least \
+             1MB, or 0 for no limit"
         ))),
     }
 }

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::config_option::{ConfigOption, Status};
+use super::jvm_properties;
 use super::misreading::misread;
 use super::options::{OPTIONS, chooses_the_mode, find};
 use super::quorum_peer_config::Configuration;
@@ -65,6 +66,8 @@ pub enum Effect {
     Overridden(String),
     /// It is probably a mistake, for this reason.
     Mistake(String),
+    /// The server does not start with it.
+    Refused,
 }
 
 /// An option, or a setting that belongs to no option.
@@ -91,8 +94,7 @@ const OTHER_NAMES: [(&str, &str); 4] = [
 ];
 
 /// System properties that the server reads without a row in the table.
-const NOT_IN_TABLE: [&str; 3] =
-    ["zookeeper.log.dir", "java.security.krb5.realm", "java.security.krb5.kdc"];
+const NOT_IN_TABLE: [&str; 1] = ["zookeeper.log.dir"];
 
 /// Environment variables that are options: they come before all other places.
 const VARIABLES: [(&str, &str); 2] = [("log.level", "RUST_LOG"), ("log.level", "ZK_LOG_LEVEL")];
@@ -206,8 +208,8 @@ impl Report<'_> {
                 Effect::NotNeeded("no effect: the log goes to standard output".to_owned())
             }
             None if name.starts_with("zookeeper.") => unknown(name),
-            None if is_security_property(name) => {
-                Effect::Mistake("a security setting of the JVM, without effect here".to_owned())
+            None if jvm_properties::is_known(name) => {
+                jvm_properties::warning(name, text).map_or(Effect::InEffect, Effect::Mistake)
             }
             None => Effect::NotNeeded("no effect: it is for a JVM".to_owned()),
             Some(option) if option.property.is_none() => {
@@ -331,22 +333,6 @@ fn unknown(key: &str) -> Effect {
     })
 }
 
-/// Whether a JVM would restrict its connections or logins by this property.
-fn is_security_property(name: &str) -> bool {
-    let prefixes = [
-        "javax.net.ssl.",
-        "javax.security.",
-        "java.security.",
-        "jdk.tls.",
-        "jdk.certpath.",
-        "jdk.security.",
-        "com.sun.net.ssl.",
-        "com.sun.security.",
-    ];
-    // That one only chooses a source of random numbers, and is in many old scripts.
-    name != "java.security.egd" && prefixes.iter().any(|prefix| name.starts_with(prefix))
-}
-
 /// The value as its option spells it, if that is not true and false.
 fn in_option_syntax(option: &ConfigOption, value: Option<String>) -> Option<String> {
     let (yes, no) = match option.kind {
@@ -468,7 +454,7 @@ mod tests {
             ],
             &[
                 "snapCout=(hidden) 2 Mistake(\"unknown; did you mean snapCount?\")",
-                "snapCount=100000 (x) 3 Mistake(\"`x` counts as 100000: expected a number",
+                "snapCount=100000 (x) 3 Mistake(\"`x` counts as not set, so the default 100000",
                 "tickTime=1 4 Overridden(\"zoo.cfg:5\")",
                 "tickTime=2 5 InEffect",
                 "jute.maxbuffer=1048575 (5) 6 Mistake(\"without effect in a file: set -Djute",

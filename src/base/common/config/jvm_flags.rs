@@ -25,6 +25,9 @@ pub const CLIENT_VARIABLES: &[&str] = &["CLIENT_JVMFLAGS", "JVMFLAGS"];
 /// The variables of the scripts for offline tools.
 pub const TOOL_VARIABLES: &[&str] = &["JVMFLAGS"];
 
+/// The limits on all places together. Files may name each other, and the same one many times.
+const FLAGS_MAX: usize = 10_000;
+const FILE_BYTES_MAX: usize = 16 << 20;
 const OPTIONS_FILE: &str = "-XX:VMOptionsFile=";
 /// The launcher's options whose value is the next argument.
 #[rustfmt::skip]
@@ -56,6 +59,8 @@ pub struct JvmFlags {
     pub ignored: Vec<String>,
     /// What is probably not meant as it counts.
     pub warnings: Vec<String>,
+    flag_count: usize,
+    file_bytes: usize,
 }
 
 impl JvmFlags {
@@ -85,21 +90,32 @@ impl JvmFlags {
         reader: FlagReader,
         tokens: Vec<String>,
     ) -> Result<(), ConfigError> {
+        self.flag_count += tokens.len();
+        if self.flag_count > FLAGS_MAX {
+            return Err(ConfigError::config(format!("{place}: more than {FLAGS_MAX} flags")));
+        }
         let mut properties = SystemProperties::default();
         let (mut previous, mut follows_secret) = (String::new(), false);
         for (token, number) in tokens.into_iter().zip(1_usize..) {
-            let read = |path: &str| {
+            let read = |flags: &mut JvmFlags, path: &str| {
                 let hidden = format!("the file of argument {number}, which follows a password");
-                read_file(place, path, if follows_secret { &hidden } else { path })
+                let text = read_file(place, path, if follows_secret { &hidden } else { path })?;
+                flags.file_bytes += text.len();
+                if flags.file_bytes > FILE_BYTES_MAX {
+                    let why = format!("{place}: the files of flags have more than 16 MiB together");
+                    return Err(ConfigError::config(why));
+                }
+                Ok(text)
             };
             let options_file = token.strip_prefix(OPTIONS_FILE);
             if let Some(path) = argument_file(&token, reader) {
                 self.add_place(place, std::mem::take(&mut properties));
-                self.add_argument_file(&format!("{place} {token}"), &read(path)?)?;
+                let text = read(self, path)?;
+                self.add_argument_file(&format!("{place} {token}"), &text)?;
             } else if let Some(path) = options_file.filter(|_| reader != FlagReader::OptionsFile) {
                 self.add_place(place, std::mem::take(&mut properties));
-                let place = format!("{place} {token}");
-                self.add(&place, FlagReader::OptionsFile, split_quoted(&place, &read(path)?)?)?;
+                let (place, text) = (format!("{place} {token}"), read(self, path)?);
+                self.add(&place, FlagReader::OptionsFile, split_quoted(&place, &text)?)?;
             } else if reader == FlagReader::CommandLine && !token.starts_with('-') {
                 self.arguments.push(token.clone());
             } else if let Some(name) = hidden_setting(&token) {
@@ -134,7 +150,8 @@ impl JvmFlags {
 
     fn add_argument_file(&mut self, place: &str, text: &str) -> Result<(), ConfigError> {
         let file = split_argument_file(text);
-        for name in file.dropped.iter().filter_map(|token| property_name(token)) {
+        self.flag_count += file.dropped.len();
+        for name in file.dropped.iter().take(FLAGS_MAX).filter_map(|token| property_name(token)) {
             let text = format!(
                 "{place}: -D{name} runs into a #, so Java drops it with the comment. Put a blank \
                  before the #, or the value in quotes"

@@ -5,6 +5,7 @@ use log::LevelFilter;
 use super::audit_settings::size;
 use super::settings::{Checked, Reader, options};
 use super::system_properties::SystemProperties;
+use super::units::lenient_ms;
 use crate::common::log::log_levels::parse_level;
 
 options! {
@@ -27,7 +28,8 @@ options! {
         /// rolled logs kept; .1 is the newest
         backups_max: i32 = 20 => "log.maxbackupindex";
         /// log each request that takes at least so long, with the time of each stage; -1 = none
-        slow_request_ms: i64 = -1 => "log.slowRequestMs", note "(off)";
+        slow_request_ms: i64 = -1 => "log.slowRequestMs", kind "duration", note "(off)",
+            by lenient_ms;
     }
 }
 

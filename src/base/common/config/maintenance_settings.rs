@@ -3,6 +3,7 @@
 use super::error::ConfigError;
 use super::leader_priority::LeaderPriority;
 use super::settings::{Checked, Reader, Setting, options};
+use super::units::{DURATION, parse_ms};
 
 options! {
     /// The options of changes of the leader, and of planned stops.
@@ -13,10 +14,10 @@ options! {
             shown "normal", after "leaderServes";
         /// how long a member without a leader keeps its clients' connections; 0 = close them at
         /// once, as Java does
-        hold_time_ms: i32 = 2000 => "leaderChange.holdTime", note "ms", by milliseconds;
+        hold_time_ms: i32 = 2000 => "leaderChange.holdTime", kind "duration", note "ms", by milliseconds;
         /// on SIGTERM a member closes its clients' connections gradually, within this time; 0 = all
         /// at once, as Java does
-        drain_time_ms: i32 = 2000 => "shutdown.drainTime", note "ms", by milliseconds;
+        drain_time_ms: i32 = 2000 => "shutdown.drainTime", kind "duration", note "ms", by milliseconds;
     }
 }
 
@@ -35,7 +36,7 @@ impl Setting for LeaderPriority {
 
 fn milliseconds(reader: &mut Reader<'_>, property: &str, default: i32) -> Checked<i32> {
     let Some(text) = reader.system.get(property) else { return Ok(default) };
-    text.trim().parse().ok().filter(|ms| *ms >= 0).ok_or_else(|| {
-        ConfigError::arguments(format!("{property}={text}: it must be 0 or more milliseconds"))
+    parse_ms(text).and_then(|ms| i32::try_from(ms).ok()).filter(|ms| *ms >= 0).ok_or_else(|| {
+        ConfigError::arguments(format!("{property}={text}: it must be 0 or more: {DURATION}"))
     })
 }

@@ -5,6 +5,7 @@
 
 use super::config_option::ConfigOption;
 use super::secret::is_secret_key;
+use super::units::{DURATION, SIZE, parse_bytes, parse_ms};
 use crate::common::log::log_levels::parse_level;
 use crate::common::text::java_number::{decode_int, decode_long, parse_boolean, parse_long};
 use crate::common::text::properties::escape_value;
@@ -113,7 +114,14 @@ pub(super) fn misread(option: &ConfigOption, text: &str, counts: Option<&str>) -
         number.is_some() && (as_decimal.is_none() || as_decimal == number)
             || as_decimal.is_some() && as_decimal == counts.and_then(parse_long)
     };
+    // A number that is too large for its option counts as not set, too.
+    let counts_as_written = |parse: fn(&str) -> Option<i64>| {
+        let number = parse(text).or_else(|| decode_long(text));
+        number.is_some() && counts.and_then(parse_long).is_none_or(|it| Some(it) == number)
+    };
     let expected = match option.kind {
+        "duration" if !counts_as_written(parse_ms) => DURATION,
+        "size" if !counts_as_written(parse_bytes) => SIZE,
         "lenient boolean" | "boolean" if !is_switch(&["true", "false"]) => "true or false",
         "yes or no" if !is_switch(&["yes", "no"]) => "yes or no",
         "int" if is_lenient && !is_decimal(decode_int(text).map(i64::from)) => {
@@ -135,7 +143,14 @@ pub(super) fn misread(option: &ConfigOption, text: &str, counts: Option<&str>) -
         "text" | "path" => return misread_text(option, text, &evident, counts),
         _ => return None,
     };
-    let counts = counts.map_or("as not set".to_owned(), |value| format!("as {value}"));
+    let is_number = ["int", "long", "duration", "size"].contains(&option.kind);
+    // The admin port may count by its evident meaning.
+    let is_default = is_number && decode_long(text).is_none() && option.key != "admin.serverPort";
+    let counts = match counts {
+        None => "as not set".to_owned(),
+        Some(value) if is_default => format!("as not set, so the default {value} applies"),
+        Some(value) => format!("as {value}"),
+    };
     Some(format!("{} counts {counts}: expected {expected}{}", shown(text), evident.advice()))
 }
 

@@ -16,14 +16,16 @@ use super::guards::{GivenSetting, GuardOutcome};
 #[cfg(any(test, feature = "testing"))]
 use super::host_environment::EmptyHost;
 use super::host_environment::{HostEnvironment, Machine};
+use super::jvm_properties::Process;
 use super::listener_settings::ListenerSettings;
+use super::lost_members;
 use super::my_id::read_my_id;
 use super::options;
 use super::prometheus_settings::PrometheusSettings;
 use super::quorum_server::{LearnerType, QuorumServer, check_roles};
 use super::quorum_settings::QuorumSettings;
 use super::secret::Secret;
-use super::server_config::{DEFAULT_METRICS_PROVIDER, ServerConfig, relative_path_warning};
+use super::server_config::{DEFAULT_METRICS_PROVIDER, ServerConfig};
 use super::session_settings::SessionSettings;
 use super::settings::{FileSetting, Reader};
 use super::system_properties::SystemProperties;
@@ -63,12 +65,9 @@ impl Configuration {
             [file] => {
                 let bytes = read(file, environment)?;
                 let mut configuration = Self::from_file(&bytes, file, system, environment)?;
-                let start = vec![
-                    (Level::Info, format!("Reading configuration from: {file}")),
-                    (Level::Warn, relative_path_warning(Path::new(file)).unwrap_or_default()),
-                ];
-                let notes = start.into_iter().chain(std::mem::take(&mut configuration.notes));
-                configuration.notes = notes.filter(|(_, text)| !text.is_empty()).collect();
+                // Java also warns if the path is relative, although the file is there.
+                let start = (Level::Info, format!("Reading configuration from: {file}"));
+                configuration.notes.insert(0, start);
                 Ok(configuration)
             }
             [port, directory, rest @ ..] if rest.len() <= 2 => {
@@ -97,6 +96,14 @@ impl Configuration {
         Self::from_file(&text, file, system, &Machine)
     }
 
+    /// The reasons why a server must not start with these properties of a JVM. Tools that only read
+    /// its files may go on.
+    #[must_use]
+    pub fn refused_jvm_properties(&self) -> Vec<ConfigError> {
+        let (system, is_member) = (&self.server.system_properties, self.quorum.is_some());
+        Process { system, is_member, environment: &Machine }.refusals()
+    }
+
     /// Reads the text of a configuration file. `path` is for messages only.
     pub fn from_file(
         bytes: &[u8],
@@ -122,15 +129,34 @@ pub fn read_refused_file(
     system: &SystemProperties,
     environment: &dyn HostEnvironment,
 ) -> (Configuration, Vec<ConfigError>) {
-    let mut parser = Parser::new(system.clone(), environment);
-    parser.quorum.config_file = PathBuf::from(path);
-    let (file, refusals) = match parser.read_file(bytes) {
-        Ok(read) => read,
-        Err(error) => return (Configuration::default(), vec![error.in_file(path)]),
-    };
-    let (configuration, errors) = parser.run_to_the_end(&file);
-    let errors = errors.into_iter().map(|error| with_context(error, &parser.files));
-    (configuration, refusals.into_iter().chain(errors).map(|error| error.in_file(path)).collect())
+    let (mut system, mut left_out, mut found) = (system.clone(), Vec::new(), Vec::new());
+    // A refused property ends the reading of those after it. So read again without it, or the report
+    // would show defaults in place of their values.
+    loop {
+        let mut parser = Parser::new(system.clone(), environment);
+        parser.quorum.config_file = PathBuf::from(path);
+        let (mut file, refusals) = match parser.read_file(bytes) {
+            Ok(read) => read,
+            Err(error) => return (Configuration::default(), vec![error.in_file(path)]),
+        };
+        file.retain(|key, _| !left_out.contains(&key.as_str()));
+        let (configuration, errors) = parser.run_to_the_end(&file);
+        let refused = options::OPTIONS.iter().filter(|option| !left_out.contains(&option.key));
+        let mut refused = refused.filter_map(|option| Some((option.key, option.property?)));
+        let refused = refused.find(|(key, property)| {
+            let written = parser.system.get(property).map(|value| format!("{key}={value}"));
+            written.is_some_and(|text| errors.iter().any(|error| error.message.contains(&text)))
+        });
+        let errors = errors.into_iter().map(|error| with_context(error, &parser.files));
+        for error in refusals.into_iter().chain(errors).map(|error| error.in_file(path)) {
+            if !found.contains(&error) {
+                found.push(error);
+            }
+        }
+        let Some((key, property)) = refused else { return (configuration, found) };
+        left_out.push(key);
+        system.remove(property);
+    }
 }
 
 fn read(file: &str, environment: &dyn HostEnvironment) -> Result<Vec<u8>, ConfigError> {
@@ -204,6 +230,8 @@ fn short_form(
 /// Handles the keys that are not simply copied to [`ServerConfig`].
 struct Parser<'a> {
     environment: &'a dyn HostEnvironment,
+    /// The properties before the file has added its keys.
+    flags: SystemProperties,
     system: SystemProperties,
     server: ServerConfig,
     notes: Vec<(Level, String)>,
@@ -232,6 +260,7 @@ impl<'a> Parser<'a> {
     fn new(system: SystemProperties, environment: &'a dyn HostEnvironment) -> Self {
         Self {
             environment,
+            flags: system.clone(),
             system,
             server: ServerConfig {
                 sessions: SessionSettings::with_timeouts_in_ticks(),
@@ -266,7 +295,6 @@ impl<'a> Parser<'a> {
     }
 
     fn run(&mut self, bytes: &[u8], file: &Keys) -> Result<Configuration, ConfigError> {
-        let given = self.system.clone();
         for (key, value) in file {
             self.read_key(key, value, file.contains_key("dynamicConfigFile"))?;
         }
@@ -286,7 +314,7 @@ impl<'a> Parser<'a> {
             }
             _ => None,
         };
-        self.notes.extend(options::notes(file, &given, is_distributed));
+        self.notes.extend(options::notes(file, &self.flags, is_distributed));
         Ok(Configuration {
             server: std::mem::take(&mut self.server),
             server_id,
@@ -510,6 +538,15 @@ impl<'a> Parser<'a> {
         let server_id = read_my_id(&self.server.data_dir, self.environment)?;
         let own = server_id.and_then(|sid| servers.get(&sid));
         let is_member = own.is_some();
+        if servers.len() <= 1 {
+            lost_members::check(&self.files, &self.flags)?;
+        }
+        if let (Some(file), Some(id), 0) = (&self.quorum.dynamic_config_file, server_id, voters) {
+            return Err(ConfigError::config(format!(
+                "dynamicConfigFile={file} has no members, so server {id} would run alone. Put the \
+                 members into it, or remove that line"
+            )));
+        }
         if let Some(client) = own.and_then(|server| server.client_addr.as_ref()) {
             self.server.listeners.take_client_address(
                 client,

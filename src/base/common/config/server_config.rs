@@ -229,7 +229,7 @@ fn directory(notes: &mut Notes, key: &str, value: &str) -> Checked<PathBuf> {
     Ok(path)
 }
 
-pub(super) fn relative_path_warning(path: &Path) -> Option<String> {
+fn relative_path_warning(path: &Path) -> Option<String> {
     let is_sure = path.is_absolute() || path.as_os_str().as_encoded_bytes().starts_with(b"./");
     let warning =
         || format!("{} is relative. Prepend ./ to indicate that you're sure!", path.display());

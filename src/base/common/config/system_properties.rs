@@ -31,6 +31,10 @@ impl SystemProperties {
         self.0.insert(name.into(), value.into());
     }
 
+    pub(super) fn remove(&mut self, name: &str) {
+        self.0.remove(name);
+    }
+
     /// `System.getProperty`.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {

@@ -542,7 +542,7 @@ fn audit_log_has_sizes_and_one_class() {
         assert_eq!(size(text), bytes, "{text}");
     }
     assert_eq!(parse("auditlog.file=a.log\nlog.dir=/logs").audit.file, Some("/logs/a.log".into()));
-    for text in ["0", "1TB", "99999999999GB", "MB"] {
+    for text in ["0", "1XB", "99999999999GB", "MB"] {
         let (text, part) = (format!("auditlog.maxFileSize={text}"), "is not a size such as");
         check_refused(&text, ExitCode::InvalidInvocation, part);
     }
@@ -583,6 +583,7 @@ fn sample_file_is_valid() {
     let text = include_str!("../../../../conf/zoo_sample.cfg");
     let config = parse_on(&[], text).unwrap().server;
     assert_eq!((config.sessions.tick_time_ms, config.listeners.client_port), (2000, Some(2181)));
+    assert_eq!(config.admin.server_address, "127.0.0.1");
 }
 
 proptest! {

@@ -5,10 +5,11 @@
 //! `localhost` is known even if the file lacks it, or cannot be read.
 
 use std::io::{self, ErrorKind};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+use super::address_family::AddressFamily;
 use crate::common::text::text_file;
 
 /// The system property that names the file.
@@ -35,7 +36,7 @@ pub(super) fn addresses(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
 fn addresses_in(file: &Path, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     match listed(file, host, port) {
         Err(_) if host.eq_ignore_ascii_case("localhost") => {
-            Ok(vec![(Ipv4Addr::LOCALHOST, port).into()])
+            Ok(vec![(AddressFamily::current().loopback(), port).into()])
         }
         found => found,
     }

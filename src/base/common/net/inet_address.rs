@@ -9,8 +9,9 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
 
 use rustix::net::netdevice::name_to_index;
-use rustix::net::{AddressFamily, SocketType, socket};
+use rustix::net::{SocketType, socket};
 
+use super::address_family::AddressFamily;
 use super::hosts_file;
 
 /// An address, and the interface if it is valid on one link only. An IPv4 address is never stored
@@ -39,8 +40,8 @@ impl InetAddress {
             return Err(io::Error::other("invalid IPv6 address literal"));
         }
         let all = hosts_file::addresses(host_or_localhost(host), 0)?;
-        let first = all.iter().find(|address| address.is_ipv4()).or(all.first());
-        first.map(|address| (*address).into()).ok_or_else(|| io::Error::other("no address"))
+        let first = AddressFamily::current().choose(host, all)?.into_iter().next();
+        first.map(InetAddress::from).ok_or_else(|| io::Error::other("no address"))
     }
 
     /// The socket address with this port.
@@ -136,12 +137,13 @@ impl<'a> Literal<'a> {
     }
 
     fn resolve(&self) -> io::Result<InetAddress> {
+        AddressFamily::current().check(self.ip)?;
         let scope_id = match self.zone.filter(|_| self.ip.is_ipv6()) {
             None => 0,
             Some(zone) => match zone.parse() {
                 Ok(number) => number,
                 Err(_) => {
-                    let any = socket(AddressFamily::INET, SocketType::DGRAM, None)?;
+                    let any = socket(rustix::net::AddressFamily::INET, SocketType::DGRAM, None)?;
                     let no_such = |_| io::Error::other(format!("no such interface {zone}"));
                     name_to_index(any, zone).map_err(no_such)?
                 }

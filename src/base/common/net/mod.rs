@@ -1,5 +1,6 @@
 //! Addresses, DNS, and connections with or without TLS.
 
+pub mod address_family;
 pub mod hosts_file;
 pub mod inet_address;
 pub mod net_utils;

@@ -1,7 +1,7 @@
 //! Addresses by name (Java: `NetUtils`, `MultipleAddresses`, the unresolved `InetSocketAddress`).
 //!
-//! Names are resolved each time they are used, because servers move. IPv4 addresses come first, as
-//! in Java's default. `resolver` does that without waiting for ever. The reachability checks of
+//! Names are resolved each time they are used, because servers move. `address_family` orders the
+//! addresses. `resolver` does that without waiting for ever. The reachability checks of
 //! `MultipleAddresses` are not ported.
 
 use std::fmt;
@@ -10,6 +10,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 
 use socket2::{Domain, Socket, Type};
 
+use crate::common::net::address_family::AddressFamily;
 use crate::common::net::hosts_file;
 use crate::common::net::inet_address::{Literal, host_or_localhost};
 
@@ -34,19 +35,13 @@ impl HostPort {
         Self { host, port }
     }
 
-    /// All current addresses of the name, IPv4 before IPv6; never empty. Blocks on DNS.
+    /// All current addresses of the name, the preferred one first; never empty. Blocks on DNS.
     pub fn resolve_all(&self) -> io::Result<Vec<SocketAddr>> {
         let host = self.host.as_str();
         if let Some(literal) = Literal::parse(host) {
             return Ok(vec![literal.with_port(self.port)?]);
         }
-        let mut addresses = hosts_file::addresses(host, self.port)?;
-        addresses.sort_by_key(SocketAddr::is_ipv6);
-        addresses.dedup();
-        if addresses.is_empty() {
-            return Err(io::Error::other(format!("{host}: no address")));
-        }
-        Ok(addresses)
+        AddressFamily::current().choose(host, hosts_file::addresses(host, self.port)?)
     }
 
     /// The address that Java would use. Blocks on DNS.
@@ -101,7 +96,7 @@ pub fn delimited_host(host: &str) -> String {
 
 /// Opens a non-blocking listener, with a `backlog` of connections. `set_options` sets the options
 /// that accepted sockets inherit. An unspecified IPv4 address means all addresses of both families,
-/// as in Java.
+/// as in Java, unless IPv6 is turned off.
 pub fn listen(
     address: SocketAddr,
     backlog: i32,
@@ -135,7 +130,8 @@ fn open<T>(
         socket.bind(&address.into())?;
         then(socket)
     };
-    if address.ip() == IpAddr::V4(Ipv4Addr::UNSPECIFIED) {
+    let has_ipv6 = AddressFamily::current() != AddressFamily::Ipv4Only;
+    if has_ipv6 && address.ip() == IpAddr::V4(Ipv4Addr::UNSPECIFIED) {
         // If the kernel has no IPv6, listen on IPv4 only. Otherwise report the error of this
         // attempt.
         let both = SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), address.port());

@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 
+use super::address_family::AddressFamily;
 use super::hosts_file;
 use super::inet_address::{Literal, host_name};
 use super::net_utils::HostPort;
@@ -95,7 +96,8 @@ impl Resolver {
         ask: impl Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync + 'static,
     ) -> Resolver {
         Resolver(Lookups::new(move |host: &String| {
-            in_order(host, ask(host).map_err(|error| plain(&error))?)
+            let found = ask(host).and_then(|found| AddressFamily::current().choose(host, found));
+            found.map_err(|error| plain(&error))
         }))
     }
 
@@ -113,7 +115,7 @@ impl Resolver {
         Lookup { port, answer }
     }
 
-    /// The address that Java would use: the first one, IPv4 before IPv6. Waits for at most
+    /// The address that Java would use: the preferred one. Waits for at most
     /// `timeout`.
     pub fn resolve(&self, address: &HostPort, timeout: Duration) -> io::Result<SocketAddr> {
         self.resolve_until_stop(address, timeout, &StopSignal::default())
@@ -203,7 +205,7 @@ pub struct Lookup {
 }
 
 impl Lookup {
-    /// The addresses, IPv4 before IPv6, never empty. Waits for at most `timeout`; `None` if there is
+    /// The addresses, the preferred one first, never empty. Waits for at most `timeout`; `None` if there is
     /// no answer by then. Comes only once.
     pub fn wait(&self, timeout: Duration) -> Option<io::Result<Vec<SocketAddr>>> {
         self.addresses(self.answer.recv_timeout(timeout))
@@ -227,15 +229,6 @@ impl Lookup {
         let addresses = answer.map(|found| found.into_iter().map(with_port).collect());
         Some(addresses.map_err(|(kind, text)| io::Error::new(kind, text)))
     }
-}
-
-fn in_order(host: &str, mut addresses: Vec<SocketAddr>) -> Answer<Vec<SocketAddr>> {
-    addresses.sort_by_key(SocketAddr::is_ipv6);
-    addresses.dedup();
-    if addresses.is_empty() {
-        return Err((ErrorKind::Other, format!("{host}: no address")));
-    }
-    Ok(addresses)
 }
 
 fn tell<V>(sender: &Sender<Answer<V>>, answer: Answer<V>) {
