@@ -2,6 +2,7 @@
 //! `BinaryInputArchive`).
 
 use super::settings::{Checked, Reader, options};
+use super::units::{lenient, parse_bytes};
 use crate::jute::Limits;
 
 /// The least that `replyMaxBytes` is unless it is set.
@@ -50,7 +51,7 @@ options! {
             by extra_size;
         /// longest reply to a multiRead; lists of children or ephemerals may be four times as long.
         /// Longer ones get MARSHALLINGERROR. Not in Java
-        reply_max_bytes: i32 = REPLY_MAX_BYTES => "replyMaxBytes",
+        reply_max_bytes: i32 = REPLY_MAX_BYTES => "replyMaxBytes", kind "size",
             shown "4 * jute.maxbuffer, at least 16 MiB",
             or |settings| settings.reply_max_bytes_by_default(), by reply_max_bytes;
         /// nodes whose names of children are kept for the next getChildren, up to 16 MiB together;
@@ -157,7 +158,8 @@ fn extra_size(reader: &mut Reader<'_>, property: &str, default: i32) -> Checked<
 }
 
 fn reply_max_bytes(reader: &mut Reader<'_>, property: &str, default: i32) -> Checked<i32> {
-    let bytes = reader.system.int(property, default);
+    let bytes = reader.system.get(property).and_then(|text| lenient(text, parse_bytes));
+    let bytes = bytes.unwrap_or(default);
     if bytes > 0 {
         return Ok(bytes);
     }
