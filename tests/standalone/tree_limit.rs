@@ -65,7 +65,7 @@ fn a_full_server_warns_refuses_starts_again_and_can_be_cleaned_up() {
 fn a_wrong_limit_stops_the_start() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("zoo.cfg");
-    for value in ["2G", "512", "-1", ""] {
+    for value in ["2X", "512", "-1", ""] {
         let text = format!(
             "dataDir=data\nclientPort=0\nclientPortAddress=127.0.0.1\nadmin.enableServer=false\n\
              treeMaxBytes={value}\n"

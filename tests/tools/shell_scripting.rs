@@ -149,12 +149,17 @@ fn options_are_understood_or_refused() {
     let (server, _) = start();
     let output = shell(&server, "--timeout=9000 --waitforconnection -quiet ls /", "");
     assert_eq!(text(&output.stdout), "zookeeper\n");
-    for args in ["--jsno ls /", "--json=no ls /", "--history", "-q -x ls /", "-q -timeout"] {
+    for args in ["-q --jsno ls /", "-q --json=no ls /", "-q --history", "-q -x ls /", "-q -timeout"]
+    {
         let output = shell(&server, args, "");
         assert_eq!((output.status.code(), text(&output.stdout)), (Some(2), ""), "{args}");
     }
     let output = shell(&server, "-x ls /", "");
     assert_eq!(text(&output.stderr), "Warning: ignoring the unknown option -x\n");
+    for option in ["--verbose", "--color=no"] {
+        let output = shell(&server, &format!("{option} ls /"), "");
+        assert!(output.status.success() && text(&output.stderr).contains("Warning: ignoring"));
+    }
     for args in ["--help", "-h"] {
         let output = shell(&server, args, "");
         let help = text(&output.stdout);

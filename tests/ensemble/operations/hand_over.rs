@@ -181,7 +181,7 @@ fn a_member_does_not_start_with_a_wrong_value() {
     for line in [
         "leader.priority=high",
         "leaderChange.holdTime=-1",
-        "leaderChange.holdTime=2s",
+        "leaderChange.holdTime=2x",
         "shutdown.drainTime=-1",
     ] {
         let mut cluster = Administered::prepare(&patient(&[Z; 3]).conf(line));
