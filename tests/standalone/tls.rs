@@ -340,3 +340,26 @@ fn parts_of_records_buy_no_time() {
     let ended = wait_until(TIMEOUT, || raw.write_all(&[0]).is_err().then_some(()));
     assert!(ended.is_some(), "the connection goes on without a session");
 }
+
+/// By default `rustls` ends a connection of TLS 1.2 after 2^24 records. Here both sides send more.
+#[test]
+#[ignore = "takes minutes: cargo test --release --test standalone tls_1_2_lasts -- --ignored"]
+fn a_connection_with_tls_1_2_lasts() {
+    const BATCH: usize = 512;
+    let certificates = Certificates::new("both");
+    let secure = TlsServer::start(Target::Zabkeeper, &certificates, &[]);
+    let old = client(Some(&certificates), |s| s.enabled_protocols = Some("TLSv1.2".to_owned()));
+    let mut wire = secure.connect(&old).unwrap();
+    wire.send_frame(&new_session(10_000).to_bytes());
+    next_frame(&wire).unwrap();
+    let pings = frame(&request_frame(-2, OpCode::Ping.as_i32(), &[])).repeat(BATCH);
+    let mut replies = [0; 20 * BATCH];
+    for sent in (0..=1 << 24).step_by(BATCH) {
+        // Each frame is a record.
+        let count = wire.wire().send_frames_now(&[std::io::IoSlice::new(&pings)]);
+        assert_eq!(count.ok(), Some(pings.len()), "after {sent} pings");
+        let read = wire.wire().until(Instant::now() + TIMEOUT).read_exact(&mut replies);
+        assert!(read.is_ok(), "after {sent} pings: {read:?}");
+    }
+    assert_eq!(parse_packet(&replies[4..20]).header.xid, -2);
+}

@@ -3,9 +3,10 @@
 //! Missing here: versions before 1.2, and suites with CBC or without a forward secret. A server
 //! says which ones it leaves out, and refuses to start if none is left.
 
+use rustls::crypto::CipherSuiteCommon;
 use rustls::crypto::ring::cipher_suite as ring;
 use rustls::version::{TLS12, TLS13};
-use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
+use rustls::{SupportedCipherSuite, SupportedProtocolVersion, Tls12CipherSuite};
 
 use super::tls_error::TlsError;
 use crate::common::config::{TlsSettings, TlsSide};
@@ -23,17 +24,30 @@ pub(super) struct Offer {
 
 /// All suites, in the order of `X509Util.getDefaultCipherSuites`. Java's defaults have no ChaCha20
 /// for TLS 1.2.
-static SUITES: [&SupportedCipherSuite; 9] = [
-    &ring::TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
-    &ring::TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
-    &ring::TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
-    &ring::TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
-    &ring::TLS13_AES_256_GCM_SHA384,
-    &ring::TLS13_AES_128_GCM_SHA256,
-    &ring::TLS13_CHACHA20_POLY1305_SHA256,
-    &ring::TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
-    &ring::TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
+static SUITES: [SupportedCipherSuite; 9] = [
+    SupportedCipherSuite::Tls12(&unlimited(ring::TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256)),
+    SupportedCipherSuite::Tls12(&unlimited(ring::TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256)),
+    SupportedCipherSuite::Tls12(&unlimited(ring::TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384)),
+    SupportedCipherSuite::Tls12(&unlimited(ring::TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384)),
+    ring::TLS13_AES_256_GCM_SHA384,
+    ring::TLS13_AES_128_GCM_SHA256,
+    ring::TLS13_CHACHA20_POLY1305_SHA256,
+    ring::TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
+    ring::TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 ];
+
+/// A suite of TLS 1.2 without a limit on the number of records, as in the JDK.
+///
+/// `rustls` encrypts 2^24 records with one AES-GCM key, on the assumption that each has 16 KiB. TLS
+/// 1.3 then changes its keys, but TLS 1.2 cannot, and the connection would end. Each reply is a
+/// record, so a busy client gets there within an hour. Without the limit, an attacker's advantage in
+/// telling the records from random bytes is about 2^-57 after a terabyte, and 2^-37 after a petabyte.
+#[expect(clippy::panic, reason = "evaluated by the compiler")]
+const fn unlimited(suite: SupportedCipherSuite) -> Tls12CipherSuite {
+    let SupportedCipherSuite::Tls12(suite) = suite else { panic!("not a suite of TLS 1.2") };
+    let common = CipherSuiteCommon { confidentiality_limit: u64::MAX, ..suite.common };
+    Tls12CipherSuite { common, ..*suite }
+}
 
 impl Offer {
     /// The versions and suites that the options name.
@@ -44,9 +58,9 @@ impl Offer {
         let mut versions = versions(settings, &mut warnings)?;
         let name =
             |suite: &SupportedCipherSuite| format!("{:?}", suite.suite()).replace("TLS13", "TLS");
-        let known = SUITES.map(|suite| (name(suite), *suite));
+        let known = SUITES.map(|suite| (name(&suite), suite));
         let mut suites = match &settings.ciphersuites {
-            None => SUITES.map(|suite| *suite).to_vec(),
+            None => SUITES.to_vec(),
             Some(names) => choose(settings, "ciphersuites", names, &known, &mut warnings)?,
         };
         versions.retain(|version| suites.iter().any(|suite| suite.version() == *version));

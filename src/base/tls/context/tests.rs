@@ -5,6 +5,9 @@ use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::time::Duration;
 
+use rustls::crypto::CipherSuiteCommon;
+use rustls::{SupportedCipherSuite, Tls13CipherSuite};
+
 use super::*;
 use crate::tls::test_certificates::{TestCertificate, encrypted_pair, named};
 
@@ -226,4 +229,57 @@ fn a_client_sends_its_hello_in_one_piece_and_names_nobody() {
         assert_eq!(count, 5 + usize::from(u16::from_be_bytes([hello[3], hello[4]])));
         assert!(!hello.windows(7).any(|window| window == b"example"));
     });
+}
+
+/// The limit of `rustls` for one key ends a connection of TLS 1.2, which cannot change its keys.
+#[test]
+fn no_suite_of_tls_1_2_limits_the_number_of_records() {
+    for side in [TlsSide::Client, TlsSide::Quorum] {
+        let context = context(side, "both", |s| s.enabled_protocols = Some("TLSv1.2".into()));
+        let identity = context.current.load();
+        for provider in [
+            identity.fast_server.crypto_provider(),
+            identity.server.crypto_provider(),
+            identity.client.crypto_provider(),
+        ] {
+            assert_eq!(provider.cipher_suites.len(), 6);
+            for suite in &provider.cipher_suites {
+                let SupportedCipherSuite::Tls12(suite) = suite else { panic!("{suite:?}") };
+                assert_eq!(suite.common.confidentiality_limit, u64::MAX, "{suite:?}");
+            }
+        }
+    }
+}
+
+/// With a limit of 5 records in place of 2^24, so that keys also change inside a frame.
+#[test]
+fn tls_1_3_changes_its_keys_at_the_limit_and_loses_no_byte() {
+    let suite = rustls::crypto::ring::cipher_suite::TLS13_AES_128_GCM_SHA256.tls13().unwrap();
+    let common = CipherSuiteCommon { confidentiality_limit: 5, ..suite.common };
+    let suite = Box::leak(Box::new(Tls13CipherSuite { common, ..*suite }));
+    let folder = tempfile::tempdir().unwrap();
+    let settings = settings(TlsSide::Quorum, &named("both"), folder.path());
+    let suites = vec![SupportedCipherSuite::Tls13(suite)];
+    let offer = Offer { suites, versions: vec![&rustls::version::TLS13], warnings: Vec::new() };
+    let context = TlsContext::load(&settings).unwrap();
+    context.current.store(Identity::load(&settings, &offer, true).unwrap().into());
+    let (server, client) = crate::common::net::wire::testing::pair();
+    let (client, deadline) = (Wire::from(client), Instant::now() + TIMEOUT);
+    std::thread::scope(|scope| {
+        scope.spawn(|| context.accept(&server, deadline).unwrap());
+        context.connect(&client, "localhost", deadline).unwrap();
+    });
+    [&server, &client].iter().for_each(|wire| wire.set_nodelay(true).unwrap());
+    for round in 0..200_u32 {
+        let length = if round % 3 == 0 { 20_000 } else { round };
+        let frame = [&length.to_be_bytes()[..], &vec![round as u8; length as usize]].concat();
+        let (head, tail) = frame.split_at(4);
+        let sent = server.send_frames_now(&[io::IoSlice::new(head), io::IoSlice::new(tail)]);
+        assert_eq!(sent.unwrap(), frame.len());
+        let mut received = vec![0; frame.len()];
+        client.until(deadline).read_exact(&mut received).unwrap();
+        (&client).write_all(&received).unwrap();
+        server.until(deadline).read_exact(&mut received).unwrap();
+        assert!(received == frame, "round {round}");
+    }
 }
