@@ -10,9 +10,11 @@
 //!
 //! So an ensemble moves to TLS in three rounds of restarts, from the first row to the last.
 
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::time::{Duration, Instant};
 
+use super::zab::Membership;
 use crate::common::config::QuorumSettings;
 use crate::common::net::wire::Wire;
 use crate::tls::context::TlsContext;
@@ -72,10 +74,15 @@ impl LinkSecurity {
     /// ends at `deadline`. The timeouts of the connection are unset afterwards.
     ///
     /// Errors: it is a plain connection, and these are not accepted.
-    pub fn secure_accepted(&self, wire: &Wire, deadline: Instant) -> io::Result<()> {
+    pub fn secure_accepted(
+        &self,
+        wire: &Wire,
+        membership: &Membership,
+        deadline: Instant,
+    ) -> io::Result<()> {
         let Some(tls) = &self.tls else { return Ok(()) };
         if detect(wire, deadline.min(after(tls.detection_timeout)))? {
-            return tls.context.accept(wire, deadline);
+            return tls.context.accept_member(wire, hosts(membership), deadline);
         }
         if !tls.accepts_plain {
             return Err(io::Error::new(
@@ -86,6 +93,16 @@ impl LinkSecurity {
         }
         wire.set_read_timeout(None)
     }
+}
+
+/// The hosts in the lines of all members, each once.
+fn hosts(membership: &Membership) -> Vec<String> {
+    let members =
+        membership.configurations().into_iter().flat_map(|one| one.all_members().values());
+    let addresses = members.flat_map(|one| [&one.addr, &one.election_addr]);
+    let hosts: BTreeSet<&String> =
+        addresses.flat_map(|all| all.all_addresses()).map(|address| &address.host).collect();
+    hosts.into_iter().cloned().collect()
 }
 
 /// The end of a timeout that begins now. It is over at once if the clock does not reach so far.

@@ -129,6 +129,7 @@ impl<'a> Setup<'a> {
                 trust_store_location: Some(folder.join(trust)),
                 trust_store_password: Some(Password::new(trust_password)),
                 trust_store_type: trust.ends_with(".crt").then(|| "PEM".to_owned()),
+                hostname_verification: false,
                 ..TlsSettings::new(TlsSide::Quorum)
             };
         let mut judges = settings("judge.pem", "", trust, trust_password);

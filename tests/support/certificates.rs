@@ -40,11 +40,40 @@ impl Certificates {
             echo subjectAltName=critical,IP:127.0.0.1 >extensions
             openssl req -new $key -keyout key.pem -subj "$1" -out request
             openssl x509 -req -in request -CA trust.pem -CAkey ca.key -days 99 -extfile extensions >>key.pem"#;
+        let certificates = Certificates(folder);
+        certificates.run(script, &[curve, subject]);
+        certificates
+    }
+
+    /// The key store of another certificate from the CA of [`Certificates::generated`], with this
+    /// common name and these lines of extensions.
+    pub fn issue(&self, name: &str, extensions: &str) -> PathBuf {
+        let script = r#"set -e
+            echo "$1" >extensions
+            openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout "$0.pem" \
+                -subj "/CN=$0" -out request
+            openssl x509 -req -in request -CA trust.pem -CAkey ca.key -days 99 -extfile extensions >>"$0.pem""#;
+        self.run(script, &[name, extensions]);
+        self.0.path().join(format!("{name}.pem"))
+    }
+
+    /// An empty CRL, in PEM, of the CA of [`Certificates::generated`].
+    pub fn crl(&self) -> Vec<u8> {
+        let script = r#"set -e
+            : >index
+            printf '[ca]\ndefault_ca=a\n[a]\ndatabase=index\ndefault_md=sha256\n' >ca.conf
+            openssl ca -config ca.conf -keyfile ca.key -cert trust.pem -gencrl -crldays 9"#;
+        self.run(script, &[])
+    }
+
+    /// Runs a script in the folder, and returns its output.
+    fn run(&self, script: &str, args: &[&str]) -> Vec<u8> {
         let mut shell = Command::new("sh");
-        let made =
-            shell.args(["-c", script, curve, subject]).current_dir(&folder).output().unwrap();
+        // Each call of openssl would first read all public CAs.
+        shell.env("SSL_CERT_FILE", "/dev/null").current_dir(&self.0);
+        let made = shell.args(["-c", script]).args(args).output().unwrap();
         assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
-        Certificates(folder)
+        made.stdout
     }
 
     /// The file with the key and the certificates.

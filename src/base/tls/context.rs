@@ -28,11 +28,12 @@ use super::key_exchange::{ALL_GROUPS, FAST_GROUPS};
 use super::key_manager::KeyManager;
 use super::key_store::{load_key_store, load_trust_store};
 use super::peer_certificate::Purpose;
+use super::peer_host::PeerHost;
 use super::revocation::RevocationChecker;
 use super::tls_error::TlsError;
 use super::trust_manager::TrustManager;
 use super::validity::{Validity, validity};
-use super::verifiers::{PeerHost, PeerVerifier};
+use super::verifiers::PeerVerifier;
 use crate::common::config::{ClientAuth, TlsSettings, TlsSide};
 use crate::common::net::wire::Wire;
 use crate::common::sync::stop_signal::StopSignal;
@@ -95,7 +96,18 @@ impl TlsContext {
     ///
     /// Errors: see [`Wire::start_tls`]; the text says why a certificate was refused.
     pub fn accept(&self, wire: &Wire, deadline: Instant) -> io::Result<()> {
-        let (identity, verifier) = self.verifier_of_client(wire)?;
+        self.accept_member(wire, Vec::new(), deadline)
+    }
+
+    /// As [`TlsContext::accept`], for a connection from another server. Its certificate may also be
+    /// for one of the `hosts` of the members, if that has the address of the connection.
+    pub fn accept_member(
+        &self,
+        wire: &Wire,
+        hosts: Vec<String>,
+        deadline: Instant,
+    ) -> io::Result<()> {
+        let (identity, verifier) = self.verifier_of_client(wire, hosts)?;
         if !self.accepts {
             return Err(io::Error::other("a client cannot accept"));
         }
@@ -110,15 +122,19 @@ impl TlsContext {
     pub fn check_client(&self, wire: &Wire) -> io::Result<()> {
         let chain = wire.peer_certificates();
         let (own, issuers) = chain.split_first().ok_or(io::Error::other("no certificate"))?;
-        let (_, verifier) = self.verifier_of_client(wire)?;
+        let (_, verifier) = self.verifier_of_client(wire, Vec::new())?;
         let checked = verifier.verify_chain(own, issuers, Purpose::Connect);
         checked.map_err(|error| verifier.explain(io::Error::other(error)))
     }
 
-    fn verifier_of_client(&self, wire: &Wire) -> io::Result<(Arc<Identity>, Arc<PeerVerifier>)> {
+    fn verifier_of_client(
+        &self,
+        wire: &Wire,
+        members: Vec<String>,
+    ) -> io::Result<(Arc<Identity>, Arc<PeerVerifier>)> {
         self.poll_for_changes();
         let address = wire.peer_addr()?.ip().to_canonical();
-        let host = self.verifies_clients().then(|| self.peer_host(address, None));
+        let host = PeerHost::of_client(&self.settings, address, members);
         let identity = self.current.load_full();
         let verifier =
             self.verifier(&identity, self.settings.client_auth, host, wire.end_signal().clone());
@@ -150,9 +166,7 @@ impl TlsContext {
     ) -> io::Result<(ClientConnection, Arc<PeerVerifier>)> {
         self.poll_for_changes();
         let address = address.to_canonical();
-        let is_name = host.trim_matches(['[', ']']).parse::<IpAddr>().is_err();
-        let name = is_name.then(|| host.to_owned());
-        let host = self.verifies_servers().then(|| self.peer_host(address, name));
+        let host = PeerHost::of_server(&self.settings, address, host);
         let identity = self.current.load_full();
         let verifier = self.verifier(&identity, ClientAuth::None, host, end);
         let config = identity.client_config(Arc::clone(&verifier));
@@ -212,25 +226,6 @@ impl TlsContext {
     ) -> Arc<PeerVerifier> {
         let trust = Arc::clone(&identity.trust);
         Arc::new(PeerVerifier::new(trust, self.revocation.clone(), client_auth, host, end))
-    }
-
-    fn peer_host(&self, address: IpAddr, name: Option<String>) -> PeerHost {
-        PeerHost { address, name, looks_up_name: self.settings.looks_up_names() }
-    }
-
-    /// Java refuses all clients of a port that should check their hosts while `fips-mode` is on, and
-    /// compares them with `localhost` while it is off. Here their real hosts are checked.
-    fn verifies_clients(&self) -> bool {
-        self.checks_hosts() && self.settings.verifies_client_names()
-    }
-
-    fn verifies_servers(&self) -> bool {
-        self.checks_hosts() && self.settings.hostname_verification
-    }
-
-    /// Compat: with `fips-mode` servers do not check each other's hosts.
-    fn checks_hosts(&self) -> bool {
-        self.settings.side == TlsSide::Client || !self.settings.fips_mode
     }
 }
 

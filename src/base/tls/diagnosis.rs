@@ -1,6 +1,8 @@
 //! Finds out before the first connection what would fail in it, for `check-config`. The own
 //! certificates stand in for those of others, which are mostly made alike. Nothing is fetched.
 
+use std::net::IpAddr;
+
 use rustls::pki_types::CertificateDer;
 use rustls::version::TLS13;
 
@@ -8,12 +10,14 @@ use super::cipher_suites::Offer;
 use super::key_manager::KeyManager;
 use super::key_store::{load_key_store, load_trust_store};
 use super::path_rules;
-use super::peer_certificate::Purpose;
+use super::peer_certificate::{PeerCertificate, Purpose};
+use super::peer_host::PeerHost;
 use super::refusal::{Refusal, shown_name};
 use super::revocation::check_sources;
 use super::signatures::{KeyKind, schemes};
 use super::trust_manager::TrustManager;
-use crate::common::config::TlsSettings;
+use crate::common::config::{ClientAuth, TlsSettings};
+use crate::common::sync::stop_signal::StopSignal;
 
 /// The result for one side.
 #[derive(Debug, Default)]
@@ -79,4 +83,33 @@ pub fn diagnose(settings: &TlsSettings, is_member: bool) -> Diagnosis {
         }
     }
     Diagnosis { shown, warnings }
+}
+
+/// Says why other members with these settings would refuse this one, whose `server.N` line has `host`
+/// with this address. Empty if its certificates fit, or cannot be read. May block on reverse DNS.
+#[must_use]
+pub fn diagnose_host(settings: &TlsSettings, host: &str, address: IpAddr) -> Vec<String> {
+    let Ok(Some(store)) = load_key_store(settings) else { return Vec::new() };
+    let trust = TrustManager::new(load_trust_store(settings).ok().flatten().unwrap_or_default());
+    let issuers: Vec<&[u8]> = trust.subjects().iter().map(AsRef::as_ref).collect();
+    let keys = KeyManager(store.entries);
+    let as_server = PeerHost::of_server(settings, address, host);
+    let as_client = PeerHost::of_client(settings, address, vec![host.to_owned()]);
+    let as_client = as_client.filter(|_| settings.client_auth != ClientAuth::None);
+    let directions =
+        [(Purpose::Accept, &[][..], as_server), (Purpose::Connect, &issuers, as_client)];
+    let (mut warnings, mut refused) = (Vec::new(), None);
+    for (purpose, issuers, peer) in directions {
+        let Some((entry, peer)) = keys.choose(purpose, &schemes(), issuers, None).zip(peer) else {
+            continue;
+        };
+        let der = entry.chain().first();
+        let own = der.filter(|_| der != refused).and_then(|der| PeerCertificate::read(der));
+        if let Some(Err(why)) = own.map(|own| peer.check(&own, &StopSignal::default())) {
+            let owner = &entry.validity.owner;
+            warnings.push(format!("other members would refuse the certificate of {owner}: {why}"));
+            refused = der;
+        }
+    }
+    warnings
 }

@@ -25,6 +25,7 @@ mod library;
 pub mod metrics_port;
 mod path_rules;
 mod peer_certificate;
+mod peer_host;
 mod pem;
 mod pkcs12;
 mod refusal;

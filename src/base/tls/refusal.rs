@@ -32,8 +32,10 @@ pub(super) enum Refusal {
     /// It is not made for this use, breaks a constraint, or its signature or key is not accepted.
     #[error("unfit: {0}")]
     Unfit(String),
-    #[error("wrong host: it is for {hosts}, and not for {host}")]
-    WrongHost { host: String, hosts: String },
+    #[error(
+        "wrong host: it is for {hosts}, and not for {host}; {option}=false turns this check off"
+    )]
+    WrongHost { host: String, hosts: String, option: String },
     /// The fault is that of a CA in its chain.
     #[error("it depends on the certificate of {0}: {1}")]
     OfIssuer(String, Box<Refusal>),

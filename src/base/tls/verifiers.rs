@@ -2,9 +2,7 @@
 //! `ZKTrustManager`): first whether it is trusted, then whether it is for the host that showed it.
 
 use std::io;
-use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -15,57 +13,15 @@ use rustls::{
 };
 
 use super::distinguished_name::subject_name;
-use super::host_names::{hosts, is_for_address, is_for_name};
 use super::peer_certificate::{PeerCertificate, Purpose};
+use super::peer_host::PeerHost;
 use super::refusal::Refusal;
 use super::revocation::RevocationChecker;
 use super::signatures;
 use super::trust_manager::TrustManager;
 use crate::common::config::ClientAuth;
 use crate::common::log::client_lines::Shown;
-use crate::common::net::resolver;
-use crate::common::net::wire::release_handshake_permit;
 use crate::common::sync::stop_signal::StopSignal;
-
-/// How long a handshake waits for the name of an address.
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The host on the other side of a connection, which its certificate must name.
-#[derive(Debug)]
-pub(super) struct PeerHost {
-    pub(super) address: IpAddr,
-    /// The name that this side has connected to.
-    pub(super) name: Option<String>,
-    /// Whether this side queries DNS if it has no name (`allowReverseDnsLookup`). Anybody
-    /// who answers for the address can choose the name, and so the certificate that fits
-    /// (CVE-2026-24281).
-    pub(super) looks_up_name: bool,
-}
-
-impl PeerHost {
-    /// `ZKTrustManager.performHostVerification`: the certificate may be for the address or the name.
-    fn check(&self, certificate: &PeerCertificate<'_>, end: &StopSignal) -> Result<(), Refusal> {
-        if is_for_address(certificate, self.address) {
-            return Ok(());
-        }
-        let name = match &self.name {
-            None if self.looks_up_name => {
-                release_handshake_permit();
-                resolver::name_of(self.address, LOOKUP_TIMEOUT, end)
-            }
-            name => name.clone(),
-        };
-        if name.as_deref().is_some_and(|name| is_for_name(certificate, name)) {
-            return Ok(());
-        }
-        let host = match name {
-            Some(name) => format!("{name}/{}", self.address),
-            None if self.looks_up_name => self.address.to_string(),
-            None => format!("{} (allowReverseDnsLookup=false)", self.address),
-        };
-        Err(Refusal::WrongHost { host, hosts: hosts(certificate) })
-    }
-}
 
 /// The verifier of one connection.
 #[derive(Debug)]

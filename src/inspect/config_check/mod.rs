@@ -9,6 +9,7 @@ mod contradictions;
 mod files;
 mod finding;
 mod limits;
+mod member_certificate;
 mod names;
 mod parts;
 mod ports;
@@ -111,6 +112,7 @@ fn examine(file: &str, line: &CommandLine) -> Report {
     findings.extend(notes.map(|(_, text)| warning(text)));
     let addresses = names::look_up(hosts(&configuration, &members));
     findings.extend(unknown_names(&members, me, &addresses));
+    findings.extend(member_certificate::check(&configuration, me, &addresses));
     let listeners = ports::listeners(&configuration, me, &addresses);
     findings.extend(ports::collisions(&listeners));
     findings.extend(ports::taken(&listeners, &own_server(&configuration, Path::new(file))));

@@ -623,7 +623,8 @@ impl QuorumCnxManager {
             let mut hello = None;
             let result = manager.shake_hands(&wire, true, |timeout| {
                 let deadline = after(timeout);
-                manager.peer.link_security().secure_accepted(&wire, deadline)?;
+                let membership = manager.peer.membership();
+                manager.peer.link_security().secure_accepted(&wire, &membership, deadline)?;
                 hello = Some(InitialMessage::read(&mut wire.until(deadline))?);
                 Ok(())
             });

@@ -127,7 +127,7 @@ impl LearnerHandler {
         let timeout = Duration::from_millis(peer.init_timeout_ms().max(1));
         // Each step has a deadline, so unauthenticated peers keep their connection for a few
         // timeouts at most.
-        peer.link_security().secure_accepted(&self.wire, after(timeout))?;
+        peer.link_security().secure_accepted(&self.wire, &peer.membership(), after(timeout))?;
         self.authenticate(timeout)?;
         let mut reader = PacketReader::new(self.wire.clone(), INTRODUCTION_LIMITS);
         let mut writer = PacketWriter::new(self.wire.clone());

@@ -4,4 +4,5 @@ pub mod kerberos;
 pub mod sasl;
 pub mod tls;
 pub mod tls_and_sasl;
+pub mod tls_hosts;
 pub mod unauthenticated;

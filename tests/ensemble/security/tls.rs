@@ -101,8 +101,7 @@ fn is_alert(error: &io::Error) -> bool {
 fn a_server_with_a_wrong_certificate_is_kept_out_and_the_others_say_why() {
     let certificates = Certificates::new("both");
     let setup = with_tls(ClusterSetup::new(&[Z, Z, Z]), &certificates);
-    // They check each other's hosts.
-    let mut cluster = Cluster::prepare(&setup.conf("fips-mode=false"));
+    let mut cluster = Cluster::prepare(&setup);
     cluster.spawn(2);
     cluster.spawn(3);
     for (name, reason) in [

@@ -191,7 +191,7 @@ tls_options! {
     /// JKS, PEM or PKCS12
     trust_store_type: Option<String> = None => "trustStore.type",
         shown "by extension (.jks .pem .p12)";
-    /// check the peer's host name; between servers only with fips-mode=false
+    /// check the peer's host name
     hostname_verification: bool = true => "hostnameVerification", shown "true";
     /// the accepting side checks the host name as well
     client_hostname_verification: Option<bool> = None => "clientHostnameVerification",
@@ -228,8 +228,8 @@ options! {
         /// the authentication scheme that checks client certificates
         auth_provider: String = "x509".to_owned() => "ssl.authProvider",
             after "ssl.quorum.context.supplier.class";
-        /// true: as in Java, servers do not check each other's host names, nor does
-        /// four-letter-word check a server's. It restricts no algorithm
+        /// true: as in Java, four-letter-word does not check a server's host name. It restricts no
+        /// algorithm
         fips_mode: bool = true => "fips-mode", after "ssl.authProvider";
     }
 }

@@ -86,9 +86,8 @@ fn the_side_that_refuses_says_why_and_the_other_gets_a_fitting_alert() {
 
 #[test]
 fn hosts_are_checked_in_both_directions() {
-    let strict = |settings: &mut TlsSettings| settings.fips_mode = false;
-    let named_host = context(TlsSide::Quorum, "both", strict);
-    let no_host = context(TlsSide::Quorum, "authority", strict);
+    let named_host = context(TlsSide::Quorum, "both", |_| ());
+    let no_host = context(TlsSide::Quorum, "authority", |_| ());
     for result in meet(&named_host, &named_host, "localhost") {
         result.unwrap();
     }
@@ -96,8 +95,7 @@ fn hosts_are_checked_in_both_directions() {
     assert!(accepted.unwrap_err().contains("wrong host: it is for authority, and not for "));
     let [_, connected] = meet(&no_host, &named_host, "localhost");
     assert!(connected.unwrap_err().contains("and not for localhost/127.0.0.1"));
-    // The default.
-    let lenient = context(TlsSide::Quorum, "authority", |_| ());
+    let lenient = context(TlsSide::Quorum, "authority", |s| s.hostname_verification = false);
     for result in meet(&lenient, &lenient, "localhost") {
         result.unwrap();
     }
