@@ -364,27 +364,55 @@ scoped only-users onlyuser=TRUE valid
 new_ca no-user root "crlDistributionPoints=URI:$url/only-users.crl" && crl no-user no-user
 listed crl-ca-among-users no-user no-user invalid 'for other certificates'
 scoped some-reasons onlysomereasons=keyCompromise invalid 'a partial one'
-for part in other-part only-cas some-reasons; do before_whole "crl-$part-then-revoked" $part invalid; done
+for part in other-part only-cas some-reasons; do before_whole "crl-$part-then-revoked" $part invalid 'revoked by its issuer'; done
+for part in kept forged only-cas; do before_whole "crl-$part-then-good" $part valid; done
+scoped indirect indirectCRL=TRUE 'fetched:indirect' 'an indirect CRL'
+scoped capitals "fullname=URI:${url/http/HTTP}/capitals.crl" 'fetched:letter for letter' 'letter for letter'
+crl_extensions=1.2.3.4=critical,ASN1:NULL crl critical root -crlexts e
+listed crl-critical root critical invalid 'unknown extension that is critical'
+# Entries that openssl cannot write: their bytes are replaced, and the list is signed again.
+hex() { od -An -v -tx1 "$@" | tr -d ' \n'; }
+unhex() { tr a-f A-F | basenc --base16 -d; }
+key=rsa2048 new_ca entries entries
+trust=entries.crt listed crl-entry-removed entries entries invalid 'revoked by its issuer'
+trust=entries.crt listed crl-entry-critical entries entries invalid 'revoked by its issuer'
+trust=entries.crt listed crl-entry-of-another entries entries valid
+ca entries -revoke crl-entry-removed.crt -crl_reason removeFromCRL
+ca entries -revoke crl-entry-critical.crt -crl_compromise 20200101000000Z
+crl entries entries
+# In place of invalidityDate, the critical extension 1.2.3.4 of the same length.
+list=$(hex entries.crl | sed 's/0603551d180411180f.\{30\}/06032a03040101ff040e040c000000000000000000000000/')
+[ "$list" != "$(hex entries.crl)" ]
+unhex <<<"${list:8:-552}" | openssl dgst -sha256 -sign entries.key -out signature
+unhex <<<"${list:0:-512}$(hex signature)" >entries.crl
 ca root -revoke crl-revoked.crt
 ca root -revoke lost.crt -crl_reason keyCompromise
 crl_extensions=authorityKeyIdentifier=keyid crl root root -crlexts e
 crl plain root && listed crl-without-extensions root plain valid
 
 # OCSP. The answers are made beforehand.
-asked() { # NAME STATUS SIGNER VERDICT [REASON]; more, about, hash
+asked() { # NAME STATUS SIGNER VERDICT [REASON]; more, about, hash, nonce
   option=ocsp leaf "$1" root "authorityInfoAccess=OCSP;URI:$url/$1.ocsp\n${more:-}" "${@:4}"
   case $2 in
     away) return ;;
     good) ca root -valid "$1.crt" ;;
     revoked) ca root -revoke "$1.crt" ;;
   esac
-  openssl ocsp -index root.index -CA root.crt -rsigner "$3.crt" -rkey "$3.key" -issuer root.crt \
-    -cert "${about:-$1}.crt" -no_nonce -noverify -ndays 1 -rmd "${hash:-sha256}" -respout "$1.ocsp"
+  openssl ocsp -issuer root.crt -cert "${about:-$1}.crt" -no_nonce -reqout request
+  if [ -n "${nonce:-}" ]; then
+    # The responder copies this extension, with its flag.
+    local fields
+    fields=$(hex -j 4 request)a2163014301206092b06010505073001020101ff04020400
+    printf '30%02x30%02x%s' $((${#fields} / 2 + 2)) $((${#fields} / 2)) "$fields" | unhex >request
+  fi
+  openssl ocsp -index root.index -CA root.crt -rsigner "$3.crt" -rkey "$3.key" -reqin request \
+    -noverify -ndays 1 -rmd "${hash:-sha256}" -respout "$1.ocsp"
 }
 key=ec256 issue responder root "$LEAF\nextendedKeyUsage=OCSPSigning\nnoCheck=yes"
 key=ec256 issue foreign-responder other "$LEAF\nextendedKeyUsage=OCSPSigning\nnoCheck=yes"
 key=ec256 dates=$PAST issue expired-responder root "$LEAF\nextendedKeyUsage=OCSPSigning\nnoCheck=yes"
 asked ocsp-good good root valid
+nonce=critical asked ocsp-critical good root invalid 'an extension that is critical'
 asked ocsp-delegated good responder valid
 key=rsa2048 issue rsa-responder root "$LEAF\nextendedKeyUsage=OCSPSigning\nnoCheck=yes"
 key=ec256 issue sha1-responder root "$LEAF\nextendedKeyUsage=OCSPSigning\nnoCheck=yes" -sha1

@@ -16,6 +16,7 @@ mod log_records;
 mod metrics_page;
 mod nodes;
 mod parked;
+mod revocation;
 mod roles;
 mod sasl;
 mod scenarios;

@@ -239,7 +239,7 @@ fn start_revocation_checker(
     let own = identity.keys.0.iter().flat_map(KeyEntry::chain);
     let own: Vec<X509> = own.filter_map(|der| identity.trust.parse(der).ok()).collect();
     let key = if settings.ocsp { "ocsp" } else { "crl" };
-    let checker = RevocationChecker::start(settings.ocsp, &own);
+    let checker = RevocationChecker::start(settings, &own);
     checker.map(Some).map_err(|error| TlsError::of_value(settings, key, true, error))
 }
 

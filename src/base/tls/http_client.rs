@@ -1,20 +1,22 @@
-//! Fetches a CRL or an answer of OCSP over HTTP.
+//! Fetches a CRL or an answer of OCSP: URLs, redirections and the proxy.
 //!
-//! A library would bring its own sockets. This one uses a [`Wire`], which the owner of the thread
-//! can shut down, so the end of the server need not wait for a slow answer.
+//! The owner of the thread can shut down each connection, so the end of the server need not wait for
+//! a slow answer.
 
-use std::io::{Error, ErrorKind, Read, Result, Write};
+use std::io::{Error, ErrorKind, Result};
 use std::time::{Duration, Instant};
 
+use crate::common::config::HttpProxy;
+use crate::common::net::http_exchange::{HttpRequest, HttpResponse};
 use crate::common::net::net_utils::HostPort;
 use crate::common::net::wire::Wire;
 
-/// For the whole answer, from connecting to its last byte.
+/// For connecting, and again for the whole answer.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest lists of public CAs have some megabytes.
-const ANSWER_BYTES_MAX: usize = 16 << 20;
-const HEAD_BYTES_MAX: usize = 16 << 10;
-const REDIRECTS_MAX: usize = 3;
+const ANSWER_BYTES_MAX: u64 = 16 << 20;
+/// The JDK's `http.maxRedirects`.
+const REQUESTS_MAX: usize = 20;
 
 /// The server's answer.
 #[derive(Debug, PartialEq, Eq)]
@@ -35,145 +37,130 @@ pub(super) fn fetch(
     url: &str,
     ocsp_request: Option<&[u8]>,
     modified: Option<&str>,
+    proxy: Option<&HttpProxy>,
     register: &dyn Fn(&Wire) -> Result<()>,
 ) -> Result<Answer> {
     let mut url = Url::parse(url)?;
-    for _ in 0..=REDIRECTS_MAX {
-        let mut answer = url.request(ocsp_request, modified, register)?;
-        let head = Head::read(&answer).ok_or_else(|| failed("no answer of HTTP"))?;
-        match head.status {
-            200 if head.end.is_some_and(|end| answer.len() < end) => {
-                return Err(failed("the answer ends too early"));
+    let mut headers = Vec::from_iter(modified.map(|time| ("If-Modified-Since", time)));
+    headers.extend(ocsp_request.map(|_| ("Content-Type", "application/ocsp-request")));
+    for _ in 0..REQUESTS_MAX {
+        let proxy = proxy.filter(|proxy| proxy.is_for(&url.host));
+        let failed = |why: &dyn std::fmt::Display| match proxy {
+            None => Error::other(why.to_string()),
+            Some(HttpProxy { host, port, .. }) => {
+                Error::other(format!("through the proxy {host}:{port}: {why}"))
             }
+        };
+        let response = url.request(&headers, ocsp_request, proxy, register);
+        let response = response.map_err(|error| failed(&error))?;
+        match response.status {
             200 => {
-                return Ok(Answer::File {
-                    content: answer.split_off(head.length),
-                    modified: head.modified,
-                });
+                let modified = response.header("last-modified").map(str::to_owned);
+                return Ok(Answer::File { content: response.body, modified });
             }
             304 if modified.is_some() => return Ok(Answer::Unchanged),
-            301 | 302 | 303 | 307 | 308 => {
-                let to = head.location.ok_or_else(|| failed("a redirection to nowhere"))?;
-                url = if to.starts_with('/') { url.with_path(&to) } else { Url::parse(&to) }?;
+            300..=303 | 307 | 308 => {
+                let to = response.header("location");
+                let to = url.join(to.ok_or_else(|| failed(&"a redirection to nowhere"))?);
+                url = to.map_err(|why| failed(&format!("a redirection: {why}")))?;
             }
-            status => return Err(failed(format!("the server answers with status {status}"))),
+            status => return Err(failed(&format!("the server answers with status {status}"))),
         }
     }
-    Err(failed("too many redirections"))
-}
-
-fn failed(why: impl Into<String>) -> Error {
-    Error::other(why.into())
+    Err(Error::other("too many redirections"))
 }
 
 struct Url {
-    server: HostPort,
-    /// With the query.
+    /// As it is written, so an IPv6 address has brackets.
+    host: String,
+    port: u16,
+    /// With the query. Begins with a slash.
     path: String,
 }
 
 impl Url {
     fn parse(url: &str) -> Result<Url> {
         let refused = |why: &str| Error::new(ErrorKind::InvalidInput, why.to_owned());
-        let (scheme, rest) = url.split_once("://").ok_or_else(|| refused("no URL"))?;
+        // A line end would begin another header.
+        if !url.bytes().all(|byte| byte.is_ascii_graphic()) {
+            return Err(refused("a character that is not allowed in a URL"));
+        }
+        let (scheme, rest) = before(url, &['#']).split_once("://").ok_or(refused("no URL"))?;
         if !scheme.eq_ignore_ascii_case("http") {
             return Err(refused("only http:// is supported"));
         }
-        let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
-        let (server, path) = rest.split_at_checked(end).unwrap_or((rest, ""));
+        let (server, path) = rest.split_at(before(rest, &['/', '?']).len());
         let (host, port) = match server.rsplit_once(':') {
+            Some((host, "")) => (host, "80"),
             Some((host, port)) if !port.ends_with(']') => (host, port),
             _ => (server, "80"),
         };
         let port = port.parse().map_err(|_| refused("the port is no number"))?;
-        let host = host.trim_start_matches('[').trim_end_matches(']');
-        if host.is_empty() || host.contains('@') {
+        if host.trim_matches(['[', ']']).is_empty() || host.contains('@') {
             return Err(refused("no host"));
         }
-        Url { server: HostPort::new(host, port), path: String::new() }.with_path(path)
-    }
-
-    /// Another file of the same server.
-    fn with_path(&self, path: &str) -> Result<Url> {
-        // A line end would begin another header.
-        if !path.bytes().all(|byte| byte.is_ascii_graphic()) {
-            return Err(Error::new(ErrorKind::InvalidInput, "not allowed in a URL"));
-        }
-        let path = path.split('#').next().unwrap_or_default();
         let slash = if path.starts_with('/') { "" } else { "/" };
-        Ok(Url { server: self.server.clone(), path: format!("{slash}{path}") })
+        Ok(Url { host: host.to_owned(), port, path: format!("{slash}{path}") })
     }
 
-    /// Sends the request and returns all bytes of the answer.
-    #[expect(clippy::indexing_slicing, reason = "a read returns at most the length of its buffer")]
+    /// Resolves a reference against this URL (RFC 3986, 5.2).
+    fn join(&self, reference: &str) -> Result<Url> {
+        let (server, path) = (self.server(), before(&self.path, &['?']));
+        let mut url = Url::parse(&match reference.as_bytes() {
+            _ if before(reference, &['/', '?', '#']).contains(':') => reference.to_owned(),
+            [b'/', b'/', ..] => format!("http:{reference}"),
+            [b'/', ..] => format!("http://{server}{reference}"),
+            [b'?', ..] => format!("http://{server}{path}{reference}"),
+            [] | [b'#', ..] => format!("http://{server}{}", self.path),
+            _ => format!("http://{server}{}{reference}", path.trim_end_matches(|c| c != '/')),
+        })?;
+        let (path, query) = url.path.split_at(before(&url.path, &['?']).len());
+        let mut segments = Vec::new();
+        for segment in path.split('/').skip(1) {
+            match segment {
+                "." => {}
+                ".." => drop(segments.pop()),
+                name => segments.push(name),
+            }
+        }
+        segments.extend((path.ends_with("/.") || path.ends_with("/..")).then_some(""));
+        url.path = format!("/{}{query}", segments.join("/"));
+        Ok(url)
+    }
+
+    /// The value of the header `Host`. Some virtual hosts do not match with the default port in it.
+    fn server(&self) -> String {
+        if self.port == 80 { self.host.clone() } else { format!("{}:{}", self.host, self.port) }
+    }
+
     fn request(
         &self,
+        headers: &[(&str, &str)],
         body: Option<&[u8]>,
-        modified: Option<&str>,
+        proxy: Option<&HttpProxy>,
         register: &dyn Fn(&Wire) -> Result<()>,
-    ) -> Result<Vec<u8>> {
-        let wire = Wire::connect(&self.server.resolve()?, TIMEOUT)?;
+    ) -> Result<HttpResponse> {
+        let server = self.server();
+        let (host, port, target) = match proxy {
+            None => (&self.host, self.port, self.path.clone()),
+            Some(proxy) => (&proxy.host, proxy.port, format!("http://{server}{}", self.path)),
+        };
+        let address = HostPort::new(host.trim_matches(['[', ']']), port).resolve()?;
+        let wire = Wire::connect(&address, TIMEOUT)?;
         register(&wire)?;
-        let deadline = Instant::now() + TIMEOUT;
-        let (method, headers) = match (body.map(<[u8]>::len), modified) {
-            (Some(length), _) => {
-                let kind = "Content-Type: application/ocsp-request";
-                ("POST", format!("{kind}\r\nContent-Length: {length}\r\n"))
-            }
-            (None, Some(time)) => ("GET", format!("If-Modified-Since: {time}\r\n")),
-            (None, None) => ("GET", String::new()),
-        };
-        // With version 1.0 the server neither sends pieces nor waits for another request.
-        let Url { path, server } = self;
-        let head = format!(
-            "{method} {path} HTTP/1.0\r\nHost: {server}\r\nUser-Agent: zabkeeper\r\n{headers}\r\n"
-        );
-        wire.set_write_timeout(Some(TIMEOUT))?;
-        (&wire).write_all(&[head.as_bytes(), body.unwrap_or_default()].concat())?;
-        let mut answer = Vec::new();
-        let mut buffer = [0; 8192];
-        while Head::read(&answer).and_then(|head| head.end).is_none_or(|end| answer.len() < end) {
-            let count = wire.until(deadline).read(&mut buffer)?;
-            if count == 0 {
-                break;
-            }
-            answer.extend_from_slice(&buffer[..count]);
-            if answer.len() > ANSWER_BYTES_MAX {
-                return Err(failed(format!("the answer has more than {ANSWER_BYTES_MAX} bytes")));
-            }
-        }
-        Ok(answer)
+        let request = HttpRequest { target: &target, host: &server, headers, body };
+        request.send(&wire, Instant::now() + TIMEOUT, ANSWER_BYTES_MAX).map_err(Error::other)
     }
 }
 
-struct Head {
-    status: u16,
-    length: usize,
-    /// The length of the whole answer, if the server has promised one.
-    end: Option<usize>,
-    modified: Option<String>,
-    location: Option<String>,
-}
-
-impl Head {
-    fn read(answer: &[u8]) -> Option<Head> {
-        let mut headers = [httparse::EMPTY_HEADER; 100];
-        let mut head = httparse::Response::new(&mut headers);
-        let start = answer.get(..HEAD_BYTES_MAX).unwrap_or(answer);
-        let httparse::Status::Complete(length) = head.parse(start).ok()? else { return None };
-        let header = |name: &str| {
-            let found =
-                head.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name))?;
-            Some(String::from_utf8_lossy(found.value).into_owned())
-        };
-        let end = header("content-length").and_then(|text| length.checked_add(text.parse().ok()?));
-        let (modified, location) = (header("last-modified"), header("location"));
-        Some(Head { status: head.code?, length, end, modified, location })
-    }
+/// The text up to the first of these characters.
+fn before<'a>(text: &'a str, ends: &[char]) -> &'a str {
+    text.split_once(ends).map_or(text, |(start, _)| start)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::io::{Read, Write};
     use std::net::TcpListener;
     use std::thread;
 
@@ -200,7 +187,7 @@ mod tests {
             answers.iter().map(answer).collect()
         });
         let url = format!("http://127.0.0.1:{port}/a.crl?b#c");
-        let result = match super::fetch(&url, None, modified, &|_| Ok(())) {
+        let result = match super::fetch(&url, None, modified, None, &|_| Ok(())) {
             Ok(Answer::Unchanged) => "unchanged".to_owned(),
             Ok(Answer::File { content, modified }) => {
                 format!("{} {modified:?}", String::from_utf8(content).unwrap())
@@ -215,7 +202,8 @@ mod tests {
         const FILE: &str = "HTTP/1.1 200 OK\r\nLast-Modified: now\r\nContent-Length: 4\r\n\r\nlist";
         let (result, requests) = fetch(None, &[FILE]);
         assert_eq!(result, "list Some(\"now\")");
-        let request = "GET /a.crl?b HTTP/1.0\r\nHost: 127.0.0.1:PORT\r\nUser-Agent: zabkeeper\r\n";
+        let request = "GET /a.crl?b HTTP/1.1\r\nHost: 127.0.0.1:PORT\r\nUser-Agent: zabkeeper\r\n\
+                       Connection: close\r\n";
         assert_eq!(requests, [format!("{request}\r\n")]);
         let (result, requests) = fetch(Some("now"), &["HTTP/1.1 304 Not Modified\r\n\r\n"]);
         assert_eq!(result, "unchanged");
@@ -230,7 +218,7 @@ mod tests {
         let (result, requests) = fetch(None, &[THERE, HERE, "HTTP/1.1 200 OK\r\n\r\nlist"]);
         assert_eq!(result, "list None");
         assert!(requests[1].starts_with("GET /there ") && requests[2].starts_with("GET /here "));
-        assert_eq!(fetch(None, &[HERE, HERE, HERE, HERE]).0, "too many redirections");
+        assert_eq!(fetch(None, &[HERE; REQUESTS_MAX]).0, "too many redirections");
     }
 
     #[test]
@@ -254,12 +242,37 @@ mod tests {
             "http://a/\r\nX: y",
             "http://a/ b",
         ] {
-            let error = super::fetch(url, None, None, &|_| panic!("{url}")).unwrap_err();
+            let error = super::fetch(url, None, None, None, &|_| panic!("{url}")).unwrap_err();
             assert_eq!(error.kind(), ErrorKind::InvalidInput, "{url}");
         }
-        let server = |url: &str| Url::parse(url).unwrap().server.to_string();
-        assert_eq!(server("HTTP://host"), "host:80");
-        assert_eq!(server("http://[::1]:81?x"), "[0:0:0:0:0:0:0:1]:81");
-        assert_eq!(server("http://[::1]/"), "[0:0:0:0:0:0:0:1]:80");
+        let server = |url: &str| Url::parse(url).unwrap().server();
+        assert_eq!(server("HTTP://host"), "host");
+        assert_eq!(server("http://[::1]:81?x"), "[::1]:81");
+        assert_eq!(server("http://[::1]/"), "[::1]");
+    }
+
+    /// The examples of RFC 3986, 5.4.
+    #[test]
+    fn references_are_resolved() {
+        let base = Url::parse("http://a/b/c/d;p?q").unwrap();
+        for (reference, expected) in [
+            ("g", "a/b/c/g"),
+            ("./g/", "a/b/c/g/"),
+            ("/g", "a/g"),
+            ("//g:81", "g:81/"),
+            ("?y", "a/b/c/d;p?y"),
+            ("#s", "a/b/c/d;p?q"),
+            ("", "a/b/c/d;p?q"),
+            ("g?y/../x:z#s", "a/b/c/g?y/../x:z"),
+            (".", "a/b/c/"),
+            ("..", "a/b/"),
+            ("../../../g", "a/g"),
+            ("g/../h", "a/b/c/h"),
+            ("HTTP://g/./h", "g/h"),
+        ] {
+            let url = base.join(reference).unwrap();
+            assert_eq!(url.server() + &url.path, expected, "{reference}");
+        }
+        assert!(base.join("https://a/").is_err() && base.join("g:h").is_err());
     }
 }

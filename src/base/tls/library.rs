@@ -54,7 +54,7 @@ pub(super) fn has_legacy_ciphers() -> bool {
 }
 
 /// A store that trusts `anchor` alone, which need not be a root. With a CRL, the first certificate
-/// of a path must be in its scope and not on it.
+/// of a path must be in its scope. The caller verifies the signature of the CRL.
 pub(super) fn store(anchor: &X509, crl: Option<&X509CrlRef>) -> Result<X509Store, ErrorStack> {
     let succeeded = |code: c_int| if code > 0 { Ok(()) } else { Err(ErrorStack::get()) };
     let mut store = X509StoreBuilder::new()?;
@@ -78,12 +78,6 @@ pub(super) fn store(anchor: &X509, crl: Option<&X509CrlRef>) -> Result<X509Store
     // SAFETY: the store is alive, and the callback has the type that OpenSSL declares.
     unsafe { X509_STORE_set_verify_cb(store.as_ptr(), verify_callback) };
     Ok(store.build())
-}
-
-/// Whether a CRL holds only the changes since another one. OpenSSL would take it for a whole one.
-pub(super) fn is_delta(crl: &X509CrlRef) -> bool {
-    // SAFETY: the CRL is alive, and is only read.
-    unsafe { ffi::X509_CRL_get_ext_by_NID(crl.as_ptr(), ffi::NID_delta_crl, -1) >= 0 }
 }
 
 /// `1.2.840.113549.1.9.1`, from an object identifier with tag and length. `None` if it is malformed.
@@ -121,8 +115,10 @@ fn is_forgiven(context: &X509StoreContextRef) -> bool {
         | ffi::X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION => {
             depth > 0 && context.chain().is_some_and(|path| path.len() == depth + 1)
         }
-        // `revocation` checks these, with the JDK's clock skew and its exception for anchors.
-        ffi::X509_V_ERR_CRL_NOT_YET_VALID
+        // `crl` and `revocation` check these: the signature once for each list, the others with the
+        // JDK's clock skew and its exception for anchors.
+        ffi::X509_V_ERR_CRL_SIGNATURE_FAILURE
+        | ffi::X509_V_ERR_CRL_NOT_YET_VALID
         | ffi::X509_V_ERR_CRL_HAS_EXPIRED
         | ffi::X509_V_ERR_KEYUSAGE_NO_CRL_SIGN => true,
         _ => false,

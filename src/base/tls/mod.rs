@@ -15,6 +15,7 @@ pub mod tls_error;
 pub mod validity;
 
 mod cipher_suites;
+mod crl;
 mod der;
 mod host_names;
 mod http_client;

@@ -55,10 +55,7 @@ impl<'a> PeerCertificate<'a> {
         let _unique_ids = (fields.next_if(0x81), fields.next_if(0x82));
         let extensions = match fields.inside(context(3)) {
             None => Vec::new(),
-            Some(mut all) => {
-                let all = elements(all.content(SEQUENCE)?)?;
-                all.into_iter().map(Extension::read).collect::<Option<_>>()?
-            }
+            Some(all) => Extension::read_all(all)?,
         };
         Some(PeerCertificate { issuer, subject, extensions })
     }
@@ -120,6 +117,11 @@ impl<'a> PeerCertificate<'a> {
 }
 
 impl<'a> Extension<'a> {
+    /// Reads the sequence of extensions that comes next.
+    pub(super) fn read_all(mut list: DerReader<'a>) -> Option<Vec<Extension<'a>>> {
+        elements(list.content(SEQUENCE)?)?.into_iter().map(Extension::read).collect()
+    }
+
     fn read(element: Element<'a>) -> Option<Extension<'a>> {
         let mut fields = DerReader::new(element.content);
         let id = fields.next_if(OBJECT_IDENTIFIER)?;

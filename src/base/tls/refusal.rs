@@ -84,11 +84,14 @@ impl Refusal {
             ffi::X509_V_ERR_NO_EXPLICIT_POLICY => unfit(
                 "it has no valid certificate policy, which the policyConstraints of a CA require",
             ),
-            ffi::X509_V_ERR_CERT_REVOKED => Refusal::Revoked,
-            ffi::X509_V_ERR_UNABLE_TO_GET_CRL | ffi::X509_V_ERR_DIFFERENT_CRL_SCOPE => {
-                unknown("the CRL at its address is for other certificates, or is a partial one")
+            ffi::X509_V_ERR_UNABLE_TO_GET_CRL | ffi::X509_V_ERR_DIFFERENT_CRL_SCOPE => unknown(
+                "the CRL at its address is for other certificates, or is a partial one: its \
+                     issuer must be the certificate's, and its issuingDistributionPoint must have \
+                     the certificate's address letter for letter",
+            ),
+            ffi::X509_V_ERR_UNHANDLED_CRITICAL_CRL_EXTENSION => {
+                unknown("the CRL has an unknown extension that is critical")
             }
-            ffi::X509_V_ERR_CRL_SIGNATURE_FAILURE => unknown("the CRL is not signed by its issuer"),
             _ => unfit(error.error_string()),
         }
     }

@@ -13,12 +13,11 @@ use openssl::ocsp::{OcspCertId, OcspCertStatus, OcspFlag, OcspRequest};
 use openssl::stack::Stack;
 use openssl::x509::{X509, X509KeyUsage, X509Ref};
 
+use super::crl::CLOCK_SKEW_SECS;
 use super::library;
 use super::refusal::{Refusal, reason};
-use super::revocation_cache::{
-    CLOCK_SKEW_SECS, RevocationCache, RevocationSource, RevocationStatus,
-};
-use super::trust_manager::validate;
+use super::revocation_cache::{RevocationCache, RevocationSource, RevocationStatus};
+use crate::common::config::TlsSettings;
 use crate::common::log::client_lines::Shown;
 use crate::common::sync::stop_signal::StopSignal;
 
@@ -38,8 +37,9 @@ impl RevocationChecker {
     /// Starts the threads. Without OCSP they begin with the CRLs of the server's `own` certificates:
     /// those of others are mostly the same, so the first handshake need not wait, and the log says
     /// early if one cannot be had.
-    pub(super) fn start(asks_responders: bool, own: &[X509]) -> io::Result<RevocationChecker> {
-        let cache = RevocationCache::start()?;
+    pub(super) fn start(settings: &TlsSettings, own: &[X509]) -> io::Result<RevocationChecker> {
+        let (cache, asks_responders) =
+            (RevocationCache::start(settings.http_proxy.clone())?, settings.ocsp);
         let sources =
             own.iter().filter(|_| !asks_responders).filter_map(|one| crl_sources(one).ok());
         sources.for_each(|sources| cache.prefetch(&sources));
@@ -51,6 +51,11 @@ impl RevocationChecker {
     #[expect(clippy::indexing_slicing, reason = "windows of two")]
     pub(super) fn check(&self, path: &[X509], end: &StopSignal) -> Result<(), Refusal> {
         let start = Instant::now();
+        // All at once, or a silent responder of a CA would use up the time of those below it.
+        if self.asks_responders && path.len() > 2 {
+            let sources = path.windows(2).filter_map(|pair| ocsp_source(&pair[0], &pair[1]).ok());
+            self.cache.prefetch(&sources.collect::<Vec<_>>());
+        }
         for (depth, pair) in path.windows(2).enumerate().rev() {
             let (certificate, issuer) = (&pair[0], &pair[1]);
             let by_crl = || {
@@ -81,16 +86,32 @@ impl RevocationChecker {
         deadline: Instant,
         end: &StopSignal,
     ) -> Result<(), Refusal> {
-        let sources = crl_sources(certificate).map_err(unknown)?;
+        let mut sources = crl_sources(certificate).map_err(unknown)?;
         if !is_anchor && issuer.key_usage().is_some_and(|to| !to.contains(X509KeyUsage::CRL_SIGN)) {
             return Err(unknown("the keyUsage of its issuer lacks cRLSign"));
         }
-        let status = self.cache.get(&sources, deadline, end);
-        let status = status.map_err(|why| unknown(format!("its CRL cannot be had: {why}")))?;
-        let RevocationStatus::Crl(crl) = &*status else {
-            unreachable!("the sources are those of a CRL")
-        };
-        validate(certificate, &[], issuer, Some(crl)).map(drop)
+        let mut problems = Vec::new();
+        while !sources.is_empty() {
+            let (index, status) = match self.cache.get(&sources, deadline, end) {
+                Ok(found) => found,
+                Err(why) => {
+                    problems.push(format!("its CRL cannot be had: {why}"));
+                    break;
+                }
+            };
+            let RevocationStatus::Crl(crl) = &*status else {
+                unreachable!("the sources are those of a CRL")
+            };
+            // If this list does not cover the certificate, the one at another address may.
+            let url = sources.remove(index).url;
+            match crl.check(certificate, issuer) {
+                Err(Refusal::RevocationUnknown(why)) => {
+                    problems.push(format!("{}: {why}", Shown(&url)))
+                }
+                verdict => return verdict,
+            }
+        }
+        Err(unknown(problems.join("; ")))
     }
 
     fn check_ocsp(
@@ -100,17 +121,8 @@ impl RevocationChecker {
         deadline: Instant,
         end: &StopSignal,
     ) -> Result<(), Refusal> {
-        // SHA-1 only names the certificate here, and many responders know no other hash for that.
-        let id = || OcspCertId::from_cert(MessageDigest::sha1(), certificate, issuer);
-        let mut request = OcspRequest::new()?;
-        request.add_id(id()?)?;
-        let url = responder(certificate).map_err(unknown)?;
-        let status = self.cache.get(
-            &[RevocationSource { url, request: Some(request.to_der()?) }],
-            deadline,
-            end,
-        );
-        let status = status.map_err(|why| unknown(format!("no answer of OCSP: {why}")))?;
+        let status = self.cache.get(&[ocsp_source(certificate, issuer)?], deadline, end);
+        let (_, status) = status.map_err(|why| unknown(format!("no answer of OCSP: {why}")))?;
         let RevocationStatus::Ocsp(answer) = &*status else {
             unreachable!("the source is a responder")
         };
@@ -123,7 +135,7 @@ impl RevocationChecker {
         let flags = OcspFlag::TRUST_OTHER | OcspFlag::NO_EXPLICIT;
         answer.verify(&signers, &*library::store(issuer, None)?, flags).map_err(invalid)?;
         let not_known = || unknown("its OCSP responder does not know it");
-        let found = answer.find_status(&*id()?).ok_or_else(not_known)?;
+        let found = answer.find_status(&*ocsp_id(certificate, issuer)?).ok_or_else(not_known)?;
         let age_max = found.next_update().is_none().then_some(CLOCK_SKEW_SECS);
         found.check_validity(CLOCK_SKEW_SECS, age_max).map_err(invalid)?;
         match found.status {
@@ -146,13 +158,25 @@ fn unknown(why: impl Into<String>) -> Refusal {
     Refusal::RevocationUnknown(why.into())
 }
 
+fn ocsp_id(certificate: &X509, issuer: &X509) -> Result<OcspCertId, ErrorStack> {
+    // SHA-1 only names the certificate here, and many responders know no other hash for that.
+    OcspCertId::from_cert(MessageDigest::sha1(), certificate, issuer)
+}
+
+fn ocsp_source(certificate: &X509, issuer: &X509) -> Result<RevocationSource, Refusal> {
+    let url = responder(certificate).map_err(unknown)?;
+    let mut request = OcspRequest::new()?;
+    request.add_id(ocsp_id(certificate, issuer)?)?;
+    Ok(RevocationSource { url, request: Some(request.to_der()?) })
+}
+
 fn responder(certificate: &X509Ref) -> Result<String, String> {
     let urls = certificate.ocsp_responders().into_iter().flatten();
     let urls = urls.map(|url| String::from_utf8_lossy(url.as_ref()).into_owned());
     Ok(over_http("OCSP responder", urls.collect())?.swap_remove(0))
 }
 
-/// The places of the CRL that a certificate would be on. Each has the same one.
+/// The places of the CRL that a certificate would be on.
 fn crl_sources(certificate: &X509Ref) -> Result<Vec<RevocationSource>, String> {
     let points = certificate.crl_distribution_points();
     let names = points.iter().flatten().filter_map(|point| point.distpoint()?.fullname());

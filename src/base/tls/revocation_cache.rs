@@ -1,8 +1,8 @@
 //! Fetches CRLs and answers of OCSP responders over HTTP, and keeps them.
 //!
-//! A CRL is kept up to date while certificates that need it are shown, and serves until its
-//! `nextUpdate` if its server is away. An answer of OCSP serves for half a minute. So in both cases
-//! a revocation counts within half a minute. The caller checks the signatures.
+//! A CRL is kept up to date, and serves until its `nextUpdate` if its server is away. An answer of
+//! OCSP serves for half a minute. So in both cases a revocation counts within half a minute. The
+//! caller checks the signatures.
 
 use std::collections::BTreeMap;
 use std::net::Shutdown;
@@ -14,12 +14,13 @@ use crossbeam_channel::{Receiver, Sender, bounded};
 use log::{info, warn};
 use openssl::nid::Nid;
 use openssl::ocsp::{OcspBasicResponse, OcspResponse};
-use openssl::x509::X509Crl;
 
+use super::crl::Crl;
 use super::der::{DerReader, OCTET_STRING, SEQUENCE, context};
 use super::http_client::{self, Answer};
-use super::validity::moment;
+use super::peer_certificate::{Extension, elements};
 use super::{library, path_rules};
+use crate::common::config::HttpProxy;
 use crate::common::millis::WallMs;
 use crate::common::net::wire::{Wire, release_handshake_permit};
 use crate::common::sync::stop_signal::StopSignal;
@@ -27,15 +28,21 @@ use crate::common::sync::{Condvar, Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 use crate::common::time::wall_ms;
 
-/// The JDK lets the clock of a CA differ by this much.
-pub(super) const CLOCK_SKEW_SECS: u32 = 15 * 60;
-/// The number of requests in flight, so that a server that does not answer delays no other.
-const FETCHERS: usize = 4;
+/// The number of requests in flight.
+const FETCHERS: usize = 8;
+/// Above this number of requests in flight, a server that has one gets no further one. So a server
+/// that does not answer delays no other.
+const SHARED_FETCHERS: usize = 4;
+/// The number of OCSP requests in flight. The other threads are kept for the CRLs, which are needed
+/// just when responders do not answer.
+const OCSP_FETCHERS: usize = 6;
 /// The time after which a server is asked again.
 const REFRESH: Duration = Duration::from_secs(30);
 /// The same after an error.
 const RETRY: Duration = Duration::from_secs(10);
-/// A CRL that no certificate has needed for so long is forgotten.
+/// After so long without a certificate that needs it, a CRL gives up its place to another, and is
+/// forgotten if there is no valid copy. A valid one stays: members may have no handshake for days,
+/// and need it at the next election.
 const FORGET: Duration = Duration::from_secs(60 * 60);
 /// Certificates are checked before anything is fetched, so only a CA can reach these limits.
 const CRLS_MAX: usize = 100;
@@ -49,9 +56,16 @@ pub(super) struct RevocationSource {
     pub(super) url: String,
 }
 
+impl RevocationSource {
+    /// Its kind and its host. One host may serve CRLs while its responder is stuck.
+    fn server(&self) -> (bool, Option<&str>) {
+        (self.request.is_some(), self.url.split('/').nth(2))
+    }
+}
+
 /// What a source has said.
 pub(super) enum RevocationStatus {
-    Crl(X509Crl),
+    Crl(Crl),
     Ocsp(OcspBasicResponse),
 }
 
@@ -65,14 +79,15 @@ struct Shared {
     state: Mutex<State>,
     /// Something is wanted, has come, or the cache is closing.
     changed: Condvar,
+    proxy: Option<HttpProxy>,
 }
 
 impl RevocationCache {
     /// Starts the threads. Errors: the kernel refuses one.
-    pub(super) fn start() -> io::Result<RevocationCache> {
+    pub(super) fn start(proxy: Option<HttpProxy>) -> io::Result<RevocationCache> {
         library::init();
         let state = Mutex::new(Rank::Leaf, State::default());
-        let shared = Arc::new(Shared { state, changed: Condvar::new() });
+        let shared = Arc::new(Shared { state, changed: Condvar::new(), proxy });
         let mut cache = RevocationCache { shared, threads: Vec::new() };
         for _ in 0..FETCHERS {
             let fetcher = Arc::clone(&cache.shared);
@@ -89,14 +104,15 @@ impl RevocationCache {
         self.shared.changed.notify_all();
     }
 
-    /// A current answer from one of these sources. Waits only for those that were not asked before,
-    /// until the deadline or the end of the connection. Errors: why there is none.
+    /// A current answer from one of these sources, with the index of that source. Waits only for
+    /// those that were not asked before, until the deadline or the end of the connection. Errors: why
+    /// there is none.
     pub(super) fn get(
         &self,
         sources: &[RevocationSource],
         deadline: Instant,
         end: &StopSignal,
-    ) -> Result<Arc<RevocationStatus>, String> {
+    ) -> Result<(usize, Arc<RevocationStatus>), String> {
         let mut state = self.shared.state.lock();
         state.want(sources, Instant::now())?;
         if let Some(found) = state.find(sources, wall_ms()) {
@@ -142,7 +158,7 @@ impl Shared {
     fn run(&self) {
         let mut state = self.state.lock();
         while !state.is_closing {
-            match state.next(Instant::now()) {
+            match state.next(Instant::now(), wall_ms()) {
                 FetcherTask::Nothing => self.changed.wait(&mut state),
                 FetcherTask::At(time) => {
                     self.changed.wait_until(&mut state, time);
@@ -177,8 +193,8 @@ impl Shared {
             state.connections.insert(source.clone(), wire.clone());
             if state.is_closing { Err(io::ErrorKind::Interrupted.into()) } else { Ok(()) }
         };
-        let answer =
-            http_client::fetch(&source.url, source.request.as_deref(), modified, &register);
+        let (request, proxy) = (source.request.as_deref(), self.proxy.as_ref());
+        let answer = http_client::fetch(&source.url, request, modified, proxy, &register);
         match answer.map_err(|error| error.to_string())? {
             Answer::Unchanged => Ok(None),
             Answer::File { content, .. } if source.request.is_some() => {
@@ -198,18 +214,7 @@ struct Fetched {
 
 impl Fetched {
     fn crl(content: &[u8], modified: Option<String>) -> Result<Fetched, String> {
-        let crl = X509Crl::from_der(content).or_else(|_| X509Crl::from_pem(content));
-        let crl = crl.map_err(|_| "not a CRL in DER or PEM")?;
-        path_rules::check_signature(&crl.to_der().map_err(|_| "it cannot be read")?, &[])?;
-        if library::is_delta(&crl) {
-            return Err("it is a delta CRL, which lacks earlier revocations".to_owned());
-        }
-        let skew = i64::from(CLOCK_SKEW_SECS) * 1000;
-        let next = crl.next_update().and_then(moment).ok_or("it has no nextUpdate")?;
-        let (expires, latest) = (WallMs(next.0 + skew), wall_ms().0 + skew);
-        if moment(crl.last_update()).is_none_or(|made| made.0 > latest) {
-            return Err("its thisUpdate is in the future".to_owned());
-        }
+        let (crl, expires) = Crl::read(content, wall_ms())?;
         Ok(Fetched { status: Arc::new(RevocationStatus::Crl(crl)), expires, modified })
     }
 
@@ -222,9 +227,33 @@ impl Fetched {
                 fields.next().and_then(|_| fields.inside(context(0)))?.inside(SEQUENCE)?;
             body.next().and_then(|_| body.content(OCTET_STRING))
         });
-        path_rules::check_signature(signed.ok_or("it is not in DER")?, &[Nid::SHA1, Nid::SHA224])?;
+        let signed = signed.ok_or("it is not in DER")?;
+        path_rules::check_signature(signed, &[Nid::SHA1, Nid::SHA224])?;
+        // The JDK understands none, and OpenSSL ignores them all.
+        let extensions = ocsp_extensions(signed).ok_or("it is not in DER")?;
+        if let Some(critical) = extensions.iter().find(|extension| extension.is_critical) {
+            let name = library::object_id(critical.id.whole).unwrap_or_default();
+            return Err(format!("it has an extension that is critical: {name}"));
+        }
         Ok(Fetched { status, expires: WallMs(i64::MAX), modified: None })
     }
+}
+
+/// The extensions of a `BasicOCSPResponse`, and those of each status in it (RFC 6960, 4.2.1).
+fn ocsp_extensions(signed: &[u8]) -> Option<Vec<Extension<'_>>> {
+    let mut data = DerReader::new(signed).inside(SEQUENCE)?.inside(SEQUENCE)?;
+    let _version = data.next_if(context(0));
+    let _responder_and_time = (data.next()?, data.next()?);
+    let statuses = elements(data.content(SEQUENCE)?)?;
+    let mut lists = vec![data.inside(context(1))];
+    for status in statuses {
+        let mut fields = DerReader::new(status.content);
+        let _id_status_and_time = (fields.next()?, fields.next()?, fields.next()?);
+        let _next_update = fields.next_if(context(0));
+        lists.push(fields.inside(context(1)));
+    }
+    let lists = lists.into_iter().flatten().map(Extension::read_all);
+    Some(lists.collect::<Option<Vec<_>>>()?.into_iter().flatten().collect())
 }
 
 /// The state of all sources. Its methods decide without waiting or fetching.
@@ -249,11 +278,14 @@ struct Entry {
 }
 
 impl Entry {
-    fn is_obsolete(&self, source: &RevocationSource, now: Instant) -> bool {
-        match source.request {
-            None => now.saturating_duration_since(self.wanted) >= FORGET,
-            Some(_) => (self.fetched.is_some() || self.problem.is_some()) && self.due <= now,
-        }
+    /// Whether no certificate has needed this CRL for a long time.
+    fn is_idle(&self, now: Instant) -> bool {
+        !self.is_in_flight && now.saturating_duration_since(self.wanted) >= FORGET
+    }
+
+    /// Whether this answer of OCSP, or its error, has served its time.
+    fn is_outdated(&self, now: Instant) -> bool {
+        (self.fetched.is_some() || self.problem.is_some()) && self.due <= now
     }
 }
 
@@ -268,13 +300,14 @@ impl State {
     fn want(&mut self, sources: &[RevocationSource], now: Instant) -> Result<(), String> {
         for source in sources {
             let entry = self.entries.get_mut(source);
-            if let Some(entry) = entry.filter(|entry| !entry.is_obsolete(source, now)) {
+            let is_crl = source.request.is_none();
+            if let Some(entry) = entry.filter(|entry| is_crl || !entry.is_outdated(now)) {
                 entry.wanted = now;
                 continue;
             }
             let crls = self.entries.keys().take_while(|known| known.request.is_none()).count();
             let is_full = match source.request {
-                None => crls >= CRLS_MAX,
+                None => crls >= CRLS_MAX && !self.forget_idle_crl(now),
                 Some(_) => self.entries.len() - crls >= OCSP_ANSWERS_MAX,
             };
             if is_full {
@@ -287,18 +320,27 @@ impl State {
         Ok(())
     }
 
+    /// Forgets the CRL that was not needed for the longest time. Returns false if all are in use.
+    fn forget_idle_crl(&mut self, now: Instant) -> bool {
+        let crls = self.entries.iter().take_while(|(source, _)| source.request.is_none());
+        let idle =
+            crls.filter(|(_, entry)| entry.is_idle(now)).min_by_key(|(_, entry)| entry.wanted);
+        let source = idle.map(|(source, _)| source.clone());
+        source.is_some_and(|source| self.entries.remove(&source).is_some())
+    }
+
     /// A current answer from one of these sources, or why there is none. `None`: one may still come.
     fn find(
         &self,
         sources: &[RevocationSource],
         now: WallMs,
-    ) -> Option<Result<Arc<RevocationStatus>, String>> {
+    ) -> Option<Result<(usize, Arc<RevocationStatus>), String>> {
         let mut problems = Vec::new();
-        for source in sources {
+        for (index, source) in sources.iter().enumerate() {
             let Some(entry) = self.entries.get(source) else { continue };
             match (&entry.fetched, &entry.problem) {
                 (Some(found), _) if found.expires > now => {
-                    return Some(Ok(Arc::clone(&found.status)));
+                    return Some(Ok((index, Arc::clone(&found.status))));
                 }
                 (_, Some(problem)) => problems.push(format!("{}: {problem}", source.url)),
                 (Some(_), None) => problems.push(format!("{}: it has expired", source.url)),
@@ -309,9 +351,25 @@ impl State {
     }
 
     /// The next task of a thread. Forgets what nobody needs any more.
-    fn next(&mut self, now: Instant) -> FetcherTask {
-        self.entries.retain(|source, entry| !entry.is_obsolete(source, now));
-        let waiting = self.entries.iter_mut().filter(|(_, entry)| !entry.is_in_flight);
+    fn next(&mut self, now: Instant, wall: WallMs) -> FetcherTask {
+        self.entries.retain(|source, entry| match source.request {
+            None => {
+                !entry.is_idle(now) || entry.fetched.as_ref().is_some_and(|crl| crl.expires > wall)
+            }
+            Some(_) => !entry.is_outdated(now),
+        });
+        let busy = self.entries.iter().filter(|(_, entry)| entry.is_in_flight);
+        let busy: Vec<RevocationSource> = busy.map(|(source, _)| source.clone()).collect();
+        let servers: Vec<_> = busy.iter().map(RevocationSource::server).collect();
+        let responders = busy.iter().filter(|source| source.request.is_some()).count();
+        let may_begin = |source: &RevocationSource| {
+            (source.request.is_none() || responders < OCSP_FETCHERS)
+                && (busy.len() < SHARED_FETCHERS || !servers.contains(&source.server()))
+        };
+        let waiting = self
+            .entries
+            .iter_mut()
+            .filter(|(source, entry)| !entry.is_in_flight && may_begin(source));
         // First CRLs, which each serve many certificates, and those that have not failed.
         let next = waiting.min_by_key(|(source, entry)| match entry.due > now {
             true => (true, false, false, entry.due),
@@ -359,27 +417,67 @@ mod tests {
             .map(Some)
     }
 
+    fn crl_at(url: &str) -> RevocationSource {
+        RevocationSource { url: url.to_owned(), request: None }
+    }
+
+    /// A time before the end of the test's CRL.
+    const EARLY: WallMs = WallMs(0);
+
     #[test]
-    fn an_old_crl_serves_while_its_server_is_away_and_unneeded_ones_are_forgotten() {
-        let sources = [RevocationSource { url: "http://a/".to_owned(), request: None }];
+    fn an_old_crl_serves_until_it_expires_while_its_server_is_away() {
+        let sources = [crl_at("http://a/")];
         let (start, mut state) = (Instant::now(), State::default());
         state.want(&sources, start).unwrap();
-        assert!(matches!(state.next(start), FetcherTask::Fetch { modified: None, .. }));
+        assert!(matches!(state.next(start, EARLY), FetcherTask::Fetch { modified: None, .. }));
         state.store(&sources[0], crl(), start);
-        let is_there = |state: &State| matches!(state.find(&sources, WallMs(0)), Some(Ok(_)));
-        assert!(matches!(state.next(start), FetcherTask::At(time) if time == start + REFRESH));
-        let next = state.next(start + REFRESH);
-        assert!(matches!(next, FetcherTask::Fetch { modified: Some(time), .. } if time == "then"));
-        state.store(&sources[0], Err("away".to_owned()), start + REFRESH);
+        let is_there = |state: &State| matches!(state.find(&sources, EARLY), Some(Ok(_)));
+        assert!(matches!(state.next(start, EARLY), FetcherTask::At(at) if at == start + REFRESH));
+        // Also if no certificate has needed it for days.
+        for now in [start + REFRESH, start + 100 * FORGET] {
+            let next = state.next(now, EARLY);
+            assert!(
+                matches!(next, FetcherTask::Fetch { modified: Some(time), .. } if time == "then")
+            );
+            state.store(&sources[0], Err("away".to_owned()), now);
+            assert!(matches!(state.next(now, EARLY), FetcherTask::At(at) if at == now + RETRY));
+            assert!(is_there(&state));
+        }
+        let now = start + 101 * FORGET;
+        state.want(&sources, now).unwrap();
+        state.store(&sources[0], Ok(None), now);
         assert!(is_there(&state));
-        assert!(
-            matches!(state.next(start + REFRESH), FetcherTask::At(t) if t == start + REFRESH + RETRY)
-        );
-        state.store(&sources[0], Ok(None), start + REFRESH);
-        assert!(is_there(&state));
-        assert!(
-            matches!(state.next(start + FORGET), FetcherTask::Nothing) && state.entries.is_empty()
-        );
+        assert!(matches!(state.next(now + FORGET, WallMs(i64::MAX)), FetcherTask::Nothing));
+        assert!(state.entries.is_empty());
+    }
+
+    #[test]
+    fn an_idle_crl_gives_up_its_place() {
+        let (start, mut state) = (Instant::now(), State::default());
+        let source = |number: usize| [crl_at(&format!("http://a/{number}"))];
+        for number in 0..CRLS_MAX {
+            state.want(&source(number), start).unwrap();
+            state.store(&source(number)[0], crl(), start);
+        }
+        state.want(&source(CRLS_MAX), start).unwrap_err();
+        state.want(&source(0), start + RETRY).unwrap();
+        state.want(&source(CRLS_MAX), start + 2 * FORGET).unwrap();
+        assert!(state.entries.len() == CRLS_MAX && state.find(&source(0), EARLY).is_some());
+    }
+
+    #[test]
+    fn servers_that_do_not_answer_leave_threads_for_others() {
+        let (now, mut state) = (Instant::now(), State::default());
+        // The number of requests that begin, of twenty. None ends.
+        let mut begun = |host: &str, request: Option<Vec<u8>>| {
+            for number in 0..20 {
+                let url = format!("http://{host}/{number}");
+                state.want(&[RevocationSource { url, request: request.clone() }], now).unwrap();
+            }
+            (0..20).filter(|_| matches!(state.next(now, EARLY), FetcherTask::Fetch { .. })).count()
+        };
+        assert_eq!(["a", "b", "c", "d"].map(|host| begun(host, Some(vec![1]))), [4, 1, 1, 0]);
+        assert_eq!(["a", "e"].map(|host| begun(host, None)), [1, 1]);
     }
 
     #[test]
@@ -399,7 +497,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}/", listener.local_addr().unwrap());
         let (wire, _other) = crate::common::net::wire::testing::pair();
-        let (cache, end) = (RevocationCache::start().unwrap(), wire.end_signal());
+        let (cache, end) = (RevocationCache::start(None).unwrap(), wire.end_signal());
         let _silent = std::thread::scope(|scope| {
             let never = Instant::now() + FORGET;
             let (cache, sources) = (&cache, [RevocationSource { url, request: None }]);

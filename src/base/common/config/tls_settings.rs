@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use super::config_option::{ConfigOption, Status};
 use super::error::ConfigError;
 use super::host_environment::Machine;
+use super::http_proxy::HttpProxy;
 use super::secret::Password;
 use super::settings::{Checked, Reader, Row, Setting, options};
 use super::shown_value::{KeyAndValue, ShownValue};
@@ -88,6 +89,8 @@ macro_rules! tls_options {
             pub side: TlsSide,
             /// `fips-mode`, one option for both sides.
             pub fips_mode: bool,
+            /// The proxy for CRLs and OCSP, if one of them is on.
+            pub http_proxy: Option<HttpProxy>,
             $($(#[doc = $meaning])+ pub $field: $type,)+
         }
 
@@ -103,7 +106,7 @@ macro_rules! tls_options {
             /// The defaults of a side.
             #[must_use]
             pub fn new(side: TlsSide) -> TlsSettings {
-                TlsSettings { side, fips_mode: true, $($field: $default,)+ }
+                TlsSettings { side, fips_mode: true, http_proxy: None, $($field: $default,)+ }
             }
 
             /// The options with their values, for reports.
@@ -129,6 +132,9 @@ macro_rules! tls_options {
                     values.$field = Setting::read(reader, property, values.$field.clone())?;
                 )+
                 values.check_timeout(reader);
+                if values.crl || values.ocsp {
+                    values.http_proxy = HttpProxy::read(reader.system, |text| reader.warn(text));
+                }
                 Ok(values)
             }
         }

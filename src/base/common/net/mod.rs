@@ -2,6 +2,7 @@
 
 pub mod address_family;
 pub mod hosts_file;
+pub mod http_exchange;
 pub mod inet_address;
 pub mod net_utils;
 pub mod reserved_port;
