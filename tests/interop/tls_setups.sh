@@ -189,6 +189,12 @@ leaf printable-issuer printable '' valid
 key=root subject=/O=TEST/CN=Root new_ca capitals capitals
 leaf capital-issuer capitals '' valid
 leaf names-serial-of-ca printable 'authorityKeyIdentifier=keyid,issuer:always' invalid 'serial number'
+key=middle subject=/O=Test/CN=middle new_ca reissued root
+issue names-old-serial middle "$LEAF\nauthorityKeyIdentifier=keyid,issuer:always"
+chain ca-reissued 'stricter:authorityKeyIdentifier' 'another key id or serial number' names-old-serial reissued
+NO_IDS='subjectKeyIdentifier=none\nauthorityKeyIdentifier=none'
+subject=/O=Test/CN=root new_ca new-key root "$NO_IDS"
+leaf ca-changed-key new-key "$NO_IDS" 'stricter:signs its new key' 'new key with its old one'
 dates=$PAST new_ca expired-ca root
 leaf below-expired expired-ca '' invalid 'certificate of CN=expired-ca,O=Test: expired'
 key=ec256 issue no-ca root "$LEAF"
@@ -239,6 +245,21 @@ constrained dns 'permitted;DNS:example.org' DNS:a.example.org DNS:a.other.org
 constrained excluded 'excluded;DNS:other.org' DNS:a.example.org DNS:a.other.org
 constrained ip 'permitted;IP:10.0.0.0/255.0.0.0' IP:10.1.1.1 IP:11.1.1.1
 constrained uri 'permitted;URI:.example.org' URI:spiffe://a.example.org/x URI:spiffe://a.other.org/x
+uri() { # NAME CA URI VERDICT [REASON]
+  leaf "uri-$1" "$2" "subjectAltName=URI:$3" "${@:4}"
+}
+uri port uri-inside-ca https://a.example.org:1/a:b valid
+uri user-like-host uri-inside-ca https://a.example.org:1@other.org/a invalid 'forbid its URI'
+uri query-like-host uri-inside-ca 'https://other.org?.example.org' invalid 'forbid its URI'
+uri path-like-host uri-inside-ca https://other.org/.example.org:1 invalid 'forbid its URI'
+uri underscore uri-inside-ca spiffe://a_b.example.org/a invalid 'forbid its URI'
+uri colon uri-inside-ca spiffe://a.example.org/ns/a:b 'stricter:a URI with a user' 'cannot find the host'
+uri user-with-password uri-inside-ca https://u:p@a.example.org/a 'stricter:a URI with a user' 'cannot find the host'
+constrained no-uri 'excluded;URI:other.org,excluded;URI:.third.org' URI:spiffe://example.org/a:b URI:spiffe://other.org/a
+uri excluded-user no-uri-inside-ca https://u@other.org/a invalid 'forbid its URI'
+uri excluded-colon no-uri-inside-ca spiffe://other.org/a:b invalid 'forbid its URI'
+uri excluded-below no-uri-inside-ca spiffe://a.third.org/a:b invalid 'forbid its URI'
+uri domain-itself no-uri-inside-ca spiffe://third.org/a valid
 constrained mail 'permitted;email:example.org' email:a@example.org email:a@other.org
 below directory-inside 'nameConstraints=critical,permitted;dirName:d\n[d]\nO=Test' '' valid
 subject=/O=Other/CN=a leaf directory-outside directory-inside-ca '' invalid nameConstraints
@@ -326,6 +347,10 @@ done
 new_ca no-signer root "keyUsage=keyCertSign\ncrlDistributionPoints=URI:$url/root.crl"
 crl no-signer no-signer
 listed crl-below kept kept valid
+# The path ends at the first trusted CA, which needs no CRL then, in whatever order the store has them.
+crl middle middle
+cat root.crt middle.crt >root-first.crt && cat middle.crt root.crt >root-last.crt
+for order in first last; do trust=root-$order.crt listed "crl-root-$order" middle middle valid; done
 listed crl-ca-revoked lost lost invalid 'certificate of CN=lost,O=Test: revoked'
 listed crl-ca-may-not-sign no-signer no-signer invalid cRLSign
 trust=no-signer.crt option=crl store=crl-ca-may-not-sign.pem setup crl-anchor-may-not-sign valid
@@ -383,6 +408,7 @@ crl entries entries
 # In place of invalidityDate, the critical extension 1.2.3.4 of the same length.
 list=$(hex entries.crl | sed 's/0603551d180411180f.\{30\}/06032a03040101ff040e040c000000000000000000000000/')
 [ "$list" != "$(hex entries.crl)" ]
+# The signed part lies between a head of 4 bytes, and 276 with the algorithm and the signature.
 unhex <<<"${list:8:-552}" | openssl dgst -sha256 -sign entries.key -out signature
 unhex <<<"${list:0:-512}$(hex signature)" >entries.crl
 ca root -revoke crl-revoked.crt

@@ -36,4 +36,5 @@ mod signatures;
 #[cfg(any(test, feature = "testing"))]
 pub mod test_certificates;
 mod trust_manager;
+mod uri_constraints;
 mod verifiers;

@@ -21,7 +21,7 @@ const POLICIES: &[u8] = &[0x55, 0x1d, 32];
 /// constraints, policies, their mappings and constraints, extended usage, inhibitAnyPolicy.
 const UNDERSTOOD: [u8; 9] = [15, 17, 19, 30, 32, 33, 36, 37, 54];
 
-const URI: u8 = 0x86;
+pub(super) const URI: u8 = 0x86;
 const HASHES: [Nid; 3] = [Nid::SHA256, Nid::SHA384, Nid::SHA512];
 
 /// Checks a path from the other side's certificate to the trust anchor.
@@ -140,23 +140,35 @@ fn check_common_name(
     if certificate.alternative_names().into_iter().flatten().any(|other| other.tag == tag) {
         return Ok(());
     }
-    for constraints in issuers.iter().filter_map(|issuer| issuer.extension(NAME_CONSTRAINTS)) {
-        let mut lists = DerReader::new(constraints).inside(SEQUENCE);
-        let [permitted, excluded] = [0, 1].map(|number| {
-            let subtrees =
-                lists.as_mut().and_then(|lists| elements(lists.content(context(number))?));
-            let bases = subtrees.into_iter().flatten();
-            let bases = bases.filter_map(|subtree| DerReader::new(subtree.content).next());
-            bases
-                .filter(|base| base.tag == tag)
-                .map(|base| covers(base, &bytes))
-                .collect::<Vec<_>>()
-        });
-        if excluded.contains(&true) || !permitted.is_empty() && !permitted.contains(&true) {
-            return Err("the nameConstraints of a CA forbid its common name as a host".to_owned());
-        }
+    let allows = |issuer| is_permitted(issuer, tag, |base| covers(base, &bytes));
+    match issuers.iter().all(allows) {
+        true => Ok(()),
+        false => Err("the nameConstraints of a CA forbid its common name as a host".to_owned()),
     }
-    Ok(())
+}
+
+/// Whether the name constraints of `issuer` allow a name with this tag. `covers` says whether a
+/// subtree contains the name.
+pub(super) fn is_permitted(
+    issuer: &PeerCertificate<'_>,
+    tag: u8,
+    covers: impl Fn(Element<'_>) -> bool,
+) -> bool {
+    let [permitted, excluded] = subtrees(issuer, tag);
+    !excluded.into_iter().any(&covers)
+        && (permitted.is_empty() || permitted.into_iter().any(&covers))
+}
+
+/// The permitted and the excluded names with this tag.
+pub(super) fn subtrees<'a>(issuer: &PeerCertificate<'a>, tag: u8) -> [Vec<Element<'a>>; 2] {
+    let constraints = issuer.extension(NAME_CONSTRAINTS);
+    let mut lists = constraints.and_then(|value| DerReader::new(value).inside(SEQUENCE));
+    [0, 1].map(|number| {
+        let subtrees = lists.as_mut().and_then(|lists| elements(lists.content(context(number))?));
+        let bases = subtrees.into_iter().flatten();
+        let bases = bases.filter_map(|subtree| DerReader::new(subtree.content).next());
+        bases.filter(|base| base.tag == tag).collect()
+    })
 }
 
 /// Whether a domain, or an address with its mask, contains the host.

@@ -18,7 +18,7 @@ use rustls::pki_types::CertificateDer;
 
 use super::peer_certificate::{PeerCertificate, Purpose};
 use super::refusal::{NO_CA, Refusal, is_named_issuer, shown_name};
-use super::{library, path_rules};
+use super::{library, path_rules, uri_constraints};
 use crate::common::sync::{Mutex, Rank};
 
 /// The length of the list of subjects that a server sends. Above that it sends none, and clients
@@ -123,20 +123,67 @@ impl TrustManager {
     }
 
     /// Tries each trusted certificate that the chain names. OpenSSL would try only the first of a name.
+    /// The shortest path wins, because the JDK ends a path at the first certificate that is trusted.
     fn find_path(&self, own: &X509, others: &[X509]) -> Result<Vec<X509>, Refusal> {
         let last = others.last().unwrap_or(own);
         let mut refusal = Refusal::UnknownIssuer(shown_name(last.issuer_name()));
+        let mut shortest: Option<Vec<X509>> = None;
         for anchor in &self.trusted {
             if !others.iter().chain([own]).any(|one| is_named_issuer(&anchor.certificate, one)) {
                 continue;
             }
             match anchor.path_from(own, others) {
-                Ok(path) => return Ok(path),
+                Ok(path) if path.len() <= 2 => return Ok(path),
+                Ok(path) => shortest = shortest.into_iter().chain([path]).min_by_key(Vec::len),
                 Err(other) if matches!(refusal, Refusal::UnknownIssuer(_)) => refusal = other,
                 Err(_) => {}
             }
         }
-        Err(refusal)
+        shortest.ok_or_else(|| match refusal {
+            Refusal::UnknownIssuer(_) => self.broken_link(own, others).unwrap_or(refusal),
+            other => other,
+        })
+    }
+
+    /// Says why OpenSSL finds no path although signatures lead from a trusted certificate to `own`.
+    /// It looks for an issuer by its identifiers, and the JDK follows the order of the chain.
+    /// Begins at the trust store, so that keys that no CA has signed cost no time.
+    fn broken_link(&self, own: &X509, others: &[X509]) -> Option<Refusal> {
+        let mut issuers: Vec<(&X509, Option<String>)> =
+            self.certificates().map(|trusted| (trusted, None)).collect();
+        let mut unsigned: Vec<&X509> = others.iter().chain([own]).collect();
+        while let Some((issuer, above)) = issuers.pop() {
+            let is_signed = |one: &mut &X509| {
+                is_named_issuer(issuer, one)
+                    && issuer.public_key().and_then(|key| one.verify(&key)).unwrap_or(false)
+            };
+            for one in unsigned.extract_if(.., is_signed) {
+                let fault = above.clone().or_else(|| identifier_fault(issuer, one));
+                if one == own {
+                    return fault.map(Refusal::Unfit);
+                }
+                issuers.push((one, fault));
+            }
+        }
+        None
+    }
+}
+
+/// Why OpenSSL does not take `issuer`, whose key has signed `certificate`, for its issuer.
+fn identifier_fault(issuer: &X509, certificate: &X509) -> Option<String> {
+    let (owner, ca) = (shown_name(certificate.subject_name()), shown_name(issuer.subject_name()));
+    let is_new_key = is_named_issuer(certificate, certificate)
+        && !certificate.public_key().ok()?.public_eq(&*issuer.public_key().ok()?);
+    match issuer.issued(certificate).as_raw() {
+        openssl_sys::X509_V_ERR_AKID_SKID_MISMATCH
+        | openssl_sys::X509_V_ERR_AKID_ISSUER_SERIAL_MISMATCH => Some(format!(
+            "the authorityKeyIdentifier of {owner} has another key id or serial number than the \
+             certificate of its issuer {ca}"
+        )),
+        _ if is_new_key => Some(format!(
+            "{ca} has signed a new key with its old one, and key identifiers do not tell them apart"
+        )),
+        _ => None,
     }
 }
 
@@ -159,6 +206,7 @@ impl Trusted {
             return Err(Refusal::Unfit(NO_CA.to_owned()).at(1, anchor));
         }
         path_rules::check(&path)?;
+        uri_constraints::check(&path)?;
         Ok(path)
     }
 }
@@ -176,10 +224,10 @@ pub(super) fn validate(
         let is_valid = context.verify_cert()?;
         let path: Vec<X509> =
             context.chain().into_iter().flatten().map(ToOwned::to_owned).collect();
+        drop(openssl::error::ErrorStack::get()); // The context has the reason.
         if is_valid {
             return Ok(Ok(path));
         }
-        drop(openssl::error::ErrorStack::get()); // The context has the reason.
         let depth = context.error_depth() as usize;
         let (depth, culprit) = path.get(depth).map_or((0, own), |found| (depth, found));
         let refusal = match context.error().as_raw() {
@@ -189,6 +237,7 @@ pub(super) fn validate(
             | openssl_sys::X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION => {
                 path_rules::check(&path).err()
             }
+            openssl_sys::X509_V_ERR_PERMITTED_VIOLATION => uri_constraints::explain(&path, depth),
             _ => None,
         };
         let general = || Refusal::of_path(context.error(), culprit, anchor).at(depth, culprit);
