@@ -3,12 +3,14 @@
 use std::fmt::Debug;
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, bounded};
 use zabkeeper::client::{Endpoint, Security, ZooKeeper, frame};
 use zabkeeper::common::config::{ClientAuth, TlsSettings, TlsSide};
 use zabkeeper::common::net::reserved_port::Port;
+use zabkeeper::compare::launch::Implementation;
 use zabkeeper::jute::Jute;
 use zabkeeper::proto::{Acl, CreateMode, OpCode};
 use zabkeeper::tls::context::TlsContext;
@@ -362,4 +364,39 @@ fn a_connection_with_tls_1_2_lasts() {
         assert!(read.is_ok(), "after {sent} pings: {read:?}");
     }
     assert_eq!(parse_packet(&replies[4..20]).header.xid, -2);
+}
+
+#[test]
+fn cipher_suites_that_do_not_fit_the_key_stop_the_start() {
+    const ECDSA: &str = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256";
+    let certificates = Certificates::new("rsa_2048");
+    let (conf, port) = (certificates.key_store().with_file_name("zoo.cfg"), Port::claim().unwrap());
+    let write = |suites: &str| {
+        let (data, stores) = (conf.with_file_name("data"), certificates.conf("ssl.").join("\n"));
+        let text = format!(
+            "dataDir={}\nsecureClientPort={}\nsecureClientPortAddress=127.0.0.1\n\
+             admin.enableServer=false\n{stores}\nssl.ciphersuites={suites}\n",
+            data.display(),
+            port.number()
+        );
+        std::fs::write(&conf, text).unwrap();
+    };
+    let check_config = || {
+        let Implementation::Zabkeeper { binary } = Target::Zabkeeper.implementation() else {
+            unreachable!()
+        };
+        let output = Command::new(binary).arg("check-config").arg(&conf).output().unwrap();
+        (output.status.code(), String::from_utf8(output.stdout).unwrap())
+    };
+    write(&format!("{ECDSA},TLS_AES_128_GCM_SHA256"));
+    let (code, text) = check_config();
+    assert!(code == Some(1) && text.contains("ssl.ciphersuites: only TLS 1.3 works"), "{text}");
+    write(ECDSA);
+    let reason = "no cipher suite for the key in ssl.keyStore";
+    let (code, text) = check_config();
+    assert!(code == Some(2) && text.contains(reason), "{text}");
+    // `check-config` has shown that this ends.
+    let start = Target::Zabkeeper.command(&conf, &[]).output().unwrap();
+    let text = String::from_utf8([start.stdout, start.stderr].concat()).unwrap();
+    assert!(!start.status.success() && text.contains(reason), "{text}");
 }

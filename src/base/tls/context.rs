@@ -25,7 +25,7 @@ use rustls::{ClientConfig, ClientConnection, ConfigBuilder, ServerConfig, WantsV
 use super::cipher_suites::Offer;
 use super::key_entry::KeyEntry;
 use super::key_exchange::{ALL_GROUPS, FAST_GROUPS};
-use super::key_manager::KeyManager;
+use super::key_manager::{KEYS_OF_SUITES, KeyManager};
 use super::key_store::{load_key_store, load_trust_store};
 use super::peer_certificate::Purpose;
 use super::peer_host::PeerHost;
@@ -265,6 +265,12 @@ impl Identity {
         }
         store.iter().flat_map(|store| &store.warnings).for_each(|warning| warn!("{warning}"));
         let keys = KeyManager(store.map(|store| store.entries).unwrap_or_default());
+        if accepts && !offer.suites.iter().any(|suite| keys.can_serve(suite)) {
+            return Err(TlsError(format!(
+                "{prefix}ciphersuites, {prefix}protocol and {prefix}enabledProtocols leave no cipher \
+                 suite for the key in {prefix}keyStore: {KEYS_OF_SUITES}"
+            )));
+        }
         let trusted = load_trust_store(settings)?;
         // Between servers both sides need it.
         let needs_trust =

@@ -7,7 +7,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::version::TLS13;
 
 use super::cipher_suites::Offer;
-use super::key_manager::KeyManager;
+use super::key_manager::{KEYS_OF_SUITES, KeyManager};
 use super::key_store::{load_key_store, load_trust_store};
 use super::path_rules;
 use super::peer_certificate::{PeerCertificate, Purpose};
@@ -41,6 +41,7 @@ pub fn diagnose(settings: &TlsSettings, is_member: bool) -> Diagnosis {
     let (mut shown, mut warnings) = (Vec::new(), [offer.warnings, store.warnings].concat());
     let trust = TrustManager::new(load_trust_store(settings).ok().flatten().unwrap_or_default());
     let keys = KeyManager(store.entries);
+    let tls_1_2 = || offer.suites.iter().filter(|suite| suite.tls13().is_none());
     let issuers: Vec<&[u8]> = trust.subjects().iter().map(AsRef::as_ref).collect();
     for &purpose in &[Purpose::Accept, Purpose::Connect][..1 + usize::from(is_member)] {
         let issuers = if purpose == Purpose::Connect { issuers.as_slice() } else { &[] };
@@ -52,6 +53,8 @@ pub fn diagnose(settings: &TlsSettings, is_member: bool) -> Diagnosis {
         if matches!(entry.kind, KeyKind::RsaPss | KeyKind::Ed448) && offer.versions != [&TLS13] {
             found
                 .push(format!("{name} has an RSASSA-PSS or Ed448 key, which only TLS 1.3 can use"));
+        } else if offer.versions.len() > 1 && !tls_1_2().any(|suite| keys.can_serve(suite)) {
+            found.push(format!("{prefix}ciphersuites: only TLS 1.3 works: {KEYS_OF_SUITES}"));
         }
         let checked =
             trust.check(&entry.chain()[0], &entry.chain()[1..], purpose).and_then(|path| {

@@ -9,10 +9,10 @@
 
 use std::sync::Arc;
 
-use rustls::SignatureScheme;
 use rustls::client::ResolvesClientCert;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
+use rustls::{SignatureScheme, SupportedCipherSuite};
 
 use super::host_names::is_for_name;
 use super::key_entry::KeyEntry;
@@ -23,7 +23,18 @@ use crate::common::time::wall_ms;
 #[derive(Debug)]
 pub(super) struct KeyManager(pub(super) Vec<KeyEntry>);
 
+/// Why [`KeyManager::can_serve`] may be false.
+pub(super) const KEYS_OF_SUITES: &str = "in TLS 1.2 an RSA key needs a suite with ECDHE_RSA, an EC or \
+    Ed25519 key one with ECDHE_ECDSA, and RSASSA-PSS and Ed448 keys need TLS 1.3";
+
 impl KeyManager {
+    /// Whether one of the keys can sign the handshake of a server with this suite.
+    pub(super) fn can_serve(&self, suite: &SupportedCipherSuite) -> bool {
+        self.0
+            .iter()
+            .any(|entry| suite.usable_for_signature_algorithm(entry.certified.key.algorithm()))
+    }
+
     /// The best key for a side that accepts these schemes, trusts these CAs and asks for this host.
     pub(super) fn choose(
         &self,
