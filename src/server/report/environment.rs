@@ -2,6 +2,7 @@
 //! equivalent.
 
 use crate::common::os::procfs;
+use crate::common::os::user::name_and_home;
 use crate::version;
 
 /// The entries of `envi`, also logged at the start (`Environment.list`).
@@ -14,7 +15,7 @@ pub fn environment() -> Vec<(&'static str, String)> {
     let uname = rustix::system::uname();
     let text = |text: &std::ffi::CStr| text.to_string_lossy().into_owned();
     let memory = Memory::read();
-    let (user, home) = user().unwrap_or_else(|| (variable("USER"), variable("HOME")));
+    let (user, home) = name_and_home().unwrap_or_else(|| (variable("USER"), variable("HOME")));
     vec![
         ("zookeeper.version", version::full()),
         ("host.name", text(uname.nodename())),
@@ -39,19 +40,8 @@ pub fn environment() -> Vec<(&'static str, String)> {
 
 /// The user of the process (`user.name`).
 pub fn user_name() -> String {
-    let user = user().map(|(name, _)| name).or_else(|| std::env::var("USER").ok());
+    let user = name_and_home().map(|(name, _)| name).or_else(|| std::env::var("USER").ok());
     user.unwrap_or_else(|| "<NA>".to_owned())
-}
-
-/// The name and home directory of the process's user. A service manager may set neither variable.
-fn user() -> Option<(String, String)> {
-    let id = rustix::process::getuid().as_raw().to_string();
-    let users = std::fs::read_to_string("/etc/passwd").ok()?;
-    users.lines().find_map(|line| {
-        let fields: Vec<&str> = line.split(':').collect();
-        let [name, _, user, _, _, home, ..] = fields.as_slice() else { return None };
-        (*user == id).then(|| ((*name).to_owned(), (*home).to_owned()))
-    })
 }
 
 fn java_arch() -> String {

@@ -9,3 +9,4 @@ pub mod memory;
 pub mod priority;
 pub mod procfs;
 pub mod thread_limit;
+pub mod user;
