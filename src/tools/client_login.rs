@@ -15,7 +15,8 @@ pub(super) fn with_login(
     if !settings.boolean("zookeeper.sasl.client", true) {
         return None;
     }
-    let with_sasl = security.clone().with_sasl_options(Path::new(file), sasl_options(settings));
+    let with_sasl =
+        security.clone().with_sasl_properties(Path::new(file), sasl_options(settings), settings);
     // As in Java: the file may be that of a server, without a section for clients.
     let going_on = "Going on without SASL, if the server allows it.";
     Some(with_sasl.map_err(|error| format!("{error}. {going_on}")))

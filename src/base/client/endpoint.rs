@@ -204,9 +204,20 @@ impl Security {
         file: &Path,
         options: SaslOptions,
     ) -> Result<Security, SaslError> {
+        self.with_sasl_properties(file, options, &SystemProperties::default())
+    }
+
+    /// The same with system properties, for `${name}` in the file and for its modules.
+    #[doc(hidden)]
+    pub fn with_sasl_properties(
+        self,
+        file: &Path,
+        options: SaslOptions,
+        properties: &SystemProperties,
+    ) -> Result<Security, SaslError> {
         let login_config = Some(file.display().to_string());
         let settings = SaslSettings { login_config, ..SaslSettings::default() };
-        let configuration = login::read_configuration(&settings, &SystemProperties::default())?;
+        let configuration = login::read_configuration(&settings, properties)?;
         let configuration = configuration.unwrap_or_default();
         let modules = configuration.section(&options.section).ok_or_else(|| {
             let missing = configuration.describe_missing(&options.section);
