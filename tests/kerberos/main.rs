@@ -5,6 +5,7 @@
 mod support;
 
 mod java_peer;
+mod jdk_logins;
 mod login_files;
 mod logins;
 mod refusals;
@@ -29,10 +30,10 @@ fn in_realm(settings: &str, body: impl FnOnce(&Realm) + Send) {
     });
 }
 
-/// A `Krb5LoginModule` with these options.
-fn module(options: &str) -> LoginModule {
+/// A section with one `Krb5LoginModule` that has these options.
+fn module(options: &str) -> Vec<LoginModule> {
     let text = format!("S {{ com.sun.security.auth.module.Krb5LoginModule required {options}; }};");
-    LoginConfiguration::parse(&text, &|_| None).unwrap().section("S").unwrap()[0].clone()
+    LoginConfiguration::parse(&text, &|_| None).unwrap().section("S").unwrap().to_vec()
 }
 
 /// The options of a login with a new keytab for `principal`.

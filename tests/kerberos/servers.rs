@@ -17,17 +17,17 @@ use crate::support::{TIMEOUT, wait_until};
 
 pub const PROVIDER: &str =
     "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
-const MODULE: &str = "com.sun.security.auth.module.Krb5LoginModule";
+pub const MODULE: &str = "com.sun.security.auth.module.Krb5LoginModule";
 
 /// A login configuration with one section and new keys for `principal`.
-fn login_file(realm: &Realm, section: &str, principal: &str) -> PathBuf {
+pub fn login_file(realm: &Realm, section: &str, principal: &str) -> PathBuf {
     let file = realm.dir().join(format!("{}.jaas", principal.replace('/', "-")));
     let options = with_keys(realm, principal);
     fs::write(&file, format!("{section} {{ {MODULE} required {options}; }};")).unwrap();
     file
 }
 
-fn properties(realm: &Realm, login: &Path) -> [String; 2] {
+pub fn properties(realm: &Realm, login: &Path) -> [String; 2] {
     [
         format!("java.security.auth.login.config={}", login.display()),
         format!("java.security.krb5.conf={}", realm.krb5_conf().display()),
@@ -35,11 +35,11 @@ fn properties(realm: &Realm, login: &Path) -> [String; 2] {
 }
 
 /// A server whose principal is `zookeeper/localhost`.
-fn start(realm: &Realm, target: Target, login: &Path) -> TestServer {
+pub fn start(realm: &Realm, target: Target, login: &Path) -> TestServer {
     start_with(target, properties(realm, login).to_vec())
 }
 
-fn start_with(target: Target, properties: Vec<String>) -> TestServer {
+pub fn start_with(target: Target, properties: Vec<String>) -> TestServer {
     let setup = Setup { properties, ..Setup::new(&[PROVIDER], &[]) };
     TestServer::start(target, &setup)
 }

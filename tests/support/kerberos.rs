@@ -121,6 +121,22 @@ impl Realm {
         path
     }
 
+    /// Gets a ticket with a keytab. Returns the ticket cache.
+    pub fn cache(&self, keytab: &Path, principal: &str, lifetime: &str) -> PathBuf {
+        let cache = keytab.with_extension(format!("{lifetime}.cache"));
+        let [keytab, file] = [keytab, &cache].map(|path| path.to_str().unwrap());
+        self.run("kinit", &["-l", lifetime, "-k", "-t", keytab, "-c", file, principal]);
+        cache
+    }
+
+    /// A ticket cache whose ticket has expired.
+    pub fn expired_cache(&self, keytab: &Path, principal: &str) -> PathBuf {
+        let cache = self.cache(keytab, principal, "2s");
+        let is_valid = || self.command("klist").arg("-s").arg(&cache).status().unwrap().success();
+        wait_until(TIMEOUT, || (!is_valid()).then_some(())).expect("the ticket expires");
+        cache
+    }
+
     /// Lets principals of the other realm get tickets for services of this one.
     pub fn trust_the_other_realm(&self) {
         for realm in [OTHER_REALM, REALM] {

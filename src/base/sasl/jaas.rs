@@ -24,6 +24,9 @@ use crate::common::config::Password;
 /// The longest value of an option. Only a property that refers to long ones can exceed it.
 const VALUE_BYTES_MAX: usize = 64 << 10;
 
+/// The system properties that the code of `Krb5LoginModule` reads.
+const MODULE_PROPERTIES: [&str; 3] = ["sun.security.krb5.principal", "user.home", "user.name"];
+
 /// The sections of the file by name.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LoginConfiguration {
@@ -37,6 +40,8 @@ pub struct LoginModule {
     pub class: String,
     /// The options. Any of them may be a secret.
     options: BTreeMap<String, Password>,
+    /// Those of [`MODULE_PROPERTIES`] that are set.
+    properties: BTreeMap<&'static str, String>,
 }
 
 /// The reason why a file is refused.
@@ -104,6 +109,12 @@ impl LoginModule {
     #[must_use]
     pub fn option(&self, key: &str) -> Option<&str> {
         self.options.get(key).map(Password::reveal)
+    }
+
+    /// The value of a system property that the module's code would read.
+    pub(super) fn property(&self, name: &str) -> Option<&str> {
+        assert!(MODULE_PROPERTIES.contains(&name), "{name} is not kept");
+        self.properties.get(name).map(String::as_str)
     }
 
     /// All options, sorted by key.
@@ -203,7 +214,11 @@ impl Parser<'_> {
         let mut options = BTreeMap::new();
         loop {
             match self.token() {
-                Token::Symbol(';') => return Ok(LoginModule { class, options }),
+                Token::Symbol(';') => {
+                    let entry = |name| Some((name, (self.property)(name)?));
+                    let properties = MODULE_PROPERTIES.into_iter().filter_map(entry).collect();
+                    return Ok(LoginModule { class, options, properties });
+                }
                 Token::Text(key) => {
                     self.expect('=', &format!("the token that follows {last}"))?;
                     let value = self.text(&format!("a value for {key}"))?;

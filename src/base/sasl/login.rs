@@ -13,13 +13,14 @@ use super::digest_md5::{DigestMd5ClientLogin, DigestMd5ServerLogin, Domain, User
 use super::jaas::{LoginConfiguration, LoginModule, expand};
 use super::{ClientLogin, SaslError, ServerLogin, gssapi};
 use crate::common::config::{Password, SaslSettings, SystemProperties};
+use crate::common::os::user::name_and_home;
 use crate::common::text::text_file::{self, Cause, Encoding};
 
 /// The longest file that is read.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 const DIGEST_MODULE: &str = "org.apache.zookeeper.server.auth.DigestLoginModule";
-const KERBEROS_MODULE: &str = "com.sun.security.auth.module.Krb5LoginModule";
+const KERBEROS_MODULE: &str = gssapi::MODULE;
 /// The modules that are known to do nothing but carry their options.
 const PASSWORD_MODULES: [&str; 3] = [
     DIGEST_MODULE,
@@ -61,10 +62,11 @@ fn read_file(path: &Path) -> Result<String, Cause> {
 }
 
 /// A system property, as given, or as the Java machine would set it.
-fn property(given: &SystemProperties, name: &str) -> Option<String> {
+#[must_use]
+pub fn property(given: &SystemProperties, name: &str) -> Option<String> {
     given.text(name).or_else(|| match name {
-        "user.home" => std::env::var("HOME").ok(),
-        "user.name" => std::env::var("USER").ok(),
+        "user.home" => name_and_home().map(|(_, home)| home).or_else(|| std::env::var("HOME").ok()),
+        "user.name" => name_and_home().map(|(name, _)| name).or_else(|| std::env::var("USER").ok()),
         "user.dir" => Some(std::env::current_dir().ok()?.to_str()?.to_owned()),
         "java.io.tmpdir" => Some("/tmp".to_owned()),
         _ => None,
@@ -78,8 +80,9 @@ pub fn server_login(
     domain: Domain,
     super_password: Option<&Password>,
 ) -> Result<Arc<dyn ServerLogin>, SaslError> {
-    if let Some(module) = kerberos_module(modules)? {
-        return gssapi::server_login(module);
+    check_classes(modules)?;
+    if uses_kerberos(modules) {
+        return gssapi::server_login(modules);
     }
     let mut users = Users::new();
     for (key, password) in modules.iter().flat_map(LoginModule::options) {
@@ -98,8 +101,9 @@ pub fn client_login(
     modules: &[LoginModule],
     domain: Domain,
 ) -> Result<Arc<dyn ClientLogin>, SaslError> {
-    if let Some(module) = kerberos_module(modules)? {
-        return gssapi::client_login(module);
+    check_classes(modules)?;
+    if uses_kerberos(modules) {
+        return gssapi::client_login(modules);
     }
     let option = |key| {
         let found = modules.iter().flat_map(LoginModule::options).find(|(found, _)| *found == key);
@@ -119,8 +123,8 @@ pub fn uses_kerberos(modules: &[LoginModule]) -> bool {
     modules.iter().any(|module| module.class == KERBEROS_MODULE)
 }
 
-/// The module that chooses GSSAPI. Errors: there is a module whose code would matter.
-fn kerberos_module(modules: &[LoginModule]) -> Result<Option<&LoginModule>, SaslError> {
+/// Errors: there is a module whose code would matter.
+fn check_classes(modules: &[LoginModule]) -> Result<(), SaslError> {
     for module in modules {
         let class = module.class.as_str();
         // A shaded jar puts its own packages in front.
@@ -138,7 +142,7 @@ fn kerberos_module(modules: &[LoginModule]) -> Result<Option<&LoginModule>, Sasl
             "The code of {class} does not run: its options count as those of {DIGEST_MODULE}"
         );
     }
-    Ok(modules.iter().find(|module| module.class == KERBEROS_MODULE))
+    Ok(())
 }
 
 fn has_only_passwords(module: &LoginModule) -> bool {

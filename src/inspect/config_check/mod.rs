@@ -10,6 +10,7 @@ mod files;
 mod finding;
 mod limits;
 mod member_certificate;
+mod logins;
 mod names;
 mod parts;
 mod ports;
@@ -141,6 +142,7 @@ fn local_findings(
     findings.extend(options.iter().filter_map(of_option));
     findings.extend(contradictions::check(configuration, &members(configuration)));
     findings.extend(files::check(configuration, file.map(Path::new)));
+    findings.extend(logins::check(configuration));
     findings.extend(limits::check(configuration.server.connections.max_cnxns));
     findings
 }

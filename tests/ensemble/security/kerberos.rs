@@ -68,3 +68,17 @@ fn a_principal_without_the_host_of_a_server_is_refused() {
         }
     });
 }
+
+/// Somebody has run `kinit` as the servers' principal, long ago.
+#[test]
+fn an_expired_ticket_cache_does_not_keep_servers_apart() {
+    in_realm("", |realm| {
+        let setup = with_kerberos(realm, SERVER, &[Z, Z]);
+        let keys = realm.dir().join("zkquorum-127.0.0.1.keytab");
+        let (cache, login) = (realm.expired_cache(&keys, SERVER), keys.with_extension("jaas"));
+        let both = format!("useTicketCache=true ticketCache=\"{}\" useKeyTab", cache.display());
+        fs::write(&login, fs::read_to_string(&login).unwrap().replace("useKeyTab", &both)).unwrap();
+        let cluster = Cluster::start(&setup);
+        assert!(cluster.leader().is_some(), "{}", cluster.report());
+    });
+}

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use super::exchange::{LAYER_BYTES, NO_LAYER, TOKEN_BYTES_MAX};
 use super::kdc_requests::KdcRequests;
-use super::library::{Context, Credential, Gssapi, Usage};
-use super::options::{file, is_on, store};
+use super::library::{Context, Credential, Gssapi, Krb5Conf, Usage};
+use super::options::{self, check_keytab, is_on};
 use crate::sasl::jaas::LoginModule;
 use crate::sasl::{ClientLogin, SaslClient, SaslError};
 
@@ -16,96 +16,159 @@ use crate::sasl::{ClientLogin, SaslClient, SaslError};
 #[derive(Debug, Clone)]
 pub(super) struct Tickets {
     gssapi: Gssapi,
-    /// `None`: the one that the ticket cache belongs to.
-    principal: Option<Arc<str>>,
-    /// In the order in which they are tried.
+    /// In the order in which they are tried. Invariant: not empty.
     sources: Arc<[TicketSource]>,
+    /// The reasons why keytabs were of no use at the start.
+    keytab_errors: Arc<[String]>,
     kdc_requests: KdcRequests,
 }
 
 /// A place with tickets, or with the means to get some.
 #[derive(Debug)]
 enum TicketSource {
-    /// A file that somebody else renews. `None`: the default of `krb5.conf`.
-    Cache(Option<CString>),
+    /// A file that somebody else renews. Without a file it is the library's default; without a
+    /// principal the tickets may be anybody's.
+    Cache { file: Option<CString>, principal: Option<String> },
     /// A keytab, and the name of a cache in memory. Logins with the same name share it.
-    Keytab { file: Option<CString>, cache: CString },
+    Keytab { file: CString, principal: String, cache: CString },
 }
 
 impl fmt::Display for TicketSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (kind, file) = match self {
-            TicketSource::Cache(file) => ("ticket cache", file),
-            TicketSource::Keytab { file, .. } => ("keytab", file),
-        };
-        match file {
-            Some(file) => write!(f, "{kind} {}", file.to_string_lossy()),
-            None => write!(f, "default {kind}"),
+        match self {
+            TicketSource::Cache { file: None, .. } => f.write_str("default ticket cache"),
+            TicketSource::Cache { file: Some(file), .. } => {
+                write!(f, "ticket cache {}", file.to_string_lossy())
+            }
+            TicketSource::Keytab { file, .. } => write!(f, "keytab {}", file.to_string_lossy()),
         }
     }
 }
 
-impl Tickets {
-    pub(super) fn new(module: &LoginModule) -> Result<Tickets, SaslError> {
-        let gssapi = Gssapi::load()?;
-        let principal: Option<Arc<str>> = module.option("principal").map(Arc::from);
-        let mut sources = Vec::new();
-        if is_on(module, "useTicketCache") {
-            sources.push(TicketSource::Cache(file(module, "ticketCache")?));
-        }
-        if is_on(module, "useKeyTab") {
-            let Some(principal) = &principal else {
-                return Err(SaslError::login("Krb5LoginModule: the option principal is missing"));
-            };
-            let file = file(module, "keyTab")?;
-            // A server's credential has the same content, and needs no KDC: a wrong file or name is
-            // found at the start.
-            let name = gssapi.principal(principal)?;
-            gssapi.credential(Some(&name), Usage::Accept, &store(c"keytab", file.as_ref()))?;
-            let cache = CString::new(format!("MEMORY:zabkeeper:{principal}"));
-            let cache = cache.map_err(|_| SaslError::login("Krb5LoginModule: principal"))?;
-            sources.push(TicketSource::Keytab { file, cache });
-        }
-        if sources.is_empty() {
-            return Err(SaslError::login(
-                "Krb5LoginModule: needs useKeyTab=true or useTicketCache=true",
-            ));
-        }
-        let kdc_requests = KdcRequests::default();
-        Ok(Tickets { gssapi, principal, sources: sources.into(), kdc_requests })
+impl TicketSource {
+    fn keytab(gssapi: Gssapi, module: &LoginModule) -> Result<TicketSource, SaslError> {
+        // The JDK asks for the name, and ZooKeeper answers with the default.
+        let user = module.property("user.name").filter(|_| !is_on(module, "doNotPrompt"));
+        let Some(principal) = options::principal(module).or(user) else {
+            return Err(SaslError::login("Krb5LoginModule: the option principal is missing"));
+        };
+        let file = options::keytab(gssapi, module, principal)?;
+        let cache = CString::new(format!("MEMORY:zabkeeper:{principal}"));
+        let cache = cache.map_err(|_| SaslError::login("Krb5LoginModule: principal"))?;
+        Ok(TicketSource::Keytab { file, principal: principal.to_owned(), cache })
     }
 
-    /// The credential for one connection. May ask the KDC.
-    fn get(&self) -> Result<Credential, SaslError> {
-        let name = match &self.principal {
-            Some(principal) => Some(self.gssapi.principal(principal)?),
-            None => None,
+    /// Whether it can be used now. Does not ask the KDC.
+    fn check(&self, gssapi: Gssapi) -> Result<(), String> {
+        let checked = match self {
+            TicketSource::Cache { .. } => self.credential(gssapi).map(drop),
+            TicketSource::Keytab { file, principal, .. } => check_keytab(gssapi, file, principal),
         };
-        let mut failure = None;
-        for source in &*self.sources {
-            let store = match source {
-                TicketSource::Cache(file) => store(c"ccache", file.as_ref()),
-                TicketSource::Keytab { file, cache } => {
-                    let mut store = store(c"client_keytab", file.as_ref());
-                    store.push((c"ccache", cache));
-                    store
-                }
-            };
-            match self.gssapi.credential(name.as_ref(), Usage::Initiate, &store) {
-                Ok(credential) => return Ok(credential),
-                Err(error) => failure = Some(format!("{error} ({source})")),
+        checked.map_err(|error| format!("{error} ({self})"))
+    }
+
+    /// The credential for one connection, and its principal. With a keytab it may ask the KDC.
+    fn credential(&self, gssapi: Gssapi) -> Result<(Credential, String), SaslError> {
+        let (principal, store) = match self {
+            TicketSource::Cache { file, principal } => {
+                let store = file.iter().map(|file| (c"ccache", file.as_c_str()));
+                (principal.as_ref(), store.collect())
             }
-        }
-        Err(SaslError::login(failure.unwrap_or_default()))
+            TicketSource::Keytab { file, principal, cache } => {
+                (Some(principal), vec![(c"client_keytab", &**file), (c"ccache", &**cache)])
+            }
+        };
+        let name = principal.map(|principal| gssapi.principal(principal)).transpose()?;
+        let credential = gssapi.credential(name.as_ref(), Usage::Initiate, &store)?;
+        // Only this call fails if the tickets have expired.
+        let own = credential.principal()?.text()?;
+        Ok((credential, own))
     }
 
     /// The first token for a service, and the own name. May ask the KDC.
-    fn begin(&self, service: &str) -> Result<(Context, String, Vec<u8>), SaslError> {
-        let credential = self.get()?;
-        let own = credential.principal()?.text()?;
-        let service = self.gssapi.principal(&with_realm(service, &own))?;
-        let (context, token) = Context::initiate(&credential, &service)?;
+    fn begin(&self, gssapi: Gssapi, service: &str) -> Result<Begun, SaslError> {
+        let (credential, own) = self.credential(gssapi)?;
+        let initiate = |name: &str| Context::initiate(&credential, &gssapi.principal(name)?);
+        let first = with_realm(service, &own);
+        let (context, token) = initiate(&first).or_else(|error| {
+            let second = Krb5Conf::read().ok().and_then(|conf| {
+                by_host(service, |domain| conf.get("domain_realm", domain), conf.default_realm())
+            });
+            let Some(second) = second.filter(|second| *second != first) else { return Err(error) };
+            initiate(&second).map_err(|next| SaslError::login(format!("{error}; {next}")))
+        })?;
         Ok((context, own, token))
+    }
+}
+
+/// The context, the own name and the first token.
+type Begun = (Context, String, Vec<u8>);
+
+impl Tickets {
+    pub(super) fn new<'a>(
+        modules: impl Iterator<Item = &'a LoginModule>,
+    ) -> Result<Tickets, SaslError> {
+        let gssapi = Gssapi::load()?;
+        let (mut sources, mut keytab_errors, mut may_work) = (Vec::new(), Vec::new(), false);
+        for module in modules {
+            if is_on(module, "useTicketCache") {
+                for file in options::ticket_caches(module)? {
+                    let principal = options::principal(module).map(str::to_owned);
+                    sources.push(TicketSource::Cache { file, principal });
+                }
+                // Tickets may come later. While there are some, the JDK does not need the keytab.
+                may_work = true;
+            }
+            if is_on(module, "useKeyTab") {
+                let source =
+                    TicketSource::keytab(gssapi, module).map_err(|error| error.to_string());
+                let checked = source.and_then(|source| {
+                    let checked = source.check(gssapi);
+                    sources.push(source);
+                    checked
+                });
+                may_work |= checked.is_ok();
+                keytab_errors.extend(checked.err());
+            }
+        }
+        if !may_work {
+            return Err(SaslError::login(match keytab_errors.as_slice() {
+                [] => "Krb5LoginModule: needs useKeyTab=true or useTicketCache=true".to_owned(),
+                errors => errors.join("; "),
+            }));
+        }
+        let (sources, keytab_errors) = (sources.into(), keytab_errors.into());
+        Ok(Tickets { gssapi, sources, keytab_errors, kdc_requests: KdcRequests::default() })
+    }
+
+    /// What the operator of a server should know about this login. Does not ask the KDC.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let mut warnings = self.keytab_errors.to_vec();
+        let is_keytab = |source: &&TicketSource| matches!(source, TicketSource::Keytab { .. });
+        if self.sources.iter().filter(is_keytab).any(|source| source.check(self.gssapi).is_ok()) {
+            return warnings;
+        }
+        let caches = self.sources.iter().filter(|source| !is_keytab(source));
+        let errors: Option<Vec<String>> = caches.map(|one| one.check(self.gssapi).err()).collect();
+        warnings.push(match errors {
+            Some(errors) => format!("there is no valid ticket: {}", errors.join("; ")),
+            None => "the tickets come only from a ticket cache. Unlike Java, this server does not \
+                     renew them, so something else must"
+                .to_owned(),
+        });
+        warnings
+    }
+
+    /// Begins with the first source with which all steps succeed. May ask the KDC.
+    fn begin(&self, service: &str) -> Result<Begun, SaslError> {
+        let mut failures = Vec::new();
+        for source in &*self.sources {
+            match source.begin(self.gssapi, service) {
+                Ok(begun) => return Ok(begun),
+                Err(error) => failures.push(format!("{error} ({source})")),
+            }
+        }
+        Err(SaslError::login(failures.join("; ")))
     }
 }
 
@@ -170,6 +233,20 @@ fn with_realm(service: &str, own: &str) -> String {
     }
 }
 
+/// The service's principal as the JDK makes it (`PrincipalName.mapHostToRealm`): the host is in lower
+/// case, and the realm is that of the host or of its nearest domain, else the default.
+fn by_host(
+    service: &str,
+    realm_of: impl Fn(&str) -> Option<String>,
+    default_realm: Option<String>,
+) -> Option<String> {
+    let (name, host) = service.split('@').next()?.split_once('/')?;
+    let host = host.to_lowercase();
+    let domains = host.match_indices('.').flat_map(|(at, _)| [&host[at..], &host[at + 1..]]);
+    let realm = [host.as_str()].into_iter().chain(domains).find_map(realm_of).or(default_realm)?;
+    Some(format!("{name}/{host}@{realm}"))
+}
+
 /// The answer to the server's offer: it declines a security layer, and names the client.
 fn answer(offer: &[u8], own: &str) -> Result<Vec<u8>, SaslError> {
     if offer.len() != LAYER_BYTES {
@@ -192,6 +269,22 @@ mod tests {
         let check = |service, expected| assert_eq!(with_realm(service, "al/h@R"), expected);
         check("zookeeper/host", "zookeeper/host@R");
         check("zookeeper/host@OTHER", "zookeeper/host@OTHER");
+    }
+
+    #[test]
+    fn the_jdk_finds_the_realm_by_the_host() {
+        let realm_of = |name: &str| {
+            let realms = [("a.x.org", "A"), (".x.org", "X"), ("org", "O")];
+            realms.iter().find(|(one, _)| *one == name).map(|(_, realm)| (*realm).to_owned())
+        };
+        let check = |service, expected| {
+            assert_eq!(by_host(service, realm_of, Some("D".into())).as_deref(), expected);
+        };
+        check("zk/A.x.org", Some("zk/a.x.org@A"));
+        check("zk/b.x.org@R", Some("zk/b.x.org@X"));
+        check("zk/y.org", Some("zk/y.org@O"));
+        check("zk/b", Some("zk/b@D"));
+        check("zk", None);
     }
 
     #[test]

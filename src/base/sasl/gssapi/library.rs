@@ -12,9 +12,8 @@
 //! - One thread at a time may use a context. Its methods take `&mut self`.
 #![expect(unsafe_code, reason = "the functions of a C library")]
 
-use std::ffi::{CStr, c_char, c_int, c_void};
+use std::ffi::{CStr, CString, c_char, c_int, c_long, c_void};
 use std::fmt;
-use std::mem::ManuallyDrop;
 use std::ptr::{null, null_mut};
 use std::slice;
 use std::sync::OnceLock;
@@ -95,21 +94,40 @@ const INTEGRITY: u32 = 32;
 const MAJOR_CODE: c_int = 1;
 const MINOR_CODE: c_int = 2;
 
-/// Declares the table of functions, and how they are found. All return a major status.
+/// Declares a table of functions, and how they are found.
 macro_rules! functions {
-    ($($name:ident($($argument:ident: $type:ty),* $(,)?);)*) => {
-        struct Functions {
-            $($name: unsafe extern "C" fn($($argument: $type),*) -> u32,)*
+    (
+        $table:ident in $file:ident:
+        $($name:ident($($argument:ident: $type:ty),* $(,)?) $(-> $result:ty)?;)*
+    ) => {
+        struct $table {
+            $($name: unsafe extern "C" fn($($argument: $type),*) $(-> $result)?,)*
             /// Keeps the functions loaded.
             _library: Library,
         }
 
-        impl Functions {
-            fn load() -> Result<Functions, libloading::Error> {
+        impl $table {
+            /// Loads the library, or finds it loaded. It is never unloaded, because it keeps data
+            /// for each thread. Errors are for the operator.
+            fn get() -> Result<&'static $table, String> {
+                static LOADED: OnceLock<$table> = OnceLock::new();
+                if let Some(functions) = LOADED.get() {
+                    return Ok(functions);
+                }
+                let functions = $table::load().map_err(|error| {
+                    format!(
+                        "Kerberos needs the system's library, which cannot be loaded: {error}. On \
+                         Debian and Ubuntu: apt-get install libgssapi-krb5-2"
+                    )
+                })?;
+                Ok(LOADED.get_or_init(|| functions))
+            }
+
+            fn load() -> Result<$table, libloading::Error> {
                 // SAFETY: the library's constructors only set up its own locks. It is a system
                 // library under its versioned name, found as the linker would find it.
-                let library = unsafe { Library::new(LIBRARY) }?;
-                Ok(Functions {
+                let library = unsafe { Library::new($file) }?;
+                Ok($table {
                     // SAFETY: each type is the declaration in MIT's headers. The pointers stay
                     // valid because the library is in the same struct, and the struct in a static.
                     $($name: unsafe { *library.get(concat!(stringify!($name), "\0"))? },)*
@@ -120,10 +138,12 @@ macro_rules! functions {
     };
 }
 
+// All return a major status.
 functions! {
-    gss_import_name(minor: *mut u32, text: *const Buffer, kind: *const Oid, name: *mut Handle);
-    gss_display_name(minor: *mut u32, name: Handle, text: *mut Buffer, kind: *mut *const Oid);
-    gss_release_name(minor: *mut u32, name: *mut Handle);
+    Functions in LIBRARY:
+    gss_import_name(minor: *mut u32, text: *const Buffer, kind: *const Oid, name: *mut Handle) -> u32;
+    gss_display_name(minor: *mut u32, name: Handle, text: *mut Buffer, kind: *mut *const Oid) -> u32;
+    gss_release_name(minor: *mut u32, name: *mut Handle) -> u32;
     gss_acquire_cred_from(
         minor: *mut u32,
         name: Handle,
@@ -134,7 +154,7 @@ functions! {
         credential: *mut Handle,
         actual_mechanisms: *mut *mut OidSet,
         actual_seconds: *mut u32,
-    );
+    ) -> u32;
     gss_inquire_cred(
         minor: *mut u32,
         credential: Handle,
@@ -142,8 +162,8 @@ functions! {
         seconds: *mut u32,
         usage: *mut c_int,
         mechanisms: *mut *mut OidSet,
-    );
-    gss_release_cred(minor: *mut u32, credential: *mut Handle);
+    ) -> u32;
+    gss_release_cred(minor: *mut u32, credential: *mut Handle) -> u32;
     gss_init_sec_context(
         minor: *mut u32,
         credential: Handle,
@@ -158,7 +178,7 @@ functions! {
         output: *mut Buffer,
         actual_flags: *mut u32,
         actual_seconds: *mut u32,
-    );
+    ) -> u32;
     gss_accept_sec_context(
         minor: *mut u32,
         context: *mut Handle,
@@ -171,8 +191,8 @@ functions! {
         flags: *mut u32,
         seconds: *mut u32,
         delegated: *mut Handle,
-    );
-    gss_delete_sec_context(minor: *mut u32, context: *mut Handle, output: *mut Buffer);
+    ) -> u32;
+    gss_delete_sec_context(minor: *mut u32, context: *mut Handle, output: *mut Buffer) -> u32;
     gss_wrap(
         minor: *mut u32,
         context: Handle,
@@ -181,7 +201,7 @@ functions! {
         input: *const Buffer,
         was_confidential: *mut c_int,
         output: *mut Buffer,
-    );
+    ) -> u32;
     gss_unwrap(
         minor: *mut u32,
         context: Handle,
@@ -189,7 +209,7 @@ functions! {
         output: *mut Buffer,
         was_confidential: *mut c_int,
         quality: *mut u32,
-    );
+    ) -> u32;
     gss_display_status(
         minor: *mut u32,
         code: u32,
@@ -197,8 +217,8 @@ functions! {
         mechanism: *const Oid,
         position: *mut u32,
         text: *mut Buffer,
-    );
-    gss_release_buffer(minor: *mut u32, buffer: *mut Buffer);
+    ) -> u32;
+    gss_release_buffer(minor: *mut u32, buffer: *mut Buffer) -> u32;
 }
 
 impl Functions {
@@ -215,7 +235,9 @@ impl Functions {
         }
         let mut texts = self.explain(major, MAJOR_CODE);
         if minor != 0 {
-            texts.extend(self.explain(minor, MINOR_CODE));
+            // The library passes on a minor code of 0 under another number.
+            texts
+                .extend(self.explain(minor, MINOR_CODE).into_iter().filter(|one| one != "Success"));
         }
         Err(error(format!("Kerberos: {}", one_line(&texts.join(": ")))))
     }
@@ -271,20 +293,7 @@ impl fmt::Debug for Gssapi {
 impl Gssapi {
     /// Loads the library, or finds it loaded.
     pub(super) fn load() -> Result<Gssapi, SaslError> {
-        static LOADED: OnceLock<Functions> = OnceLock::new();
-        let functions = match LOADED.get() {
-            Some(functions) => functions,
-            None => {
-                let functions = Functions::load().map_err(|error| {
-                    SaslError::login(format!(
-                        "Kerberos needs the system's library, which cannot be loaded: {error}. On \
-                         Debian and Ubuntu: apt-get install libgssapi-krb5-2"
-                    ))
-                })?;
-                LOADED.get_or_init(|| functions)
-            }
-        };
-        Ok(Gssapi { functions })
+        Ok(Gssapi { functions: Functions::get().map_err(SaslError::Login)? })
     }
 
     /// A principal by its text, `service/host@REALM`. Without a realm it is in the default realm of
@@ -592,47 +601,98 @@ impl Drop for Output {
     }
 }
 
-/// `krb5_context`
-type Krb5Context = *mut c_void;
-type InitContext = unsafe extern "C" fn(*mut Krb5Context) -> i32;
-type FreeContext = unsafe extern "C" fn(Krb5Context);
-type GetRealm = unsafe extern "C" fn(Krb5Context, *mut *mut c_char) -> i32;
-type FreeRealm = unsafe extern "C" fn(Krb5Context, *mut c_char);
+// The signatures of `krb5/krb5.h` and `profile.h`. The result is 0 for success.
+functions! {
+    Krb5Functions in KRB5_LIBRARY:
+    krb5_init_context(context: *mut Handle) -> i32;
+    krb5_free_context(context: Handle);
+    krb5_get_default_realm(context: Handle, realm: *mut *mut c_char) -> i32;
+    krb5_free_default_realm(context: Handle, realm: *mut c_char);
+    krb5_kt_default_name(context: Handle, name: *mut c_char, bytes: c_int) -> i32;
+    krb5_get_profile(context: Handle, profile: *mut Handle) -> i32;
+    profile_get_string(
+        profile: Handle,
+        section: *const c_char,
+        key: *const c_char,
+        inner_key: *const c_char,
+        default: *const c_char,
+        value: *mut *mut c_char,
+    ) -> c_long;
+    profile_release_string(value: *mut c_char);
+    profile_release(profile: Handle);
+}
 
-/// The realm of this machine. Only the library knows all of `krb5.conf`: `include`, `includedir`, DNS.
-/// The signatures are those of `krb5/krb5.h`.
-///
-/// Errors: why there is none.
-pub(in crate::sasl) fn default_realm() -> Result<String, String> {
-    let missing = |error: libloading::Error| {
-        format!(
-            "the Kerberos library cannot be loaded: {error}. On Debian and Ubuntu: apt-get install \
-             libgssapi-krb5-2"
-        )
-    };
-    // SAFETY: the library's constructors only set up its own locks. It is never unloaded, because
-    // it keeps data for each thread.
-    let library = ManuallyDrop::new(unsafe { Library::new(KRB5_LIBRARY) }.map_err(missing)?);
-    // SAFETY: each type is the declaration in MIT's header. The context and the text, which ends with
-    // a NUL, are used only after a call has reported success, and are released once.
-    unsafe {
-        let init = *library.get::<InitContext>("krb5_init_context\0").map_err(missing)?;
-        let free = *library.get::<FreeContext>("krb5_free_context\0").map_err(missing)?;
-        let get_realm = *library.get::<GetRealm>("krb5_get_default_realm\0").map_err(missing)?;
-        let free_realm = *library.get::<FreeRealm>("krb5_free_default_realm\0").map_err(missing)?;
-        let (mut context, mut text) = (null_mut(), null_mut());
-        if init(&mut context) != 0 {
-            return Err(
-                "the Kerberos library cannot read krb5.conf or a file that it includes".into()
-            );
+/// The settings of `krb5.conf`. Only the library knows all of them: `include`, `includedir`, DNS.
+pub(super) struct Krb5Conf {
+    functions: &'static Krb5Functions,
+    /// `krb5_context`; never null.
+    context: Handle,
+}
+
+impl Krb5Conf {
+    /// Errors: why it cannot be read.
+    pub(super) fn read() -> Result<Krb5Conf, String> {
+        let (functions, mut context) = (Krb5Functions::get()?, null_mut());
+        // SAFETY: see the module's rules. There is a context only after success.
+        match unsafe { (functions.krb5_init_context)(&mut context) } {
+            0 => Ok(Krb5Conf { functions, context }),
+            _ => {
+                Err("the Kerberos library cannot read krb5.conf or a file that it includes".into())
+            }
         }
-        let realm = (get_realm(context, &mut text) == 0).then(|| {
-            let realm = CStr::from_ptr(text).to_string_lossy().into_owned();
-            free_realm(context, text);
-            realm
-        });
-        free(context);
-        realm.ok_or_else(|| "no krb5.conf has a default_realm".to_owned())
+    }
+
+    /// The realm of this machine.
+    pub(super) fn default_realm(&self) -> Option<String> {
+        let mut text = null_mut();
+        // SAFETY: the text ends with a NUL. It is used only after success, and is released once.
+        unsafe {
+            ((self.functions.krb5_get_default_realm)(self.context, &mut text) == 0).then(|| {
+                let realm = CStr::from_ptr(text).to_string_lossy().into_owned();
+                (self.functions.krb5_free_default_realm)(self.context, text);
+                realm
+            })
+        }
+    }
+
+    /// The library's keytab for an accepting side: `KRB5_KTNAME`, `default_keytab_name`, or
+    /// `/etc/krb5.keytab`.
+    pub(super) fn default_keytab(&self) -> Result<CString, String> {
+        let mut name = [0u8; 4096];
+        let (place, bytes) = (name.as_mut_ptr().cast(), name.len() as c_int);
+        // SAFETY: the library writes at most so many bytes.
+        let code = unsafe { (self.functions.krb5_kt_default_name)(self.context, place, bytes) };
+        let name = CStr::from_bytes_until_nul(&name).ok().filter(|_| code == 0);
+        name.map(CStr::to_owned).ok_or_else(|| "the name of the default keytab is wrong".into())
+    }
+
+    /// The value of a key, as it is written.
+    pub(super) fn get(&self, section: &str, key: &str) -> Option<String> {
+        let (section, key) = (CString::new(section).ok()?, CString::new(key).ok()?);
+        let (functions, mut profile, mut text) = (self.functions, null_mut(), null_mut());
+        // SAFETY: all texts end with a NUL. The profile and the value are copies, which are used
+        // only after success, and are released once. Without the key the value is null.
+        unsafe {
+            if (functions.krb5_get_profile)(self.context, &mut profile) != 0 {
+                return None;
+            }
+            let (section, key) = (section.as_ptr(), key.as_ptr());
+            let code =
+                (functions.profile_get_string)(profile, section, key, null(), null(), &mut text);
+            (functions.profile_release)(profile);
+            (code == 0 && !text.is_null()).then(|| {
+                let value = CStr::from_ptr(text).to_string_lossy().into_owned();
+                (functions.profile_release_string)(text);
+                value
+            })
+        }
+    }
+}
+
+impl Drop for Krb5Conf {
+    fn drop(&mut self) {
+        // SAFETY: this is the only owner.
+        unsafe { (self.functions.krb5_free_context)(self.context) };
     }
 }
 

@@ -5,8 +5,10 @@ use std::mem;
 use std::sync::Arc;
 
 use super::exchange::{LAYER_BYTES, NO_LAYER, TOKEN_BYTES_MAX};
+use super::key_version::without_key_version;
 use super::library::{Accepted, Context, Credential, Gssapi, Usage};
-use super::options::{file, is_on, store};
+use super::options::{self, is_on};
+use super::replay_cache::ReplayCache;
 use crate::sasl::jaas::LoginModule;
 use crate::sasl::{Authorized, SaslError, SaslServer, ServerLogin, ServerStep};
 
@@ -20,8 +22,7 @@ pub(super) struct Keys {
     gssapi: Gssapi,
     /// `service/host`, with or without a realm.
     principal: Arc<str>,
-    /// `None`: the default of `krb5.conf`.
-    keytab: Option<Arc<CString>>,
+    keytab: Arc<CString>,
 }
 
 impl Keys {
@@ -29,7 +30,7 @@ impl Keys {
         if !is_on(module, "useKeyTab") {
             return Err(SaslError::login("Krb5LoginModule: a server needs useKeyTab=true"));
         }
-        let Some(principal) = module.option("principal") else {
+        let Some(principal) = options::principal(module) else {
             return Err(SaslError::login("Krb5LoginModule: the option principal is missing"));
         };
         if !principal.contains('/') {
@@ -38,8 +39,9 @@ impl Keys {
                  service/host@REALM"
             )));
         }
-        let keytab = file(module, "keyTab")?.map(Arc::new);
-        let keys = Keys { gssapi: Gssapi::load()?, principal: principal.into(), keytab };
+        let gssapi = Gssapi::load()?;
+        let keytab = Arc::new(options::keytab(gssapi, module, principal)?);
+        let keys = Keys { gssapi, principal: principal.into(), keytab };
         keys.read()?;
         Ok(keys)
     }
@@ -48,8 +50,23 @@ impl Keys {
     /// it checks a token.
     fn read(&self) -> Result<Credential, SaslError> {
         let name = self.gssapi.principal(&self.principal)?;
-        let store = store(c"keytab", self.keytab.as_deref());
+        let mut store = vec![(c"keytab", self.keytab.as_c_str())];
+        store.extend(ReplayCache::get().name().map(|cache| (c"rcache", cache)));
         self.gssapi.credential(Some(&name), Usage::Accept, &store)
+    }
+
+    /// Checks a client's first token with the key that it names, or else with the newest one.
+    fn accept(&self, token: &[u8]) -> Result<Accepted, SaslError> {
+        let keys = self.read()?;
+        Context::accept(&keys, token).or_else(|error| {
+            // Any other fault would only come again, or as a replay.
+            let names_version = error.to_string().contains("kvno");
+            let Some(token) = without_key_version(token).filter(|_| names_version) else {
+                return Err(error);
+            };
+            Context::accept(&keys, &token)
+                .map_err(|next| SaslError::refused(format!("{error}; with the newest key: {next}")))
+        })
     }
 }
 
@@ -84,7 +101,7 @@ impl SaslServer for GssapiServer {
         }
         let (next, step) = match mem::replace(&mut self.state, State::Over) {
             State::Begin(keys) => {
-                let Accepted { mut context, peer, reply } = Context::accept(&keys.read()?, token)?;
+                let Accepted { mut context, peer, reply } = keys.accept(token)?;
                 let principal = checked(peer.text()?)?;
                 if reply.is_empty() {
                     let step = reply_with(context.wrap(&OFFER)?);
