@@ -50,9 +50,10 @@ fn a_multi_read_that_repeats_a_long_listing_is_refused() {
     let mut client = connect(&server);
     fatten(&mut client);
     let cost = measure_cost(&server, || {
-        for xid in 10..13 {
-            let reply = client.call(xid, OpCode::MultiRead, &list_fat(4000)).unwrap();
-            assert_eq!((reply.code(), reply.body.len()), (Some(Code::MarshallingError), 0));
+        // Too many operations, and too many bytes.
+        for (xid, times) in [(10, 4000), (11, 1000), (12, 1000)] {
+            let reply = client.call(xid, OpCode::MultiRead, &list_fat(times)).unwrap();
+            assert_eq!((reply.code(), reply.body.len()), (Some(Code::BadArguments), 0));
         }
         // A client with a higher limit gets an answer.
         let reply = client.call(13, OpCode::MultiRead, &list_fat(10)).unwrap();

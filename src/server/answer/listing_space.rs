@@ -28,7 +28,7 @@ const SAMPLE: usize = 16;
 /// The guess for listings that cannot be sampled.
 const EPHEMERALS_BYTES: usize = 1 << 20;
 /// Higher guesses make no difference.
-const GUESS_BYTES_MAX: usize = 16 << 20;
+const GUESS_BYTES_MAX: usize = 64 << 20;
 
 /// Reserves space for the reply to a listing of `bytes`. If clients have left too much unread,
 /// waits for space. Short replies do not wait. Gives up after a while, and when the connection or

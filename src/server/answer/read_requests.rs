@@ -7,7 +7,7 @@
 //! was checked before.
 //!
 //! Deliberate difference: replies that no client accepts are refused, see [`ReplyLimits`]. In Java
-//! a request of a few kilobytes can ask for more than the server's memory.
+//! 3.9.4 a request of a few kilobytes can ask for more than the server's memory.
 
 use std::sync::Arc;
 
@@ -102,6 +102,7 @@ pub fn process_read(
             match multi_read(context, request, out, &mut splices) {
                 Ok(()) => Ok(()),
                 Err(MultiReadError::TooLong) => Err(Code::MarshallingError),
+                Err(MultiReadError::TooMuch) => Err(Code::BadArguments),
                 // Compat: Java sends the results so far together with the code.
                 Err(MultiReadError::NoRead) => {
                     return ReadReply { code: Code::MarshallingError, splices };
@@ -349,8 +350,10 @@ fn get_ephemerals(
 enum MultiReadError {
     /// It contains a write.
     NoRead,
-    /// The results are too long.
+    /// The results are too long for a reply.
     TooLong,
+    /// It exceeds `multiRead.maxOps` or `multiRead.maxResponseBytes`.
+    TooMuch,
 }
 
 /// multiRead: a failed operation gives an error result and does not stop the others. Ignores watch
@@ -361,11 +364,15 @@ fn multi_read(
     out: &mut Vec<u8>,
     splices: &mut Vec<Splice>,
 ) -> Result<(), MultiReadError> {
-    let (start, mut spliced_bytes) = (out.len(), 0);
+    let limits = context.limits;
+    if request.ops.len() > limits.multi_ops {
+        return Err(MultiReadError::TooMuch);
+    }
+    let (start, mut spliced_bytes, mut content_bytes) = (out.len(), 0, 0);
     let mut outcome = Ok(());
     for op in &request.ops {
         let header_at = out.len();
-        let left = context.limits.multi.checked_sub(header_at - start + spliced_bytes);
+        let left = limits.multi.checked_sub(header_at - start + spliced_bytes);
         let left = left.ok_or(MultiReadError::TooLong)?;
         MultiHeader { op: op.op_code().as_i32(), done: false, err: 0 }.encode(out);
         let result = match op {
@@ -374,9 +381,15 @@ fn multi_read(
                 put_data(context, &request.path, &node, out, splices);
                 let (_, new) = splices.split_at(splices_before);
                 spliced_bytes += new.iter().map(|splice| splice.data.len()).sum::<usize>();
+                content_bytes += node.data_len();
             }),
             MultiOp::GetChildren(request) => {
-                children(context, &request.path, false, out, left).map(drop)
+                let names_at = out.len() + size_of::<i32>();
+                let bytes_max = left.min(limits.multi_content - content_bytes);
+                let result = children(context, &request.path, false, out, bytes_max);
+                // An error may come before the count of the names.
+                content_bytes += out.len().saturating_sub(names_at);
+                result.map(drop)
             }
             MultiOp::Create(_)
             | MultiOp::Create2(_)
@@ -390,10 +403,15 @@ fn multi_read(
                 break;
             }
         };
+        if content_bytes > limits.multi_content {
+            // If the reply is too long as well, an explicit `replyMaxBytes` keeps its code.
+            let is_long = out.len() - start + spliced_bytes > limits.multi;
+            return Err(if is_long { MultiReadError::TooLong } else { MultiReadError::TooMuch });
+        }
+        if result == Err(Code::MarshallingError) {
+            return Err(MultiReadError::TooLong);
+        }
         if let Err(code) = result {
-            if code == Code::MarshallingError {
-                return Err(MultiReadError::TooLong);
-            }
             out.truncate(header_at);
             let err = code.as_i32();
             MultiHeader { op: OpCode::Error.as_i32(), done: false, err }.encode(out);

@@ -137,7 +137,7 @@ impl ServerSlot {
         no_role: Arc<dyn CnxnHandler>,
         sasl: Option<ClientAuthentication>,
     ) -> Arc<ServerSlot> {
-        let replies = ReplyLimits::new(config.packets.reply_max_bytes);
+        let replies = ReplyLimits::new(&config.packets);
         Arc::new(ServerSlot {
             ports: Arc::new(ClientPortNumbers::new(&config.listeners)),
             tls: OnceLock::new(),

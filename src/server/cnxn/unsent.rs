@@ -59,8 +59,8 @@ impl UnsentTotal {
     pub fn new(limits: ReplyLimits) -> UnsentTotal {
         UnsentTotal {
             bytes: AtomicUsize::new(0),
-            bytes_max: TOTAL_BYTES_MAX.max(limits.listing.saturating_mul(4)),
-            cnxn_bytes_max: CNXN_BYTES_MAX.saturating_add(limits.listing),
+            bytes_max: TOTAL_BYTES_MAX.max(limits.longest().saturating_mul(4)),
+            cnxn_bytes_max: CNXN_BYTES_MAX.saturating_add(limits.longest()),
             checked_ms: AtomicI64::new(0),
         }
     }

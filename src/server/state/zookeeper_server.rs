@@ -170,7 +170,7 @@ impl ZooKeeperServer {
             snap_dir,
             log_dir: parts.log_dir,
             limits: config.packets.limits(),
-            reply_limits: ReplyLimits::new(config.packets.reply_max_bytes),
+            reply_limits: ReplyLimits::new(&config.packets),
             listings: Listings::new(config.packets.max_get_children_response_cache_size),
             db: parts.db,
             tracker: parts.tracker,

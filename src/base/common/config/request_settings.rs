@@ -6,7 +6,9 @@ use super::units::{lenient, parse_bytes};
 use crate::jute::Limits;
 
 /// The least that `replyMaxBytes` is unless it is set.
-const REPLY_MAX_BYTES: i32 = 16 << 20;
+const REPLY_MAX_BYTES: i64 = 16 << 20;
+/// Java's default of `multiRead.maxResponseBytes`.
+const MULTI_READ_BYTES: i64 = 64 << 20;
 
 options! {
     /// Limits on the requests in the processor chain.
@@ -49,11 +51,17 @@ options! {
         jute_maxbuffer_extrasize: i32 = 0xf_ffff => "jute.maxbuffer.extrasize",
             shown "= jute.maxbuffer (min 1024)", or |settings| settings.jute_maxbuffer,
             by extra_size;
-        /// longest reply to a multiRead; lists of children or ephemerals may be four times as long.
-        /// Longer ones get MARSHALLINGERROR. Not in Java
-        reply_max_bytes: i32 = REPLY_MAX_BYTES => "replyMaxBytes", kind "size",
-            shown "4 * jute.maxbuffer, at least 16 MiB",
-            or |settings| settings.reply_max_bytes_by_default(), by reply_max_bytes;
+        /// most operations in a multiRead; more get BADARGUMENTS. 0 or less = off (Java 3.9.7)
+        multi_read_max_ops: i32 = 1000 => "multiRead.maxOps";
+        /// longest reply to a multiRead, if it is set; lists of children or ephemerals may be four
+        /// times as long. Longer ones get MARSHALLINGERROR. Not in Java
+        reply_max_bytes: Option<i64> = None => "replyMaxBytes", kind "size",
+            shown "unset; for lists 4 * jute.maxbuffer, at least 16 MiB", by reply_max_bytes;
+        /// most bytes of data and names in the results of a multiRead; more get BADARGUMENTS. 0 or
+        /// less = off (Java 3.9.7)
+        multi_read_max_response_bytes: i64 = MULTI_READ_BYTES => "multiRead.maxResponseBytes",
+            shown "64 MiB, or replyMaxBytes if that is more",
+            or |settings| MULTI_READ_BYTES.max(settings.reply_bytes());
         /// nodes whose names of children are kept for the next getChildren, up to 16 MiB together;
         /// 0 = off
         max_get_children_response_cache_size: i32 = 400 => "maxGetChildrenResponseCacheSize",
@@ -98,9 +106,11 @@ impl PacketSettings {
         Limits::new(self.jute_maxbuffer, Some(self.jute_maxbuffer_extrasize))
     }
 
-    /// Clients accept replies up to their own `jute.maxbuffer`, which should equal the servers'.
-    fn reply_max_bytes_by_default(&self) -> i32 {
-        REPLY_MAX_BYTES.max(self.jute_maxbuffer.saturating_mul(4))
+    /// `replyMaxBytes`, or its default. Clients accept replies up to their own `jute.maxbuffer`,
+    /// which should equal the servers'.
+    #[must_use]
+    pub fn reply_bytes(&self) -> i64 {
+        self.reply_max_bytes.unwrap_or(REPLY_MAX_BYTES.max(4 * i64::from(self.jute_maxbuffer)))
     }
 }
 
@@ -157,14 +167,14 @@ fn extra_size(reader: &mut Reader<'_>, property: &str, default: i32) -> Checked<
     Ok(reader.system.int(property, default).max(1024))
 }
 
-fn reply_max_bytes(reader: &mut Reader<'_>, property: &str, default: i32) -> Checked<i32> {
-    let bytes = reader.system.get(property).and_then(|text| lenient(text, parse_bytes));
-    let bytes = bytes.unwrap_or(default);
-    if bytes > 0 {
-        return Ok(bytes);
+fn reply_max_bytes(r: &mut Reader<'_>, property: &str, _: Option<i64>) -> Checked<Option<i64>> {
+    let bytes: i32 = r.system.get(property).and_then(|text| lenient(text, parse_bytes)).unwrap_or(0);
+    if bytes <= 0
+        && let Some(text) = r.system.text(property)
+    {
+        r.warn(format!(
+            "Invalid replyMaxBytes {text}. It should be a positive number. Ignoring it"
+        ));
     }
-    reader.warn(format!(
-        "Invalid replyMaxBytes {bytes}. It should be a positive number. Setting to {default}"
-    ));
-    Ok(default)
+    Ok((bytes > 0).then_some(bytes.into()))
 }

@@ -10,6 +10,7 @@ use std::fmt::Write;
 
 use super::mask;
 use crate::client::Reply;
+use crate::common::config::PacketSettings;
 use crate::compare::drive::transcript::{Entry, Seen, Transcript};
 use crate::compare::drive::words;
 use crate::compare::script::{Action, Call, Passwd, Request, Script, Step};
@@ -197,11 +198,21 @@ pub const TABLE: &[Deliberate] = &[
         ..SHOWN
     },
     Deliberate {
+        id: "limits-of-multi-read",
+        reason: "Java 3.9.4 answers any multiRead, until it runs out of memory (CVE-2026-100302). \
+                 Like Java 3.9.7, zabkeeper answers BADARGUMENTS to one with more than \
+                 multiRead.maxOps operations (1000), or more than multiRead.maxResponseBytes of \
+                 data and names (64 MiB).",
+        matches: multi_read_beyond_limits,
+        ..UNSHOWN
+    },
+    Deliberate {
         id: "long-replies",
         reason: "Java builds replies of any length, until it runs out of memory. zabkeeper \
-                 answers MARSHALLINGERROR if the results of a multiRead take more than \
-                 replyMaxBytes (16 MiB, or four times jute.maxbuffer), or a list of children or \
-                 ephemerals four times as much. Clients accept replies up to their \
+                 answers MARSHALLINGERROR if a list of children or ephemerals takes more than four \
+                 times replyMaxBytes (16 MiB, or four times jute.maxbuffer). It does so for a \
+                 multiRead beyond a replyMaxBytes that is set, or else beyond 256 MiB if \
+                 multiRead.maxResponseBytes is off. Clients accept replies up to their \
                  jute.maxbuffer, 1 MiB by default.",
         ..UNSHOWN
     },
@@ -413,6 +424,18 @@ fn long_first_packet(case: &Case<'_>) -> bool {
         _ => false,
     });
     claims_much && second.is_none() && !case.java.has_ended() && case.here.has_ended()
+}
+
+/// Java has answered a multiRead that exceeds the default limits of its later releases.
+fn multi_read_beyond_limits(case: &Case<'_>) -> bool {
+    let (Some(Request::MultiRead(request)), Some(java)) = (case.request(), case.java.reply())
+    else {
+        return false;
+    };
+    let limits = PacketSettings::default();
+    let is_beyond = request.ops.len() as i64 > limits.multi_read_max_ops.into()
+        || java.body.len() as i64 > limits.multi_read_max_response_bytes;
+    is_beyond && case.here.code() == Some(Code::BadArguments)
 }
 
 /// The request, or the wait for the end of its connection, which Java ends at once.

@@ -55,7 +55,7 @@ impl Server {
     }
 
     fn read_as(&self, auth: &[Id], body: &RequestBody) -> (ReadReply, Vec<u8>) {
-        self.read_within(ReplyLimits::new(1 << 20), auth, body)
+        self.read_within(ReplyLimits::default(), auth, body)
     }
 
     fn read_within(
@@ -253,7 +253,7 @@ fn names_collected_before_are_sent_while_they_are_true() {
         Listing::new(list, SharedBytes::new(names, &Arc::default()))
     };
     let collect = |server: &Server| collect_at(server, "/x1");
-    let limits = ReplyLimits::new(1 << 20);
+    let limits = ReplyLimits::default();
     let (short, body) = (collect_at(&server, "/x1/0"), get_children2("/x1/0"));
     let (reply, bytes) = server.read_listed(Some(&short), limits, &[], &body);
     assert!(reply.splices.is_empty() && bytes == server.read_within(limits, &[], &body).1);
@@ -360,18 +360,19 @@ fn replies_beyond_their_limits_are_refused_whole() {
     let check = |body: &RequestBody, limits: ReplyLimits, limit: usize| {
         let (reply, bytes) = server.read_within(limits, &[], body);
         assert_eq!(reply.code, Code::Ok, "{body:?}");
-        let short = ReplyLimits { multi: limits.multi - limit, listing: limits.listing - limit };
+        let short =
+            ReplyLimits { multi: limits.multi - limit, listing: limits.listing - limit, ..limits };
         let (reply, refusal) = server.read_within(short, &[], body);
         assert_eq!((reply.code, refusal.len()), (Code::MarshallingError, 0), "{body:?}");
         bytes.len()
     };
-    let listing = |listing| ReplyLimits { multi: 1 << 20, listing };
+    let listing = |listing| ReplyLimits { listing, ..ReplyLimits::default() };
     let children = RequestBody::GetChildren(list("/big"));
     assert_eq!(check(&children, listing(800), 1), 4 + 800);
     let paths: usize = server.tree.ephemerals(ALICE).iter().map(String::len).sum();
     check(&RequestBody::GetEphemerals(ephemerals), listing(paths), 1);
 
-    let multi = |multi| ReplyLimits { multi, listing: 1 << 20 };
+    let multi = |multi| ReplyLimits { multi, ..ReplyLimits::default() };
     let ops = vec![MultiOp::GetChildren(list("/big")), MultiOp::GetChildren(list("/big"))];
     let body = RequestBody::MultiRead(MultiOperationRecord { ops });
     let bytes = check(&body, multi(2 * (9 + 804)), 14);
@@ -417,7 +418,7 @@ fn set_watches_tells_what_was_missed() {
         session: ALICE,
         auth: &[],
         watcher: 7,
-        limits: ReplyLimits::new(1 << 20),
+        limits: ReplyLimits::default(),
         watches_set: 0,
         children: None,
     };
@@ -450,7 +451,7 @@ fn set_watches_says_nothing_of_what_may_not_be_read() {
             session: ALICE,
             auth,
             watcher: 8,
-            limits: ReplyLimits::new(1 << 20),
+            limits: ReplyLimits::default(),
             watches_set: 0,
             children: None,
         };

@@ -118,7 +118,7 @@ impl Replay {
             session,
             auth: self.auth.get(&session).map_or(&[], Vec::as_slice),
             watcher: 1,
-            limits: ReplyLimits::new(1 << 20),
+            limits: ReplyLimits::default(),
             watches_set: 0,
             children: None,
         };
