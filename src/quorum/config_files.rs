@@ -16,7 +16,8 @@
 //! - `zoo.cfg` keeps comments, order, escapes, encoding and line ends. Java drops the first two, and
 //!   a backslash of a value halves with each change.
 //! - `clientPortListenBacklog` stays. Java drops every key that begins with `clientPort`.
-//! - New files have the owner and the access rights of `zoo.cfg`, which may hold passwords.
+//! - New files have the owner and the access rights of `zoo.cfg`, which may hold passwords. Where
+//!   these cannot be set, a file is still written unless more users could read it.
 
 use std::ffi::OsString;
 use std::fs;

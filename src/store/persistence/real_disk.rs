@@ -3,15 +3,15 @@
 //! No call here ends with EINTR. `std` repeats opening, writing, syncing and cutting by itself, but
 //! not reading at an offset; `rustix` repeats nothing.
 
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::{self, File, Metadata, OpenOptions, Permissions, TryLockError};
 use std::io::{self, ErrorKind};
 use std::num::NonZeroU64;
-use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, fchown};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::Path;
 use std::time::Duration;
 
 use rustix::fs::{Access, Advice, OFlags, SeekFrom, access, fadvise, seek};
-use rustix::io::{pread, retry_on_intr};
+use rustix::io::{Errno, pread, retry_on_intr};
 
 use super::disk::{Disk, InputFile, LogFile, OutputFile};
 use super::mapped_file::MappedFile;
@@ -22,20 +22,59 @@ use crate::common::os::atomic_file::sync_dir;
 const LOCK_ATTEMPTS: u32 = 6000;
 const LOCK_RETRY: Duration = Duration::from_millis(10);
 
+/// The mode of a file that only its owner may use.
+const PRIVATE: u32 = 0o600;
+/// The bits of a mode that let others than the owner read or write.
+const SHARED: u32 = 0o066;
+
 /// The operating system's files.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct RealDisk;
 
-/// Creates or empties a file, with the owner and the access rights of `model`.
+/// Creates or replaces a file, with the owner and the access rights of `model`, as far as this user
+/// and the file system allow.
+///
+/// Errors: also if the file would be open to users who have no access to `model`.
 pub fn create_like(path: &Path, model: &Path) -> io::Result<File> {
-    let model = fs::metadata(model)?;
+    let wanted = fs::metadata(model)?;
     // Private until it has the right owner.
-    let mut options = OpenOptions::new();
-    let file = options.write(true).create(true).truncate(true).mode(0o600).open(path)?;
-    // Only root may give files away. Another user's new file belongs to that user, as in Java.
-    let _ = fchown(&file, Some(model.uid()), Some(model.gid()));
-    file.set_permissions(model.permissions())?;
+    let (mut file, first_group) = create_for(path, PRIVATE, &wanted)?;
+    let allowed = mode_like(&wanted, file.metadata()?.gid());
+    if let Err(error) = file.set_permissions(Permissions::from_mode(allowed)) {
+        // Shares refuse chmod, and Java does not need it. Some of them take a mode for a new file.
+        log::debug!("The access rights of {} cannot be set: {error}", path.display());
+        (file, _) = create_for(path, mode_like(&wanted, first_group), &wanted)?;
+    }
+    let made = file.metadata()?;
+    if made.mode() & !mode_like(&wanted, made.gid()) & SHARED != 0 {
+        let _ = fs::remove_file(path); // It is empty.
+        let (mode, model) = (made.mode() & 0o777, model.display());
+        let text = format!("its file system gives it the mode {mode:o}, more than {model} allows");
+        return Err(io::Error::new(ErrorKind::PermissionDenied, text));
+    }
     Ok(file)
+}
+
+/// Creates a file, and gives it to the owner and the group of `model`. Returns the group that it
+/// had at first, too.
+fn create_for(path: &Path, mode: u32, model: &Metadata) -> io::Result<(File, u32)> {
+    // An old file would keep its access rights, and its readers.
+    match fs::remove_file(path) {
+        Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
+        _ => {}
+    }
+    let file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
+    let group = file.metadata()?.gid();
+    // Only root may give files away. Another user's new file belongs to that user, as in Java.
+    let _ = fchown(&file, Some(model.uid()), Some(model.gid()))
+        .or_else(|_| fchown(&file, None, Some(model.gid())));
+    Ok((file, group))
+}
+
+/// The mode of `model` for a file of `group`. Another group gets no more than everybody.
+fn mode_like(model: &Metadata, group: u32) -> u32 {
+    let mode = model.mode() & 0o777;
+    if group == model.gid() { mode } else { mode & (0o707 | mode << 3) }
 }
 
 impl Disk for RealDisk {
@@ -186,9 +225,11 @@ impl InputFile for RealInput {
     fn next_data(&mut self, offset: u64) -> io::Result<Option<u64>> {
         match seek(&self.0, SeekFrom::Data(offset)) {
             Ok(data) => Ok(Some(data)),
-            Err(rustix::io::Errno::NXIO) => Ok(None),
+            Err(Errno::NXIO) => Ok(None),
             // The file system does not know holes, so everything may be data.
-            Err(rustix::io::Errno::INVAL) => Ok((offset < self.size()?).then_some(offset)),
+            Err(Errno::INVAL | Errno::NOTSUP | Errno::NOSYS) => {
+                Ok((offset < self.size()?).then_some(offset))
+            }
             Err(error) => Err(error.into()),
         }
     }
@@ -222,6 +263,24 @@ mod tests {
         RealDisk.create_dir_all(&deep).unwrap();
         RealDisk.create_dir_all(&deep).unwrap();
         assert!(RealDisk.can_write(&deep));
+    }
+
+    #[test]
+    fn a_new_file_is_open_to_nobody_else() {
+        let dir = tempfile::tempdir().unwrap();
+        let (model, path) = (dir.path().join("model"), dir.path().join("new"));
+        fs::write(&model, "").unwrap();
+        for (mode, other_group) in [(0o640, 0o600), (0o664, 0o644), (0o604, 0o604)] {
+            fs::set_permissions(&model, Permissions::from_mode(mode)).unwrap();
+            let model = fs::metadata(&model).unwrap();
+            assert_eq!(mode_like(&model, model.gid()), mode);
+            assert_eq!(mode_like(&model, model.gid() + 1), other_group);
+        }
+        // Whoever has opened an earlier file of that name sees nothing of the new one.
+        fs::write(&path, "").unwrap();
+        let earlier = File::open(&path).unwrap();
+        create_like(&path, &model).unwrap().write_all_at(b"secret", 0).unwrap();
+        assert_eq!(io::read_to_string(earlier).unwrap(), "");
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! proposal outlives crashes here that make Java forget it.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
 use zabkeeper::client::ClientError;
@@ -11,6 +12,7 @@ use zabkeeper::proto::{Code, Zxid};
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
+use crate::support::tracer::Tracer;
 
 /// The log line of a server that looks for a leader in vain.
 const ALONE: &str = "Notification time out";
@@ -127,6 +129,27 @@ fn members_that_could_not_be_written_survive_in_the_log() {
         cluster.start_node(1);
         let expected = if target == Z { after } else { before };
         assert_eq!(version(&cluster), expected, "{target}: {}", cluster.report());
+    }
+}
+
+/// As on an SMB mount.
+#[test]
+fn files_are_written_where_chmod_is_refused() {
+    if !Tracer::is_possible() {
+        return;
+    }
+    let cluster = start_with_files(Z);
+    let conf = cluster.node(1).conf_path();
+    let _tracer = Tracer::inject(cluster.node(1).pid().unwrap(), "fchmod,fchown:error=EPERM");
+    for mode in [0o640, 0o600] {
+        fs::set_permissions(&conf, fs::Permissions::from_mode(mode)).unwrap();
+        // What a crash has left must not pass on its access rights.
+        fs::write(file(&cluster, 1, ".tmp"), "").unwrap();
+        let name = format!(".dynamic.{:x}", reconfigure(&cluster).unwrap());
+        let is_named = || setting(&cluster, "dynamicConfigFile").filter(|it| it.ends_with(&name));
+        cluster.await_that("zoo.cfg with the new members", is_named);
+        let kept = fs::metadata(&conf).unwrap().permissions().mode() & 0o777;
+        assert_eq!(kept & !mode, 0, "{kept:o}");
     }
 }
 

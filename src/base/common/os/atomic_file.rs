@@ -92,12 +92,14 @@ pub fn write_atomically(
 /// Makes the entries of a directory durable. An empty path is the working directory.
 ///
 /// Some file systems (CIFS, shared folders of virtual machines, some FUSE drivers) cannot sync a
-/// directory. Java never asks them to, and serves there, so that is one warning and no error.
+/// directory, and nobody can sync one without the right to list it. Java never does, and serves
+/// there, so that is one warning and no error.
 pub fn sync_dir(dir: &Path) -> io::Result<()> {
     static WARNING: Once = Once::new();
     let dir = if dir.as_os_str().is_empty() { Path::new(".") } else { dir };
-    let Err(error) = File::open(dir)?.sync_all() else { return Ok(()) };
-    if !matches!(Errno::from_io_error(&error), Some(Errno::INVAL | Errno::NOTSUP | Errno::NOSYS)) {
+    let Err(error) = File::open(dir).and_then(|dir| dir.sync_all()) else { return Ok(()) };
+    let refusals = [Errno::INVAL, Errno::NOTSUP, Errno::NOSYS, Errno::ACCESS, Errno::PERM];
+    if !Errno::from_io_error(&error).is_some_and(|code| refusals.contains(&code)) {
         return Err(error);
     }
     WARNING.call_once(|| {
