@@ -1,5 +1,8 @@
 //! The metrics for Prometheus.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use zabkeeper::client::ZooKeeper;
 use zabkeeper::common::net::reserved_port::Port;
 
 use crate::support::certificates::Certificates;
@@ -7,7 +10,7 @@ use crate::support::http::{request_over_tls, tls_client, try_request};
 use crate::support::metrics_page::{
     PROMETHEUS, check_own_families, check_shape, java_has_provider, request, shape, value,
 };
-use crate::support::peer::{ScenarioRun, op_check, op_create};
+use crate::support::peer::{ScenarioRun, op_check, op_create, op_set};
 use crate::support::server::{Setup, Target, TestServer, targets};
 use crate::support::{TIMEOUT, wait_until};
 
@@ -169,6 +172,38 @@ fn dashboards_for_jmx_exporter_find_their_names() {
         assert_eq!(value(&page, alias), value(&page, name), "{alias}");
     }
     assert_eq!(value(&page, "zookeeper_ticktime"), 500.0);
+}
+
+#[test]
+fn clients_cannot_make_a_family_long() {
+    const QUOTAS: usize = 1200;
+    let (server, port) = start(Target::Zabkeeper, &[]);
+    let mut client = ZooKeeper::connect(server.addr(), 10_000, TIMEOUT).unwrap();
+    for first in (0..QUOTAS).step_by(100) {
+        let ops = (first..first + 100).flat_map(|number| {
+            let top = format!("/{number:04}{}", "x".repeat(500));
+            let limits = format!("/zookeeper/quota{top}/zookeeper_limits");
+            let stats = format!("/zookeeper/quota{top}/zookeeper_stats");
+            [
+                op_create(&top, 0),
+                op_create(&format!("/zookeeper/quota{top}"), 0),
+                op_create(&limits, 0),
+                op_set(&limits, "count=2,bytes=-1", -1),
+                op_create(&stats, 0),
+            ]
+        });
+        client.multi(ops.collect()).unwrap();
+    }
+    let (_, page) = request(port.number(), "GET /metrics");
+    let mut keys = BTreeMap::<&str, BTreeSet<&str>>::new();
+    for (family, rest) in page.lines().filter_map(|line| line.split_once("{key=\"")) {
+        keys.entry(family).or_default().insert(rest.split('"').next().unwrap());
+    }
+    for (family, keys) in &keys {
+        assert!(keys.len() <= 1001 && keys.iter().all(|key| key.len() <= 256), "{family}");
+    }
+    assert_eq!(keys["quota_count_usage_per_namespace"].len(), 1001);
+    assert!(page.contains("quota_count_limit_per_namespace{key=\"other\",} 400.0\n"));
 }
 
 #[test]

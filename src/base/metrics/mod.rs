@@ -28,7 +28,7 @@ pub use recent::RecentQuantiles;
 pub use registry::{GaugeReading, Gauges, Member};
 pub use run::Run;
 pub use server_metrics::{ServerMetrics, is_unknown_to_java};
-pub use sets::{AvgMinMaxSet, CounterSet, KeyedMetric, MetricSet, PercentileSet};
+pub use sets::{AvgMinMaxSet, CounterSet, KeyedMetric, MetricSet, PercentileSet, limit_keys};
 pub use value::MetricValue;
 pub use write_times::{BOUNDS_US, WriteClock, WriteStage, WriteTimes, WriteTotals};
 

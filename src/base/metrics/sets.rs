@@ -10,6 +10,32 @@ use parking_lot::Mutex;
 
 use super::{AvgMinMax, Counter, MetricValue, Percentile};
 
+/// The highest number of separate keys.
+const KEYS_MAX: usize = 1000;
+/// The longest key, in bytes. Longer ones are cut, because clients choose them.
+const KEY_BYTES_MAX: usize = 256;
+/// The key that all further ones share.
+const OTHER: &str = "other";
+
+/// Gives the values of a gauge the limits of a [`MetricSet`]. Values that share a key are added up.
+pub fn limit_keys(values: impl Iterator<Item = (String, i64)>) -> Vec<(String, MetricValue)> {
+    let mut sums: BTreeMap<String, i64> = BTreeMap::new();
+    for (key, value) in values {
+        let key = cut(&key);
+        let key = if sums.len() < KEYS_MAX || sums.contains_key(key) { key } else { OTHER };
+        let sum = sums.entry(key.to_owned()).or_default();
+        *sum = sum.wrapping_add(value);
+    }
+    sums.into_iter().map(|(key, sum)| (key, MetricValue::Integer(sum))).collect()
+}
+
+fn cut(key: &str) -> &str {
+    match key.len() {
+        ..=KEY_BYTES_MAX => key,
+        _ => &key[..key.floor_char_boundary(KEY_BYTES_MAX)],
+    }
+}
+
 /// A metric that can exist per key.
 pub trait KeyedMetric: Default + Send + Sync {
     /// Adds a value or a count.
@@ -100,10 +126,7 @@ impl MetricSet<AvgMinMax> {
 
 impl<M: KeyedMetric> MetricSet<M> {
     /// The highest number of separate keys.
-    pub const KEYS_MAX: usize = 1000;
-
-    /// The longest key, in bytes. Longer ones are cut, because clients choose them.
-    const KEY_BYTES_MAX: usize = 256;
+    pub const KEYS_MAX: usize = KEYS_MAX;
 
     /// Adds a value under `key`.
     pub fn add(&self, key: &str, value: i64) {
@@ -111,10 +134,7 @@ impl<M: KeyedMetric> MetricSet<M> {
     }
 
     fn with(&self, key: &str, use_metric: impl FnOnce(&M)) {
-        let key = match key.len() {
-            ..=Self::KEY_BYTES_MAX => key,
-            _ => &key[..key.floor_char_boundary(Self::KEY_BYTES_MAX)],
-        };
+        let key = cut(key);
         if let Some(metric) = self.table.load().get(key) {
             use_metric(metric);
             return;
@@ -125,7 +145,7 @@ impl<M: KeyedMetric> MetricSet<M> {
     fn grow(&self, key: &str) -> Arc<M> {
         let _growing = self.growing.lock();
         let table = self.table.load();
-        let key = if table.len() < Self::KEYS_MAX { key } else { "other" };
+        let key = if table.len() < Self::KEYS_MAX { key } else { OTHER };
         if let Some(metric) = table.get(key) {
             return Arc::clone(metric);
         }
@@ -193,10 +213,10 @@ mod tests {
     #[test]
     fn number_of_keys_is_bounded() {
         let set = CounterSet::default();
-        let long = "é".repeat(CounterSet::KEY_BYTES_MAX);
+        let long = "é".repeat(KEY_BYTES_MAX);
         set.add(&format!("0{long}"), 1);
         set.add(&format!("0{long}suffix"), 1);
-        let cut = "é".repeat(CounterSet::KEY_BYTES_MAX / 2 - 1);
+        let cut = "é".repeat(KEY_BYTES_MAX / 2 - 1);
         assert!(set.table.load().keys().map(AsRef::as_ref).eq([format!("0{cut}").as_str()]));
         let set = CounterSet::default();
         (0..CounterSet::KEYS_MAX + 5).for_each(|key| set.add(&key.to_string(), 1));

@@ -8,7 +8,7 @@ use rustix::process::{Resource, getrlimit};
 use super::zk_database::ZkDatabase;
 use super::zookeeper_server::ZooKeeperServer;
 use crate::common::os::procfs::Process;
-use crate::metrics::{Gauges, Member, MetricValue};
+use crate::metrics::{Gauges, Member, MetricValue, limit_keys};
 use crate::report::MemoryReport;
 use crate::tree::QuotaUsage;
 
@@ -74,13 +74,9 @@ fn quotas(gauges: &Gauges, db: &Arc<ZkDatabase>) {
         let db = Arc::downgrade(db);
         gauges.register_set(name, move || {
             let Some(db) = db.upgrade() else { return Vec::new() };
-            let usage = db.tree().quota_usage();
-            usage
-                .into_iter()
-                .filter_map(|(namespace, usage)| {
-                    Some((namespace, MetricValue::Integer(read(&usage)?)))
-                })
-                .collect()
+            let usage = db.tree().quota_usage().into_iter();
+            // Any client may make quotas.
+            limit_keys(usage.filter_map(|(namespace, usage)| Some((namespace, read(&usage)?))))
         });
     };
     add("quota_count_limit_per_namespace", |usage| usage.count_limit);
