@@ -87,6 +87,14 @@ fn initialize_and_run(args: impl IntoIterator<Item = String>) -> ExitCode {
     let args: Vec<_> = line.arguments.iter().filter(|arg| !arg.starts_with('-')).cloned().collect();
     let krb5_conf = krb5_conf::set_environment(system);
     logging::init(&LoggingSettings::of_properties(system));
+    // The file may choose the format of the log, so it is read before the first line.
+    let configuration = match &line.refusal {
+        Some(error) => Err(error.clone()),
+        None => Configuration::from_args(&args, system),
+    };
+    if let Ok(configuration) = &configuration {
+        logging::configure(&configuration.server.logging);
+    }
     if let Err(error) = krb5_conf {
         log::warn!("Cannot pass java.security.krb5.conf on to the Kerberos library: {error}");
     }
@@ -95,17 +103,13 @@ fn initialize_and_run(args: impl IntoIterator<Item = String>) -> ExitCode {
         log::info!("Ignoring flags that are for a Java machine: {}", names.join(" "));
     }
     line.log_places();
-    if let Some(error) = &line.refusal {
-        return refuse(error, system);
-    }
-    let configuration = match Configuration::from_args(&args, system) {
+    let configuration = match configuration {
         Ok(configuration) => configuration,
         Err(error) => return refuse(&error, system),
     };
     if let Some(error) = configuration.refused_jvm_properties().first() {
         return refuse(error, system);
     }
-    logging::configure(&configuration.server.logging);
     if let Some(id) = configuration.server_id {
         logging::set_my_id(id);
     }
@@ -152,9 +156,8 @@ fn flag_name(flag: &str) -> &str {
 /// Reports to the log and to standard error why a configuration is refused.
 fn refuse(error: &ConfigError, system: &SystemProperties) -> ExitCode {
     log::error!("{}: {error}", error.headline());
-    logging::flush(); // So that the order is kept where both go to one file.
     if let Some(line) = error.stderr_line() {
-        eprintln!("{line}: {error}");
+        logging::write_to_stderr(&format!("{line}: {error}"));
     }
     // The file may be unreadable, so only the command line can have switched it on.
     let audit = AuditSettings::of_properties(system);

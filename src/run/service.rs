@@ -48,8 +48,7 @@ impl ServerListener for MainListener {
 /// Prints the reason why the server does not start, to the log and to standard error.
 fn print_failure(error: &str) {
     log::error!("{error}");
-    logging::flush(); // So that the order is kept where both go to one file.
-    eprintln!("{error}");
+    logging::write_to_stderr(error);
 }
 
 /// Opens the audit log, if it is on.

@@ -26,7 +26,7 @@ pub(super) fn take() -> io::Result<Signals> {
 pub(super) fn serve(signal: i32, audit: Option<&ZkAuditProvider>) -> bool {
     match signal {
         SIGTERM | SIGINT => return false,
-        SIGQUIT => logging::write_block(&thread_dump()),
+        SIGQUIT => logging::write_block(log::Level::Info, &thread_dump()),
         SIGHUP => {
             if let Some(audit) = audit {
                 audit.reopen();

@@ -60,7 +60,6 @@ fn a_full_log_is_renamed_and_its_lines_can_be_json() {
     let conf = ["log.maxfilesize=1KB", "log.maxbackupindex=2", "log.format=json"];
     let server = start(&conf);
     let path = |name: &str| server.dir().join(name);
-    // Java's lines before the configuration is read, then JSON.
     wait_until(TIMEOUT, || path("server.log.2").exists().then_some(())).expect("two old files");
     // A name is missing for a moment while the server renames its files.
     let read = |name| wait_until(TIMEOUT, || fs::read_to_string(path(name)).ok()).expect(name);
@@ -74,6 +73,30 @@ fn a_full_log_is_renamed_and_its_lines_can_be_json() {
         assert!(line["time"].is_string() && line["message"].is_string(), "{line}");
     }
     assert!(!path("server.log.3").exists());
+}
+
+#[test]
+fn a_json_log_has_no_plain_line() {
+    // Flags have a line before those of the configuration.
+    let setup = Setup::new(&["log.format=json", "audit.enable=true"], &["zookeeper.snapCount=99"]);
+    let mut server = TestServer::start(Target::Zabkeeper, &setup);
+    signal(&server, Signal::QUIT);
+    await_log(&server, "Full thread dump");
+    server.stop();
+    // A start that fails writes to standard error, too, which goes to the same file.
+    server.setup_mut().properties.push("java.security.auth.login.config=/no/such/file".to_owned());
+    server.try_restart().unwrap_err();
+    server.setup_mut().conf.push("tickTime=soon".to_owned());
+    server.setup_mut().properties.push("zookeeper.log.format=json".to_owned());
+    server.try_restart().unwrap_err();
+    let message = |line: &str| {
+        let object = serde_json::from_str::<serde_json::Value>(line).expect(line);
+        object["message"].as_str().expect(line).to_owned()
+    };
+    let messages: Vec<String> = server.log().lines().map(message).collect();
+    for text in ["\n\"SyncThread:0\" nid=", "/no/such/file", "soon"] {
+        assert!(messages.iter().any(|one| one.contains(text)), "{text}: {messages:#?}");
+    }
 }
 
 #[test]

@@ -10,7 +10,7 @@
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::fs::{File, OpenOptions};
 use std::io::Write;
-use std::panic::{PanicHookInfo, set_hook};
+use std::panic::{Location, PanicHookInfo, set_hook};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -203,11 +203,33 @@ fn missing_lines(count: u64) -> String {
 }
 
 /// Writes several lines in one piece, whatever the level of the log. The caller has to escape them.
-pub fn write_block(text: &str) {
+/// In a JSON log they are the message of one object.
+#[track_caller]
+pub fn write_block(level: Level, text: &str) {
+    let text = in_format(level, text);
     match WRITER.get() {
         Some(Some(writer)) => writer.put(text.as_bytes()),
         _ => print!("{text}"),
     }
+}
+
+/// Writes an error to standard error, after the lines of the log: both may go to one file.
+#[track_caller]
+pub fn write_to_stderr(text: &str) {
+    flush();
+    eprint!("{}", in_format(Level::Error, &format!("{text}\n")));
+}
+
+/// Plain lines as they are, or as one object if the log is JSON.
+#[track_caller]
+fn in_format(level: Level, text: &str) -> String {
+    if !IS_JSON.load(Ordering::Relaxed) {
+        return text.to_owned();
+    }
+    let (place, args) = (Location::caller(), format_args!("{}", text.trim_end()));
+    let mut record = Record::builder();
+    record.level(level).file(Some(place.file())).line(Some(place.line())).args(args);
+    line(&record.build(), std::thread::current().name().unwrap_or("?"))
 }
 
 /// Waits until all lines are written. Call it before the process ends. If nobody reads the log, it
@@ -223,7 +245,7 @@ fn log_panic(info: &PanicHookInfo<'_>) {
     log::error!("{info}");
     let backtrace = Backtrace::capture();
     if backtrace.status() == BacktraceStatus::Captured {
-        write_block(&format!("{backtrace}\n"));
+        write_block(Level::Error, &format!("{backtrace}\n"));
     }
     flush();
 }
