@@ -30,6 +30,7 @@ pub mod kerberos;
 pub mod metrics_page;
 pub mod peer;
 pub mod pipelines;
+pub mod quorum_auth;
 pub mod server;
 pub mod shell;
 pub mod skip;
