@@ -7,9 +7,15 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use zabkeeper::client::ZooKeeper;
+use zabkeeper::proto::OpCode;
+use zabkeeper::proto::messages::{GetSaslRequest, SetSaslResponse};
 
+use super::servers::{MODULE, PROVIDER, properties};
 use super::{client, in_realm, server, with_keys};
+use crate::support::TIMEOUT;
 use crate::support::kerberos::Realm;
+use crate::support::quorum_auth::Leader;
 use crate::support::server::java_home;
 
 /// A running `GssapiPeer`.
@@ -116,5 +122,49 @@ fn a_java_server_knows_our_client() {
         assert!(client.is_complete());
         assert_eq!(java.read(), Ok(Vec::new()));
         assert_eq!(java.read(), Err("kim/h.test@ZAB.TEST".to_owned()));
+    });
+}
+
+/// CVE-2026-100252: a client got the authorization id that it asked for.
+#[test]
+fn cve_2026_100252_nobody_chooses_an_id_with_gssapi() {
+    const MEMBER: &str = "zkquorum/127.0.0.1@ZAB.TEST";
+    if java_home().is_none() {
+        return;
+    }
+    in_realm("", |realm| {
+        let (keys, login) = (with_keys(realm, "zookeeper/localhost"), realm.dir().join("all.jaas"));
+        let section = |name| format!("{name} {{ {MODULE} required {keys}; }};");
+        fs::write(&login, ["Server", "QuorumServer", "QuorumLearner"].map(section).concat())
+            .unwrap();
+        let properties = properties(realm, &login);
+        let leader = Leader::start(&[PROVIDER], &properties.each_ref().map(String::as_str));
+        let start = |principal, wanted| {
+            let arguments = ["client", "zookeeper", "localhost", "false", wanted];
+            JavaPeer::start(realm, principal, true, &arguments)
+        };
+
+        let mut java = start("mal", "super@ZAB.TEST");
+        let mut token = java.read();
+        let mut session = ZooKeeper::connect(leader.server.addr(), 10_000, TIMEOUT).unwrap();
+        while let Ok(bytes) = token {
+            let request = GetSaslRequest { token: Some(bytes.into()) };
+            let reply = session.raw().call(1, OpCode::Sasl, &request).unwrap();
+            if let Some(challenge) = reply.decode::<SetSaslResponse>().unwrap().token {
+                java.write(&challenge);
+            }
+            token = java.read();
+        }
+        let ids: Vec<_> = session.who_am_i().unwrap().into_iter().map(|id| id.user).collect();
+        assert!(ids.len() == 2 && ids.contains(&"mal@ZAB.TEST".to_owned()), "{ids:?}");
+
+        for (principal, expected) in [("zkquorum/elsewhere.test", false), (MEMBER, true)] {
+            let mut java = start(principal, MEMBER);
+            let is_accepted = leader.accepts(java.read().unwrap(), |challenge| {
+                java.write(challenge);
+                java.read().unwrap()
+            });
+            assert_eq!(is_accepted, expected, "{principal}: {}", leader.server.log_tail());
+        }
     });
 }

@@ -14,12 +14,13 @@ use crate::support::wire::{Received, parse_packet};
 use crate::support::{TIMEOUT, wait_until};
 use crate::{PLAIN, scenario};
 
-const LOGIN: &str = concat!(
+pub const LOGIN: &str = concat!(
     "java.security.auth.login.config=",
     env!("CARGO_MANIFEST_DIR"),
     "/tests/support/jaas.conf"
 );
-const PROVIDER: &str = "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
+pub const PROVIDER: &str =
+    "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
 
 static SASL: Flavor = Flavor::new(
     &[PROVIDER, "superUser=admin", "superUser.2=li", "letAnySaslUserDoX=anybody"],
@@ -29,19 +30,21 @@ static KEEPS_FAILED: Flavor = Flavor::new(&["allowSaslFailedClients=true"], &[LO
 static ENFORCED: Flavor = Flavor::bare(&[PROVIDER, "sessionRequireClientSASLAuth=true"], &[LOGIN]);
 
 /// A response of a client.
-struct Response<'a> {
-    user: &'a str,
+pub struct Response<'a> {
+    pub user: &'a str,
     /// As it goes into the hash.
-    password: &'a [u8],
-    uri: &'a str,
-    authzid: Option<&'a str>,
+    pub password: &'a [u8],
+    pub realm: &'a str,
+    pub uri: &'a str,
+    pub authzid: Option<&'a str>,
     /// A last change of the text, which no hash covers.
-    change: (&'a str, &'a str),
+    pub change: (&'a str, &'a str),
 }
 
-const BOB: Response<'_> = Response {
+pub const BOB: Response<'_> = Response {
     user: "bob",
     password: b"bob's secret",
+    realm: "zk-sasl-md5",
     uri: "zookeeper/zk-sasl-md5",
     authzid: None,
     change: ("", ""),
@@ -52,9 +55,9 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 impl Response<'_> {
-    fn text(&self, nonce: &str) -> String {
-        let Response { user, uri, .. } = self;
-        let secret = Md5::digest([user.as_bytes(), b"zk-sasl-md5", self.password].join(&b':'));
+    pub fn text(&self, nonce: &str) -> String {
+        let Response { user, realm, uri, .. } = self;
+        let secret = Md5::digest([user.as_bytes(), realm.as_bytes(), self.password].join(&b':'));
         let mut session = [&secret, nonce.as_bytes(), b"c"].join(&b':');
         let authzid = self.authzid.map(|id| format!(",authzid=\"{id}\"")).unwrap_or_default();
         if let Some(id) = self.authzid {
@@ -63,7 +66,7 @@ impl Response<'_> {
         let target = hex(format!("AUTHENTICATE:{uri}").as_bytes());
         let proof = format!("{}:{nonce}:00000001:c:auth:{target}", hex(&session));
         format!(
-            "username=\"{user}\",realm=\"zk-sasl-md5\",nonce=\"{nonce}\",nc=00000001,cnonce=\"c\",\
+            "username=\"{user}\",realm=\"{realm}\",nonce=\"{nonce}\",nc=00000001,cnonce=\"c\",\
              digest-uri=\"{uri}\",response={},qop=auth,charset=utf-8{authzid}",
             hex(proof.as_bytes())
         )
@@ -96,12 +99,12 @@ fn step(s: &ScenarioRun<'_>, peer: &mut Peer, token: Option<&[u8]>) -> Option<St
     token
 }
 
-fn nonce(challenge: &str) -> Option<&str> {
+pub fn nonce(challenge: &str) -> Option<&str> {
     challenge.split_once("nonce=\"")?.1.split('"').next()
 }
 
 /// A whole exchange.
-fn log_in(s: &ScenarioRun<'_>, peer: &mut Peer, response: &Response<'_>) {
+pub fn log_in(s: &ScenarioRun<'_>, peer: &mut Peer, response: &Response<'_>) {
     let challenge = step(s, peer, Some(b"")).unwrap();
     step(s, peer, Some(response.text(nonce(&challenge).unwrap()).as_bytes()));
 }

@@ -15,7 +15,7 @@ import javax.security.sasl.SaslServer;
  * One side of the JDK's GSSAPI exchange, made as ZooKeeper makes it. Tokens are lines in Base64
  * on standard input and output. The last line is "done" with the authorization id of the client.
  *
- * Usage: GssapiPeer client SERVICE HOST MUTUAL | GssapiPeer server SERVICE HOST
+ * Usage: GssapiPeer client SERVICE HOST MUTUAL [AUTHORIZATION_ID] | GssapiPeer server SERVICE HOST
  */
 public class GssapiPeer {
     static final BufferedReader in = new BufferedReader(new InputStreamReader(System.in));
@@ -28,8 +28,9 @@ public class GssapiPeer {
         System.out.println(token == null ? "" : Base64.getEncoder().encodeToString(token));
     }
 
-    static void client(Subject subject, String service, String host, String mutual) throws Exception {
-        String name = subject.getPrincipals().iterator().next().getName();
+    static void client(Subject subject, String[] args) throws Exception {
+        String service = args[1], host = args[2], mutual = args[3];
+        String name = args.length > 4 ? args[4] : subject.getPrincipals().iterator().next().getName();
         Map<String, String> properties = Map.of(Sasl.SERVER_AUTH, mutual);
         SaslClient client =
             Sasl.createSaslClient(new String[] {"GSSAPI"}, name, service, host, properties, null);
@@ -57,7 +58,7 @@ public class GssapiPeer {
         login.login();
         Subject.doAs(login.getSubject(), (PrivilegedExceptionAction<Void>) () -> {
             if (args[0].equals("client")) {
-                client(login.getSubject(), args[1], args[2], args[3]);
+                client(login.getSubject(), args);
             } else {
                 server(args[1], args[2]);
             }
