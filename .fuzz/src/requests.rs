@@ -297,7 +297,7 @@ pub fn run(choices: &[u8], lag: usize) -> Outcome {
                 session,
                 auth,
                 watcher: 1,
-                limits: ReplyLimits::new(1 << 20),
+                limits: ReplyLimits { multi: 1 << 20, listing: 4 << 20, ..ReplyLimits::default() },
                 watches_set: 0,
                 children: None,
             };

@@ -203,8 +203,9 @@ pub const TABLE: &[Deliberate] = &[
                  Like Java 3.9.7, zabkeeper answers BADARGUMENTS to one with more than \
                  multiRead.maxOps operations (1000), or more than multiRead.maxResponseBytes of \
                  data and names (64 MiB).",
+        scenario: "malformed/long_multi_read",
         matches: multi_read_beyond_limits,
-        ..UNSHOWN
+        ..SHOWN
     },
     Deliberate {
         id: "long-replies",

@@ -6,9 +6,9 @@ use crate::compare::launch::flavor::{Flavor, PLAIN};
 use crate::compare::script::{Action, Hello, Request, Script, Step};
 use crate::jute::{Jute, OutputExt};
 use crate::proto::messages::{
-    CreateRequest, DeleteRequest, GetAclRequest, SetAclRequest, SyncRequest,
+    CreateRequest, DeleteRequest, GetAclRequest, GetDataRequest, SetAclRequest, SyncRequest,
 };
-use crate::proto::multi::MultiHeader;
+use crate::proto::multi::{MultiHeader, MultiOp, MultiOperationRecord};
 use crate::proto::{Acl, OpCode, SessionId};
 
 /// The description of the group.
@@ -48,6 +48,7 @@ pub fn all() -> Vec<Scenario> {
     let mut all = vec![
         first_packets(),
         long_first_packet(),
+        long_multi_read(),
         connections_that_end_early(),
         frames_without_a_header(),
         undecodable_auth_and_sasl(),
@@ -189,6 +190,19 @@ fn long_first_packet() -> Scenario {
         s.throw(&frame(&connect.to_bytes()), false);
     }
     scenario("long_first_packet", s.script)
+}
+
+/// The most operations that `multiRead.maxOps` allows, and one more.
+fn long_multi_read() -> Scenario {
+    let mut s = MalformedScriptBuilder::default();
+    let who = s.begin();
+    s.step(&who, Action::Open(Hello::new(5000)));
+    let get = MultiOp::GetData(GetDataRequest { path: "/t/missing".into(), watch: false });
+    for count in [1000, 1001] {
+        let ops = vec![get.clone(); count];
+        s.script.steps.push(Step::send(&who, Request::MultiRead(MultiOperationRecord { ops })));
+    }
+    scenario("long_multi_read", s.script)
 }
 
 #[expect(clippy::indexing_slicing, reason = "a connect request has 45 bytes")]
