@@ -177,14 +177,16 @@ impl TxnLogToolkit<'_> {
             copy.write(&header.to_bytes())?;
         }
         let mut repairs = Repairs::default();
-        let (mut count, mut last_zxid) = (0u64, Zxid::NONE);
+        // Only whole records tell their zxids, and a cut of the log ends at its first wrong checksum.
+        let (mut count, mut last_zxid, mut before_damage) = (0u64, Zxid::NONE, Zxid::NONE);
+        let mut is_damaged = false;
         let mut bytes = Vec::new();
         while let Some(record) =
-            records.next_record().map_err(|error| self.lost(error, last_zxid))?
+            records.next_record().map_err(|error| self.lost(error, before_damage))?
         {
             let checksum = self.examine(&record, last_zxid, &mut repairs, out, answers)?;
             if !record.has_trailer {
-                return Err(self.lost("Last transaction was partial.", last_zxid));
+                return Err(self.lost("Last transaction was partial.", before_damage));
             }
             if let Some(copy) = &mut copy {
                 bytes.clear();
@@ -193,8 +195,12 @@ impl TxnLogToolkit<'_> {
             } else if out.is_closed() {
                 return Ok(ExitCode::ExecutionFinished);
             }
-            if let Ok(header) = TxnHeader::decode(&mut Input::unbounded(record.payload)) {
+            is_damaged |= !record.is_sound();
+            if record.is_sound()
+                && let Ok(header) = TxnHeader::decode(&mut Input::unbounded(record.payload))
+            {
                 last_zxid = header.zxid;
+                before_damage = if is_damaged { before_damage } else { last_zxid };
             }
             count += 1;
         }
@@ -209,7 +215,7 @@ impl TxnLogToolkit<'_> {
             if let Some(offset) = rest {
                 out.flush();
                 eprintln!(
-                    "It ends with zxid 0x{:x}. There is more data at offset {offset}, after a gap: remains of a crash, or lost transactions.",
+                    "Its last undamaged transaction is 0x{:x}. There is more data at offset {offset}, after a gap: remains of a crash, or lost transactions.",
                     last_zxid.0
                 );
             }

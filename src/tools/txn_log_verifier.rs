@@ -13,7 +13,7 @@ use crate::common::progress::Progress;
 use crate::jute::{Input, Jute, JuteError};
 use crate::persistence::disk::Disk;
 use crate::persistence::real_disk::RealDisk;
-use crate::persistence::{ScanError, TxnLogIterator};
+use crate::persistence::{ScanError, TxnLogIterator, describe_position};
 use crate::proto::{Txn, TxnHeader, Zxid};
 
 /// Prints the damage. The exit code is 0 if a server would start.
@@ -58,7 +58,9 @@ pub(super) fn verify(log: &Path, out: &mut Output) -> Result<ExitCode, ToolError
 fn list_damage(log: &Path, out: &mut Output) -> Result<(), ToolError> {
     let (mut records, _) = open_log(log, false)?;
     let name = log.display().to_string();
-    let (mut wrong, mut last_zxid) = (0u64, Zxid::NONE);
+    // Only whole records tell their zxids, and a cut ends at the first wrong checksum.
+    let (mut wrong, mut last_whole, mut before_damage) = (0u64, Zxid::NONE, Zxid::NONE);
+    let mut due = None;
     let broken = loop {
         let record = match records.next_record() {
             Ok(Some(record)) => record,
@@ -72,11 +74,23 @@ fn list_damage(log: &Path, out: &mut Output) -> Result<(), ToolError> {
             Ok(_) => break Some(format!("offset {offset}: a record without its end")),
             Err(error) => break Some(format!("offset {offset}: unreadable: {error}")),
         };
-        if !is_sound {
-            wrong += 1;
-            out.println(format_args!("offset {offset}: zxid 0x{:x}: wrong checksum", zxid.0));
+        if is_sound {
+            (last_whole, due) = (zxid, Some(zxid.next()));
+            before_damage = if wrong == 0 { zxid } else { before_damage };
+            continue;
         }
-        last_zxid = zxid;
+        wrong += 1;
+        out.println(format_args!(
+            "offset {offset}: {}",
+            match due == Some(zxid) {
+                true => format!("zxid {zxid}: wrong checksum"),
+                false => format!(
+                    "{}: wrong checksum. It claims zxid {zxid}, which may be the damage",
+                    describe_position(last_whole)
+                ),
+            }
+        ));
+        due = due.map(Zxid::next);
     };
     records.progress.clear();
     if wrong > 0 {
@@ -85,7 +99,7 @@ fn list_damage(log: &Path, out: &mut Output) -> Result<(), ToolError> {
         ));
     }
     if let Some(broken) = broken {
-        out.println(format_args!("{broken}\n{}", chop_hint(&name, last_zxid)));
+        out.println(format_args!("{broken}\n{}", chop_hint(&name, before_damage)));
     } else if wrong == 0 {
         out.println(format_args!(
             "To see the right repair, run zabkeeper doctor with the server's zoo.cfg or dataDir"

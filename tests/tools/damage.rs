@@ -74,6 +74,23 @@ fn verify_names_the_damage_and_the_command_that_repairs_it() {
 }
 
 #[test]
+fn no_advice_takes_a_zxid_from_a_damaged_record() {
+    let mut damaged = log();
+    let offsets = records(&damaged);
+    damaged[offsets[4] + 25] ^= 1;
+    damaged[offsets[5] + 8] = 0x70;
+    let dir = directory(&vec![("log.1".to_owned(), damaged)]);
+    let verified = tool(dir.path(), "txn-log-toolkit --verify log.1");
+    assert!(verified.stdout.contains("after zxid 0x4: wrong checksum. It claims"), "{verified:?}");
+    let repaired = tool(dir.path(), "txn-log-toolkit -r -y log.1");
+    for text in [verified.stdout, repaired.stderr] {
+        assert!(text.contains("-c -z 0x4 log.1"), "{text}");
+    }
+    tool(dir.path(), "txn-log-toolkit -c -z 0x4 log.1");
+    assert_eq!(tool(dir.path(), "txn-log-toolkit --verify log.1.chopped4").code, 0);
+}
+
+#[test]
 fn a_log_can_be_cut_in_front_of_its_damage() {
     let sound = log();
     let offset = records(&sound)[5];
@@ -100,7 +117,7 @@ fn only_finished_copies_have_a_name() {
     let unanswered = told(zabkeeper(dir.path(), &run("txn-log-toolkit -r log.1").typing("yes")));
     assert!(unanswered.code == 1 && unanswered.stderr.contains("-y"), "{unanswered:?}");
     let lost = tool(dir.path(), "txn-log-toolkit -r -y log.2");
-    assert!(lost.code == 1 && lost.stderr.contains("-c -z 0x6 log.2"), "{lost:?}");
+    assert!(lost.code == 1 && lost.stderr.contains("-c -z 0x1 log.2"), "{lost:?}");
     let absent = tool(dir.path(), "txn-log-toolkit -c -z 99 log.1");
     assert!(absent.stdout.contains("Got exception: "), "{absent:?}");
     assert_eq!(names(dir.path()), ["log.1", "log.2"]);
@@ -145,7 +162,7 @@ fn a_repair_tells_of_transactions_that_it_cannot_reach() {
     let dir = directory(&vec![("log.1".to_owned(), damaged)]);
     let told = tool(dir.path(), "txn-log-toolkit -r -y log.1");
     assert!(told.stdout.contains("EOF reached after 5 txns."), "{told:?}");
-    assert!(told.stderr.contains("ends with zxid 0x5. There is more data"), "{told:?}");
+    assert!(told.stderr.contains("undamaged transaction is 0x5. There is more data"), "{told:?}");
 }
 
 /// Bytes all over a log and a snapshot turned, each tool: an answer, never a crash. The process has

@@ -272,11 +272,21 @@ impl Members<'_> {
         among.iter().map(|index| self.servers[*index].trial.reached).fold(Zxid(0), Zxid::max)
     }
 
-    /// A member that shows later transactions. Nothing in the files of another ensemble was
+    /// Whether a member may have later transactions than all of these. The zxid of a damaged last
+    /// record is not known, so it counts as later if it may be of an epoch that none of them knows.
+    fn shows_more(&self, index: usize, among: &BTreeSet<usize>) -> bool {
+        let server = &self.servers[index];
+        let is_unknown =
+            |epoch| !among.iter().any(|other| self.servers[*other].has_accepted(epoch));
+        server.last_seen() > self.reached(among)
+            || server.epoch_of_damaged_end().is_some_and(is_unknown)
+    }
+
+    /// A member that shows later transactions than these. Nothing in the files of another ensemble was
     /// acknowledged here.
-    fn later_than(&self, reached: Zxid) -> Option<usize> {
+    fn later_than(&self, among: &BTreeSet<usize>) -> Option<usize> {
         let mut own = (0..self.servers.len()).filter(|index| !self.foreign.contains(index));
-        own.find(|index| self.servers[*index].last_seen() > reached)
+        own.find(|index| self.shows_more(*index, among))
     }
 
     fn is_new(&self) -> bool {
@@ -286,8 +296,8 @@ impl Members<'_> {
     /// Whether the others have everything of this ensemble that the member may have.
     fn is_replaceable(&self, index: usize) -> bool {
         let (server, rest) = (&self.servers[index], self.sound_without(index));
-        let has_no_more = server.last_seen() <= self.reached(&rest)
-            && server.contents.unread.with_data.is_empty();
+        let has_no_more =
+            !self.shows_more(index, &rest) && server.contents.unread.with_data.is_empty();
         self.undecided.is_empty()
             && self.quorum.is_in(&rest)
             && (has_no_more || self.foreign.contains(&index))
@@ -304,9 +314,9 @@ impl Members<'_> {
         let lacks_disk =
             |server: &Server| server.last_seen() > Zxid(0) && !server.place.log_dir().exists();
         let is_settled = self.undecided.is_empty() && !self.servers.iter().any(lacks_disk);
-        let best =
-            newest.filter(|best| *best != index && is_settled).map(|best| &self.servers[best]);
-        let best = best.filter(|best| self.later_than(best.trial.reached).is_none());
+        let has_all = |best: &usize| self.later_than(&BTreeSet::from([*best])).is_none();
+        let best = newest.filter(|best| *best != index && is_settled).filter(has_all);
+        let best = best.map(|best| &self.servers[best]);
         Others::TooFew(best.map(|best| CopySourceMember {
             name: best.place.name(),
             dirs: best.place.version_dirs(),
@@ -314,7 +324,7 @@ impl Members<'_> {
     }
 
     fn coverage(&self) -> QuorumCoverage {
-        match self.later_than(self.reached(&self.sound)) {
+        match self.later_than(&self.sound) {
             _ if self.is_new() => QuorumCoverage::NoData,
             _ if !self.undecided.is_empty() => QuorumCoverage::Contradiction,
             _ if !self.quorum.is_known() => QuorumCoverage::UnknownMembers,

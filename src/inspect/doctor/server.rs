@@ -124,6 +124,12 @@ impl Server {
         }
     }
 
+    /// The latest epoch that a damaged record at the end of its logs may have begun.
+    pub(super) fn epoch_of_damaged_end(&self) -> Option<Epoch> {
+        let newest = self.contents.logs.last();
+        self.trial.stored_epoch().filter(|_| newest.is_some_and(|log| log.ends_in_damage))
+    }
+
     /// Whether it has accepted this epoch, as far as is known. A running server may have done so since
     /// its files were read, so this checks again.
     pub(super) fn has_accepted(&self, epoch: Epoch) -> bool {

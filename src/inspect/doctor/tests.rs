@@ -4,6 +4,7 @@
 
 mod alone;
 mod directory;
+mod flipped_bits;
 mod members;
 mod names;
 mod rest;

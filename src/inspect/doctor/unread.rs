@@ -144,10 +144,8 @@ pub(super) fn is_backup_folder(dir: &Path) -> bool {
     })
 }
 
-/// Damage may have changed the zxid of the first record. Then the later records do not continue it.
 fn has_wrong_name(log: &LogSurvey) -> bool {
-    let is_continued = log.txns > 1 && log.last.0.abs_diff(log.first.0) == log.txns - 1;
-    log.txns > 0 && log.first != log.file.zxid && (log.wrong_checksums == 0 || is_continued)
+    log.txns > 0 && log.first != log.file.zxid
 }
 
 /// Reads a file as a log, whatever its name.

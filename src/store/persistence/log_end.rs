@@ -198,6 +198,14 @@ impl LogReader {
         Ok(false)
     }
 
+    /// Whether the record at `self.offset` is whole except for its length.
+    pub(super) fn is_length_wrong(&mut self) -> Result<bool, PersistenceError> {
+        let start = self.offset;
+        let head = RecordHead::parse(self.bytes(start, RECORD_HEAD_BYTES)?);
+        let (Some(head), Some(end)) = (head, self.content_end(start)?) else { return Ok(false) };
+        self.has_wrong_length(start + RECORD_HEAD_BYTES as u64, &head, end)
+    }
+
     /// Whether the record whose payload begins at `payload` is whole except for its length. Its
     /// parts show where it ends.
     fn has_wrong_length(

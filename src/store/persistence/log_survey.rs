@@ -1,6 +1,9 @@
 //! Reads one log for an operator, and reports its transactions and its damage. A server stops at
 //! the first damage. This survey continues after records whose checksum alone is wrong, because
 //! such a log can be repaired.
+//!
+//! Any field of such a record may be the damaged one. So its zxid is taken from its place: it follows
+//! the record before it, or has the zxid in the file's name.
 
 use std::path::Path;
 
@@ -25,18 +28,22 @@ pub struct LogSurvey {
     pub txns: u64,
     /// The first transaction; `Zxid::NONE` if there is none.
     pub first: Zxid,
-    /// The highest one; `Zxid::NONE` if there is none.
+    /// The highest one; `Zxid::NONE` if there is none. If the last record is damaged, the lowest zxid
+    /// that it can have had.
     pub last: Zxid,
     /// The number of records whose checksum alone is wrong.
     pub wrong_checksums: u64,
-    /// The highest transaction of those; `Zxid::NONE` if there is none.
+    /// The highest zxid that one of those may have had, or would have with a new checksum;
+    /// `Zxid::NONE` if there is none, `Zxid(i64::MAX)` if nothing limits it.
     pub last_wrong: Zxid,
+    /// Whether the last record is damaged. It may have begun a later epoch than `last` says.
+    pub ends_in_damage: bool,
     /// The offset of the remains of a crash, which a server cuts off.
     pub torn_at: Option<u64>,
     /// Damage that a new checksum does not repair: the first of it. It ends the readable part, except
     /// for a [`Record`](PersistenceError::Record) that is whole, but has no transaction.
     pub damage: Option<PersistenceError>,
-    /// The highest transaction in a whole record after that damage; `Zxid::NONE` if there is none.
+    /// The highest transaction at or after that damage; `Zxid::NONE` if none can be found.
     /// `Zxid(i64::MAX)`: the search would take too long.
     pub last_hidden: Zxid,
 }
@@ -68,20 +75,30 @@ pub fn survey_log(disk: &dyn Disk, file: &ZxidFile, is_newest: bool) -> LogSurve
         last: Zxid::NONE,
         wrong_checksums: 0,
         last_wrong: Zxid::NONE,
+        ends_in_damage: false,
         torn_at: None,
         damage: None,
         last_hidden: Zxid::NONE,
     };
-    let mut end = 0;
+    let (mut end, mut damaged) = (0, None);
     let read = LogReader::open(disk, file.clone(), Zxid(0), is_newest).and_then(|mut reader| {
-        let read = survey.read(&mut reader);
+        let mut wrong = None;
+        let read = survey.read(&mut reader, &mut wrong);
+        if let Some(wrong) = wrong {
+            survey.end_with(&wrong, reader.last_zxid);
+        }
         end = reader.offset;
+        // Other bytes than a record do not have the very zxid that is due here.
+        let due = reader.next_zxid();
+        damaged = claimed_zxid(&mut reader).ok().flatten().filter(|zxid| *zxid == due);
         read
     });
     if let Err(error) = read {
         survey.damage.get_or_insert(error);
         // If the system cannot read the rest, nothing is known about it.
-        survey.last_hidden = last_hidden(disk, file, end).unwrap_or(Zxid::NONE);
+        let whole = last_hidden(disk, file, end).unwrap_or(Zxid::NONE);
+        survey.ends_in_damage = whole == Zxid::NONE;
+        survey.last_hidden = whole.max(damaged.unwrap_or(Zxid::NONE));
     }
     survey
 }
@@ -115,8 +132,22 @@ fn last_hidden(disk: &dyn Disk, file: &ZxidFile, from: u64) -> Result<Zxid, Pers
     Ok(last)
 }
 
+/// Records with wrong checksums, each right after the other.
+struct WrongRecords {
+    count: i64,
+    /// The zxid in the first one.
+    first_claimed: Zxid,
+    /// Whether each has the zxid that is due in its place.
+    is_in_order: bool,
+}
+
 impl LogSurvey {
-    fn read(&mut self, reader: &mut LogReader) -> Result<(), PersistenceError> {
+    /// Leaves the records with wrong checksums that no whole one follows in `wrong`.
+    fn read(
+        &mut self,
+        reader: &mut LogReader,
+        wrong: &mut Option<WrongRecords>,
+    ) -> Result<(), PersistenceError> {
         self.bytes = reader.size;
         while !reader.is_torn && reader.offset >= FILE_HEADER_BYTES && !reader.is_at_horizon() {
             let start = reader.offset;
@@ -129,7 +160,11 @@ impl LogSurvey {
                     source,
                 })?;
                 self.check_content(&reader.path, start, bytes);
+                if let Some(wrong) = wrong.take() {
+                    self.place_before(&wrong, header.zxid);
+                }
                 self.count(header.zxid);
+                self.last = self.last.max(header.zxid);
                 reader.last_zxid = header.zxid;
                 reader.offset += (RECORD_HEAD_BYTES + payload.len() + 1) as u64;
                 continue;
@@ -140,18 +175,25 @@ impl LogSurvey {
             if matches!(verdict, Ok(false)) {
                 continue;
             }
-            let is_wrong = matches!(&verdict, Err(PersistenceError::DamagedLog { .. }));
+            // A wrong length may lead to the end of a later record.
+            let is_wrong = matches!(&verdict, Err(PersistenceError::DamagedLog { .. }))
+                && !reader.is_length_wrong()?;
             let frame = if is_wrong || self.wrong_checksums > 0 { frame_at(reader)? } else { None };
             match frame {
-                Some((zxid, end)) => {
+                Some((claimed, end)) => {
                     let path = reader.path.clone();
                     let record = reader.bytes(start, (end - start) as usize)?;
                     let payload = record.get(RECORD_HEAD_BYTES..record.len().saturating_sub(1));
                     self.check_content(&path, start, payload.unwrap_or_default());
-                    self.count(zxid);
+                    let due = reader.next_zxid();
+                    let new = WrongRecords { count: 0, first_claimed: claimed, is_in_order: true };
+                    let wrong = wrong.get_or_insert(new);
+                    wrong.count += 1;
+                    wrong.is_in_order &= claimed == due;
+                    self.count(due);
                     self.wrong_checksums += 1;
-                    self.last_wrong = self.last_wrong.max(zxid);
-                    reader.last_zxid = zxid;
+                    self.last_wrong = self.last_wrong.max(claimed);
+                    reader.last_zxid = due;
                     reader.offset = end;
                 }
                 None => {
@@ -179,26 +221,46 @@ impl LogSurvey {
             self.first = zxid;
         }
         self.txns += 1;
-        self.last = self.last.max(zxid);
+    }
+
+    /// The whole record of `next` follows these.
+    fn place_before(&mut self, wrong: &WrongRecords, next: Zxid) {
+        if wrong.is_in_order {
+            return;
+        }
+        self.last_wrong = self.last_wrong.max(Zxid(next.0.saturating_sub(1)));
+        // If the whole record confirms the first zxid, the file's name is what is wrong.
+        let are_first = self.txns == wrong.count.unsigned_abs();
+        if are_first && next.0.checked_sub(wrong.count) == Some(wrong.first_claimed.0) {
+            self.first = wrong.first_claimed;
+        }
+    }
+
+    /// No whole record follows these. `due` is the zxid of the last one's place.
+    fn end_with(&mut self, wrong: &WrongRecords, due: Zxid) {
+        self.last = self.last.max(due);
+        self.ends_in_damage = true;
+        if !wrong.is_in_order {
+            self.last_wrong = Zxid(i64::MAX);
+        }
     }
 }
 
-/// The transaction and the end of the record at the reader's place, if its length leads to its last
+/// The bytes in which a record at the reader's place has its zxid. No checksum has confirmed them.
+fn claimed_zxid(reader: &mut LogReader) -> Result<Option<Zxid>, PersistenceError> {
+    let bytes = reader.bytes(reader.offset + RECORD_HEAD_BYTES as u64, TXN_HEADER_BYTES)?;
+    Ok(TxnHeader::decode(&mut Input::unbounded(bytes)).ok().map(|header| header.zxid))
+}
+
+/// The zxid that the record at the reader's place claims, and its end, if its length leads to its last
 /// byte.
 pub(super) fn frame_at(reader: &mut LogReader) -> Result<Option<(Zxid, u64)>, PersistenceError> {
     let start = reader.offset;
-    let bytes = reader.bytes(start, RECORD_HEAD_BYTES + TXN_HEADER_BYTES)?;
-    let (Some(head), Ok(header)) = (
-        RecordHead::parse(bytes),
-        TxnHeader::decode(&mut Input::unbounded(
-            bytes.get(RECORD_HEAD_BYTES..).unwrap_or_default(),
-        )),
-    ) else {
-        return Ok(None);
-    };
+    let head = RecordHead::parse(reader.bytes(start, RECORD_HEAD_BYTES)?);
+    let (Some(head), Some(claimed)) = (head, claimed_zxid(reader)?) else { return Ok(None) };
     let trailer = start + (RECORD_HEAD_BYTES + head.length) as u64;
     let is_whole = reader.bytes(trailer, 1)? == [RECORD_TRAILER];
-    Ok(is_whole.then_some((header.zxid, trailer + 1)))
+    Ok(is_whole.then_some((claimed, trailer + 1)))
 }
 
 #[cfg(test)]
@@ -244,6 +306,31 @@ mod tests {
         });
         assert_eq!((log.txns, log.wrong_checksums, log.last_wrong), (10, 2, Zxid(6)));
         assert!(log.is_damaged() && log.damage.is_none(), "{log:?}");
+    }
+
+    #[test]
+    fn no_flipped_bit_changes_the_range_of_a_log() {
+        for (record, zxid) in [(0, 1), (4, 5), (8, 9), (9, 10)] {
+            for bit in 0..8 * record_bytes() {
+                let log =
+                    survey(|log| log[16 + record * record_bytes() + bit / 8] ^= 1 << (bit % 8));
+                assert!(log.is_damaged(), "{record} {bit}: {log:?}");
+                assert_eq!(log.last.max(log.last_hidden), Zxid(10), "{record} {bit}: {log:?}");
+                assert!(log.txns == 0 || log.first == Zxid(1), "{record} {bit}: {log:?}");
+                assert_eq!(log.ends_in_damage, zxid == 10, "{record} {bit}: {log:?}");
+                let is_covered = log.wrong_checksums == 0 || log.last_wrong >= Zxid(zxid);
+                assert!(is_covered, "{record} {bit}: {log:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_length_that_leads_to_the_end_of_the_next_record_hides_nothing() {
+        let log = survey(|bytes| {
+            let length = (entry(9).bytes().len() + record_bytes()) as u32;
+            bytes[16 + 8 * record_bytes() + 8..][..4].copy_from_slice(&length.to_be_bytes());
+        });
+        assert_eq!((log.wrong_checksums, log.last, log.last_hidden), (0, Zxid(8), Zxid(10)));
     }
 
     #[test]

@@ -155,6 +155,25 @@ fn a_repaired_member_serves_again_with_everything() {
     }
 }
 
+#[test]
+fn a_flipped_bit_in_a_zxid_is_no_reason_to_restore_the_ensemble() {
+    let mut cluster = Cluster::start(&ClusterSetup::new(&[Z, Z, Z]));
+    write(&cluster, &["/a", "/b", "/c", "/d"]);
+    stop_and_compare(&mut cluster);
+    let path = newest_log(&cluster.node(1).version_dir());
+    let sound = fs::read(&path).unwrap();
+    let offsets = records(&sound);
+    // In the epoch of the first, a middle and the last record.
+    for record in [0, offsets.len() / 2, offsets.len() - 2] {
+        let mut log = sound.clone();
+        log[offsets[record] + 25] ^= 1;
+        fs::write(&path, log).unwrap();
+        advice(&cluster, ["resync", "start", "start"]);
+    }
+    ask(&cluster, &IDS, &["--set-aside", "--yes"]);
+    check_nodes(&mut cluster, &["/a", "/b", "/c", "/d"], &[]);
+}
+
 /// Asks about all members. Each must get this advice first. Returns the advice.
 #[track_caller]
 fn advice(cluster: &Cluster, expected: [&str; 3]) -> [String; 3] {
