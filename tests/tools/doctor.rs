@@ -85,6 +85,25 @@ fn a_repaired_log_still_belongs_to_the_server() {
 }
 
 #[test]
+fn the_steps_of_a_repair_are_numbered() {
+    let dir = data_dir();
+    let dir = dir.path();
+    let mut log = log();
+    let last = records(&log)[15];
+    log[last + 30] ^= 4;
+    fs::write(dir.join("data/version-2/log.1"), log).unwrap();
+    let (_, stdout, _) = told(dir, "doctor data");
+    let (_, json, _) = told(dir, "doctor --json data");
+    let repair = &serde_json::from_str::<Value>(&json).unwrap()["servers"][0]["repairs"][0];
+    let steps = repair["steps"].as_array().unwrap();
+    assert_eq!(steps.len(), 3, "{json}");
+    for (step, number) in steps.iter().map(|step| step.as_str().unwrap()).zip(1..) {
+        assert!(stdout.contains(&format!("\n    {number}. {step}\n")), "{stdout}");
+        assert!(repair["text"].as_str().unwrap().contains(step), "{json}");
+    }
+}
+
+#[test]
 fn a_configuration_names_the_directories() {
     let dir = data_dir();
     let dir = dir.path();

@@ -76,6 +76,25 @@ pub(super) enum Repair {
     ChooseHistory,
 }
 
+/// The instructions of a repair.
+pub(super) struct Advice {
+    /// What to know first; all of it, if there is only one thing to do.
+    pub(super) lead: String,
+    /// What to do, in this order.
+    pub(super) steps: Vec<String>,
+}
+
+impl Advice {
+    fn new(lead: impl Into<String>, steps: impl IntoIterator<Item = String>) -> Advice {
+        Advice { lead: lead.into(), steps: steps.into_iter().collect() }
+    }
+
+    /// All of it in one line.
+    pub(super) fn text(&self) -> String {
+        [std::slice::from_ref(&self.lead), &self.steps].concat().join(" ")
+    }
+}
+
 impl Repair {
     /// The name in JSON and in the documentation.
     pub(super) fn code(&self) -> &'static str {
@@ -130,9 +149,9 @@ impl Repair {
     }
 
     /// The instructions.
-    pub(super) fn steps(&self, place: &ServerDirectories) -> String {
+    pub(super) fn advice(&self, place: &ServerDirectories) -> Advice {
         let data_dir = place.config.data_dir.display();
-        match self {
+        let lead = match self {
             Repair::Start => "Nothing to repair: start the server.".to_owned(),
             Repair::Nothing => "Nothing to repair.".to_owned(),
             Repair::StartLast => format!(
@@ -145,17 +164,17 @@ impl Repair {
                  Nothing is lost.",
                 list(files)
             ),
-            Repair::Resync(others) => resync(place, others.as_deref()),
-            Repair::CopyFrom(donor) => copy_from(place, donor),
-            Repair::Restore(cut) => restore(place, cut.as_ref()),
-            Repair::FixChecksums(file, last) => fix_checksums(place, file, *last),
-            Repair::ReplayLogs(broken) => replay_logs(broken),
-            Repair::CutCopy(cut) => cut_copy(place, cut),
+            Repair::Resync(others) => return resync(place, others.as_deref()),
+            Repair::CopyFrom(donor) => return copy_from(place, donor),
+            Repair::Restore(cut) => return restore(place, cut.as_ref()),
+            Repair::FixChecksums(file, last) => return fix_checksums(place, file, *last),
+            Repair::ReplayLogs(broken) => return replay_logs(broken),
+            Repair::CutCopy(cut) => return cut_copy(place, cut),
             Repair::Unpack(file) => format!(
                 "The server needs {}: unpack it, and leave old files to autopurge.",
                 file.display()
             ),
-            Repair::InspectFiles => INSPECT_FILES.to_owned(),
+            Repair::InspectFiles => return inspect_files(),
             Repair::VerifyBackup => format!(
                 "Check it with `zabkeeper backup verify {}`. zabkeeper restore makes a data directory from it.",
                 shell::quote(&place.config.data_dir)
@@ -172,8 +191,8 @@ impl Repair {
                  directories. Do not start the server before: it would begin without these data.",
                 place.config.data_log_dir.display()
             ),
-            Repair::FindOwnData(others) => find_own_data(place, others.as_deref()),
-            Repair::FindLogs => find_logs(place),
+            Repair::FindOwnData(others) => return find_own_data(place, others.as_deref()),
+            Repair::FindLogs => return find_logs(place),
             Repair::RestoreAgain => format!(
                 "Move {} away, and run zabkeeper restore again, with the same options as for the other \
                  members if there are any.",
@@ -191,15 +210,12 @@ impl Repair {
             }
             Repair::CorrectConfiguration => "Correct the configuration.".to_owned(),
             Repair::CorrectEpoch => CORRECT_EPOCH.to_owned(),
-            Repair::ChooseHistory => choose_history(place),
-        }
+            Repair::ChooseHistory => return choose_history(place),
+        };
+        Advice::new(lead, [])
     }
 }
 
-const INSPECT_FILES: &str = "DO NOT START a server or DELETE a file yet: the data that no server reads \
-    may be acknowledged transactions. Find out where they come from; zabkeeper txn-log-toolkit and \
-    snapshot-formatter print them. Put them back if they belong to the server, and otherwise move them \
-    out of its directories to a safe place. Then run the doctor again, for the other repairs.";
 const FREE_PORT: &str = "End the process that has the port, or change the port in the configuration. It \
     may be the server itself, started in another way.";
 const FREE_SPACE: &str = "Free disk space before the server starts. zkCleanup.sh removes logs and \
@@ -208,58 +224,79 @@ const CORRECT_EPOCH: &str = "Move the file away, and start the server while the 
     serves, write the highest number that the other members have in their file of this name into \
     acceptedEpoch. A missing currentEpoch is made from the last transaction.";
 
-fn resync(place: &ServerDirectories, others: Option<&[String]>) -> String {
-    let condition = match others {
-        Some(others) => format!(
-            "{} have everything that was acknowledged. Start them, and wait until they serve.",
-            others.join(", ")
+fn inspect_files() -> Advice {
+    let steps = [
+        "Find out where they come from; zabkeeper txn-log-toolkit and snapshot-formatter print them.",
+        "Put them back if they belong to the server, and otherwise move them out of its directories to a \
+         safe place.",
+        "Run the doctor again, for the other repairs.",
+    ];
+    let lead = "DO NOT START a server or DELETE a file yet: the data that no server reads may be \
+                acknowledged transactions.";
+    Advice::new(lead, steps.map(str::to_owned))
+}
+
+fn resync(place: &ServerDirectories, others: Option<&[String]>) -> Advice {
+    let (lead, first) = match others {
+        Some(others) => (
+            format!("{} have everything that was acknowledged.", others.join(", ")),
+            "Start them, and wait until they serve.",
         ),
-        None => "If the other members serve without this one, they have everything that was \
-                 acknowledged. Make sure of that. If they do not, give the doctor the directories of all \
-                 members, because this may be the last good copy."
-            .to_owned(),
+        None => (
+            "If the other members serve without this one, they have everything that was acknowledged."
+                .to_owned(),
+            "Make sure of that. If they do not, give the doctor the directories of all members, because \
+             this may be the last good copy.",
+        ),
     };
     let (dirs, data_dir) = (list(&place.version_dirs()), place.config.data_dir.display());
-    format!(
-        "{condition} Then, with this server stopped, move {dirs} away (--set-aside does it). Keep \
-         {data_dir}/myid, and create no file initialize, with which an empty server may vote. Start the \
-         server: the leader sends it everything."
-    )
+    let empty = format!(
+        "Then, with this server stopped, move {dirs} away (--set-aside does it). Keep {data_dir}/myid, and \
+         create no file initialize, with which an empty server may vote."
+    );
+    let start = "Start the server: the leader sends it everything.";
+    Advice::new(lead, [first.to_owned(), empty, start.to_owned()])
 }
 
-fn copy_from(place: &ServerDirectories, donor: &CopySourceMember) -> String {
+fn copy_from(place: &ServerDirectories, donor: &CopySourceMember) -> Advice {
     let (dirs, data_dir) = (list(&place.version_dirs()), place.config.data_dir.display());
     let (name, command) = (&donor.name, take_over(place, donor));
-    format!(
+    let lead = format!(
         "DO NOT EMPTY this directory: the other members cannot replace it for sure. {name} has the newest \
-         history that can be read, and no other member shows more. With all servers stopped, set {dirs} \
-         aside, and copy those of that server here{command}. Keep {data_dir}/myid. Damaged files may have \
-         held more than can be seen; a backup would tell."
-    )
+         history that can be read, and no other member shows more. Damaged files may have held more than \
+         can be seen; a backup would tell."
+    );
+    let copy = format!(
+        "Set {dirs} aside, and copy those of that server here{command}. Keep {data_dir}/myid."
+    );
+    Advice::new(lead, ["Stop all servers.".to_owned(), copy])
 }
 
-fn restore(place: &ServerDirectories, cut: Option<&Cut>) -> String {
+fn restore(place: &ServerDirectories, cut: Option<&Cut>) -> Advice {
     let others = if_member(place, ", to the same state on all members");
-    let last_way = cut.map_or_else(String::new, |cut| {
-        let (lost, steps) = (describe_position(cut.last), run_cut(place, cut));
-        format!(
-            " Without a backup you can give up everything {lost}: with the server stopped {steps}"
-        )
-    });
     let dirs = list(&place.version_dirs());
-    format!(
-        "DO NOT EMPTY this directory: it may be the only copy. Copy {dirs} to a safe place, and put the \
-         damaged or missing files back from a backup. If that is one of zabkeeper backup, move {dirs} away \
-         and run zabkeeper restore{others}.{last_way}"
-    )
+    let mut steps = vec![
+        format!("Copy {dirs} to a safe place."),
+        format!(
+            "Put the damaged or missing files back from a backup. If that is one of zabkeeper backup, move \
+             {dirs} away and run zabkeeper restore{others}."
+        ),
+    ];
+    steps.extend(cut.map(|cut| {
+        let (lost, run) = (describe_position(cut.last), run_cut(place, cut));
+        format!("Without a backup you can give up everything {lost}: with the server stopped {run}")
+    }));
+    Advice::new("DO NOT EMPTY this directory: it may be the only copy.", steps)
 }
 
-fn cut_copy(place: &ServerDirectories, cut: &Cut) -> String {
-    let (last, steps) = (cut.last, run_cut(place, cut));
-    format!(
-        "If this is a copy that was made while the server ran, it can be used as it was at {last}: {steps} \
-         If it is no copy, the disk has lost acknowledged transactions: put the file back from a backup."
-    )
+fn cut_copy(place: &ServerDirectories, cut: &Cut) -> Advice {
+    let (last, run) = (cut.last, run_cut(place, cut));
+    let steps = [
+        "If it is no copy, the disk has lost acknowledged transactions: put the file back from a backup."
+            .to_owned(),
+        format!("If it is a copy, it can be used as it was at {last}: {run}"),
+    ];
+    Advice::new("Find out whether this is a copy that was made while the server ran.", steps)
 }
 
 fn run_cut(place: &ServerDirectories, cut: &Cut) -> String {
@@ -268,75 +305,89 @@ fn run_cut(place: &ServerDirectories, cut: &Cut) -> String {
     format!("run `{}`.{}{}", cut.command(), cut.consequence(), if_member(place, order))
 }
 
-fn fix_checksums(place: &ServerDirectories, file: &Path, last: Zxid) -> String {
+fn fix_checksums(place: &ServerDirectories, file: &Path, last: Zxid) -> Advice {
     let mut fixed = file.as_os_str().to_owned();
     fixed.push(".fixed");
     let (name, fixed) = (shell::quote(file), shell::quote(Path::new(&fixed)));
     let aside = shell::set_aside(&[file.to_owned()]).concat();
-    let command =
-        format!("`zabkeeper txn-log-toolkit -r -y {name} && {aside} && mv -n {fixed} {name}`");
+    let run =
+        format!("Run `zabkeeper txn-log-toolkit -r -y {name} && {aside} && mv -n {fixed} {name}`.");
     let dirs = list(&place.version_dirs());
     match place.role {
-        Role::Standalone => format!(
-            "A readable snapshot is newer than the damaged records, so this loses nothing. With the server \
-             stopped run {command}."
+        Role::Standalone => Advice::new(
+            "A readable snapshot is newer than the damaged records, so this loses nothing.",
+            ["Stop the server.".to_owned(), run],
         ),
-        Role::Voter | Role::Observer => format!(
-            "A readable snapshot is newer than the damaged records, so this server does not need them. With \
-             all servers stopped run {command}. But the records stay altered, and a member whose history \
-             ends before {last} would get them from this server. So before any server starts, replace the \
-             files of each such member by a copy of {dirs}, and keep its myid."
-        ),
+        Role::Voter | Role::Observer => {
+            let replace = format!(
+                "The records stay altered, and a member whose history ends before {last} would get them \
+                 from this server. So before any server starts, replace the files of each such member by a \
+                 copy of {dirs}, and keep its myid."
+            );
+            Advice::new(
+                "A readable snapshot is newer than the damaged records, so this server does not need them.",
+                ["Stop all servers.".to_owned(), run, replace],
+            )
+        }
     }
 }
 
-fn replay_logs(broken: &[PathBuf]) -> String {
-    let aside = match broken {
-        [] => String::new(),
-        broken => format!("Move {} out of the directory. ", list(broken)),
-    };
-    format!(
-        "The logs begin with the first transaction, and give the whole tree. {aside}Start the server once \
-         with SERVER_JVMFLAGS=-Dzookeeper.snapshot.trust.empty=true. It writes a new snapshot; later starts \
-         do not need the option."
-    )
+fn replay_logs(broken: &[PathBuf]) -> Advice {
+    let aside =
+        (!broken.is_empty()).then(|| format!("Move {} out of the directory.", list(broken)));
+    let start = "Start the server once with SERVER_JVMFLAGS=-Dzookeeper.snapshot.trust.empty=true. It \
+                 writes a new snapshot; later starts do not need the option.";
+    let lead = "The logs begin with the first transaction, and give the whole tree.";
+    Advice::new(lead, aside.into_iter().chain([start.to_owned()]))
 }
 
-fn find_own_data(place: &ServerDirectories, others: Option<&[String]>) -> String {
-    let last_way = match others {
-        Some(others) => format!(
-            "start {}, and wait until they serve. They have everything that was acknowledged. Then set the \
-             foreign files aside: `{}`. Keep {}/myid, create no file initialize, and start the server: the \
-             leader sends it everything",
-            others.join(" and "),
-            shell::set_aside(&place.version_dirs()).join(" && "),
-            place.config.data_dir.display()
+fn find_own_data(place: &ServerDirectories, others: Option<&[String]>) -> Advice {
+    let look =
+        "See whether the right disks are mounted, and whether zoo.cfg names the right directories.";
+    let mut steps = vec![look.to_owned()];
+    match others {
+        Some(others) => steps.extend([
+            format!(
+                "If its own data are lost, start {}, and wait until they serve. They have everything that \
+                 was acknowledged.",
+                others.join(" and ")
+            ),
+            format!(
+                "Then set the foreign files aside: `{}`. Keep {}/myid, create no file initialize, and start \
+                 the server: the leader sends it everything.",
+                shell::set_aside(&place.version_dirs()).join(" && "),
+                place.config.data_dir.display()
+            ),
+        ]),
+        None => steps.push(
+            "If its own data are lost, repair the other members first, and run the doctor again."
+                .to_owned(),
         ),
-        None => "repair the other members first, and run the doctor again".to_owned(),
-    };
-    format!(
-        "DO NOT START this server with these files: they could replace those of all others. DO NOT DELETE \
-         them: they may be the only copy of another ensemble. See whether the right disks are mounted, and \
-         whether zoo.cfg names the right directories. If its own data are lost, {last_way}."
-    )
+    }
+    let lead = "DO NOT START this server with these files: they could replace those of all others. DO NOT \
+                DELETE them: they may be the only copy of another ensemble.";
+    Advice::new(lead, steps)
 }
 
-fn find_logs(place: &ServerDirectories) -> String {
+fn find_logs(place: &ServerDirectories) -> Advice {
     let (dirs, data_dir) = (list(&place.version_dirs()), place.config.data_dir.display());
-    let elsewhere = match place.config.data_dir == place.config.data_log_dir {
+    let look = match place.config.data_dir == place.config.data_log_dir {
         true => format!(
             "If dataLogDir is another directory, name both: {data_dir}:DATALOGDIR. Otherwise look for log.* \
-             in backups and set-aside folders"
+             in backups and set-aside folders."
         ),
-        false => format!("See whether the disk of {dirs} is mounted, and look for log.*"),
+        false => format!("See whether the disk of {dirs} is mounted, and look for log.*."),
     };
     let last_way = match place.role {
         Role::Standalone => ": it has everything up to the snapshot",
         Role::Voter | Role::Observer => " while the others serve: they send it the rest",
     };
-    format!(
-        "{elsewhere}. Put them back before the server starts. If there are none, start the server{last_way}."
-    )
+    let steps = [
+        look,
+        "Put them back before the server starts.".to_owned(),
+        format!("If there are none, start the server{last_way}."),
+    ];
+    Advice::new("Find the missing logs.", steps)
 }
 
 fn give_access(place: &ServerDirectories, files: &[PathBuf]) -> String {
@@ -352,14 +403,18 @@ fn give_access(place: &ServerDirectories, files: &[PathBuf]) -> String {
     }
 }
 
-fn choose_history(place: &ServerDirectories) -> String {
+fn choose_history(place: &ServerDirectories) -> Advice {
     let (dirs, data_dir) = (list(&place.version_dirs()), place.config.data_dir.display());
-    format!(
-        "DO NOT EMPTY any directory. These members do not have a common history, and no quorum agrees. \
-         Compare their trees (zkSnapshotComparer.sh), and choose the one that counts. If it is not that of \
-         this server, set {dirs} aside with all servers stopped, copy those of the chosen one here, and \
-         keep {data_dir}/myid. Then run the doctor again."
-    )
+    let steps = [
+        "Compare their trees (zkSnapshotComparer.sh), and choose the one that counts.".to_owned(),
+        format!(
+            "If it is not that of this server, set {dirs} aside with all servers stopped, copy those of the \
+             chosen one here, and keep {data_dir}/myid."
+        ),
+        "Run the doctor again.".to_owned(),
+    ];
+    let lead = "DO NOT EMPTY any directory. These members do not have a common history, and no quorum agrees.";
+    Advice::new(lead, steps)
 }
 
 /// The command that replaces the files of a server by those of another one, if their directories are

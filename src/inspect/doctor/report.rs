@@ -80,7 +80,9 @@ fn server_text(server: &Server, verdict: &Verdict) -> String {
     }
     lines.push("  what to do:".to_owned());
     for repair in &verdict.repairs {
-        lines.push(format!("  * {}", repair.steps(place)));
+        let advice = repair.advice(place);
+        lines.push(format!("  * {}", advice.lead));
+        lines.extend(advice.steps.iter().zip(1..).map(|(step, n)| format!("    {n}. {step}")));
     }
     lines.join("\n") + "\n"
 }
@@ -225,10 +227,10 @@ fn server_json(server: &Server, verdict: &Verdict) -> Value {
             "damage": severity == Severity::Damage, "text": finding.text,
         })
     });
-    let repairs = verdict
-        .repairs
-        .iter()
-        .map(|repair| json!({ "action": repair.code(), "text": repair.steps(place) }));
+    let repairs = verdict.repairs.iter().map(|repair| {
+        let advice = repair.advice(place);
+        json!({ "action": repair.code(), "text": advice.text(), "steps": advice.steps })
+    });
     json!({
         "dataDir": shown(&place.config.data_dir),
         "dataLogDir": shown(&place.config.data_log_dir),

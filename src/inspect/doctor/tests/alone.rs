@@ -95,7 +95,7 @@ pub(super) fn follow(text: &str) {
 pub(super) fn carry_out(diagnosis: &Diagnosis, directory: &Directory) -> bool {
     let (server, verdict) = &diagnosis.servers[0];
     for repair in &verdict.repairs {
-        let text = repair.steps(&server.place);
+        let text = repair.advice(&server.place).text();
         match repair {
             Repair::Start | Repair::Nothing | Repair::StartLast => {}
             Repair::SetAside(_) => {
@@ -556,7 +556,7 @@ fn files_of_another_user_get_their_rights_back() {
     let (diagnosis, place) = (ask(), directory.place());
     let (kinds, repairs) = codes(&diagnosis, 0);
     assert!(kinds.contains(&"no-access") && repairs[0] == "give-access", "{is_root} {kinds:?}");
-    follow(&diagnosis.servers[0].1.repairs[0].steps(&place));
+    follow(&diagnosis.servers[0].1.repairs[0].advice(&place).text());
     assert_eq!(codes(&ask(), 0), (vec![], vec!["start"]));
 }
 

@@ -252,7 +252,7 @@ fn damaged_members_take_over_the_files_of_the_newest() {
     });
     let ask = || diagnose_members(&servers, 3);
     for (server, verdict) in &ask().servers[..2] {
-        follow(&verdict.repairs[0].steps(&server.place));
+        follow(&verdict.repairs[0].advice(&server.place).text());
     }
     let whole = servers[2].start().unwrap();
     assert_eq!([0, 1].map(|index| servers[index].start().unwrap()), [whole; 2]);
@@ -283,7 +283,7 @@ fn altered_records_that_stay_are_named() {
     check(&servers, &["fix-checksums", "start", "start"], &[]);
     let diagnosis = diagnose_members(&servers, 3);
     let (server, verdict) = &diagnosis.servers[0];
-    let text = verdict.repairs[0].steps(&server.place);
+    let text = verdict.repairs[0].advice(&server.place).text();
     let warning = "a member whose history ends before 0x100000003 would get them";
     assert!(text.contains(warning) && !text.contains("loses nothing"), "{text}");
     assert!(carry_out(&diagnosis, &servers[0]));
@@ -412,7 +412,7 @@ fn members_with_old_backups_are_no_quorum() {
         let diagnosis = diagnose_members(&servers, 3);
         assert_eq!(diagnosis.severity(), Severity::Doubt);
         for (server, verdict) in &diagnosis.servers[..2] {
-            follow(&verdict.repairs[0].steps(&server.place));
+            follow(&verdict.repairs[0].advice(&server.place).text());
         }
         check(&servers, &["start"; 3], &[]);
         assert_eq!(servers[0].start().unwrap(), servers[2].start().unwrap());
