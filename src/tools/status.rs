@@ -116,11 +116,15 @@ type Asked = (i64, (Answer, String));
 
 fn report(ensemble: &Ensemble, asked: Option<&Asked>) -> Value {
     let asked = asked.map(|(id, (is, why))| json!({"id": id, "answer": is.name(), "reason": why}));
+    let tree = ensemble.tree().map(|tree| {
+        json!({"size_bytes": tree.size_bytes, "limit_bytes": tree.limit_bytes, "full": tree.is_full()})
+    });
     json!({
         "health": ensemble.health().name(),
         "leader": ensemble.leader().and_then(|leader| leader.id).map(|id| id.0),
         "survives": ensemble.survives(),
         "summary": ensemble.summary(),
+        "tree": tree,
         "can_stop": asked,
         "servers": Vec::from_iter(ensemble.servers.iter().map(|server| row(ensemble, server))),
     })

@@ -1,11 +1,15 @@
 //! `treeMaxBytes`, which Java lacks.
 
+use std::process::Command;
+
+use serde_json::{Value, json};
 use zabkeeper::client::ZooKeeper;
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::proto::messages::CreateRequest;
 use zabkeeper::proto::{Acl, Code, CreateMode, OpCode};
 
 use crate::support::server::{Setup, Target, TestServer};
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{TIMEOUT, http, wait_until};
 
 static DATA: [u8; 100_000] = [7; 100_000];
 
@@ -59,6 +63,57 @@ fn a_full_server_warns_refuses_starts_again_and_can_be_cleaned_up() {
     client.set("/n0", Some(&DATA), -1).unwrap();
     (0..10).for_each(|n| client.delete(&format!("/n{n}"), -1).unwrap());
     assert_eq!(create(&mut client, "/small"), Ok("/small".to_owned()));
+}
+
+#[test]
+fn a_full_tree_admits_locks_and_says_that_it_is_full() {
+    let admin = Port::claim().unwrap();
+    let port = format!("admin.serverPort={}", admin.number());
+    let page =
+        ["admin.enableServer=true", "admin.serverAddress=127.0.0.1", "admin.page.enabled=true"];
+    let conf = [&page[..], &[&port, "treeMaxBytes=1048576", "4lw.commands.whitelist=*"]].concat();
+    let server = TestServer::start(Target::Zabkeeper, &Setup::new(&conf, &[]));
+    let status = |options: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
+        let output = command.args(["status", &server.connect_string()]).args(options).output();
+        let output = output.unwrap();
+        assert_eq!(output.status.code(), Some(0), "{output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    let tree = || serde_json::from_str::<Value>(&status(&["--json"])).unwrap()["tree"].clone();
+    let (mut client, mut holder, open) = (connect(&server), connect(&server), Acl::open_unsafe());
+    let flood = |client: &mut ZooKeeper, path, data: &[u8], mode| {
+        let refusal = (0..1000).find_map(|_| client.create(path, Some(data), &open, mode).err());
+        assert_eq!(refusal.and_then(|error| error.code()), Some(Code::BadArguments));
+    };
+    assert!(!status(&[]).contains("The tree"));
+    assert_eq!(tree()["full"], false);
+    for bytes in [DATA.len(), 5000, 200, 1] {
+        flood(&mut client, "/n", &DATA[..bytes], CreateMode::PersistentSequential);
+    }
+
+    // As kazoo does it, and as Curator does.
+    let name = Some(&b"host-1.example.org"[..]);
+    for (parent, op, flags) in
+        [("/kazoo", OpCode::Create, 0), ("/curator", OpCode::CreateContainer, 4)]
+    {
+        let request =
+            CreateRequest { path: parent.into(), data: Some([].into()), acl: open.clone(), flags };
+        let xid = holder.send(op, &request).unwrap();
+        assert_eq!(holder.receive(xid).unwrap().code(), Some(Code::Ok), "{parent}");
+        holder
+            .create(&format!("{parent}/lock-"), name, &open, CreateMode::EphemeralSequential)
+            .unwrap();
+    }
+    assert!(status(&[]).contains("The tree is full"));
+    let size_bytes = gauge(&server, "tree_size_bytes");
+    assert_eq!(tree(), json!({"size_bytes": size_bytes, "limit_bytes": 1 << 20, "full": true}));
+    assert!(http::get(admin.addr(), "/page/overview").text().contains("The tree is full"));
+
+    flood(&mut client, "/e", &DATA[..1000], CreateMode::EphemeralSequential);
+    assert!(gauge(&server, "tree_size_bytes") <= (1 << 20) * 105 / 100);
+    client.close().unwrap();
+    holder.create("/curator/lock-", name, &open, CreateMode::EphemeralSequential).unwrap();
 }
 
 #[test]

@@ -9,6 +9,7 @@ use crate::metrics::{ServerMetrics, java_double};
 use crate::report::ServerReport;
 use crate::state::server_role::ServerRole;
 use crate::state::zk_database::ZkDatabase;
+use crate::status::verdict::TreeSize;
 use crate::version;
 
 /// `srvr`, or `stat` if it includes the clients.
@@ -38,6 +39,10 @@ fn describe(report: &ServerReport, out: &mut String) {
     let _ = writeln!(out, "Node count: {}", report.node_count);
     if let Some(sizes) = &report.proposal_sizes {
         let _ = writeln!(out, "Proposal sizes last/min/max: {sizes}");
+    }
+    // Java has no such line. It is here because no other word is allowed by default.
+    if let Some(TreeSize { size_bytes, limit_bytes }) = report.tree {
+        let _ = writeln!(out, "{} {size_bytes}/{limit_bytes}", TreeSize::FIELD);
     }
 }
 
@@ -87,6 +92,7 @@ mod tests {
             state: "standalone",
             node_count: 5,
             proposal_sizes: None,
+            tree: None,
         };
         let mut out = String::new();
         describe(&report, &mut out);

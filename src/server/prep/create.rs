@@ -6,13 +6,15 @@ use log::Level;
 
 use super::Preparation;
 use super::changes::SharedPath;
+use super::size_limit::Room;
 use crate::common::log::client_lines::Shown;
 use crate::jute::Buffer;
 use crate::prep::PendingNode;
 use crate::proto::messages::{CreateRequest, CreateTtlRequest};
 use crate::proto::txn::{CreateContainerTxn, CreateTtlTxn, CreateTxn, Txn};
 use crate::proto::{Acl, Code, CreateMode, EphemeralType, OpCode, StatPersisted, perms};
-use crate::tree::Counters;
+use crate::request_body::RequestBody;
+use crate::tree::{Counters, node_size_bytes};
 
 /// The four operations in one form.
 pub(super) struct Create<'r> {
@@ -39,7 +41,40 @@ impl<'r> From<&'r CreateTtlRequest> for Create<'r> {
     }
 }
 
+impl Create<'_> {
+    /// How far this may fill the tree. A lock or latch is an ephemeral node with its holder's name.
+    /// Curator creates its missing parents as containers, and kazoo as empty persistent nodes.
+    pub(super) fn room(&self) -> Room {
+        let data_len = self.data.as_deref().map_or(0, <[u8]>::len);
+        if node_size_bytes(self.path, data_len, self.acl) > SMALL_NODE_BYTES_MAX {
+            return Room::Limit;
+        }
+        match (self.op, CreateMode::from_flag(self.flags)) {
+            (OpCode::CreateContainer, _) => Room::Reserve,
+            (_, Ok(mode)) if mode.is_ephemeral() => Room::Reserve,
+            // A plain create with the container flag makes a persistent node.
+            (_, Ok(CreateMode::Persistent | CreateMode::Container)) if data_len == 0 => {
+                Room::HalfOfReserve
+            }
+            _ => Room::Limit,
+        }
+    }
+}
+
 impl Preparation<'_, '_, '_> {
+    /// How far a request other than a multi may fill the tree.
+    pub(super) fn room_of(body: &RequestBody) -> Room {
+        match body {
+            RequestBody::Create(request) | RequestBody::Create2(request) => {
+                Create::from((OpCode::Create, request)).room()
+            }
+            RequestBody::CreateContainer(request) => {
+                Create::from((OpCode::CreateContainer, request)).room()
+            }
+            _ => Room::Limit,
+        }
+    }
+
     pub(super) fn create(&mut self, request: &Create<'_>) -> Result<Txn, Code> {
         let mode = CreateMode::from_flag(request.flags)?;
         self.validate_create_request(request, mode)?;
@@ -156,6 +191,8 @@ impl Preparation<'_, '_, '_> {
     }
 }
 
+/// The largest node that may use the reserve of a full tree.
+const SMALL_NODE_BYTES_MAX: i64 = 2048;
 /// Three quarters of the numbers. At a thousand nodes a second a week is left.
 const SEQUENCE_WARNING_FROM: i32 = 0x6000_0000;
 /// The interval between warnings.

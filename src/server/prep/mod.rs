@@ -43,7 +43,7 @@ pub use lifetime::Lifetime;
 
 use log::Level;
 use quota_log::QuotaLog;
-use size_limit::SizeLimit;
+use size_limit::{Room, SizeLimit};
 
 use crate::auth::AclPolicy;
 use crate::common::config::{ContainerSettings, DataSettings, PacketSettings};
@@ -420,10 +420,10 @@ impl Preparation<'_, '_, '_> {
     }
 
     /// Refuses to add `growth_bytes` to a tree that has no room for them.
-    fn check_size(&mut self, growth_bytes: i64) -> Result<(), Code> {
+    fn check_size(&mut self, growth_bytes: i64, room: Room) -> Result<(), Code> {
         let PrepContext { state, tree, elapsed_ms, .. } = &mut *self.context;
         let Some(limit) = &mut state.size_limit else { return Ok(()) };
-        limit.check(tree, growth_bytes, *elapsed_ms, &mut state.notes)
+        limit.check(tree, (growth_bytes, room), *elapsed_ms, &mut state.notes)
     }
 
     /// Counts the changes after the first `skipped` ones towards `treeMaxBytes`, or refuses them.
@@ -433,8 +433,12 @@ impl Preparation<'_, '_, '_> {
             return Ok(());
         }
         // A full ensemble may need other members, and half a restore is worse than a large tree.
-        if !matches!(body, RequestBody::Reconfig(_) | RequestBody::Restore(_)) {
-            self.check_size(growth_bytes)?;
+        // A multi was checked with its parts.
+        if !matches!(
+            body,
+            RequestBody::Reconfig(_) | RequestBody::Restore(_) | RequestBody::Multi(_)
+        ) {
+            self.check_size(growth_bytes, Self::room_of(body))?;
         }
         let PrepContext { state, tree, elapsed_ms, .. } = &mut *self.context;
         if let Some(limit) = &mut state.size_limit {

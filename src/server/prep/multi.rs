@@ -2,6 +2,7 @@
 
 use super::Preparation;
 use super::create::Create;
+use super::size_limit::Room;
 use crate::proto::multi::{MultiOp, MultiOperationRecord};
 use crate::proto::txn::{ErrorTxn, Txn};
 use crate::proto::{Code, CreateMode, OpCode};
@@ -17,7 +18,7 @@ impl Preparation<'_, '_, '_> {
         let mut txns = Vec::with_capacity(request.ops.len());
         let mut failed = false;
         let mut bytes = 0;
-        let (mut growth_bytes, mut first_growing) = (0, None);
+        let (mut growth_bytes, mut first_growing, mut room) = (0, None, Room::Reserve);
         for op in &request.ops {
             if failed {
                 txns.push(error(Code::RuntimeInconsistency));
@@ -34,7 +35,10 @@ impl Preparation<'_, '_, '_> {
                     }
                     let grown_bytes = self.growth_bytes(queued_before);
                     growth_bytes += grown_bytes;
-                    first_growing = first_growing.or((grown_bytes > 0).then_some(txns.len()));
+                    if grown_bytes > 0 {
+                        first_growing.get_or_insert(txns.len());
+                        room = room.min(room_of(op));
+                    }
                     txns.push(txn);
                 }
                 Err(code) => {
@@ -52,7 +56,7 @@ impl Preparation<'_, '_, '_> {
         // part, because clients expect a result for each.
         if !failed
             && let Some(at) = first_growing
-            && let Err(code) = self.check_size(growth_bytes)
+            && let Err(code) = self.check_size(growth_bytes, room)
         {
             self.context.changes.rollback();
             txns.truncate(at);
@@ -75,6 +79,16 @@ impl Preparation<'_, '_, '_> {
             MultiOp::Check(request) => self.check(request),
             MultiOp::GetData(_) | MultiOp::GetChildren(_) => Err(Code::MarshallingError),
         }
+    }
+}
+
+/// How far a part may fill the tree.
+fn room_of(op: &MultiOp) -> Room {
+    let room = |op, request| by_flags(Create::from((op, request))).room();
+    match op {
+        MultiOp::Create(request) | MultiOp::Create2(request) => room(OpCode::Create, request),
+        MultiOp::CreateContainer(request) => room(OpCode::CreateContainer, request),
+        _ => Room::Limit,
     }
 }
 

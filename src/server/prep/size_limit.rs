@@ -3,6 +3,9 @@
 //!
 //! Only the server that makes transactions decides. Applying never looks at the limit, so a start
 //! or a synchronisation takes a tree of any size.
+//!
+//! Beyond the limit there is a reserve for the nodes of locks and leader latches. Their recipes do not
+//! retry a refusal, and whoever cleans the tree up may have to take a lock first.
 
 use std::collections::VecDeque;
 
@@ -20,6 +23,31 @@ const FULL: Code = Code::BadArguments;
 const WARNING_PERCENT: i64 = 80;
 /// The interval between warnings of one kind.
 const WARNING_INTERVAL_MS: i64 = 60_000;
+
+/// The reserve, as a share of the limit.
+const RESERVE_PERCENT: i64 = 5;
+
+/// How far a write may fill the tree.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Room {
+    /// Up to the limit.
+    Limit,
+    /// For nodes that may be the parents of a lock, but stay. A flood of them leaves room for the locks.
+    HalfOfReserve,
+    /// For nodes that go when their locks are free.
+    Reserve,
+}
+
+impl Room {
+    fn bytes(self, max_bytes: i64) -> i64 {
+        let reserve_bytes = max_bytes / 100 * RESERVE_PERCENT;
+        max_bytes.saturating_add(match self {
+            Room::Limit => 0,
+            Room::HalfOfReserve => reserve_bytes / 2,
+            Room::Reserve => reserve_bytes,
+        })
+    }
+}
 
 /// The limit, and what outstanding transactions will add to the tree.
 #[derive(Debug)]
@@ -44,16 +72,16 @@ impl SizeLimit {
         }
     }
 
-    /// Refuses growth that would end beyond the limit.
+    /// Refuses growth that would end beyond its room.
     pub(super) fn check(
         &mut self,
         tree: &DataTree,
-        growth_bytes: i64,
+        (growth_bytes, room): (i64, Room),
         now_ms: ElapsedMs,
         notes: &mut Notes,
     ) -> Result<(), Code> {
         let (size_bytes, max_bytes) = (self.size_bytes(tree), self.max_bytes);
-        if growth_bytes <= 0 || size_bytes + growth_bytes <= max_bytes {
+        if growth_bytes <= 0 || size_bytes + growth_bytes <= room.bytes(max_bytes) {
             return Ok(());
         }
         if is_due(&mut self.refusal_noted_ms, now_ms) {

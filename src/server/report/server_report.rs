@@ -4,6 +4,7 @@ use crate::metrics::Totals;
 use crate::proto::Zxid;
 use crate::state::server_stats::BufferSizes;
 use crate::state::zookeeper_server::ZooKeeperServer;
+use crate::status::verdict::TreeSize;
 
 /// The state of the server, and its statistics since the start or the last reset.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,6 +29,8 @@ pub struct ServerReport {
     pub node_count: usize,
     /// The sizes of a leader's proposals.
     pub proposal_sizes: Option<BufferSizes>,
+    /// The tree, if `treeMaxBytes` is set.
+    pub tree: Option<TreeSize>,
 }
 
 impl ServerReport {
@@ -45,6 +48,10 @@ impl ServerReport {
             state: server.server_state(),
             node_count: server.db().tree().node_count(),
             proposal_sizes: role.proposal_sizes(),
+            tree: server.config().data.tree_max_bytes.map(|limit_bytes| TreeSize {
+                size_bytes: server.db().tree().size_bytes().unsigned_abs(),
+                limit_bytes: limit_bytes.unsigned_abs(),
+            }),
         }
     }
 }

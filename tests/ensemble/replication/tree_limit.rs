@@ -1,5 +1,7 @@
 //! `treeMaxBytes` in an ensemble with Java's servers, which do not know it.
 
+use std::process::Command;
+
 use zabkeeper::proto::Code;
 use zabkeeper::proto::multi::MultiResult;
 
@@ -32,6 +34,11 @@ fn javas_followers_pass_a_refusal_on_and_keep_following() {
         let results = client.multi(vec![op_check("/n0", 0), op_create(&long_path, 0)]).unwrap();
         assert_eq!(results, [Code::Ok, Code::BadArguments].map(MultiResult::Error));
     }
+    // Only the leader knows the limit, and `status` finds it from any member.
+    let hosts = [1, 2, 3].map(|id| cluster.node(id).addr().to_string()).join(",");
+    let status = Command::new(env!("CARGO_BIN_EXE_zabkeeper")).args(["status", &hosts]).output();
+    let status = String::from_utf8(status.unwrap().stdout).unwrap();
+    assert!(status.contains("The tree is nearly full: it has 85 %"), "{status}");
     clients[0].delete("/n0", -1).unwrap();
     create(&mut clients[1], "/more", &DATA);
     // No connection has closed, so no follower has left its leader.

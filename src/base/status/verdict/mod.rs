@@ -6,11 +6,13 @@
 mod server;
 #[cfg(test)]
 mod tests;
+mod tree_size;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub use server::{Role, Server, lag, short_version};
+pub use tree_size::TreeSize;
 
 use crate::common::verifier::QuorumVerifier;
 use crate::proto::ServerId;
@@ -129,9 +131,21 @@ impl Ensemble {
         }
     }
 
+    /// The tree of the server that decides about writes, if that has a limit.
+    #[must_use]
+    pub fn tree(&self) -> Option<TreeSize> {
+        self.leader().or(self.servers.first().filter(|_| self.is_standalone()))?.tree
+    }
+
     /// Sentences for people, the most important one first.
     #[must_use]
     pub fn summary(&self) -> Vec<String> {
+        let mut lines = self.summary_of_members();
+        lines.extend(self.tree().and_then(TreeSize::warning));
+        lines
+    }
+
+    fn summary_of_members(&self) -> Vec<String> {
         if self.is_standalone() {
             return vec!["A standalone server survives no failure.".to_owned()];
         }

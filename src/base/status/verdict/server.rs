@@ -1,5 +1,6 @@
 //! What is known about one server, and how its answer to `srvr` is read.
 
+use super::tree_size::TreeSize;
 use crate::proto::{ServerId, Zxid};
 
 /// What a server does.
@@ -70,6 +71,8 @@ pub struct Server {
     pub zxid: Option<Zxid>,
     /// The connections of its clients.
     pub clients: Option<u64>,
+    /// Its tree, if it has a limit.
+    pub tree: Option<TreeSize>,
 }
 
 impl Server {
@@ -97,6 +100,7 @@ impl Server {
             zxid: field("Zxid: 0x").and_then(Zxid::from_hex),
             // One of them has asked.
             clients: connections.map(|count| count.saturating_sub(1)),
+            tree: field(TreeSize::FIELD).and_then(TreeSize::parse),
             ..Server::default()
         }
     }

@@ -13,7 +13,7 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
 use crate::proto::{ServerId, Zxid};
 use crate::report::{LearnerReport, ViewReport};
-use crate::status::verdict::{Ensemble, Role, Server, lag};
+use crate::status::verdict::{Ensemble, Role, Server, TreeSize, lag};
 use crate::tls::context::TlsContext;
 
 /// Describes the members.
@@ -53,6 +53,9 @@ impl Members {
         json.key("leader").text(&view.leader.map(|id| id.to_string()).unwrap_or_default());
         json.key("health").text(ensemble.health().name());
         json.key("summary").texts(ensemble.summary());
+        if let Some(warning) = ensemble.tree().and_then(TreeSize::warning) {
+            json.key("tree_warning").text(&warning);
+        }
         if let Some(count) = ensemble.survives() {
             json.key("survives").integer(count as i64);
         }

@@ -108,6 +108,7 @@ pub(super) fn describe_self(process: &ProcessView) -> Server {
         version,
         zxid: Some(report.last_processed_zxid),
         clients: Some(report.connections as u64),
+        tree: report.tree,
         ..Server::default()
     }
 }

@@ -14,6 +14,7 @@ use crate::proto::{Acl, perms};
 use crate::report::{MemoryReport, ServerReport};
 use crate::state::zk_database::ZkDatabase;
 use crate::state::zookeeper_server::ZooKeeperServer;
+use crate::status::verdict::TreeSize;
 use crate::timers::request_path_metrics_collector::RequestPathMetricsCollector;
 use crate::tree::DataTree;
 use crate::version;
@@ -44,7 +45,7 @@ pub(super) fn overview(
     }
     json.key("is_serving").boolean(server.is_some());
     if let Some(server) = server {
-        describe_server(&server, &mut json);
+        describe_server(&server, view.is_none(), &mut json);
         if let Some(path_stats) = server.path_stats() {
             match authorizer.admit(request) {
                 Ok(viewer) => describe_paths(path_stats, server.db(), &viewer, &mut json),
@@ -55,8 +56,12 @@ pub(super) fn overview(
     json_response(200, json)
 }
 
-fn describe_server(server: &ZooKeeperServer, json: &mut Json) {
+fn describe_server(server: &ZooKeeperServer, is_standalone: bool, json: &mut Json) {
     let report = ServerReport::new(server);
+    // In an ensemble the leader's limit counts.
+    if let Some(warning) = report.tree.filter(|_| is_standalone).and_then(TreeSize::warning) {
+        json.key("tree_warning").text(&warning);
+    }
     let tree = server.db().tree();
     let (watches, ephemerals) = (tree.watches_summary(), tree.ephemerals_count());
     let data_bytes = tree.cached_approximate_data_size();

@@ -32,9 +32,8 @@ fn a_full_tree_refuses_each_kind_of_growth_and_nothing_else() {
         assert_eq!(server.code(create("/e", 1)), 0);
         for growing in [
             create("/b", 0),
-            create("/b", 3),
+            create("/b", 2),
             RequestBody::Create2(create_request("/b", 0)),
-            create_container("/b", 4),
             create_ttl("/b", 5, 1000),
             set_bytes("/a", b"12"),
             set_acl("/a", digest_acl("u"), -1),
@@ -100,4 +99,56 @@ fn a_restore_passes_the_limit_and_the_tree_can_shrink_from_there() {
         assert_eq!(server.code(set_bytes("/a", &[1; 52])), FULL);
         assert_eq!(applied_bytes(server), max_bytes + 50);
     });
+}
+
+fn sized(path: &str, flags: i32, bytes: usize) -> CreateRequest {
+    CreateRequest { data: data(&vec![0; bytes]), ..create_request(path, flags) }
+}
+
+/// Creates nodes until one is refused.
+fn flood(server: &mut Server, request: impl Fn(&str) -> RequestBody, prefix: &str) {
+    let codes = (0..10_000).map(|n| server.code(request(&format!("{prefix}{n}"))));
+    assert_eq!(codes.into_iter().find(|code| *code != 0), Some(FULL));
+}
+
+#[test]
+fn a_full_tree_has_a_bounded_reserve_for_locks() {
+    const ROOM_BYTES: usize = 200_000;
+    with_room(ROOM_BYTES as i64, |server, max_bytes| {
+        let plain = |path: &str, flags, bytes| RequestBody::Create(sized(path, flags, bytes));
+        let part = |path, flags, bytes| MultiOp::Create(sized(path, flags, bytes));
+        assert_eq!(server.code(plain("/a", 0, ROOM_BYTES - 141)), 0);
+        for refused in
+            [plain("/b", 0, 1), plain("/b", 2, 0), plain("/b", 4, 1), plain("/b", 1, 2000)]
+        {
+            assert_eq!(server.code(refused), FULL);
+        }
+        assert_eq!(server.code(create_ttl("/b", 5, 1000)), FULL);
+        assert_eq!(server.code(plain("/kazoo", 0, 0)), 0);
+        // The reserve is no way around the limit.
+        assert_eq!(server.code(set_bytes("/kazoo", b"1")), FULL);
+        assert_eq!(server.multi(vec![part("/e", 1, 9), part("/b", 0, 1)]), Ok(vec![FULL, -2]));
+        let grow = MultiOp::SetData(sized_set("/e", 3000));
+        assert_eq!(server.multi(vec![part("/e", 1, 9), grow]), Ok(vec![FULL, -2]));
+
+        let reserve_bytes = max_bytes / 100 * 5;
+        flood(server, |path| plain(path, 0, 0), "/empty");
+        assert!(applied_bytes(server) <= max_bytes + reserve_bytes / 2);
+        assert_eq!(server.code(plain("/kazoo/lock-", 3, 100)), 0);
+        assert_eq!(server.code(create_container("/curator", 4)), 0);
+        assert_eq!(server.code(RequestBody::Create2(sized("/curator/latch-", 3, 100))), 0);
+        let same = MultiOp::SetData(sized_set("/kazoo", 0));
+        let lock = vec![check_op("/a", 0), same, part("/multi", 4, 0), part("/multi/lock-", 3, 9)];
+        assert_eq!(server.multi(lock), Ok(vec![0; 4]));
+
+        flood(server, |path| plain(path, 1, 9), "/ephemeral");
+        flood(server, |path| create_container(path, 4), "/container");
+        assert_eq!(server.multi(vec![part("/one-more-in-a-multi", 1, 9)]), Ok(vec![FULL]));
+        let left_bytes = max_bytes + reserve_bytes - applied_bytes(server);
+        assert!((0..160).contains(&left_bytes), "{left_bytes}");
+    });
+}
+
+fn sized_set(path: &str, bytes: usize) -> SetDataRequest {
+    SetDataRequest { data: data(&vec![0; bytes]), ..set_request(path, -1) }
 }

@@ -44,6 +44,7 @@ function alarm(now) {
   if (!now.is_serving) lines.push('This server serves no clients at the moment, because it has no leader.');
   if (now.members && (!now.is_serving || now.health === 'degraded' || now.health === 'unavailable')) lines.push(...now.summary);
   if (now.health === 'unavailable') lines.push('Start the missing voters, or check the network between their election and quorum ports.');
+  if (now.tree_warning && !lines.includes(now.tree_warning)) lines.push(now.tree_warning);
   return lines.join(' ');
 }
 
