@@ -3,26 +3,30 @@
 //!
 //! For TLS the `-D` settings `zookeeper.ssl.*` in `CLIENT_JVMFLAGS` name the files, as for Java's
 //! scripts. Differences: without a trust store Java trusts the CAs that come with it. Java ends with
-//! 0 after its usage, and if the server does not carry out the word.
+//! 0 after its usage, and if the server does not carry out the word. It takes host and port only apart.
 
 use std::time::Duration;
 
+use super::host_and_port::client_address;
 use super::java_flags::{NO_FILE, client_properties, install_network};
 use super::output::Output;
 use super::{ToolError, help};
 use crate::client::{Endpoint, Security, four_letter_word};
 use crate::common::config::TlsSettings;
+use crate::common::net::net_utils::HostPort;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number;
 
 const HELP: &str = "\
-Usage: zabkeeper four-letter-word HOST PORT WORD [true]
+Usage: zabkeeper four-letter-word HOST[:PORT] WORD [true]
+       zabkeeper four-letter-word HOST PORT WORD [true]
 
 Sends a four letter word (srvr, ruok, mntr, conf, ...) to a server and prints the answer.
-With `true` it uses TLS, with the settings zookeeper.ssl.* in CLIENT_JVMFLAGS.
+The port is 2181 if none is given. With `true` it uses TLS, with the settings
+zookeeper.ssl.* in CLIENT_JVMFLAGS.
 
 Example:
-  zabkeeper four-letter-word localhost 2181 srvr
+  zabkeeper four-letter-word localhost:2181 srvr
 
 Exit codes: 0 answered; 1 no connection, no answer, the word is not in the server's
 4lw.commands.whitelist, or the server is not serving requests; 2 wrong usage.
@@ -40,29 +44,15 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
     if help::print_if_asked(args, HELP, out) {
         return Ok(ExitCode::ExecutionFinished);
     }
-    let (host, port, word, is_secure) = match args {
-        [host, port, word] => (host, port, word, false),
-        [host, port, word, secure] => {
-            let is_secure = java_number::parse_boolean(secure);
-            if !is_secure && !secure.eq_ignore_ascii_case("false") {
-                out.complain(&format!("Warning: `{secure}` counts as false; TLS needs `true`"));
-            }
-            (host, port, word, is_secure)
-        }
-        _ => {
-            out.println(format_args!("{USAGE}"));
-            return Err(ToolError::new(
-                ExitCode::InvalidInvocation,
-                "Host and port are separate arguments: zabkeeper four-letter-word localhost 2181 srvr",
-            ));
-        }
-    };
-    let port = java_number::parse_int(port).and_then(|port| u16::try_from(port).ok());
-    let port = port.ok_or_else(|| ToolError::unexpected("The port is not a number up to 65535"))?;
+    let (HostPort { host, port }, word, secure) = read_args(args, out)?;
+    let is_secure = secure.is_some_and(|secure| java_number::parse_boolean(secure));
+    if let Some(secure) = secure.filter(|text| !is_secure && !text.eq_ignore_ascii_case("false")) {
+        out.complain(&format!("Warning: `{secure}` counts as false; TLS needs `true`"));
+    }
     let at_host =
         |error: &dyn std::fmt::Display| ToolError::unexpected(format!("{host}:{port}: {error}"));
     install_network(&STATUS_FLAGS);
-    let mut server = Endpoint::resolve(host, port).map_err(|error| at_host(&error))?;
+    let mut server = Endpoint::resolve(&host, port).map_err(|error| at_host(&error))?;
     if is_secure {
         let settings = TlsSettings::of_client(&client_properties(&STATUS_FLAGS, NO_FILE)?);
         let mut settings = settings.map_err(ToolError::unexpected)?;
@@ -79,6 +69,36 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
     match refusal(&answer) {
         Some(why) => Err(at_host(&why)),
         None => Ok(ExitCode::ExecutionFinished),
+    }
+}
+
+/// The server, the word, and the argument for TLS.
+fn read_args<'a>(
+    args: &'a [String],
+    out: &mut Output,
+) -> Result<(HostPort, &'a String, Option<&'a String>), ToolError> {
+    let is_boolean =
+        |text: &str| ["true", "false"].iter().any(|one| text.eq_ignore_ascii_case(one));
+    let is_word = |text: &str| java_number::parse_int(text).is_none();
+    let wrong = |why: &str| ToolError::new(ExitCode::InvalidInvocation, why);
+    match args {
+        [server, word] | [server, word, _]
+            if is_word(word) && args.get(2).is_none_or(|secure| is_boolean(secure)) =>
+        {
+            let address =
+                client_address(server).map_err(|why| wrong(&format!("{server}: {why}")))?;
+            Ok((address, word, args.get(2)))
+        }
+        [host, port, word] | [host, port, word, _] => {
+            let port = java_number::parse_int(port).and_then(|port| u16::try_from(port).ok());
+            let port =
+                port.ok_or_else(|| ToolError::unexpected("The port is not a number up to 65535"))?;
+            Ok((HostPort::new(host, port), word, args.get(3)))
+        }
+        _ => {
+            out.println(format_args!("{USAGE}"));
+            Err(wrong("Name a server and a word: zabkeeper four-letter-word localhost:2181 srvr"))
+        }
     }
 }
 

@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use super::ToolError;
 use super::admin_client::{AdminClient, Answer};
-use super::host_and_port::host_and_port;
+use super::host_and_port::admin_address;
 use super::java_flags::{NO_FILE, client_properties, install_network};
 use crate::client::Security;
 use crate::common::config::TlsSettings;
@@ -25,8 +25,8 @@ use crate::common::text::text_file;
 
 const AFTER_HELP: &str = "\
 Examples:
-  zabkeeper leader transfer --admin zk1:8080,zk2:8080,zk3:8080
-  zabkeeper leader transfer --admin zk1:8080,zk2:8080,zk3:8080 --to 2 --auth-file admin
+  zabkeeper leader transfer zk1,zk2,zk3
+  zabkeeper leader transfer zk1:8080,zk2:8080,zk3:8080 --to 2 --auth-file admin
 
 Exit codes: 0 another server leads now, with --to server N; 1 refused, failed, or no leader
 answers; 2 wrong arguments.";
@@ -46,9 +46,12 @@ enum Command {
 
 #[derive(Debug, Args)]
 struct Transfer {
-    /// The admin servers of the members (admin.serverPort), separated by commas
-    #[arg(long, required = true, value_name = "HOST:PORT", value_delimiter = ',')]
-    #[arg(value_parser = host_and_port)]
+    /// The admin servers of the members (port 8080 if none is given), separated by commas
+    #[arg(value_name = "HOST[:PORT]", value_delimiter = ',', value_parser = admin_address)]
+    #[arg(required_unless_present = "admin", conflicts_with = "admin")]
+    hosts: Vec<HostPort>,
+    /// The same as an option
+    #[arg(long, value_name = "HOST[:PORT]", value_delimiter = ',', value_parser = admin_address)]
     admin: Vec<HostPort>,
     /// The id of the next leader. Without it the leader chooses
     #[arg(long, value_name = "N")]
@@ -92,7 +95,7 @@ impl Transfer {
         let query = self.to.map(|to| format!("?to={to}")).unwrap_or_default();
         let command = format!("transfer_leadership{query}");
         let mut skipped = vec!["None of these servers leads:".to_owned()];
-        for server in &self.admin {
+        for server in self.hosts.iter().chain(&self.admin) {
             let leader = match client.run(server, "leader", None, timeout).and_then(own_id) {
                 Ok(leader) if self.to == Some(leader) => {
                     return Ok(format!("Server {leader} leads already."));

@@ -10,7 +10,7 @@ use std::time::Duration;
 use clap::Parser;
 use serde_json::{Value, json};
 
-use super::host_and_port::host_and_port;
+use super::host_and_port::client_address;
 use super::output::Output;
 use super::{ToolError, connect_failure, reconfig};
 use crate::common::net::net_utils::HostPort;
@@ -21,7 +21,7 @@ use zabkeeper_base::status::verdict::{Answer, Ensemble, Health, Server, lag};
 
 const AFTER_HELP: &str = "\
 Examples:
-  zabkeeper status zk1:2181,zk2:2181,zk3:2181
+  zabkeeper status zk1,zk2,zk3
   zabkeeper status zk1:2181,zk2:2181,zk3:2181 --can-stop 2 && ssh zk2 systemctl restart zookeeper
 
 With -Djava.security.auth.login.config=FILE in CLIENT_JVMFLAGS it authenticates by SASL.
@@ -42,8 +42,8 @@ const COLUMNS: [&str; 9] =
 #[derive(Debug, Parser)]
 #[command(name = "zabkeeper status", no_binary_name = true, after_help = AFTER_HELP)]
 struct Args {
-    /// Addresses for clients, separated by commas. It looks for the other members itself
-    #[arg(required = true, value_name = "HOST:PORT", value_delimiter = ',', value_parser = host_and_port)]
+    /// Addresses for clients (port 2181 if none is given), separated by commas. It looks for the other members itself
+    #[arg(required = true, value_name = "HOST[:PORT]", value_delimiter = ',', value_parser = client_address)]
     hosts: Vec<HostPort>,
     /// Say whether server N may be stopped now, also by the exit code
     #[arg(long, value_name = "N")]

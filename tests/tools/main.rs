@@ -3,6 +3,7 @@
 //! comparison works without Java. If `ZOOKEEPER_HOME` is set, Java's tools run as well.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test: failing is its work")]
 
+mod addresses;
 mod backup;
 mod command_line;
 mod damage;

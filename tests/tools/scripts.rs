@@ -151,8 +151,10 @@ fn wrong_usage_and_failed_work_do_not_end_with_0() {
     let closed = Port::claim().unwrap();
     let port = closed.number();
     for (line, code, part) in [
-        ("four-letter-word".to_owned(), 2, "separate arguments"),
-        (format!("four-letter-word 127.0.0.1:{port} srvr"), 2, "separate arguments"),
+        ("four-letter-word".to_owned(), 2, "a server and a word"),
+        (format!("four-letter-word 127.0.0.1 {port}"), 2, "a server and a word"),
+        (format!("four-letter-word 127.0.0.1:{port} srvr"), 1, "refused"),
+        (format!("status 127.0.0.1 {port}"), 2, "a port needs its host"),
         ("four-letter-word 127.0.0.1 port srvr".to_owned(), 1, "not a number"),
         (format!("four-letter-word 127.0.0.1 {port} srvr"), 1, "refused"),
         (format!("reconfig 127.0.0.1:{port}"), 1, "nothing listens"),

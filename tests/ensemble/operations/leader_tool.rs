@@ -65,7 +65,7 @@ fn a_refused_transfer_has_its_reason_and_changes_nothing() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
     let admins = [silent.local_addr().unwrap(), cluster.admin(1), cluster.admin(3)];
-    command.args(["leader", "transfer", "--timeout", "3", "--admin"]);
+    command.args(["leader", "transfer", "--timeout", "3"]);
     let moved = Outcome::of(command.arg(admins.map(|it| it.to_string()).join(", ")));
     assert_eq!(moved.out, "Server 2 leads now, in place of server 3.\n", "{moved:?}");
 
@@ -119,8 +119,9 @@ fn a_transfer_needs_all_permissions_and_takes_tls_and_another_url() {
 #[test]
 fn wrong_arguments_exit_with_2() {
     let cluster = Administered::prepare(&patient(&[Z]));
-    for args in ["--to x", "--admin host", "--admin http://host:1", "--command-url zk", "extra"] {
+    for args in ["--to x", "--admin host:x", "--admin http://host:1", "--command-url zk"] {
         let Outcome { code, err, .. } = cluster.try_transfer(args);
         assert!(code == Some(2) && err.contains(args.rsplit(' ').next().unwrap()), "{args}: {err}");
     }
+    assert_eq!(cluster.try_transfer("extra").code, Some(2));
 }
