@@ -31,7 +31,7 @@ Exit codes: 0 sound; 1 damaged, or there is no backup; 2 wrong arguments.";
 
 const LOG_HELP: &str = "\
 Example:
-  zabkeeper backup log --from /mnt/backup --path /app --since 2026-12-21T09:00:00Z
+  zabkeeper backup log /mnt/backup --path /app --since 2026-12-21T09:00:00Z
 
 Exit codes: 0 the list is complete, even if it is empty; 1 changes may be missing from it, or
 there is no backup; 2 wrong arguments.";
@@ -62,14 +62,17 @@ pub(super) enum BackupCommand {
     /// Print which states a backup has.
     #[command(after_help = LIST_HELP)]
     List {
-        /// The folder of the backup.
-        dir: PathBuf,
+        #[command(flatten)]
+        folder: Folder,
+        /// Print one JSON object, for scripts.
+        #[arg(long)]
+        json: bool,
     },
     /// Read all files of a backup, and compare them with their digests.
     #[command(after_help = VERIFY_HELP)]
     Verify {
-        /// The folder of the backup.
-        dir: PathBuf,
+        #[command(flatten)]
+        folder: Folder,
         /// Also build the newest tree in memory, and compare it with the digests in the log.
         #[arg(long)]
         tree: bool,
@@ -84,10 +87,26 @@ pub(super) enum BackupCommand {
 }
 
 #[derive(Debug, Args)]
-pub(super) struct LogArgs {
+#[group(required = true, multiple = false)]
+pub(super) struct Folder {
     /// The folder of the backup.
+    dir: Option<PathBuf>,
+    /// The same as an option.
     #[arg(long, value_name = "DIR")]
-    pub(super) from: PathBuf,
+    from: Option<PathBuf>,
+}
+
+impl Folder {
+    #[expect(clippy::expect_used, reason = "the group requires one of them")]
+    pub(super) fn path(&self) -> PathBuf {
+        self.dir.clone().or_else(|| self.from.clone()).expect("a folder is named")
+    }
+}
+
+#[derive(Debug, Args)]
+pub(super) struct LogArgs {
+    #[command(flatten)]
+    pub(super) folder: Folder,
     /// The node.
     #[arg(long, value_name = "PATH", default_value = "/")]
     pub(super) path: String,

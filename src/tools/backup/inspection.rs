@@ -1,5 +1,7 @@
 //! `zabkeeper backup list` and `verify`.
 
+use serde_json::{Value, json};
+
 use super::error::BackupError;
 use super::manifest::Manifest;
 use super::restore_point::{Range, RestorePoint, RestoreSelector};
@@ -13,8 +15,15 @@ use crate::proto::Zxid;
 const EDITION_READINGS: u32 = 5;
 
 /// Prints the states that can be restored. Returns false if a history is damaged.
-pub(super) fn list(store: &Store, out: &mut Output) -> Result<bool, BackupError> {
+pub(super) fn list(store: &Store, is_json: bool, out: &mut Output) -> Result<bool, BackupError> {
     let Survey { sound: histories, lost } = store.survey()?;
+    if is_json {
+        let sound = Vec::from_iter(histories.iter().map(history_json));
+        let damaged = lost.iter().map(|lost| json!({"history": lost.number, "error": lost.why}));
+        let all = json!({"histories": sound, "damaged": Vec::from_iter(damaged)});
+        out.println(format_args!("{all}"));
+        return Ok(lost.is_empty());
+    }
     if histories.is_empty() && lost.is_empty() {
         out.println(format_args!("{}: no backup yet", store.dir.display()));
     }
@@ -31,6 +40,17 @@ pub(super) fn list(store: &Store, out: &mut Output) -> Result<bool, BackupError>
         out.println(format_args!("history {}: {}", history.number, history.why));
     }
     Ok(lost.is_empty())
+}
+
+fn history_json(history @ (number, manifest): &(u32, Manifest)) -> Value {
+    let state =
+        |(zxid, time): (Zxid, Option<String>)| json!({"zxid": zxid.to_string(), "time": time});
+    let [first, last] =
+        Range(history).ends().map_or([Value::Null, Value::Null], |ends| ends.map(state));
+    json!({
+        "history": number, "first": first, "last": last, "snapshots": manifest.snapshots.len(),
+        "logs": manifest.segments.len(), "bytes": manifest.bytes(),
+    })
 }
 
 /// Reads all files, and prints the faults of each. Returns false if there are any.

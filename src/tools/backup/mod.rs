@@ -82,9 +82,13 @@ pub(super) fn backup(arguments: &[String], out: &mut Output) -> Result<ExitCode,
     };
     let is_sound = match args.command {
         None => return ship(&args.ship, out),
-        Some(BackupCommand::List { dir }) => inspection::list(&open(dir), out)?,
-        Some(BackupCommand::Verify { dir, tree }) => inspection::verify(&open(dir), tree, out)?,
-        Some(BackupCommand::Log(args)) => log_command::run(&open(args.from.clone()), &args, out)?,
+        Some(BackupCommand::List { folder, json }) => {
+            inspection::list(&open(folder.path()), json, out)?
+        }
+        Some(BackupCommand::Verify { folder, tree }) => {
+            inspection::verify(&open(folder.path()), tree, out)?
+        }
+        Some(BackupCommand::Log(args)) => log_command::run(&open(args.folder.path()), &args, out)?,
     };
     Ok(if is_sound { ExitCode::ExecutionFinished } else { ExitCode::UnexpectedError })
 }

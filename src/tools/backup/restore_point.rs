@@ -228,17 +228,27 @@ fn last_until(
 /// The states of a history, for people.
 pub(super) struct Range<'a>(pub(super) &'a (u32, Manifest));
 
-impl Display for Range<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (number, manifest) = self.0;
-        write!(f, "history {number}: ")?;
-        let Some((first, last)) = restorable(manifest) else {
-            return write!(f, "nothing yet, because the log does not cover its snapshot");
-        };
+impl Range<'_> {
+    /// The first and the last state, each with its time if that is known. `None`: there is none yet.
+    pub(super) fn ends(&self) -> Option<[(Zxid, Option<String>); 2]> {
+        let (_, manifest) = self.0;
+        let (first, last) = restorable(manifest)?;
         let first_ms = manifest.usable().find_map(|(snapshot, _)| snapshot.usable_ms);
         let last_ms = manifest.last_time_ms().or(first_ms);
-        let shown = |ms: Option<i64>| ms.map_or_else(String::new, |ms| time::rfc3339(WallMs(ms)));
-        write!(f, "{first} ({}) to {last} ({})", shown(first_ms), shown(last_ms))
+        let shown = |ms: Option<i64>| ms.map(|ms| time::rfc3339(WallMs(ms)));
+        Some([(first, shown(first_ms)), (last, shown(last_ms))])
+    }
+}
+
+impl Display for Range<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "history {}: ", self.0.0)?;
+        let Some(ends) = self.ends() else {
+            return write!(f, "nothing yet, because the log does not cover its snapshot");
+        };
+        let [first, last] =
+            ends.map(|(zxid, time)| format!("{zxid} ({})", time.unwrap_or_default()));
+        write!(f, "{first} to {last}")
     }
 }
 

@@ -115,6 +115,30 @@ fn content(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 }
 
 #[test]
+fn the_folder_is_an_argument_or_an_option_and_the_list_has_json() {
+    let dir = backup_of_a_mistake();
+    let dir = dir.path();
+    for command in ["list", "verify", "log"] {
+        let told = |rest: &str| sh(dir, &format!("zabkeeper backup {command} {rest}"));
+        let plain = told(STORE);
+        assert!(plain.0 == 0 && plain.1.starts_with("history 1: "), "{plain:?}");
+        assert_eq!(told(&format!("--from {STORE}")), plain);
+        assert_eq!((told("").0, told(&format!("other --from {STORE}")).0), (2, 2));
+    }
+    let list = || {
+        let (code, stdout, _) = sh(dir, &format!("zabkeeper backup list --json {STORE}"));
+        (code, serde_json::from_str::<serde_json::Value>(&stdout).unwrap())
+    };
+    let (code, json) = list();
+    let last = &json["histories"][0]["last"];
+    assert_eq!((code, last["zxid"].as_str()), (0, Some("0x300000002")), "{json}");
+    assert_eq!(last["time"], "1970-01-01T00:00:10.000Z");
+    ok(dir, &format!("echo damage >> {STORE}/manifest.1"));
+    let (code, json) = list();
+    assert_eq!((code, json["damaged"][0]["history"].as_u64()), (1, Some(1)), "{json}");
+}
+
+#[test]
 fn the_log_names_each_change_and_ends_with_the_command_that_undoes_the_last() {
     let dir = backup_of_a_mistake();
     let dir = dir.path();
