@@ -2,14 +2,19 @@
 //! as stack traces.
 
 use std::io::{self, ErrorKind};
+use std::time::Duration;
 
 use rustls::AlertDescription;
+use zabkeeper_base::status::srvr;
+use zabkeeper_base::status::verdict::Role;
 
-use crate::client::{ClientError, Endpoint};
+use crate::client::{ClientError, Endpoint, RawConnection};
 use crate::proto::Code;
 
 const KEY_STORE: &str = "zookeeper.ssl.keyStore.location";
 const NOT_SERVING: &str = "have no quorum, or have reached maxClientCnxns";
+/// The time for a question that only makes a message better. The next server waits meanwhile.
+const SRVR_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Resolves a name. The error says that DNS is the cause.
 pub(super) fn resolve(host: &str, port: u16) -> Result<Endpoint, ClientError> {
@@ -20,6 +25,32 @@ pub(super) fn resolve(host: &str, port: u16) -> Result<Endpoint, ClientError> {
 /// An error that [`cause`] passes on as it is.
 pub(super) fn explained(cause: impl Into<String>) -> ClientError {
     ClientError::Io(io::Error::other(cause.into()))
+}
+
+/// A server that opens no session closes the connection without a word. Asks it for the reason with
+/// `srvr`, which is always allowed. Any other error stays as it is.
+pub(super) fn with_server_state(error: ClientError, server: &Endpoint) -> ClientError {
+    let is_reset =
+        matches!(&error, ClientError::Io(error) if error.kind() == ErrorKind::ConnectionReset);
+    if !is_reset && !matches!(error, ClientError::Closed) {
+        return error;
+    }
+    let connection = RawConnection::connect(server, SRVR_TIMEOUT).ok();
+    let answer = connection.and_then(|one| srvr::ask(one.wire(), SRVR_TIMEOUT).ok());
+    match answer.map(|server| server.role) {
+        Some(Role::Looking) => explained(
+            "the server runs, but does not serve: it has no quorum, or is starting or stopping. \
+             `zabkeeper status` shows the members",
+        ),
+        Some(Role::ReadOnly) => explained(
+            "the server has no quorum, and serves only read-only clients (the shell's -r)",
+        ),
+        Some(Role::Leader | Role::Follower | Role::Observer | Role::Standalone) => explained(
+            "the server serves, but has closed the connection: it may limit new sessions, or lack \
+             transactions that this client has seen. Its log has the reason",
+        ),
+        Some(Role::Down | Role::Unknown) | None => error,
+    }
 }
 
 /// The cause of an error between the first packet and the open session.

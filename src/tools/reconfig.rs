@@ -179,7 +179,8 @@ fn connect_to(server: &str, security: &Security) -> Result<ZooKeeper, ClientErro
     let port = port.parse().map_err(|_| no_port())?;
     let host = host.trim_start_matches('[').trim_end_matches(']');
     let endpoint = connect_failure::resolve(host, port)?.with(security);
-    ZooKeeper::connect(endpoint, SESSION_TIMEOUT_MS, TIMEOUT)
+    ZooKeeper::connect(&endpoint, SESSION_TIMEOUT_MS, TIMEOUT)
+        .map_err(|error| connect_failure::with_server_state(error, &endpoint))
 }
 
 /// Adds advice to a refusal.

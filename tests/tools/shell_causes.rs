@@ -4,9 +4,11 @@ use std::net::TcpListener;
 use std::process::Command;
 
 use zabkeeper::common::net::reserved_port::Port;
+use zabkeeper::compare::launch::Server;
 
 use crate::support::certificates::Certificates;
-use crate::support::server::{Setup, Target, TestServer};
+use crate::support::server::{Setup, Target, TestServer, four_letter_word};
+use crate::support::{TIMEOUT, wait_until};
 
 /// Runs `ls /`, which must fail with one line about the connection. That line has `cause`.
 fn check(server: &str, flags: &[&str], options: &[&str], cause: &str) {
@@ -30,6 +32,39 @@ fn causes_in_the_network_are_named() {
     check("no..name:2181", &[], &[], "DNS cannot resolve the name");
     let mute = TcpListener::bind("127.0.0.1:0").unwrap();
     check(&mute.local_addr().unwrap().to_string(), &[], &["-timeout", "1000"], "timeout: ");
+}
+
+#[test]
+fn the_lack_of_a_quorum_is_named() {
+    // The other member does not run.
+    let members = [1, 2].map(|id| format!("server.{id}=127.0.0.1:{{port}}:{{port}}"));
+    let conf = [&members[0], &members[1], "initLimit=10", "syncLimit=5"];
+    for (property, answer, cause) in [
+        ("readonlymode.enabled=false", "not currently serving", "does not serve: it has no quorum"),
+        ("readonlymode.enabled=true", "Mode: read-only", "no quorum, and serves only read-only"),
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        let setup = Setup::new(&conf, &[property]);
+        let mut server = Server::on_dir(dir.path(), &Target::Zabkeeper.implementation(), &setup);
+        server.spawn().unwrap();
+        let srvr = || four_letter_word(server.addr(), "srvr").ok();
+        wait_until(TIMEOUT, || srvr().filter(|text| text.contains(answer))).unwrap();
+        check(&server.addr().to_string(), &[], &[], cause);
+    }
+}
+
+#[test]
+fn an_option_after_the_command_is_named() {
+    let server = TestServer::start(Target::Zabkeeper, &Setup::new(&[], &[]));
+    for (rest, is_of_shell) in [("-q", true), ("--json", true), ("-server x", true), ("-z", false)]
+    {
+        let mut shell = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
+        shell.args(["cli", "-server", &server.connect_string(), "get", "/"]).args(rest.split(' '));
+        let output = shell.output().unwrap();
+        let stderr = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(output.status.code(), Some(1), "{stderr}");
+        assert_eq!(stderr.contains("options come first"), is_of_shell, "{rest}: {stderr}");
+    }
 }
 
 #[test]

@@ -425,8 +425,8 @@ impl Driver {
         // connection and never answers, there is no second attempt.
         let attempts = u32::try_from(servers.len()).unwrap_or(u32::MAX).max(ATTEMPTS_MIN);
         let timeout = (session_timeout / attempts).max(CONNECT_TIMEOUT_MIN);
-        let server = connect_failure::resolve(host, port)?;
-        let mut connection = RawConnection::connect(server.with(&self.target.security), timeout)?;
+        let server = connect_failure::resolve(host, port)?.with(&self.target.security);
+        let mut connection = RawConnection::connect(&server, timeout)?;
         let (session_id, passwd) = self.session;
         let response = handshake(
             &mut connection,
@@ -437,7 +437,8 @@ impl Driver {
                 read_only: Some(self.target.read_only),
                 ..new_session_request(self.target.timeout_ms)
             },
-        )?;
+        )
+        .map_err(|error| connect_failure::with_server_state(error, &server))?;
         self.session = (response.session_id, response.passwd);
         let granted = Duration::from_millis(u64::try_from(response.timeout_ms).unwrap_or(0));
         let mut connection = self.read(connection, granted * 2 / 3)?;

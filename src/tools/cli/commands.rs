@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use super::command_line::MyCommandOptions;
 use super::context::Context;
 use super::failure::Failure;
 use super::{acls, ensemble, nodes, quota_commands, watches};
@@ -235,13 +236,29 @@ impl Command {
         let line = if is_free {
             CommandLine::from_tokens(tokens)
         } else {
-            default_parser::parse(self.options, tokens)
-                .map_err(|error| Failure::of_parser(&error))?
+            default_parser::parse(self.options, tokens).map_err(|error| self.refusal(&error))?
         };
         if !self.tokens.contains(&line.args.len()) {
             return Err(Failure::new(self.usage_text()));
         }
         Ok(line)
+    }
+
+    /// Java's words for a mistake in the options, and the cause if the option is one of the shell.
+    fn refusal(&self, error: &str) -> Failure {
+        let mut failure = Failure::of_parser(error);
+        // Some of the shell's options need a value.
+        let is_of_shell = |option: &&str| {
+            let args = [(*option).to_owned(), "0".to_owned()];
+            MyCommandOptions::parse(&args).is_ok_and(|options| options.warnings.is_empty())
+        };
+        if let Some(option) = error.strip_prefix("Unrecognized option: ").filter(is_of_shell) {
+            let name = self.name;
+            failure.message += &format!(
+                "\nCause: the shell's options come first, as in: zabkeeper cli {option} ... {name} ..."
+            );
+        }
+        failure
     }
 }
 
