@@ -13,7 +13,7 @@ use crate::common::time;
 use crate::compare::launch::Implementation;
 use crate::compare::launch::side::SideInfo;
 use crate::compare::launch::side_spec::SideSpec;
-use crate::compare::operators::{Facts, explain, facts, has_metrics};
+use crate::compare::operators::{AUDIT_LOG, Facts, explain, facts, has_metrics};
 use crate::compare::report::{Difference, Report, Row};
 
 /// Options of `operators`.
@@ -41,6 +41,7 @@ pub(super) fn run(args: &OperatorsArgs) -> anyhow::Result<bool> {
         ..Report::default()
     };
     let with_metrics = has_metrics(&left) && has_metrics(&right);
+    let is_java = [&left, &right].map(|side| matches!(side, Implementation::Java { .. }));
     let (left, right) = std::thread::scope(|scope| {
         let left = scope.spawn(|| facts(&left, with_metrics));
         let right = facts(&right, with_metrics);
@@ -54,7 +55,10 @@ pub(super) fn run(args: &OperatorsArgs) -> anyhow::Result<bool> {
             ..Row::default()
         });
     }
-    compare(&left?, &right?, &mut report);
+    let mut sides = [left?, right?];
+    skip_unlogged_audit(&mut sides, is_java, &mut report);
+    let [left, right] = &sides;
+    compare(left, right, &mut report);
     for one in &mut report.differences {
         one.replay = format!(
             "zabkeeper compare operators --left {} --right {}",
@@ -64,6 +68,25 @@ pub(super) fn run(args: &OperatorsArgs) -> anyhow::Result<bool> {
     report.took_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
     report.list_deliberate();
     publish(&report, args.json.as_deref())
+}
+
+/// Leaves the audit logs out if Java's log shows no line of one in any role: then its logging is set
+/// up in another way. If zabkeeper has none, that is a difference.
+fn skip_unlogged_audit(sides: &mut [Facts; 2], is_java: [bool; 2], report: &mut Report) {
+    let has_lines = |facts: &Facts| {
+        facts.iter().any(|(subject, lines)| subject.what == AUDIT_LOG && !lines.is_empty())
+    };
+    if sides.iter().zip(is_java).all(|(facts, is_java)| !is_java || has_lines(facts)) {
+        return;
+    }
+    sides.iter_mut().for_each(|facts| facts.retain(|subject, _| subject.what != AUDIT_LOG));
+    report.rows.push(Row {
+        kind: KIND.into(),
+        name: AUDIT_LOG.into(),
+        skipped: "not compared: Java wrote no audit line to standard output in its default layout"
+            .into(),
+        ..Row::default()
+    });
 }
 
 /// Adds a row for each subject, and a difference for each line that one side lacks.
@@ -118,6 +141,23 @@ fn info(implementation: &Implementation) -> SideInfo {
 mod tests {
     use super::*;
     use crate::compare::operators::Subject;
+
+    #[test]
+    fn only_a_java_without_any_audit_line_is_skipped() {
+        let facts = |lines: &[&str]| {
+            let lines = lines.iter().map(|line| (*line).to_owned()).collect();
+            Facts::from([(Subject { role: "leader", what: AUDIT_LOG }, lines)])
+        };
+        for (java, ours, is_skipped) in
+            [(&[][..], &["a"][..], true), (&["a"], &[], false), (&["a"], &["b"], false)]
+        {
+            let (mut sides, mut report) = ([facts(java), facts(ours)], Report::default());
+            skip_unlogged_audit(&mut sides, [true, false], &mut report);
+            compare(&sides[0], &sides[1], &mut report);
+            assert_eq!((report.rows.len(), report.is_equal()), (1, is_skipped));
+            assert_eq!(report.rows[0].skipped.contains("no audit line"), is_skipped);
+        }
+    }
 
     #[test]
     fn a_line_of_one_side_is_a_difference() {

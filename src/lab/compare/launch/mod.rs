@@ -140,6 +140,17 @@ fn release_of(line: &str) -> String {
     text.chars().take_while(|c| ![',', end].contains(c)).collect()
 }
 
+const LOG4J_FILE: &str = "log4j2.properties";
+/// The level and the layout of the `logback.xml` in Apache's releases.
+const LOG4J_SETTINGS: &str = "\
+appender.console.type = Console
+appender.console.name = console
+appender.console.layout.type = PatternLayout
+appender.console.layout.pattern = %d{ISO8601} [myid:%X{myid}] - %-5p [%t:%C{1}@%L] - %m%n
+rootLogger.level = info
+rootLogger.appenderRef.console.ref = console
+";
+
 /// `java` with ZooKeeper's class path, and options for a fast start.
 pub fn java_command(home: &Path) -> Command {
     let mut java = Command::new("java");
@@ -151,7 +162,7 @@ pub fn java_command(home: &Path) -> Command {
     if let Ok(archive) = std::env::var("ZABKEEPER_JAVA_ARCHIVE") {
         java.arg(format!("-XX:SharedArchiveFile={archive}"));
     }
-    let logging = home.join("log4j2.properties");
+    let logging = home.join(LOG4J_FILE);
     if logging.exists() {
         java.arg(format!("-Dlog4j2.configurationFile={}", logging.display()));
     }
@@ -321,7 +332,7 @@ impl Server {
         LaunchError::Dead { name: self.implementation.to_string(), why, log: self.log_tail() }
     }
 
-    fn spawn(&mut self) -> Result<(), LaunchError> {
+    pub fn spawn(&mut self) -> Result<(), LaunchError> {
         self.kill();
         let port = self.port.insert(claim_port()?).number();
         self.other_ports.clear();
@@ -355,6 +366,14 @@ impl Server {
         let my_id = data.join("myid");
         if setup.conf.iter().any(|line| line.starts_with("server.1=")) && !my_id.exists() {
             fs::write(&my_id, "1\n").map_err(io(&my_id))?;
+        }
+        // Without a configuration Log4j logs only errors. Apache's releases bring one for Logback.
+        if let Implementation::Java { home } = &self.implementation
+            && !home.join(LOG4J_FILE).exists()
+        {
+            let file = self.dir.join(LOG4J_FILE);
+            fs::write(&file, LOG4J_SETTINGS).map_err(io(&file))?;
+            setup.jvm.insert(0, format!("-Dlog4j2.configurationFile={LOG4J_FILE}"));
         }
         let path = self.log_path();
         let log = File::options().create(true).append(true).open(&path).map_err(io(&path))?;

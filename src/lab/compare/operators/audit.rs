@@ -1,5 +1,8 @@
 //! The lines of the audit log among those of a server's log.
 
+/// The subject of these lines in a comparison.
+pub const AUDIT_LOG: &str = "audit log";
+
 /// The lines, with their levels. Sessions get numbers in the order of their appearance.
 pub(super) fn audit_lines(log: &str) -> Vec<String> {
     let mut sessions: Vec<&str> = Vec::new();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 
-use super::audit::audit_lines;
+use super::audit::{AUDIT_LOG, audit_lines};
 use super::members::{Answer, Ensemble, Member};
 use super::shapes::{json_shape, metrics_shape};
 use super::{Facts, Subject};
@@ -165,7 +165,7 @@ fn add_metrics(member: &Member, role: &'static str, facts: &mut Facts) -> anyhow
 /// The log is complete when the server has ended.
 fn add_audit_log(member: &Member, role: &'static str, facts: &mut Facts) {
     let lines = audit_lines(&member.server.log()).into_iter().collect();
-    facts.insert(Subject { role, what: "audit log" }, lines);
+    facts.insert(Subject { role, what: AUDIT_LOG }, lines);
 }
 
 /// Causes something for each counter and each kind of line. The paths differ by role, because the

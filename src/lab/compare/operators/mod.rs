@@ -11,6 +11,7 @@ mod shapes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use audit::AUDIT_LOG;
 pub use facts::facts;
 pub use members::has_metrics;
 pub use shapes::metrics_shape;
