@@ -155,6 +155,15 @@ impl DataTree {
         self.watches.data.lock().memory_bytes() + self.watches.child.lock().memory_bytes()
     }
 
+    /// The paths that one connection watches: up to `max` of each table, so a path may come twice.
+    pub fn paths_watched_by(&self, watcher: WatcherId, max: usize) -> Vec<String> {
+        let mut paths = Vec::new();
+        for table in [&self.watches.data, &self.watches.child] {
+            paths.extend(table.lock().paths_of(watcher).take(max).map(str::to_owned));
+        }
+        paths
+    }
+
     /// The connections that have, or had, data watches, for `wchc`.
     pub fn data_watchers(&self) -> Vec<WatcherId> {
         self.watches.data.lock().watchers()

@@ -327,6 +327,13 @@ impl WatchManager {
         self.by_watcher.keys().copied().collect()
     }
 
+    /// The paths that one connection watches.
+    #[expect(clippy::indexing_slicing, reason = "a watcher has only the numbers of entries")]
+    pub fn paths_of(&self, watcher: WatcherId) -> impl Iterator<Item = &str> {
+        let ids = self.by_watcher.get(&watcher).into_iter().flatten();
+        ids.map(|id| &*self.entries[id as usize].path)
+    }
+
     /// Calls `each` with up to `max` watched paths, starting at the number `first`, and their
     /// watchers. Returns the number to continue with, or `None` at the end. May miss watches that
     /// change between two calls.
