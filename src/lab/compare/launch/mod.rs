@@ -332,6 +332,7 @@ impl Server {
         LaunchError::Dead { name: self.implementation.to_string(), why, log: self.log_tail() }
     }
 
+    /// Starts a stopped server with the same data, and does not wait for it.
     pub fn spawn(&mut self) -> Result<(), LaunchError> {
         self.kill();
         let port = self.port.insert(claim_port()?).number();
