@@ -484,6 +484,8 @@ fn the_page_shows_nodes_as_far_as_the_reader_may_see_them() {
         let (status, hidden) = ask("/page/node?path=/open/hidden", authorization);
         assert_eq!(status, expected, "{authorization}: {hidden}");
         assert_eq!(hidden.get("data").is_some(), expected == 200);
+        let data = get_as(&server, "/page/data?path=/open/hidden", authorization);
+        assert_eq!((data.status, data.content == b"word"), (expected, expected == 200));
     }
     for path in
         ["/page/node?path=/none", "/page/node?path=open", "/page/node?path=/open&after=gone"]
@@ -497,4 +499,40 @@ fn the_page_shows_nodes_as_far_as_the_reader_may_see_them() {
     let post = request(server.admin.addr(), "POST /page/node HTTP/1.0\r\n\r\n", b"");
     assert_eq!(post.status, 405);
     scenario.finish();
+}
+
+#[test]
+fn the_page_shows_a_client_as_far_as_the_reader_may_see_it() {
+    use serde_json::json;
+    use zabkeeper::proto::CreateMode::{Ephemeral, Persistent};
+
+    let server = start(Target::Zabkeeper, &["admin.page.enabled=true"]);
+    let mut client =
+        zabkeeper::client::ZooKeeper::connect(server.server.addr(), 20_000, TIMEOUT).unwrap();
+    let (open, own) = (Acl::open_unsafe(), [Acl::new(31, "auth", "")]);
+    client.auth("digest", b"bob:secret").unwrap();
+    client.create("/hidden", None, &own, Persistent).unwrap();
+    for path in ["/lock", "/hidden/lock"] {
+        client.create(path, None, &open, Ephemeral).unwrap();
+        client.get(path, true).unwrap();
+    }
+    client.set_acl("/", &[own[0].clone(), Acl::new(1, "world", "anyone")], -1).unwrap();
+    let ask = |path: &str, authorization: &str| {
+        serde_json::from_slice::<Value>(&get_as(&server, path, authorization).content).unwrap()
+    };
+    let (all, session) = (ask("/page/clients", ""), client.session_id().to_string());
+    let row = all["connections"].as_array().unwrap().iter().find(|row| row["session"] == *session);
+    let path = format!("/page/client?id={}&session={session}", row.unwrap()["id"]);
+    let some = json!({"has_more": true, "paths": ["/lock"]});
+    assert_eq!(ask(&path, ""), json!({"watches": some, "ephemerals": some}));
+    let both = json!({"has_more": false, "paths": ["/hidden/lock", "/lock"]});
+    let identities = ["ip:127.0.0.1", "digest:bob"];
+    assert_eq!(
+        ask(&path, "digest bob:secret"),
+        json!({"identities": identities, "watches": both, "ephemerals": both})
+    );
+    assert_eq!(get_as(&server, &path, "world anyone").status, 401);
+    for wrong in [&format!("{path}0"), "/page/client", "/page/client?id=-1"] {
+        assert_eq!(get_as(&server, wrong, "").status, 404, "{wrong}");
+    }
 }

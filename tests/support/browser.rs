@@ -113,6 +113,14 @@ impl Browser {
         self.control("Emulation.setDeviceMetricsOverride", &size);
     }
 
+    /// Saves downloads in this folder.
+    pub fn download_into(&self, folder: &Path) {
+        self.control(
+            "Page.setDownloadBehavior",
+            &json!({"behavior": "allow", "downloadPath": folder}),
+        );
+    }
+
     fn control(&self, command: &str, parameters: &Value) {
         self.post("goog/cdp/execute", &json!({"cmd": command, "params": parameters}));
     }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use serde_json::json;
 use zabkeeper::client::ZooKeeper;
 use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::proto::multi::MultiOp;
@@ -13,7 +14,10 @@ use crate::harness::scenarios::start_with_leader_3;
 use crate::support::browser::Browser;
 use crate::support::peer::create as request;
 use crate::support::server::Target;
+use crate::support::{TIMEOUT, wait_until};
 
+/// A name that must stay text.
+const MARKUP: &str = "<b>lock";
 const TAB: &str = "\u{e004}";
 const ENTER: &str = "\u{e007}";
 
@@ -32,6 +36,12 @@ fn page_shows_the_ensemble_and_the_tree_to_people() {
     let setup = setup.conf("pathStats.enabled=true").conf("pathStats.sampleRate=1");
     let mut cluster = Cluster::prepare(&setup);
     let admin = Port::claim().unwrap();
+    // The leader can ask the others for their versions and clients.
+    for (id, role) in [(1, "participant"), (2, "participant"), (4, "observer")] {
+        let line = cluster.node(id).line(role);
+        let (key, value) = line.split_once('=').unwrap();
+        cluster.node(3).set_conf(key, value);
+    }
     for (key, value) in [
         ("admin.enableServer", "true"),
         ("admin.page.enabled", "true"),
@@ -57,13 +67,29 @@ fn page_shows_the_ensemble_and_the_tree_to_people() {
     browser.await_that("document.querySelector('#paths').innerText.includes('/shop')");
     browser.await_that("document.querySelectorAll('.chart polyline').length >= 2");
     browser.await_that("document.querySelectorAll('.chart polygon').length >= 4");
+    browser.await_that(
+        "document.querySelector('#members').innerText.split('zabkeeper-').length === 5",
+    );
     take(&browser, "page-overview");
+    check_links(&browser, admin.number());
 
     // The keyboard leads to the clients: past the link to the content and the first view.
     browser.value("document.activeElement.blur()");
     browser.press(&format!("{TAB}{TAB}{TAB}{ENTER}"));
     browser.await_that("location.hash === '#/clients'");
     browser.await_that("document.querySelectorAll('#clients tr').length === 1");
+    client.set("/shop/workers/worker-3", Some(b"busy"), -1).unwrap();
+    client
+        .create(&format!("/shop/{MARKUP}"), None, &Acl::open_unsafe(), CreateMode::Ephemeral)
+        .unwrap();
+    client.get("/shop/config", true).unwrap();
+    browser.await_that("document.querySelector('#clients').innerText.includes('getData')");
+    browser.value("document.querySelector('#clients a').click()");
+    browser.await_that(&format!(
+        r"/digest:bob\n[^]*Watches\s+.shop.config[^]*Ephemeral nodes\s+.shop.{MARKUP}/.test(document.querySelector('#client').innerText)"
+    ));
+    take(&browser, "page-clients");
+    client.delete(&format!("/shop/{MARKUP}"), -1).unwrap();
 
     // The tree: parts of many children, and data.
     browser.open(&format!("{page}#/tree/shop/orders"));
@@ -81,6 +107,20 @@ fn page_shows_the_ensemble_and_the_tree_to_people() {
     browser.value("document.querySelector('#children li:nth-child(250) a').click()");
     browser.await_that("document.querySelector('#node-body').innerText.includes('paid')");
     browser.await_that(NODE_IN_VIEW);
+    // The search finds children that were not loaded, in parts too.
+    browser.value("document.querySelector('#children-search').focus()");
+    browser.press("001");
+    browser.await_that(
+        "document.querySelector('#children-summary').innerText.startsWith('100 found so far')",
+    );
+    browser.value("document.querySelector('#more-children').click()");
+    browser.await_that(
+        "document.querySelector('#children-summary').innerText === '120 found among 10,000'",
+    );
+    browser.value("document.querySelector('#children-search').focus()");
+    browser.press("x");
+    browser
+        .await_that("document.querySelector('#children-summary').innerText.startsWith('0 found')");
     browser.open(&format!("{page}#/tree/shop/returns"));
     browser.await_that("document.querySelectorAll('#children li').length === 100");
     browser.value("document.querySelector('#more-children').click()");
@@ -104,6 +144,12 @@ fn page_shows_the_ensemble_and_the_tree_to_people() {
             "document.querySelector('#node-body').innerText.includes('{expected}')"
         ));
     }
+    let downloads = tempfile::tempdir().unwrap();
+    browser.download_into(downloads.path());
+    browser.value("document.querySelector('#download-node').click()");
+    let saved =
+        || std::fs::read(downloads.path().join("secret")).ok().filter(|data| data == b"the word");
+    assert!(wait_until(TIMEOUT, saved).is_some(), "{:?}", browser.errors());
     // The browser itself reports each refusal of a node.
     let errors = browser.errors();
     let others = errors.iter().filter(|error| !error.contains("403 (Forbidden)"));
@@ -200,6 +246,28 @@ fn a_followers_page_says_who_is_missing_also_without_a_quorum() {
     cluster.spawn(2);
     browser.await_that("document.querySelectorAll('#elections tr').length >= 2");
     assert_eq!(browser.errors(), [""; 0]);
+}
+
+/// These members share a host, so their pages are not known. Those of others are drawn from an answer
+/// with other addresses; nothing connects there.
+fn check_links(browser: &Browser, port: u16) {
+    let links = "[...document.querySelectorAll('#members a')].map((link) => link.href)";
+    assert_eq!(browser.value(links), json!([]));
+    let with = |addresses: &str| {
+        browser.value(&format!(
+            "ask('/page/overview').then((now) => {{ {addresses}.forEach((address, at) => \
+             Object.assign(now.members[at], {{ address }})); showMembers(now); return {links}; }})"
+        ))
+    };
+    let pages = ["zk1.invalid", "[2001:db8::2]"].map(|host| format!("http://{host}:{port}/"));
+    assert_eq!(
+        with("['zk1.invalid:1', '[2001:db8::2]:1', 'self.invalid:1', '0.0.0.0:1']"),
+        json!(pages)
+    );
+    assert_eq!(
+        with("['a.invalid/@b:1', 'b.invalid:1', 'self.invalid:1', 'b.invalid:2']"),
+        json!([])
+    );
 }
 
 fn fill(client: &mut ZooKeeper) {

@@ -6,6 +6,7 @@ use crate::cnxn::cnxn_table::CnxnTable;
 use crate::common::net::inet_address::socket_address_text;
 use crate::common::time;
 use crate::http::Response;
+use crate::proto::OpCode;
 use crate::report::CnxnReport;
 
 /// The highest number of connections in an answer. A list of all would hold up those that come and
@@ -15,13 +16,14 @@ const CONNECTIONS_MAX: usize = 500;
 /// The busiest first.
 pub(super) fn clients(cnxns: &CnxnTable) -> Response {
     let some = cnxns.some(CONNECTIONS_MAX);
-    let mut reports: Vec<CnxnReport> = some.iter().map(|cnxn| CnxnReport::new(cnxn)).collect();
-    reports.sort_by_key(|cnxn| std::cmp::Reverse(cnxn.packets_received));
+    let mut reports: Vec<_> = some.iter().map(|cnxn| (cnxn.id(), CnxnReport::new(cnxn))).collect();
+    reports.sort_by_key(|(_, cnxn)| std::cmp::Reverse(cnxn.packets_received));
     let now_ms = time::wall_ms();
     let mut json = Json::new();
     json.key("total").integer(cnxns.len() as i64);
-    json.key("connections").list(&reports, |json, cnxn| {
+    json.key("connections").list(&reports, |json, (id, cnxn)| {
         json.object(|json| {
+            json.key("id").integer(*id);
             let address = socket_address_text(&cnxn.remote);
             json.key("address").text(address.trim_start_matches('/'));
             match cnxn.session {
@@ -37,9 +39,17 @@ pub(super) fn clients(cnxns: &CnxnTable) -> Response {
             json.key("sent").integer(cnxn.stats.packets_sent);
             json.key("outstanding").integer(cnxn.outstanding_requests);
             json.key("last_operation").text(cnxn.stats.last_op);
+            json.key("last_operation_name").text(operation_name(cnxn.stats.last_op));
             json.key("avg_latency_ms").integer(cnxn.stats.avg_latency_ms());
             json.key("max_latency_ms").integer(cnxn.stats.max_latency_ms);
         });
     });
     json_response(200, json)
+}
+
+/// `setData` for the `SETD` of `cons`. Of several operations with one abbreviation, the first has the
+/// plainest name. Empty if there was none, or it has failed.
+fn operation_name(abbreviation: &str) -> &'static str {
+    let mut all = (OpCode::CloseSession.as_i32()..=i8::MAX.into()).filter_map(OpCode::from_i32);
+    all.find(|op| abbreviation != "NA" && op.last_op() == abbreviation).map_or("", OpCode::name)
 }

@@ -11,8 +11,11 @@
 //! | `/page/overview` | the server and its ensemble |
 //! | `/page/history?since=N` | figures of the last ten minutes, after sample N |
 //! | `/page/clients` | connections |
-//! | `/page/node?path=P&after=NAME` | a node, and a part of its children |
+//! | `/page/client?id=N&session=S` | the identities, watches and ephemeral nodes of one of them |
+//! | `/page/node?path=P&after=NAME&contains=TEXT` | a node, and a part of its children |
+//! | `/page/data?path=P` | all data of a node, as they are |
 
+mod client;
 mod clients;
 mod document;
 mod history;
@@ -22,6 +25,7 @@ mod node;
 mod others;
 mod overview;
 mod resources;
+mod visible_paths;
 
 use std::io;
 use std::sync::Arc;
@@ -78,6 +82,7 @@ impl Page {
         if let Some(refused) = refuse_method(request, &["GET"]) {
             return Some(refused);
         }
+        let node_path = request.parameter("path").unwrap_or("/");
         let answer = match path {
             "/" => Ok(self.document.response()),
             "/page/overview" => Ok(overview::overview(
@@ -91,8 +96,14 @@ impl Page {
             "/page/node" => self.with_server(|server| {
                 let viewer = authorizer.admit(request)?;
                 let after: Vec<&str> = request.parameters("after").collect();
-                node::node(server.db(), &viewer, request.parameter("path").unwrap_or("/"), &after)
+                let contains = request.parameter("contains").unwrap_or_default();
+                node::node(server.db(), &viewer, node_path, (&after, contains))
             }),
+            "/page/data" => self.with_server(|server| {
+                node::data(server.db(), &authorizer.admit(request)?, node_path)
+            }),
+            "/page/client" => self
+                .with_server(|server| client::client(server, &authorizer.admit(request)?, request)),
             _ => return None,
         };
         Some(answer.unwrap_or_else(|(status, why)| {

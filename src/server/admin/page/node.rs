@@ -17,9 +17,13 @@ use crate::tree::{DataTree, NodeRef};
 
 /// The number of children in an answer.
 const CHILDREN_MAX: usize = 100;
+/// The number of names that a search looks at for one answer.
+const SEARCHED_MAX: usize = 20_000;
 /// Longer data is cut.
 const TEXT_BYTES_MAX: usize = 64 << 10;
 const BINARY_BYTES_MAX: usize = 4 << 10;
+const NO_NODE: Denied = (404, "This node does not exist");
+const NOT_READABLE: Denied = (403, "You may not read this node");
 
 /// A node and a part of its children, copied from the tree.
 struct NodeCopy {
@@ -27,6 +31,8 @@ struct NodeCopy {
     data: Buffer,
     children: Vec<NodeSummary>,
     has_more: bool,
+    /// The last child that was looked at, found or not.
+    last_searched: Option<String>,
 }
 
 /// A node without its data.
@@ -51,8 +57,8 @@ impl NodeSummary {
 impl NodeCopy {
     /// The children come newest first. They begin after the first name in `after` that is still
     /// there, or with the newest one if `after` is empty. `None`: the node does not exist, or none
-    /// of these.
-    fn take(tree: &DataTree, path: &str, after: &[&str]) -> Option<NodeCopy> {
+    /// of these. Only those count whose names have the text `contains`.
+    fn take(tree: &DataTree, path: &str, (after, contains): (&[&str], &str)) -> Option<NodeCopy> {
         let node = tree.node(path)?;
         let top = path.trim_end_matches('/');
         let sibling = |name: &&str| tree.node(&format!("{top}/{name}"));
@@ -64,11 +70,16 @@ impl NodeCopy {
                 .find_map(sibling)?
                 .older_siblings(),
         };
+        let mut last = None;
+        let searched =
+            children.by_ref().take(SEARCHED_MAX).inspect(|child| last = Some(child.name()));
+        let found = searched.filter(|child| child.name().contains(contains));
         Some(NodeCopy {
             node: NodeSummary::new(node),
             data: node.data_buffer(),
-            children: children.by_ref().take(CHILDREN_MAX).map(NodeSummary::new).collect(),
+            children: found.take(CHILDREN_MAX).map(NodeSummary::new).collect(),
             has_more: children.next().is_some(),
+            last_searched: last.map(str::to_owned),
         })
     }
 }
@@ -78,13 +89,12 @@ pub(super) fn node(
     db: &ZkDatabase,
     viewer: &Caller<'_>,
     path: &str,
-    after: &[&str],
+    part: (&[&str], &str),
 ) -> Result<Response, Denied> {
-    let node_copy = NodeCopy::take(&db.tree(), path, after);
-    let NodeCopy { node, data, children, has_more } =
-        node_copy.ok_or((404, "This node does not exist"))?;
+    let node_copy = NodeCopy::take(&db.tree(), path, part);
+    let NodeCopy { node, data, children, has_more, last_searched } = node_copy.ok_or(NO_NODE)?;
     if !viewer.may(perms::READ, &node.acl) {
-        return Err((403, "You may not read this node"));
+        return Err(NOT_READABLE);
     }
     let mut json = Json::new();
     json.key("path").text(path);
@@ -112,7 +122,27 @@ pub(super) fn node(
         });
     });
     json.key("has_more").boolean(has_more);
+    if let Some(name) = last_searched {
+        json.key("last_searched").text(&name);
+    }
     Ok(json_response(200, json))
+}
+
+/// Answers as `getData` would. A browser must save the bytes, and never show them as a page.
+pub(super) fn data(db: &ZkDatabase, viewer: &Caller<'_>, path: &str) -> Result<Response, Denied> {
+    let found = db.tree().node(path).map(|node| (Arc::clone(node.acl()), node.data_buffer()));
+    let (acl, data) = found.ok_or(NO_NODE)?;
+    if !viewer.may(perms::READ, &acl) {
+        return Err(NOT_READABLE);
+    }
+    let mut response =
+        Response::new(200, "application/octet-stream", data.as_deref().unwrap_or_default());
+    response.headers.extend([
+        ("Content-Disposition", "attachment".to_owned()),
+        ("Cache-Control", "no-store".to_owned()),
+        ("X-Content-Type-Options", "nosniff".to_owned()),
+    ]);
+    Ok(response)
 }
 
 fn describe(node: &NodeSummary, json: &mut Json) {
@@ -223,18 +253,29 @@ mod tests {
     fn children_come_in_parts_whatever_is_deleted_meanwhile() {
         let paths: Vec<String> = (0..250).map(|n| format!("/a/{n}")).collect();
         let tree = tree_with(["/a"].into_iter().chain(paths.iter().map(String::as_str)));
-        let first = NodeCopy::take(&tree, "/a", &[]).unwrap();
+        let first = NodeCopy::take(&tree, "/a", (&[], "")).unwrap();
         assert_eq!((names(&first)[0], names(&first)[99], first.has_more), ("249", "150", true));
-        let next = NodeCopy::take(&tree, "/a", &["gone", "151"]).unwrap();
+        let next = NodeCopy::take(&tree, "/a", (&["gone", "151"], "")).unwrap();
         assert_eq!((names(&next)[0], names(&next)[99]), ("150", "51"));
-        let last = NodeCopy::take(&tree, "/a", &["51"]).unwrap();
+        let last = NodeCopy::take(&tree, "/a", (&["51"], "")).unwrap();
         assert_eq!((names(&last).len(), last.has_more), (51, false));
         for after in ["gone", "", "../a", "/a/3"] {
-            assert!(NodeCopy::take(&tree, "/a", &[after]).is_none(), "{after:?}");
+            assert!(NodeCopy::take(&tree, "/a", (&[after], "")).is_none(), "{after:?}");
         }
-        assert!(NodeCopy::take(&tree, "/none", &[]).is_none());
-        let root = NodeCopy::take(&tree, "/", &["a"]).unwrap();
+        assert!(NodeCopy::take(&tree, "/none", (&[], "")).is_none());
+        let root = NodeCopy::take(&tree, "/", (&["a"], "")).unwrap();
         assert_eq!(names(&root), ["zookeeper"]);
+    }
+
+    #[test]
+    fn a_search_looks_at_a_bounded_part_and_can_go_on() {
+        let paths: Vec<String> = (0..SEARCHED_MAX + 10).map(|n| format!("/a/{n}.")).collect();
+        let tree = tree_with(["/a", "/a/x1"].into_iter().chain(paths.iter().map(String::as_str)));
+        let first = NodeCopy::take(&tree, "/a", (&[], "x")).unwrap();
+        assert_eq!((names(&first).len(), first.has_more), (0, true));
+        let after = first.last_searched.unwrap();
+        let next = NodeCopy::take(&tree, "/a", (&[&after], "x")).unwrap();
+        assert_eq!((&*after, names(&next), next.has_more), ("10.", vec!["x1"], false));
     }
 
     #[test]

@@ -1,22 +1,19 @@
 //! The server and its ensemble at this moment.
 
-use std::sync::Arc;
-
 use super::json_response::json_response;
 use super::members::Members;
 use super::resources::Resources;
+use super::visible_paths::is_visible;
 use crate::admin::authorization::{Authorizer, Caller};
 use crate::admin::json::Json;
 use crate::admin::process_view::ProcessView;
 use crate::http::{Request, Response};
 use crate::metrics::prometheus::resident_bytes;
-use crate::proto::{Acl, perms};
 use crate::report::{MemoryReport, ServerReport};
 use crate::state::zk_database::ZkDatabase;
 use crate::state::zookeeper_server::ZooKeeperServer;
 use crate::status::verdict::TreeSize;
 use crate::timers::request_path_metrics_collector::RequestPathMetricsCollector;
-use crate::tree::DataTree;
 use crate::version;
 
 /// The number of paths in the list of the most requested ones.
@@ -99,28 +96,12 @@ fn describe_paths(
     json: &mut Json,
 ) {
     let paths = path_stats.recent_paths(PATHS_MAX);
-    let acls: Vec<Arc<[Acl]>> = {
-        let tree = db.tree();
-        paths.iter().map(|(path, _)| acl_above(&tree, path)).collect()
-    };
-    let shown = paths.iter().zip(acls).filter(|(_, acl)| viewer.may(perms::READ, acl));
-    json.key("paths").list(shown, |json, ((path, counts), _)| {
+    let shown = paths.iter().filter(|(path, _)| is_visible(db, viewer, path));
+    json.key("paths").list(shown, |json, (path, counts)| {
         json.object(|json| {
             json.key("path").text(if path.is_empty() { "/" } else { path });
             json.key("reads").integer(counts.reads);
             json.key("writes").integer(counts.writes);
         });
     });
-}
-
-/// The ACL of the nearest node above `path`, which shows the names below it.
-fn acl_above(tree: &DataTree, path: &str) -> Arc<[Acl]> {
-    let mut above = path;
-    while let Some((parent, _)) = above.rsplit_once('/') {
-        if let Some(node) = tree.node(parent) {
-            return Arc::clone(node.acl());
-        }
-        above = parent;
-    }
-    tree.node("/").map(|root| Arc::clone(root.acl())).unwrap_or_default()
 }

@@ -25,7 +25,7 @@ function setHint(element, text) {
 }
 
 /**
- * Fills the body of a table. A row is `{class, cells}`, a cell a text or `{text, class, title}`.
+ * Fills the body of a table. A row is `{class, cells}`, a cell a text or `{text, class, title, href}`.
  * Rows and cells that exist are used again.
  */
 function fillTable(body, rows) {
@@ -34,11 +34,13 @@ function fillTable(body, rows) {
     const line = body.rows[at] || body.insertRow();
     line.className = row.class || '';
     row.cells.forEach((cell, column) => {
-      const { text, class: kind = '', title = '' } = typeof cell === 'object' ? cell : { text: cell };
+      const { text, class: kind = '', title = '', href } = typeof cell === 'object' ? cell : { text: cell };
       const place = line.cells[column] || line.insertCell();
       place.className = kind;
       place.title = title;
-      setText(place, text);
+      if (Boolean(href) !== Boolean(place.firstElementChild)) place.replaceChildren(href ? make('a') : '');
+      if (href) place.firstElementChild.href = href;
+      setText(place.firstElementChild || place, text);
     });
   });
 }
@@ -115,13 +117,14 @@ function signOut() {
 }
 
 /** Asks the server. The error of a refusal has its `status`; that of a lost connection has none. */
-async function ask(path, parameters = []) {
+async function request(path, parameters = []) {
   const query = new URLSearchParams(parameters).toString();
   const headers = credentials.header ? { Authorization: credentials.header } : {};
   const response = await fetch(query ? `${path}?${query}` : path, {
     headers, cache: 'no-store', credentials: 'same-origin', signal: AbortSignal.timeout(8000),
   });
-  const answer = await response.json();
-  if (response.ok) return answer;
-  throw Object.assign(new Error(answer.error), { status: response.status });
+  if (response.ok) return response;
+  throw Object.assign(new Error((await response.json()).error), { status: response.status });
 }
+
+const ask = async (path, parameters) => (await request(path, parameters)).json();

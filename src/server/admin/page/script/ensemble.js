@@ -19,13 +19,23 @@ function memberState(member, now) {
   return { text: member.is_synced ? 'synced' : 'serves', class: 'good' };
 }
 
+/** No member knows another's admin port. One of ours with a host of its own usually has the same as this one. */
+function pageOf(member, now) {
+  const hostOf = ({ address }) => address.slice(0, address.lastIndexOf(':'));
+  const host = hostOf(member);
+  const isAlone = now.members.filter((other) => hostOf(other) === host).length === 1;
+  const isName = /^([\w.-]+|\[[\da-f:.]+\])$/i.test(host) && !/^[[\]0.:]+$/.test(host);
+  if (member.is_self || !isAlone || !isName || !member.version?.startsWith('zabkeeper')) return undefined;
+  return `${location.protocol}//${host}${location.port && `:${location.port}`}/`;
+}
+
 function memberRow(member, now) {
   const { role } = member;
   const [lag, unit] = member.lag !== undefined ? [member.lag, 'write'] : [member.queued_packets, 'packet'];
   return {
     class: member.is_self ? 'self' : '',
     cells: [
-      member.is_self ? `${member.id}, this one` : member.id,
+      member.is_self ? `${member.id}, this one` : { text: member.id, href: pageOf(member, now) },
       { text: member.is_voter || role === 'observer' ? role : `${role}, no vote`, class: role === 'unknown' ? 'soft' : '' },
       memberState(member, now),
       { text: member.can_stop, class: { yes: '', no: 'bad', unknown: 'soft' }[member.can_stop], title: member.reason },

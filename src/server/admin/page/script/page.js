@@ -143,19 +143,21 @@ const clientColumns = [
   { name: 'In flight', key: 'outstanding', class: 'number', text: number },
   { name: 'Latency', key: 'avg_latency_ms', class: 'number', text: (value) => `${value} ms` },
   { name: 'Longest', key: 'max_latency_ms', class: 'number', text: (value) => `${value} ms` },
-  { name: 'Last operation', key: 'last_operation', class: '' },
+  { name: 'Last operation', key: 'last_operation_name', class: '', text: (value) => value || '–' },
 ];
 const clients = { all: [], total: 0, key: 'received', isRising: false };
 
 function showClients() {
   const wanted = find('clients-filter').value.trim().toLowerCase();
-  const texts = (client) => `${client.address} ${client.session} ${client.last_operation}`.toLowerCase();
+  const texts = (client) => `${client.address} ${client.session} ${client.last_operation_name}`.toLowerCase();
   const chosen = clients.all.filter((client) => texts(client).includes(wanted));
   const direction = clients.isRising ? 1 : -1;
   const compare = (a, b) => (typeof a === 'number' ? a - b : String(a).localeCompare(String(b), 'en', { numeric: true }));
   chosen.sort((a, b) => direction * compare(a[clients.key], b[clients.key]));
   fillTable(find('clients'), chosen.map((client) => ({
-    cells: clientColumns.map(({ key, class: kind, text = (value) => value }) => ({ text: text(client[key]), class: kind })),
+    cells: clientColumns.map(({ key, class: kind, text = (value) => value }) => ({
+      text: text(client[key]), class: kind, href: key === 'session' && client.session && `#/clients/${client.id}/${client.session}`,
+    })),
   })));
   clientColumns.forEach(({ key }, at) => {
     const head = find('clients-head').children[at];
@@ -173,13 +175,38 @@ async function refreshClients(isServing) {
   const answer = isServing ? await ask('/page/clients') : none;
   Object.assign(clients, { all: answer.connections, total: answer.total });
   showClients();
+  await refreshClient();
+}
+
+/** The connection in the address: `#/clients/ID/SESSION`. */
+async function refreshClient() {
+  const { hash } = location;
+  const [, , id, session = ''] = hash.split('/');
+  const card = find('client-card');
+  card.hidden ||= !id;
+  if (!id) return;
+  const lines = ({ paths, has_more: hasMore }) => [...paths, ...(hasMore ? ['… and more than is shown here'] : [])].join('\n') || 'none';
+  const facts = await ask('/page/client', { id, session }).then((client) => [
+    ['Identities', client.identities?.join('\n') ?? 'Sign in, under Tree, as a user who may administer /.'],
+    ['Watches', lines(client.watches)],
+    ['Ephemeral nodes', lines(client.ephemerals)],
+  ], (error) => {
+    if (error.status === undefined) throw error;
+    return [['Not shown', `${error.message}.`]];
+  });
+  if (hash !== location.hash) return;
+  const isNew = card.hidden || find('client-name').textContent !== session;
+  setText(find('client-name'), session);
+  fillTable(find('client'), facts.map(([name, text]) => ({ cells: [{ text: name, class: 'soft' }, { text, class: 'mono' }] })));
+  card.hidden = false;
+  if (isNew) window.scrollTo(0, 0);
 }
 
 function startClients() {
   for (const { name, key, class: kind } of clientColumns) {
     const button = make('button', { type: 'button' }, name);
     button.addEventListener('click', () => {
-      clients.isRising = key === clients.key ? !clients.isRising : ['address', 'session', 'last_operation'].includes(key);
+      clients.isRising = key === clients.key ? !clients.isRising : ['address', 'session', 'last_operation_name'].includes(key);
       clients.key = key;
       showClients();
     });

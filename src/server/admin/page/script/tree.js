@@ -2,7 +2,7 @@
 // at once.
 
 /** The node on the screen, and the list beside it: its children, or its siblings if it has none. */
-const shown = { path: null, list: null, count: 0, children: [], hasMore: false };
+const shown = { path: null, list: null, count: 0, children: [], hasMore: false, search: '', lastSearched: null };
 /** The lines on the screen: the children of `list`. */
 const drawn = { list: null, children: [] };
 /** Counts the requests, because a late answer must not replace a newer one. */
@@ -18,6 +18,7 @@ async function openNode(path) {
   showCrumbs(path);
   setText(find('node-name'), path.slice(path.lastIndexOf('/') + 1) || '/');
   setText(find('node-kind'), '');
+  find('download-node').hidden = true;
   const waiting = () => make('div', { class: 'waiting' });
   find('node-body').replaceChildren(waiting(), waiting(), waiting());
   try {
@@ -49,10 +50,12 @@ async function openSiblings(requestId) {
   return undefined;
 }
 
-function keepList(path, node) {
+function keepList(path, node, search = '') {
   // The links are about to go, and with them the one that the reader has just used.
   const wasInList = find('children').contains(document.activeElement);
   Object.assign(shown, { list: path, count: node.child_count, children: node.children, hasMore: node.has_more });
+  Object.assign(shown, { search, lastSearched: node.last_searched });
+  find('children-search').value = search;
   showChildren();
   if (wasInList) find('children').querySelector('a')?.focus();
 }
@@ -90,6 +93,7 @@ const kindText = { ephemeral: 'Ephemeral', container: 'Container', ttl: 'With a 
 
 function showNode(node) {
   setText(find('node-kind'), `${kindText[node.kind]}, ${bytes(node.data_length)}`);
+  find('download-node').hidden = node.data_length === 0;
   const body = [showData(node.data)];
   if (node.data?.is_cut) body.push(make('p', { class: 'hint' }, 'Only the beginning is shown.'));
   const { stat } = node;
@@ -131,15 +135,16 @@ function hexLines(hex) {
 }
 
 function showChildren() {
-  const { children, hasMore, list, count } = shown;
+  const { children, hasMore, list, count, search } = shown;
   // On a phone a node stands above its siblings, and below its children.
   find('tree').classList.toggle('is-leaf', list !== shown.path);
-  find('children-card').hidden = children.length === 0;
+  find('children-card').hidden = children.length === 0 && !search;
   const isPart = hasMore || children.length > 100;
   // The server has them in the order of their creation. A short list is easier to read by name.
   const sorted = isPart ? children : [...children].sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
   setText(find('children-title'), list);
   setText(find('children-summary'), count === 0 ? ''
+    : search ? `${number(children.length)} found${hasMore ? ' so far' : ''} among ${number(count)}`
     : isPart ? `${number(children.length)} of ${number(count)}, newest first` : plural(count, 'child', 'children'));
   drawLines(list, sorted);
   setHint(find('children-hint'), '');
@@ -178,14 +183,15 @@ async function showMoreChildren() {
   const button = find('more-children');
   const requestId = asked;
   // The last one may be deleted meanwhile, so name a few.
-  const after = shown.children.slice(-5).reverse().map((child) => ['after', child.name]);
+  const after = [shown.lastSearched, ...shown.children.slice(-5).reverse().map((child) => child.name)].map((name) => ['after', name]);
+  const { children } = shown;
   button.disabled = true;
   try {
-    const node = await ask('/page/node', [['path', shown.list], ...after]);
-    if (requestId !== asked) return;
+    const node = await ask('/page/node', [['path', shown.list], ['contains', shown.search], ...after]);
+    if (requestId !== asked || children !== shown.children) return;
     const first = shown.children.length;
     shown.children = shown.children.concat(node.children);
-    Object.assign(shown, { hasMore: node.has_more, count: node.child_count });
+    Object.assign(shown, { hasMore: node.has_more, count: node.child_count, lastSearched: node.last_searched });
     showChildren();
     find('children').children[first]?.querySelector('a')?.focus();
   } catch (error) {
@@ -194,6 +200,28 @@ async function showMoreChildren() {
       ? 'The children have changed too much. Reload the node.' : 'The server does not answer. Try again.');
   } finally {
     button.disabled = false;
+  }
+}
+
+async function searchChildren() {
+  const [{ list }, search] = [shown, find('children-search').value];
+  try {
+    const node = await ask('/page/node', { path: list, contains: search });
+    if (list === shown.list && search === find('children-search').value) keepList(list, node, search);
+  } catch (error) {
+    setHint(find('children-hint'), error.status ? `${error.message}.` : 'The server does not answer. Try again.');
+  }
+}
+
+/** A plain link would not send the sign-in. */
+async function downloadData() {
+  const { path } = shown;
+  try {
+    const href = URL.createObjectURL(await (await request('/page/data', { path })).blob());
+    make('a', { href, download: path.slice(path.lastIndexOf('/') + 1) || 'root' }).click();
+    setTimeout(() => URL.revokeObjectURL(href), 60e3);
+  } catch (error) {
+    if (path === shown.path) showNodeError(error);
   }
 }
 
@@ -238,6 +266,8 @@ function startTree() {
     else location.hash = nodeAddress(path);
   });
   find('more-children').addEventListener('click', showMoreChildren);
+  find('children-search').addEventListener('input', searchChildren);
+  find('download-node').addEventListener('click', downloadData);
   find('reload-node').addEventListener('click', () => reloadNode());
   find('sign-in-form').addEventListener('submit', finishSignIn);
   find('sign-in-cancel').addEventListener('click', () => find('sign-in-dialog').close());
