@@ -154,7 +154,7 @@ mod tests {
             let (mut sides, mut report) = ([facts(java), facts(ours)], Report::default());
             skip_unlogged_audit(&mut sides, [true, false], &mut report);
             compare(&sides[0], &sides[1], &mut report);
-            assert_eq!((report.rows.len(), report.is_equal()), (1, is_skipped));
+            assert_eq!((report.rows.len(), report.differences.is_empty()), (1, is_skipped));
             assert_eq!(report.rows[0].skipped.contains("no audit line"), is_skipped);
         }
     }
