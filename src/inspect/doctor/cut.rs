@@ -20,6 +20,8 @@ pub(super) struct Cut {
     end: Option<(PathBuf, u64)>,
     /// The last transaction that is left.
     pub(super) last: Zxid,
+    /// Whether the damage is all before the snapshot, and everything after that is left.
+    pub(super) loses_nothing: bool,
     /// The logs and snapshots that have to go, in this order.
     without: Vec<PathBuf>,
 }
@@ -71,7 +73,13 @@ impl Cut {
             let trial = Trial::run(place, &preparation);
             let restored = trial.restored.ok().filter(|_| trial.reached >= last)?;
             if restored.report.uncovered_snapshot_zxid.is_none() {
-                return Some(Cut { start: None, end, last: trial.reached, without });
+                return Some(Cut {
+                    start: None,
+                    end,
+                    last: trial.reached,
+                    loses_nothing: false,
+                    without,
+                });
             }
             // The snapshot was written while later transactions were applied.
             without.push(snapshots.pop()?.file.path.clone());
@@ -132,8 +140,18 @@ impl Cut {
                 Ok(restored) => {
                     let is_whole = restored.report.uncovered_snapshot_zxid.is_none()
                         && restored.digest_mismatches == 0;
+                    let loses_nothing = new_log.is_some()
+                        && end.is_none()
+                        && trial.reached >= contents.last_seen()
+                        && contents.logs.last().is_some_and(|log| !log.ends_in_damage);
                     let start = Some(Start { snapshot: snapshot.path.clone(), new_log });
-                    return is_whole.then_some(Cut { start, end, last: trial.reached, without });
+                    return is_whole.then_some(Cut {
+                        start,
+                        end,
+                        last: trial.reached,
+                        loses_nothing,
+                        without,
+                    });
                 }
                 Err(error) => error,
             };

@@ -275,8 +275,18 @@ fn copy_from(place: &ServerDirectories, donor: &CopySourceMember) -> Advice {
 fn restore(place: &ServerDirectories, cut: Option<&Cut>) -> Advice {
     let others = if_member(place, ", to the same state on all members");
     let dirs = list(&place.version_dirs());
+    let copy = format!("Copy {dirs} to a safe place.");
+    // A backup would have less.
+    if let Some(cut) = cut.filter(|cut| cut.loses_nothing) {
+        let lead = "DO NOT EMPTY this directory, and use no backup: a readable snapshot is newer than the \
+                    damage, and all transactions after it are whole. So this loses nothing.";
+        return Advice::new(
+            lead,
+            [copy, format!("With the server stopped {}", run_cut(place, cut))],
+        );
+    }
     let mut steps = vec![
-        format!("Copy {dirs} to a safe place."),
+        copy,
         format!(
             "Put the damaged or missing files back from a backup. If that is one of zabkeeper backup, move \
              {dirs} away and run zabkeeper restore{others}."
