@@ -37,6 +37,10 @@ impl ServerReport {
     /// The report of `server`.
     pub fn new(server: &ZooKeeperServer) -> ServerReport {
         let (stats, role) = (server.stats(), server.role());
+        let (node_count, size_bytes) = {
+            let tree = server.db().tree();
+            (tree.node_count(), tree.size_bytes().unsigned_abs())
+        };
         ServerReport {
             is_read_only: role.is_read_only(),
             latency_ms: stats.request_latency(),
@@ -46,10 +50,10 @@ impl ServerReport {
             outstanding_requests: server.intake().admission().in_process(),
             last_processed_zxid: server.db().last_processed_zxid(),
             state: server.server_state(),
-            node_count: server.db().tree().node_count(),
+            node_count,
             proposal_sizes: role.proposal_sizes(),
             tree: server.config().data.tree_max_bytes.map(|limit_bytes| TreeSize {
-                size_bytes: server.db().tree().size_bytes().unsigned_abs(),
+                size_bytes,
                 limit_bytes: limit_bytes.unsigned_abs(),
             }),
         }
