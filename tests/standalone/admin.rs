@@ -526,7 +526,7 @@ fn the_page_shows_a_client_as_far_as_the_reader_may_see_it() {
     let some = json!({"has_more": true, "paths": ["/lock"]});
     assert_eq!(ask(&path, ""), json!({"watches": some, "ephemerals": some}));
     let both = json!({"has_more": false, "paths": ["/hidden/lock", "/lock"]});
-    let identities = ["ip:127.0.0.1", "digest:bob"];
+    let identities = ["digest:bob", "ip:127.0.0.1"];
     assert_eq!(
         ask(&path, "digest bob:secret"),
         json!({"identities": identities, "watches": both, "ephemerals": both})

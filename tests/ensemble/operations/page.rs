@@ -53,13 +53,13 @@ fn page_shows_the_ensemble_and_the_tree_to_people() {
     start_with_leader_3(&mut cluster);
     let mut client = cluster.node(3).client(20_000);
     fill(&mut client);
-    if makes_pictures() {
-        work(&mut client);
-    }
 
     let page = format!("http://{}/", admin.addr());
     browser.set_viewport(1200, 1000, false);
     browser.open(&page);
+    if makes_pictures() {
+        work(&mut client);
+    }
     // The ensemble, figures, charts.
     browser.await_that("document.title === 'Server 3, leader'");
     browser.await_that("document.querySelectorAll('#members tr').length === 4");
@@ -110,6 +110,7 @@ fn page_shows_the_ensemble_and_the_tree_to_people() {
     // The search finds children that were not loaded, in parts too.
     browser.value("document.querySelector('#children-search').focus()");
     browser.press("001");
+    browser.await_that("shown.search === '001'");
     browser.await_that(
         "document.querySelector('#children-summary').innerText.startsWith('100 found so far')",
     );
