@@ -19,7 +19,7 @@ options! {
         /// hard quota limits reject with -125, else only log
         enforce_quota: bool = false => "enforceQuota";
         /// size of the tree beyond which the leader refuses writes that add data, with
-        /// BADARGUMENTS; at least 1MB, or 0 for no limit. Not in Java
+        /// BADARGUMENTS, except for a reserve of 5 % for locks; at least 1MB, or 0 for no limit. Not in Java
         tree_max_bytes: Option<i64> = None => "treeMaxBytes", kind "size", shown "no limit", by tree_max_bytes;
         /// allow TTL nodes; server ids are then at most 254
         extended_types_enabled: bool = false => "extendedTypesEnabled",

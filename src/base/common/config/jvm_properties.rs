@@ -33,7 +33,7 @@ const SECURITY: &str = "a security setting of the JVM, without effect here";
 const RULES: &[(&[&str], Rule)] = &[
     (&[IPV4_STACK], Switch(&["false", "true"])),
     (&[IPV6_ADDRESSES], Switch(&["false", "true", "system"])),
-    (&[hosts_file::PROPERTY, "http.proxyHost", "http.proxyPort", "http.nonProxyHosts"], Works),
+    (&[hosts_file::PROPERTY, "http.proxyHost", "http.proxyPort", "http.nonProxyHosts", "proxyHost", "proxyPort"], Works),
     (&["java.security.auth.login.config", "java.security.krb5.conf", "java.security.krb5.realm",
        "java.security.krb5.kdc", "sun.security.krb5.principal"], Works),
 
@@ -65,7 +65,7 @@ const RULES: &[(&[&str], Rule)] = &[
     (&["sun.net.inetaddr.*", "networkaddress.*"],
      Only(&["0"], "without effect: a name is looked up again for each connection")),
     (&["socksProxy*", "socksNonProxyHosts", "java.net.socks.*", "java.net.useSystemProxies", "https.proxy*",
-       "http.proxy*", "proxyHost", "proxyPort"],
+       "http.proxy*"],
      Only(&["false"], "without effect: the only proxy that is used is that of http.proxyHost")),
     (&["java.net.*", "jdk.net.*", "sun.net.*"], Warn("a network setting of the JVM, without effect here")),
     (&["com.sun.management.*", "java.rmi.server.*"],

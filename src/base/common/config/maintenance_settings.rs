@@ -12,7 +12,8 @@ options! {
         /// priority. Not in Java
         leader_priority: LeaderPriority = LeaderPriority::Normal => "leader.priority",
             shown "normal", after "leaderServes";
-        /// how long a member without a leader keeps its clients' connections; 0 = close them at
+        /// how long a member without a leader keeps its clients' connections; the lowest
+        /// value among the voters counts. 0 = close them at
         /// once, as Java does
         hold_time_ms: i32 = 2000 => "leaderChange.holdTime", kind "duration", note "ms", by milliseconds;
         /// on SIGTERM a member closes its clients' connections gradually, within this time; 0 = all
