@@ -31,7 +31,7 @@ impl ConfigWriter {
             thread::spawn_critical(name, thread::STACK_BYTES, peer.listener(), move || {
                 for () in woken {
                     member.sync_activated_config()?;
-                    member.reconfiguration().settle_files();
+                    member.reconfiguration().rewrite_files();
                     if is_confirmed.swap(false, Ordering::AcqRel) {
                         member.epochs().confirm_copied_tree();
                     }

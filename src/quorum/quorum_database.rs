@@ -103,7 +103,7 @@ impl QuorumDatabase {
     ) -> Result<QuorumDatabase, PersistenceError> {
         let mut committed = CommittedLog::new(commit_log_count(config));
         let (mut tree, sessions) = load(&mut snap_log, config, metrics, WHOLE_LOG, &mut committed)?;
-        settle_config_node(&mut tree, &membership.load(), config, metrics);
+        refresh_config_node(&mut tree, &membership.load(), config, metrics);
         Ok(QuorumDatabase {
             db: Arc::new(ZkDatabase::new(tree, sessions).with_committed_log(committed)),
             snap_log,
@@ -218,7 +218,7 @@ impl QuorumDatabase {
         let (mut tree, sessions) =
             load(&mut self.snap_log, &self.config, &self.metrics, last, &mut committed)?;
         let membership = self.membership.load();
-        settle_config_node(&mut tree, &membership, &self.config, &self.metrics);
+        refresh_config_node(&mut tree, &membership, &self.config, &self.metrics);
         self.db.replace(tree, sessions);
         *self.db.committed_log().write() = committed;
         Ok(self.db.last_processed_zxid())
@@ -267,7 +267,7 @@ impl QuorumDatabase {
         tree.snapshot_loaded(zxid, None);
         tree.set_fuzzy(true);
         let membership = self.membership.load();
-        settle_config_node(&mut tree, &membership, &self.config, &self.metrics);
+        refresh_config_node(&mut tree, &membership, &self.config, &self.metrics);
         self.db.replace(tree, sessions);
         Ok(())
     }
@@ -333,7 +333,7 @@ impl QuorumDatabase {
 }
 
 /// Puts the active configuration into its node, unless that has a newer one.
-fn settle_config_node(
+fn refresh_config_node(
     tree: &mut DataTree,
     membership: &Membership,
     config: &ServerConfig,

@@ -150,7 +150,7 @@ fn run(
         peer.sync_activated_config()?;
         if !peer.is_running() {
             // Java's server may be the next one to start here.
-            peer.reconfiguration().settle_files();
+            peer.reconfiguration().rewrite_files();
             break;
         }
         let has_served = peer.state().zab_state() == ZabState::Broadcast;
@@ -215,7 +215,7 @@ fn run_election(
 ) -> RoleResult {
     peer.metrics().looking_count.increment();
     // The last election may have brought a new configuration.
-    peer.reconfiguration().settle();
+    peer.reconfiguration().apply_config();
     if !peer.config().connections.readonlymode_enabled {
         look_for_leader(peer, &**roles);
         return Ok(database);

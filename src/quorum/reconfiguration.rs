@@ -274,14 +274,14 @@ impl Reconfiguration {
         Some(Activated { before, after })
     }
 
-    /// Brings files, ports and the election to the present membership. Only the member's own thread
+    /// Rewrites the files and rebinds the ports for the present membership. Only the member's own thread
     /// calls this, with no lock held, while no role serves.
-    pub fn settle(&self) {
-        self.settle_files();
-        self.settle_ports();
+    pub fn apply_config(&self) {
+        self.rewrite_files();
+        self.rebind_ports();
     }
 
-    /// Whether [`settle_files`](Self::settle_files) has anything to do.
+    /// Whether [`rewrite_files`](Self::rewrite_files) has anything to do.
     pub fn are_files_outdated(&self) -> bool {
         let settled = *self.settled.lock();
         self.is_enabled && settled != self.due(settled, &self.membership.load())
@@ -292,7 +292,7 @@ impl Reconfiguration {
     }
 
     /// Brings the files to the present membership. Errors are logged; see the module's head.
-    pub fn settle_files(&self) {
+    pub fn rewrite_files(&self) {
         if !self.are_files_outdated() {
             return;
         }
@@ -310,7 +310,7 @@ impl Reconfiguration {
     }
 
     /// Brings the ports and the election to the present membership. Waits for no disk.
-    pub fn settle_ports(&self) {
+    pub fn rebind_ports(&self) {
         if !self.is_enabled {
             return;
         }
@@ -407,7 +407,7 @@ mod tests {
             let (server, disk) = start(version, own_line);
             for (version, own_line) in active {
                 server.activate(&members(*version, own_line));
-                server.settle_files();
+                server.rewrite_files();
             }
             has_own_line(&disk)
         };

@@ -1,5 +1,5 @@
-//! Limits messages that lead to others of their kind. Servers that no configuration of the other one
-//! names answer each other's notifications, and would never end.
+//! Rate-limits replies to notifications. Two servers that are in no configuration of each other would
+//! answer each other's replies for ever.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

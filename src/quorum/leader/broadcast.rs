@@ -338,7 +338,7 @@ impl Broadcast {
 
     /// Tells the leading thread of an event. Any thread may call this. The first event counts.
     pub fn tell(&self, event: LeaderEvent) {
-        let _ = self.events.send(event); // It ends already.
+        let _ = self.events.send(event); // The leader is shutting down.
     }
 
     /// Called when a server has these proposals on its disk. Returns the number of those that were

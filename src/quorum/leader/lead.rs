@@ -61,8 +61,10 @@ pub fn lead(peer: &Arc<QuorumPeer>, mut database: QuorumDatabase) -> RoleResult 
     let leader = Leader::new(peer, &database, source, summary, has_changed_tree, sender);
     let ended = Arc::clone(&leader);
     let _hook = peer.shutdown().on_stop(move || ended.end("the server shuts down"));
-    let ear = Arc::clone(&leader);
-    peer.set_on_looking_voter(Some(Arc::new(move |voter| ear.epoch.report_looking_voter(voter))));
+    let listening = Arc::clone(&leader);
+    peer.set_on_looking_voter(Some(Arc::new(move |voter| {
+        listening.epoch.report_looking_voter(voter)
+    })));
     let result = lead_with(&leader, database, summary, &events);
     peer.set_on_looking_voter(None);
     result
@@ -197,7 +199,7 @@ fn tick(
     let mut last_moment: Option<Instant> = None;
     let mut pending = PendingReports::new();
     let mut successor = None;
-    settle(leader, acceptor, writer);
+    apply_config(leader, acceptor, writer);
     loop {
         // Events first: a reconfiguration that was in flight may have named another leader.
         if let Some(successor) = successor.filter(|_| events.is_empty()) {
@@ -238,7 +240,7 @@ fn tick(
                     hand_over::release_learners(leader, HAND_OVER_TIMEOUT);
                     return format!("server {designated_leader} leads the new configuration");
                 }
-                settle(leader, acceptor, writer);
+                apply_config(leader, acceptor, writer);
                 continue;
             }
             Err(RecvTimeoutError::Timeout) if Instant::now() < next => continue,
@@ -301,12 +303,12 @@ impl PendingReports {
     }
 }
 
-/// Brings files and all ports to the active configuration.
-fn settle(leader: &Leader, acceptor: &mut LearnerCnxAcceptor, writer: &ConfigWriter) {
+/// Rewrites the files and rebinds all ports for the active configuration.
+fn apply_config(leader: &Leader, acceptor: &mut LearnerCnxAcceptor, writer: &ConfigWriter) {
     writer.write_members();
     let membership = leader.peer().membership();
     leader.learners.retain_voters(|sid| membership.is_voter(sid), leader.peer().metrics());
-    leader.peer().reconfiguration().settle_ports();
+    leader.peer().reconfiguration().rebind_ports();
     move_listeners(leader, acceptor);
 }
 

@@ -254,7 +254,7 @@ impl Learner<'_> {
                 return Ok(());
             }
             if let Some(writer) = &self.writer {
-                self.peer.reconfiguration().settle_ports();
+                self.peer.reconfiguration().rebind_ports();
                 if self.peer.reconfiguration().are_files_outdated() {
                     writer.write_members();
                 }
@@ -410,7 +410,7 @@ impl Learner<'_> {
                 LearnerAction::Apply(entry) => to_apply.push(entry),
                 LearnerAction::LogProposal(entry) => {
                     self.server()?.saw_proposal(entry.zxid());
-                    self.server()?.expect(&entry);
+                    self.server()?.note_proposal(&entry);
                     to_log.push(entry);
                 }
                 LearnerAction::Commit(entry) if self.new_role_at == Some(entry.zxid()) => {
@@ -420,7 +420,7 @@ impl Learner<'_> {
                 }
                 LearnerAction::Commit(entry) => {
                     if self.kind == (LearnerKind::Observer { has_log: false }) {
-                        self.server()?.expect(&entry);
+                        self.server()?.note_proposal(&entry);
                     }
                     to_commit.push(LeaderStep::Commit(entry));
                 }
@@ -591,7 +591,7 @@ impl Learner<'_> {
             }
             reconfiguration.see(&config);
             self.database()?.keep_config(&config);
-            self.peer.reconfiguration().settle();
+            self.peer.reconfiguration().apply_config();
         }
         Ok(())
     }
@@ -620,9 +620,9 @@ impl Learner<'_> {
             self.new_role_at = Some(zxid);
         } else if self.is_serving() {
             // A client that asked for another port finds it when it has its answer.
-            reconfiguration.settle_ports();
+            reconfiguration.rebind_ports();
         } else {
-            reconfiguration.settle();
+            reconfiguration.apply_config();
         }
         Ok(())
     }

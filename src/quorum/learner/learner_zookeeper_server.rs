@@ -143,8 +143,8 @@ impl LearnerZooKeeperServer {
         }
     }
 
-    /// Tells reads of a transaction that the tree is about to get.
-    pub fn expect(&self, entry: &TxnLogEntry) {
+    /// Makes reads of the proposal's paths wait briefly for its commit.
+    pub fn note_proposal(&self, entry: &TxnLogEntry) {
         self.role.proposed_paths.note(entry);
     }
 

@@ -102,7 +102,8 @@ impl ProposedPaths {
             return;
         }
         let begun_ns = time::elapsed_ns();
-        // Paid in advance, so that many threads cannot all begin with the last of the share.
+        // A token bucket: reserve the longest wait now, and refund the rest afterwards. Otherwise many
+        // threads could all take the last token.
         let pay = |used_ns: i64| {
             (used_ns <= begun_ns)
                 .then(|| used_ns.max(begun_ns - SAVED_NS_MAX) + WAIT_NS_MAX * TIME_PER_WAIT)

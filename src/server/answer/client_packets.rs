@@ -102,9 +102,9 @@ impl CnxnHandler for ZooKeeperServer {
         self.intake().admission().free_capacity()
     }
 
-    /// A listening thread serves many clients, so it does nothing with a write but queue it, and
+    /// A `ParkedCnxns` thread serves many clients, so it does nothing with a write but queue it, and
     /// never waits. Each of these settings asks for more than that.
-    fn passes_writes_on(&self) -> bool {
+    fn can_submit_without_blocking(&self) -> bool {
         // The write is refused on the way, and reads that came with it would get no answer.
         !self.role().is_read_only()
             // The write may be answered before it enters the chain.

@@ -20,9 +20,7 @@ use crate::state::count_writes::CountWrites;
 use crate::state::server_stats::ServerStats;
 use crate::tree::{WatchSink, WatcherId};
 
-/// Shorter events are copied for each connection. Measured with 200 connections, including sending,
-/// per event and connection: 100 bytes copied 0.5, shared 0.6 µs; 500 bytes 1.5 and 0.8 µs; 4 kB 6
-/// and 1.2 µs.
+/// Shorter events are copied for each connection, which is cheaper than sharing their bytes.
 const SHARED_BYTES_MIN: usize = 512;
 
 /// The frame of a watch event: length, reply header and `WatcherEvent`.

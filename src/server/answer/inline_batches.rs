@@ -179,7 +179,7 @@ fn is_short(tree: &DataTree, body: &RequestBody) -> bool {
 /// Puts the writes at the beginning of each batch into the chain, and the reads that have to wait
 /// for them.
 fn pass_on(server: &ZooKeeperServer, batches: &mut [InlineBatch<'_>], now_ns: i64) {
-    if !server.passes_writes_on() {
+    if !server.can_submit_without_blocking() {
         return;
     }
     // First all that could fail: an admitted request has to get into the chain.

@@ -52,7 +52,7 @@ impl LogHolder {
     }
 }
 
-/// Makes durable what must be so before later transactions are logged. An error ends the process.
+/// Runs before each append; a member syncs `activatedConfig` there. An error ends the process.
 pub type BeforeAppend = dyn Fn() -> Result<(), PersistenceError> + Send + Sync;
 
 /// Requests or proposals that are logged together.

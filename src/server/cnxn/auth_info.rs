@@ -2,7 +2,7 @@
 //!
 //! Every request reads them, and few clients ever get more than the identity of their address. An
 //! `ArcSwap` would be as fast to read. But dropping one visits a record of every thread that has
-//! ever read any. So the end of 6,000 connections, each with its thread, took ten seconds.
+//! ever read any. So closing thousands of connections would take quadratic time.
 
 use std::ops::Deref;
 use std::sync::Arc;

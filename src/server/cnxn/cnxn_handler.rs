@@ -88,7 +88,7 @@ pub trait CnxnHandler: Send + Sync {
 
     /// Whether [`CnxnHandler::handle_at_once`] puts requests into the chain. If not, every write
     /// needs a thread.
-    fn passes_writes_on(&self) -> bool {
+    fn can_submit_without_blocking(&self) -> bool {
         false
     }
 

@@ -276,8 +276,7 @@ fn serve_requests(
     let serving = open.server().ok_or(Disconnect::NotRunning)?;
     let (server, mut working) = (&**serving, None);
     let (mut scratch, mut streak) = (Vec::new(), FastPathStreak::default());
-    // `is_news`: whether `streak` has yet to record the received bytes.
-    let (mut is_news, mut has_read_last) = (true, false);
+    let (mut has_unrecorded_bytes, mut has_read_last) = (true, false);
     let length_max = slot.config().packets.jute_maxbuffer;
     cnxn.wire().set_read_timeout(idle_timeout.timeout()).map_err(Disconnect::Io)?;
     loop {
@@ -310,10 +309,10 @@ fn serve_requests(
                     return Ok(Some(Idle::Silent));
                 }
             }
-            if !fill(cnxn, frames)? && frames.is_empty() && cnxn.rest() {
+            if !fill(cnxn, frames)? && frames.is_empty() && cnxn.free_buffers_if_idle() {
                 return Ok(Some(Idle::Silent));
             }
-            is_news = true;
+            has_unrecorded_bytes = true;
             if idle_timeout.client_is_busy() {
                 cnxn.wire().set_read_timeout(idle_timeout.timeout()).map_err(Disconnect::Io)?;
             }
@@ -325,7 +324,7 @@ fn serve_requests(
             return Ok(None);
         }
         open.count_received(length);
-        if std::mem::take(&mut is_news) {
+        if std::mem::take(&mut has_unrecorded_bytes) {
             streak.record(frames.buffered(), open.fast_path_conditions());
         }
         let result = server.process_packet(cnxn, frames.frame(length), &mut scratch);

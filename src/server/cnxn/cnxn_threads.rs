@@ -187,7 +187,7 @@ mod tests {
             if self.is_full.load(Ordering::SeqCst) { 0 } else { 1 }
         }
 
-        fn passes_writes_on(&self) -> bool {
+        fn can_submit_without_blocking(&self) -> bool {
             true
         }
     }

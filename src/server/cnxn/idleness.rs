@@ -95,21 +95,21 @@ pub(super) enum Pace {
     FastPath,
 }
 
-/// The reasons for which a listening thread could not handle a request, however short it is.
+/// The reasons for which a `ParkedCnxns` thread could not handle a request, however short it is.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct FastPathConditions {
     /// Whether the server puts writes into the chain without any other work.
-    pub(super) passes_writes_on: bool,
+    pub(super) can_submit_without_blocking: bool,
     /// Whether a request of the client is in the chain. A read has to follow it.
     pub(super) is_in_flight: bool,
 }
 
 impl FastPathConditions {
-    /// Whether a listening thread can handle all of these bytes.
+    /// Whether a `ParkedCnxns` thread can handle all of these bytes.
     fn is_quick(mut self, bytes: &[u8]) -> bool {
         let mut rest = bytes;
         while let Some(quick) = classify(rest, self.is_in_flight)
-            && (quick.route == Route::Answer || self.passes_writes_on)
+            && (quick.route == Route::Answer || self.can_submit_without_blocking)
         {
             self.is_in_flight = quick.route == Route::Chain;
             rest = quick.tail;
@@ -275,9 +275,9 @@ mod tests {
     use crate::proto::OpCode;
 
     const FREE: FastPathConditions =
-        FastPathConditions { passes_writes_on: true, is_in_flight: false };
+        FastPathConditions { can_submit_without_blocking: true, is_in_flight: false };
     const BUSY: FastPathConditions =
-        FastPathConditions { passes_writes_on: true, is_in_flight: true };
+        FastPathConditions { can_submit_without_blocking: true, is_in_flight: true };
 
     fn frame(op: OpCode, body: &[u8]) -> Vec<u8> {
         let length = 8 + u8::try_from(body.len()).unwrap();
@@ -354,12 +354,12 @@ mod tests {
         for request in [&get, &list, &set] {
             assert!(FREE.is_quick(request));
             assert_eq!(BUSY.is_quick(request), *request != list);
-            let passes_writes_on = false;
+            let can_submit_without_blocking = false;
             assert_eq!(
-                FastPathConditions { passes_writes_on, ..FREE }.is_quick(request),
+                FastPathConditions { can_submit_without_blocking, ..FREE }.is_quick(request),
                 *request != set
             );
-            assert!(!FastPathConditions { passes_writes_on, ..BUSY }.is_quick(request));
+            assert!(!FastPathConditions { can_submit_without_blocking, ..BUSY }.is_quick(request));
         }
     }
 

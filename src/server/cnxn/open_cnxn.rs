@@ -53,10 +53,12 @@ impl OpenCnxn {
         servers.is_some_and(|(one, other)| one.is_same(other))
     }
 
-    /// What a listening thread could do for the client now.
+    /// What a `ParkedCnxns` thread could do for the client now.
     pub(super) fn fast_path_conditions(&self) -> FastPathConditions {
         FastPathConditions {
-            passes_writes_on: self.server().is_some_and(|server| server.passes_writes_on()),
+            can_submit_without_blocking: self
+                .server()
+                .is_some_and(|server| server.can_submit_without_blocking()),
             is_in_flight: self.cnxn.is_in_flight(),
         }
     }

@@ -332,7 +332,7 @@ impl Outbox {
 
     /// Whether the client has received everything, and the connection stays open. Then frees the
     /// memory that is kept for the next replies.
-    pub fn rest(&self) -> bool {
+    pub fn free_buffers_if_idle(&self) -> bool {
         let mut queue = self.lock();
         let is_at_rest = queue.is_established && !queue.is_last() && queue.unsent() == 0;
         if is_at_rest {

@@ -55,7 +55,7 @@ impl ParkedCnxn {
             self.busy = None;
         }
         if self.busy.is_none() {
-            self.open.cnxn().rest(); // Frees the memory of earlier replies.
+            self.open.cnxn().free_buffers_if_idle(); // Frees the memory of earlier replies.
         }
         self.heard_ms = now_ms;
     }

@@ -268,8 +268,8 @@ impl ServerCnxn {
     /// Whether the connection is at rest: the client has its session and all replies, and no
     /// request is in the chain. Then frees memory that only busy connections need. Only the reading
     /// thread calls this.
-    pub fn rest(&self) -> bool {
-        self.session().is_some() && !self.is_in_flight() && self.outbox.rest()
+    pub fn free_buffers_if_idle(&self) -> bool {
+        self.session().is_some() && !self.is_in_flight() && self.outbox.free_buffers_if_idle()
     }
 
     /// Whether a request is in the chain. The thread that answers it also sends the reply.

@@ -8,13 +8,12 @@
 //!   `preAllocSize` says, and leaves the rest to snapshots and others. If there is no space for
 //!   that either, it reserves space for the current batch.
 //! - It copies batches under a page into the map (the sync is the only system call), and writes
-//!   larger ones with `pwrite`. Both see the same page cache. Measured per commit on ext4, p50,
-//!   bare append and fdatasync 206 µs: 200 B map 134, pwrite 139 µs; 4 KiB map 212, pwrite 203 µs;
-//!   50 KB map 226, pwrite 211 µs. `fdatasync` is as fast as `msync` of the range (134, 132 µs),
-//!   and also reports errors of earlier write-backs, so we use it.
+//!   larger ones with `pwrite`. Both see the same page cache. The map is faster for small batches, and
+//!   `pwrite` from a page on. `fdatasync` is as fast as `msync` of the range, and also reports errors
+//!   of earlier write-backs, so we use it.
 //! - It keeps the system from reading ahead into the padding. Linux would cache that in pieces of up to
 //!   2 MiB (large folios: XFS, and ext4 since 6.16), and a store through a map makes the whole piece
-//!   dirty. Each sync of 200 bytes then wrote 512 KiB here, and took 1.1 ms instead of 0.15.
+//!   dirty. Each sync of a few bytes would then write the whole piece.
 //! - It maps files only on file systems that need no new space to write to reserved blocks (ext4,
 //!   XFS, tmpfs). Others, above all copy-on-write ones, get `pwrite` with Java's sparse padding.
 //!

@@ -5,7 +5,7 @@
 //! same rounded length lie in chunks of their own. The more there are, the longer is the next chunk.
 //! A chunk whose last string has gone returns its memory.
 
-use crate::common::os::allocator::provide_pages;
+use crate::common::os::allocator::prefault;
 
 /// Lengths are rounded up to a multiple of this. A larger one would leave more bytes unused in large
 /// trees. Small trees have more chunks with this one, and take slightly more memory.
@@ -225,7 +225,7 @@ impl ByteStore {
             listed_at: size.with_free_slots.len() as u32,
         };
         if bytes == CHUNK_BYTES.1 {
-            provide_pages(chunk.bytes.spare_capacity_mut());
+            prefault(chunk.bytes.spare_capacity_mut());
         }
         size.with_free_slots.push(number);
         size.bytes += bytes;

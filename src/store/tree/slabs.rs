@@ -1,6 +1,6 @@
 //! `Slabs` and `Pool`: long lists whose items never move, so that growth copies nothing.
 
-use crate::common::os::allocator::provide_pages;
+use crate::common::os::allocator::prefault;
 
 const SLAB_BITS: u32 = 12;
 const SLAB_SIZE: usize = 1 << SLAB_BITS;
@@ -50,7 +50,7 @@ impl<T> Slabs<T> {
                 let mut slab = Vec::with_capacity(SLAB_SIZE);
                 // Most trees are small, and never fill their first one.
                 if last.is_some() {
-                    provide_pages(slab.spare_capacity_mut());
+                    prefault(slab.spare_capacity_mut());
                 }
                 slab.push(item);
                 self.slabs.push(slab);

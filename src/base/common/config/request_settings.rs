@@ -168,7 +168,8 @@ fn extra_size(reader: &mut Reader<'_>, property: &str, default: i32) -> Checked<
 }
 
 fn reply_max_bytes(r: &mut Reader<'_>, property: &str, _: Option<i64>) -> Checked<Option<i64>> {
-    let bytes: i32 = r.system.get(property).and_then(|text| lenient(text, parse_bytes)).unwrap_or(0);
+    let bytes: i32 =
+        r.system.get(property).and_then(|text| lenient(text, parse_bytes)).unwrap_or(0);
     if bytes <= 0
         && let Some(text) = r.system.text(property)
     {

@@ -25,7 +25,7 @@ static OPTIONS: Option<&'static c_char> = {
 };
 
 /// The size of a page on most machines. Where pages are larger, the system refuses to begin in the
-/// middle of one, and provides the last one whole.
+/// middle of one, and faults in all of the last one.
 const PAGE_BYTES: usize = 4096;
 
 /// The number of free pieces to keep of each size: enough for the requests that a client sends at
@@ -91,19 +91,19 @@ fn purge() -> i32 {
     }
 }
 
-/// Lets the system provide all pages of this memory at once, for lists that will soon fill it. A page
-/// that is provided when it is first used takes half as long again.
+/// Faults in all pages of this memory with one `MADV_POPULATE_WRITE`, for lists that will soon fill it.
+/// That is faster than a page fault for each.
 ///
 /// Huge pages would be quicker still. But where a virtual machine returns its free memory to the host,
 /// each costs a wait for the host, of milliseconds if that is busy.
 #[expect(unsafe_code, reason = "the system is told by an address")]
-pub fn provide_pages<T>(memory: &mut [MaybeUninit<T>]) {
+pub fn prefault<T>(memory: &mut [MaybeUninit<T>]) {
     let range = memory.as_mut_ptr_range();
     let start = range.start.addr().next_multiple_of(PAGE_BYTES);
     let Some(bytes) = (range.end.addr() & !(PAGE_BYTES - 1)).checked_sub(start) else { return };
     let start = range.start.cast::<u8>().with_addr(start).cast();
     // SAFETY: the range lies in `memory`, and the call changes no content, not even in the rest of a
-    // larger last page. Kernels before 5.14 refuse it, and provide each page when it is used.
+    // larger last page. Kernels before 5.14 refuse it, and fault each page in when it is used.
     let _ = unsafe { madvise(start, bytes, Advice::LinuxPopulateWrite) };
 }
 
@@ -167,12 +167,12 @@ mod tests {
     }
 
     #[test]
-    fn pages_are_provided_without_a_change() {
+    fn prefaulting_changes_no_content() {
         for length in [0, 5, PAGE_BYTES, 9 * PAGE_BYTES + 7] {
             let mut list: Vec<u16> = Vec::with_capacity(length);
-            provide_pages(list.spare_capacity_mut());
+            prefault(list.spare_capacity_mut());
             list.resize(length, 7);
-            provide_pages(list.spare_capacity_mut());
+            prefault(list.spare_capacity_mut());
             assert!(list.iter().all(|item| *item == 7));
         }
     }

@@ -1,8 +1,7 @@
 //! The priority of threads.
 
-/// The lowest priority that still gets its share of a busy core: beside 100 clients that kept two cores
-/// busy, 350 TLS handshakes a second were made instead of 530. With the policy `SCHED_IDLE` and 2,000
-/// such clients a handshake took longer than its ten seconds.
+/// The lowest priority that still gets a share of a busy core. With the policy `SCHED_IDLE`, busy clients
+/// can starve a TLS handshake until it times out.
 const NICENESS: i32 = 19;
 /// The shortest time slice that Linux gives (since 6.12; earlier versions ignore it).
 const SLICE_NS: u64 = 100_000;
