@@ -2,11 +2,14 @@
 //!
 //! [`client`], [`proto`] and [`jute`] are also the public interface of the crate `zabkeeper`.
 
+#[warn(missing_docs)]
 pub mod client;
 pub mod common;
 pub mod http;
+#[warn(missing_docs)]
 pub mod jute;
 pub mod metrics;
+#[warn(missing_docs)]
 pub mod proto;
 pub mod sasl;
 pub mod status;

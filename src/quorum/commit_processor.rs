@@ -43,7 +43,6 @@ pub enum Commit {
     Txn(Arc<TxnLogEntry>),
     /// The answer to the sync of one of this server's sessions (SYNC).
     Sync {
-        /// The session.
         session_id: SessionId,
         /// The client's number of it.
         cxid: i32,

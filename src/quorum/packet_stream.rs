@@ -164,11 +164,8 @@ pub fn link_limits(jute: Limits) -> Limits {
 /// A packet where it was received.
 #[derive(Debug, Clone, Copy)]
 pub struct PacketRef<'a> {
-    /// The type.
     pub packet_type: i32,
-    /// The zxid.
     pub zxid: Zxid,
-    /// The data.
     pub data: Option<&'a [u8]>,
     /// The encoded list of ids.
     pub ids: &'a [u8],

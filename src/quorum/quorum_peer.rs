@@ -64,7 +64,6 @@ pub struct QuorumPeerParts {
     pub epochs: EpochFiles,
     /// The last zxid in the log on disk.
     pub last_logged_zxid: Zxid,
-    /// The metrics.
     pub metrics: Arc<ServerMetrics>,
     /// Hears of failures that end the process.
     pub listener: Arc<dyn ServerListener>,
@@ -397,7 +396,6 @@ impl QuorumPeer {
         drop(old);
     }
 
-    /// The metrics.
     pub fn metrics(&self) -> &Arc<ServerMetrics> {
         &self.metrics
     }

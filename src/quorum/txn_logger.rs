@@ -21,7 +21,6 @@ use crate::server::state::zookeeper_server::ZooKeeperServer;
 /// A transaction that is on the disk.
 #[derive(Debug, Clone, Copy)]
 pub struct SyncedTxn {
-    /// Its zxid.
     pub zxid: Zxid,
     /// When it was made, by the leader's wall clock.
     pub time_ms: i64,

@@ -18,7 +18,6 @@ macro_rules! request_body {
     )* })*) => {
         /// The decoded body of a request.
         #[derive(Debug, Clone, PartialEq, Eq)]
-        #[allow(missing_docs, reason = "named as the operations")]
         pub enum RequestBody {
             $($($name $(($request))?,)*)*
             /// The server makes it from a connect request. Clients cannot send it.

@@ -16,7 +16,6 @@ pub enum RestoreRequest {
     Acl {
         /// The node.
         path: String,
-        /// Its ACL.
         acl: Vec<Acl>,
         /// The version of the ACL.
         version: i32,
@@ -39,9 +38,7 @@ pub enum Change {
     SetData {
         /// The node.
         path: String,
-        /// Its data.
         data: Buffer,
-        /// Their version.
         version: i32,
     },
     /// Makes the parent of sequential nodes continue with a number that is at least `cversion`.
@@ -56,13 +53,10 @@ pub enum Change {
 /// A node of a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeImage {
-    /// Its path.
     pub path: String,
-    /// Its data.
     pub data: Buffer,
     /// The version of the data.
     pub version: i32,
-    /// Its ACL.
     pub acl: Arc<[Acl]>,
     /// The owner field, which tells containers and nodes with a time to live. No session.
     pub owner: i64,

@@ -80,7 +80,6 @@ pub struct RunningServer<C: Chain> {
 
 /// A server that failed to start. All its parts have ended.
 pub struct NotStarted {
-    /// The error.
     pub error: io::Error,
     /// The log. `None` if there was none, or if its thread has failed, which the listener knows.
     pub log: Option<Box<FileTxnSnapLog>>,

@@ -36,7 +36,6 @@ pub mod primitives {
 
 /// Expected values, recorded from Java's library.
 #[cfg(any(test, feature = "testing"))]
-#[allow(missing_docs, reason = "for tests")]
 pub mod golden {
     /// The recorded lines of this `kind`: input and output.
     pub fn java_library(kind: &str) -> impl Iterator<Item = (&'static str, &'static str)> {

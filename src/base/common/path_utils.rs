@@ -23,7 +23,6 @@ pub enum PathError {
         /// The path (of a sequential node with the digit that Java appends), shortened if it is
         /// long.
         path: String,
-        /// The reason.
         reason: &'static str,
         /// Index of the offending UTF-16 unit.
         position: usize,

@@ -15,7 +15,6 @@ pub struct Response {
     pub status: u16,
     /// Beside the date and the length. Names and values must have no line ends.
     pub headers: Vec<(&'static str, String)>,
-    /// The content.
     pub content: Content,
 }
 

@@ -25,7 +25,6 @@ pub enum GaugeReading {
 /// The member of an ensemble whose gauges these are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Member {
-    /// Its id.
     pub id: ServerId,
     /// Its role, as `srvr` shows it.
     pub role: &'static str,

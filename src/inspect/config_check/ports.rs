@@ -129,7 +129,6 @@ pub(super) fn collisions(listeners: &[Listener]) -> Vec<Finding> {
 pub(super) struct OwnServer<'a> {
     /// The configuration.
     pub(super) file: &'a Path,
-    /// Its directories.
     pub(super) directories: Directories,
 }
 

@@ -44,7 +44,6 @@ macro_rules! kinds {
                 match self { $(Kind::$name => $code),* }
             }
 
-            /// Its severity.
             pub(super) fn severity(self) -> Severity {
                 match self { $(Kind::$name => Severity::$severity),* }
             }

@@ -22,7 +22,6 @@ const STUCK_NANOS: u64 = 10_000_000_000;
 
 /// A thread's part of the load.
 pub struct ConnectWorker {
-    /// The servers.
     pub servers: Vec<Endpoint>,
     /// The number of concurrent sessions.
     pub slots: usize,

@@ -21,7 +21,6 @@ const PAUSE_NANOS: u64 = 1_000_000_000;
 
 /// The load, on one thread.
 pub struct UnfinishedWorker {
-    /// The servers.
     pub servers: Vec<Endpoint>,
     /// The number of clients.
     pub slots: usize,

@@ -59,7 +59,6 @@ pub enum SyncFrom {
     Learner(Arc<LearnerLink>),
     /// A client of the leader.
     Own {
-        /// Its session.
         session_id: SessionId,
         /// Its number of the sync.
         cxid: i32,

@@ -36,7 +36,6 @@ pub(crate) trait Receivers {
 pub(crate) struct Forwarding<'a, R> {
     /// The tree and the committed log.
     pub db: &'a ZkDatabase,
-    /// The receivers.
     pub receivers: &'a Mutex<R>,
 }
 

@@ -26,7 +26,6 @@ use crate::proto::SessionId;
 
 /// A request of this server.
 pub trait LocalRequest {
-    /// The session.
     fn session_id(&self) -> SessionId;
     /// Whether it needs a commit to run (`needCommit`).
     fn needs_commit(&self) -> bool;

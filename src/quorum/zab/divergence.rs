@@ -35,7 +35,6 @@ pub struct TreeDigest {
     pub zxid: Zxid,
     /// The version of the calculation. Only equal versions can be compared.
     pub version: i32,
-    /// The digest.
     pub digest: u64,
     /// Whether a quorum, including the leader, has the same tree.
     pub is_confirmed: bool,

@@ -122,7 +122,6 @@ pub enum ElectionAction {
     Answer {
         /// The voter.
         sid: ServerId,
-        /// The vote.
         vote: Vote,
     },
     /// No message could be sent. Connect to all servers with waiting messages.

@@ -112,7 +112,6 @@ pub enum LeaderPacket {
     Ping(Zxid),
     /// The answer about a session.
     Revalidate {
-        /// The session.
         session: SessionId,
         /// The transaction that has moved it here, or -1 if none was made. `None` if it has expired.
         moved_at: Option<Zxid>,
@@ -245,7 +244,6 @@ pub enum LearnerAction {
     ActivateConfig {
         /// Its text.
         config: Arc<[u8]>,
-        /// The designated leader.
         designated_leader: Option<ServerId>,
         /// The transaction that contained it.
         zxid: Option<Zxid>,
@@ -261,7 +259,6 @@ pub enum LearnerAction {
     AnswerPing(Zxid),
     /// Deliver the leader's answer about a session.
     FinishRevalidation {
-        /// The session.
         session: SessionId,
         /// The transaction that has moved it here, or -1 if none was made. `None` if it has expired.
         moved_at: Option<Zxid>,
@@ -292,7 +289,6 @@ pub enum LearnerSyncError {
     Unexpected {
         /// Its name.
         packet: &'static str,
-        /// The phase.
         phase: &'static str,
     },
     /// A hole in the history.

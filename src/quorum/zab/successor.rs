@@ -94,7 +94,6 @@ pub struct Succession<'a> {
     pub my_priority: LeaderPriority,
     /// The quorums that a leader needs.
     pub quorum: &'a JointQuorum,
-    /// Its followers.
     pub followers: &'a [Follower],
     /// Whether a follower that has yet to acknowledge a proposal may be chosen.
     pub may_wait: bool,

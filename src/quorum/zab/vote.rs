@@ -129,7 +129,6 @@ pub struct Candidate {
     pub id: ServerId,
     /// Its last logged zxid.
     pub zxid: Zxid,
-    /// Its epoch.
     pub peer_epoch: Epoch,
 }
 

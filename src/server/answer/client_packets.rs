@@ -124,7 +124,6 @@ impl CnxnHandler for ZooKeeperServer {
 pub struct NoRoleHandler {
     /// The settings.
     pub config: Arc<ServerConfig>,
-    /// The metrics.
     pub metrics: Arc<ServerMetrics>,
 }
 

@@ -41,7 +41,6 @@ pub struct ReadContext<'a> {
     pub tree: &'a DataTree,
     /// The access policy.
     pub acl_policy: &'a AclPolicy,
-    /// The metrics.
     pub metrics: &'a ServerMetrics,
     /// The client's session.
     pub session: SessionId,

@@ -35,7 +35,6 @@ pub struct AuditEvent<'a> {
     pub znode_type: Option<CreateMode>,
     /// The new permissions.
     pub acl: Option<&'a [Acl]>,
-    /// The result.
     pub result: AuditResult,
 }
 

@@ -39,7 +39,6 @@ pub struct Reply {
 /// The body of a reply: bytes, and data to insert between them without a copy.
 #[derive(Debug, Default)]
 pub struct ReplyBody<'a> {
-    /// The bytes.
     pub bytes: &'a [u8],
     /// The data to insert.
     pub splices: &'a [Splice],

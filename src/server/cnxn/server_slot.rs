@@ -166,7 +166,6 @@ impl ServerSlot {
         &self.live
     }
 
-    /// The metrics.
     pub fn metrics(&self) -> &ServerMetrics {
         &self.metrics
     }

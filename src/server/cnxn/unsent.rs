@@ -135,7 +135,6 @@ impl SharedBytes {
         Arc::new(SharedBytes { bytes, total: Arc::clone(total) })
     }
 
-    /// The bytes.
     pub fn bytes(&self) -> &[u8] {
         &self.bytes
     }

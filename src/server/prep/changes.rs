@@ -26,7 +26,6 @@ pub struct PendingNode {
     pub stat: StatPersisted,
     /// The number of its children.
     pub child_count: i32,
-    /// Its ACL.
     pub acl: Arc<[Acl]>,
     /// The length of its data, for quotas.
     pub data_len: usize,

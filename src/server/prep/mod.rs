@@ -216,13 +216,11 @@ pub struct PrepContext<'a> {
     pub tree: &'a DataTree,
     /// The changes that are not applied yet. The caller holds their lock.
     pub changes: &'a mut OutstandingChanges,
-    /// The sessions.
     pub sessions: &'a dyn PrepSessions,
     /// The access policy.
     pub acl_policy: &'a AclPolicy,
     /// The ensemble that this server leads; `None` for a standalone server.
     pub ensemble: Option<&'a dyn Ensemble>,
-    /// The metrics.
     pub metrics: &'a ServerMetrics,
     /// The wall clock, in ms: the time of the transaction.
     pub wall_ms: WallMs,
@@ -263,7 +261,6 @@ impl<'a> PrepRequest<'a> {
 /// A transaction before it is encoded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PreparedTxn {
-    /// Its header.
     pub header: TxnHeader,
     /// Its record.
     pub txn: Txn,

@@ -41,7 +41,6 @@ pub struct CnxnReport {
 /// The session of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CnxnSessionReport {
-    /// Its id.
     pub id: SessionId,
     /// The negotiated timeout.
     pub timeout_ms: i32,

@@ -8,7 +8,6 @@ use crate::state::zookeeper_server::ZooKeeperServer;
 
 /// The settings, for `conf`. Sizes are in bytes, times in milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[allow(missing_docs, reason = "named as the options")]
 pub struct ConfReport {
     pub client_port: u16,
     pub secure_client_port: Option<u16>,

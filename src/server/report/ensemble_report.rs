@@ -6,7 +6,6 @@ use crate::proto::{ServerId, Zxid};
 
 /// A member's settings, its role, and the other members.
 #[derive(Debug, Clone)]
-#[allow(missing_docs, reason = "named as the options, or as in MemberReport")]
 pub struct EnsembleReport {
     pub id: ServerId,
     /// Java's name for the role: `leaderelection`, `leading`, `following` or `observing`.
@@ -35,7 +34,6 @@ pub struct EnsembleReport {
 
 /// A member as the configuration has it. Several addresses are separated by `|`.
 #[derive(Debug, Clone)]
-#[allow(missing_docs, reason = "as in MemberReport")]
 pub struct EnsembleMemberReport {
     pub id: ServerId,
     pub quorum_address: String,

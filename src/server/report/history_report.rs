@@ -20,7 +20,6 @@ pub struct HistoryReport {
 pub struct ElectionReport {
     /// When it began to serve.
     pub at_ms: ElapsedMs,
-    /// The leader.
     pub leader: ServerId,
     /// The leader's epoch.
     pub epoch: Epoch,

@@ -44,7 +44,6 @@ pub struct MemberReport {
 
 /// A voter as the configuration has it.
 #[derive(Debug, Clone)]
-#[allow(missing_docs, reason = "as in the member's report")]
 pub struct VoterReport {
     pub id: ServerId,
     pub quorum_address: MultipleAddresses,
@@ -70,7 +69,6 @@ pub struct LearnerReport {
 pub struct ObserverReport {
     /// Its address.
     pub remote: SocketAddr,
-    /// Its id.
     pub id: ServerId,
     /// When it connected.
     pub established_ms: WallMs,

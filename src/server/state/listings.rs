@@ -34,7 +34,6 @@ impl Listing {
         node.has_children(&self.list)
     }
 
-    /// The names.
     pub fn names(&self) -> &Arc<SharedBytes> {
         &self.names
     }

@@ -49,7 +49,6 @@ pub struct SnapshotParts {
     pub db: Arc<ZkDatabase>,
     /// The settings.
     pub config: Arc<ServerConfig>,
-    /// The metrics.
     pub metrics: Arc<ServerMetrics>,
 }
 

@@ -243,7 +243,6 @@ impl ZooKeeperServer {
         &self.tracker
     }
 
-    /// The role.
     pub fn role(&self) -> &Arc<dyn ServerRole> {
         &self.role
     }
@@ -273,7 +272,6 @@ impl ZooKeeperServer {
         &self.passwords
     }
 
-    /// The metrics.
     pub fn metrics(&self) -> &ServerMetrics {
         &self.metrics
     }

@@ -41,7 +41,6 @@ pub struct BlueThrottle {
 
 /// The settings that operators can change while the server runs; see `BlueThrottleSettings`.
 #[derive(Debug, Clone, PartialEq)]
-#[allow(missing_docs, reason = "named as the settings")]
 pub struct LiveThrottle {
     pub tokens_max: i32,
     pub fill_time_ms: i32,

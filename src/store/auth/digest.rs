@@ -13,7 +13,6 @@ use crate::proto::{Code, Id};
 
 /// A hash that `MessageDigest.getInstance` of the JDK knows, except MD2.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it all")]
 pub enum DigestAlgorithm {
     Md5,
     Sha1,

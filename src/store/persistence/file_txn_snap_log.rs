@@ -195,7 +195,6 @@ impl FileTxnSnapLog {
         self.txn_log.index()
     }
 
-    /// The log.
     #[cfg(test)]
     pub fn txn_log(&self) -> &FileTxnLog {
         &self.txn_log

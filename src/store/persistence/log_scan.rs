@@ -38,7 +38,6 @@ pub enum ScanError {
 pub struct RawRecord<'a> {
     /// Its offset in the file.
     pub offset: u64,
-    /// The stored checksum.
     pub stored_checksum: i64,
     /// The correct checksum of the payload.
     pub checksum: i64,

@@ -20,7 +20,6 @@ pub enum TreeError {
     /// Two nodes have the same path. No server writes that.
     #[error("Invalid Datatree, two nodes have the path {path}")]
     Twice {
-        /// The path.
         path: String,
     },
     /// The tree was replaced during the walk.

@@ -10,7 +10,6 @@ use crate::default_parser::{self, CliOption, CommandLine};
 
 /// A command that needs a session.
 pub(super) struct Command {
-    /// Its name.
     pub name: &'static str,
     /// Its arguments, for the usage.
     pub usage: &'static str,

@@ -26,7 +26,6 @@ NOT_COPIED = {".git", "target", "corpus", "artifacts"}
 
 # Takes no lock that the simulator would notice, so a seed is the same until the bug has an effect.
 SWITCH = """
-#[allow(missing_docs)]
 pub mod mutant {
     pub fn is_on(name: &str) -> bool {
         static CHOSEN: std::sync::OnceLock<String> = std::sync::OnceLock::new();

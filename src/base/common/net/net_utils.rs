@@ -19,7 +19,6 @@ use crate::common::net::inet_address::{Literal, host_or_localhost};
 pub struct HostPort {
     /// As written; an IPv6 address has no brackets.
     pub host: String,
-    /// The port.
     pub port: u16,
 }
 

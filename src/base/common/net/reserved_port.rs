@@ -31,7 +31,6 @@ impl Port {
         Ok(Port { number, _bound: socket })
     }
 
-    /// Its number.
     pub fn number(&self) -> u16 {
         self.number
     }

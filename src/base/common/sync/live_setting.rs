@@ -41,7 +41,6 @@ impl LiveSetting {
 /// The limits on the requests in the processor chain that can change; see [`AdmissionSettings`]. Java's
 /// `globalOutstandingLimit` cannot.
 #[derive(Debug)]
-#[allow(missing_docs, reason = "named as the settings")]
 pub struct LiveAdmission {
     pub large_request_max_bytes: LiveSetting,
     pub large_request_threshold_bytes: LiveSetting,

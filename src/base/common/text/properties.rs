@@ -25,7 +25,6 @@ pub enum SyntaxError {
 /// A key with its value, and its place in the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
-    /// The key.
     pub key: String,
     /// The value, with trailing blanks, as in Java.
     pub value: String,

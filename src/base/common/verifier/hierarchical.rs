@@ -69,7 +69,6 @@ impl QuorumHierarchical {
         Ok(Self { members, server_weight, server_group, group_weight, groups_counted })
     }
 
-    /// The members.
     #[must_use]
     pub const fn members(&self) -> &Members {
         &self.members

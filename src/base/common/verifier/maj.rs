@@ -16,7 +16,6 @@ impl QuorumMaj {
         Self { members }
     }
 
-    /// The members.
     #[must_use]
     pub const fn members(&self) -> &Members {
         &self.members

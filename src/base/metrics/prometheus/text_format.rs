@@ -24,7 +24,6 @@ pub enum Kind {
 /// The values of one name.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Family {
-    /// The name.
     pub name: &'static str,
     /// A text for people.
     pub help: &'static str,
@@ -41,7 +40,6 @@ pub struct Sample {
     pub suffix: &'static str,
     /// Names and values of its labels.
     pub labels: Vec<(&'static str, String)>,
-    /// The value.
     pub value: f64,
 }
 

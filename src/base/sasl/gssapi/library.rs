@@ -404,7 +404,6 @@ pub(super) struct Credential {
 }
 
 impl Credential {
-    /// The principal.
     pub(super) fn principal(&self) -> Result<Name, SaslError> {
         let (mut minor, mut name) = (0, Name::none(self.functions));
         // SAFETY: see the module's rules. Null stands for answers that are not needed.

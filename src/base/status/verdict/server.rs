@@ -5,7 +5,6 @@ use crate::proto::{ServerId, Zxid};
 
 /// What a server does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[allow(missing_docs, reason = "the modes of `srvr`")]
 pub enum Role {
     Leader,
     Follower,

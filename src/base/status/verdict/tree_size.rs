@@ -10,7 +10,6 @@ const WRITE_BYTES_MAX: u64 = 1 << 20;
 pub struct TreeSize {
     /// The size, which may be beyond the limit.
     pub size_bytes: u64,
-    /// The limit.
     pub limit_bytes: u64,
 }
 

@@ -42,7 +42,6 @@ pub struct Case {
     pub name: &'static str,
     /// A description in one sentence.
     pub about: &'static str,
-    /// The kind.
     pub kind: Kind,
     /// The way in which the writing server ends.
     pub end: End,

@@ -38,7 +38,6 @@ pub enum ControlSessionError {
     /// The server sent an unexpected reply.
     #[error("{request}: {reply}")]
     Refused {
-        /// The request.
         request: String,
         /// The header of the reply.
         reply: String,

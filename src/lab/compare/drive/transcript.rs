@@ -50,7 +50,6 @@ pub enum Seen {
     Frame(Vec<u8>),
     /// The answer to a four-letter word.
     Answer {
-        /// The word.
         word: String,
         /// All of the answer.
         text: String,

@@ -49,7 +49,6 @@ pub enum Implementation {
     },
     /// The binary of this package.
     Zabkeeper {
-        /// The binary.
         binary: PathBuf,
     },
 }

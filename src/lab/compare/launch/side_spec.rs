@@ -15,7 +15,6 @@ use crate::client::four_letter_word;
 /// A server to compare, with the settings for connecting to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SideSpec {
-    /// The server.
     pub server: ServerSpec,
     /// TLS and SASL.
     pub protection: Protection,

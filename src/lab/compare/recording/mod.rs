@@ -78,7 +78,6 @@ impl Kind {
 /// A recorded event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record {
-    /// The kind.
     pub kind: Kind,
     /// The connection, counted from 1.
     pub connection: u64,

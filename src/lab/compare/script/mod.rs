@@ -36,7 +36,6 @@ use crate::jute::Buffer;
 /// Steps in order.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Script {
-    /// The steps.
     pub steps: Vec<Step>,
 }
 
@@ -45,7 +44,6 @@ pub struct Script {
 pub struct Step {
     /// The session or connection, by its name in the script.
     pub who: String,
-    /// The action.
     pub action: Action,
 }
 
@@ -116,7 +114,6 @@ pub enum Passwd {
 /// A request, and the way to send it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {
-    /// The request.
     pub request: Request,
     /// `xid=N` instead of the session's next.
     pub xid: Option<i32>,

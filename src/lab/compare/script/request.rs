@@ -26,7 +26,6 @@ macro_rules! request {
     )* })*) => {
         /// A request.
         #[derive(Debug, Clone, PartialEq, Eq)]
-        #[allow(missing_docs, reason = "named as the operations")]
         pub enum Request {
             $($($name $(($request))?,)*)*
             Check(CheckVersionRequest),

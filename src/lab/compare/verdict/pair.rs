@@ -23,7 +23,6 @@ pub enum PairError {
     ControlSession {
         /// The side.
         name: String,
-        /// The error.
         #[source]
         error: ControlSessionError,
     },
@@ -48,7 +47,6 @@ impl Pair {
         Pair { sides: [left, right], controls: [None, None], is_checked: false }
     }
 
-    /// The sides.
     pub fn sides(&mut self) -> &mut [Side; 2] {
         &mut self.sides
     }
