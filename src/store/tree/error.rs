@@ -19,9 +19,7 @@ pub enum TreeError {
     },
     /// Two nodes have the same path. No server writes that.
     #[error("Invalid Datatree, two nodes have the path {path}")]
-    Twice {
-        path: String,
-    },
+    Twice { path: String },
     /// The tree was replaced during the walk.
     #[error("the tree was replaced during the walk")]
     Replaced,

@@ -33,6 +33,16 @@ const LOCAL: Ipv4Addr = Ipv4Addr::LOCALHOST;
 /// How long an ensemble may take to start. A JVM under load is slow.
 pub const ELECTION_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// The tests' client sends no pings, so its session has to outlast any test.
+const LONG_SESSION_MS: i32 = 600_000;
+
+/// A tmpfs with room to spare, if there is one. A sync of a disk that other tests keep busy can take
+/// longer than an ensemble's timeouts.
+fn fast_disk() -> PathBuf {
+    let free_bytes = rustix::fs::statvfs("/dev/shm").map_or(0, |it| it.f_bavail * it.f_frsize);
+    if free_bytes > 4 << 30 { "/dev/shm".into() } else { std::env::temp_dir() }
+}
+
 /// The kinds of servers in an ensemble.
 #[derive(Debug, Clone, Default)]
 pub struct ClusterSetup {
@@ -181,7 +191,7 @@ pub struct Node {
 impl Cluster {
     /// Creates an ensemble without starting it.
     pub fn prepare(setup: &ClusterSetup) -> Cluster {
-        let dir = TempDir::with_prefix("zabkeeper-ensemble-").unwrap();
+        let dir = TempDir::with_prefix_in("zabkeeper-ensemble-", fast_disk()).unwrap();
         let voters = setup.voters.iter().map(|target| (*target, false));
         let observers = setup.observers.iter().map(|target| (*target, true));
         let count = setup.voters.len() + setup.observers.len();
@@ -271,7 +281,7 @@ impl Cluster {
             let mut text = format!(
                 "tickTime={}\ninitLimit=20\nsyncLimit=8\ndataDir={}\nclientPort={}\n\
                  clientPortAddress={}\nadmin.enableServer=false\n\
-                 4lw.commands.whitelist=*\npreAllocSize={padding_kib}\n",
+                 4lw.commands.whitelist=*\npreAllocSize={padding_kib}\nmaxSessionTimeout={LONG_SESSION_MS}\n",
                 self.setup.tick_ms,
                 node.data_dir().display(),
                 node.client_port,
@@ -732,6 +742,11 @@ impl Node {
             let (key, value) = line.strip_prefix("zk_")?.split_once('\t')?;
             (key == name).then(|| value.to_owned())
         })
+    }
+
+    /// A client whose session does not expire during the test.
+    pub fn session(&self) -> ZooKeeper {
+        self.client(LONG_SESSION_MS)
     }
 
     /// A client of this server, with a new session; tries for a while, for a server that has just

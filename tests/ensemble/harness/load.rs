@@ -108,7 +108,7 @@ impl Load {
             }
         }
         for id in cluster.ids() {
-            let mut client = cluster.node(id).client(20_000);
+            let mut client = cluster.node(id).session();
             client.sync("/").unwrap();
             for (index, count) in self.shared.acknowledged.iter().enumerate() {
                 let wanted = count.load(Ordering::SeqCst);

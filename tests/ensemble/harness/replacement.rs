@@ -46,7 +46,7 @@ impl Replacement {
             let srvr = cluster.node(1).word("srvr").unwrap();
             assert!(srvr.contains(&format!("version: {}", release.version)), "{srvr}");
         }
-        create(&mut cluster.node(1).client(20_000), ROOT, b"");
+        create(&mut cluster.node(1).session(), ROOT, b"");
         if release.target == Target::Zabkeeper {
             // A leader that began with an empty tree sends an empty server a DIFF, not the tree.
             cluster.stop_all();
@@ -193,7 +193,7 @@ pub fn read_nodes(client: &mut ZooKeeper) -> Nodes {
 /// Every server shows these nodes.
 pub fn assert_everywhere(cluster: &Cluster, expected: &Nodes) {
     for id in cluster.ids() {
-        let mut client = cluster.node(id).client(20_000);
+        let mut client = cluster.node(id).session();
         let found = read_nodes(&mut client);
         client.close().unwrap();
         for path in expected.keys().chain(found.keys()) {

@@ -52,11 +52,8 @@ pub fn start_with_leader_3(cluster: &mut Cluster) {
 
 /// Leaves a transaction in the log of the leader 3 that nobody else has: 1 and 2 are paused while
 /// it is sent, and killed before they can read it. 3 is killed as well; 1 and 2 run again.
-///
-/// The writer's session stays open as long as 3's `maxSessionTimeout` allows. Its expiry is a
-/// transaction of the next epoch, after which 3 gets a SNAP instead of a TRUNC.
 pub fn leave_uncommitted_txn_in_3(cluster: &mut Cluster, path: &str) {
-    let mut client = cluster.node(3).client(600_000);
+    let mut client = cluster.node(3).session();
     let before = cluster.await_same_zxid(&[1, 2, 3]);
     for id in [1, 2] {
         cluster.node(id).pause();

@@ -14,7 +14,7 @@ fn java_ensemble_elects_replicates_and_survives_its_leader() {
     let mut cluster = Cluster::start(&setup);
     let leader = cluster.await_leader(&[1, 2, 3]);
     assert_eq!(cluster.node(4).mode().as_deref(), Some("observer"));
-    let mut client = cluster.node(4).client(10_000);
+    let mut client = cluster.node(4).session();
     client.create("/a", Some(b"1"), &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
     cluster.await_same_zxid(&[1, 2, 3, 4]);
     cluster.node_mut(leader).kill();
@@ -22,7 +22,7 @@ fn java_ensemble_elects_replicates_and_survives_its_leader() {
     let next = cluster.await_leader(&others);
     assert_ne!(next, leader);
     cluster.start_node(leader);
-    client = cluster.node(leader).client(10_000);
+    client = cluster.node(leader).session();
     client.create("/a/b", Some(b"2"), &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
     cluster.await_same_logs(&[1, 2, 3, 4]);
     cluster.stop_all();

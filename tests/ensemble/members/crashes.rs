@@ -35,8 +35,7 @@ fn a_reconfiguration_is_whole_whatever_it_has_reached_on_the_disks() {
         // The followers stop acknowledging before they die.
         .conf("syncLimit=200")
         // The end of a session would be another transaction.
-        .conf("minSessionTimeout=600000")
-        .conf("maxSessionTimeout=600000");
+        .conf("minSessionTimeout=600000");
     if !Tracer::is_possible() {
         return;
     }
@@ -47,12 +46,12 @@ fn a_reconfiguration_is_whole_whatever_it_has_reached_on_the_disks() {
         let has_vote = |id| cluster.node(id).mode().is_some_and(|mode| mode != "observer");
         cluster.await_that("three voters", || IDS.into_iter().all(has_vote).then_some(()));
         let created = format!("/acknowledged{step}");
-        create(&mut cluster.node(1).client(20_000), &created, b"x");
+        create(&mut cluster.node(1).session(), &created, b"x");
         let proposed = die_at(&mut cluster, point);
         let config = await_same_members(&cluster);
         assert_eq!(version(&config), Some(proposed), "{point:?}: {config}");
         for id in IDS {
-            let mut client = cluster.node(id).client(20_000);
+            let mut client = cluster.node(id).session();
             client.sync("/").unwrap();
             for step in 0..=step {
                 let found = read(&mut client, &format!("/acknowledged{step}"));
@@ -68,7 +67,7 @@ fn a_reconfiguration_is_whole_whatever_it_has_reached_on_the_disks() {
 fn die_at(cluster: &mut Cluster, point: Point) -> Zxid {
     let leader = cluster.await_leader(&IDS);
     let followers: Vec<usize> = IDS.into_iter().filter(|id| *id != leader).collect();
-    let mut client = cluster.node(leader).client(20_000);
+    let mut client = cluster.node(leader).session();
     let before = cluster.await_same_zxid(&IDS);
     let tracers = followers.iter().map(|id| trace(cluster.node(*id), point));
     let tracers: Vec<Tracer> = tracers.collect();

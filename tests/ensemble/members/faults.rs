@@ -47,7 +47,6 @@ fn members_change_under_javas_leader_whatever_happens() {
 fn check(targets: &[Target; 4]) {
     let setup = ClusterSetup::new(targets)
         .tick(200)
-        .conf("maxSessionTimeout=40000")
         .conf("reconfigEnabled=true")
         .conf("standaloneEnabled=false")
         .conf("skipACL=yes");
@@ -194,7 +193,7 @@ fn two_clients_ask(cluster: &mut Cluster) {
         ..new_members(&lines(cluster, &CORE))
     };
     let answers = thread::scope(|scope| {
-        let replace = |id| cluster.node(id).client(20_000).reconfigure(&request).map(drop);
+        let replace = |id| cluster.node(id).session().reconfigure(&request).map(drop);
         let threads = [1, 2].map(|id| scope.spawn(move || replace(id)));
         threads.map(|thread| thread.join().unwrap())
     });
@@ -309,7 +308,7 @@ fn lose_the_leader_while_a_new_voter_hangs(cluster: &mut Cluster) {
     let before = version(&await_same_members(cluster));
     let [hanging, witness, other] = all_but(&[leader])[..] else { panic!("four servers") };
     let request = new_members(&lines(cluster, &[leader, hanging]));
-    let mut client = cluster.node(leader).client(20_000);
+    let mut client = cluster.node(leader).session();
     let proposal = with_suffix(&cluster.node(witness).conf_path(), ".dynamic.next");
     // It counts as synchronised for a moment.
     cluster.node(hanging).pause();

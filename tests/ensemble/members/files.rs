@@ -55,7 +55,7 @@ fn version_of(text: &[u8]) -> Zxid {
 
 /// The version that server 1 shows its clients.
 fn version(cluster: &Cluster) -> Zxid {
-    let (data, _) = cluster.node(1).client(20_000).get("/zookeeper/config", false).unwrap();
+    let (data, _) = cluster.node(1).session().get("/zookeeper/config", false).unwrap();
     version_of(&data.unwrap())
 }
 
@@ -69,7 +69,7 @@ fn reconfigure(cluster: &Cluster) -> Result<Zxid, Code> {
         new_members: Some(format!("server.1=127.0.0.1:{quorum}:{election};{client}")),
         cur_config_id: Zxid::NONE,
     };
-    match node.client(20_000).reconfigure(&request) {
+    match node.session().reconfigure(&request) {
         Ok((data, _)) => Ok(version_of(&data.unwrap())),
         Err(ClientError::Code(code)) => Err(code),
         Err(error) => panic!("{error}: {}", cluster.report()),

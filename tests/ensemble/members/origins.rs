@@ -92,7 +92,7 @@ fn has(cluster: &Cluster, id: usize, path: &str) -> bool {
 
 fn write(cluster: &Cluster, id: usize, path: &str) {
     retry(cluster, &[id], |client| client.set("/", None, -1));
-    create(&mut cluster.node(id).client(20_000), path, b"x");
+    create(&mut cluster.node(id).session(), path, b"x");
 }
 
 /// Five servers, of which 1 to 3 are the first members. The others have joined as observers.
@@ -415,7 +415,7 @@ fn members_that_were_forced_twice_survive_a_generated_configuration_and_can_chan
         assert!(said.contains("Only the data directory has them"), "{said}");
     }
     cluster.start_node(1);
-    let mut client = cluster.node(1).client(20_000);
+    let mut client = cluster.node(1).session();
     let members = format!("{},{}", voters(&cluster, &[1]), cluster.node(2).line("observer"));
     client.reconfigure(&new_members(&members)).unwrap();
     assert!(read(&mut client, "/before").is_some());

@@ -64,7 +64,6 @@ fn prepare<const N: usize>(target: Target, conf: &str, ids: [i64; N]) -> (Cluste
         // The others answer no pings.
         .conf("initLimit=200")
         .conf("syncLimit=200")
-        .conf("maxSessionTimeout=60000")
         .conf("standaloneEnabled=false")
         .conf("skipACL=yes")
         .conf(conf);
@@ -114,7 +113,7 @@ impl Ensemble {
         const IDS: [i64; 4] = [2, 3, 4, 5];
         let (mut cluster, voters) = prepare(target, &format!("{ENABLED}\n{conf}"), IDS);
         cluster.start_all();
-        let client = cluster.node(1).client(60_000);
+        let client = cluster.node(1).session();
         let last = cluster.node(1).zxid().unwrap();
         let port = learners_port(cluster.node(1));
         let follow = |id| FakeLearner::connect(port, PacketType::FollowerInfo, id, last).follow();

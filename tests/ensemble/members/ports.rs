@@ -25,7 +25,7 @@ fn ports_move_and_old_connections_stay() {
     cluster.await_leader(&[3]);
 
     // The ports for clients of the followers.
-    let mut clients: Vec<ZooKeeper> = IDS.map(|id| cluster.node(id).client(30_000)).into();
+    let mut clients: Vec<ZooKeeper> = IDS.map(|id| cluster.node(id).session()).into();
     let old = addresses(&cluster);
     [1, 2].into_iter().for_each(|id| cluster.change_ports(id, true));
     reconfigure(&cluster, &old);
@@ -70,7 +70,7 @@ fn a_leader_that_nobody_can_replace_moves_to_its_new_ports() {
         new_members: None,
         cur_config_id: Zxid::NONE,
     };
-    cluster.node(2).client(10_000).reconfigure(&request).unwrap();
+    cluster.node(2).session().reconfigure(&request).unwrap();
     cluster
         .await_that("the new port for learners", || TcpStream::connect(("127.0.0.1", quorum)).ok());
     cluster.restart(2);

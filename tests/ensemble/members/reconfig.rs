@@ -87,7 +87,7 @@ fn start([voters @ .., observer]: [Target; 4]) -> Cluster {
 }
 
 fn super_user(cluster: &Cluster, id: usize) -> ZooKeeper {
-    let mut zk = cluster.node(id).client(20_000);
+    let mut zk = cluster.node(id).session();
     zk.auth("digest", SUPER_TOKEN.as_bytes()).unwrap();
     zk
 }
@@ -167,7 +167,7 @@ fn a_client_that_changes_the_role_of_its_own_server_gets_its_answer() {
 
 /// The codes for a client without rights.
 fn check_requests(cluster: &Cluster, name: &str) {
-    let mut zk = cluster.node(1).client(20_000);
+    let mut zk = cluster.node(1).session();
     let mut last = zk.set("/", None, -1).unwrap().mzxid;
     for case in REQUESTS.lines().filter(|line| !line.is_empty()) {
         let (asked, expected) = case.split_once("=>").unwrap();
@@ -192,7 +192,7 @@ fn check_requests(cluster: &Cluster, name: &str) {
 /// Checks the reply, the node and the events of a reconfiguration.
 fn check_answers(cluster: &Cluster, name: &str) {
     let mut zk = super_user(cluster, 1);
-    let mut watcher = cluster.node(2).client(20_000);
+    let mut watcher = cluster.node(2).session();
     watcher.add_watch(CONFIG, AddWatchMode::Persistent).unwrap();
     let before = zk.set("/", None, -1).unwrap().mzxid;
 
@@ -236,7 +236,7 @@ fn check_answers(cluster: &Cluster, name: &str) {
 /// Leaving, joining and changing, with clients that stay connected.
 fn check_roles(cluster: &Cluster, name: &str) {
     let mut zk = super_user(cluster, 1);
-    let mut stays = cluster.node(2).client(20_000);
+    let mut stays = cluster.node(2).session();
 
     // Leaving comes first.
     let (config, _) =

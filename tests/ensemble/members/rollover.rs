@@ -49,7 +49,7 @@ fn check(targets: &[Target; 3], voters: &[usize]) {
     cluster.node(1).set_conf("testingonly.initialZxid", &(END - ENOUGH).to_string());
     cluster.node(1).set_conf("snapCount", &(ENOUGH / 4).to_string());
     cluster.start_node(1);
-    create(&mut cluster.node(1).client(20_000), "/first", b"x");
+    create(&mut cluster.node(1).session(), "/first", b"x");
     cluster.start_all();
     // The present members do not know the others, which log and acknowledge, but do not count. What
     // their own files say of them does not matter.
@@ -62,7 +62,7 @@ fn check(targets: &[Target; 3], voters: &[usize]) {
 
     let load = Load::start(&cluster, 3, true);
     load.await_progress(&cluster, 5);
-    let mut client = cluster.node(1).client(20_000);
+    let mut client = cluster.node(1).session();
     while client.set("/first", None, -1).unwrap().mzxid.counter() < END - LEFT {}
     // Nothing is committed any more.
     [2, 3].iter().for_each(|id| cluster.node(*id).pause());

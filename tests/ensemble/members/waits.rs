@@ -21,7 +21,6 @@ fn setup(voters: &[Target]) -> ClusterSetup {
         .conf("skipACL=yes")
         .conf("initLimit=400")
         .conf("syncLimit=400")
-        .conf("maxSessionTimeout=600000")
 }
 
 #[test]
@@ -30,7 +29,7 @@ fn a_pending_reconfiguration_takes_in_the_voter_that_it_needs() {
         // The voter is back before the leader's next tick, at which it would step down.
         let mut cluster = Cluster::prepare(&setup(&[Z, voter, Z]).tick(100_000));
         start_with_leader_3(&mut cluster);
-        let mut client = cluster.node(3).client(600_000);
+        let mut client = cluster.node(3).session();
         let before = cluster.await_same_zxid(&[1, 2, 3]);
         cluster.node(2).pause();
         let request = new_members(&lines(&cluster, &[2, 3]));
@@ -68,7 +67,7 @@ fn a_reconfiguration_on_a_slow_disk_expires_no_session() {
     let members = format!("{},{observer}", lines(&cluster, &[1, 2, 3]));
     thread::scope(|scope| {
         let asking = scope.spawn(|| {
-            let mut asking = cluster.node(2).client(600_000);
+            let mut asking = cluster.node(2).session();
             asking.reconfigure(&new_members(&members)).unwrap().1.mzxid
         });
         cluster.await_that("the answer", || {
@@ -94,7 +93,7 @@ fn a_reconfiguration_on_a_slow_disk_expires_no_session() {
 fn an_observer_without_a_log_keeps_its_clients_through_a_reconfiguration() {
     let mut cluster = Cluster::prepare(&setup(&[Z; 3]).observers(&[Z]).conf("syncEnabled=false"));
     start_with_leader_3(&mut cluster);
-    let mut client = cluster.node(4).client(600_000);
+    let mut client = cluster.node(4).session();
     reconfigure(&cluster, &[3], &lines(&cluster, &[1, 2, 3]));
     await_same_members(&cluster);
     create(&mut client, "/after", b"x");

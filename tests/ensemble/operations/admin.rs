@@ -48,7 +48,7 @@ fn each_role_has_its_probes_and_the_beans_of_java() {
     }
     check_beans(&cluster, &ports);
     // From now on only one user may operate this ensemble.
-    let mut client = cluster.node(3).client(20_000);
+    let mut client = cluster.node(3).session();
     client.auth("digest", b"ann:secret").unwrap();
     let own = Acl { perms: 31, id: Id::new("auth", "") };
     client.set_acl("/", &[own], -1).unwrap();
@@ -97,7 +97,7 @@ fn check_log_levels(port: &Port) {
 /// The beans of all roles, with a client each, have the names, attributes and types of Java's. The
 /// golden file is the output of `tests/java/BeanOracle.java`.
 fn check_beans(cluster: &Cluster, ports: &[Port]) {
-    let clients: Vec<_> = cluster.ids().map(|id| cluster.node(id).client(20_000)).collect();
+    let clients: Vec<_> = cluster.ids().map(|id| cluster.node(id).session()).collect();
     let mut ours = BTreeSet::new();
     for port in ports {
         let answer = get(port.addr(), "/jolokia/list");
@@ -120,7 +120,7 @@ fn a_restored_snapshot_reaches_all_members() {
             format!("{head} HTTP/1.0\r\nAuthorization: ip\r\nContent-Length: {length}\r\n\r\n");
         http::request(ports[id - 1].addr(), &head, body)
     };
-    let mut client = cluster.node(3).client(20_000);
+    let mut client = cluster.node(3).session();
     create(&mut client, "/kept", b"as it was");
     create(&mut client, "/kept/child", b"");
     let snapshot = ask(3, "GET /commands/snapshot", b"").content;
@@ -135,7 +135,7 @@ fn a_restored_snapshot_reaches_all_members() {
     let ids: Vec<usize> = cluster.ids().collect();
     cluster.await_same_zxid(&ids);
     for id in ids {
-        let mut client = cluster.node(id).client(20_000);
+        let mut client = cluster.node(id).session();
         let read = ["/kept", "/kept/child", "/later"].map(|path| read(&mut client, path));
         assert_eq!(read, [Some(b"as it was".to_vec()), Some(Vec::new()), None], "{id}");
         let mismatches = cluster.node(id).metric("digest_mismatches_count");

@@ -26,7 +26,7 @@ fn each_server_logs_what_java_logs() {
     let sessions: Vec<String> = ids
         .iter()
         .map(|id| {
-            let mut client = cluster.node(*id).client(20_000);
+            let mut client = cluster.node(*id).session();
             create_ephemeral(&mut client, &format!("/by{id}"));
             assert!(client.delete("/none", -1).is_err());
             client.auth("digest", b"bob:secret").unwrap();

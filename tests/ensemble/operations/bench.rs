@@ -49,7 +49,7 @@ fn retained_creates_keep_the_tree_at_its_size() {
             .output()
             .unwrap();
         assert!(output.status.success(), "{output:?}");
-        let mut zk = cluster.node(1).client(10_000);
+        let mut zk = cluster.node(1).session();
         let run = zk.children(&format!("/{name}"), false).unwrap().remove(0);
         assert_eq!(zk.children(&format!("/{name}/{run}/s0000"), false).unwrap().len(), nodes);
     }

@@ -141,8 +141,8 @@ fn a_lock_outlives_the_held_connection_of_its_owner_by_the_timeout() {
         "syncLimit=40
 forceSync=no",
     );
-    let mut cluster = Administered::start(&setup.conf("maxSessionTimeout=600000"), 3);
-    let mut next = cluster.node(2).client(600_000);
+    let mut cluster = Administered::start(&setup, 3);
+    let mut next = cluster.node(2).session();
     let mut holder = cluster.node(1).client(SESSION.as_millis() as i32);
     create_ephemeral(&mut holder, "/lock");
     let lost = Instant::now();

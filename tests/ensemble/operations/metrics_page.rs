@@ -37,7 +37,7 @@ fn check(target: Target) {
     let ids: Vec<usize> = cluster.ids().collect();
     cluster.await_serving(&ids);
     for id in &ids {
-        let mut client = cluster.node(*id).client(20_000);
+        let mut client = cluster.node(*id).session();
         create(&mut client, &format!("/by{id}"), b"x");
         create_ephemeral(&mut client, &format!("/by{id}/e"));
         assert!(read(&mut client, &format!("/by{id}")).is_some());

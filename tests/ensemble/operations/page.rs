@@ -51,7 +51,7 @@ fn page_shows_the_ensemble_and_the_tree_to_people() {
         cluster.node(3).set_conf(key, value);
     }
     start_with_leader_3(&mut cluster);
-    let mut client = cluster.node(3).client(20_000);
+    let mut client = cluster.node(3).session();
     fill(&mut client);
 
     let page = format!("http://{}/", admin.addr());

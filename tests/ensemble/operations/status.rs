@@ -39,7 +39,7 @@ fn status_judges_a_mixed_ensemble_while_it_fails() {
     let mut cluster = Cluster::prepare(&setup);
     cluster.ids().for_each(|id| cluster.node(id).set_conf("4lw.commands.whitelist", "srvr"));
     start_with_leader_3(&mut cluster);
-    let _client = cluster.node(2).client(60_000);
+    let _client = cluster.node(2).session();
     let report = expect(&cluster, ALL, "--json --timeout 30", 0);
     let ours = concat!("zabkeeper-", env!("CARGO_PKG_VERSION"));
     assert_eq!(column(&report, "id"), json!([1, 2, 3, 4]));

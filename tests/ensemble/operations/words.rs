@@ -83,7 +83,7 @@ fn lines(target: Target) -> Lines {
         client.get("/by1", true).unwrap();
         assert!(client.delete("/none", -1).is_err());
     }
-    cluster.node(3).client(20_000).close().unwrap();
+    cluster.node(3).session().close().unwrap();
     cluster.await_same_zxid(&[1, 2, 3, 4]);
     let mut lines = Lines::new();
     let is_counted = |name: &&&str| cluster.node(3).metric(name).is_some_and(|count| count != "0");

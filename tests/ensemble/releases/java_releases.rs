@@ -69,7 +69,7 @@ fn start_beside_3_4(ours: &[usize]) -> Option<Cluster> {
 #[test]
 fn java_3_4_14_leaves_logs_without_a_snapshot_which_need_an_option() {
     let Some(mut cluster) = start_beside_3_4(&[]) else { return };
-    create(&mut cluster.node(2).client(20_000), "/a", b"1");
+    create(&mut cluster.node(2).session(), "/a", b"1");
     let node = cluster.node_mut(2);
     node.stop();
     node.set_release(None);
@@ -80,14 +80,14 @@ fn java_3_4_14_leaves_logs_without_a_snapshot_which_need_an_option() {
     for is_trusted in ["true", "false"] {
         cluster.node(2).set_conf("snapshot.trust.empty", is_trusted);
         cluster.restart(2);
-        assert_eq!(read(&mut cluster.node(2).client(20_000), "/a"), Some(b"1".to_vec()));
+        assert_eq!(read(&mut cluster.node(2).session(), "/a"), Some(b"1".to_vec()));
     }
 }
 
 #[test]
 fn java_3_4_14_can_neither_follow_nor_start_with_a_newer_transaction() {
     let Some(mut cluster) = start_beside_3_4(&[2, 3]) else { return };
-    let mut client = cluster.node(3).client(20_000);
+    let mut client = cluster.node(3).session();
     create(&mut client, "/before", b"");
     cluster.await_same_zxid(&[1, 2, 3]);
     client.call(operation::Create2, &request("/with-stat")).unwrap();
@@ -104,7 +104,7 @@ fn java_3_4_14_can_neither_follow_nor_start_with_a_newer_transaction() {
     node.set_release(None);
     node.set_conf("snapshot.trust.empty", "true");
     cluster.start_node(1);
-    assert!(read(&mut cluster.node(1).client(20_000), "/with-stat").is_some());
+    assert!(read(&mut cluster.node(1).session(), "/with-stat").is_some());
     stop_and_compare(&mut cluster);
 
     cluster.node_mut(2).set_release(Release::java("3.4.14"));
@@ -116,10 +116,10 @@ fn java_3_4_14_can_neither_follow_nor_start_with_a_newer_transaction() {
 #[test]
 fn java_3_4_14_as_leader_drops_a_newer_request_and_other_sessions_go_on() {
     let Some(cluster) = start_beside_3_4(&[1]) else { return };
-    let mut waiting = cluster.node(1).client(20_000);
+    let mut waiting = cluster.node(1).session();
     waiting.send(OpCode::Create2, &request("/with-stat")).unwrap();
     cluster.node(3).await_log("unknown type 15");
-    let mut other = cluster.node(1).client(20_000);
+    let mut other = cluster.node(1).session();
     create(&mut other, "/plain", b"");
     assert_eq!(read(&mut other, "/with-stat"), None);
 }

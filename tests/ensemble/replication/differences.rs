@@ -18,7 +18,7 @@ const OLD: usize = 1;
 const SAID: &str = "The tree of this server differs from that of the leader";
 
 fn write(cluster: &Cluster, id: usize, prefix: &str, count: usize) {
-    let mut client = cluster.node(id).client(20_000);
+    let mut client = cluster.node(id).session();
     for n in 0..count {
         create(&mut client, &format!("{prefix}{n}"), b"x");
     }
@@ -53,7 +53,7 @@ fn come_back(cluster: &mut Cluster, new: usize) {
 
 /// All have the new tree, and the old files are there still.
 fn check_new_tree(cluster: &mut Cluster) {
-    let mut client = cluster.node(OLD).client(20_000);
+    let mut client = cluster.node(OLD).session();
     client.sync("/").unwrap();
     assert!(read(&mut client, "/new0").is_some());
     assert!(read(&mut client, "/old0").is_none());
@@ -115,7 +115,7 @@ fn wrong_predictions_of_a_java_leader_stop_no_follower() {
     }
     let mut cluster = Cluster::prepare(&setup);
     start_with_leader_3(&mut cluster);
-    let mut client = cluster.node(3).client(60_000);
+    let mut client = cluster.node(3).session();
     cluster.await_same_zxid(&[1, 2, 3]);
     cluster.node_mut(1).stop();
     let (acl, flags) = (Acl::open_unsafe(), CreateMode::Container as i32);
@@ -145,7 +145,7 @@ fn the_snapshot_of_a_busy_java_leader_causes_no_mismatch() {
     }
     let mut cluster = Cluster::prepare(&setup);
     start_with_leader_3(&mut cluster);
-    let mut client = cluster.node(3).client(60_000);
+    let mut client = cluster.node(3).session();
     // Writing these takes long enough for other writes to come in between.
     (0..40).for_each(|n| create(&mut client, &format!("/large{n}"), &[0; 500_000]));
     let address = cluster.node(3).addr();
@@ -212,7 +212,7 @@ fn falsify(cluster: &Cluster, id: usize, from: &[u8], to: &[u8]) {
 #[test]
 fn two_right_trees_outlive_a_wrong_leader_that_they_meet_one_by_one() {
     let mut cluster = Cluster::start(&ClusterSetup::new(&[Z, Z, Z]));
-    let mut client = cluster.node(1).client(20_000);
+    let mut client = cluster.node(1).session();
     create(&mut client, "/value", b"the right value");
     client.close().unwrap();
     cluster.await_same_zxid(&[1, 2, 3]);
@@ -260,7 +260,7 @@ fn the_last_right_tree_is_not_outvoted_by_a_copy_of_the_wrong_one() {
     cluster.restart(3);
     cluster.await_that("another comparison", || (said(&cluster) > before).then_some(()));
     cluster.await_serving(&[1]);
-    let mut client = cluster.node(1).client(20_000);
+    let mut client = cluster.node(1).session();
     assert!(read(&mut client, "/value0").is_some(), "{}", cluster.report());
     client.close().unwrap();
     let (log, dir) = (cluster.node(1).log(), cluster.node(1).version_dir());
@@ -301,7 +301,7 @@ fn without_repair_a_difference_is_said_and_counted_only() {
     }
     assert_eq!(cluster.node(OLD).metric("tree_differences").as_deref(), Some("1"));
     assert_eq!(cluster.node(2).metric("tree_differences"), None);
-    let mut client = cluster.node(OLD).client(20_000);
+    let mut client = cluster.node(OLD).session();
     assert!(read(&mut client, "/old0").is_some());
     client.close().unwrap();
 }

@@ -19,7 +19,7 @@ fn a_follower_misses_as_few_finished_writes_as_javas() {
     let mut cluster = start();
     // So the leader answers only when this follower has the proposal.
     cluster.node_mut(2).stop();
-    let [mut writer, mut reader] = [3, 1].map(|id| cluster.node(id).client(10_000));
+    let [mut writer, mut reader] = [3, 1].map(|id| cluster.node(id).session());
     let (mut round, mut in_a_row) = (0, 0);
     cluster.await_that("four rounds in a row with at most one stale read", || {
         round += 1;
@@ -42,7 +42,7 @@ fn a_proposal_that_is_never_committed_holds_no_read_up() {
     let leader = cluster.leader().unwrap();
     let mut followers = cluster.ids().filter(|id| *id != leader);
     let follower = followers.next().unwrap();
-    let [mut writer, mut reader] = [leader, follower].map(|id| cluster.node(id).client(10_000));
+    let [mut writer, mut reader] = [leader, follower].map(|id| cluster.node(id).session());
     let before = cluster.await_same_zxid(&[1, 2, 3, 4, 5]);
     followers.for_each(|id| cluster.node(id).pause());
     send_create(&mut writer, "/pending");

@@ -166,7 +166,7 @@ fn snapshot_of_the_leader_that_does_not_fit_replaces_nothing() {
     let mut cluster = Cluster::start(&setup);
     let leader = cluster.await_leader(&IDS);
     let id = all_but(leader)[0];
-    let mut client = cluster.node(leader).client(20_000);
+    let mut client = cluster.node(leader).session();
     create(&mut client, (0..20).map(|n| format!("/a{n}")), b"a");
     let known = cluster.await_same_zxid(&IDS);
     cluster.node_mut(id).stop();
@@ -219,7 +219,7 @@ fn epochs_cannot_be_written(how: Epochs) {
     let mut cluster = Cluster::start(&setup);
     for round in 0..2 {
         let old = cluster.await_leader(&IDS);
-        let mut client = cluster.node(old).client(20_000);
+        let mut client = cluster.node(old).session();
         create(&mut client, (0..5).map(|n| format!("/{round}-{n}")), b"x");
         client.close().unwrap();
         cluster.await_same_zxid(&IDS);

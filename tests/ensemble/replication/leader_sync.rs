@@ -42,7 +42,7 @@ fn create(cluster: &Cluster, id: usize, prefix: &str, count: usize) {
     let clients = 1 + count / 100;
     thread::scope(|scope| {
         for first in 0..clients {
-            let mut client = cluster.node(id).client(20_000);
+            let mut client = cluster.node(id).session();
             scope.spawn(move || {
                 for n in (first..count).step_by(clients) {
                     let (path, acl) = (format!("/{prefix}{n}"), Acl::open_unsafe());
@@ -75,10 +75,10 @@ fn javas_learners_follow_our_leader() {
         create(&cluster, id, &format!("by-{id}-"), 20);
     }
     // Sessions: an ephemeral of a learner's client goes when its session is closed.
-    let mut client = cluster.node(4).client(20_000);
+    let mut client = cluster.node(4).session();
     client.create("/e", None, &Acl::open_unsafe(), CreateMode::Ephemeral).unwrap();
     client.sync("/").unwrap();
-    let mut reader = cluster.node(1).client(20_000);
+    let mut reader = cluster.node(1).session();
     reader.sync("/").unwrap();
     assert!(reader.exists("/e", false).unwrap().is_some());
     client.close().unwrap();
@@ -117,7 +117,7 @@ fn an_empty_learner_gets_a_snapshot_while_writes_go_on() {
         cluster.node_mut(id).kill();
         fs::remove_dir_all(cluster.node(id).version_dir()).unwrap();
     }
-    let mut client = cluster.node(2).client(20_000);
+    let mut client = cluster.node(2).session();
     let writer = thread::spawn(move || {
         for n in 0..500 {
             let path = format!("/w{n}");
@@ -138,7 +138,7 @@ fn an_empty_learner_gets_a_snapshot_while_writes_go_on() {
 fn what_is_older_than_memory_comes_from_the_transaction_log() {
     let setup = setup().large_values().property("zookeeper.snapCount=1000");
     let Some(mut cluster) = start(&setup) else { return };
-    let mut client = cluster.node(OURS).client(20_000);
+    let mut client = cluster.node(OURS).session();
     let large = vec![b'x'; 700_000];
     for n in 0..8 {
         let acl = Acl::open_unsafe();

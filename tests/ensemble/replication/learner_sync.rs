@@ -86,11 +86,11 @@ fn code<T: std::fmt::Debug>(result: Result<T, ClientError>) -> Code {
 #[test]
 fn clients_are_served_through_followers_and_observers_of_a_java_leader() {
     // Each client is idle while another one writes.
-    let setup = mixed().conf("maxSessionTimeout=600000");
+    let setup = mixed();
     let Some((mut cluster, leader)) = start(&setup) else { return };
-    let mut follower = cluster.node(OURS).client(600_000);
-    let mut observer = cluster.node(OUR_OBSERVER).client(600_000);
-    let mut java = cluster.node(leader).client(600_000);
+    let mut follower = cluster.node(OURS).session();
+    let mut observer = cluster.node(OUR_OBSERVER).session();
+    let mut java = cluster.node(leader).session();
     for (name, client) in [("follower", &mut follower), ("observer", &mut observer)] {
         let path = format!("/{name}");
         create(client, &path);
@@ -137,7 +137,7 @@ fn clients_are_served_through_followers_and_observers_of_a_java_leader() {
 #[test]
 fn sessions_move_between_our_and_java_servers() {
     let Some((mut cluster, leader)) = start(&mixed()) else { return };
-    let mut client = cluster.node(OURS).client(10_000);
+    let mut client = cluster.node(OURS).session();
     let credentials = client.credentials();
     client.create("/e", None, &Acl::open_unsafe(), CreateMode::Ephemeral).unwrap();
     let attach = |id: usize, passwd: [u8; 16]| {
@@ -171,7 +171,7 @@ fn sessions_move_between_our_and_java_servers() {
     drop(client);
     fresh.close().unwrap();
     for id in [OURS, OUR_OBSERVER] {
-        let mut other = cluster.node(id).client(10_000);
+        let mut other = cluster.node(id).session();
         other.sync("/e").unwrap();
         assert_eq!(other.exists("/e", false).unwrap(), None);
         let refused = attach(id, credentials.passwd).map(|client| client.session_id());
@@ -218,7 +218,7 @@ fn local_sessions_are_upgraded_by_an_ephemeral_create() {
         mixed().conf("localSessionsEnabled=true").conf("localSessionsUpgradingEnabled=true");
     let Some((mut cluster, leader)) = start(&setup) else { return };
     for id in [OURS, OUR_OBSERVER] {
-        let mut client = cluster.node(id).client(10_000);
+        let mut client = cluster.node(id).session();
         create(&mut client, &format!("/persistent-{id}"));
         let global = |at: usize| cluster.node(at).metric("global_sessions").unwrap();
         assert_eq!(global(id), "0");
@@ -243,7 +243,7 @@ fn local_sessions_are_upgraded_by_an_ephemeral_create() {
 fn local_sessions_create_no_ephemerals_without_upgrading() {
     let Some((mut cluster, _)) = start(&mixed().conf("localSessionsEnabled=true")) else { return };
     for id in [OURS, OUR_OBSERVER] {
-        let mut client = cluster.node(id).client(10_000);
+        let mut client = cluster.node(id).session();
         let refused = client.create("/e", None, &Acl::open_unsafe(), CreateMode::Ephemeral);
         assert_eq!(code(refused), Code::EphemeralOnLocalSession);
         create(&mut client, &format!("/p{id}"));
@@ -255,7 +255,7 @@ fn local_sessions_create_no_ephemerals_without_upgrading() {
 #[test]
 fn a_learner_that_was_away_gets_a_diff() {
     let Some((mut cluster, leader)) = start(&mixed()) else { return };
-    let mut client = cluster.node(leader).client(20_000);
+    let mut client = cluster.node(leader).session();
     write_many(&mut client, "/a", 20);
     cluster.await_same_zxid(&[1, 2, 3, 4]);
     for id in [OURS, OUR_OBSERVER] {
@@ -280,7 +280,7 @@ fn a_learner_without_data_gets_a_snapshot() {
     else {
         return;
     };
-    let mut client = cluster.node(leader).client(20_000);
+    let mut client = cluster.node(leader).session();
     write_many(&mut client, "/a", 50);
     for id in [OURS, OUR_OBSERVER] {
         cluster.node_mut(id).kill();
@@ -303,7 +303,7 @@ fn a_learner_without_data_gets_a_snapshot() {
 fn snapshots_under_load_are_completed_by_what_follows_them() {
     let setup = mixed().property("zookeeper.forceSnapshotSync=true");
     let Some((mut cluster, leader)) = start(&setup) else { return };
-    let mut client = cluster.node(leader).client(20_000);
+    let mut client = cluster.node(leader).session();
     for n in 0..200 {
         create(&mut client, &format!("/n{n}"));
     }
@@ -371,7 +371,7 @@ fn forge_proposals(version_dir: &Path, path: &str, count: i64) -> Zxid {
 #[test]
 fn proposals_that_were_never_committed_are_truncated() {
     let Some((mut cluster, leader)) = start(&mixed()) else { return };
-    let mut client = cluster.node(leader).client(20_000);
+    let mut client = cluster.node(leader).session();
     create(&mut client, "/a");
     // Its expiry would take the zxid of a forged proposal.
     client.close().unwrap();
@@ -382,7 +382,7 @@ fn proposals_that_were_never_committed_are_truncated() {
         assert_eq!(cluster.node(id).restored().zxid, forged);
         cluster.start_node(id);
         cluster.node(id).await_log("Truncating log to get in sync with the leader");
-        let mut through = cluster.node(id).client(10_000);
+        let mut through = cluster.node(id).session();
         let (data, _) = through.get("/a", false).unwrap();
         assert_eq!(data.as_deref(), Some(&b"0"[..]), "{id}");
         through.close().unwrap();
@@ -393,7 +393,7 @@ fn proposals_that_were_never_committed_are_truncated() {
 #[test]
 fn a_truncation_is_followed_by_what_is_committed_meanwhile() {
     let Some((mut cluster, leader)) = start(&mixed()) else { return };
-    let mut client = cluster.node(leader).client(20_000);
+    let mut client = cluster.node(leader).session();
     create(&mut client, "/a");
     client.close().unwrap();
     cluster.await_same_zxid(&[1, 2, 3, 4]);
@@ -408,10 +408,10 @@ fn a_truncation_is_followed_by_what_is_committed_meanwhile() {
     let leader = cluster.await_leader(&[2, 3]);
     cluster.spawn(OURS);
     cluster.node(OURS).await_log("Truncating log to get in sync with the leader");
-    let mut client = cluster.node(leader).client(20_000);
+    let mut client = cluster.node(leader).session();
     write_many(&mut client, "/load", 200);
     cluster.start_all();
-    let mut through = cluster.node(OURS).client(10_000);
+    let mut through = cluster.node(OURS).session();
     write_many(&mut through, "/through", 50);
     through.sync("/").unwrap();
     assert!(through.exists("/load199", false).unwrap().is_some());
@@ -426,7 +426,7 @@ fn killed_again_and_again_a_follower_comes_back_with_what_it_acknowledged() {
     cluster.node_mut(5 - leader).kill();
     let mut written = 0;
     for _ in 0..5 {
-        let mut client = cluster.node(leader).client(20_000);
+        let mut client = cluster.node(leader).session();
         for _ in 0..30 {
             create(&mut client, &format!("/n{written}"));
             written += 1;
@@ -448,7 +448,7 @@ fn killed_at_any_moment_under_load_learners_come_back_to_the_same_history() {
     let stop = Arc::new(AtomicBool::new(false));
     let written = Arc::new(AtomicUsize::new(0));
     let writers = [(); 4].map(|()| {
-        let mut client = cluster.node(leader).client(20_000);
+        let mut client = cluster.node(leader).session();
         let (stop, written) = (Arc::clone(&stop), Arc::clone(&written));
         std::thread::spawn(move || {
             while !stop.load(Ordering::Relaxed) {
@@ -471,7 +471,7 @@ fn killed_at_any_moment_under_load_learners_come_back_to_the_same_history() {
     writers.into_iter().for_each(|writer| writer.join().unwrap());
     let last = format!("/n{}", written.load(Ordering::Relaxed) - 1);
     for id in [OURS, OUR_OBSERVER] {
-        let mut client = cluster.node(id).client(10_000);
+        let mut client = cluster.node(id).session();
         client.sync("/").unwrap();
         assert!(client.exists(&last, false).unwrap().is_some(), "{id}");
         client.close().unwrap();
@@ -545,7 +545,7 @@ fn a_history_with_a_hole_is_refused_and_a_snapshot_asked_for() {
     cluster.spawn(OURS);
     cluster.await_serving(&[OURS, 2]);
     cluster.node(OURS).await_log("got proposal"); // The leader has sent a hole.
-    let mut client = cluster.node(OURS).client(10_000);
+    let mut client = cluster.node(OURS).session();
     client.sync("/").unwrap();
     assert!(client.exists("/10000001e", false).unwrap().is_some());
     assert!(client.exists("/200000005", false).unwrap().is_some());
@@ -558,9 +558,9 @@ fn a_history_with_a_hole_is_refused_and_a_snapshot_asked_for() {
 fn observers_may_do_without_a_log() {
     let setup = mixed().conf("syncEnabled=false");
     let Some((mut cluster, leader)) = start(&setup) else { return };
-    let mut client = cluster.node(leader).client(20_000);
+    let mut client = cluster.node(leader).session();
     write_many(&mut client, "/a", 20);
-    let mut through = cluster.node(OUR_OBSERVER).client(10_000);
+    let mut through = cluster.node(OUR_OBSERVER).session();
     write_many(&mut through, "/b", 20);
     let files = |cluster: &Cluster| {
         let names = fs::read_dir(cluster.node(OUR_OBSERVER).version_dir()).unwrap();
@@ -571,7 +571,7 @@ fn observers_may_do_without_a_log() {
     cluster.node_mut(OUR_OBSERVER).kill();
     write_many(&mut client, "/c", 20);
     cluster.start_node(OUR_OBSERVER);
-    let mut through = cluster.node(OUR_OBSERVER).client(10_000);
+    let mut through = cluster.node(OUR_OBSERVER).session();
     through.sync("/").unwrap();
     assert!(through.exists("/c19", false).unwrap().is_some());
     assert_eq!(files(&cluster), 0);
@@ -583,13 +583,13 @@ fn observers_may_do_without_a_log() {
 fn a_write_that_is_not_allowed_may_be_refused_without_the_leader() {
     let setup = mixed().property("zookeeper.enableEagerACLCheck=true");
     let Some((mut cluster, leader)) = start(&setup) else { return };
-    let mut owner = cluster.node(leader).client(10_000);
+    let mut owner = cluster.node(leader).session();
     owner.auth("digest", b"a:b").unwrap();
     let acl = [Acl { perms: 31, id: Id { scheme: "auth".into(), id: "".into() } }];
     owner.create("/mine", None, &acl, CreateMode::Persistent).unwrap();
     let zxid = cluster.await_same_zxid(&[1, 2, 3, 4]);
     for id in [OURS, OUR_OBSERVER, 5 - leader, leader] {
-        let mut client = cluster.node(id).client(10_000);
+        let mut client = cluster.node(id).session();
         let set = SetDataRequest { path: "/mine".into(), data: None, version: -1 };
         let xid = client.send(OpCode::SetData, &set).unwrap();
         let reply = client.receive(xid).unwrap();
@@ -614,7 +614,7 @@ fn packets_may_be_sent_by_a_thread_of_its_own() {
     else {
         return;
     };
-    let mut client = cluster.node(OURS).client(10_000);
+    let mut client = cluster.node(OURS).session();
     write_many(&mut client, "/a", 100);
     client.sync("/").unwrap();
     drop(client);
@@ -625,7 +625,7 @@ fn packets_may_be_sent_by_a_thread_of_its_own() {
 fn a_new_leader_is_followed_by_all() {
     let Some((mut cluster, leader)) = start(&mixed()) else { return };
     let other = 5 - leader;
-    let mut client = cluster.node(OURS).client(10_000);
+    let mut client = cluster.node(OURS).session();
     write_many(&mut client, "/a", 20);
     let credentials = client.credentials();
     client.create("/e", None, &Acl::open_unsafe(), CreateMode::Ephemeral).unwrap();

@@ -20,7 +20,7 @@ fn start(first: Target) -> Option<Cluster> {
     }
     let mut cluster = Cluster::prepare(&setup);
     start_with_leader_3(&mut cluster);
-    let mut client = cluster.node(3).client(20_000);
+    let mut client = cluster.node(3).session();
     create(&mut client, "/a", b"");
     set(&mut client, LOG_BYTES as usize / 500_000, 500_000);
     set(&mut client, 600, 1); // Memory has only these.
@@ -50,7 +50,7 @@ fn miss(cluster: &mut Cluster, times: usize, bytes: usize) -> bool {
     let writers = 1 + times / 1000;
     std::thread::scope(|scope| {
         for _ in 0..writers {
-            let mut client = cluster.node(3).client(20_000);
+            let mut client = cluster.node(3).session();
             scope.spawn(move || {
                 set(&mut client, times.div_ceil(writers), bytes);
                 client.close().unwrap();

@@ -39,8 +39,7 @@ pub fn check(setup: ClusterSetup) {
     let mut cluster = Cluster::prepare(&setup);
     start_with_leader_3(&mut cluster);
     let ids: Vec<usize> = cluster.ids().collect();
-    let mut clients: Vec<ZooKeeper> =
-        ids.iter().map(|id| cluster.node(*id).client(20_000)).collect();
+    let mut clients: Vec<ZooKeeper> = ids.iter().map(|id| cluster.node(*id).session()).collect();
     for id in &ids {
         create(&mut clients[id - 1], &format!("/by{id}"), id.to_string().as_bytes());
         create_ephemeral(&mut clients[id - 1], &format!("/by{id}/e"));
@@ -63,7 +62,7 @@ pub fn check(setup: ClusterSetup) {
     let next = cluster.await_leader(&[1, 2]);
     let left: Vec<usize> = ids.iter().copied().filter(|id| *id != 3).collect();
     cluster.await_serving(&left);
-    let mut client = cluster.node(next).client(20_000);
+    let mut client = cluster.node(next).session();
     create(&mut client, "/after", b"1");
     client.close().unwrap();
     cluster.start_node(3);
@@ -117,7 +116,7 @@ fn a_learner_in_a_hole_of_javas_log_takes_a_snapshot() {
     let mut cluster = Cluster::prepare(&setup);
     cluster.node_mut(3).add_property("zookeeper.forceSnapshotSync=true");
     start_with_leader_3(&mut cluster);
-    let mut client = cluster.node(3).client(20_000);
+    let mut client = cluster.node(3).session();
     create(&mut client, "/all", b"");
     cluster.await_same_zxid(&[1, 2, 3, 4]);
     cluster.node_mut(2).kill();
@@ -128,7 +127,7 @@ fn a_learner_in_a_hole_of_javas_log_takes_a_snapshot() {
     create(&mut client, "/missed", &[0; 900_000]);
     client.close().unwrap();
     cluster.start_node(2);
-    let mut client = cluster.node(3).client(20_000);
+    let mut client = cluster.node(3).session();
     create(&mut client, "/logged", b"");
     client.close().unwrap();
     cluster.await_same_zxid(&[1, 2, 3]);
@@ -158,7 +157,7 @@ fn check_each_leads(setup: &ClusterSetup) {
     let mut cluster = Cluster::start(setup);
     for round in 0..3 {
         let leader = cluster.await_leader(&[1, 2, 3]);
-        create(&mut cluster.node(leader % 3 + 1).client(20_000), &format!("/{round}"), b"");
+        create(&mut cluster.node(leader % 3 + 1).session(), &format!("/{round}"), b"");
         cluster.restart(leader);
         cluster.await_serving(&[1, 2, 3]);
     }
@@ -193,7 +192,7 @@ fn groups_of_both_decide_together() {
         return;
     }
     let mut cluster = Cluster::start(&setup);
-    let mut client = cluster.node(1).client(20_000);
+    let mut client = cluster.node(1).session();
     create(&mut client, "/a", b"1");
     client.close().unwrap();
     stop_and_compare(&mut cluster);

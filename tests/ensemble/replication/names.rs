@@ -131,7 +131,7 @@ fn renumber(cluster: &Cluster, from: u8, to: u8) {
 
 fn write(cluster: &Cluster, path: &str) {
     for id in IDS {
-        let mut client = cluster.node(id).client(10_000);
+        let mut client = cluster.node(id).session();
         let path = format!("{path}{id}");
         client.create(&path, None, &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
     }

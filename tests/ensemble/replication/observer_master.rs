@@ -383,7 +383,7 @@ fn check(voters: &[Target; 3], observer: Target) {
         new_members: None,
         cur_config_id: Zxid::NONE,
     };
-    let (config, _) = cluster.node(4).client(20_000).reconfigure(&same_members).unwrap();
+    let (config, _) = cluster.node(4).session().reconfigure(&same_members).unwrap();
     let config = String::from_utf8(config.unwrap().to_vec()).unwrap();
     let (_, version) = config.rsplit_once("version=").unwrap();
     cluster.await_that("the new configuration is active on all", || {

@@ -12,7 +12,7 @@ const IDS: [usize; 3] = [1, 2, 3];
 fn check(hurt: impl FnOnce(&mut Cluster, &Load)) {
     within(|| {
         // Sessions outlive everything here.
-        let setup = ClusterSetup::new(&[Z, Z, Z]).tick(200).conf("maxSessionTimeout=40000").hosts();
+        let setup = ClusterSetup::new(&[Z, Z, Z]).tick(200).hosts();
         check_unnoticed(setup, hurt);
     });
 }

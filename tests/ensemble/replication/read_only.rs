@@ -72,7 +72,7 @@ fn scenario(target: Target, conf: &str) -> Vec<String> {
         cluster.node(1).set_conf("admin.jolokia.enabled", "true");
     }
     cluster.start_all();
-    let mut client: ZooKeeper = cluster.node(1).client(30_000);
+    let mut client: ZooKeeper = cluster.node(1).session();
     client.create("/a", Some(b"data"), &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
     // With local sessions this makes it a global one.
     let _ = client.create("/e", None, &Acl::open_unsafe(), CreateMode::Ephemeral);
@@ -114,7 +114,7 @@ fn scenario(target: Target, conf: &str) -> Vec<String> {
     }
     // Back in an ensemble it serves everybody again.
     cluster.start_all();
-    let mut client = cluster.node(1).client(30_000);
+    let mut client = cluster.node(1).session();
     client.create("/b", None, &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
     assert!(client.exists("/a", false).unwrap().is_some());
     lines
@@ -181,7 +181,7 @@ fn a_read_only_server_shows_no_write_that_it_has_only_logged() {
     let setup = ClusterSetup::new(&[Zabkeeper; 3]).property("readonlymode.enabled=true");
     let mut cluster = Cluster::prepare(&setup.conf("localSessionsEnabled=true"));
     start_with_leader_3(&mut cluster);
-    create(&mut cluster.node(3).client(20_000), "/committed", b"");
+    create(&mut cluster.node(3).session(), "/committed", b"");
     leave_uncommitted_txn_while_3_runs(&mut cluster, "/logged");
     let request = read_only(new_session(20_000));
     let mut reader = cluster.await_that("a read-only session", || {
@@ -193,11 +193,11 @@ fn a_read_only_server_shows_no_write_that_it_has_only_logged() {
     // It still has the transaction, and so wins the next election.
     cluster.spawn(1);
     cluster.await_leader(&[3]);
-    assert!(read(&mut cluster.node(1).client(20_000), "/logged").is_some());
+    assert!(read(&mut cluster.node(1).session(), "/logged").is_some());
 }
 
 fn leave_uncommitted_txn_while_3_runs(cluster: &mut Cluster, path: &str) {
-    let mut writer = cluster.node(3).client(20_000);
+    let mut writer = cluster.node(3).session();
     [1, 2].into_iter().for_each(|id| cluster.node(id).pause());
     send_create(&mut writer, path);
     cluster.await_that("the write is logged", || {

@@ -43,7 +43,7 @@ fn a_sync_shows_the_writes_that_a_session_had_in_flight_elsewhere() {
     let follower = cluster.ids().find(|id| *id != leader).unwrap();
     for round in 0..20 {
         let path = format!("/moved{round}");
-        let mut client = cluster.node(follower).client(20_000);
+        let mut client = cluster.node(follower).session();
         create(&mut client, &path, b"0");
         let session = client.credentials();
         let set = SetDataRequest { path: path.as_str().into(), data: None, version: -1 }.to_bytes();
@@ -52,7 +52,7 @@ fn a_sync_shows_the_writes_that_a_session_had_in_flight_elsewhere() {
         let mut moved = reattach(cluster.node(leader), &session, 20_000).unwrap();
         moved.sync(&path).unwrap();
         let (_, seen) = moved.get(&path, false).unwrap();
-        let mut other = cluster.node(leader).client(20_000);
+        let mut other = cluster.node(leader).session();
         other.set("/", None, -1).unwrap(); // Everything before it is committed by then.
         let (_, later) = moved.get(&path, false).unwrap();
         assert_eq!(seen.version, later.version, "{round}: {}", cluster.report());
@@ -70,8 +70,7 @@ fn pipelines_to_every_server_are_answered_in_order() {
 fn writes_through_every_server_are_read_from_every_other() {
     let mut cluster = Cluster::start(&three().observers(&[Z]));
     let ids: Vec<usize> = cluster.ids().collect();
-    let mut clients: Vec<ZooKeeper> =
-        ids.iter().map(|id| cluster.node(*id).client(10_000)).collect();
+    let mut clients: Vec<ZooKeeper> = ids.iter().map(|id| cluster.node(*id).session()).collect();
     for id in &ids {
         create(&mut clients[id - 1], &format!("/by{id}"), id.to_string().as_bytes());
     }
@@ -81,8 +80,7 @@ fn writes_through_every_server_are_read_from_every_other() {
             assert_eq!(read(client, &format!("/by{id}")), Some(id.to_string().into_bytes()));
         }
     }
-    // Own writes are seen without a sync, and order is kept. Clients take turns, so that none idles
-    // until its session expires.
+    // Own writes are seen without a sync, and order is kept.
     for round in 0..50 {
         for (index, client) in clients.iter_mut().enumerate() {
             let text = format!("{index} {round}");
@@ -105,7 +103,7 @@ fn leader_is_replaced_and_nothing_acknowledged_is_lost() {
     for round in 0..4 {
         let leader = cluster.await_leader(&[1, 2, 3]);
         let through = [1, 2, 3][round % 3];
-        let mut client = cluster.node(through).client(10_000);
+        let mut client = cluster.node(through).session();
         for number in 0..20 {
             let path = format!("/n{round}-{number}");
             create(&mut client, &path, b"x");
@@ -114,7 +112,7 @@ fn leader_is_replaced_and_nothing_acknowledged_is_lost() {
         cluster.node_mut(leader).kill();
         let others: Vec<usize> = [1, 2, 3].into_iter().filter(|id| *id != leader).collect();
         let next = cluster.await_leader(&others);
-        let mut client = cluster.node(next).client(10_000);
+        let mut client = cluster.node(next).session();
         for path in &written {
             assert!(read(&mut client, path).is_some(), "{path} is lost\n{}", cluster.report());
         }
@@ -127,7 +125,7 @@ fn leader_is_replaced_and_nothing_acknowledged_is_lost() {
 #[test]
 fn all_servers_are_killed_and_come_back_with_everything() {
     let mut cluster = Cluster::start(&three());
-    let mut client = cluster.node(1).client(10_000);
+    let mut client = cluster.node(1).session();
     for number in 0..100 {
         create(&mut client, &format!("/n{number}"), b"x");
     }
@@ -135,7 +133,7 @@ fn all_servers_are_killed_and_come_back_with_everything() {
         cluster.node_mut(id).kill();
     }
     cluster.start_all();
-    let mut client = cluster.node(2).client(10_000);
+    let mut client = cluster.node(2).session();
     client.sync("/").unwrap();
     for number in 0..100 {
         assert!(read(&mut client, &format!("/n{number}")).is_some());
@@ -160,7 +158,7 @@ fn five_serve_while_two_are_down() {
         [1, 2, 3, 4, 5].into_iter().filter(|id| *id != leader && *id != other).collect();
     cluster.await_leader(&left);
     cluster.await_serving(&left);
-    let mut client = cluster.node(left[0]).client(10_000);
+    let mut client = cluster.node(left[0]).session();
     create(&mut client, "/a", b"1");
     drop(client);
     cluster.start_all();
@@ -232,7 +230,7 @@ fn partitioned_leader_steps_down_and_loses_what_it_could_not_commit() {
     let mut cluster = Cluster::start(&three().links());
     let leader = cluster.await_leader(&[1, 2, 3]);
     let others: Vec<usize> = [1, 2, 3].into_iter().filter(|id| *id != leader).collect();
-    let mut client = cluster.node(leader).client(20_000);
+    let mut client = cluster.node(leader).session();
     cluster.freeze(&[&[leader], &others]);
     // Whatever becomes of the connection, it is not acknowledged.
     assert!(try_create(&mut client, "/alone", b"1").is_err());
@@ -242,7 +240,7 @@ fn partitioned_leader_steps_down_and_loses_what_it_could_not_commit() {
     cluster.await_that("the old leader follows", || {
         (cluster.node(leader).mode().as_deref() == Some("follower")).then_some(())
     });
-    let mut client = cluster.node(leader).client(10_000);
+    let mut client = cluster.node(leader).session();
     client.sync("/").unwrap();
     assert!(read(&mut client, "/together").is_some() && read(&mut client, "/alone").is_none());
     drop(client);
@@ -259,17 +257,13 @@ fn learners_are_synchronised_by_diff_snap_and_trunc() {
 /// Server 1 gets a DIFF and a SNAP from the leader 3; then 3 has a transaction too much, and 2 or 1
 /// takes it back. Also used with Java's servers.
 pub fn sync_in_every_way(cluster: &mut Cluster) {
-    let mut client = cluster.node(2).client(20_000);
+    let mut client = cluster.node(2).session();
     create(&mut client, "/base", b"1");
     client.close().unwrap();
     // There must be some history first, because an empty server needs no SNAP.
     cluster.stop_all();
-    // No session may expire while Java starts, here and in `leave_uncommitted_txn_in_3`.
-    for id in [2, 3] {
-        cluster.node(id).set_conf("maxSessionTimeout", "600000");
-    }
     start_with_leader_3(cluster);
-    let mut client = cluster.node(2).client(600_000);
+    let mut client = cluster.node(2).session();
 
     cluster.node_mut(1).stop();
     create(&mut client, "/diff", b"1");
@@ -291,7 +285,7 @@ pub fn sync_in_every_way(cluster: &mut Cluster) {
     cluster.await_serving(&[1, 2]);
     cluster.start_node(3);
     cluster.node(3).await_log("Truncating log to get in sync with the leader");
-    let mut client = cluster.node(3).client(20_000);
+    let mut client = cluster.node(3).session();
     assert!(read(&mut client, "/lost").is_none() && read(&mut client, "/snap").is_some());
     create(&mut client, "/after", b"1");
     client.close().unwrap();
@@ -309,7 +303,7 @@ pub fn sync_in_every_way(cluster: &mut Cluster) {
     let before = snapshots(cluster);
     cluster.start_node(3);
     assert_eq!(snapshots(cluster), before + 1, "{}", cluster.report());
-    let mut client = cluster.node(3).client(20_000);
+    let mut client = cluster.node(3).session();
     client.sync("/").unwrap();
     assert!(read(&mut client, "/lost-too").is_none() && read(&mut client, "/meanwhile").is_some());
     client.close().unwrap();
@@ -328,7 +322,7 @@ fn session_moves_between_servers_and_its_ephemerals_live_as_long_as_it() {
     assert!(read(&mut moved, "/e").is_some());
     moved.set("/e", Some(b"moved"), -1).unwrap();
     drop(moved);
-    let mut other = cluster.node(3).client(30_000);
+    let mut other = cluster.node(3).session();
     cluster.await_that("the session expires", || {
         other.ping().unwrap();
         read(&mut other, "/e").is_none().then_some(())
@@ -362,7 +356,7 @@ fn the_newest_of_two_connections_gets_the_session() {
     let mut cluster = Cluster::start(&three().tick(20_000));
     let leader = cluster.await_leader(&[1, 2, 3]);
     let follower = leader % 3 + 1;
-    let client = cluster.node(leader).client(60_000);
+    let client = cluster.node(leader).session();
     let session = client.credentials();
     drop(client);
     cluster.node(leader).pause();
@@ -384,7 +378,7 @@ fn the_newest_of_two_connections_gets_the_session() {
 fn sessions_survive_the_leader_they_were_made_with() {
     let mut cluster = Cluster::start(&three());
     let leader = cluster.await_leader(&[1, 2, 3]);
-    let mut client = cluster.node(leader).client(20_000);
+    let mut client = cluster.node(leader).session();
     create_ephemeral(&mut client, "/e");
     let session = client.credentials();
     cluster.node_mut(leader).kill();
@@ -438,12 +432,12 @@ fn one_server_may_be_an_ensemble() {
     let setup = ClusterSetup::new(&[Z]).conf("standaloneEnabled=false");
     let mut cluster = Cluster::start(&setup);
     assert_eq!(cluster.node(1).mode().as_deref(), Some("leader"));
-    let mut client = cluster.node(1).client(10_000);
+    let mut client = cluster.node(1).session();
     create(&mut client, "/a", b"1");
     client.close().unwrap();
     cluster.restart(1);
     assert_eq!(cluster.node(1).zxid().map(Zxid::epoch), Some(Epoch(2)));
-    let mut client = cluster.node(1).client(10_000);
+    let mut client = cluster.node(1).session();
     assert!(read(&mut client, "/a").is_some());
 }
 
@@ -464,7 +458,7 @@ fn groups_decide_by_majorities_of_majorities() {
     let left: Vec<usize> = (1..=6).filter(|id| !away.contains(id)).collect();
     let leader = cluster.await_leader(&left);
     cluster.await_serving(&left);
-    let mut client = cluster.node(leader).client(10_000);
+    let mut client = cluster.node(leader).session();
     create(&mut client, "/a", b"1");
     // A third server away breaks one of the two groups.
     let other = left.into_iter().find(|id| *id != leader).unwrap();
@@ -488,7 +482,7 @@ fn an_empty_server_without_the_mark_neither_votes_nor_leads() {
     // Its id is the largest, and its history is none.
     assert_eq!(cluster.node(3).mode().as_deref(), Some("follower"));
     assert!(marks.iter().all(|mark| !mark.exists()));
-    create(&mut cluster.node(3).client(10_000), "/a", b"1");
+    create(&mut cluster.node(3).session(), "/a", b"1");
     // Now it has one.
     cluster.stop_all();
     cluster.start_all();
@@ -510,7 +504,7 @@ fn a_leader_may_serve_nobody() {
     assert!(cluster.node(leader).try_client(4000).is_err());
     let followers: Vec<usize> = [1, 2, 3].into_iter().filter(|id| *id != leader).collect();
     for id in &followers {
-        create(&mut cluster.node(*id).client(10_000), &format!("/by{id}"), b"");
+        create(&mut cluster.node(*id).session(), &format!("/by{id}"), b"");
     }
     cluster.await_same_zxid(&followers);
     cluster.stop_all();

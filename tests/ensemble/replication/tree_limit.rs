@@ -23,7 +23,7 @@ fn javas_followers_pass_a_refusal_on_and_keep_following() {
     let mut cluster = Cluster::prepare(&setup);
     cluster.node_mut(1).set_release(Release::java("3.4.14"));
     start_with_leader_3(&mut cluster);
-    let mut clients = [1, 2, 3].map(|id| cluster.node(id).client(20_000));
+    let mut clients = [1, 2, 3].map(|id| cluster.node(id).session());
     for (n, client) in clients.iter_mut().enumerate() {
         create(client, &format!("/n{n}"), &DATA);
     }

@@ -48,7 +48,7 @@ fn a_server_with_a_wrong_password_stays_outside() {
     }
     cluster.await_leader(&[1, 2]);
     cluster.await_serving(&[1, 2]);
-    create(&mut cluster.node(1).client(20_000), "/a", b"");
+    create(&mut cluster.node(1).session(), "/a", b"");
     cluster.await_that("the unknown peer is refused", || {
         let log = cluster.node(1).log() + &cluster.node(2).log();
         log.contains("Failed to authenticate using SASL").then_some(())
@@ -74,6 +74,6 @@ fn peers_that_never_authenticate_delay_nobody() {
     }
     cluster.restart(2);
     cluster.restart(leader);
-    create(&mut cluster.node(2).client(20_000), "/a", b"");
+    create(&mut cluster.node(2).session(), "/a", b"");
     stop_and_compare(&mut cluster);
 }

@@ -22,7 +22,7 @@ fn unauthenticated_peers_with_follower_ids_neither_stop_writes_nor_fill_the_log(
     let leader = cluster.leader().unwrap();
     let port = learners_port(cluster.node(leader));
     let followers: Vec<usize> = cluster.ids().filter(|id| *id != leader).collect();
-    let mut client = cluster.node(leader).client(20_000);
+    let mut client = cluster.node(leader).session();
     let (started, before) = (Instant::now(), cluster.node(leader).log().len());
     for n in 0..UNAUTHENTICATED_PEERS {
         let sid = followers[n % 2] as i64;

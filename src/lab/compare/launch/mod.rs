@@ -48,9 +48,7 @@ pub enum Implementation {
         home: PathBuf,
     },
     /// The binary of this package.
-    Zabkeeper {
-        binary: PathBuf,
-    },
+    Zabkeeper { binary: PathBuf },
 }
 
 impl fmt::Display for Implementation {
