@@ -74,7 +74,7 @@ fn every_block_is_run_here_or_says_why_not() {
 #[test]
 fn a_cluster_serves_the_shell() {
     let text = run(&commands(README, "cluster"));
-    assert!(text.contains("\nworld\n"), "{text}");
+    assert!(text.contains("Created /hello\nworld"), "{text}");
 }
 
 #[test]
