@@ -56,9 +56,10 @@ fn check(first: Target) {
         assert_eq!(cluster.transfer(&format!("--to {to}")), to);
         await_writes(&cluster);
     }
-    // A follower, and then the leader.
-    for id in [1, 3] {
-        cluster.restart(id);
+    // A follower, and then the leader. Without the leader the quorum needs Java's member, which may
+    // win the election. So nobody could hold a connection then.
+    for id in if first == J { &[1][..] } else { &[1, 3] } {
+        cluster.restart(*id);
         await_writes(&cluster);
     }
     for (path, client) in NODES.iter().zip(clients) {

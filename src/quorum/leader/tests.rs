@@ -274,11 +274,15 @@ impl Learner {
         self.request(session, 0, OpCode::CreateSession, &30_000i32.to_be_bytes());
     }
 
-    fn revalidate(&mut self, session: i64) -> bool {
+    fn ask_session(&mut self, session: i64) {
         let mut data = Vec::new();
         data.put_i64(session);
         data.put_i32(30_000);
         self.send(PacketType::Revalidate, -1, Some(&data));
+    }
+
+    fn revalidate(&mut self, session: i64) -> bool {
+        self.ask_session(session);
         let answer = self.expect(PacketType::Revalidate).data.unwrap();
         assert_eq!(answer[..8], session.to_be_bytes());
         answer[8] == 1
@@ -301,24 +305,30 @@ fn a_follower_is_led_from_the_first_packet_to_the_last() {
     follower.send(PacketType::Ack, 0x1_0000_0001, None);
     follower.expect_zxids(PacketType::Commit, &[0x1_0000_0001]);
     follower.expect_zxids(PacketType::Sync, &[0]);
-    assert!(follower.revalidate(SESSION));
-    assert!(!follower.revalidate(SESSION + 1));
-    follower.request(SESSION, 2, OpCode::CloseSession, &[]);
+    // The answer to a reconnection follows the commit of its move.
+    follower.ask_session(SESSION);
     follower.expect_zxids(PacketType::Proposal, &[0x1_0000_0002]);
     follower.send(PacketType::Ack, 0x1_0000_0002, None);
     follower.expect_zxids(PacketType::Commit, &[0x1_0000_0002]);
+    follower.expect_zxids(PacketType::Revalidate, &[0x1_0000_0002]);
+    assert!(!follower.revalidate(SESSION + 1));
+    follower.request(SESSION, 2, OpCode::CloseSession, &[]);
+    follower.expect_zxids(PacketType::Proposal, &[0x1_0000_0003]);
+    follower.send(PacketType::Ack, 0x1_0000_0003, None);
+    follower.expect_zxids(PacketType::Commit, &[0x1_0000_0003]);
     assert!(!follower.revalidate(SESSION));
     assert_eq!(leading.peer.epochs().current_epoch(), Epoch(1));
     drop(follower);
     let database = leading.end();
-    assert_eq!(database.last_logged_zxid(), Zxid(0x1_0000_0002));
+    assert_eq!(database.last_logged_zxid(), Zxid(0x1_0000_0003));
 }
 
 /// Some clients count their requests from the beginning again when they come to another server.
 #[test]
 fn a_late_commit_is_not_taken_for_that_of_a_write_with_the_same_number() {
-    // With a longer tick the session outlives a pause of the machine.
-    let mut leading = Leading::start(&[], "tickTime=2000");
+    // With a longer tick the session outlives a pause of the machine. Only a leader that logs no
+    // moves answers a reconnection while an earlier write is in flight.
+    let mut leading = Leading::start(&[], "tickTime=2000\nleaderChange.holdTime=0");
     let mut follower = leading.synced(1, 0, 0);
     follower.create_session(SESSION);
     for (cxid, path) in (1..).zip(["/a", "/b"]) {

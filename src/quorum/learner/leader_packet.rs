@@ -123,7 +123,7 @@ mod tests {
         check(17, None, Some(LeaderPacket::LeaderInfo { zxid, version: None }));
         check(10, Some(b"x"), Some(LeaderPacket::NewLeader { zxid, config: None }));
         check(6, Some(&[0, 0, 0, 0, 0, 0, 0, 7, 1]), {
-            Some(LeaderPacket::Revalidate { session: SessionId(7), moved_at: Some(Zxid(5)) })
+            Some(LeaderPacket::Revalidate { session: SessionId(7), moved_at: Some(Zxid(9)) })
         });
         for unknown in [0, 1, 3, 11, 16, 18, 20, -1, i32::MIN, i32::MAX] {
             check(unknown, None, Some(LeaderPacket::Unknown(unknown)));
