@@ -170,9 +170,10 @@ mod tests {
         check(Leading, 2, 3, Some(Looking), "report, answer (1, 5, 2) round 3 LEADING");
         check(Leading, 2, 2, Some(Looking), "report, answer (1, 5, 2) round 3 LEADING");
         check(Leading, 2, 4, Some(Looking), "has left, answer (1, 5, 2) round 3 LEADING");
-        check(Leading, 2, 4, Some(Following), "");
+        check(Leading, 2, 4, Some(Following), "report");
+        check_vote(Leading, 2, own_state(Leading).current_vote, Some(Following), "");
         check(Observing, 2, 9, Some(Following), "");
-        check(Leading, 2, 9, Some(Leading), "");
+        check(Leading, 2, 9, Some(Leading), "report");
         check(Leading, 2, 9, None, "");
     }
 
