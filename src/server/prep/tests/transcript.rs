@@ -74,6 +74,12 @@ impl Replay {
         let request = PrepRequest::new(requester, cxid, body, &auth);
         let mut txn = prepare(&mut context, &request).txn.unwrap();
         txn.header.client_id = session;
+        let is_not_due = txn.txn == Txn::Error(ErrorTxn { err: Code::BadVersion.as_i32() });
+        if is_not_due && matches!(expected.txn, Txn::DeleteContainer(_)) {
+            // Java also deletes a node that is not due. The transcript goes on from its result.
+            self.outstanding.push_back((expected, reply));
+            return self.apply_all_but(0);
+        }
         let entry = TxnLogEntry::new(txn.header, txn.txn, txn.digest);
         assert_eq!(entry.header, expected.header, "{body:?}");
         if has_javas_container_quirk(body) {
