@@ -9,7 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use tempfile::TempDir;
@@ -415,8 +415,14 @@ impl Cluster {
 
     /// Waits until these servers have applied the same transactions; the zxid.
     pub fn await_same_zxid(&self, ids: &[usize]) -> Zxid {
+        let lags_until = Instant::now() + Duration::from_secs(10);
         self.await_that("the same zxid", || {
             let zxids: Vec<Option<Zxid>> = ids.iter().map(|id| self.node(*id).zxid()).collect();
+            // Until the first transaction of an epoch, a leader shows a zxid that its learners lack.
+            let (newest, id) = zxids.iter().zip(ids).max()?;
+            if newest.is_some_and(|zxid| zxid.counter() == 0) && Instant::now() > lags_until {
+                drop(self.node(*id).try_client(LONG_SESSION_MS));
+            }
             let first = zxids.first().copied().flatten()?;
             zxids.iter().all(|zxid| *zxid == Some(first)).then_some(first)
         })
