@@ -36,7 +36,8 @@ if [ -z "$quick" ]; then
   # Written for those who work on it: private items are in, and links to them fine. Without the
   # feature the insides are hidden.
   RUSTDOCFLAGS="-D warnings -A rustdoc::private-intra-doc-links" \
-    cargo doc --no-deps --lib --document-private-items --features zabkeeper/testing --locked
+    cargo doc --workspace --exclude zabkeeper-fuzz --no-deps --lib --document-private-items \
+      --features zabkeeper/testing --locked
 fi
 
 # cargo-deny is used when it is there: building it takes longer than all other checks.

@@ -124,7 +124,7 @@ log="$target/test.log"
 export ZABKEEPER_SKIP_LOG="$target/skipped.tsv" # See tests/support/skip.rs.
 : >"$ZABKEEPER_SKIP_LOG"
 status=0
-cargo test --locked --no-fail-fast "$@" 2>&1 | tee "$log" || status=$?
+cargo test --locked --workspace --exclude zabkeeper-fuzz --no-fail-fast "$@" 2>&1 | tee "$log" || status=$?
 
 for what in ${left_out[@]+"${left_out[@]}"}; do
   note "left out: $what"
