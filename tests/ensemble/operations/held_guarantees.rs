@@ -152,7 +152,7 @@ forceSync=no",
     holder.raw().expect_closed().unwrap();
     // Server 1 closes it within its `holdTime`, however late this thread notices that.
     let gives_up = Instant::now().min(lost + Duration::from_secs(2)) + SESSION;
-    cluster.await_leader(&[2, 3]);
+    cluster.await_serving(&[2, 3]);
     next = move_to(&cluster, 2, &next);
     cluster.await_that("the expiry", || read(&mut next, "/lock").is_none().then_some(()));
     assert!(Instant::now() > gives_up, "two clients had the lock\n{}", cluster.report());
