@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process};
 use zabkeeper::client::{RawConnection, ZooKeeper, four_letter_word, new_session_request};
 use zabkeeper::compare::launch::{Implementation, Server, Setup};
-use zabkeeper::proto::OpCode;
-use zabkeeper::proto::messages::SetDataRequest;
+use zabkeeper::proto::messages::{GetDataRequest, SetDataRequest};
+use zabkeeper::proto::{Acl, CreateMode, OpCode};
 
 use crate::support::server::{Target, TestServer};
 use crate::support::skip::skip_unless_required;
@@ -83,38 +83,74 @@ fn no_session_expires_because_the_server_stood_still() {
     assert!(server.log().contains("stood still"));
 }
 
-/// The kernel does not hold root to this limit, so the test counts the threads too.
-#[test]
-fn clients_leave_threads_for_probes_and_for_the_server() {
-    const CLIENTS: usize = 300;
-    let dir = tempfile::tempdir().unwrap();
-    let limited = dir.path().join("zabkeeper");
+/// A server that believes that it may have 128 threads. The kernel does not hold root to the limit, and
+/// for another user it would count the threads of other tests.
+fn start_with_few_threads(conf: &str) -> Option<Server> {
     if !rustix::process::geteuid().is_root() {
-        return skip_unless_required("ROOT", "a limit on threads would count those of other tests");
+        skip_unless_required("ROOT", "a limit on threads would count those of other tests");
+        return None;
     }
-    let binary = env!("CARGO_BIN_EXE_zabkeeper");
+    let dir = tempfile::tempdir().unwrap();
+    let (limited, binary) = (dir.path().join("zabkeeper"), env!("CARGO_BIN_EXE_zabkeeper"));
     let script = format!("#!/bin/bash\nulimit -u 128\nexec {binary} \"$@\"\n");
     std::fs::write(&limited, script).unwrap();
     std::fs::set_permissions(&limited, std::fs::Permissions::from_mode(0o755)).unwrap();
+    let conf =
+        ["maxClientCnxns=0", "maxSessionTimeout=600000", "4lw.commands.whitelist=ruok", conf];
+    Some(
+        Server::start(&Implementation::Zabkeeper { binary: limited }, &Setup::new(&conf, &[]))
+            .unwrap(),
+    )
+}
+
+/// A busy machine may hold a new client up for so long that it counts as silent.
+fn connect(server: &Server) -> ZooKeeper {
+    wait_until(TIMEOUT, || ZooKeeper::connect(server.addr(), 600_000, TIMEOUT).ok()).unwrap()
+}
+
+fn assert_serves_newcomers(server: &Server) {
+    let probe = || four_letter_word(server.addr(), "ruok", TIMEOUT).ok().filter(|it| it == "imok");
+    assert!(wait_until(TIMEOUT, probe).is_some());
+    connect(server).set("/", None, -1).unwrap();
+}
+
+#[test]
+fn clients_leave_threads_for_probes_and_for_the_server() {
     for park in ["idleConnectionParkMs=60000", "idleConnectionParkMs=0"] {
-        let setup = Setup::new(
-            &["maxClientCnxns=0", "maxSessionTimeout=600000", "4lw.commands.whitelist=ruok", park],
-            &[],
-        );
-        let binary = limited.clone();
-        let server = Server::start(&Implementation::Zabkeeper { binary }, &setup).unwrap();
-        let connect = || ZooKeeper::connect(server.addr(), 600_000, TIMEOUT).unwrap();
-        let mut clients: Vec<ZooKeeper> = (0..CLIENTS).map(|_| connect()).collect();
+        let Some(server) = start_with_few_threads(park) else { return };
+        let mut clients: Vec<ZooKeeper> = (0..300).map(|_| connect(&server)).collect();
         for _ in 0..3 {
             for client in &mut clients {
                 client.sync("/").unwrap();
                 client.children("/", false).unwrap();
             }
-            let threads =
-                std::fs::read_dir(format!("/proc/{}/task", server.pid().unwrap())).unwrap().count();
+            let threads = std::fs::read_dir(format!("/proc/{}/task", server.pid().unwrap()));
+            let threads = threads.unwrap().count();
             assert!(threads < 100, "{threads} threads with {park}");
-            assert_eq!(four_letter_word(server.addr(), "ruok", TIMEOUT).unwrap(), "imok");
-            connect().set("/", None, -1).unwrap();
+            assert_serves_newcomers(&server);
+        }
+    }
+}
+
+#[test]
+fn stalled_clients_give_scarce_threads_back() {
+    let half_a_frame = |client: &mut ZooKeeper| client.raw().send_bytes(&[0, 0, 0, 9, 0]).unwrap();
+    let unread_replies = |client: &mut ZooKeeper| {
+        let get = GetDataRequest { path: "/big".to_owned(), watch: false };
+        // The server may close the connection meanwhile.
+        (0..40).for_each(|_| drop(client.send(OpCode::GetData, &get)));
+    };
+    for stall in [half_a_frame, unread_replies] {
+        let Some(server) = start_with_few_threads("idleConnectionParkMs=50") else { return };
+        let mut stalled: Vec<ZooKeeper> = (0..50).map(|_| connect(&server)).collect();
+        let mut healthy = connect(&server);
+        let (big, open) = (vec![7; 500_000], Acl::open_unsafe());
+        healthy.create("/big", Some(&big), &open, CreateMode::Persistent).unwrap();
+        stalled.iter_mut().for_each(stall);
+        // The clients that are still to be woken come before its later requests.
+        for _ in 0..3 {
+            assert_serves_newcomers(&server);
+            healthy.sync("/").unwrap();
         }
     }
 }

@@ -40,7 +40,7 @@ pub(super) enum Job {
 impl Job {
     fn priority(&self) -> Priority {
         match self {
-            Job::Serve(_, Start::Accepted(_)) => Priority::New,
+            Job::Serve(_, Start::Accepted(..)) => Priority::New,
             Job::Serve(..) | Job::End(_) => Priority::Session,
         }
     }
@@ -116,7 +116,7 @@ impl CnxnPool {
             };
             let priority = job.priority();
             let admitted = budget.admit(job, priority);
-            self.busy_count.set_scarce(budget.is_scarce());
+            self.busy_count.publish(budget);
             let Some(job) = admitted else {
                 let max = budget.max();
                 drop(state);
@@ -153,7 +153,7 @@ impl CnxnPool {
                 let Some(job) = job.lock().take() else { return Ok(()) };
                 let (priority, mut state) = (job.priority(), self.state.lock());
                 let waits = state.budget.refused(job, priority);
-                self.busy_count.set_scarce(state.budget.is_scarce());
+                self.busy_count.publish(&state.budget);
                 waits.map_err(|job| (job, error))
             }
         }
@@ -189,7 +189,7 @@ impl CnxnPool {
     fn finish_job(&self) -> Option<Job> {
         let mut state = self.state.lock();
         let next = state.budget.finish();
-        self.busy_count.set_scarce(state.budget.is_scarce());
+        self.busy_count.publish(&state.budget);
         next
     }
 

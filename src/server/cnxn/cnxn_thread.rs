@@ -18,6 +18,7 @@ use super::idleness::{Busy, FastPathStreak, IdleLimits, IdleTimeout};
 use super::open_cnxn::OpenCnxn;
 use super::server_cnxn::ServerCnxn;
 use super::server_slot::{ServerSlot, Serving};
+use super::slow_clients::{self, STALL_TIMEOUT};
 use crate::common::net::wire::Wire;
 
 /// How long a client may take to receive the answer to a four-letter word, or its last reply before
@@ -26,8 +27,6 @@ const FINAL_REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 /// A connection that sends its last replies checks at this interval whether the server is stopping,
 /// because the end of an ensemble member's role waits for it.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// While threads are scarce, a new connection may hold one this long without a byte.
-const FIRST_BYTES_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long to wait for a client to notice the end of the connection.
 const LINGER: Duration = Duration::from_millis(200);
 
@@ -41,8 +40,8 @@ const SCRATCH_BYTES_MAX: usize = 4096;
 
 /// How the work for a connection begins.
 pub(super) enum Start {
-    /// It was accepted, at a port for these protocols.
-    Accepted(Security),
+    /// It was accepted, at a port for these protocols, and at this time.
+    Accepted(Security, Instant),
     /// It was parked, and its client has sent these bytes since.
     Woken(Box<[u8]>),
     /// It could not be parked, so it keeps its thread.
@@ -100,15 +99,8 @@ fn converse(
 ) -> Result<Idle, Disconnect> {
     let limits = IdleLimits::new(open.slot().config().connections.idle_connection_park_ms);
     let mut idle_timeout = match start {
-        Start::Accepted(security) => {
-            if busy.are_threads_scarce() {
-                let deadline = Instant::now() + FIRST_BYTES_TIMEOUT;
-                open.cnxn()
-                    .wire()
-                    .wait_until_readable(deadline)
-                    .map_err(|_| Disconnect::Sessionless)?;
-            }
-            greet(open, security, frames)?;
+        Start::Accepted(security, accepted) => {
+            greet(open, security, frames, slow_clients::first_packet_deadline(busy, accepted))?;
             IdleTimeout::new(limits)
         }
         Start::Woken(received) => {
@@ -126,21 +118,27 @@ fn converse(
     }
 }
 
-/// Handles everything up to the connect request: TLS, and four-letter words.
+/// Handles everything up to the connect request: TLS, and four-letter words. `soon` is an earlier
+/// deadline for the client's first bytes.
 fn greet(
     open: &mut OpenCnxn,
     security: Security,
     frames: &mut FrameReader,
+    soon: Option<Instant>,
 ) -> Result<(), Disconnect> {
     let (slot, cnxn) = (open.slot(), open.cnxn());
     let server = open.server().ok_or(Disconnect::NotRunning)?;
+    if let Some(soon) = soon {
+        cnxn.wire().wait_until_readable(soon).map_err(|_| Disconnect::Sessionless)?;
+    }
     if let Some(tls) = slot.tls().filter(|_| security != Security::Plain) {
         let outstanding = slot.cnxns().outstanding_handshakes();
         secure(tls, slot.metrics(), outstanding, &**server, cnxn, security)?;
     }
     let timeout_ms =
         u64::try_from(slot.config().connections.sessionless_cnxn_timeout_ms).unwrap_or(0);
-    let deadline = Instant::now() + Duration::from_millis(timeout_ms.max(1));
+    let timeout = Duration::from_millis(timeout_ms.max(1));
+    let deadline = Instant::now() + soon.map_or(timeout, |_| timeout.min(STALL_TIMEOUT));
     while frames.buffered().len() < 4 {
         fill_until(cnxn, frames, deadline)?;
     }
@@ -277,7 +275,7 @@ fn serve_requests(
     let (server, mut working) = (&**serving, None);
     let (mut scratch, mut streak) = (Vec::new(), FastPathStreak::default());
     let (mut has_unrecorded_bytes, mut has_read_last) = (true, false);
-    let length_max = slot.config().packets.jute_maxbuffer;
+    let (length_max, mut incomplete_since) = (slot.config().packets.jute_maxbuffer, None);
     cnxn.wire().set_read_timeout(idle_timeout.timeout()).map_err(Disconnect::Io)?;
     loop {
         let next = next_frame(server, frames, length_max);
@@ -293,7 +291,7 @@ fn serve_requests(
             // All received frames are answered or passed on. Send all replies at once, then wait
             // for more.
             slot.cnxns().flush(cnxn);
-            cnxn.outbox().wait_until_drained();
+            slow_clients::await_room(cnxn, busy)?;
             let is_fast_path = streak.qualifies() && busy.is_one_of_many();
             let has_more = !frames.is_empty() || cnxn.wire().may_have_more();
             if cnxn.is_draining() {
@@ -309,6 +307,9 @@ fn serve_requests(
                     return Ok(Some(Idle::Silent));
                 }
             }
+            if !frames.is_empty() {
+                slow_clients::await_rest(cnxn, busy, &mut incomplete_since)?;
+            }
             if !fill(cnxn, frames)? && frames.is_empty() && cnxn.free_buffers_if_idle() {
                 return Ok(Some(Idle::Silent));
             }
@@ -318,6 +319,7 @@ fn serve_requests(
             }
             continue;
         };
+        incomplete_since = None;
         working = working.or_else(|| serving.work());
         if working.is_none() {
             slot.cnxns().flush(cnxn);
@@ -335,7 +337,7 @@ fn serve_requests(
             working = None;
             shrink(&mut scratch);
             slot.cnxns().flush(cnxn);
-            cnxn.outbox().wait_until_drained();
+            slow_clients::await_room(cnxn, busy)?;
         }
     }
 }

@@ -5,7 +5,7 @@ use std::io;
 use std::num::NonZero;
 use std::os::fd::RawFd;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rustix::process::{Resource, getrlimit};
 
@@ -70,7 +70,7 @@ impl CnxnThreads {
     /// Serves an accepted connection on a thread, until it ends. Errors: the system refuses threads,
     /// or [`stop`](Self::stop) was called. Then the connection is closed.
     pub(super) fn serve(&self, open: OpenCnxn, security: Security) -> io::Result<()> {
-        let job = Job::Serve(open, Start::Accepted(security));
+        let job = Job::Serve(open, Start::Accepted(security, Instant::now()));
         self.pool.give(job).map_err(|(_job, error)| error)
     }
 

@@ -24,6 +24,7 @@ use std::time::Duration;
 
 use super::frame::split_frame;
 use super::quick_request::{Route, classify};
+use super::thread_budget::ThreadBudget;
 
 /// A client that has just got a thread has to prove that it needs one: it must not be silent for
 /// longer than this fraction of the full time. So thousands of clients that each send one request,
@@ -153,6 +154,7 @@ pub(super) struct BusyCount {
     many: usize,
     /// See [`Busy::are_threads_scarce`]. Only a hint too.
     is_scarce: AtomicBool,
+    has_waiting: AtomicBool,
 }
 
 impl BusyCount {
@@ -162,12 +164,14 @@ impl BusyCount {
             busy: AtomicUsize::new(0),
             many: 2 * cores,
             is_scarce: AtomicBool::new(false),
+            has_waiting: AtomicBool::new(false),
         })
     }
 
     /// Called when a job has begun or ended.
-    pub(super) fn set_scarce(&self, is_scarce: bool) {
-        self.is_scarce.store(is_scarce, Ordering::Relaxed);
+    pub(super) fn publish<J>(&self, budget: &ThreadBudget<J>) {
+        self.is_scarce.store(budget.is_scarce(), Ordering::Relaxed);
+        self.has_waiting.store(budget.has_waiting(), Ordering::Relaxed);
     }
 
     /// Counts a client.
@@ -185,6 +189,11 @@ impl Busy {
     /// Whether it has to give its thread back as soon as it can.
     pub(super) fn are_threads_scarce(&self) -> bool {
         self.0.is_scarce.load(Ordering::Relaxed)
+    }
+
+    /// Whether other connections wait for a thread.
+    pub(super) fn do_others_wait(&self) -> bool {
+        self.0.has_waiting.load(Ordering::Relaxed)
     }
 
     /// Whether it is one of many.

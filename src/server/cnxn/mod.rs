@@ -28,5 +28,6 @@ pub mod quick_request;
 pub mod selector_thread;
 pub mod server_cnxn;
 pub mod server_slot;
+mod slow_clients;
 mod thread_budget;
 pub mod unsent;

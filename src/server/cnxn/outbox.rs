@@ -320,7 +320,13 @@ impl Outbox {
 
     /// Waits until at most [`UNSENT_BYTES_MAX`] bytes are unsent, or the connection is closed.
     pub fn wait_until_drained(&self) {
-        self.queue.wait_while(None, |queue| !queue.is_last() && queue.unsent() > UNSENT_BYTES_MAX);
+        self.wait_for_room(None);
+    }
+
+    /// The same, until the deadline at most.
+    pub fn wait_for_room(&self, deadline: Option<Instant>) {
+        self.queue
+            .wait_while(deadline, |queue| !queue.is_last() && queue.unsent() > UNSENT_BYTES_MAX);
     }
 
     /// Called when the answer to the connect request is queued. The client's next packets may then

@@ -54,6 +54,11 @@ impl<J> ThreadBudget<J> {
         self.working >= self.max / 2
     }
 
+    /// Whether a job waits for a thread.
+    pub(super) fn has_waiting(&self) -> bool {
+        !(self.new.is_empty() && self.sessions.is_empty())
+    }
+
     /// Returns the job if it may have a thread now. Otherwise it waits.
     pub(super) fn admit(&mut self, job: J, priority: Priority) -> Option<J> {
         self.queue(priority).push_back(job);
@@ -70,7 +75,7 @@ impl<J> ThreadBudget<J> {
     pub(super) fn abandon(&mut self) {
         assert!(self.working > 0, "more jobs have ended than begun");
         self.working -= 1;
-        if self.working == 0 && self.new.is_empty() && self.sessions.is_empty() {
+        if self.working == 0 && !self.has_waiting() {
             self.max = self.configured;
         }
     }

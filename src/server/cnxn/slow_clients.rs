@@ -1,0 +1,60 @@
+//! Keeps clients from holding scarce threads while they send or read nothing.
+//!
+//! A connection cannot be parked in the middle of a frame, or with unread replies. While others wait for
+//! a thread, such a connection is closed after a moment. Its session stays.
+
+use std::io::{self, ErrorKind};
+use std::time::{Duration, Instant};
+
+use super::disconnect::Disconnect;
+use super::idleness::Busy;
+use super::server_cnxn::ServerCnxn;
+
+/// How long a client may keep others waiting. It is far below the usual timeouts of their sessions.
+pub(super) const STALL_TIMEOUT: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Waits until the client has read enough of its replies.
+pub(super) fn await_room(cnxn: &ServerCnxn, busy: &Busy) -> Result<(), Disconnect> {
+    let (outbox, mut since) = (cnxn.outbox(), None);
+    while busy.are_threads_scarce()
+        && outbox.is_full()
+        && !outbox.is_closing()
+        && !outbox.is_closed()
+    {
+        check(busy, *since.get_or_insert_with(Instant::now), "does not read its replies")?;
+        outbox.wait_for_room(Some(Instant::now() + POLL_INTERVAL));
+    }
+    outbox.wait_until_drained();
+    Ok(())
+}
+
+/// While threads are scarce, waits for more of a frame. `since` is when the first such wait for this
+/// frame began.
+pub(super) fn await_rest(
+    cnxn: &ServerCnxn,
+    busy: &Busy,
+    since: &mut Option<Instant>,
+) -> Result<(), Disconnect> {
+    while busy.are_threads_scarce() {
+        check(busy, *since.get_or_insert_with(Instant::now), "does not finish its request")?;
+        if cnxn.wire().wait_until_readable(Instant::now() + POLL_INTERVAL).is_ok() {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// While threads are scarce: when a new connection must have sent its first packet. The time in the
+/// queue counts, so that silent connections leave it quickly.
+pub(super) fn first_packet_deadline(busy: &Busy, accepted: Instant) -> Option<Instant> {
+    busy.are_threads_scarce().then(|| accepted + STALL_TIMEOUT)
+}
+
+fn check(busy: &Busy, since: Instant, what: &str) -> Result<(), Disconnect> {
+    if busy.do_others_wait() && since.elapsed() >= STALL_TIMEOUT {
+        let why = format!("the client {what}, and others wait for its thread");
+        return Err(Disconnect::Io(io::Error::new(ErrorKind::TimedOut, why)));
+    }
+    Ok(())
+}
