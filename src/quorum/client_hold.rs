@@ -27,7 +27,7 @@ pub(crate) fn role_ends(
     times: HoldTimes,
     heard_ms: ElapsedMs,
 ) -> Option<HoldLimits> {
-    *peer.last_served().lock() = (peer.epochs().current_epoch(), times);
+    peer.last_served().lock().1 = times;
     let is_paused = peer.server_slot().is_holding();
     limits(peer, if is_paused { times.hand_over_ms } else { times.failure_ms }, heard_ms)
 }
@@ -42,7 +42,8 @@ pub(crate) fn election_begins(peer: &QuorumPeer) {
 
 /// Called before a role serves. `logs_moves` says whether its leader logs the moves of sessions.
 pub(crate) fn role_begins(peer: &QuorumPeer, epoch: Epoch, logs_moves: bool) {
-    let (served, _) = *peer.last_served().lock();
+    // Not `currentEpoch`: an observer without a log writes that only with a snapshot.
+    let served = std::mem::replace(&mut peer.last_served().lock().0, epoch);
     if !(logs_moves && may_keep(served, epoch)) {
         peer.server_slot().close_held();
     }

@@ -43,6 +43,20 @@ fn clients_of_voters_and_of_an_observer_notice_no_transfer() {
 }
 
 #[test]
+fn clients_of_an_observer_without_a_log_notice_no_transfer() {
+    let setup = patient(&[Z; 3]).observers(&[Z]).conf("syncEnabled=false");
+    let mut cluster = Administered::start(&setup, 3);
+    let mut clients = Steady::start(&cluster, &[4]);
+    for to in [1, 2] {
+        // `transfer` waits for `currentEpoch`, which this observer does not write.
+        assert_eq!(cluster.try_transfer(&format!("--to {to}")).code, Some(0));
+        clients.await_progress(&cluster);
+        cluster.await_serving(&[1, 2, 3]);
+    }
+    clients.finish(&cluster);
+}
+
+#[test]
 fn local_sessions_and_an_observer_of_a_follower_outlive_transfers() {
     let setup = patient(&[Z; 3]).observers(&[Z]).observer_masters();
     let setup = setup.conf("localSessionsEnabled=true").conf("localSessionsUpgradingEnabled=true");
