@@ -252,7 +252,7 @@ impl Reconfiguration {
     }
 
     /// Puts a configuration into force in memory. `None` if it is not newer than the present one,
-    /// or reconfiguration is off. Call [`settle`](Self::settle) afterwards.
+    /// or reconfiguration is off.
     pub fn activate(&self, config: &Arc<QuorumVerifier>) -> Option<Activated> {
         if !self.is_enabled {
             return None;

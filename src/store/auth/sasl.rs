@@ -1,6 +1,6 @@
 //! The scheme `sasl`, limited to ACLs (`SASLAuthenticationProvider`).
 //!
-//! A connection gets these ids from its SASL packets ([`crate::sasl`]), never from an auth packet.
+//! A connection gets these ids from its SASL packets, never from an auth packet.
 
 use super::{AuthContext, AuthenticationProvider, MatchValues};
 use crate::proto::Code;
