@@ -4,7 +4,7 @@
 #   awk -f scripts/test-summary.awk CARGO_OUTPUT SKIP_LOG
 #
 # cargo counts a test that has returned for want of a tool as passed. The skip log, which
-# tests/support/skip.rs writes, names those.
+# tests/support/skip.rs writes, names those. Tests that are left to --all are only counted.
 
 BEGIN {
   panic_lines = 6
@@ -56,6 +56,8 @@ FILENAME == ARGV[1] {
   } else if (section in causes && (has_panicked || /^thread .* panicked at |^note: test did not/)) {
     has_panicked = 1
     explain(section, $0)
+  } else if (/^test [^ ]+ \.\.\. ignored, .*scripts\/test\.sh --all$/) {
+    left++
   } else if (match($0, /^test [^ ]+ \.\.\. ignored(, )?/)) {
     list(binary " " $2, substr($0, RLENGTH + 1))
   }
@@ -76,5 +78,6 @@ FILENAME == ARGV[1] {
 END {
   for (n = 1; n <= reason_count; n++) printf "\nskipped: %s\n%s", reasons[n], tests[reasons[n]]
   for (n = 1; n <= failure_count; n++) printf "\nfailed: %s\n%s", failures[n], causes[failures[n]]
-  printf "\n%d passed, %d failed, %d skipped\n", passed, failed, skipped
+  printf "\n%d passed, %d failed, %d skipped", passed, failed, skipped - left
+  print left ? ", " left " left to scripts/test.sh --all" : ""
 }

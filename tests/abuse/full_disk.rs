@@ -10,7 +10,7 @@ use zabkeeper::proto::{Acl, CreateMode, Zxid};
 
 use crate::support::server::{Setup, Target};
 use crate::support::small_disk::SmallDisk;
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 const DISK_BYTES: u64 = 32 << 20;
 /// The data of each node in these tests.
@@ -26,7 +26,7 @@ fn start(directory: &Path, conf: &[String], properties: &[&str]) -> Server {
 }
 
 fn client(server: &Server) -> ZooKeeper {
-    ZooKeeper::connect(server.addr(), 20_000, TIMEOUT).unwrap()
+    ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap()
 }
 
 fn create(client: &mut ZooKeeper, path: &str) -> Result<(), ClientError> {

@@ -46,7 +46,7 @@ fn clients_leave_descriptors_for_logs_and_snapshots() {
         names.filter(|name| name.starts_with(prefix)).count()
     };
     assert!(count("log.") > 3, "the log was not rolled");
-    assert!(count("snapshot.") > 1, "no snapshot was written");
+    wait_until(TIMEOUT, || (count("snapshot.") > 1).then_some(())).expect("a snapshot is written");
     assert!(server.is_running());
 }
 

@@ -9,12 +9,12 @@ use zabkeeper::proto::{Acl, CreateMode, OpCode, Zxid, messages};
 use crate::cost::{MIB, SOON, measure_cost};
 use crate::support::peer::{op_create, op_delete, op_set};
 use crate::support::server::{Setup, Target, TestServer};
-use crate::support::wait_until;
+use crate::support::{LONG_SESSION_MS, wait_until};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn client(server: &TestServer) -> ZooKeeper {
-    ZooKeeper::connect(server.addr(), 40_000, TIMEOUT).unwrap()
+    ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap()
 }
 
 fn create(client: &mut ZooKeeper, path: &str, data: &str) {

@@ -11,7 +11,7 @@ use zabkeeper::compare::launch::process::Process;
 use zabkeeper::proto::{Acl, CreateMode};
 
 use crate::support::server::{Target, four_letter_word};
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 /// A server whose log goes into a pipe, once it serves.
 fn start(directory: &TempDir) -> (Process, Port, PipeReader) {
@@ -38,7 +38,7 @@ fn start(directory: &TempDir) -> (Process, Port, PipeReader) {
 fn log_that_nobody_reads_holds_up_nobody() {
     let directory = TempDir::with_prefix("zabkeeper-test-").unwrap();
     let (mut process, port, mut reader) = start(&directory);
-    let connect = || ZooKeeper::connect(port.addr(), 20_000, TIMEOUT).unwrap();
+    let connect = || ZooKeeper::connect(port.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
     let mut client = connect();
     client.create("/a", None, &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
     // Each four letter word is a line of some 120 bytes, and a pipe holds 64 KiB.
@@ -68,7 +68,7 @@ fn last_log_lines_are_written_before_the_exit() {
         reader.read_to_string(&mut log).unwrap();
         log
     });
-    ZooKeeper::connect(port.addr(), 20_000, TIMEOUT).unwrap().close().unwrap();
+    ZooKeeper::connect(port.addr(), LONG_SESSION_MS, TIMEOUT).unwrap().close().unwrap();
     process.signal(Signal::TERM).unwrap();
     wait_until(TIMEOUT, || process.ended()).expect("it ends");
     drop(process);

@@ -65,6 +65,7 @@ fn a_multi_read_that_repeats_a_long_listing_is_refused() {
 }
 
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn replies_that_nobody_takes_are_bounded_in_total() {
     let setup = Setup::new(&["maxClientCnxns=0"], &[]);
     let mut server = TestServer::start(Target::Zabkeeper, &setup);

@@ -42,6 +42,7 @@ fn check(case: &str) {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn log_and_first_snapshot() {
     check("snapshot-and-log");
 }
@@ -52,37 +53,44 @@ fn many_snapshots_and_logs_after_a_kill() {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn log_files_only() {
     check("log-only");
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn gzip_snapshots() {
     check("gz");
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn snappy_snapshots() {
     check("snappy");
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn data_dirs_without_digests() {
     check("no-digests");
 }
 
 /// Without paths in closeSession and with the serialised zxid left out, as older servers do it.
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn old_style_records() {
     check("old-style");
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn a_log_that_ends_within_its_last_record() {
     check("torn-tail");
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn a_last_record_that_was_half_written() {
     check("unwritten-tail");
 }
@@ -113,11 +121,13 @@ fn a_last_record_that_lacks_a_sector_is_cut_off_here_only() {
 
 /// Trees that nobody has thought of.
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn random_histories() {
     travel("many-files", &[2, 3]);
 }
 
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn the_same_history_makes_the_same_records() {
     // Java 3.8 writes some records in another form.
     let Some(java) = crate::servers::java_of_the_port() else { return };

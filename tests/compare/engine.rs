@@ -43,6 +43,7 @@ fn seeds() -> (u64, u64) {
 }
 
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn zabkeeper_is_like_itself_in_every_scenario() {
     let one = zabkeeper();
     let report = bench(&one, &one).scenarios(scenarios::all().unwrap()).unwrap();
@@ -51,6 +52,7 @@ fn zabkeeper_is_like_itself_in_every_scenario() {
 }
 
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn zabkeeper_is_like_java_in_every_scenario_but_for_what_is_meant() {
     let (Some(java), here) = (java(), zabkeeper()) else { return };
     let all = scenarios::all().unwrap();
@@ -80,6 +82,7 @@ fn zabkeeper_is_like_itself_in_random_sequences() {
 
 /// Both sides with TLS, certificates of clients and SASL.
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn protected_servers_are_compared_as_others() {
     let certificates = Certificates::new("both");
     let folder = tempfile::tempdir().unwrap();

@@ -40,6 +40,7 @@ fn xid_of(frame: &[u8]) -> i32 {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn another_error_code_is_caught() {
     // NOTEMPTY as BADVERSION.
     let script = caught(|| {
@@ -73,6 +74,7 @@ fn an_event_after_the_reply_is_caught() {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn a_stat_field_is_caught() {
     // 68 bytes after the header are a stat alone; cversion is at 36.
     let script = caught(|| {

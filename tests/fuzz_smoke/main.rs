@@ -145,7 +145,7 @@ fn target(name: &str) -> &'static Target {
 
 /// Writes the inputs that `cargo fuzz` starts from.
 #[test]
-#[ignore = "a tool: writes the fuzz corpus to the folder in ZABKEEPER_FUZZ_CORPUS"]
+#[ignore = "a tool: ZABKEEPER_FUZZ_CORPUS=fuzz/corpus cargo test --test fuzz_smoke -- --ignored"]
 fn corpus_is_written_when_asked_for() {
     let folder = std::env::var_os("ZABKEEPER_FUZZ_CORPUS").expect("ZABKEEPER_FUZZ_CORPUS is set");
     for target in TARGETS {

@@ -120,6 +120,7 @@ pub fn zk_cli(home: &Path, connect_string: &str, command: &[&str]) -> Vec<String
 }
 
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn zk_cli_prints_the_same() {
     let Some(home) = java_home() else { return };
     let commands: &[&[&str]] = &[

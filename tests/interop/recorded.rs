@@ -99,6 +99,7 @@ fn kazoo_is_recorded_and_replayed() {
 }
 
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn zk_cli_is_recorded_and_replayed() {
     let Some(home) = java_home() else { return };
     let commands: &[&[&str]] = &[

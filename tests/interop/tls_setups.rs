@@ -39,6 +39,7 @@ const VERSIONS: [&str; 2] = ["TLSv1.3", "TLSv1.2"];
 const DEVIATIONS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/DEVIATIONS.md");
 
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn java_and_zabkeeper_judge_set_ups_alike() {
     let Some(home) = java_home() else { return };
     let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/interop");

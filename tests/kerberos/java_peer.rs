@@ -13,10 +13,10 @@ use zabkeeper::proto::messages::{GetSaslRequest, SetSaslResponse};
 
 use super::servers::{MODULE, PROVIDER, properties};
 use super::{client, in_realm, server, with_keys};
-use crate::support::TIMEOUT;
 use crate::support::kerberos::Realm;
 use crate::support::quorum_auth::Leader;
 use crate::support::server::java_home;
+use crate::support::{LONG_SESSION_MS, TIMEOUT};
 
 /// A running `GssapiPeer`.
 struct JavaPeer {
@@ -146,7 +146,8 @@ fn cve_2026_100252_nobody_chooses_an_id_with_gssapi() {
 
         let mut java = start("mal", "super@ZAB.TEST");
         let mut token = java.read();
-        let mut session = ZooKeeper::connect(leader.server.addr(), 10_000, TIMEOUT).unwrap();
+        let mut session =
+            ZooKeeper::connect(leader.server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
         while let Ok(bytes) = token {
             let request = GetSaslRequest { token: Some(bytes.into()) };
             let reply = session.raw().call(1, OpCode::Sasl, &request).unwrap();

@@ -16,7 +16,7 @@ use super::servers::{MODULE, login_file, properties, start, start_with};
 use super::{client, in_realm, with_keys};
 use crate::support::kerberos::Realm;
 use crate::support::server::{Target, TestServer, java_command, targets};
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 const SERVICE: &str = "zookeeper/localhost";
 
@@ -128,7 +128,8 @@ fn a_server_takes_a_key_of_another_version_and_its_principal_from_a_property() {
         for &target in targets() {
             let server = start_with(target, all.clone());
             let log_in = |service| {
-                let mut session = ZooKeeper::connect(server.addr(), 20_000, TIMEOUT).unwrap();
+                let mut session =
+                    ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
                 session.authenticate(&mut *client.client(service).unwrap())?;
                 session.who_am_i()
             };
@@ -181,7 +182,7 @@ fn a_server_needs_no_directory_to_notice_a_replay() {
             let token = client.client(SERVICE).unwrap().evaluate(b"").unwrap().unwrap();
             let request = GetSaslRequest { token: Some(token.into()) };
             for expected in [Code::Ok, Code::AuthFailed] {
-                let connect = || ZooKeeper::connect(port.addr(), 20_000, TIMEOUT).ok();
+                let connect = || ZooKeeper::connect(port.addr(), LONG_SESSION_MS, TIMEOUT).ok();
                 let mut session = wait_until(TIMEOUT, connect).expect("the server serves");
                 let reply = session.raw().call(1, OpCode::Sasl, &request).unwrap();
                 assert_eq!(reply.code(), Some(expected), "{variable}: {}", text());

@@ -13,7 +13,7 @@ use super::{client, in_realm, with_keys};
 use crate::support::certificates::Certificates;
 use crate::support::kerberos::Realm;
 use crate::support::server::{Setup, Target, TestServer, java_command, java_home, targets};
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 pub const PROVIDER: &str =
     "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
@@ -117,7 +117,7 @@ fn our_client_logs_in() {
         let client = client(realm, "mia");
         for &target in targets() {
             let server = start(realm, target, &login);
-            let mut session = ZooKeeper::connect(server.addr(), 20_000, TIMEOUT).unwrap();
+            let mut session = ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
             session.authenticate(&mut *client.client("zookeeper/localhost").unwrap()).unwrap();
             let ids: Vec<_> = session.who_am_i().unwrap().into_iter().map(|id| id.user).collect();
             assert!(ids.contains(&"mia@ZAB.TEST".to_owned()), "{target}: {ids:?}");
@@ -132,7 +132,7 @@ fn a_client_of_another_realm_needs_a_rule() {
         let login = login_file(realm, "Server", "zookeeper/localhost");
         let client = client(realm, "ned@OTHER.TEST");
         let log_in = |server: &TestServer| {
-            let mut session = ZooKeeper::connect(server.addr(), 20_000, TIMEOUT).unwrap();
+            let mut session = ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
             let mut client = client.client("zookeeper/localhost@ZAB.TEST").unwrap();
             session.authenticate(&mut *client)?;
             session.who_am_i()

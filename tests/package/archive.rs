@@ -20,6 +20,7 @@ fn unpack() -> (TempDir, PathBuf) {
 }
 
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn archive_runs_a_local_cluster() {
     let (_dir, home) = unpack();
     let mut shell = Command::new("sh");

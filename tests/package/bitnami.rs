@@ -48,6 +48,7 @@ export ZOO_TLS_CLIENT_TRUSTSTORE_PASSWORD_FILE=/secrets/trust
 export POD_NAME=zk-0 ZOO_ADMIN_SERVER_PORT_NUMBER=ADMIN ZOO_HC_TIMEOUT=3;";
 
 #[test]
+#[ignore = "needs a fresh Debian: scripts/test.sh --all"]
 fn bitnamis_chart_gets_what_it_expects() {
     let Some(image) = Image::build("bitnami") else { return };
     let certificates = Certificates::new("both");
@@ -103,6 +104,7 @@ fn bitnamis_chart_gets_what_it_expects() {
 }
 
 #[test]
+#[ignore = "needs a fresh Debian: scripts/test.sh --all"]
 fn server_1_closes_a_new_ensemble_once() {
     let Some(image) = Image::build("bitnami") else { return };
     let claimed = [(); 6].map(|()| Port::claim().unwrap());

@@ -40,6 +40,7 @@ fn confluents_variables_give_its_configuration() {
 }
 
 #[test]
+#[ignore = "needs a fresh Debian: scripts/test.sh --all"]
 fn confluents_volumes_are_used_and_each_start_obeys_the_variables() {
     let Some(image) = Image::build("zabkeeper") else { return };
     image.run("mkdir -p /var/lib/zookeeper/data /var/lib/zookeeper/log");
@@ -68,6 +69,7 @@ fn confluents_volumes_are_used_and_each_start_obeys_the_variables() {
 }
 
 #[test]
+#[ignore = "needs a fresh Debian: scripts/test.sh --all"]
 fn confluents_stage_runs_as_its_user() {
     let Some(image) = Image::build("confluent") else { return };
     let claimed = Port::claim().unwrap();

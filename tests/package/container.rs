@@ -268,6 +268,7 @@ fn bitnamis_variables_are_understood() {
 }
 
 #[test]
+#[ignore = "needs a fresh Debian: scripts/test.sh --all"]
 fn entry_point_serves_as_its_own_user() {
     let Some(image) = Image::build("zabkeeper") else { return };
     // OpenShift chooses the user, and the group 0.

@@ -86,6 +86,7 @@ fn change_port(tree: &Tree, config: &str) -> Port {
 }
 
 #[test]
+#[ignore = "needs a fresh Debian: scripts/test.sh --all"]
 fn service_is_installed_used_upgraded_and_purged() {
     let Some(tree) = Tree::open() else { return };
     // As if systemd ran, and the administrator had nothing against services.
@@ -141,6 +142,7 @@ fn service_is_installed_used_upgraded_and_purged() {
 }
 
 #[test]
+#[ignore = "needs a fresh Debian: scripts/test.sh --all"]
 fn package_runs_a_local_cluster_for_any_user() {
     let Some(tree) = Tree::open() else { return };
     install(&tree, &packages(&tree)[..1]);
@@ -151,6 +153,7 @@ fn package_runs_a_local_cluster_for_any_user() {
 }
 
 #[test]
+#[ignore = "needs a fresh Debian: scripts/test.sh --all"]
 fn package_has_the_manual_and_the_version_of_the_binary() {
     let Some(tree) = Tree::open() else { return };
     install(&tree, &packages(&tree)[..1]);
@@ -174,11 +177,12 @@ fn package_has_the_manual_and_the_version_of_the_binary() {
 }
 
 #[test]
+#[ignore = "needs lintian: scripts/test.sh --all"]
 fn lintian_finds_no_error() {
     if Command::new("lintian").arg("--version").output().is_err() {
         return crate::skip::skip_unless_required(
             "LINTIAN",
-            "no lintian: scripts/test.sh installs it",
+            "no lintian: scripts/test.sh --all installs it",
         );
     }
     let packages = ["zookeeper_", "zookeeperd_"].map(|name| package(name, ".deb"));
@@ -187,6 +191,7 @@ fn lintian_finds_no_error() {
 
 /// Java's server is not started: its packages are enough to see what happens to the files.
 #[test]
+#[ignore = "needs a fresh Debian: scripts/test.sh --all"]
 fn user_of_debians_packages_loses_nothing() {
     let Some(tree) = Tree::open() else { return };
     tree.run("dpkg --force-depends --install /debian/*.deb");

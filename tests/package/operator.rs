@@ -145,6 +145,7 @@ END"
 }
 
 #[test]
+#[ignore = "needs a fresh Debian: scripts/test.sh --all"]
 fn operator_adds_promotes_and_removes_a_member() {
     let ports = [(); 2].map(|()| Port::claim().unwrap());
     let [first_port, second_port] = ports.each_ref().map(Port::number);

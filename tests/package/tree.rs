@@ -53,7 +53,7 @@ impl Tree {
             debian.exists() && holder.stdout.take().unwrap().read_exact(&mut answer).is_ok();
         let tree = Tree { holder, _dir: dir };
         if !is_ready {
-            let why = "no Debian to install packages in: scripts/test.sh makes it, as root";
+            let why = "no Debian to install packages in: scripts/test.sh --all makes it, as root";
             crate::skip::skip_unless_required("DEBIAN", why);
             return None;
         }

@@ -123,7 +123,7 @@ fn scripts_for_developers_print_their_usage_from_anywhere() {
     let wrong = "--no-such-option";
     for (name, part) in [
         ("check.sh", "Usage: "),
-        ("test.sh", "All tests with one command"),
+        ("test.sh", "The tests with one command"),
         ("simulate.sh", "usage: scripts/simulate.sh"),
         ("simulate-coverage.sh", "scripts/simulate-coverage.sh [SEEDS]"),
         ("compare-with-java.sh", "Usage: "),

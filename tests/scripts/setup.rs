@@ -147,6 +147,48 @@ fn a_test_that_lacks_its_tool_counts_as_skipped_once_unless_it_fails() {
 }
 
 #[test]
+fn tests_that_are_left_to_all_are_counted_apart() {
+    let dir = TempDir::with_prefix("zabkeeper-setup-").unwrap();
+    let log = TEST_LOG.replace("a tool", "a long story: scripts/test.sh --all");
+    fs::write(dir.path().join("log"), log).unwrap();
+    let summary = run(&dir, "awk -f \"$SCRIPTS/test-summary.awk\" log /dev/null").stdout;
+    let totals = "3 passed, 1 failed, 0 skipped, 1 left to scripts/test.sh --all";
+    assert_eq!(summary, format!("\nfailed: two a::lacks\n\n{totals}\n"));
+}
+
+#[test]
+fn the_time_of_a_test_follows_from_the_ends_of_the_others() {
+    let dir = TempDir::with_prefix("zabkeeper-setup-").unwrap();
+    let log = "100.0      Running tests/one/main.rs (target/debug/deps/one-0123)
+100.0 running 4 tests
+101.0 test b ... ok
+103.0 test c ... FAILED
+107.0 test d ... ok
+109.0 test a ... ok
+110.0      Running tests/sim/main.rs (target/debug/deps/sim-4567)
+115.0 test z ... ok
+118.0 test y ... ok
+";
+    fs::write(dir.path().join("log"), log).unwrap();
+    let times = run(&dir, "awk -v threads=2 -f \"$SCRIPTS/test-times.awk\" log").stdout;
+    let expected = "
+programs:
+   10.0 s  one
+    8.0 s  sim
+   18.0 s  in all
+
+slowest tests:
+    9.0 s  one a
+    5.0 s  sim z
+    4.0 s  one d
+    3.0 s  sim y
+    2.0 s  one c
+    1.0 s  one b
+";
+    assert_eq!(times, expected);
+}
+
+#[test]
 fn the_summary_says_why_each_test_has_failed() {
     let dir = TempDir::with_prefix("zabkeeper-setup-").unwrap();
     let report = "a line of a log\n".repeat(100);

@@ -22,7 +22,7 @@ use crate::support::certificates::Certificates;
 use crate::support::http::{Answer, get, request, request_over_tls, tls_client, try_request};
 use crate::support::peer::{ScenarioRun, op_create};
 use crate::support::server::{Setup, Target, TestServer, targets};
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 /// A server with its admin server. The port stays reserved as long as this lives.
 struct ServerWithAdmin {
@@ -248,7 +248,7 @@ fn a_restored_snapshot_is_there_after_a_restart() {
         (answer.status, answer.text())
     };
     let connect = |server: &ServerWithAdmin| {
-        ZooKeeper::connect(server.server.addr(), 20_000, TIMEOUT).unwrap()
+        ZooKeeper::connect(server.server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap()
     };
     let mut client = connect(&server);
     client.create("/a", Some(b"old"), &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
@@ -508,7 +508,8 @@ fn the_page_shows_a_client_as_far_as_the_reader_may_see_it() {
 
     let server = start(Target::Zabkeeper, &["admin.page.enabled=true"]);
     let mut client =
-        zabkeeper::client::ZooKeeper::connect(server.server.addr(), 20_000, TIMEOUT).unwrap();
+        zabkeeper::client::ZooKeeper::connect(server.server.addr(), LONG_SESSION_MS, TIMEOUT)
+            .unwrap();
     let (open, own) = (Acl::open_unsafe(), [Acl::new(31, "auth", "")]);
     client.auth("digest", b"bob:secret").unwrap();
     client.create("/hidden", None, &own, Persistent).unwrap();

@@ -18,14 +18,14 @@ use crate::support::peer::{
 };
 use crate::support::quorum_auth::Leader;
 use crate::support::server::{Setup, Target, TestServer};
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 fn start(conf: &[&str], properties: &[&str]) -> TestServer {
     TestServer::start(Target::Zabkeeper, &Setup::new(conf, properties).tick(2000))
 }
 
 fn connect(server: &TestServer) -> ZooKeeper {
-    ZooKeeper::connect(server.addr(), 40_000, TIMEOUT).unwrap()
+    ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap()
 }
 
 fn make(client: &mut ZooKeeper, path: &str, data: &[u8]) -> Result<String, ClientError> {

@@ -17,7 +17,7 @@ use zabkeeper::server::cnxn::accept_thread::bind_client_ports;
 use zabkeeper::server::server_cnxn_factory::ServerCnxnFactory;
 use zabkeeper::server::standalone::{self, StandaloneServer};
 
-use crate::support::TIMEOUT;
+use crate::support::{LONG_SESSION_MS, TIMEOUT};
 
 struct Listener;
 
@@ -85,7 +85,7 @@ fn path_statistics_count_reads_and_writes() {
         config.path_stats.sample_rate = 1.0;
     });
     let address = process.address();
-    let mut client = ZooKeeper::connect(address, 10_000, TIMEOUT).unwrap();
+    let mut client = ZooKeeper::connect(address, LONG_SESSION_MS, TIMEOUT).unwrap();
     let acl = Acl::open_unsafe();
     client.create("/a", Some(b"x"), &acl, CreateMode::Persistent).unwrap();
     // Refused: not counted.

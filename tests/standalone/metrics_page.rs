@@ -12,7 +12,7 @@ use crate::support::metrics_page::{
 };
 use crate::support::peer::{ScenarioRun, op_check, op_create, op_set};
 use crate::support::server::{Setup, Target, TestServer, targets};
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 /// Starts a server with the page, and gives it something to count.
 fn start(target: Target, more: &[&str]) -> (TestServer, Port) {
@@ -178,7 +178,7 @@ fn dashboards_for_jmx_exporter_find_their_names() {
 fn clients_cannot_make_a_family_long() {
     const QUOTAS: usize = 1200;
     let (server, port) = start(Target::Zabkeeper, &[]);
-    let mut client = ZooKeeper::connect(server.addr(), 10_000, TIMEOUT).unwrap();
+    let mut client = ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
     for first in (0..QUOTAS).step_by(100) {
         let ops = (first..first + 100).flat_map(|number| {
             let top = format!("/{number:04}{}", "x".repeat(500));

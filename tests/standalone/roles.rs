@@ -51,7 +51,7 @@ use zabkeeper::session::{
     SessionTrackerThread, password,
 };
 
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 struct Listener;
 
@@ -137,7 +137,7 @@ impl Process {
     }
 
     fn client(&self) -> ZooKeeper {
-        ZooKeeper::connect(self.address, 10_000, TIMEOUT).unwrap()
+        ZooKeeper::connect(self.address, LONG_SESSION_MS, TIMEOUT).unwrap()
     }
 }
 

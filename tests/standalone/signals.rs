@@ -11,7 +11,7 @@ use zabkeeper::compare::launch::process::Process;
 use zabkeeper::proto::{Acl, CreateMode, SessionId, Zxid};
 
 use crate::support::server::{Setup, Target, TestServer};
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 fn start(conf: &[&str]) -> TestServer {
     TestServer::start(Target::Zabkeeper, &Setup::new(conf, &[]))
@@ -102,7 +102,7 @@ fn a_json_log_has_no_plain_line() {
 #[test]
 fn slow_requests_have_a_line_with_the_time_of_each_stage() {
     let server = start(&["log.slowRequestMs=0"]);
-    let mut client = ZooKeeper::connect(server.addr(), 10_000, TIMEOUT).unwrap();
+    let mut client = ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
     client.create("/a", None, &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
     client.get("/a", false).unwrap();
     let log = || {
@@ -121,7 +121,7 @@ fn lines_that_tools_wait_for_are_those_of_java() {
     let refused = ZooKeeper::reattach(server.addr(), 10_000, &lost, Zxid(0), TIMEOUT);
     assert!(matches!(refused, Err(ClientError::SessionExpired)));
     await_log(&server, "Invalid session 0x1234 for client /127.0.0.1:");
-    let connect = || ZooKeeper::connect(server.addr(), 10_000, TIMEOUT);
+    let connect = || ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT);
     let held = wait_until(TIMEOUT, || Some((connect().ok()?, connect().ok()?)));
     assert!(held.is_some() && connect().is_err());
     await_log(&server, "Too many connections from /127.0.0.1 - max is 2");

@@ -16,7 +16,7 @@ use zabkeeper::proto::{Acl, CreateMode};
 use crate::support::both::check_lines;
 use crate::support::server::{Target, four_letter_word, java_command, java_home};
 use crate::support::wire::{Wire, new_session};
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 /// How long a start may take, also one that fails: a JVM on a busy machine is slow.
 const START_MAX: Duration = Duration::from_secs(60);
@@ -218,7 +218,7 @@ fn a_server_whose_open_log_is_truncated_ends_with_a_line_that_says_so() {
     let port = Port::claim().unwrap();
     let args = [port.number().to_string(), "data".into()];
     let mut server = start(Target::Zabkeeper, directory.path(), &args, &[]);
-    let connect = || ZooKeeper::connect(port.addr(), 30_000, Duration::from_secs(10)).ok();
+    let connect = || ZooKeeper::connect(port.addr(), LONG_SESSION_MS, Duration::from_secs(10)).ok();
     let mut client = wait_until(TIMEOUT, connect).expect("a session");
     let mut create = |path: &str| {
         client.create(path, None, &Acl::open_unsafe(), CreateMode::Persistent).map(|_| ())

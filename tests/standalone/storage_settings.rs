@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use zabkeeper::client::ZooKeeper;
 use zabkeeper::jute::Jute;
-use zabkeeper::proto::messages::CreateRequest;
+use zabkeeper::proto::messages::{CreateRequest, SetDataRequest};
 use zabkeeper::proto::{Acl, CreateMode, OpCode};
 
 use crate::support::both::check_lines;
 use crate::support::peer::text;
 use crate::support::server::{Setup, Target, TestServer};
-use crate::support::wait_until;
 use crate::support::wire::{Received, Wire, new_session, request_frame};
+use crate::support::{LONG_SESSION_MS, wait_until};
 
 /// Snapshots are written in the background and forced to the disk; others may be busy with it too.
 const LONG: Duration = Duration::from_secs(60);
@@ -184,7 +184,13 @@ fn sizes_make_snapshots_and_logs() {
         let directory = server.version_dir();
         let mut wire = writer(server, 200, 1000);
         let snapshots = || files(&directory, "snapshot");
-        let enough = wait_until(LONG, || (snapshots().len() >= 3).then_some(()));
+        // A snapshot is skipped while another one is being written, so the writes go on.
+        let write = SetDataRequest { path: "/".into(), data: text(&"x".repeat(1000)), version: -1 };
+        let enough = wait_until(LONG, || {
+            wire.send(1, OpCode::SetData.as_i32(), &write.to_bytes());
+            assert_eq!(wire.packet().header.err, 0);
+            (snapshots().len() >= 3).then_some(())
+        });
         lines.push(format!("3 snapshots: {}", enough.is_some()));
         lines.push(format!("extensions: {:?}", extensions(&snapshots())));
         let logs = files(&directory, "log");
@@ -222,7 +228,7 @@ fn a_bulk_load_gets_its_snapshot_although_no_write_follows() {
     const NODES: i64 = 60;
     let setup = Setup::new(&["snapCount=2", "snapshotLogFactor=1", "forceSync=no"], &[]);
     let server = TestServer::start(Target::Zabkeeper, &setup);
-    let mut client = ZooKeeper::connect(server.addr(), 40_000, LONG).unwrap();
+    let mut client = ZooKeeper::connect(server.addr(), LONG_SESSION_MS, LONG).unwrap();
     let data = vec![7; 1_000_000];
     for number in 0..NODES {
         let (path, acl) = (format!("/n-{number}"), Acl::open_unsafe());

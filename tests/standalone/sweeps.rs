@@ -5,7 +5,7 @@ use zabkeeper::compare::launch::Setup;
 use zabkeeper::proto::{Acl, CreateMode};
 
 use crate::support::server::{Target, TestServer};
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 const CANDIDATES: usize = 30;
 
@@ -14,7 +14,7 @@ const CANDIDATES: usize = 30;
 fn a_sweep_leaves_nodes_that_have_replaced_its_candidates() {
     let properties = ["znode.container.checkIntervalMs=1000", "znode.container.maxPerMinute=600"];
     let server = TestServer::start(Target::Zabkeeper, &Setup::new(&["forceSync=no"], &properties));
-    let mut client = ZooKeeper::connect(server.addr(), 30_000, TIMEOUT).unwrap();
+    let mut client = ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
     let open = Acl::open_unsafe();
     let paths: Vec<String> = (0..CANDIDATES).map(|number| format!("/{number}")).collect();
     let spend = |client: &mut ZooKeeper, path: &str| {

@@ -20,7 +20,7 @@ use crate::support::both::check_lines;
 use crate::support::certificates::Certificates;
 use crate::support::server::{Setup, Target, TestServer};
 use crate::support::wire::{Received, Wire, new_session, parse_packet, request_frame};
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 const NETTY: &str = "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory";
 
@@ -253,7 +253,7 @@ fn new_key_stores_serve_new_connections_and_old_ones_go_on() {
     let secure = TlsServer::start(Target::Zabkeeper, &served, &[]);
     let settings = settings(Some(&known), |_| {});
     let server = Endpoint::from(secure.port.addr()).with(&Security::tls(&settings).unwrap());
-    let connect = || let_in(|| ZooKeeper::connect(&server, 20_000, TIMEOUT));
+    let connect = || let_in(|| ZooKeeper::connect(&server, LONG_SESSION_MS, TIMEOUT));
     let client = client(Some(&known), |_| {});
     let shown = || let_in(|| secure.connect(&client)).wire().peer_certificates();
     std::thread::scope(|scope| {

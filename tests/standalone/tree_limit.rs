@@ -9,7 +9,7 @@ use zabkeeper::proto::messages::CreateRequest;
 use zabkeeper::proto::{Acl, Code, CreateMode, OpCode};
 
 use crate::support::server::{Setup, Target, TestServer};
-use crate::support::{TIMEOUT, http, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, http, wait_until};
 
 static DATA: [u8; 100_000] = [7; 100_000];
 
@@ -20,7 +20,7 @@ fn gauge(server: &TestServer, name: &str) -> i64 {
 }
 
 fn connect(server: &TestServer) -> ZooKeeper {
-    ZooKeeper::connect(server.addr(), 20_000, TIMEOUT).unwrap()
+    ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap()
 }
 
 fn create(client: &mut ZooKeeper, path: &str) -> Result<String, Option<Code>> {

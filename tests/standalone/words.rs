@@ -13,7 +13,7 @@ use crate::support::both::check_lines;
 use crate::support::peer::{
     ScenarioRun, create, op_children, op_create, op_delete, op_get, op_set,
 };
-use crate::support::server::{Setup, Target, TestServer, targets};
+use crate::support::server::{Setup, Target, TestServer, both_targets, targets};
 use crate::support::wait_until;
 use crate::{DEFAULTS, PLAIN, scenario};
 
@@ -348,7 +348,7 @@ fn mntr(server: &TestServer) -> Vec<(String, String)> {
 #[test]
 fn mntr_has_every_name_that_java_has() {
     let mut java = BTreeSet::new();
-    for &target in targets() {
+    for &target in both_targets() {
         let server = PLAIN.server(target);
         let lines = mntr(&server);
         assert_eq!(lines[0].0, "zk_version");

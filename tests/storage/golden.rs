@@ -26,7 +26,7 @@ fn real_disk() -> Arc<dyn Disk> {
 
 /// A copy to write to, with the files in its `version-2`.
 fn data_dir(kind: &str) -> tempfile::TempDir {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = crate::dir_on_disk();
     let version = dir.path().join("version-2");
     copy_dir(&golden(kind), &version).unwrap();
     std::fs::remove_file(version.join("tree.tsv")).unwrap();
@@ -114,7 +114,7 @@ fn logs_written_again_are_the_same_bytes() {
         let theirs: Vec<TxnLogEntry> =
             TxnLogIterator::new(&disk, &version, Zxid(0)).unwrap().map(Result::unwrap).collect();
         assert_eq!(theirs.len(), 0x1d, "{kind}");
-        let ours = tempfile::tempdir().unwrap();
+        let ours = crate::dir_on_disk();
         let mut store = Store::open(&disk, ours.path(), options(StreamMode::Checked)).unwrap();
         let starts: Vec<String> = std::fs::read_dir(&version)
             .unwrap()

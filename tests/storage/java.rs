@@ -56,7 +56,7 @@ fn real_disk() -> Arc<dyn Disk> {
 
 /// Snapshots of 0 and 25, logs from 1 and 26 up to 40; the last log has its padding.
 fn data_dir(mode: StreamMode) -> (tempfile::TempDir, Store) {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = crate::dir_on_disk();
     let mut store = Store::open(&real_disk(), dir.path(), options(mode)).unwrap();
     for zxid in 1..=40 {
         store.append(&vec![b'x'; zxid * 50]).unwrap();
@@ -182,7 +182,7 @@ fn java_starts_from_what_a_killed_writer_leaves() {
     std::fs::write(&path, torn).unwrap();
     // A snapshot that was being written.
     std::fs::write(dir.path().join("version-2/tmp-snapshot.0.snapshot.29"), b"ZKSN").unwrap();
-    let copy = tempfile::tempdir().unwrap();
+    let copy = crate::dir_on_disk();
     crate::model::copy_dir(&dir.path().join("version-2"), &copy.path().join("version-2")).unwrap();
     let ours = Store::open(&real_disk(), copy.path(), options(StreamMode::Checked)).unwrap();
     assert_eq!(ours.prefix(), 40);

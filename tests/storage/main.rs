@@ -13,3 +13,8 @@ mod real_disk;
 #[path = "../support/mod.rs"]
 mod support;
 mod system_calls;
+
+/// A temporary directory in `target`, because `TMPDIR` may be a tmpfs.
+fn dir_on_disk() -> tempfile::TempDir {
+    tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap()
+}

@@ -82,7 +82,7 @@ fn kill_writers(test: &str, has_records: bool) {
     if let Some(dir) = std::env::var_os(DIR_VARIABLE) {
         return write_for_ever(dir.as_ref());
     }
-    let dir = tempfile::tempdir().unwrap();
+    let dir = crate::dir_on_disk();
     let mut known = 0;
     for life in 1..=8u64 {
         let mut command = Command::new(std::env::current_exe().unwrap());

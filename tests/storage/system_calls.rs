@@ -5,7 +5,7 @@ use zabkeeper::proto::{Acl, CreateMode};
 
 use crate::support::server::{Setup, Target, TestServer};
 use crate::support::tracer::Tracer;
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 /// Lets a server write logs and snapshots while strace injects `fault`. Returns its log.
 fn write_with(fault: &str) -> Option<String> {
@@ -14,7 +14,7 @@ fn write_with(fault: &str) -> Option<String> {
     }
     let server = TestServer::start(Target::Zabkeeper, &Setup::new(&["snapCount=10"], &[]));
     let _tracer = Tracer::inject(server.pid().unwrap(), fault);
-    let mut client = ZooKeeper::connect(server.addr(), 20_000, TIMEOUT).unwrap();
+    let mut client = ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
     let snapshots = || {
         let names = std::fs::read_dir(server.version_dir()).unwrap().map(|file| file.unwrap());
         names.filter(|file| file.file_name().to_string_lossy().starts_with("snapshot.")).count()

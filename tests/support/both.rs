@@ -25,8 +25,8 @@ use super::wait_until;
 /// The super user: in the configuration of every flavour.
 pub use zabkeeper::compare::launch::SUPER_DIGEST;
 
-/// A configuration whose servers are started at the first use and shared by all its scenarios,
-/// which run one at a time.
+/// A configuration for scenarios. Each gets a new zabkeeper. Java's server starts slowly, so its
+/// scenarios share one, and run one at a time.
 pub struct Flavor {
     /// One of those of `zabkeeper compare`.
     named: Option<&'static str>,
@@ -75,28 +75,24 @@ impl Flavor {
         self
     }
 
-    /// The shared server, started when there is none.
+    fn start(&self, target: Target) -> TestServer {
+        if let Some(name) = self.named {
+            let known = zabkeeper::compare::launch::flavor::Flavor::named(name).expect("a flavour");
+            return TestServer::start(target, &known.setup());
+        }
+        let mut properties = self.properties.to_vec();
+        let digest = format!("zookeeper.DigestAuthenticationProvider.superDigest={SUPER_DIGEST}");
+        properties.push(&digest);
+        TestServer::start(target, &Setup::new(self.conf, &properties).tick(self.tick_ms))
+    }
+
+    /// A server that tests share, started when there is none.
     pub fn server(&self, target: Target) -> MutexGuard<'_, TestServer> {
         let cell = match target {
             Target::Java => &self.java,
             Target::Zabkeeper => &self.zabkeeper,
         };
-        let server = cell.get_or_init(|| {
-            if let Some(name) = self.named {
-                let known =
-                    zabkeeper::compare::launch::flavor::Flavor::named(name).expect("a flavour");
-                return Mutex::new(TestServer::start(target, &known.setup()));
-            }
-            let mut properties = self.properties.to_vec();
-            let digest =
-                format!("zookeeper.DigestAuthenticationProvider.superDigest={SUPER_DIGEST}");
-            properties.push(&digest);
-            Mutex::new(TestServer::start(
-                target,
-                &Setup::new(self.conf, &properties).tick(self.tick_ms),
-            ))
-        });
-        let mut server = server.lock();
+        let mut server = cell.get_or_init(|| Mutex::new(self.start(target))).lock();
         if !server.is_running() {
             let log = server.log_tail();
             eprintln!("{target} had ended; starting it again\n{log}");
@@ -105,36 +101,45 @@ impl Flavor {
         server
     }
 
+    fn with_server<T>(&self, target: Target, scenario: impl FnOnce(&TestServer) -> T) -> T {
+        match target {
+            Target::Java => scenario(&self.server(target)),
+            Target::Zabkeeper => scenario(&self.start(target)),
+        }
+    }
+
     /// The transcript of a script, as lines; with `hides_zxids` they are masked.
     pub fn play(&self, target: Target, script: &Script, hides_zxids: bool) -> Vec<String> {
-        let server = self.server(target);
-        set_stage(&server);
-        let mut driver = Driver::new(server.addr());
-        if hides_zxids {
-            driver.hide_zxids();
-        }
-        driver.play(script);
-        driver.finish().story(script)
+        self.with_server(target, |server| {
+            set_stage(server);
+            let mut driver = Driver::new(server.addr());
+            if hides_zxids {
+                driver.hide_zxids();
+            }
+            driver.play(script);
+            driver.finish().story(script)
+        })
     }
 
     /// The transcript of one run.
     pub fn run_scenario(&self, target: Target, body: &dyn Fn(&ScenarioRun<'_>)) -> Vec<String> {
-        let server = self.server(target);
-        if self.stage {
-            set_stage(&server);
-        }
-        let run = ScenarioRun::new(&server);
-        let result = catch_unwind(AssertUnwindSafe(|| body(&run)));
-        // Also after a failure: its sessions must not expire into the next scenario.
-        let lines = run.finish();
-        if let Err(panic) = result {
-            eprintln!("the scenario with {target} so far:\n  {}", lines.join("\n  "));
-            resume_unwind(panic);
-        }
-        if self.stage && target == Target::Zabkeeper {
-            assert_no_session(&server);
-        }
-        lines
+        self.with_server(target, |server| {
+            if self.stage {
+                set_stage(server);
+            }
+            let run = ScenarioRun::new(server);
+            let result = catch_unwind(AssertUnwindSafe(|| body(&run)));
+            // Also after a failure: its sessions must not expire into the next scenario.
+            let lines = run.finish();
+            if let Err(panic) = result {
+                eprintln!("the scenario with {target} so far:\n  {}", lines.join("\n  "));
+                resume_unwind(panic);
+            }
+            if self.stage && target == Target::Zabkeeper {
+                assert_no_session(server);
+            }
+            lines
+        })
     }
 }
 
@@ -212,7 +217,7 @@ pub fn diff(expected: &[&str], seen: &[String]) -> String {
     text
 }
 
-/// A session that stays open expires during a later scenario, and takes one of its zxids.
+/// On Java's server a session that stays open expires during a later scenario, and takes a zxid.
 fn assert_no_session(server: &TestServer) {
     // Enough for an expiry in flight, and less than the sessions of the tests last.
     let limit = Duration::from_secs(3);

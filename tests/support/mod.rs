@@ -14,7 +14,7 @@
 //! | `ZABKEEPER_REQUIRE_BROWSER=1` | fail instead of skipping when Chromium is missing |
 //! | `ZABKEEPER_REQUIRE_NAMESPACES=1` | fail instead of skipping where the machine gives its users no mount and network namespaces, or has no `strace` |
 //! | `ZABKEEPER_JAVA_ARCHIVE` | an archive of the classes of Java's server, for faster starts |
-//! | `ZABKEEPER_TEST_TARGETS` | `java`, `zabkeeper` or both, separated by a comma (both); if it is set, a Java server of any release is used |
+//! | `ZABKEEPER_TEST_TARGETS` | `java`, `zabkeeper` or both, separated by a comma (both); if it names `java`, a server of any release is used |
 //! | `ZABKEEPER_TEST_BINARY` | test this build instead of the one that cargo has just made: to see what a change brought |
 //! | `ZABKEEPER_SCREENSHOTS=1` | make the pictures of the documents |
 //! | `ZABKEEPER_BLESS=1` | write the transcripts of the Java server to `expected/` |
@@ -42,6 +42,9 @@ use std::time::{Duration, Instant};
 
 /// Longest wait for anything a healthy server does at once.
 pub const TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The tests' client sends no pings, so its session has to outlast any test.
+pub const LONG_SESSION_MS: i32 = 600_000;
 
 /// The path of the calling test, which is the name of its thread.
 pub fn current_test() -> String {

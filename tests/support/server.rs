@@ -14,6 +14,7 @@ use zabkeeper::compare::launch;
 pub use zabkeeper::compare::launch::Setup;
 use zabkeeper::compare::launch::{Implementation, LaunchError, Server};
 
+use super::LONG_SESSION_MS;
 use super::skip::{assert_optional, skip};
 
 /// The kind of server.
@@ -82,6 +83,11 @@ pub fn targets() -> &'static [Target] {
     targets
 }
 
+/// As [`targets`], for a comparison without recorded answers: with Java whenever it is there.
+pub fn both_targets() -> &'static [Target] {
+    if find_java().is_ok() { &[Target::Java, Target::Zabkeeper] } else { &[Target::Zabkeeper] }
+}
+
 /// The release of the Java server, from the name of its jar: "3.9.4".
 pub fn java_version() -> Option<String> {
     Implementation::Java { home: find_java().ok()?.into() }.version()
@@ -102,7 +108,8 @@ pub fn find_java() -> Result<&'static Path, &'static str> {
             why
         })?;
         let version = java.version().expect("the name of the server's jar has a version");
-        if version != REFERENCE_VERSION && std::env::var_os("ZABKEEPER_TEST_TARGETS").is_none() {
+        let is_named = std::env::var("ZABKEEPER_TEST_TARGETS").is_ok_and(|it| it.contains("java"));
+        if version != REFERENCE_VERSION && !is_named {
             return Err(format!("needs Java's server {REFERENCE_VERSION}, not {version}"));
         }
         let Implementation::Java { home } = java else { unreachable!("{java} is not Java") };
@@ -111,8 +118,9 @@ pub fn find_java() -> Result<&'static Path, &'static str> {
     home.as_deref().map_err(String::as_str)
 }
 
-/// Several tests run at the same time.
-const JVM: [&str; 1] = ["-Xmx256m"];
+/// Several tests run at the same time. A JVM's counters lie in a mapped file, where a busy disk
+/// stalls it, and Log4j's beans only slow its start.
+const JVM: [&str; 3] = ["-Xmx256m", "-XX:-UsePerfData", "-Dlog4j2.disableJmx=true"];
 
 /// `java` with ZooKeeper on its class path.
 pub fn java_command(home: &Path) -> Command {
@@ -133,9 +141,15 @@ pub struct TestServer {
 }
 
 impl TestServer {
-    /// Starts a server with a fresh data directory and waits until it serves.
+    /// Starts a server with a fresh data directory and waits until it serves. The tests' clients
+    /// send no pings, so they get the session timeout that they ask for, unless `setup` limits it or
+    /// has a tick of its own.
     pub fn start(target: Target, setup: &Setup) -> TestServer {
-        let server = Server::start(&target.implementation(), &for_tests(setup));
+        let mut setup = for_tests(setup);
+        if setup.tick_ms == 0 && !setup.conf.iter().any(|line| line.contains("SessionTimeout=")) {
+            setup.conf.push(format!("maxSessionTimeout={LONG_SESSION_MS}"));
+        }
+        let server = Server::start(&target.implementation(), &setup);
         TestServer { target, server: server.unwrap_or_else(|error| panic!("{error}")) }
     }
 

@@ -20,7 +20,7 @@ use zabkeeper::proto::{Acl, CreateMode, Zxid};
 use zabkeeper::tree::{DataTree, TreeOptions};
 
 use crate::support::server::{Setup, Target, TestServer, java_home};
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 /// Runs `zabkeeper` and expects success.
 fn zabkeeper(arguments: &[&str]) -> String {
@@ -72,7 +72,7 @@ fn range(backup: &str) -> Option<(i64, i64)> {
 fn write(address: &Mutex<SocketAddr>, stop: &AtomicBool) {
     while !stop.load(Ordering::Relaxed) {
         let server = *address.lock().unwrap();
-        let Ok(mut zk) = ZooKeeper::connect(server, 10_000, TIMEOUT) else { continue };
+        let Ok(mut zk) = ZooKeeper::connect(server, LONG_SESSION_MS, TIMEOUT) else { continue };
         for n in 0.. {
             if stop.load(Ordering::Relaxed) || change(&mut zk, n).is_err() {
                 break;
@@ -134,7 +134,7 @@ fn nodes(zk: &mut ZooKeeper, top: &str) -> BTreeMap<String, (Vec<u8>, i64)> {
 fn a_backup_of_a_busy_server_gives_back_any_state() {
     let setup = Setup::new(&[], &["zookeeper.snapCount=80"]);
     let mut server = TestServer::start(Target::Zabkeeper, &setup);
-    let mut zk = ZooKeeper::connect(server.addr(), 10_000, TIMEOUT).unwrap();
+    let mut zk = ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
     zk.create("/busy", None, &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
     let dir = TempDir::with_prefix("zabkeeper backup ").unwrap();
     let backup = dir.path().join("backup").to_str().unwrap().to_owned();
@@ -181,7 +181,7 @@ fn a_backup_of_a_busy_server_gives_back_any_state() {
 
     // A part of the tree comes back into the running server.
     server.restart();
-    let mut zk = ZooKeeper::connect(server.addr(), 10_000, TIMEOUT).unwrap();
+    let mut zk = ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
     let before = nodes(&mut zk, "/busy");
     for path in before.keys().rev().take(50).filter(|path| *path != "/busy") {
         zk.delete(path, -1).unwrap();
@@ -208,7 +208,7 @@ fn a_backup_of_a_busy_server_gives_back_any_state() {
         zabkeeper(&[&arguments[..], &[to.to_str().unwrap()], part].concat());
         let mut theirs = Server::on_dir(&java, &Target::Java.implementation(), &Setup::default());
         theirs.restart().unwrap();
-        let mut zk = ZooKeeper::connect(theirs.addr(), 10_000, TIMEOUT).unwrap();
+        let mut zk = ZooKeeper::connect(theirs.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
         assert_eq!(nodes(&mut zk, "/busy"), before);
         let (_, stat) =
             zk.create2("/new", None, &Acl::open_unsafe(), CreateMode::Persistent).unwrap();

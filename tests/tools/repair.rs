@@ -6,13 +6,13 @@ use zabkeeper::client::ZooKeeper;
 use zabkeeper::proto::{Acl, CreateMode};
 
 use crate::session::{run, zabkeeper};
-use crate::support::TIMEOUT;
 use crate::support::server::{Setup, Target, TestServer};
+use crate::support::{LONG_SESSION_MS, TIMEOUT};
 
 /// A stopped server with `/n0` to `/n9`, whose log has other data for `/n5` than were written.
 fn damaged_server() -> TestServer {
     let mut server = TestServer::start(Target::Zabkeeper, &Setup::default());
-    let mut client = ZooKeeper::connect(server.addr(), 10_000, TIMEOUT).unwrap();
+    let mut client = ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
     for n in 0..10 {
         let data = format!("data of {n}");
         client
@@ -59,7 +59,7 @@ fn a_server_starts_with_the_log_whose_checksums_were_fixed() {
     let mut server = damaged_server();
     repair(&server, "txn-log-toolkit -r -y log.1", "log.1.fixed");
     server.restart();
-    let mut client = ZooKeeper::connect(server.addr(), 10_000, TIMEOUT).unwrap();
+    let mut client = ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
     assert_eq!(data(&mut client, "/n5").unwrap(), b"Data of 5");
     assert_eq!(data(&mut client, "/n9").unwrap(), b"data of 9");
 }
@@ -70,7 +70,7 @@ fn a_server_starts_with_the_log_that_was_cut_in_front_of_its_damage() {
     // The session is the first transaction, `/n4` the sixth.
     repair(&server, "txn-log-toolkit -c -z 6 log.1", "log.1.chopped6");
     server.restart();
-    let mut client = ZooKeeper::connect(server.addr(), 10_000, TIMEOUT).unwrap();
+    let mut client = ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
     assert_eq!(data(&mut client, "/n4").unwrap(), b"data of 4");
     assert_eq!(data(&mut client, "/n5"), None);
 }

@@ -8,12 +8,12 @@ use serde_json::{Value, json};
 use zabkeeper::client::ZooKeeper;
 use zabkeeper::proto::{Acl, CreateMode};
 
-use crate::support::TIMEOUT;
 use crate::support::server::{Setup, Target, TestServer};
+use crate::support::{LONG_SESSION_MS, TIMEOUT};
 
 fn start() -> (TestServer, ZooKeeper) {
     let server = TestServer::start(Target::Zabkeeper, &Setup::default());
-    let zk = ZooKeeper::connect(server.addr(), 30_000, TIMEOUT).unwrap();
+    let zk = ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
     (server, zk)
 }
 

@@ -11,7 +11,7 @@ use zabkeeper::proto::{Acl, CreateMode};
 use crate::support::peer::op_create;
 use crate::support::server::{Setup, Target, TestServer};
 use crate::support::shell::Shell;
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 const CHILDREN: usize = 3_000;
 
@@ -34,7 +34,7 @@ fn lines_typed_ahead_all_run() {
 fn a_terminal_has_editing_completion_and_colours() {
     let server = TestServer::start(Target::Zabkeeper, &Setup::default());
     let address = server.connect_string();
-    let mut zk = ZooKeeper::connect(server.addr(), 10_000, TIMEOUT).unwrap();
+    let mut zk = ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
     let mut create = |path: &str| {
         zk.create(path, Some(b"data"), &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
     };
@@ -100,7 +100,7 @@ fn each_pasted_line_is_a_command() {
 fn completion_quotes_names_with_blanks() {
     let server = TestServer::start(Target::Zabkeeper, &Setup::default());
     let address = server.connect_string();
-    let mut zk = ZooKeeper::connect(server.addr(), 10_000, TIMEOUT).unwrap();
+    let mut zk = ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
     for path in ["/my", "/my config", "/my config/it's", "/my config2", "/say \"hi\""] {
         let data = format!("<{path}>");
         zk.create(path, Some(data.as_bytes()), &Acl::open_unsafe(), CreateMode::Persistent)
@@ -156,7 +156,7 @@ fn the_history_is_kept_on_request_and_without_secrets() {
 #[test]
 fn the_snapshot_tools_show_their_progress() {
     let server = TestServer::start(Target::Zabkeeper, &Setup::new(&["snapCount=20"], &[]));
-    let mut zk = ZooKeeper::connect(server.addr(), 30_000, TIMEOUT).unwrap();
+    let mut zk = ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
     for n in 0..5 {
         let (path, data) = (format!("/{n}"), vec![1; 1_000_000]);
         zk.create(&path, Some(&data), &Acl::open_unsafe(), CreateMode::Persistent).unwrap();

@@ -117,6 +117,7 @@ fn leader_among(members: &[JavaMember]) -> i64 {
 
 /// Our id is larger than both, so we make the connections.
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn ours_with_the_largest_id_joins_javas_ensemble() {
     let network = Network::new();
     let config = network.config(&[1, 2, 3], &[]);
@@ -184,6 +185,7 @@ fn java_elects_ours_when_it_has_the_best_history() {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn observers_of_either_kind_learn_from_voters_of_the_other() {
     let network = Network::new();
     let config = network.config(&[1, 2, 4], &[3, 5]);
@@ -203,6 +205,7 @@ fn observers_of_either_kind_learn_from_voters_of_the_other() {
 
 /// Then the first message of a connection has another version and names all addresses.
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn ours_and_java_find_each_other_by_several_addresses() {
     let network = Network::new();
     let line = |sid: i64| {
@@ -226,6 +229,7 @@ fn ours_and_java_find_each_other_by_several_addresses() {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn a_hierarchy_with_java_elects_by_weight() {
     let network = Network::new();
     let servers = network.config(&[1, 2, 3], &[]);

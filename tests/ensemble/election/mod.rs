@@ -64,6 +64,12 @@ impl Network {
     }
 }
 
+/// Lines that leave servers 1 to 3 no quorum without this one. Otherwise the two others may elect
+/// before its vote arrives. The unit tests of `zab::election` try all orders of messages.
+pub fn no_quorum_without(sid: i64) -> String {
+    format!("group.1=1:2:3\nweight.{sid}=2\n")
+}
+
 pub fn verifier(text: &str) -> QuorumVerifier {
     let options = VerifierOptions { multi_address_enabled: true, ..VerifierOptions::default() };
     QuorumVerifier::from_config_text(text, &options).unwrap()

@@ -181,6 +181,7 @@ fn servers_whose_names_move_are_found_again() {
     let address = |sid: i64| -> IpAddr { network.host(sid).parse().unwrap() };
     let config: String = (1..=3)
         .map(|sid| format!("server.{sid}=pod-{sid}:{QUORUM_PORT}:{ELECTION_PORT}\n"))
+        .chain([no_quorum_without(3)])
         .collect();
     for round in 0..2 {
         // All are new processes with new addresses, and DNS learns them late.

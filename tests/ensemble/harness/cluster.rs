@@ -26,15 +26,12 @@ use crate::harness::proxy::{Link, LinkState};
 use crate::harness::release::Release;
 use crate::support::server::{Target, four_letter_word, java_home};
 use crate::support::small_disk::SmallDisk;
-use crate::support::wait_until;
+use crate::support::{LONG_SESSION_MS, wait_until};
 
 const LOCAL: Ipv4Addr = Ipv4Addr::LOCALHOST;
 
 /// How long an ensemble may take to start. A JVM under load is slow.
 pub const ELECTION_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// The tests' client sends no pings, so its session has to outlast any test.
-const LONG_SESSION_MS: i32 = 600_000;
 
 /// A tmpfs with room to spare, if there is one. A sync of a disk that other tests keep busy can take
 /// longer than an ensemble's timeouts.

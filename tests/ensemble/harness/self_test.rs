@@ -6,6 +6,7 @@ use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::support::server::Target::Java;
 
 #[test]
+#[ignore = "Java alone: scripts/test.sh --all"]
 fn java_ensemble_elects_replicates_and_survives_its_leader() {
     let setup = ClusterSetup::new(&[Java, Java, Java]).observers(&[Java]);
     if !setup.is_possible() {
@@ -34,6 +35,7 @@ fn java_ensemble_elects_replicates_and_survives_its_leader() {
 }
 
 #[test]
+#[ignore = "Java alone: scripts/test.sh --all"]
 fn partitioned_java_leader_steps_down_and_comes_back() {
     let setup = ClusterSetup::new(&[Java, Java, Java]).links();
     if !setup.is_possible() {

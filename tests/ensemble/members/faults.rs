@@ -40,6 +40,7 @@ fn members_change_under_our_leader_whatever_happens() {
 }
 
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn members_change_under_javas_leader_whatever_happens() {
     check(&[Z, J, J, Z]);
 }

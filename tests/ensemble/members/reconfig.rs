@@ -128,6 +128,7 @@ fn members_change_as_in_java() {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn members_of_mixed_ensembles_change() {
     if java_home().is_none() {
         return;

@@ -31,6 +31,7 @@ fn members_change_at_the_end_of_the_counter_under_load() {
 
 /// Here the leader loses its vote at the same time.
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn a_mixed_ensemble_survives_the_end_of_the_counter() {
     check(&[Z, J, Z], &[2, 3]);
 }

@@ -110,6 +110,7 @@ const DAMAGES: [Damage; 10] = [
 ];
 
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn a_repaired_member_serves_again_with_everything() {
     let mut cluster = Cluster::start(&ClusterSetup::new(&[Z, Z, Z]));
     let leader = cluster.await_leader(&IDS);

@@ -29,6 +29,7 @@ fn two_of_ours_hand_over_beside_java() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn two_of_ours_hand_over_beside_release_547e723() {
     let Some(cluster) = beside_earlier_release([J, Z, Z]) else { return };
     hand_over_between_ours(cluster);
@@ -65,6 +66,7 @@ fn hand_over_between_ours(mut cluster: Administered) {
 
 /// No election has named this leader, so those that return have only our members' word for it.
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn after_a_transfer_the_old_leader_and_java_restart_as_followers() {
     let Some(mut cluster) = beside_java([J, Z, Z]) else { return };
     cluster.start_with_leader(3);
@@ -86,6 +88,7 @@ fn our_leader_yields_to_java() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn our_leader_yields_to_release_547e723() {
     let Some(cluster) = beside_earlier_release([J, J, Z]) else { return };
     yield_to_others(cluster);
@@ -119,6 +122,7 @@ fn yield_to_others(mut cluster: Administered) {
 
 /// Ours has more history than server 1, so it wins the election after the crash of server 2.
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn a_member_of_last_resort_leaves_the_leadership_to_java() {
     let Some(mut cluster) = beside_java([J, J, Z]) else { return };
     cluster.node(3).set_conf("leader.priority", "last-resort");

@@ -9,11 +9,13 @@ use crate::harness::scenarios::{await_same_members, create, lines, reconfigure};
 use crate::support::server::Target::Zabkeeper as Z;
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn release_709183c_is_replaced_and_put_back_under_load() {
     replace_and_put_back("709183c");
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn release_547e723_is_replaced_and_put_back_under_load() {
     replace_and_put_back("547e723");
 }
@@ -32,11 +34,13 @@ fn replace_and_put_back(commit: &'static str) {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn release_547e723_is_replaced_and_put_back_between_reconfigurations() {
     replace_between_reconfigurations("547e723");
 }
 
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn release_4b6048d4_is_replaced_and_put_back_between_reconfigurations() {
     replace_between_reconfigurations("4b6048d4");
 }
@@ -63,11 +67,13 @@ fn replace_between_reconfigurations(commit: &'static str) {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn data_of_release_709183c_open_whole() {
     open_data_of("709183c");
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn data_of_release_547e723_open_whole() {
     open_data_of("547e723");
 }

@@ -11,6 +11,7 @@ use crate::harness::scenarios::{create, read, start_with_leader_3, stop_and_comp
 use crate::support::server::Target::Java;
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn java_3_4_14_is_replaced_and_put_back_under_load() {
     replace_and_put_back("3.4.14", setup().conf("snapshot.trust.empty=true"));
 }
@@ -40,6 +41,7 @@ fn java_3_8_0_is_replaced_and_put_back_under_load() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn java_3_9_5_is_replaced_and_put_back_under_load() {
     replace_and_put_back("3.9.5", setup());
 }
@@ -67,6 +69,7 @@ fn start_beside_3_4(ours: &[usize]) -> Option<Cluster> {
 
 /// A member of 3.4 takes its first snapshot only after `snapCount` transactions, or with a whole tree.
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn java_3_4_14_leaves_logs_without_a_snapshot_which_need_an_option() {
     let Some(mut cluster) = start_beside_3_4(&[]) else { return };
     create(&mut cluster.node(2).session(), "/a", b"1");
@@ -85,6 +88,7 @@ fn java_3_4_14_leaves_logs_without_a_snapshot_which_need_an_option() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn java_3_4_14_can_neither_follow_nor_start_with_a_newer_transaction() {
     let Some(mut cluster) = start_beside_3_4(&[2, 3]) else { return };
     let mut client = cluster.node(3).session();
@@ -114,6 +118,7 @@ fn java_3_4_14_can_neither_follow_nor_start_with_a_newer_transaction() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn java_3_4_14_as_leader_drops_a_newer_request_and_other_sessions_go_on() {
     let Some(cluster) = start_beside_3_4(&[1]) else { return };
     let mut waiting = cluster.node(1).session();

@@ -128,6 +128,7 @@ fn every_block_of_commands_is_tested() {
 }
 
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn every_server_is_replaced_and_put_back_as_the_guide_says() {
     let setup = ClusterSetup::new(&[Java, Java, Java]);
     if !setup.is_possible() {

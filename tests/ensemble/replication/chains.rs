@@ -51,11 +51,13 @@ fn clients_of_a_java_leader_are_served_in_order() {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn clients_of_a_java_majority_are_served_in_order() {
     run_scenarios(&[Java, Java, Zabkeeper]);
 }
 
 #[test]
+#[ignore = "Java alone: scripts/test.sh --all"]
 fn clients_of_java_are_served_in_order() {
     run_scenarios(&[Java, Java, Java]);
 }
@@ -303,11 +305,13 @@ fn local_sessions_beside_a_java_leader_are_upgraded() {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn local_sessions_with_java_followers_are_upgraded() {
     tell_of_local_sessions(&[Java, Java, Zabkeeper]);
 }
 
 #[test]
+#[ignore = "Java alone: scripts/test.sh --all"]
 fn local_sessions_of_java_are_upgraded() {
     tell_of_local_sessions(&[Java, Java, Java]);
 }
@@ -336,6 +340,7 @@ fn upgrades_can_be_forbidden_on_zabkeeper() {
 }
 
 #[test]
+#[ignore = "Java alone: scripts/test.sh --all"]
 fn upgrades_can_be_forbidden_on_java() {
     tell_of_forbidden_upgrades(&[Java, Java, Java]);
 }

@@ -90,6 +90,7 @@ fn a_longer_history_of_a_lost_majority_is_replaced_as_well() {
 
 /// Nobody can tell which of the two is right, or whether they differ at all. Java's members do the same.
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn a_server_with_another_tree_than_its_java_leader_counts_the_mismatches() {
     let Some(mut cluster) = lose_majority(&[Z, J, J], 5) else { return };
     come_back(&mut cluster, 30);
@@ -137,6 +138,7 @@ fn wrong_predictions_of_a_java_leader_stop_no_follower() {
 
 /// Java's snapshot holds parts of the transactions that follow it, and does not say of how many.
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn the_snapshot_of_a_busy_java_leader_causes_no_mismatch() {
     let setup =
         ClusterSetup::new(&[Z, J, J]).large_values().property("zookeeper.forceSnapshotSync=true");

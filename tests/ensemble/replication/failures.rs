@@ -158,6 +158,7 @@ fn killed_leaders_take_no_acknowledged_write_with_them() {
 
 /// With TLS and SASL, which all new links begin with.
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn killed_leaders_of_either_kind_take_no_acknowledged_write_with_them() {
     let certificates = Certificates::new("both");
     kill_leaders(secured(ClusterSetup::new(&[Z, J, Z]), &certificates));
@@ -432,11 +433,13 @@ fn chaos_among_three_of_ours() {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn chaos_among_both_kinds() {
     chaos(&[Z, J, Z], &[]);
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn chaos_among_five_and_an_observer() {
     chaos(&[Z; 5], &[Z]);
 }

@@ -64,6 +64,7 @@ fn others_go_on(cluster: &Cluster, load: &Load, id: usize) {
 }
 
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn full_disks_under_load_lose_nothing_and_are_told() {
     let setup = ClusterSetup::new(&[Z, Z, Z]).observers(&[Z]).disks(DISK_BYTES);
     check(setup, |cluster, load| {

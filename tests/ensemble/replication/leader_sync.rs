@@ -69,6 +69,7 @@ fn compare(mut cluster: Cluster) {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn javas_learners_follow_our_leader() {
     let Some(cluster) = start(&setup()) else { return };
     for id in cluster.ids() {
@@ -92,6 +93,7 @@ fn javas_learners_follow_our_leader() {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn what_is_in_the_committed_log_comes_as_a_diff() {
     let Some(mut cluster) = start(&setup()) else { return };
     create(&cluster, OURS, "a", 10);
@@ -144,10 +146,15 @@ fn what_is_older_than_memory_comes_from_the_transaction_log() {
         let acl = Acl::open_unsafe();
         client.create(&format!("/l{n}"), Some(&large), &acl, CreateMode::Persistent).unwrap();
     }
+    let last_large = client.last_zxid().counter();
     client.close().unwrap();
+    // The log may be sent if it is small beside the last snapshot. That comes after 500 to 1,000
+    // logged transactions, and is named after the last applied one, which may be less than 500.
     create(&cluster, OURS, "a", 1100);
     let dir = cluster.node(OURS).version_dir();
-    cluster.await_that("a snapshot of our leader", || newest_snapshot(&dir).filter(|z| z.0 > 500));
+    cluster.await_that("a snapshot with the large values", || {
+        newest_snapshot(&dir).filter(|zxid| zxid.counter() >= last_large)
+    });
     cluster.await_same_zxid(&[1, OURS]);
     cluster.node_mut(1).kill();
     create(&cluster, 2, "b", 700);
@@ -194,6 +201,7 @@ fn append_uncommitted(cluster: &Cluster, id: usize, count: i64) {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn what_was_never_committed_is_cut_off() {
     let Some(mut cluster) = start(&setup()) else { return };
     create(&cluster, OURS, "a", 10);

@@ -213,6 +213,7 @@ fn the_leader_keeps_the_sessions_of_active_clients_of_our_learners_and_expires_t
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn local_sessions_are_upgraded_by_an_ephemeral_create() {
     let setup =
         mixed().conf("localSessionsEnabled=true").conf("localSessionsUpgradingEnabled=true");
@@ -240,6 +241,7 @@ fn local_sessions_are_upgraded_by_an_ephemeral_create() {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn local_sessions_create_no_ephemerals_without_upgrading() {
     let Some((mut cluster, _)) = start(&mixed().conf("localSessionsEnabled=true")) else { return };
     for id in [OURS, OUR_OBSERVER] {
@@ -253,6 +255,7 @@ fn local_sessions_create_no_ephemerals_without_upgrading() {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn a_learner_that_was_away_gets_a_diff() {
     let Some((mut cluster, leader)) = start(&mixed()) else { return };
     let mut client = cluster.node(leader).session();
@@ -275,6 +278,7 @@ fn a_learner_that_was_away_gets_a_diff() {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn a_learner_without_data_gets_a_snapshot() {
     let Some((mut cluster, leader)) = start(&mixed().property("zookeeper.forceSnapshotSync=true"))
     else {
@@ -300,6 +304,7 @@ fn a_learner_without_data_gets_a_snapshot() {
 }
 
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn snapshots_under_load_are_completed_by_what_follows_them() {
     let setup = mixed().property("zookeeper.forceSnapshotSync=true");
     let Some((mut cluster, leader)) = start(&setup) else { return };
@@ -369,6 +374,7 @@ fn forge_proposals(version_dir: &Path, path: &str, count: i64) -> Zxid {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn proposals_that_were_never_committed_are_truncated() {
     let Some((mut cluster, leader)) = start(&mixed()) else { return };
     let mut client = cluster.node(leader).session();
@@ -420,6 +426,7 @@ fn a_truncation_is_followed_by_what_is_committed_meanwhile() {
 }
 
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn killed_again_and_again_a_follower_comes_back_with_what_it_acknowledged() {
     let Some((mut cluster, leader)) = start(&mixed()) else { return };
     // The quorum is the leader and our server, so our server has acknowledged every commit.
@@ -443,6 +450,7 @@ fn killed_again_and_again_a_follower_comes_back_with_what_it_acknowledged() {
 }
 
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn killed_at_any_moment_under_load_learners_come_back_to_the_same_history() {
     let Some((mut cluster, leader)) = start(&mixed()) else { return };
     let stop = Arc::new(AtomicBool::new(false));
@@ -622,6 +630,7 @@ fn packets_may_be_sent_by_a_thread_of_its_own() {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn a_new_leader_is_followed_by_all() {
     let Some((mut cluster, leader)) = start(&mixed()) else { return };
     let other = 5 - leader;

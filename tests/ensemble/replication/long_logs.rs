@@ -76,6 +76,7 @@ fn a_follower_gets_a_diff_unless_it_lacks_far_more_than_the_tree() {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn a_java_follower_gets_a_diff_too() {
     let Some(mut cluster) = start(Java) else { return };
     assert!(!miss(&mut cluster, 1000, 10));

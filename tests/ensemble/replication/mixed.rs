@@ -22,11 +22,13 @@ fn zabkeeper_leads_java() {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn java_leads_one_of_each() {
     check(ClusterSetup::new(&[Z, J, J]).observers(&[Z]));
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn zabkeeper_leads_one_of_each() {
     check(ClusterSetup::new(&[J, Z, Z]).observers(&[J]));
 }
@@ -183,6 +185,7 @@ fn servers_may_have_addresses_of_both_families() {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn groups_of_both_decide_together() {
     let mut setup = ClusterSetup::new(&[Z, J, Z, J, Z, J]);
     for group in ["1:2", "3:4", "5:6"] {

@@ -549,6 +549,7 @@ fn a_leader_whose_only_follower_restarts_before_its_epoch_looks_again() {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn a_leader_that_javas_servers_left_before_its_epoch_begins_gives_up_at_once() {
     // A leader of Java's that is elected meanwhile does wait.
     leader_is_left_before_its_epoch(ClusterSetup::new(&[J, J, Z]).links());

@@ -44,6 +44,7 @@ fn java_leads_zabkeeper_with_kerberos() {
 
 /// TLS comes first on every connection.
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn zabkeeper_leads_java_with_kerberos_inside_tls() {
     in_realm("", |realm| {
         let certificates = Certificates::new("both");

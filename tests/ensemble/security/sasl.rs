@@ -34,6 +34,7 @@ pub fn with_sasl(setup: ClusterSetup) -> ClusterSetup {
 
 /// `secured` does the same inside TLS.
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn a_running_ensemble_begins_to_authenticate() {
     failures::check_rounds(with_logins(ClusterSetup::new(&[Z, J, Z])), &ROUNDS, |_, _| ());
 }

@@ -31,11 +31,13 @@ fn zabkeeper_leads_java_securely() {
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn java_leads_one_of_each_securely() {
     check_roles(&[Z, J, J], &[Z]);
 }
 
 #[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn zabkeeper_leads_one_of_each_securely() {
     check_roles(&[J, Z, Z], &[J]);
 }
@@ -50,6 +52,7 @@ const ROUNDS: [&[&str]; 4] = [
 ];
 
 #[test]
+#[ignore = "a long story: scripts/test.sh --all"]
 fn an_ensemble_moves_to_tls_and_sasl_while_clients_write() {
     let certificates = Certificates::new("both");
     let setup = with_logins(with_certificates(ClusterSetup::new(&[Z, J, Z]), &certificates));

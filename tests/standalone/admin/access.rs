@@ -15,7 +15,7 @@ use super::{ServerWithAdmin, get_as, start};
 use crate::support::certificates::Certificates;
 use crate::support::http::{Answer, request, request_over_tls, tls_client, try_request};
 use crate::support::server::{Target, targets};
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 const ALL_ROUTES: [&str; 3] =
     ["admin.page.enabled=true", "admin.jolokia.enabled=true", "admin.rateLimiterIntervalInMS=0"];
@@ -132,7 +132,7 @@ fn a_client_cannot_choose_its_address_through_a_proxy() {
         Target::Zabkeeper,
         &["IPAuthenticationProvider.usexforwardedfor=true", "admin.rateLimiterIntervalInMS=0"],
     );
-    let mut client = ZooKeeper::connect(server.server.addr(), 20_000, TIMEOUT).unwrap();
+    let mut client = ZooKeeper::connect(server.server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
     client.set_acl("/", &[Acl::new(31, "ip", "192.0.2.1")], -1).unwrap();
     for (forwarded, expected) in [
         ("192.0.2.1", 200),
@@ -157,7 +157,7 @@ fn a_start_warns_while_any_caller_may_take_or_replace_the_data() {
     let mut server = start(Target::Zabkeeper, &[]);
     let line = warning(&server, 1).unwrap();
     assert!(line.contains("WARN") && line.contains("may download and replace all data"), "{line}");
-    let mut client = ZooKeeper::connect(server.server.addr(), 20_000, TIMEOUT).unwrap();
+    let mut client = ZooKeeper::connect(server.server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
     client.set_acl("/", &[Acl::new(15, "world", "anyone")], -1).unwrap();
     server.server.stop();
     server.server.restart();

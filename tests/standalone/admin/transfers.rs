@@ -12,14 +12,14 @@ use zabkeeper::proto::{Acl, CreateMode};
 use super::{ServerWithAdmin, get_as, start};
 use crate::support::certificates::Certificates;
 use crate::support::http::{read_answer, request, request_over_tls, tls_client};
-use crate::support::server::{Target, targets};
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::server::{Target, both_targets};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 const NO_RATE_LIMIT: &str = "admin.rateLimiterIntervalInMS=0";
 static DATA: [u8; 200_000] = [7; 200_000];
 
 fn connect(server: &ServerWithAdmin) -> ZooKeeper {
-    ZooKeeper::connect(server.server.addr(), 20_000, TIMEOUT).unwrap()
+    ZooKeeper::connect(server.server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap()
 }
 
 /// A snapshot with the node `/a`, which the server then no longer has.
@@ -61,7 +61,7 @@ fn begin_restore<'a>(server: &ServerWithAdmin, snapshot: &'a [u8]) -> (TcpStream
 #[test]
 fn restore_takes_whatever_snapshot_gives() {
     let server = start(Target::Zabkeeper, &[NO_RATE_LIMIT]);
-    for &target in targets() {
+    for &target in both_targets() {
         for (method, magic) in [("gz", &b"\x1f\x8b"[..]), ("snappy", b"\x82SNAPPY")] {
             let method = format!("snapshot.compression.method={method}");
             let snapshot = snapshot(&start(target, &[&method]));

@@ -10,7 +10,7 @@ use zabkeeper::compare::launch::process::Process;
 use super::Home;
 use crate::support::server::{Target, targets};
 use crate::support::skip::skip;
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 const FOUR: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 const SIX: IpAddr = IpAddr::V6(Ipv6Addr::LOCALHOST);
@@ -50,7 +50,7 @@ fn check_ports(other: Target, flag: &str, host: &str, (open, closed): (IpAddr, I
         Process::spawn(command.stdout(log.try_clone().unwrap()).stderr(log), None).unwrap()
     });
     for [client, ..] in ports {
-        let session = || ZooKeeper::connect((open, client), 30_000, TIMEOUT).ok();
+        let session = || ZooKeeper::connect((open, client), LONG_SESSION_MS, TIMEOUT).ok();
         assert!(wait_until(TIMEOUT, session).is_some(), "{flag}: {}", home.log());
         assert!(TcpStream::connect((closed, client)).is_err(), "{flag}");
     }

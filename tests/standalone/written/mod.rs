@@ -19,7 +19,7 @@ use zabkeeper::client::ZooKeeper;
 use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::compare::launch::process::Process;
 
-use crate::support::{TIMEOUT, wait_until};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 /// The working directory of one server and its tools.
 struct Home {
@@ -97,7 +97,7 @@ impl Home {
         let mut server = self.spawn();
         let session = wait_until(TIMEOUT, || {
             assert_eq!(server.ended(), None, "{}", self.log());
-            ZooKeeper::connect(self.port.addr(), 30_000, Duration::from_secs(10)).ok()
+            ZooKeeper::connect(self.port.addr(), LONG_SESSION_MS, Duration::from_secs(10)).ok()
         });
         (server, session.unwrap_or_else(|| panic!("no session: {}", self.log())))
     }

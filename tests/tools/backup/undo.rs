@@ -19,8 +19,8 @@ use zabkeeper::proto::{Acl, CreateMode, SessionId, Txn, TxnLogEntry, Zxid};
 use zabkeeper::tree::{DataTree, TreeOptions};
 
 use super::nodes;
-use crate::support::TIMEOUT;
 use crate::support::server::{Setup, Target, TestServer};
+use crate::support::{LONG_SESSION_MS, TIMEOUT};
 
 const BINARY: &str = env!("CARGO_BIN_EXE_zabkeeper");
 /// A name that a shell needs quotes for.
@@ -228,7 +228,7 @@ fn the_exit_code_tells_wrong_arguments_from_failures() {
 #[test]
 fn a_dry_run_lists_what_the_restore_into_a_server_then_does() {
     let server = TestServer::start(Target::Zabkeeper, &Setup::default());
-    let mut zk = ZooKeeper::connect(server.addr(), 30_000, TIMEOUT).unwrap();
+    let mut zk = ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
     let open = Acl::open_unsafe();
     for path in ["/app", "/app/acl", "/app/data", "/app/gone", "/app/gone/x", "/app/same"] {
         zk.create(path, Some(b"good"), &open, CreateMode::Persistent).unwrap();

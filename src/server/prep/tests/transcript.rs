@@ -247,7 +247,7 @@ fn outstanding_changes_are_as_good_as_applied_ones() {
 
 /// Replays any transcript.
 #[test]
-#[ignore = "a tool: replays the file in ZABKEEPER_TRANSCRIPT"]
+#[ignore = "a tool: ZABKEEPER_TRANSCRIPT=FILE cargo test -p zabkeeper-server -- --ignored"]
 fn the_transcript_of_the_environment() {
     let path = std::env::var("ZABKEEPER_TRANSCRIPT").expect("ZABKEEPER_TRANSCRIPT is set");
     let lag = std::env::var("ZABKEEPER_TRANSCRIPT_LAG").map_or(0, |lag| lag.parse().unwrap());
