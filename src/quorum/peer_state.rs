@@ -78,9 +78,6 @@ struct Fields {
     sync_mode: SyncMode,
     vote: Vote,
     leader: Option<(ServerId, String)>,
-    /// Whether the next role begins without an election, because a hand-over or a reconfiguration
-    /// has designated the leader, or changed this server's role (Java: `reconfigFlag`).
-    skips_election: bool,
     /// Whether it has been part of a serving quorum since it started.
     has_served: bool,
     /// How often this server has given up leading since a quorum last served.
@@ -110,7 +107,6 @@ impl PeerState {
             sync_mode: SyncMode::None,
             vote,
             leader: None,
-            skips_election: false,
             has_served: false,
             given_up_leading: 0,
             priority_attempt: None,
@@ -226,17 +222,6 @@ impl PeerState {
     /// Sets the result of an election, or our own proposal before one.
     pub fn set_current_vote(&self, vote: Vote) {
         self.0.lock().vote = vote;
-    }
-
-    /// Makes the next role begin without an election (`reconfigFlagSet`).
-    pub fn skip_election(&self) {
-        self.0.lock().skips_election = true;
-    }
-
-    /// Whether the next role begins without an election. Only the first call after
-    /// [`skip_election`](Self::skip_election) returns true.
-    pub fn take_skips_election(&self) -> bool {
-        std::mem::take(&mut self.0.lock().skips_election)
     }
 
     /// Called after the synchronisation: updates our vote to the leader's new epoch

@@ -7,9 +7,7 @@
 //! Deliberate difference: [`StopSignal`] replaces Java's flags, interrupts and closed sockets.
 
 use std::hash::{BuildHasher, RandomState};
-use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
 use super::auth::QuorumAuth;
@@ -32,6 +30,7 @@ use super::zab::{Membership, ServerState, Vote};
 use crate::common::config::{
     ClientAuth, LeaderPriority, LearnerType, QuorumSettings, ServerConfig,
 };
+use crate::common::sync::change_signal::ChangeSignal;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::ServerListener;
@@ -51,6 +50,18 @@ use zabkeeper_store::session::SessionTracker;
 
 /// Called when a voter looks for a leader.
 pub type OnLookingVoter = Arc<dyn Fn(LookingVoter) + Send + Sync>;
+
+/// What follows a role.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[must_use]
+pub enum Next {
+    /// An election.
+    Elect,
+    /// An election in which any server with the same history wins against this one.
+    Yield,
+    /// A role under this leader, which may be this server. There is no election.
+    Join(ServerId),
+}
 
 /// The parts of a [`QuorumPeer`].
 pub struct QuorumPeerParts {
@@ -95,13 +106,6 @@ pub struct QuorumPeer {
     state: PeerState,
     history: PeerHistory,
     epochs: EpochFiles,
-    /// The peer's thread writes it before each election.
-    last_logged_zxid: AtomicI64,
-    /// Whether this server stands for election with its own history. The peer's thread writes it
-    /// before each election.
-    is_candidate: AtomicBool,
-    /// Set by a leader that has handed over to an election.
-    yields_once: AtomicBool,
     /// Whether this server's tree matches the ensemble's, as far as is known.
     divergence: Mutex<DivergenceState>,
     /// The servers that this one may observe, from one role to the next.
@@ -150,9 +154,6 @@ impl QuorumPeer {
             state: PeerState::new(vote),
             history: PeerHistory::default(),
             epochs: parts.epochs,
-            last_logged_zxid: AtomicI64::new(parts.last_logged_zxid.0),
-            is_candidate: AtomicBool::new(true),
-            yields_once: AtomicBool::new(false),
             divergence: Mutex::new(Rank::Leaf, DivergenceState::default()),
             learner_masters: Mutex::new(Rank::Leaf, LearnerMasters::default()),
             on_looking_voter: Mutex::new(Rank::Leaf, None),
@@ -265,9 +266,14 @@ impl QuorumPeer {
         })
     }
 
-    /// Whether this server's role has to end after a committed reconfiguration (Java:
-    /// `updateLearnerType`, `updateVote`). Then the next role begins without an election.
-    pub fn has_new_role(&self, activated: &Activated, leader: ServerId, zxid: Zxid) -> bool {
+    /// What follows if this server's role has to end after a committed reconfiguration (Java:
+    /// `updateLearnerType`, `updateVote`).
+    pub fn after_reconfig(
+        &self,
+        activated: &Activated,
+        leader: ServerId,
+        zxid: Zxid,
+    ) -> Option<Next> {
         // Not the type before: a promoted observer has that of a voter from the proposal on.
         let plays = match self.server_state() {
             ServerState::Observing => LearnerType::Observer,
@@ -276,49 +282,25 @@ impl QuorumPeer {
             }
         };
         let has_new_type = activated.after.learner_type() != plays;
-        let has_new_leader = leader != self.state.current_vote().id;
-        if has_new_leader {
+        if leader != self.state.current_vote().id {
             log::warn!("Suggested leader: {leader}");
-            self.designate_leader(leader, zxid);
+            return Some(self.designate_leader(leader, zxid));
         }
-        if has_new_leader || has_new_type {
-            self.state.skip_election();
-        }
-        has_new_leader || has_new_type
+        has_new_type.then_some(Next::Join(leader))
     }
 
-    /// Makes the next role begin without an election, with this leader, who has all up to `zxid`.
-    pub fn designate_leader(&self, leader: ServerId, zxid: Zxid) {
-        // Compat: a round and an epoch of -1, until the synchronisation tells the epoch.
-        self.state.set_current_vote(Vote::looking(leader, zxid, -1, Epoch(-1)));
-        self.state.skip_election();
+    /// Votes for this leader, who has all up to `zxid`. That cannot wait for the end of the role:
+    /// servers that ask meanwhile would follow the old one.
+    pub fn designate_leader(&self, leader: ServerId, zxid: Zxid) -> Next {
+        self.state.set_current_vote(Vote::designated(leader, zxid));
+        Next::Join(leader)
     }
 
     /// `leader.priority`, or the lowest while this server is stopping or does not stand for election.
     pub fn leader_priority(&self) -> LeaderPriority {
-        match self.server_slot.is_stopping() || !self.is_candidate.load(Ordering::Acquire) {
+        match self.server_slot.is_stopping() || self.divergence.lock().has_abstained() {
             true => LeaderPriority::LastResort,
             false => self.settings.maintenance.leader_priority,
-        }
-    }
-
-    /// Lets any server with the same history win the next election.
-    pub fn yield_in_next_election(&self) {
-        self.yields_once.store(true, Ordering::Release);
-    }
-
-    /// The role after the present one: that of a reconfiguration, or an election
-    /// (`updateServerState`).
-    pub fn next_state(&self) -> ServerState {
-        if !self.state.take_skips_election() {
-            return ServerState::Looking;
-        }
-        if self.state.current_vote().id == self.my_id() {
-            return ServerState::Leading;
-        }
-        match self.membership().learner_type() {
-            LearnerType::Participant => ServerState::Following,
-            LearnerType::Observer => ServerState::Observing,
         }
     }
 
@@ -351,6 +333,25 @@ impl QuorumPeer {
             self.history.begins_to_serve(leader, epoch, since_ms);
         }
         self.state.set_zab_state(state, &self.metrics);
+        self.progress().notify();
+    }
+
+    /// See [`ServerSlot::progress`].
+    pub fn progress(&self) -> &ChangeSignal {
+        self.server_slot.progress()
+    }
+
+    /// Waits for such progress until `is_done`, `stop` or the timeout. Returns whether it is done.
+    pub fn wait_until(
+        &self,
+        timeout: Duration,
+        stop: &StopSignal,
+        is_done: impl Fn() -> bool,
+    ) -> bool {
+        let progress = self.progress().clone();
+        let _hook = stop.on_stop(move || progress.notify());
+        self.progress().wait_until(timeout, || stop.is_stopped() || is_done());
+        is_done()
     }
 
     /// The last elections, and the connections to the other members.
@@ -363,16 +364,6 @@ impl QuorumPeer {
         &self.epochs
     }
 
-    /// The last zxid in the log on disk at the last election; -1 if this server may not vote.
-    pub fn last_logged_zxid(&self) -> Zxid {
-        Zxid(self.last_logged_zxid.load(Ordering::Acquire))
-    }
-
-    /// Called when the tree includes the whole log.
-    pub fn set_last_logged_zxid(&self, zxid: Zxid) {
-        self.last_logged_zxid.store(zxid.0, Ordering::Release);
-    }
-
     /// Whether this server's tree matches the ensemble's, and the consequences.
     pub fn divergence(&self) -> &Mutex<DivergenceState> {
         &self.divergence
@@ -381,12 +372,6 @@ impl QuorumPeer {
     /// The servers that this one may observe.
     pub fn learner_masters(&self) -> &Mutex<LearnerMasters> {
         &self.learner_masters
-    }
-
-    /// Sets whether this server offers its history in the next election. If not, any server that
-    /// does wins against it. It still reports its true history to a leader.
-    pub fn set_is_candidate(&self, is_candidate: bool) {
-        self.is_candidate.store(is_candidate, Ordering::Release);
     }
 
     /// Sets the callback for voters that look for a leader while this server does not. A leader
@@ -515,26 +500,6 @@ impl ElectionPeer for QuorumPeer {
 
     fn set_current_vote(&self, vote: Vote) {
         self.state.set_current_vote(vote);
-    }
-
-    fn last_logged_zxid(&self) -> Zxid {
-        let is_candidate = self.is_candidate.load(Ordering::Acquire);
-        if is_candidate { QuorumPeer::last_logged_zxid(self) } else { Zxid(0) }
-    }
-
-    fn has_served(&self) -> bool {
-        self.state.has_served()
-    }
-
-    fn current_epoch(&self) -> io::Result<Epoch> {
-        let is_candidate = self.is_candidate.load(Ordering::Acquire);
-        Ok(if is_candidate { self.epochs.current_epoch() } else { Epoch(0) })
-    }
-
-    fn yields(&self) -> bool {
-        self.yields_once.swap(false, Ordering::AcqRel)
-            || self.server_slot.is_stopping()
-            || self.settings.maintenance.leader_priority == LeaderPriority::LastResort
     }
 
     fn is_like_java(&self) -> bool {

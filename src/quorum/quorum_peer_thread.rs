@@ -20,13 +20,15 @@ use crossbeam_channel::bounded;
 use super::client_hold;
 use super::peer_state::ZabState;
 use super::quorum_database::QuorumDatabase;
-use super::quorum_peer::QuorumPeer;
+use super::quorum_peer::{Next, QuorumPeer};
+use super::zab::election::OwnHistory;
 use super::zab::{ServerState, Vote};
+use crate::common::config::{LeaderPriority, LearnerType};
 use crate::common::os::exit_code::ExitCode;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::thread::{self, CriticalError, OwnedThread, StoppableThread};
 use crate::persistence::{FileSnap, VERSION_DIR};
-use crate::proto::Zxid;
+use crate::proto::{Epoch, Zxid};
 use crate::server::running_server::Service;
 use crate::server::state::zk_database::ZkDatabase;
 
@@ -45,7 +47,7 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// The roles, as the thread runs them.
 pub trait Roles: Send + Sync {
     /// Looks for a leader and sets the server's state; `None` if the election was interrupted.
-    fn look_for_leader(&self) -> Option<Vote>;
+    fn look_for_leader(&self, history: OwnHistory) -> Option<Vote>;
     /// Takes the place of [`look_for_leader`](Self::look_for_leader) when the state and the leader are
     /// set already.
     fn skip_election(&self);
@@ -64,8 +66,8 @@ pub trait Roles: Send + Sync {
     ) -> std::io::Result<Service>;
 }
 
-/// The returned database, or an error that ends the process, for example of the disk.
-pub type RoleResult = Result<QuorumDatabase, CriticalError>;
+/// The returned database and what follows, or an error that ends the process, for example of the disk.
+pub type RoleResult = Result<(QuorumDatabase, Next), CriticalError>;
 
 /// Ends a member that was restored from a backup while the others were not. If it stayed, it would win
 /// the next election by its epoch.
@@ -127,18 +129,21 @@ fn run(
     let mut has_log = peer.is_sync_enabled();
     // The last transaction that this process has served. After a start nothing tells what is committed.
     let mut committed = None;
+    let mut next = Next::Elect;
     while peer.is_running() {
         let state = peer.server_state();
         let had_log = std::mem::replace(&mut has_log, peer.is_sync_enabled());
         if has_log && !had_log {
             // An observer has got a vote, in its last role or in an election. It may promise only what
             // is on its disk.
-            peer.set_last_logged_zxid(database.reload()?);
+            database.reload()?;
         }
         log::info!("{state}");
-        database = match state {
+        (database, next) = match state {
             ServerState::Looking => {
-                database = run_election(peer, database, committed.filter(|_| has_log), roles)?;
+                database =
+                    run_election(peer, database, next, committed.filter(|_| has_log), roles)?;
+                next = Next::Elect;
                 continue;
             }
             ServerState::Following => roles.follow(peer, database)?,
@@ -164,14 +169,13 @@ fn run(
         }
         // Do this before other servers learn that we are looking, and ask for our vote.
         let last_logged_zxid = database.fast_forward()?;
-        peer.set_last_logged_zxid(last_logged_zxid);
         peer.reconfiguration().forget_unlogged(last_logged_zxid);
         peer.take_logged_config(&database);
-        let next = peer.next_state();
-        peer.state().set_server_state(next);
+        let next_state = state_for(peer, next);
+        peer.state().set_server_state(next_state);
         peer.state().log();
-        if next != ServerState::Looking {
-            log::info!("This server goes on as {next} without an election");
+        if next_state != ServerState::Looking {
+            log::info!("This server goes on as {next_state} without an election");
             roles.skip_election();
             continue;
         }
@@ -193,6 +197,16 @@ fn run(
     Ok(())
 }
 
+/// Java: `updateServerState`.
+fn state_for(peer: &QuorumPeer, next: Next) -> ServerState {
+    match (next, peer.membership().learner_type()) {
+        (Next::Elect | Next::Yield, _) => ServerState::Looking,
+        (Next::Join(leader), _) if leader == peer.my_id() => ServerState::Leading,
+        (Next::Join(_), LearnerType::Participant) => ServerState::Following,
+        (Next::Join(_), LearnerType::Observer) => ServerState::Observing,
+    }
+}
+
 /// The number of roles in a row that ended before they served.
 #[derive(Default)]
 struct Retries(u32);
@@ -210,14 +224,16 @@ impl Retries {
 fn run_election(
     peer: &Arc<QuorumPeer>,
     database: QuorumDatabase,
+    next: Next,
     committed: Option<Zxid>,
     roles: &Arc<dyn Roles>,
-) -> RoleResult {
+) -> Result<QuorumDatabase, CriticalError> {
     peer.metrics().looking_count.increment();
     // The last election may have brought a new configuration.
     peer.reconfiguration().apply_config();
+    let history = own_history(peer, &database, next);
     if !peer.config().connections.readonlymode_enabled {
-        look_for_leader(peer, &**roles);
+        look_for_leader(peer, &**roles, history);
         return Ok(database);
     }
     let (stop, (give_back, given_back)) = (StopSignal::default(), bounded(1));
@@ -232,16 +248,33 @@ fn run_election(
         stop,
         thread::spawn_critical(name, stack_bytes, peer.listener(), body)?,
     );
-    look_for_leader(peer, &**roles);
+    look_for_leader(peer, &**roles, history);
     drop(read_only);
     let why = "the read-only server has failed";
     given_back.try_recv().map_err(|_| CriticalError::new(ExitCode::UnexpectedError, why))
 }
 
-fn look_for_leader(peer: &QuorumPeer, roles: &dyn Roles) {
-    peer.set_is_candidate(peer.divergence().lock().stands_for_election());
+/// A server that does not stand for election offers no history, so that any other wins. It still
+/// reports its true history to a leader.
+fn own_history(peer: &QuorumPeer, database: &QuorumDatabase, next: Next) -> OwnHistory {
+    let is_candidate = peer.divergence().lock().stands_for_election();
+    let (last_logged_zxid, current_epoch) = match is_candidate {
+        true => (database.last_logged_zxid(), peer.epochs().current_epoch()),
+        false => (Zxid(0), Epoch(0)),
+    };
+    let is_last_resort = peer.settings().maintenance.leader_priority == LeaderPriority::LastResort;
+    OwnHistory {
+        learner_type: peer.membership().learner_type(),
+        last_logged_zxid,
+        current_epoch,
+        has_served: peer.state().has_served(),
+        yields: next == Next::Yield || is_last_resort || peer.server_slot().is_stopping(),
+    }
+}
+
+fn look_for_leader(peer: &QuorumPeer, roles: &dyn Roles, history: OwnHistory) {
     peer.state().start_election();
-    match roles.look_for_leader() {
+    match roles.look_for_leader(history) {
         Some(vote) => {
             peer.state().log();
             peer.state().set_current_vote(vote);
@@ -262,7 +295,7 @@ fn serve_read_only(
     committed: Option<Zxid>,
     roles: &dyn Roles,
     stop: &StopSignal,
-) -> RoleResult {
+) -> Result<QuorumDatabase, CriticalError> {
     let grace = READ_ONLY_GRACE.max(Duration::from_millis(peer.ticks_ms(1)));
     if stop.wait_for(grace) || peer.server_state() != ServerState::Looking {
         return Ok(database);
@@ -289,7 +322,7 @@ mod tests {
     use std::sync::Mutex;
 
     use super::*;
-    use crate::common::config::{LearnerSettings, LearnerType, QuorumSettings, ServerConfig};
+    use crate::common::config::{LearnerSettings, QuorumSettings, ServerConfig};
     use crate::common::thread::ServerListener;
     use crate::epoch_files::EpochFiles;
     use crate::link_security::LinkSecurity;
@@ -297,7 +330,7 @@ mod tests {
     use crate::persistence::real_disk::RealDisk;
     use crate::persistence::{FileTxnSnapLog, SnapLogOptions};
     use crate::proto::txn::CreateSessionTxn;
-    use crate::proto::{Epoch, OpCode, ServerId, SessionId, Txn, TxnHeader, TxnLogEntry, Zxid};
+    use crate::proto::{OpCode, ServerId, SessionId, Txn, TxnHeader, TxnLogEntry};
     use crate::quorum_peer::QuorumPeerParts;
     use crate::server::server_cnxn_factory::ServerCnxnFactory;
     use zabkeeper_store::auth::{AclPolicy, AuthenticationHelper, ProviderRegistry};
@@ -335,13 +368,13 @@ mod tests {
                 database.set_last_processed_zxid(zxid.next());
             }
             self.trace.lock().unwrap().push(format!("{name} at {zxid}"));
-            Ok(database)
+            Ok((database, Next::Elect))
         }
     }
 
     impl Roles for Script {
-        fn look_for_leader(&self) -> Option<Vote> {
-            let zxid = self.peer.last_logged_zxid();
+        fn look_for_leader(&self, history: OwnHistory) -> Option<Vote> {
+            let zxid = history.last_logged_zxid;
             self.trace.lock().unwrap().push(format!("looks with {zxid}"));
             let Some(next) = self.roles.lock().unwrap().pop() else {
                 self.peer.shutdown().stop();

@@ -13,6 +13,7 @@ use crate::quorum::quorum_peer::QuorumPeer;
 use crate::quorum::quorum_peer_thread::{RoleResult, Roles};
 use crate::quorum::read_only;
 use crate::quorum::zab::Vote;
+use crate::quorum::zab::election::OwnHistory;
 use crate::server::running_server::Service;
 use crate::server::state::zk_database::ZkDatabase;
 
@@ -40,8 +41,8 @@ impl QuorumRoles {
 }
 
 impl Roles for QuorumRoles {
-    fn look_for_leader(&self) -> Option<Vote> {
-        self.election.look_for_leader()
+    fn look_for_leader(&self, history: OwnHistory) -> Option<Vote> {
+        self.election.look_for_leader(history)
     }
 
     fn skip_election(&self) {

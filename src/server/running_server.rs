@@ -23,7 +23,6 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::chain::request_processor::RequestProcessor;
 use super::chain::stage::Stage;
@@ -36,9 +35,6 @@ use super::state::zookeeper_server::{CurrentServer, Parts, State, ZooKeeperServe
 use super::timers::container_manager::{ContainerManager, ContainerServer};
 use crate::persistence::FileTxnSnapLog;
 use crate::session::SessionExpirer;
-
-/// The pause between two checks for threads that still pass packets to a paused server.
-const WORK_POLL_INTERVAL: Duration = Duration::from_micros(200);
 
 /// A timer, a tracker or another service beside the chain. Dropping it ends it and joins its
 /// threads.
@@ -185,9 +181,8 @@ impl<C: Chain> RunningServer<C> {
         self.slot.pause(limits);
         self.server.intake().admission().stop();
         // Until then the server runs: a packet that finds it stopped ends its connection.
-        while self.slot.is_working() {
-            std::thread::sleep(WORK_POLL_INTERVAL);
-        }
+        let changes = self.slot.progress().subscribe();
+        while self.slot.is_working() && changes.receiver.recv().is_ok() {}
         self.server.set_state(State::Shutdown);
         self.slot.remove_paused();
     }

@@ -5,6 +5,7 @@
 //! refuse a second lock of the same rank, even a second read of the same `RwLock`: a writer that
 //! waits between the two reads would block it for ever.
 
+pub mod change_signal;
 pub mod circular_blocking_queue;
 pub mod linked_blocking_queue;
 pub mod live_setting;

@@ -1,7 +1,6 @@
 //! The server that an election belongs to (Java: the parts of `QuorumPeer` that
 //! `FastLeaderElection` and `QuorumCnxManager` use).
 
-use std::io;
 use std::sync::Arc;
 
 use crate::auth::QuorumAuth;
@@ -9,7 +8,7 @@ use crate::common::config::QuorumSettings;
 use crate::common::net::resolver::Resolver;
 use crate::common::thread::ServerListener;
 use crate::link_security::LinkSecurity;
-use crate::proto::{Epoch, ServerId, Zxid};
+use crate::proto::ServerId;
 use crate::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
 use crate::zab::election_replies::LookingVoter;
 use crate::zab::{Membership, ServerState, Vote};
@@ -95,18 +94,6 @@ pub trait ElectionPeer: Send + Sync {
     /// Called at the end of an election with the result of `look_for_leader`. Comes before
     /// `set_server_state`, so that nobody receives an old vote with the new state.
     fn set_current_vote(&self, vote: Vote);
-    /// The last zxid in the log on disk, which may not be committed; -1 if the data is missing
-    /// although there should be some.
-    fn last_logged_zxid(&self) -> Zxid;
-    /// The content of `currentEpoch`.
-    fn current_epoch(&self) -> io::Result<Epoch>;
-    /// Whether this server has led or followed a serving quorum since it started. If so, this
-    /// election is a fail-over, and need not wait for servers that have just stopped.
-    fn has_served(&self) -> bool;
-    /// Whether servers with the same history should win against this one. Asked once for each election.
-    fn yields(&self) -> bool {
-        false
-    }
     /// See [`QuorumSettings::is_like_java`].
     fn is_like_java(&self) -> bool {
         false

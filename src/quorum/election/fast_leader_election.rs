@@ -124,9 +124,9 @@ impl FastLeaderElection {
     /// Returns `None` if the server shuts down, a new configuration was adopted (call again), or
     /// the peer is not looking.
     #[must_use]
-    pub fn look_for_leader(&self) -> Option<Vote> {
+    pub fn look_for_leader(&self, history: OwnHistory) -> Option<Vote> {
         let mut core = self.shared.core.lock().take()?;
-        let vote = self.shared.look_for_leader(&mut core);
+        let vote = self.shared.look_for_leader(&mut core, history);
         *self.shared.core.lock() = Some(core);
         vote
     }
@@ -183,20 +183,7 @@ impl Shared {
         ElectionView { membership: self.peer.membership(), oracle: self.peer.oracle_says() }
     }
 
-    fn look_for_leader(&self, core: &mut ElectionCore) -> Option<Vote> {
-        let current_epoch = match self.peer.current_epoch() {
-            Ok(epoch) => epoch,
-            Err(error) => {
-                log::error!("Cannot read the current epoch: {error}");
-                return None;
-            }
-        };
-        let history = OwnHistory {
-            learner_type: self.peer.membership().learner_type(),
-            last_logged_zxid: self.peer.last_logged_zxid(),
-            current_epoch,
-            has_served: self.peer.has_served(),
-        };
+    fn look_for_leader(&self, core: &mut ElectionCore, history: OwnHistory) -> Option<Vote> {
         log::info!(
             "New election. My id = {}, proposed zxid={}",
             self.peer.my_id(),
@@ -208,7 +195,6 @@ impl Shared {
                 self.inbox.offer(item);
             }
         }
-        core.set_yielding(self.peer.yields());
         let mut event = ElectionEvent::Start(history);
         let (mut wait_ms, mut deadline) = (0, None);
         let mut next_report = Instant::now() + PENDING_REPORT;

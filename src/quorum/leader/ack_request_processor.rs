@@ -13,4 +13,5 @@ pub(super) fn process(leader: &Leader, txns: &[SyncedTxn]) {
     leader.peer().metrics().proposal_ack_creation_latency.add_all(latencies_ms);
     let zxids: Vec<Zxid> = txns.iter().map(|txn| txn.zxid).collect();
     leader.broadcast.process_acks(AckSource::leader(leader.peer().my_id()), &zxids);
+    leader.peer().progress().notify();
 }

@@ -26,7 +26,7 @@ use crate::server::state::zk_database::ZkDatabase;
 use crate::verifier::OracleSays;
 use crate::zab::JointQuorum;
 use crate::zab::ack_connections::AckStatus;
-use crate::zab::proposals::{AckSource, Forward, ProposalAction, Proposals, ProposeError};
+use crate::zab::proposals::{AckSource, Forward, ProposalAction, Proposals};
 use crate::zab::successor::{Cause, Refusal};
 use crate::zab::sync_plan::LeaderHistory;
 use crate::zab::unconfirmed_syncs::{NumberedSync, UnconfirmedSyncs};
@@ -45,12 +45,8 @@ pub enum LeaderEvent {
     },
     /// The role has to end, for this reason.
     End(String),
-    /// The counter is exhausted, and proposals are still in flight. Comes with each refused one.
-    RolledOver,
-    /// The counter is exhausted, and all proposals are committed.
-    HandOver,
     /// Another thread asks for a hand-over, and hears whether it has begun.
-    Transfer(Cause, Sender<Result<(), Refusal>>),
+    HandOver(Cause, Sender<Result<(), Refusal>>),
 }
 
 /// The client that waits for a sync.
@@ -255,8 +251,7 @@ impl Broadcast {
         committed.unwrap_or_else(|| self.db.last_processed_zxid())
     }
 
-    /// Proposes transactions to all followers (`propose`). An error ends the role: at once, or at
-    /// the end of the counter as soon as everything outstanding is committed, or a second later.
+    /// Proposes transactions to all followers (`propose`). An error ends the role.
     /// Returns the number of proposed transactions. Only these may be logged.
     pub fn propose(&self, entries: &[Arc<TxnLogEntry>]) -> usize {
         let mut proposed = 0;
@@ -306,7 +301,6 @@ impl Broadcast {
         for link in forwarding.iter() {
             link.queue(packets.iter().cloned());
         }
-        let is_handed_over = proposals.is_ready_to_hand_over();
         let followers = Arc::clone(forwarding);
         drop(state);
         followers.iter().for_each(|link| link.flush(self.peer.metrics()));
@@ -318,19 +312,8 @@ impl Broadcast {
             self.proposal_stats.set_last_buffer_size(size);
         }
         self.peer.metrics().proposal_count.add(proposed as i64);
-        match failure {
-            Some(ProposeError::RolledOver) => self.tell(match is_handed_over {
-                true => LeaderEvent::HandOver,
-                false => LeaderEvent::RolledOver,
-            }),
-            Some(
-                error @ (ProposeError::NotNext { .. }
-                | ProposeError::HandedOver(_)
-                | ProposeError::Reconfiguration(_)),
-            ) => {
-                self.tell(LeaderEvent::End(error.to_string()));
-            }
-            None => {}
+        if let Some(error) = failure {
+            self.tell(LeaderEvent::End(error.to_string()));
         }
         proposed
     }
@@ -447,9 +430,6 @@ impl Broadcast {
         self.queue_commits(&state, &mut committed);
         let syncs = state.take_confirmed_syncs();
         state.answer_syncs(syncs, &mut synced);
-        if state.proposals.as_ref().is_some_and(Proposals::is_ready_to_hand_over) {
-            self.tell(LeaderEvent::HandOver);
-        }
         let (followers, observers) = (Arc::clone(&state.forwarding), Arc::clone(&state.observing));
         drop(state);
         for link in followers.iter().chain(observers.iter()).chain(&synced) {

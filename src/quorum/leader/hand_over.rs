@@ -1,39 +1,27 @@
-//! A leader hands over, so that no client notices. [`successor`](crate::zab::successor) chooses.
-//!
-//! ```text
-//! leader                                   learner
-//! holds its clients      PAUSE        →    holds its clients
-//!                        ←       PAUSED    when all that they had in flight is answered
-//! stops proposing, and waits for the commits, and for the successor's last ACK
-//!                        NEXTLEADER   →    follows the successor, or leads
-//! ```
-//!
-//! There is no way back after PAUSE: if the successor fails, another one is named, or the leader
-//! itself. Java's learners get none of these packets. They lose their leader, and find the next one.
+//! Carries out a leader's [hand-over](crate::zab::hand_over).
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crossbeam_channel::bounded;
+use crossbeam_channel::{Receiver, Sender, bounded};
 
 use super::broadcast::LeaderEvent;
-use super::hand_over_steps::{
-    FLUSH_TIMEOUT, STOP_TIMEOUT_MIN, has_answered_all, stop_timeout, wait_until,
-};
+use super::hand_over_steps::{FLUSH_TIMEOUT, Pause, STOP_TIMEOUT_MIN, stop_timeout};
 use super::leader::Leader;
 use super::learner_link::LearnerLink;
 use super::learner_master::LearnerMaster;
 use crate::client_hold;
+use crate::common::sync::change_signal::Subscription;
+use crate::common::time;
 use crate::peer_state::ZabState;
 use crate::proto::ServerId;
+use crate::quorum_peer::Next;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::server::timers::container_manager::ContainerServer;
+use crate::zab::hand_over::{HandOver, HandOverAction, Progress};
 use crate::zab::successor::{Cause, Follower, Refusal, Succession, Successor};
 
-/// The time for each of the two waits. After it, the clients of a slow member lose their connections.
-const STEP_TIMEOUT: Duration = Duration::from_millis(500);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
-const SERVING_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Asks the leading thread to hand over, and waits until this server serves again. Returns the leader.
 pub(super) fn request(leader: &Leader, cause: Cause) -> Result<ServerId, String> {
@@ -52,15 +40,13 @@ pub(super) fn request(leader: &Leader, cause: Cause) -> Result<ServerId, String>
     };
     let epoch = leader.broadcast.last_proposed().epoch();
     let (answer, answers) = bounded(1);
-    leader.broadcast.tell(LeaderEvent::Transfer(cause, answer));
+    leader.broadcast.tell(LeaderEvent::HandOver(cause, answer));
     let begun = answers.recv_timeout(timeout).map_err(|_| "This server no longer leads")?;
     begun.map_err(|refusal| refusal.to_string())?;
-    let deadline = Instant::now() + timeout;
-    while peer.epochs().current_epoch() <= epoch || peer.state().zab_state() != ZabState::Broadcast
-    {
-        if Instant::now() >= deadline || peer.shutdown().wait_for(SERVING_POLL_INTERVAL) {
-            return Err("This server has stopped leading, and has no new leader yet".to_owned());
-        }
+    let serves =
+        || peer.epochs().current_epoch() > epoch && peer.state().zab_state() == ZabState::Broadcast;
+    if !peer.wait_until(timeout, peer.shutdown(), serves) {
+        return Err("This server has stopped leading, and has no new leader yet".to_owned());
     }
     Ok(peer.state().current_vote().id)
 }
@@ -74,69 +60,87 @@ fn hangs(leader: &Leader, sid: ServerId) -> bool {
     };
     let probe = leader.learners.next_link_id();
     link.ask(probe, leader.peer().metrics());
-    !wait_until(PROBE_TIMEOUT, || link.is_closed() || link.sid_probe().answered() >= probe)
+    !leader
+        .peer()
+        .progress()
+        .wait_until(PROBE_TIMEOUT, || link.is_closed() || link.sid_probe().answered() >= probe)
 }
 
-/// Brings the role to the point where it can end with nothing in flight. Unless it is refused, call
-/// [`finish`] next.
-pub(super) fn prepare(
-    leader: &Leader,
-    server: &ZooKeeperServer,
-    cause: Cause,
-) -> Result<Successor, Refusal> {
-    let peer = leader.peer();
-    with_succession(leader, &followers(leader), true, |it| it.choose(cause))?;
-    log::info!("Handing over the leadership: {}", describe(cause));
-    ensure_transaction(leader, server);
-    let are_learners_paused = leader.learners.pause(peer.metrics());
-    let hold_ms = leader.learners.hold_times().hand_over_ms;
-    let is_holding = client_hold::pause(peer, hold_ms, leader.quorum_heard_ms());
-    let is_quiet = || !is_holding || (!peer.server_slot().is_working() && has_answered_all(server));
-    wait_until(STEP_TIMEOUT, || is_quiet() && are_learners_paused());
-    leader.broadcast.stop_proposing();
-    let choose = |followers: &[Follower], may_wait| {
-        let choose = |it: &Succession<'_>| it.choose(cause).unwrap_or(it.without_choice());
-        with_succession(leader, followers, may_wait, choose)
-    };
-    wait_until(STEP_TIMEOUT, || {
-        let followers = followers(leader);
-        let successor = choose(&followers, true);
-        let lags = |it: &Follower| successor == Successor::Named(it.sid) && !it.has_all;
-        leader.broadcast.oldest_outstanding().is_none() && !followers.iter().any(lags)
-    });
-    Ok(choose(&followers(leader), false))
+/// A hand-over that has begun. The leading thread advances it between its other work.
+pub(super) struct RunningHandOver {
+    core: HandOver,
+    pub(super) cause: Cause,
+    pause: Option<Pause>,
+    changes: Subscription,
+    /// Hears when the successor is chosen.
+    pub(super) requester: Option<Sender<Result<(), Refusal>>>,
 }
 
-/// Makes a transaction if the epoch has none. Until then the leader's last zxid is the epoch's start,
-/// and that of its followers an earlier one, so it would count as ahead of any successor.
-fn ensure_transaction(leader: &Leader, server: &ZooKeeperServer) {
-    let has_one = || leader.broadcast.last_proposed().counter() > 0;
-    if !has_one() {
-        // The root cannot be deleted. The result is an error transaction, which changes nothing.
-        server.post_delete_request("/");
-        wait_until(STEP_TIMEOUT, has_one);
+impl RunningHandOver {
+    pub(super) fn begin(leader: &Leader, cause: Cause) -> Result<RunningHandOver, Refusal> {
+        let core = with_progress(leader, false, |progress| HandOver::begin(cause, progress))?;
+        log::info!("Handing over the leadership: {}", describe(cause));
+        let changes = leader.peer().progress().subscribe();
+        Ok(RunningHandOver { core, cause, pause: None, changes, requester: None })
+    }
+
+    /// When to call [`advance`](Self::advance) again: after a message, or at that time.
+    pub(super) fn wakes(&self) -> (&Receiver<()>, Instant) {
+        let left_ms = (self.core.deadline_ms() - time::elapsed_ms()).max(0);
+        (&self.changes.receiver, Instant::now() + Duration::from_millis(left_ms.unsigned_abs()))
+    }
+
+    /// Takes all steps that are possible now. Once it returns the successor, call [`finish`].
+    pub(super) fn advance(
+        &mut self,
+        leader: &Leader,
+        server: &ZooKeeperServer,
+    ) -> Option<Successor> {
+        let peer = leader.peer();
+        loop {
+            let is_paused = self.pause.as_ref().is_some_and(|pause| pause.is_done(peer, server));
+            match with_progress(leader, is_paused, |progress| self.core.advance(progress))? {
+                // The root cannot be deleted, so the result is an error transaction.
+                HandOverAction::MakeTransaction => server.post_delete_request("/"),
+                HandOverAction::Pause => {
+                    let hold_ms = leader.learners.hold_times().hand_over_ms;
+                    let learners = leader.learners.pause(peer.metrics());
+                    let is_holding = client_hold::pause(peer, hold_ms, leader.quorum_heard_ms());
+                    self.pause = Some(Pause { learners, is_holding });
+                }
+                HandOverAction::StopProposing => leader.broadcast.stop_proposing(),
+                HandOverAction::Finish(successor) => {
+                    if let Some(requester) = self.requester.take() {
+                        let _ = requester.send(Ok(())); // Perhaps nobody waits any more.
+                    }
+                    return Some(successor);
+                }
+            }
+        }
     }
 }
 
-/// Tells the learners of the successor, and ends their connections. Returns why the role ends.
-pub(super) fn finish(leader: &Leader, server: &ZooKeeperServer, successor: Successor) -> String {
+/// Tells the learners of the successor, and ends their connections. Returns why the role ends, and
+/// what follows.
+pub(super) fn finish(
+    leader: &Leader,
+    server: &ZooKeeperServer,
+    successor: Successor,
+) -> (String, Next) {
     let (peer, last) = (leader.peer(), leader.broadcast.last_proposed());
-    let why = match successor {
-        Successor::Named(next) => {
-            peer.designate_leader(next, last);
-            leader.learners.name_leader(next, last, peer.metrics());
-            format!("server {next} takes over")
+    let end = match successor {
+        Successor::Named(sid) => {
+            let next = peer.designate_leader(sid, last);
+            leader.learners.name_leader(sid, last, peer);
+            (format!("server {sid} takes over"), next)
         }
-        Successor::Elected => {
-            peer.yield_in_next_election();
-            "an election finds the next leader".to_owned()
-        }
+        Successor::Elected => ("an election finds the next leader".to_owned(), Next::Yield),
     };
     release_learners(leader, FLUSH_TIMEOUT);
     if !peer.server_slot().is_holding() {
         server.await_replies(leader.broadcast.last_committed(), FLUSH_TIMEOUT);
     }
-    why
+    end
 }
 
 /// Sends the last packets to the learners before they lose their leader.
@@ -145,23 +149,29 @@ pub(super) fn release_learners(leader: &Leader, timeout: Duration) {
     client_hold::pause(leader.peer(), hold_ms, leader.quorum_heard_ms());
     let learners = leader.learners.all();
     learners.iter().for_each(|link| link.close_after_flush());
-    wait_until(timeout, || learners.iter().all(|link| link.is_closed()));
+    leader.peer().progress().wait_until(timeout, || learners.iter().all(|link| link.is_closed()));
 }
 
-fn with_succession<T>(
+fn with_progress<T>(
     leader: &Leader,
-    followers: &[Follower],
-    may_wait: bool,
-    decide: impl FnOnce(&Succession<'_>) -> T,
+    is_paused: bool,
+    decide: impl FnOnce(&Progress<'_>) -> T,
 ) -> T {
+    // Read first: a reconfiguration that commits meanwhile must not be missing from the membership.
+    let has_outstanding = leader.broadcast.oldest_outstanding().is_some();
     let (peer, membership) = (leader.peer(), leader.peer().membership());
-    let my_priority = peer.settings().maintenance.leader_priority;
-    decide(&Succession {
-        my_id: peer.my_id(),
-        my_priority,
-        quorum: membership.quorum(),
-        followers,
-        may_wait,
+    decide(&Progress {
+        now_ms: time::elapsed_ms(),
+        succession: Succession {
+            my_id: peer.my_id(),
+            my_priority: peer.settings().maintenance.leader_priority,
+            quorum: membership.quorum(),
+            followers: &followers(leader),
+            may_wait: true,
+        },
+        has_transaction: leader.broadcast.last_proposed().counter() > 0,
+        is_paused,
+        has_outstanding,
     })
 }
 

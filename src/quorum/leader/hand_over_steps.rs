@@ -1,7 +1,7 @@
 //! The steps of a hand-over that a leader takes with its learners, and a follower with its observers.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::learner_link::LearnerLink;
 use super::learners::Learners;
@@ -11,9 +11,6 @@ use crate::packet_stream::PacketType;
 use crate::proto::{ServerId, Zxid};
 use crate::quorum_peer::QuorumPeer;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
-
-/// Writes wait during a hand-over, so each of its steps is noticed soon.
-const POLL_INTERVAL: Duration = Duration::from_micros(200);
 
 /// The time for the last packets to leave. Only a learner that hangs has more than a few.
 pub(super) const FLUSH_TIMEOUT: Duration = Duration::from_millis(100);
@@ -27,38 +24,49 @@ pub(super) fn stop_timeout(peer: &QuorumPeer) -> Duration {
     Duration::from_millis(drain_ms.into()).max(STOP_TIMEOUT_MIN)
 }
 
-/// Polls until `is_done`, or for `timeout`. Returns whether it was done.
-pub(crate) fn wait_until(timeout: Duration, mut is_done: impl FnMut() -> bool) -> bool {
-    let deadline = Instant::now() + timeout;
-    while !is_done() {
-        if Instant::now() >= deadline {
-            return false;
-        }
-        std::thread::sleep(POLL_INTERVAL);
+/// The learners that were sent PAUSE.
+#[derive(Default)]
+pub(crate) struct PausingLearners(Vec<Arc<LearnerLink>>);
+
+impl PausingLearners {
+    /// Whether all have answered PAUSED, or are gone.
+    pub(crate) fn are_paused(&self) -> bool {
+        self.0.iter().all(|link| link.is_closed() || link.hand_over().lock().is_paused)
     }
-    true
 }
 
-/// Whether a paused server has answered all requests that it has taken from its clients.
-pub(crate) fn has_answered_all(server: &ZooKeeperServer) -> bool {
-    server.intake().admission().in_process() == 0 && server.role().pending_revalidations() == 0
+/// A member that has stopped taking requests, and has told its learners to do so.
+pub(crate) struct Pause {
+    pub(crate) learners: PausingLearners,
+    /// Whether it holds its own clients. If not, they lose their connections, and nothing waits for them.
+    pub(crate) is_holding: bool,
+}
+
+impl Pause {
+    /// Whether all requests that it and its learners have taken are answered.
+    pub(crate) fn is_done(&self, peer: &QuorumPeer, server: &ZooKeeperServer) -> bool {
+        let is_idle = || {
+            !peer.server_slot().is_working()
+                && server.intake().admission().in_process() == 0
+                && server.role().pending_revalidations() == 0
+        };
+        (!self.is_holding || is_idle()) && self.learners.are_paused()
+    }
 }
 
 impl Learners {
-    /// Asks those learners to hold their clients that know how. Returns whether all have answered, or
-    /// have gone.
-    pub(crate) fn pause(&self, metrics: &ServerMetrics) -> impl Fn() -> bool + Send + use<> {
-        let asked = self.send_to_ours(PacketType::Pause, Zxid::NONE, None, metrics);
-        move || asked.iter().all(|link| link.is_closed() || link.hand_over().lock().is_paused)
+    /// Asks those learners to hold their clients that know how.
+    pub(crate) fn pause(&self, metrics: &ServerMetrics) -> PausingLearners {
+        PausingLearners(self.send_to_ours(PacketType::Pause, Zxid::NONE, None, metrics))
     }
 
     /// Tells them who leads next, and waits until they have left. `last` is the last proposal.
-    pub(crate) fn name_leader(&self, next: ServerId, last: Zxid, metrics: &ServerMetrics) {
+    pub(crate) fn name_leader(&self, next: ServerId, last: Zxid, peer: &QuorumPeer) {
         let next = next.0.to_be_bytes();
-        let mut told = self.send_to_ours(PacketType::NextLeader, last, Some(&next), metrics);
+        let mut told = self.send_to_ours(PacketType::NextLeader, last, Some(&next), peer.metrics());
         told.retain(|link| link.hand_over().lock().is_paused);
         // Closing a socket with a late ACK in it resets the connection, and may drop this packet.
-        wait_until(FLUSH_TIMEOUT, || told.iter().all(|link| link.is_closed()));
+        peer.progress().wait_until(FLUSH_TIMEOUT, || told.iter().all(|link| link.is_closed()));
     }
 
     fn send_to_ours(

@@ -190,14 +190,19 @@ impl Leader {
         self.has_heard_quorum(&followers, time::elapsed_ms() + -within_ms)
     }
 
-    /// When a quorum was last heard. Call it regularly, because followers that have gone are forgotten.
+    /// When a quorum was last heard.
     pub fn quorum_heard_ms(&self) -> ElapsedMs {
+        self.note_quorum_heard();
+        ElapsedMs(self.quorum_heard_ms.load(Ordering::Relaxed))
+    }
+
+    /// Records that time. Call it regularly, because followers that have gone are forgotten.
+    pub fn note_quorum_heard(&self) {
         let followers = self.broadcast.forwarding_followers();
         let times = followers.iter().map(|link| link.last_heard_ms()).chain([time::elapsed_ms()]);
         if let Some(heard_ms) = times.filter(|ms| self.has_heard_quorum(&followers, *ms)).max() {
             self.quorum_heard_ms.fetch_max(heard_ms.0, Ordering::Relaxed);
         }
-        ElapsedMs(self.quorum_heard_ms.load(Ordering::Relaxed))
     }
 
     fn has_heard_quorum(&self, followers: &[Arc<LearnerLink>], since_ms: ElapsedMs) -> bool {

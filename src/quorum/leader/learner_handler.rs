@@ -25,7 +25,7 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::hand_over_steps::{stop_timeout, wait_until};
+use super::hand_over_steps::stop_timeout;
 use super::learner_link::LearnerLink;
 use super::learner_master::{LearnerError, LearnerMaster, malformed};
 use super::learner_sync_throttler::SyncSlot;
@@ -73,6 +73,7 @@ impl Drop for LearnerHandler {
         self.link.close();
         self.master.peer().metrics().socket_closing_time.add(time::elapsed_ms() - started_ms);
         self.master.remove_learner_handler(&self.link);
+        self.master.peer().progress().notify();
         drop(self.sender.take());
     }
 }
@@ -170,7 +171,7 @@ impl LearnerHandler {
         let is_stopping = self.link.hand_over().lock().is_stopping;
         if is_stopping {
             let may_go = || self.link.is_closed() || self.master.has_staying_quorum();
-            wait_until(stop_timeout(self.master.peer()), may_go);
+            self.master.peer().progress().wait_until(stop_timeout(self.master.peer()), may_go);
         }
     }
 
@@ -351,9 +352,12 @@ impl LearnerHandler {
     }
 
     fn start_sending_packets(&mut self) -> io::Result<()> {
-        let (link, metrics) = (Arc::clone(&self.link), Arc::clone(self.master.peer().metrics()));
+        let (link, peer) = (Arc::clone(&self.link), Arc::clone(self.master.peer()));
         let name = format!("Sender-{}", self.link.remote());
-        let body = move || link.send_packets(&metrics);
+        let body = move || {
+            link.send_packets(peer.metrics());
+            peer.progress().notify();
+        };
         self.sender = Some(thread::spawn(name, thread::STACK_BYTES, body)?);
         Ok(())
     }
@@ -453,6 +457,7 @@ impl LearnerHandler {
                 taken.requests.shrink_to(KEEP_BYTES_MAX);
             }
             taken.request_count = 0;
+            self.master.peer().progress().notify();
             let count = reader.read_arrived(|packet| self.take(packet, &mut taken))?;
             let limit = self.master.peer().live_settings().sync_limit.int();
             let deadline = self.master.current_tick().saturating_add(limit);

@@ -11,6 +11,7 @@ mod hand_over;
 mod hand_over_state;
 pub(super) mod hand_over_steps;
 mod lead;
+mod lead_loop;
 #[expect(clippy::module_inception, reason = "the file is named for Java's class")]
 mod leader;
 mod leader_zookeeper_server;

@@ -178,7 +178,7 @@ impl Leading {
 
     /// Waits for the end of the role.
     fn end(mut self) -> QuorumDatabase {
-        self.thread.take().unwrap().join().unwrap().unwrap()
+        self.thread.take().unwrap().join().unwrap().unwrap().0
     }
 }
 
@@ -780,32 +780,18 @@ fn impostors_do_not_disturb_the_synchronisation_of_a_follower() {
 }
 
 #[test]
-fn the_end_of_the_counter_is_a_hand_over() {
-    let leading = Leading::start(&[], "testingonly.initialZxid=4294967292");
+fn the_end_of_the_counter_ends_the_role_with_all_proposals_logged() {
+    let mut leading = Leading::start(&[], "testingonly.initialZxid=4294967292");
     let mut follower = leading.synced(1, 0, 0);
-    for n in 0..3 {
-        follower.create_session(SESSION + n);
-    }
+    (0..2).for_each(|n| follower.create_session(SESSION + n));
     follower.expect_zxids(PacketType::Proposal, &[0x1_ffff_fffd, 0x1_ffff_fffe]);
-    follower.send(PacketType::Ack, 0x1_ffff_fffd, None);
-    follower.send(PacketType::Ack, 0x1_ffff_fffe, None);
-    follower.expect_zxids(PacketType::Commit, &[0x1_ffff_fffd, 0x1_ffff_fffe]);
-    follower.expect_end();
-    assert_eq!(leading.end().last_logged_zxid(), Zxid(0x1_ffff_fffe));
-}
-
-#[test]
-fn followers_that_acknowledge_nothing_hardly_delay_the_end_of_the_counter() {
-    let leading = Leading::start(&[], "testingonly.initialZxid=4294967293");
-    let mut follower = leading.synced(1, 0, 0);
-    follower.create_session(SESSION);
-    follower.expect_zxids(PacketType::Proposal, &[0x1_ffff_fffe]);
     follower.pings = 0;
-    follower.create_session(SESSION + 1);
+    follower.create_session(SESSION + 2);
     follower.expect_end();
     // After `syncLimit` it would be a hundred.
     assert!(follower.pings < 40, "{} pings", follower.pings);
-    leading.end();
+    let (mut database, _) = leading.thread.take().unwrap().join().unwrap().unwrap();
+    assert_eq!(database.fast_forward().unwrap(), Zxid(0x1_ffff_fffe));
 }
 
 #[test]

@@ -10,7 +10,7 @@ use crate::client_hold;
 use crate::common::thread::{self, StoppableThread};
 use crate::common::time;
 use crate::jute::{Input, JuteError};
-use crate::leader::hand_over_steps::{has_answered_all, wait_until};
+use crate::leader::hand_over_steps::Pause;
 use crate::packet_stream::PacketType;
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{ServerId, Zxid};
@@ -65,15 +65,13 @@ pub(super) fn pause(
     link: &Arc<LeaderLink>,
     times: HoldTimes,
 ) -> io::Result<StoppableThread> {
-    let are_observers_paused = observers.map(|master| master.learners.pause(peer.metrics()));
+    let learners = observers.map_or_else(Default::default, |it| it.learners.pause(peer.metrics()));
     let is_holding = client_hold::pause(peer, times.hand_over_ms, time::elapsed_ms());
-    let (slot, server, link) =
-        (Arc::clone(peer.server_slot()), Arc::clone(server), Arc::clone(link));
+    let pause = Pause { learners, is_holding };
+    let (peer, server, link) = (Arc::clone(peer), Arc::clone(server), Arc::clone(link));
     StoppableThread::spawn("HandOver", thread::STACK_BYTES, move |stop| {
-        let is_quiet = || !is_holding || (!slot.is_working() && has_answered_all(&server));
-        let is_done = || is_quiet() && are_observers_paused.as_ref().is_none_or(|are| are());
-        wait_until(PAUSE_TIMEOUT, || stop.is_stopped() || is_done());
-        let is_stopping = [u8::from(slot.is_stopping())];
+        peer.wait_until(PAUSE_TIMEOUT, stop, || pause.is_done(&peer, &server));
+        let is_stopping = [u8::from(peer.server_slot().is_stopping())];
         link.send(&[PacketType::Paused.packet(Zxid::NONE, Some(is_stopping.into()))]);
         if !stop.wait_for(NEXT_LEADER_TIMEOUT) {
             log::warn!("Leaving the leader, which has begun a hand-over and does not end it");

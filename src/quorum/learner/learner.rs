@@ -38,7 +38,7 @@ use crate::persistence::PersistenceError;
 use crate::proto::quorum::LearnerInfo;
 use crate::proto::{Epoch, ServerId, TxnLogEntry, Zxid};
 use crate::quorum_database::{DatabaseError, QuorumDatabase};
-use crate::quorum_peer::QuorumPeer;
+use crate::quorum_peer::{Next, QuorumPeer};
 use crate::quorum_peer_thread::{RoleResult, restored_alone};
 use crate::server::answer::audit_helper::add_deleted_ephemerals;
 use crate::server::audit::AuditLines;
@@ -143,6 +143,7 @@ pub(super) fn learn(
         heard_ms: time::elapsed_ms(),
         hold_times: None,
         new_role_at: None,
+        next: Next::Elect,
         notes: RateLogger::default(),
     };
     let outcome = learner.run(master);
@@ -150,7 +151,7 @@ pub(super) fn learn(
         let what = if kind == LearnerKind::Follower { "following" } else { "observing" };
         log::warn!("Exception when {what} the leader: {error}");
     }
-    let ended = learner.end();
+    let (next, ended) = (learner.next, learner.end());
     match outcome {
         Err(FollowError::Disk(error)) => Err(error.into()),
         // A quorum has connected to this leader, and none of its members was restored.
@@ -159,7 +160,7 @@ pub(super) fn learn(
         {
             Err(restored_alone(peer))
         }
-        _ => Ok(ended?),
+        _ => Ok((ended?, next)),
     }
 }
 
@@ -181,6 +182,8 @@ struct Learner<'a> {
     hold_times: Option<HoldTimes>,
     /// The reconfiguration that ends this role.
     new_role_at: Option<Zxid>,
+    /// It stays decided if the role then ends with an error.
+    next: Next,
     /// Limits log lines about ignored packets, which may be many.
     notes: RateLogger,
 }
@@ -273,7 +276,7 @@ impl Learner<'_> {
                         return Err(FollowError::NoLeader);
                     }
                     self.server()?.name_leader(next, last);
-                    self.peer.designate_leader(next, last);
+                    self.next = self.peer.designate_leader(next, last);
                     return Ok(());
                 }
                 Some(HandOverPacket::HoldTimes(times)) => {
@@ -319,10 +322,10 @@ impl Learner<'_> {
         };
         let vote = self.peer.state().current_vote();
         let current_epoch = self.peer.epochs().current_epoch();
-        let leader = match vote.peer_epoch {
-            // A reconfiguration has designated it. It has everything that was committed.
-            Epoch(-1) => StateSummary { current_epoch, last_zxid: last_logged_zxid },
-            epoch => StateSummary { current_epoch: epoch, last_zxid: vote.zxid },
+        let leader = match vote.is_designated() {
+            // It has everything that was committed.
+            true => StateSummary { current_epoch, last_zxid: last_logged_zxid },
+            false => StateSummary { current_epoch: vote.peer_epoch, last_zxid: vote.zxid },
         };
         LearnerStart {
             kind: self.kind,
@@ -351,8 +354,8 @@ impl Learner<'_> {
             retry_delay: Duration::from_millis(u64::from(delay_ms.unsigned_abs())),
             nodelay: settings.learner.nodelay,
         };
-        let timeout = match (self.kind, peer.state().current_vote().peer_epoch) {
-            (LearnerKind::Follower, Epoch(-1)) => connect.timeout.min(DESIGNATED_LEADER_TIMEOUT),
+        let timeout = match (self.kind, peer.state().current_vote().is_designated()) {
+            (LearnerKind::Follower, true) => connect.timeout.min(DESIGNATED_LEADER_TIMEOUT),
             _ => connect.timeout,
         };
         let dial = ConnectSettings { timeout, ..connect };
@@ -615,9 +618,9 @@ impl Learner<'_> {
         }
         let Some(activated) = activated else { return Ok(()) };
         if let (Some(leader), Some(zxid)) = (designated_leader, zxid)
-            && self.peer.has_new_role(&activated, leader, zxid)
+            && let Some(next) = self.peer.after_reconfig(&activated, leader, zxid)
         {
-            self.new_role_at = Some(zxid);
+            (self.new_role_at, self.next) = (Some(zxid), next);
         } else if self.is_serving() {
             // A client that asked for another port finds it when it has its answer.
             reconfiguration.rebind_ports();

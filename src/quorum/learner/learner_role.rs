@@ -11,7 +11,6 @@ use super::observer_master::ObserverMaster;
 use super::proposed_paths::ProposedPaths;
 use crate::common::net::net_utils::HostPort;
 use crate::common::thread::ServerListener;
-use crate::leader::hand_over_steps::wait_until;
 use crate::leader::out_packet::OutPacket;
 use crate::metrics::{Gauges, MetricValue};
 use crate::proto::{Code, ServerId, SessionId, Zxid};
@@ -85,6 +84,7 @@ impl LearnerRole {
             Some(Requester::Superseded) => {}
             None => crate::client_line!(Warn, "Missing session {id} for validation"),
         }
+        self.peer.progress().notify();
     }
 }
 
@@ -163,7 +163,8 @@ impl ServerRole for LearnerRole {
 
     fn prepare_stop(&self) {
         if let Some(master) = &self.observer_master {
-            wait_until(PAUSE_TIMEOUT, master.learners.pause(self.peer.metrics()));
+            let observers = master.learners.pause(self.peer.metrics());
+            self.peer.progress().wait_until(PAUSE_TIMEOUT, || observers.are_paused());
         }
     }
 

@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::TcpListener;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use std::{io, mem};
 
 use super::leader_queries::{LeaderQueries, LeaderStep};
@@ -225,10 +225,8 @@ impl ObserverMaster {
         self.has_committed.notify_all();
         let learners = self.learners.all();
         learners.iter().for_each(|link| link.close_after_flush());
-        let deadline = Instant::now() + LAST_COMMITS_TIMEOUT;
-        while Instant::now() < deadline && learners.iter().any(|link| !link.is_closed()) {
-            std::thread::park_timeout(Duration::from_millis(1));
-        }
+        let are_closed = || learners.iter().all(|link| link.is_closed());
+        self.peer.progress().wait_until(LAST_COMMITS_TIMEOUT, are_closed);
     }
 }
 

@@ -70,6 +70,7 @@ pub enum DivergenceAction {
 pub struct DivergenceState {
     wants_snapshot: bool,
     abstentions: u32,
+    has_abstained: bool,
     /// Whether the last leader lacked some of this server's history.
     was_ahead_of_leader: bool,
     repaired_ms: Option<ElapsedMs>,
@@ -157,9 +158,14 @@ impl DivergenceState {
 
     /// Like [`is_candidate`](Self::is_candidate). Call it exactly once before each election.
     pub fn stands_for_election(&mut self) -> bool {
-        let is_candidate = self.is_candidate();
+        self.has_abstained = !self.is_candidate();
         self.abstentions = self.abstentions.saturating_sub(1);
-        is_candidate
+        !self.has_abstained
+    }
+
+    /// Whether it did not stand in the last election.
+    pub fn has_abstained(&self) -> bool {
+        self.has_abstained
     }
 }
 

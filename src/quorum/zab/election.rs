@@ -86,6 +86,8 @@ pub struct OwnHistory {
     /// Whether it has led or followed a serving quorum since it started, so that this election is a
     /// fail-over.
     pub has_served: bool,
+    /// Whether servers with the same history should win against this one.
+    pub yields: bool,
 }
 
 /// Another server's vote, with its state at that time.
@@ -229,6 +231,7 @@ impl ElectionCore {
                 last_logged_zxid: Zxid::NONE,
                 current_epoch: Epoch(i64::MIN),
                 has_served: false,
+                yields: false,
             },
             clock: 0,
             proposal: NO_CANDIDATE,
@@ -249,11 +252,6 @@ impl ElectionCore {
     pub const fn like_java(mut self) -> Self {
         self.is_java = true;
         self
-    }
-
-    /// Sets whether this server yields in the election that starts next.
-    pub const fn set_yielding(&mut self, yields: bool) {
-        self.yield_timeouts = if yields { YIELD_TIMEOUTS } else { 0 };
     }
 
     /// The number of the round (Java: `getLogicalClock`).
@@ -314,9 +312,8 @@ impl ElectionCore {
         self.out_of_election.clear();
         self.agreeing.clear();
         self.lost.clear();
-        if view.has_quorum(&BTreeSet::from([self.my_id])) {
-            self.yield_timeouts = 0; // There may be nobody else.
-        }
+        let may_be_alone = view.has_quorum(&BTreeSet::from([self.my_id]));
+        self.yield_timeouts = if history.yields && !may_be_alone { YIELD_TIMEOUTS } else { 0 };
         self.proposal = self.own_candidate(view);
         self.broadcast(view, actions);
         self.count_votes(view, actions);

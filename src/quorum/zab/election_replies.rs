@@ -4,7 +4,7 @@
 use super::election::Notification;
 use super::membership::Membership;
 use super::vote::{Candidate, ServerState, Vote, supersedes};
-use crate::proto::{Epoch, ServerId, Zxid};
+use crate::proto::{ServerId, Zxid};
 use crate::verifier::QuorumVerifier;
 
 /// This server's state when a notification arrives.
@@ -93,8 +93,7 @@ pub fn react(
         knows_better: vote.election_epoch >= round
             && membership.is_voter(vote.id)
             && vote.zxid != Zxid::NONE
-            // A reconfiguration has chosen this leader, so the vote does not have its history.
-            && own.current_vote.peer_epoch != Epoch(-1)
+            && !own.current_vote.is_designated()
             && supersedes(
                 membership.weighing(vote.id),
                 &vote.candidate(),
@@ -116,6 +115,7 @@ pub fn react(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::proto::Epoch;
     use crate::verifier::VerifierOptions;
 
     fn config(version: i64) -> QuorumVerifier {
@@ -195,7 +195,7 @@ mod tests {
 
     #[test]
     fn a_leader_that_a_reconfiguration_has_chosen_knows_no_better_one() {
-        let designated = Vote::looking(ServerId(1), Zxid(5), -1, Epoch(-1));
+        let designated = Vote::designated(ServerId(1), Zxid(5));
         let own = OwnElectionState { current_vote: designated, ..own_state(ServerState::Leading) };
         let membership = Membership::new(ServerId(1), config(0));
         let vote = Vote::looking(ServerId(3), Zxid(9), 4, Epoch(2));

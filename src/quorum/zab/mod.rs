@@ -11,6 +11,7 @@ pub mod divergence;
 pub mod election;
 pub mod election_replies;
 pub mod epoch;
+pub mod hand_over;
 pub mod history_cut;
 pub mod hold_times;
 mod joint;

@@ -10,8 +10,6 @@
 //!   proposes the error of an undecodable request with a zxid that is in use, and the quorum hangs.
 //! - When the oldest proposal commits, later ones that already have a quorum commit too. Java waits
 //!   for one more acknowledgement of each.
-//! - At the end of the counter the leader proposes nothing more, but commits the outstanding
-//!   proposals before it hands over, if that takes no more than a second. Java drops them at once.
 //! - Proposals after a reconfiguration need the old quorum, too. But old members may leave as soon
 //!   as the reconfiguration is committed, and Java would then wait for them for ever. Here such a
 //!   proposal also commits when a later one, made after that, has its quorum in the new
@@ -71,7 +69,7 @@ pub enum Forward {
 /// The reason why a transaction is not proposed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// The epoch's zxids are used up. Hand over when nothing is outstanding (ZOOKEEPER-1277).
+    /// The epoch's zxids are used up. The role must end (ZOOKEEPER-1277).
     #[error(
         "zxid lower 32 bits have rolled over, forcing re-election, and therefore new epoch start"
     )]
@@ -156,7 +154,6 @@ pub struct Proposals<S> {
     pending_syncs: BTreeMap<Zxid, Vec<S>>,
     /// Only acknowledgements over the connections of these count.
     ack_connections: AckConnections,
-    has_rolled_over: bool,
     my_id: ServerId,
     /// The leader's own addresses for learners.
     addresses: MultipleAddresses,
@@ -180,7 +177,6 @@ impl<S> Proposals<S> {
             to_be_applied: VecDeque::new(),
             pending_syncs: BTreeMap::new(),
             ack_connections: AckConnections::default(),
-            has_rolled_over: false,
             my_id: ServerId::NONE,
             addresses: MultipleAddresses::default(),
             reconfig_rule: None,
@@ -231,12 +227,6 @@ impl<S> Proposals<S> {
         self.pending_syncs.len()
     }
 
-    /// Whether the counter is used up and all proposals are committed, so that the leader can hand
-    /// over now.
-    pub fn is_ready_to_hand_over(&self) -> bool {
-        self.has_rolled_over && self.outstanding.is_empty()
-    }
-
     /// Whether the oldest proposal needs members of a configuration that is no longer in effect. If
     /// these have left and nobody proposes anything else, it never commits, and this leader has to
     /// start a new epoch.
@@ -256,8 +246,7 @@ impl<S> Proposals<S> {
         if let Some(leader) = self.handed_over_to {
             return Err(ProposeError::HandedOver(leader));
         }
-        if self.has_rolled_over || zxid.counter() == COUNTER_END {
-            self.has_rolled_over = true;
+        if self.last_proposed.counter() + 1 >= COUNTER_END {
             return Err(ProposeError::RolledOver);
         }
         let last = self.last_proposed;
@@ -692,17 +681,15 @@ mod tests {
     }
 
     #[test]
-    fn the_counters_end_is_handed_over_without_losing_what_is_outstanding() {
+    fn nothing_is_proposed_at_the_counters_end() {
         let mut core = following(Zxid(0x5_ffff_fffd), 1);
         for zxid in [0x5_ffff_ffff, 0x6_0000_0000] {
             assert_eq!(core.propose(entry(zxid), &rule()), Err(ProposeError::RolledOver));
         }
-        assert!(core.has_rolled_over && !core.is_ready_to_hand_over());
         let mut actions = Vec::new();
         core.ack(from(1), Zxid(0x5_ffff_fffe), Nothing, &mut actions);
         core.ack(from(2), Zxid(0x5_ffff_fffe), Nothing, &mut actions);
         assert_eq!(actions.len(), 1);
-        assert!(core.is_ready_to_hand_over());
     }
 
     #[test]

@@ -84,6 +84,19 @@ impl Vote {
         Self { version: 0, id, zxid, election_epoch, peer_epoch, state: ServerState::Looking }
     }
 
+    /// The vote for a leader that a hand-over or a reconfiguration has named, and that has all up to
+    /// `zxid`. As in Java, round and epoch are -1 until the synchronisation tells the epoch.
+    #[must_use]
+    pub const fn designated(id: ServerId, zxid: Zxid) -> Self {
+        Self::looking(id, zxid, -1, Epoch(-1))
+    }
+
+    /// Whether it is such a vote, and so no election has compared the leader's history with others.
+    #[must_use]
+    pub fn is_designated(&self) -> bool {
+        self.peer_epoch == Epoch(-1)
+    }
+
     /// The same vote with the epoch that the leader has started. All servers switch to it after the
     /// synchronisation, so that a late server finds that they agree (Java:
     /// `QuorumPeer.updateElectionVote`, ZOOKEEPER-1732).

@@ -114,7 +114,7 @@ impl Batch<'_> {
         }
         drop(sink);
         answering.end(server);
-        server.intake().admission().release_capacity(finished);
+        server.intake().release_capacity(finished);
         let mismatches = tree.digest_mismatches() - mismatches;
         let applied_ns = time::elapsed_ns();
         // After the last request the lock is free long enough anyway.

@@ -22,6 +22,7 @@ use super::selector_thread::SelectorHandle;
 use crate::audit::ZkAuditProvider;
 use crate::common::config::{ListenerSettings, ServerConfig};
 use crate::common::log::rate_logger::RateLogger;
+use crate::common::sync::change_signal::ChangeSignal;
 use crate::common::sync::{Condvar, Mutex, Rank};
 use crate::common::thread::{self, StoppableThread};
 use crate::live_settings::LiveSettings;
@@ -56,6 +57,7 @@ pub struct ServerSlot {
     hold_timer: Mutex<Option<StoppableThread>>,
     /// See [`ServerSlot::refuse_new_clients`].
     is_stopping: AtomicBool,
+    progress: ChangeSignal,
 }
 
 #[derive(Default)]
@@ -109,15 +111,17 @@ struct CountedHandler {
     is_paused: AtomicBool,
     /// The number of threads that are passing packets to the handler.
     working: CachePadded<AtomicUsize>,
+    progress: ChangeSignal,
 }
 
 impl CountedHandler {
-    fn new(handler: Arc<dyn CnxnHandler>) -> Arc<CountedHandler> {
+    fn new(handler: Arc<dyn CnxnHandler>, progress: &ChangeSignal) -> Arc<CountedHandler> {
         Arc::new(CountedHandler {
             handler,
             cnxns: AtomicUsize::new(0),
             is_paused: AtomicBool::new(false),
             working: CachePadded::default(),
+            progress: progress.clone(),
         })
     }
 
@@ -137,7 +141,7 @@ impl ServerSlot {
         no_role: Arc<dyn CnxnHandler>,
         sasl: Option<ClientAuthentication>,
     ) -> Arc<ServerSlot> {
-        let replies = ReplyLimits::new(&config.packets);
+        let (replies, progress) = (ReplyLimits::new(&config.packets), ChangeSignal::default());
         Arc::new(ServerSlot {
             ports: Arc::new(ClientPortNumbers::new(&config.listeners)),
             tls: OnceLock::new(),
@@ -148,11 +152,12 @@ impl ServerSlot {
             sasl: sasl.map(Arc::new),
             cnxns: Arc::new(CnxnTable::new(replies, selectors)),
             accept_errors: RateLogger::default(),
-            no_role: CountedHandler::new(no_role),
+            no_role: CountedHandler::new(no_role, &progress),
             state: Mutex::new(Rank::Leaf, State::default()),
             hold_has_ended: Condvar::new(),
             hold_timer: Mutex::new(Rank::Leaf, None),
             is_stopping: AtomicBool::new(false),
+            progress,
         })
     }
 
@@ -246,7 +251,7 @@ impl ServerSlot {
     /// Makes `server` serve all new connections (`setZooKeeperServer`), and the held ones. Others
     /// keep their server.
     pub fn set_server(&self, server: Arc<impl CnxnHandler + 'static>) {
-        let earlier = self.state.lock().server.replace(CountedHandler::new(server));
+        let earlier = self.state.lock().server.replace(CountedHandler::new(server, &self.progress));
         drop(earlier);
         self.end_hold();
     }
@@ -277,6 +282,12 @@ impl ServerSlot {
                 self.end_hold();
             }
         }
+    }
+
+    /// Signalled by all that the end of a role waits for: the last request of a paused server, and in
+    /// an ensemble the packets and the ends of its learners, and its own change of phase.
+    pub fn progress(&self) -> &ChangeSignal {
+        &self.progress
     }
 
     /// Whether a thread is still passing packets to the server.
@@ -382,7 +393,7 @@ impl Serving {
     /// for a client.
     pub(super) fn work(&self) -> Option<Working<'_>> {
         self.0.working.fetch_add(1, Ordering::SeqCst);
-        Some(Working(&self.0.working)).filter(|_| !self.is_paused())
+        Some(Working(&self.0)).filter(|_| !self.is_paused())
     }
 
     /// Whether both are claims on one server.
@@ -406,10 +417,12 @@ impl Drop for Serving {
 }
 
 /// See [`Serving::work`].
-pub(super) struct Working<'a>(&'a AtomicUsize);
+pub(super) struct Working<'a>(&'a CountedHandler);
 
 impl Drop for Working<'_> {
     fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::SeqCst);
+        if self.0.working.fetch_sub(1, Ordering::SeqCst) == 1 && self.0.is_paused() {
+            self.0.progress.notify();
+        }
     }
 }

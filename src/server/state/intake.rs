@@ -9,6 +9,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwapOption;
 
 use crate::cnxn::server_cnxn::ServerCnxn;
+use crate::common::sync::change_signal::ChangeSignal;
 use crate::common::sync::linked_blocking_queue::Sender;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
@@ -27,14 +28,21 @@ pub struct Intake {
     first_processor: ArcSwapOption<Sender<Box<Request>>>,
     /// The requests that still waited for the leader when the chain ended.
     unanswered: Mutex<Vec<Request>>,
+    /// Signalled when the chain has become empty.
+    progress: ChangeSignal,
 }
 
 impl Intake {
     /// Starts closed.
-    pub fn new(admission: Admission, metrics: Arc<ServerMetrics>, is_prep_first: bool) -> Intake {
+    pub fn new(
+        admission: Admission,
+        metrics: Arc<ServerMetrics>,
+        is_prep_first: bool,
+        progress: ChangeSignal,
+    ) -> Intake {
         let first_processor = ArcSwapOption::empty();
         let unanswered = Mutex::new(Rank::Leaf, Vec::new());
-        Intake { admission, metrics, is_prep_first, first_processor, unanswered }
+        Intake { admission, metrics, is_prep_first, first_processor, unanswered, progress }
     }
 
     /// The limits on the chain.
@@ -116,7 +124,15 @@ impl Intake {
     pub fn request_finished(&self, request: &Request) {
         let mut finished = Finished::default();
         self.finish_one(request, &mut finished);
+        self.release_capacity(finished);
+    }
+
+    /// See [`Admission::release_capacity`].
+    pub fn release_capacity(&self, finished: Finished) {
         self.admission.release_capacity(finished);
+        if self.admission.in_process() == 0 {
+            self.progress.notify();
+        }
     }
 
     /// Called at the end of the chain with each request that has no answer, in its session's order.
@@ -131,7 +147,7 @@ impl Intake {
     }
 
     /// As [`request_finished`](Self::request_finished). The caller passes `finished` to
-    /// [`Admission::release_capacity`] before it sends the replies.
+    /// [`release_capacity`](Self::release_capacity) before it sends the replies.
     pub fn finish_one(&self, request: &Request, finished: &mut Finished) {
         if let Some(session) = &request.session {
             session.request_finished();

@@ -191,7 +191,12 @@ impl ZooKeeperServer {
                 time::elapsed_ms(),
                 time::wall_ms().0,
             ),
-            intake: Intake::new(admission, Arc::clone(&metrics), !forwards_writes),
+            intake: Intake::new(
+                admission,
+                Arc::clone(&metrics),
+                !forwards_writes,
+                parts.slot.progress().clone(),
+            ),
             metrics,
             outstanding_changes: Mutex::new(
                 Rank::OutstandingChanges,

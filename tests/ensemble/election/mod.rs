@@ -27,6 +27,7 @@ use zabkeeper::quorum::auth::QuorumAuth;
 use zabkeeper::quorum::election::{ElectionPeer, ElectionSettings, FastLeaderElection};
 use zabkeeper::quorum::link_security::LinkSecurity;
 use zabkeeper::quorum::verifier::{QuorumVerifier, VerifierOptions};
+use zabkeeper::quorum::zab::election::OwnHistory;
 use zabkeeper::quorum::zab::election_replies::LookingVoter;
 use zabkeeper::quorum::zab::{Membership, ServerState, Vote};
 
@@ -139,6 +140,16 @@ impl TestPeer {
         self.epoch.store(epoch, Ordering::SeqCst);
         self
     }
+
+    pub fn history(&self) -> OwnHistory {
+        OwnHistory {
+            learner_type: self.membership().learner_type(),
+            last_logged_zxid: Zxid(self.zxid.load(Ordering::SeqCst)),
+            current_epoch: Epoch(self.epoch.load(Ordering::SeqCst)),
+            has_served: self.has_served.load(Ordering::SeqCst),
+            yields: false,
+        }
+    }
 }
 
 impl ElectionPeer for TestPeer {
@@ -174,15 +185,6 @@ impl ElectionPeer for TestPeer {
     }
     fn set_current_vote(&self, vote: Vote) {
         *self.vote.lock() = vote;
-    }
-    fn last_logged_zxid(&self) -> Zxid {
-        Zxid(self.zxid.load(Ordering::SeqCst))
-    }
-    fn current_epoch(&self) -> io::Result<Epoch> {
-        Ok(Epoch(self.epoch.load(Ordering::SeqCst)))
-    }
-    fn has_served(&self) -> bool {
-        self.has_served.load(Ordering::SeqCst)
     }
     fn vouches_for(&self, _: &QuorumVerifier) -> bool {
         true
@@ -221,10 +223,10 @@ impl Node {
     pub fn start_election(&self) -> Outcome {
         self.peer.set_server_state(ServerState::Looking);
         let (sender, receiver) = channel();
-        let election = Arc::clone(&self.election);
+        let (election, history) = (Arc::clone(&self.election), self.peer.history());
         std::thread::spawn(move || {
             // Nobody may be waiting any more.
-            let _ = sender.send(election.look_for_leader());
+            let _ = sender.send(election.look_for_leader(history));
         });
         Outcome(receiver)
     }

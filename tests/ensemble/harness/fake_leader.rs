@@ -130,12 +130,12 @@ impl Learner {
         std::thread::spawn(move || {
             let role = if is_observer { observer::observe } else { follower::follow };
             let ended = (1..leaders).fold(role(&peer, database), |ended, _| {
-                let mut database = ended?;
+                let (mut database, _) = ended?;
                 database.fast_forward().unwrap();
                 role(&peer, database)
             });
             assert!(!listener.0.load(Ordering::SeqCst));
-            let ended = ended.map(|mut database| database.fast_forward().unwrap());
+            let ended = ended.map(|(mut database, _)| database.fast_forward().unwrap());
             assert!(factory.slot().is_empty());
             factory.shutdown();
             ended

@@ -320,7 +320,6 @@ fn a_reconfiguration_survives_the_end_of_the_counter() {
         let request = SetDataRequest { path: "/".into(), data: None, version: -1 };
         ensemble.client.send(OpCode::SetData, &request).unwrap();
         ensemble.cluster.node(1).await_log("zxid lower 32 bits have rolled over");
-        // Our leader gives them a moment to acknowledge what is in flight. They do not.
         ensemble.witness.expect_end();
         ensemble.followers.clear();
         let cluster = &ensemble.cluster;

@@ -73,9 +73,13 @@ fn check(targets: &[Target; 3], voters: &[usize]) {
         client.send(OpCode::SetData, &request).unwrap();
     }
     cluster.node(1).await_log(ROLLED_OVER);
+    // It may be elected again, and must not leave out zxids then.
+    cluster.node_mut(1).stop();
+    cluster.node(1).set_conf("testingonly.initialZxid", "0");
+    cluster.spawn(1);
     [2, 3].iter().for_each(|id| cluster.node(*id).resume());
 
-    cluster.await_leader(&[2, 3]);
+    cluster.await_serving(&IDS);
     load.await_progress(&cluster, 20);
     let config = await_same_members(&cluster);
     let proposed = version(&config).unwrap();
@@ -95,7 +99,7 @@ fn check(targets: &[Target; 3], voters: &[usize]) {
     let outcome = load.finish(&cluster);
     eprintln!("{outcome:?}");
     assert_eq!(outcome.expired, 0, "{outcome:?}: {}", cluster.report());
-    assert_eq!(stop_and_compare(&mut cluster).epoch(), Epoch(2));
+    assert!(stop_and_compare(&mut cluster).epoch() > Epoch(1));
 }
 
 const ROLLED_OVER: &str = "zxid lower 32 bits have rolled over";

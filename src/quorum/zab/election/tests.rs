@@ -91,7 +91,7 @@ fn replay(scenario: &str) -> String {
                     history.learner_type = LearnerType::Observer;
                 }
             }
-            "yields" => core.set_yielding(true),
+            "yields" => history.yields = true,
             "<" => {
                 let committed = config(&current, oracle != OracleSays::Nothing);
                 let mut membership = Membership::new(core.my_id, committed);
@@ -216,6 +216,7 @@ impl World {
             Node { id, core, decided: None, timer_ms: None }
         });
         let starts = histories.iter().map(|(zxid, epoch, _)| OwnHistory {
+            yields: false,
             learner_type: LearnerType::Participant,
             last_logged_zxid: Zxid(*zxid),
             current_epoch: Epoch(*epoch),
