@@ -514,6 +514,10 @@ impl ElectionPeer for QuorumPeer {
         self.reconfiguration.activate(config).is_some_and(|it| it.has_other_members())
     }
 
+    fn report_isolated(&self) {
+        self.server_slot.close_held();
+    }
+
     fn report_link(&self, sid: ServerId, is_open: bool) {
         let membership = QuorumPeer::membership(self);
         self.history.link_changed(sid, is_open, |sid| membership.is_member(sid));

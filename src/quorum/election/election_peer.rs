@@ -116,6 +116,9 @@ pub trait ElectionPeer: Send + Sync {
     fn report_looking_voter(&self, voter: LookingVoter) {
         let _ = voter;
     }
+    /// Called once in an election if no quorum has answered within
+    /// [`ISOLATED_AFTER_MS`](crate::zab::hold_times::ISOLATED_AFTER_MS).
+    fn report_isolated(&self) {}
     /// Called at the beginning and at the end of each connection with another server.
     fn report_link(&self, _sid: ServerId, _is_open: bool) {}
     /// Whether the server is running. False after the start of its shutdown.

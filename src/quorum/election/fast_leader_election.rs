@@ -25,6 +25,7 @@ use crate::zab::election::{
     ElectionAction, ElectionCore, ElectionEvent, ElectionView, Notification, OwnHistory,
 };
 use crate::zab::election_replies::{OwnElectionState, react};
+use crate::zab::hold_times::ISOLATED_AFTER_MS;
 use crate::zab::{Candidate, Membership, ServerState, Vote};
 
 /// The number of notifications that may wait for the electing thread. The oldest are dropped.
@@ -65,6 +66,26 @@ struct Shared {
     config_queries: Mutex<Pacer<Zxid>>,
     /// The version of the last of these queries.
     last_queried: AtomicI64,
+}
+
+/// What a running election reports besides its result.
+struct Watch {
+    /// This server, and those whose notifications it has read.
+    heard: BTreeSet<ServerId>,
+    /// When these have to be a quorum; `None` after that.
+    isolated_at: Option<Instant>,
+    next_report: Instant,
+}
+
+impl Watch {
+    fn begin(my_id: ServerId) -> Watch {
+        let now = Instant::now();
+        Watch {
+            heard: BTreeSet::from([my_id]),
+            isolated_at: Some(now + Duration::from_millis(ISOLATED_AFTER_MS)),
+            next_report: now + PENDING_REPORT,
+        }
+    }
 }
 
 enum Inbox {
@@ -197,7 +218,7 @@ impl Shared {
         }
         let mut event = ElectionEvent::Start(history);
         let (mut wait_ms, mut deadline) = (0, None);
-        let mut next_report = Instant::now() + PENDING_REPORT;
+        let mut watch = Watch::begin(self.peer.my_id());
         while self.peer.is_running() && self.peer.server_state() == ServerState::Looking {
             let actions = core.on_event(&self.view(), event);
             let timer = actions.iter().rev().find_map(|action| match action {
@@ -212,8 +233,9 @@ impl Shared {
                 return Some(vote);
             }
             // An event that sets no timer does not change the running one.
-            event = match self.poll_inbox(core, deadline, &mut next_report) {
+            event = match self.poll_inbox(core, deadline, &mut watch) {
                 Polled::Item(Inbox::Notification(notification)) => {
+                    watch.heard.insert(notification.sid);
                     ElectionEvent::Notification(notification)
                 }
                 Polled::Item(Inbox::Lost(sid)) => ElectionEvent::Lost(sid),
@@ -234,12 +256,12 @@ impl Shared {
         &self,
         core: &ElectionCore,
         deadline: Option<Instant>,
-        next_report: &mut Instant,
+        watch: &mut Watch,
     ) -> Polled<Inbox> {
         loop {
             let now = Instant::now();
-            if now >= *next_report {
-                *next_report = now + PENDING_REPORT;
+            if now >= watch.next_report {
+                watch.next_report = now + PENDING_REPORT;
                 let membership = self.peer.membership();
                 if let Some(text) = membership.quorum().pending_text("a leader", core.agreeing()) {
                     log::warn!("{text}");
@@ -249,8 +271,19 @@ impl Shared {
                     warn_of_unproven(sid, version);
                 }
             }
-            let wake = deadline.map_or(*next_report, |at| at.min(*next_report));
+            let wake =
+                deadline.into_iter().chain(watch.isolated_at).fold(watch.next_report, Ord::min);
             let polled = self.inbox.poll(Some(wake.saturating_duration_since(now)));
+            if matches!(polled, Polled::TimedOut)
+                && watch.isolated_at.take_if(|at| Instant::now() >= *at).is_some()
+                && !self
+                    .peer
+                    .membership()
+                    .quorum()
+                    .has_quorum(&watch.heard, self.peer.oracle_says())
+            {
+                self.peer.report_isolated();
+            }
             let is_early = deadline.is_none_or(|at| Instant::now() < at);
             if !matches!(polled, Polled::TimedOut) || !is_early {
                 return polled;

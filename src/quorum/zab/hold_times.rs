@@ -10,6 +10,10 @@ use crate::proto::Epoch;
 /// About the time that Java's members take to replace a leader. Its sessions have that much more.
 const JAVA_ELECTION_MS: i64 = 1000;
 
+/// How long a member holds its clients in an election in which no quorum answers it. The others may
+/// then elect a voter that has come back as Java, but a JVM takes longer than this to start.
+pub const ISOLATED_AFTER_MS: u64 = 400;
+
 /// The longest holds in ms. With 0, connections are closed at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct HoldTimes {

@@ -457,6 +457,12 @@ impl Cluster {
         self.links.iter().for_each(|(_, _, [quorum, _])| quorum.set(state));
     }
 
+    /// The same for the links of one server, until [`heal`](Self::heal). It still takes part in elections.
+    pub fn cut_quorum_ports_of(&self, id: usize) {
+        let links = self.links.iter().filter(|(from, to, _)| [*from, *to].contains(&id));
+        links.for_each(|(_, _, [quorum, _])| quorum.set(LinkState::Cut));
+    }
+
     fn set_links(&self, between: LinkState, groups: &[&[usize]]) {
         assert!(self.setup.has_links, "an ensemble with links");
         let group = |id| groups.iter().position(|group| group.contains(id));

@@ -32,7 +32,7 @@ fn a_crash_of_the_leader_closes_only_connections_with_a_write_in_flight() {
         client.get("/zookeeper/config", true).unwrap();
         client.add_watch("/always", AddWatchMode::Persistent).unwrap();
     }
-    cluster.partition(&[&[1], &[2, 3]]);
+    cluster.cut_quorum_ports_of(1);
     await_no_role(&cluster, 1);
     create(&mut writer, "/always", b"");
     for path in ["/once", "/always", "/once"] {
@@ -58,16 +58,16 @@ fn a_crash_of_the_leader_closes_only_connections_with_a_write_in_flight() {
 }
 
 #[test]
-fn without_a_quorum_a_ping_waits_and_a_short_session_is_closed() {
-    let mut cluster = Administered::start(&patient(&[Z; 2]), 2);
+fn without_a_leader_a_ping_waits_and_a_short_session_is_closed() {
+    let cluster = Administered::start(&patient(&[Z; 2]).links(), 2);
     let (mut long, mut short) = (cluster.client(1), cluster.node(1).client(2000));
-    cluster.node_mut(2).kill();
+    cluster.cut_quorum_ports(true);
     await_no_role(&cluster, 1);
     long.raw().send_ping().unwrap();
     assert!(cluster.node(1).try_client(2000).is_err(), "a new client is refused");
     short.raw().expect_closed().unwrap();
     assert!(long.raw().stays_silent(Duration::from_millis(100)).unwrap());
-    cluster.start_node(2);
+    cluster.heal();
     long.receive(PING_XID).unwrap();
     create(&mut long, "/later", b"");
 }
@@ -75,16 +75,16 @@ fn without_a_quorum_a_ping_waits_and_a_short_session_is_closed() {
 /// For a follower, and for a leader.
 #[test]
 fn connections_are_closed_without_an_answer_after_the_hold_time() {
-    for (survivor, other) in [(1, 2), (2, 1)] {
-        let setup = patient(&[Z; 2]).conf("leaderChange.holdTime=1000");
-        let mut cluster = Administered::start(&setup, 2);
-        let mut client = cluster.client(survivor);
+    for id in [1, 2] {
+        let setup = patient(&[Z; 2]).links().conf("leaderChange.holdTime=1000");
+        let cluster = Administered::start(&setup, 2);
+        let mut client = cluster.client(id);
         let start = Instant::now();
-        cluster.node_mut(other).kill();
-        await_no_role(&cluster, survivor);
+        cluster.cut_quorum_ports(true);
+        await_no_role(&cluster, id);
         let _ = client.raw().send_ping(); // On a slow machine the time is over already.
         client.raw().expect_closed().unwrap();
-        assert!(start.elapsed() > Duration::from_millis(900), "server {survivor} has not held it");
+        assert!(start.elapsed() > Duration::from_millis(900), "server {id} has not held it");
     }
 }
 

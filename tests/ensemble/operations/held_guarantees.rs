@@ -33,8 +33,7 @@ fn lose_leader_for_a_moment(
     id: usize,
     meanwhile: impl FnOnce(&Cluster),
 ) {
-    let others: Vec<usize> = cluster.ids().filter(|other| *other != id).collect();
-    cluster.partition(&[&[id], &others]);
+    cluster.cut_quorum_ports_of(id);
     cluster.await_that("no role", || cluster.node(id).mode().is_none().then_some(()));
     meanwhile(cluster);
     cluster.heal();
@@ -133,6 +132,20 @@ fn beside_a_java_follower_sessions_move_and_only_a_hand_over_holds() {
     stop_and_compare(&mut cluster);
 }
 
+/// The others may elect a voter that has come back as Java, and gives sessions no more time.
+#[test]
+fn a_member_that_hears_no_quorum_does_not_wait_for_the_hold_time() {
+    let mut cluster = Administered::start(&patient(&[Z; 3]).links(), 3);
+    for (id, others) in [(1, [2, 3]), (3, [1, 2])] {
+        let mut client = cluster.client(id);
+        cluster.partition(&[&[id], &others]);
+        // It waits for much less than the hold time.
+        client.raw().expect_closed().unwrap();
+        cluster.heal();
+        cluster.await_serving(&[1, 2, 3]);
+    }
+}
+
 /// A client such as Curator's gives up its lock one timeout after its connection has ended.
 #[test]
 fn a_lock_outlives_the_held_connection_of_its_owner_by_the_timeout() {
@@ -146,7 +159,7 @@ forceSync=no",
     let mut holder = cluster.node(1).client(SESSION.as_millis() as i32);
     create_ephemeral(&mut holder, "/lock");
     let lost = Instant::now();
-    cluster.partition(&[&[1], &[2, 3]]);
+    cluster.cut_quorum_ports_of(1);
     cluster.node_mut(3).kill();
     cluster.spawn(3);
     holder.raw().expect_closed().unwrap();
