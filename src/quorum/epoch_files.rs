@@ -103,6 +103,7 @@ impl EpochFiles {
     /// Writes `currentEpoch`. After an error the old value stays valid in memory; after a restart
     /// it may be either one.
     pub fn set_current_epoch(&self, epoch: Epoch) -> io::Result<()> {
+        assert!(epoch >= self.current_epoch(), "currentEpoch would fall to {epoch}");
         write(&self.snap_dir, CURRENT_EPOCH_FILE, epoch.0)?;
         self.current.store(epoch.0, Ordering::Release);
         Ok(())
@@ -110,6 +111,7 @@ impl EpochFiles {
 
     /// Writes `acceptedEpoch`. See [`set_current_epoch`](Self::set_current_epoch).
     pub fn set_accepted_epoch(&self, epoch: Epoch) -> io::Result<()> {
+        assert!(epoch >= self.accepted_epoch(), "acceptedEpoch would fall to {epoch}");
         write(&self.snap_dir, ACCEPTED_EPOCH_FILE, epoch.0)?;
         self.accepted.store(epoch.0, Ordering::Release);
         Ok(())

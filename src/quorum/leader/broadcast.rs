@@ -64,8 +64,7 @@ pub enum SyncFrom {
 /// Guarded by the lock of rank 30.
 pub(crate) struct State {
     peer: Arc<QuorumPeer>,
-    /// `None` until the epoch is known.
-    proposals: Option<Proposals<NumberedSync<SyncFrom>>>,
+    proposals: Proposals<NumberedSync<SyncFrom>>,
     /// The syncs that `proposals` has released.
     syncs: UnconfirmedSyncs<SyncFrom>,
     /// The followers that receive every proposal.
@@ -99,12 +98,10 @@ impl State {
 
     /// Takes the syncs that the members of this moment have confirmed.
     fn take_confirmed_syncs(&mut self) -> Vec<SyncFrom> {
-        match &mut self.proposals {
-            Some(proposals) if !self.syncs.is_empty() => self
-                .syncs
-                .take_confirmed(self.peer.membership().quorum(), proposals.ack_connections()),
-            _ => Vec::new(),
+        if self.syncs.is_empty() {
+            return Vec::new();
         }
+        self.syncs.take_confirmed(self.peer.membership().quorum(), self.proposals.ack_connections())
     }
 }
 
@@ -126,8 +123,6 @@ fn sampled(zxids: &[Zxid], every: i64) -> impl Iterator<Item = &Zxid> {
 pub struct Broadcast {
     peer: Arc<QuorumPeer>,
     db: Arc<ZkDatabase>,
-    /// The last transaction of the history that the epoch starts with.
-    base: Zxid,
     state: Mutex<State>,
     /// Signalled when a learner has shown that it is still there.
     has_answered: Condvar,
@@ -144,9 +139,12 @@ impl Broadcast {
         base: Zxid,
         events: Sender<LeaderEvent>,
     ) -> Broadcast {
+        let me = peer.membership().me().map(|server| server.addr.clone());
+        let proposals = Proposals::new(db.last_processed_zxid()).with_base(base);
         let state = State {
             peer: Arc::clone(peer),
-            proposals: None,
+            // A removed server can still be elected, and then has no address.
+            proposals: proposals.with_leader(peer.my_id(), me.unwrap_or_default()),
             syncs: UnconfirmedSyncs::new(peer.my_id()),
             forwarding: Arc::default(),
             observing: Arc::default(),
@@ -156,7 +154,6 @@ impl Broadcast {
         Broadcast {
             peer: Arc::clone(peer),
             db: Arc::clone(db),
-            base,
             state: Mutex::new(Rank::LeaderState, state),
             has_answered: Condvar::new(),
             events,
@@ -164,19 +161,9 @@ impl Broadcast {
         }
     }
 
-    /// The first proposal will follow `start`.
+    /// The first proposal will follow `start`. Call it once the epoch is known.
     pub fn begin(&self, start: Zxid) {
-        let me = self.peer.membership().me().map(|server| server.addr.clone());
-        let proposals = Proposals::new(start).with_base(self.base);
-        self.state.lock().proposals =
-            Some(proposals.with_leader(self.peer.my_id(), me.unwrap_or_default()));
-    }
-
-    /// Continues the proposals after this zxid (`zookeeper.testingonly.initialZxid`).
-    pub fn skip_to(&self, zxid: Zxid) {
-        if let Some(proposals) = &mut self.state.lock().proposals {
-            proposals.skip_to(zxid);
-        }
+        self.state.lock().proposals.skip_to(start);
     }
 
     /// Starts passing commits to `commit_processor`.
@@ -219,17 +206,17 @@ impl Broadcast {
     /// The number of proposals that syncs wait for, as in Java, and of syncs that wait for a quorum.
     pub fn pending_syncs(&self) -> usize {
         let state = self.state.lock();
-        state.proposals.as_ref().map_or(0, Proposals::pending_sync_count) + state.syncs.count()
+        state.proposals.pending_sync_count() + state.syncs.count()
     }
 
     /// See [`Proposals::waits_for_old_members`].
     pub fn waits_for_old_members(&self) -> bool {
-        self.state.lock().proposals.as_ref().is_some_and(Proposals::waits_for_old_members)
+        self.state.lock().proposals.waits_for_old_members()
     }
 
     /// See [`Proposals::pending_reconfig`].
     pub fn pending_reconfig(&self) -> Option<(Arc<JointQuorum>, BTreeSet<ServerId>)> {
-        self.state.lock().proposals.as_ref()?.pending_reconfig()
+        self.state.lock().proposals.pending_reconfig()
     }
 
     /// Sizes of proposals.
@@ -239,16 +226,12 @@ impl Broadcast {
 
     /// The last proposal.
     pub fn last_proposed(&self) -> Zxid {
-        let state = self.state.lock();
-        state.proposals.as_ref().map_or(self.db.last_processed_zxid(), Proposals::last_proposed)
+        self.state.lock().proposals.last_proposed()
     }
 
     /// The last transaction that is committed for certain.
     pub fn last_committed(&self) -> Zxid {
-        // The zxid of an epoch without a commit is not a transaction. The log is older.
-        let state = self.state.lock();
-        let committed = state.proposals.as_ref().map(Proposals::last_committed);
-        committed.unwrap_or_else(|| self.db.last_processed_zxid())
+        self.state.lock().proposals.last_committed()
     }
 
     /// Proposes transactions to all followers (`propose`). An error ends the role.
@@ -282,8 +265,7 @@ impl Broadcast {
         let membership = self.peer.membership();
         let mut packets = OutPacket::proposals(entries);
         let mut state = self.state.lock();
-        let State { proposals: Some(proposals), forwarding, is_proposing: true, .. } = &mut *state
-        else {
+        let State { proposals, forwarding, is_proposing: true, .. } = &mut *state else {
             return 0;
         };
         let mut proposed = 0;
@@ -331,7 +313,7 @@ impl Broadcast {
         let mut state = self.state.lock();
         // The oracle replaces a missing follower, so it is ignored while there is one.
         let oracle = if state.forwarding.is_empty() { oracle } else { OracleSays::Nothing };
-        let Some(proposals) = &mut state.proposals else { return 0 };
+        let proposals = &mut state.proposals;
         let every = i64::from(self.peer.settings().leader.ack_logging_frequency);
         for entry in sampled(zxids, every).filter_map(|zxid| proposals.outstanding(*zxid)) {
             let latency_ms = time::wall_ms().saturating_sub(entry.header.time);
@@ -345,7 +327,7 @@ impl Broadcast {
     /// See [`Proposals::oldest_outstanding`].
     pub fn oldest_outstanding(&self) -> Option<(Zxid, Vec<ServerId>)> {
         let state = self.state.lock();
-        let (zxid, acks) = state.proposals.as_ref()?.oldest_outstanding()?;
+        let (zxid, acks) = state.proposals.oldest_outstanding()?;
         Some((zxid, acks.to_vec()))
     }
 
@@ -354,8 +336,7 @@ impl Broadcast {
     pub fn process_sync(&self, sync: NumberedSync<SyncFrom>) {
         let mut actions = Vec::new();
         let mut state = self.state.lock();
-        let Some(proposals) = &mut state.proposals else { return };
-        proposals.sync(sync, &mut actions);
+        state.proposals.sync(sync, &mut actions);
         self.carry_out(state, actions);
     }
 
@@ -363,9 +344,7 @@ impl Broadcast {
     pub fn probe_for_syncs(&self, probe: u64) {
         let oracle = self.peer.oracle().says();
         let mut state = self.state.lock();
-        let State { proposals: Some(proposals), syncs, forwarding, .. } = &mut *state else {
-            return;
-        };
+        let State { proposals, syncs, forwarding, .. } = &mut *state;
         if syncs.is_empty() && proposals.pending_sync_count() == 0 {
             return;
         }
@@ -384,16 +363,13 @@ impl Broadcast {
     pub fn revalidate_outstanding(&self, oracle: OracleSays) {
         let mut actions = Vec::new();
         let mut state = self.state.lock();
-        let Some(proposals) = &mut state.proposals else { return };
-        proposals.revalidate_outstanding(oracle, &mut actions);
+        state.proposals.revalidate_outstanding(oracle, &mut actions);
         self.carry_out(state, actions);
     }
 
     /// Called when everything up to `zxid` is applied and in the committed log.
     pub fn applied(&self, zxid: Zxid) {
-        if let Some(proposals) = &mut self.state.lock().proposals {
-            proposals.applied(zxid);
-        }
+        self.state.lock().proposals.applied(zxid);
     }
 
     /// Queues the results under the lock, so that every learner and the leader's own chain get
@@ -499,7 +475,7 @@ impl Broadcast {
         }
         let text = self.peer.membership().for_new_leader(zxid).to_string().into_bytes();
         let packet = OutPacket::Other(PacketType::NewLeader.packet(zxid, Some(text.into())));
-        match state.proposals.as_ref().and_then(Proposals::pending_reconfig) {
+        match state.proposals.pending_reconfig() {
             Some((rule, _)) => link.queue_before_proposals(packet, rule.newest().version()),
             None => link.queue([packet]),
         }
@@ -517,7 +493,7 @@ impl Broadcast {
     pub fn await_answer(&self, link: &LearnerLink, deadline: Instant) -> Option<u64> {
         let mut state = self.state.lock();
         loop {
-            let ack_connections = state.proposals.as_mut()?.ack_connections();
+            let ack_connections = state.proposals.ack_connections();
             let acking = ack_connections.to_probe(link.sid(), link.id())?;
             if Instant::now() >= deadline {
                 return Some(acking);
@@ -529,16 +505,14 @@ impl Broadcast {
     /// The ACK connection of the server of `link`, if somebody has answered there since `link`
     /// came.
     pub fn other_ack_connection(&self, link: &LearnerLink) -> Option<u64> {
-        self.state.lock().proposals.as_mut()?.ack_connections().other(link.sid(), link.id())
+        self.state.lock().proposals.ack_connections().other(link.sid(), link.id())
     }
 
     /// Called when a learner has answered a probe.
     pub fn answered(&self, link: &LearnerLink) {
         let mut state = self.state.lock();
-        if let Some(proposals) = &mut state.proposals {
-            let answered = link.sid_probe().answered();
-            proposals.ack_connections().answered(link.sid(), link.id(), answered);
-        }
+        let answered = link.sid_probe().answered();
+        state.proposals.ack_connections().answered(link.sid(), link.id(), answered);
         self.carry_out(state, Vec::new());
         self.has_answered.notify_all();
     }
@@ -547,9 +521,8 @@ impl Broadcast {
     /// acknowledgements count.
     pub fn follows(&self, link: &LearnerLink, last_ack: Option<Zxid>) -> AckStatus {
         let mut state = self.state.lock();
-        let Some(proposals) = &mut state.proposals else { return AckStatus::Counts };
         let (answered, duplicate) = (link.sid_probe().answered(), link.sid_probe().newest());
-        let status = proposals.follows(link.ack_source(), answered, duplicate, last_ack);
+        let status = state.proposals.follows(link.ack_source(), answered, duplicate, last_ack);
         match status {
             AckStatus::Counts => link.sid_probe().set_extra(false),
             AckStatus::Extra => link.sid_probe().set_extra(true),
@@ -563,9 +536,7 @@ impl Broadcast {
         let mut state = self.state.lock();
         Arc::make_mut(&mut state.forwarding).retain(|other| other.id() != link.id());
         Arc::make_mut(&mut state.observing).retain(|other| other.id() != link.id());
-        if let Some(proposals) = &mut state.proposals {
-            proposals.stop_forwarding(link.ack_source());
-        }
+        state.proposals.stop_forwarding(link.ack_source());
     }
 }
 
@@ -575,17 +546,16 @@ impl Receivers for State {
         committed: &'a CommittedLog,
         last_processed: Zxid,
     ) -> Option<LeaderHistory<'a>> {
-        let proposals = self.proposals.as_ref()?;
         Some(LeaderHistory {
-            base: proposals.base(),
+            base: self.proposals.base(),
             last_processed,
             committed: committed.proposals(),
-            to_be_applied: proposals.to_be_applied(),
+            to_be_applied: self.proposals.to_be_applied(),
         })
     }
 
     fn start_forwarding(&mut self, link: &Arc<LearnerLink>, last_seen: Zxid) {
-        let State { proposals: Some(proposals), forwarding, observing, .. } = self else { return };
+        let State { proposals, forwarding, observing, .. } = self;
         let before =
             proposals.start_forwarding(link.ack_source(), last_seen, link.is_participant());
         if !proposals.ack_connections().is_ack_connection(link.sid(), link.id()) {

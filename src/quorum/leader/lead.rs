@@ -162,7 +162,7 @@ fn begin_epoch(leader: &Leader, summary: StateSummary) -> Result<Zxid, LearnerEr
 fn initial_zxid(leader: &Leader, start: Zxid) -> Zxid {
     let Some(counter) = leader.peer().settings().leader.testing_initial_zxid else { return start };
     let zxid = Zxid::new(start.epoch(), counter);
-    leader.broadcast.skip_to(zxid);
+    leader.broadcast.begin(zxid);
     zxid
 }
 

@@ -224,7 +224,7 @@ impl Learner<'_> {
         // It needs a quorum before it sends any history.
         let mut quorum_watch = QuorumLossWatch::listen(self.peer);
         let mut reader = self.connect(master.unwrap_or(leader), &quorum_watch)?;
-        quorum_watch.connected(&self.connected()?.link);
+        quorum_watch.connected(&self.connected().link);
         let mut quorum_watch = Some(quorum_watch);
         let mut actions = Vec::new();
         let start = self.start();
@@ -250,7 +250,7 @@ impl Learner<'_> {
             self.carry_out(&core, &mut actions, &mut reader)?;
             if let Some(zxid) = self.new_role_at {
                 log::info!("The configuration {zxid} gives this server another role or leader");
-                if let Ok(server) = self.server() {
+                if let Some(server) = self.serving() {
                     // Java's servers leave at once, so the client that asked mostly gets no answer.
                     server.await_replies(zxid, LAST_REPLIES_TIMEOUT);
                 }
@@ -268,20 +268,20 @@ impl Learner<'_> {
             match outcome? {
                 Some(HandOverPacket::Pause) if pausing.is_none() => {
                     pausing =
-                        Some(self.server()?.pause(self.peer, self.hold_times.unwrap_or_default())?);
+                        Some(self.server().pause(self.peer, self.hold_times.unwrap_or_default())?);
                 }
                 Some(HandOverPacket::NextLeader(next, last)) => {
                     log::info!("The leader hands over to server {next}");
                     if !self.peer.membership().is_voter(next) {
                         return Err(FollowError::NoLeader);
                     }
-                    self.server()?.name_leader(next, last);
+                    self.server().name_leader(next, last);
                     self.next = self.peer.designate_leader(next, last);
                     return Ok(());
                 }
                 Some(HandOverPacket::HoldTimes(times)) => {
                     self.hold_times = Some(times);
-                    if let Ok(server) = self.server() {
+                    if let Some(server) = self.serving() {
                         server.pass_on_hold_times(times);
                     }
                 }
@@ -298,7 +298,7 @@ impl Learner<'_> {
             }
             if core.is_serving() && !self.is_synced {
                 self.is_synced = true;
-                self.report_held_sessions()?;
+                self.report_held_sessions();
                 self.peer.set_zab_state(ZabState::Broadcast);
                 let metrics = self.peer.metrics();
                 let millis = i64::try_from(started.elapsed().as_millis()).unwrap_or(i64::MAX);
@@ -409,11 +409,11 @@ impl Learner<'_> {
         for action in actions.drain(..) {
             match action {
                 // Neither is durable before an Fsync, so their order may change.
-                LearnerAction::Log(entry) => self.database()?.snap_log.append(&entry)?,
+                LearnerAction::Log(entry) => self.database().snap_log.append(&entry)?,
                 LearnerAction::Apply(entry) => to_apply.push(entry),
                 LearnerAction::LogProposal(entry) => {
-                    self.server()?.saw_proposal(entry.zxid());
-                    self.server()?.note_proposal(&entry);
+                    self.server().saw_proposal(entry.zxid());
+                    self.server().note_proposal(&entry);
                     to_log.push(entry);
                 }
                 LearnerAction::Commit(entry) if self.new_role_at == Some(entry.zxid()) => {
@@ -423,24 +423,24 @@ impl Learner<'_> {
                 }
                 LearnerAction::Commit(entry) => {
                     if self.kind == (LearnerKind::Observer { has_log: false }) {
-                        self.server()?.note_proposal(&entry);
+                        self.server().note_proposal(&entry);
                     }
                     to_commit.push(LeaderStep::Commit(entry));
                 }
-                LearnerAction::CommitSync => to_commit.extend(self.server()?.next_sync()),
+                LearnerAction::CommitSync => to_commit.extend(self.server().next_sync()),
                 LearnerAction::CompareTree(_) if self.peer.settings().is_like_java() => {}
                 LearnerAction::CompareTree(digest) => {
-                    self.apply(&mut to_apply)?;
+                    self.apply(&mut to_apply);
                     let leader = self.connected.as_ref().ok_or(FollowError::NoLeader)?.to_leader();
                     self.tree_check.compare(core, digest, leader)?;
                     if self.tree_check.is_confirmed()
-                        && let Ok(server) = self.server()
+                        && let Some(server) = self.serving()
                     {
                         server.tree_confirmed();
                     }
                 }
                 other => {
-                    self.apply(&mut to_apply)?;
+                    self.apply(&mut to_apply);
                     self.carry_out_one(other, reader)?;
                     if self.new_role_at.is_some() && !self.is_serving() {
                         break; // Compat: such a learner acknowledges no UPTODATE.
@@ -448,14 +448,14 @@ impl Learner<'_> {
                 }
             }
         }
-        self.apply(&mut to_apply)?;
+        self.apply(&mut to_apply);
         if !to_log.is_empty() {
             self.count_proposals(&to_log);
-            self.server()?.log(&to_log);
+            self.server().log(&to_log);
         }
         if !to_commit.is_empty() {
             self.count_commits(&to_commit);
-            self.server()?.commit(to_commit);
+            self.server().commit(to_commit);
         }
         Ok(())
     }
@@ -466,7 +466,7 @@ impl Learner<'_> {
         reader: &mut PacketReader<Wire>,
     ) -> Result<(), FollowError> {
         match action {
-            LearnerAction::SendInfo(zxid) => self.send_info(zxid)?,
+            LearnerAction::SendInfo(zxid) => self.send_info(zxid),
             LearnerAction::WriteAcceptedEpoch(epoch) => {
                 let written = self.peer.epochs().set_accepted_epoch(epoch);
                 self.epoch_written(written)?;
@@ -474,7 +474,7 @@ impl Learner<'_> {
             LearnerAction::SendAckEpoch { last_zxid, current_epoch } => {
                 let data = current_epoch.to_be_bytes();
                 let packet = PacketType::AckEpoch.packet(last_zxid, Some(Arc::from(data)));
-                let connected = self.connected()?;
+                let connected = self.connected();
                 connected.link.send(&[packet]);
                 let (id, addresses) = (connected.leader.id, connected.leader.addr.to_string());
                 self.peer.state().set_leader(id, addresses);
@@ -490,19 +490,19 @@ impl Learner<'_> {
                 log::info!("Getting a snapshot from leader {zxid}");
                 self.peer.state().set_sync_mode(SyncMode::Snap);
                 self.tree_is_ahead = true;
-                self.database()?.deserialize_snapshot(reader, zxid)?;
+                self.database().deserialize_snapshot(reader, zxid)?;
             }
             LearnerAction::LoadNothing => {
                 log::info!("Getting the whole history from the leader");
                 self.tree_is_ahead = true;
-                self.database()?.start_from_nothing()?;
+                self.database().start_from_nothing()?;
             }
             LearnerAction::Fsync => {
-                self.database()?.snap_log.commit()?;
+                self.database().snap_log.commit()?;
             }
             LearnerAction::WriteSnapshot => {
-                self.database()?.snap_log.close()?;
-                if let Err(error) = self.database()?.take_snapshot_synced() {
+                self.database().snap_log.close()?;
+                if let Err(error) = self.database().take_snapshot_synced() {
                     self.peer.metrics().snapshot_error_count.increment();
                     self.tree_is_ahead = true;
                     return Err(FollowError::Snapshot(error));
@@ -512,7 +512,7 @@ impl Learner<'_> {
             LearnerAction::ReplaceFiles => {
                 // The leader has sent everything that it applied while it wrote the snapshot.
                 self.db.tree_mut().set_fuzzy(false);
-                if let Err(error) = self.database()?.write_replacement() {
+                if let Err(error) = self.database().write_replacement() {
                     self.peer.metrics().snapshot_error_count.increment();
                     return Err(FollowError::Snapshot(error));
                 }
@@ -522,7 +522,7 @@ impl Learner<'_> {
                     let written = self.peer.epochs().set_tree_copied(true);
                     self.epoch_written(written)?;
                 }
-                self.database()?.snap_log.finish_replacement()?;
+                self.database().snap_log.finish_replacement()?;
                 if !is_copied {
                     self.peer.epochs().confirm_copied_tree();
                 }
@@ -535,7 +535,7 @@ impl Learner<'_> {
             }
             LearnerAction::SendAck(zxid) => {
                 self.peer.state().set_sync_mode(SyncMode::None);
-                self.connected()?.link.send_acks([zxid]);
+                self.connected().link.send_acks([zxid]);
                 log::info!("Sent ack to leader with zxid {zxid}");
                 if self.peer.server_slot().is_stopping() {
                     // Its UPTODATE waits for other followers, and they join only if its vote is the
@@ -548,7 +548,7 @@ impl Learner<'_> {
             }
             LearnerAction::ActivateTreeConfig => {
                 let options = self.peer.reconfiguration().options();
-                if let Some(config) = self.database()?.logged_config(options) {
+                if let Some(config) = self.database().logged_config(options) {
                     self.activate_config(&Arc::new(config), None, None)?;
                 }
             }
@@ -561,9 +561,9 @@ impl Learner<'_> {
                 self.new_role_at = Some(self.peer.membership().committed().version());
             }
             LearnerAction::StartServing(epoch) => self.start_serving(epoch)?,
-            LearnerAction::AnswerPing(zxid) => self.answer_ping(zxid)?,
+            LearnerAction::AnswerPing(zxid) => self.answer_ping(zxid),
             LearnerAction::FinishRevalidation { session, moved_at } => {
-                self.server()?.revalidated(session, moved_at);
+                self.server().revalidated(session, moved_at);
             }
             LearnerAction::Note(note) => self.notes.rate_limit_log(note, None),
             LearnerAction::Log(_)
@@ -571,7 +571,7 @@ impl Learner<'_> {
             | LearnerAction::CompareTree(_)
             | LearnerAction::LogProposal(_)
             | LearnerAction::Commit(_)
-            | LearnerAction::CommitSync => {}
+            | LearnerAction::CommitSync => unreachable!("`carry_out` combines {action:?}"),
         }
         Ok(())
     }
@@ -587,13 +587,13 @@ impl Learner<'_> {
             // An observer without a log: the commit follows at once.
             reconfiguration.see(&config);
         } else {
-            let last = self.database()?.last_logged_zxid();
+            let last = self.database().last_logged_zxid();
             if self.kind == LearnerKind::Follower {
                 let epoch = self.peer.epochs().accepted_epoch();
                 reconfiguration.keep(&config, last, epoch).map_err(FollowError::Members)?;
             }
             reconfiguration.see(&config);
-            self.database()?.keep_config(&config);
+            self.database().keep_config(&config);
             self.peer.reconfiguration().apply_config();
         }
         Ok(())
@@ -613,7 +613,8 @@ impl Learner<'_> {
             // Otherwise the SyncThread does it, because this thread has to answer pings.
             self.peer.sync_activated_config()?;
         }
-        if let (Some(leader), Some(zxid), Ok(server)) = (designated_leader, zxid, self.server()) {
+        if let (Some(leader), Some(zxid), Some(server)) = (designated_leader, zxid, self.serving())
+        {
             server.config_activated(zxid, leader);
         }
         let Some(activated) = activated else { return Ok(()) };
@@ -638,12 +639,12 @@ impl Learner<'_> {
     }
 
     fn truncate(&mut self, zxid: Zxid) -> Result<(), FollowError> {
-        let cut = self.database()?.truncate_log(zxid);
+        let cut = self.database().truncate_log(zxid);
         if matches!(cut, Err(DatabaseError::CannotTruncate(_))) {
             if self.kind == (LearnerKind::Observer { has_log: false }) {
                 // Everything that it has learned since its last snapshot is only in memory.
-                self.database()?.reload()?;
-                if self.database()?.last_logged_zxid() <= zxid {
+                self.database().reload()?;
+                if self.database().last_logged_zxid() <= zxid {
                     return Err(FollowError::Forgotten(zxid));
                 }
             }
@@ -654,7 +655,7 @@ impl Learner<'_> {
         Ok(())
     }
 
-    fn send_info(&mut self, zxid: Zxid) -> Result<(), FollowError> {
+    fn send_info(&mut self, zxid: Zxid) {
         let info = LearnerInfo {
             server_id: self.peer.my_id(),
             protocol_version: PROTOCOL_VERSION,
@@ -671,22 +672,21 @@ impl Learner<'_> {
             data.push(self.peer.server_slot().is_stopping().into());
             data.extend(client_hold::own_hold_ms(self.peer).to_be_bytes());
         }
-        self.connected()?.link.send(&[kind.packet(zxid, Some(data.into()))]);
-        Ok(())
+        self.connected().link.send(&[kind.packet(zxid, Some(data.into()))]);
     }
 
     fn epoch_written(&mut self, written: io::Result<()>) -> Result<(), FollowError> {
         let Err(source) = written else { return Ok(()) };
-        let path = self.database()?.snap_log.snap_dir().to_owned();
+        let path = self.database().snap_log.snap_dir().to_owned();
         Err(PersistenceError::Io { action: "write an epoch in", path, source }.into())
     }
 
     /// Applies committed transactions, and empties `entries`.
-    fn apply(&mut self, entries: &mut Vec<Arc<TxnLogEntry>>) -> Result<(), FollowError> {
+    fn apply(&mut self, entries: &mut Vec<Arc<TxnLogEntry>>) {
         if entries.is_empty() {
-            return Ok(());
+            return;
         }
-        let db = Arc::clone(&self.database()?.db);
+        let db = Arc::clone(&self.database().db);
         let mut audit = self.peer.server_slot().audit().map(|audit| AuditLines::new(audit));
         let (mut writes, mut tree) = (CountWrites::new(self.peer.metrics()), db.tree_mut());
         let mismatches = tree.digest_mismatches();
@@ -703,15 +703,14 @@ impl Learner<'_> {
         }
         self.peer.metrics().digest_mismatches_count.add(mismatches as i64);
         db.add_committed(entries.drain(..));
-        Ok(())
     }
 
     fn start_serving(&mut self, epoch: Epoch) -> Result<(), FollowError> {
-        let connected = self.connected()?;
+        let connected = self.connected();
         let (leader, link) = (connected.leader.id, Arc::clone(&connected.link));
         let Phase::Synchronizing(database) = std::mem::replace(&mut self.phase, Phase::Changing)
         else {
-            return Err(LearnerSyncError::Failed.into());
+            unreachable!("StartServing comes once");
         };
         self.peer.divergence().lock().serves();
         database.show_config();
@@ -741,24 +740,22 @@ impl Learner<'_> {
 
     /// Tells the leader of the sessions whose connections have stayed open, as a reconnect would.
     /// Otherwise they would expire if role after role ended before its first PING.
-    fn report_held_sessions(&mut self) -> Result<(), FollowError> {
-        let sessions = self.server()?.active_sessions();
+    fn report_held_sessions(&mut self) {
+        let sessions = self.server().active_sessions();
         if !sessions.is_empty() {
-            self.connected()?.link.send(&[PacketType::Ping.packet(Zxid(0), Some(sessions.into()))]);
+            self.connected().link.send(&[PacketType::Ping.packet(Zxid(0), Some(sessions.into()))]);
         }
-        Ok(())
     }
 
     /// Answers a PING with the sessions that were active since the last one.
-    fn answer_ping(&mut self, zxid: Zxid) -> Result<(), FollowError> {
+    fn answer_ping(&mut self, zxid: Zxid) {
         let mut data = Vec::new();
         // A probe may come with each sync, which is too often to look at all sessions.
         if !is_probe(zxid) {
-            self.server()?.ping_observers();
-            data = self.server()?.active_sessions();
+            self.server().ping_observers();
+            data = self.server().active_sessions();
         }
-        self.connected()?.link.send(&[PacketType::Ping.packet(zxid, Some(data.into()))]);
-        Ok(())
+        self.connected().link.send(&[PacketType::Ping.packet(zxid, Some(data.into()))]);
     }
 
     fn count_proposals(&self, entries: &[Arc<TxnLogEntry>]) {
@@ -779,26 +776,32 @@ impl Learner<'_> {
         metrics.commit_propagation_latency.add_all(entries.map(|entry| age_ms(entry, wall_ms)));
     }
 
-    fn database(&mut self) -> Result<&mut QuorumDatabase, FollowError> {
-        match &mut self.phase {
-            Phase::Synchronizing(database) => Ok(database),
-            _ => Err(LearnerSyncError::Failed.into()),
-        }
+    /// For the actions before `StartServing`.
+    fn database(&mut self) -> &mut QuorumDatabase {
+        let Phase::Synchronizing(database) = &mut self.phase else {
+            unreachable!("an action of the synchronisation has come after StartServing");
+        };
+        database
     }
 
     fn is_serving(&self) -> bool {
-        matches!(self.phase, Phase::Serving(_))
+        self.serving().is_some()
     }
 
-    fn server(&self) -> Result<&LearnerZooKeeperServer, FollowError> {
+    fn serving(&self) -> Option<&LearnerZooKeeperServer> {
         match &self.phase {
-            Phase::Serving(server) => Ok(server),
-            _ => Err(LearnerSyncError::Failed.into()),
+            Phase::Serving(server) => Some(server),
+            Phase::Synchronizing(_) | Phase::Changing => None,
         }
     }
 
-    fn connected(&self) -> Result<&Connected, FollowError> {
-        self.connected.as_ref().ok_or(FollowError::NoLeader)
+    /// For the actions after `StartServing`.
+    fn server(&self) -> &LearnerZooKeeperServer {
+        self.serving().unwrap_or_else(|| unreachable!("an action has come before StartServing"))
+    }
+
+    fn connected(&self) -> &Connected {
+        self.connected.as_ref().unwrap_or_else(|| unreachable!("the role begins by connecting"))
     }
 
     /// Close the socket first, so that no later step waits for the leader.

@@ -261,6 +261,7 @@ impl SessionTracker for LeaderSessionTracker {
         if !queued.is_empty() {
             waiting.queued_moves.insert(id, queued);
         }
+        assert!(waiting.proposed_moves.back().is_none_or(|(last, ..)| *last <= zxid));
         waiting.proposed_moves.push_back((zxid, id, answer));
         drop(waiting);
         self.global.claim(id, owner, zxid)

@@ -202,6 +202,7 @@ impl<S> Proposals<S> {
     /// Makes the next proposal follow `zxid`, which leaves out numbers. Call it only before the
     /// first proposal.
     pub fn skip_to(&mut self, zxid: Zxid) {
+        assert!(self.outstanding.is_empty(), "proposals before {zxid} would never be committed");
         self.last_proposed = zxid;
         self.last_committed = zxid;
     }
@@ -263,8 +264,10 @@ impl<S> Proposals<S> {
             }
             self.reconfig_rule = Some(Arc::clone(&proposal.rule));
         }
+        assert!(proposal.acks.is_empty(), "an ACK of another proposal would count");
         self.last_proposed = zxid;
         self.outstanding.push_back(proposal);
+        assert_eq!(zxid.0 - self.last_committed.0, self.outstanding.len() as i64);
         Ok(())
     }
 
@@ -455,6 +458,7 @@ impl<S> Proposals<S> {
                 proposal.is_reconfig().then(|| self.designated_leader(&proposal));
             let Proposal { entry, mut acks, .. } = proposal;
             let zxid = entry.zxid();
+            assert_eq!(zxid, self.last_committed.next(), "commits have consecutive zxids");
             self.last_committed = zxid;
             self.to_be_applied.push_back(Arc::clone(&entry));
             actions.push(if let Some(designated_leader) = designated_leader {

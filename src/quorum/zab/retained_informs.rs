@@ -52,6 +52,10 @@ impl RetainedInforms {
     /// Adds the next commit. While there are too many bytes, removes the oldest ones, but none
     /// after `logged`, the last one in the committed log.
     pub fn add(&mut self, entry: Arc<TxnLogEntry>, logged: Zxid) {
+        assert!(
+            self.entries.is_empty() || entry.zxid().follows(self.last()),
+            "a commit is missing"
+        );
         self.bytes = self.bytes.saturating_add(packet_bytes(&entry));
         self.entries.push_back(entry);
         while self.bytes > self.bytes_max
