@@ -322,7 +322,7 @@ cpu_by_function() {
 }
 
 # The system calls that a server makes often; the others are counted together.
-call_names=(recvfrom sendto sendmsg read write futex sched_yield fdatasync pwrite64 poll ppoll
+call_names=(recvfrom sendto sendmsg read write futex sched_yield fdatasync pwrite64 pwritev poll ppoll
     epoll_wait epoll_pwait2 fallocate madvise munmap)
 
 count_events() {

@@ -228,6 +228,12 @@ pub fn packets(bytes: &[u8]) -> impl Iterator<Item = Result<PacketRef<'_>, JuteE
     })
 }
 
+/// The REQUEST packets among [`packets`].
+pub fn request_packets(bytes: &[u8]) -> impl Iterator<Item = Result<PacketRef<'_>, JuteError>> {
+    let is_other = |packet: &PacketRef<'_>| packet.packet_type != PacketType::Request.as_i32();
+    packets(bytes).filter(move |packet| !packet.as_ref().is_ok_and(is_other))
+}
+
 /// The types of whole packets that this server has encoded, in their order.
 pub fn packet_types(bytes: &[u8]) -> impl Iterator<Item = i32> {
     packets(bytes).map_while(|packet| Some(packet.ok()?.packet_type))
@@ -309,15 +315,17 @@ impl<R: Read> PacketReader<R> {
     }
 
     /// Waits for a packet, and passes it to `take` with all others that have arrived. Returns their
-    /// number. Errors: as [`read_packet`](PacketReader::read_packet), and those of `take`.
+    /// bytes, where they were received. Errors: as [`read_packet`](PacketReader::read_packet), and those of `take`.
+    #[expect(clippy::indexing_slicing, reason = "these bytes were unread")]
     pub fn read_arrived<E: From<io::Error>>(
         &mut self,
         mut take: impl FnMut(PacketRef<'_>) -> Result<(), E>,
-    ) -> Result<usize, E> {
+    ) -> Result<&[u8], E> {
+        self.consume(0); // The bytes of the last call may be freed now.
         loop {
             let bytes = self.unread();
             let mut input = Input::new(bytes, self.limits);
-            let (mut count, mut used) = (0, 0);
+            let mut used = 0;
             loop {
                 match PacketRef::decode(&mut input) {
                     Ok(packet) => {
@@ -325,7 +333,7 @@ impl<R: Read> PacketReader<R> {
                             note(packet.packet_type);
                         }
                         take(packet)?;
-                        (count, used) = (count + 1, bytes.len() - input.rest().len());
+                        used = bytes.len() - input.rest().len();
                     }
                     Err(JuteError::Eof { .. }) => break,
                     Err(error) => {
@@ -333,9 +341,9 @@ impl<R: Read> PacketReader<R> {
                     }
                 }
             }
-            self.consume(used);
-            if count > 0 {
-                return Ok(count);
+            if used > 0 {
+                self.start += used;
+                return Ok(&self.buffer[self.start - used..self.start]);
             }
             if self.fill_more(&mut R::read)? == 0 {
                 return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
@@ -527,6 +535,8 @@ mod tests {
         }
         let types: Vec<i32> = packet_types(writer.get_ref()).collect();
         assert_eq!(types, [11, 1, 4, 2, 99]);
+        let requests = request_packets(writer.get_ref()).map(|packet| packet.unwrap().packet_type);
+        assert_eq!(requests.collect::<Vec<_>>(), [1]);
         let found = |bytes| super::packets(bytes).map(|packet| packet?.to_packet());
         assert_eq!(found(writer.get_ref()).collect::<Result<Vec<_>, _>>(), Ok(packets()));
         // None is missing silently.
@@ -539,11 +549,13 @@ mod tests {
                 PacketReader::new(ChunkedReader(writer.get_ref(), piece), Limits::default());
             let mut found = Vec::new();
             let end = loop {
+                let mut taken = Vec::new();
                 match reader.read_arrived(|packet| {
+                    taken.extend_from_slice(packet.bytes);
                     found.push(packet.to_packet().unwrap());
                     io::Result::Ok(())
                 }) {
-                    Ok(count) => assert!(count > 0),
+                    Ok(bytes) => assert!(!bytes.is_empty() && bytes == taken),
                     Err(end) => break end,
                 }
             };

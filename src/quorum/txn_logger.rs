@@ -2,8 +2,8 @@
 //! of a leader or learner, and `logRequest`).
 //!
 //! The thread that has the proposals encodes their records. The SyncThread gets these as one piece
-//! and needs nothing else of the transactions, so their memory stays in the caches of the cores that
-//! work with them.
+//! and needs nothing else of short transactions, so their memory stays in the caches of the cores
+//! that work with them.
 
 use std::io;
 use std::sync::Arc;
@@ -60,7 +60,7 @@ impl TxnLogger {
             self.0.send_all([LogBatch {
                 items: entries.iter().map(synced).collect(),
                 txns: entries.len(),
-                records: Some(LogRecords::of(entries.iter().map(|entry| &**entry))),
+                records: Some(LogRecords::of(entries.iter())),
                 queued_ms: ElapsedMs::from_ns(now_ns),
                 clock: WriteClock::start(now_ns),
             }]);

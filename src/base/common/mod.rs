@@ -2,6 +2,7 @@
 //! logging.
 
 pub mod config;
+pub mod gather_buffer;
 pub mod hash_order;
 pub mod hashing;
 pub mod log;

@@ -1,8 +1,7 @@
 //! `org.apache.zookeeper.txn`: transactions as logged, proposed and applied.
 #![allow(missing_docs, reason = "field names are those of zookeeper.jute")]
 
-use std::cell::RefCell;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use super::data::Acl;
 use super::{OpCode, SessionId, Zxid, reads};
@@ -129,9 +128,8 @@ impl Txn {
                     out.put_i32(0);
                     txn.encode(out);
                     let length = out.len() - length_at - 4;
-                    if let Some(slot) = out.get_mut(length_at..length_at + 4) {
-                        slot.copy_from_slice(&(length as u32).to_be_bytes());
-                    }
+                    #[expect(clippy::indexing_slicing, reason = "encoding only appends")]
+                    out[length_at..length_at + 4].copy_from_slice(&(length as u32).to_be_bytes());
                 }
             }
         }
@@ -254,39 +252,47 @@ fn decode_multi(input: &mut Input<'_>) -> Result<Vec<Txn>, JuteError> {
 }
 
 /// The length of an entry without its record: a [`TxnHeader`] and a [`TxnDigest`].
-pub const ENTRY_OVERHEAD_BYTES: usize = 32 + 12;
-
-/// A larger encoding buffer is freed.
-const SCRATCH_BYTES_MAX: usize = 64 << 10;
+pub const ENTRY_OVERHEAD_BYTES: usize = 32 + DIGEST_BYTES;
+const DIGEST_BYTES: usize = 12;
 
 /// A transaction and its single encoding: header, record and digest, exactly as in Java's
 /// `Request.getSerializeData()`. The log record, PROPOSAL, INFORM and DIFF use the same bytes.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct TxnLogEntry {
     pub header: TxnHeader,
     pub txn: Txn,
     pub digest: Option<TxnDigest>,
-    /// `None` if only the log of this server needs it.
-    bytes: Buffer,
+    encoding: Encoding,
+}
+
+#[derive(Debug, Clone)]
+enum Encoding {
+    /// The bytes that the parts were decoded from.
+    Received(Arc<[u8]>),
+    /// Made from the parts when it is first needed.
+    Own(OnceLock<Box<[u8]>>),
+}
+
+impl PartialEq for TxnLogEntry {
+    fn eq(&self, other: &Self) -> bool {
+        (self.header, &self.txn, self.digest) == (other.header, &other.txn, other.digest)
+            && self.bytes() == other.bytes()
+    }
+}
+
+impl Eq for TxnLogEntry {}
+
+impl AsRef<[u8]> for TxnLogEntry {
+    fn as_ref(&self) -> &[u8] {
+        self.bytes()
+    }
 }
 
 impl TxnLogEntry {
     /// Encodes the parts. `header.txn_type` must be the type of `txn`, except for a failed multi.
     pub fn new(header: TxnHeader, txn: Txn, digest: Option<TxnDigest>) -> TxnLogEntry {
-        // Encode into a reused buffer, then copy once into memory of the right size.
-        thread_local! {
-            static SCRATCH: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
-        }
-        let bytes = SCRATCH.with_borrow_mut(|out| {
-            out.clear();
-            encode(&header, &txn, digest.as_ref(), out);
-            let bytes = Some(Arc::from(out.as_slice()));
-            if out.capacity() > SCRATCH_BYTES_MAX {
-                *out = Vec::new();
-            }
-            bytes
-        });
-        TxnLogEntry { header, txn, digest, bytes }
+        let encoding = Encoding::Own(encoded(&header, &txn, digest.as_ref()).into());
+        TxnLogEntry { header, txn, digest, encoding }
     }
 
     /// Puts parts together that were decoded from `bytes`.
@@ -296,7 +302,7 @@ impl TxnLogEntry {
         digest: Option<TxnDigest>,
         bytes: Arc<[u8]>,
     ) -> TxnLogEntry {
-        TxnLogEntry { header, txn, digest, bytes: Some(bytes) }
+        TxnLogEntry { header, txn, digest, encoding: Encoding::Received(bytes) }
     }
 
     /// Reads an entry from the payload of a log record or proposal. Ignores bytes after the
@@ -315,32 +321,45 @@ impl TxnLogEntry {
             Err(JuteError::Eof { .. }) => None,
             Err(error) => return Err(error),
         };
-        Ok(TxnLogEntry { header, txn, digest, bytes: Some(bytes) })
+        Ok(TxnLogEntry::with_bytes(header, txn, digest, bytes))
     }
 
-    /// An entry that nobody will propose. Only [`encode`](Self::encode) has its encoding.
+    /// Like [`new`](Self::new), but keeps no encoding until [`bytes`](Self::bytes) asks for it. For an
+    /// entry that is only [encoded](Self::encode) into the log.
     pub fn for_log(header: TxnHeader, txn: Txn, digest: Option<TxnDigest>) -> TxnLogEntry {
-        TxnLogEntry { header, txn, digest, bytes: None }
+        TxnLogEntry { header, txn, digest, encoding: Encoding::Own(OnceLock::new()) }
     }
 
-    /// The encoding; empty if the entry is only for the log.
+    /// The encoding.
     pub fn bytes(&self) -> &[u8] {
-        self.bytes.as_deref().unwrap_or_default()
+        match &self.encoding {
+            Encoding::Received(bytes) => bytes,
+            Encoding::Own(bytes) => {
+                bytes.get_or_init(|| encoded(&self.header, &self.txn, self.digest.as_ref()))
+            }
+        }
+    }
+
+    fn is_encoded(&self) -> bool {
+        !matches!(&self.encoding, Encoding::Own(bytes) if bytes.get().is_none())
     }
 
     /// Appends the encoding.
     pub fn encode(&self, out: &mut Vec<u8>) {
-        match &self.bytes {
-            Some(bytes) => out.extend_from_slice(bytes),
-            None => encode(&self.header, &self.txn, self.digest.as_ref(), out),
+        if self.is_encoded() {
+            out.extend_from_slice(self.bytes());
+        } else {
+            encode(&self.header, &self.txn, self.digest.as_ref(), out);
         }
     }
 
     /// About the length of the encoding.
     pub fn len_hint(&self) -> usize {
-        self.bytes
-            .as_ref()
-            .map_or_else(|| self.txn.java_len() + ENTRY_OVERHEAD_BYTES, |all| all.len())
+        if self.is_encoded() {
+            self.bytes().len()
+        } else {
+            self.txn.java_len() + ENTRY_OVERHEAD_BYTES
+        }
     }
 
     /// The transaction's id.
@@ -357,6 +376,14 @@ impl TxnLogEntry {
             _ => None,
         }
     }
+}
+
+/// Reserves the final length first, so that a long value is copied once.
+fn encoded(header: &TxnHeader, txn: &Txn, digest: Option<&TxnDigest>) -> Box<[u8]> {
+    let missing = if digest.is_some() { 0 } else { DIGEST_BYTES };
+    let mut out = Vec::with_capacity(txn.java_len() + ENTRY_OVERHEAD_BYTES - missing);
+    encode(header, txn, digest, &mut out);
+    out.into()
 }
 
 fn encode(header: &TxnHeader, txn: &Txn, digest: Option<&TxnDigest>, out: &mut Vec<u8>) {
@@ -396,6 +423,10 @@ mod tests {
     fn check(txn: Txn, digest: Option<TxnDigest>) {
         let entry = TxnLogEntry::new(header(txn.op_code()), txn, digest);
         assert_eq!(TxnLogEntry::decode(entry.bytes()), Ok(entry.clone()));
+        let for_log = TxnLogEntry::for_log(entry.header, entry.txn.clone(), digest);
+        let mut logged = Vec::new();
+        for_log.encode(&mut logged);
+        assert_eq!((&*logged, for_log.bytes()), (entry.bytes(), entry.bytes()));
         let overhead = if digest.is_some() { ENTRY_OVERHEAD_BYTES } else { 32 };
         assert_eq!(entry.bytes().len(), entry.txn.java_len() + overhead);
     }

@@ -49,8 +49,6 @@ use crate::zab::proposals::LearnerAcks;
 const PROTOCOL_VERSION: i32 = 0x10000;
 /// The limit on packets before the introduction. No more than 26 bytes are useful.
 const INTRODUCTION_LIMITS: Limits = Limits { buffer_bytes_max: 1024 };
-/// A larger buffer for requests is freed when they are submitted.
-const KEEP_BYTES_MAX: usize = 512 << 10;
 /// The number of acknowledgements that may wait until they count.
 const WAITING_ACKS_MAX: usize = 1 << 20;
 
@@ -437,8 +435,8 @@ impl LearnerHandler {
         early: Vec<Zxid>,
         reader: &mut PacketReader<Wire>,
     ) -> Result<(), LearnerError> {
-        let mut taken = ReceivedPackets { acks: early, requests: Vec::new(), request_count: 0 };
-        let mut follows = false;
+        let mut taken = ReceivedPackets { acks: early, count: 0, request_count: 0 };
+        let (mut follows, mut arrived): (bool, &[u8]) = (false, &[]);
         self.link.expect_packets(time::elapsed_ms());
         loop {
             follows = follows || self.master.follows(&self.link, &mut taken.acks)?;
@@ -450,24 +448,26 @@ impl LearnerHandler {
                 let why = "it acknowledges too much that does not count yet".to_owned();
                 return Err(LearnerError::Protocol(why));
             }
-            if !taken.requests.is_empty() {
-                let sessions = self.master.sessions();
-                sessions.submit_learner_requests(&self.link, &taken.requests, self.limits())?;
-                taken.requests.clear();
-                taken.requests.shrink_to(KEEP_BYTES_MAX);
+            if taken.request_count > 0 {
+                self.master.sessions().submit_learner_requests(
+                    &self.link,
+                    arrived,
+                    self.limits(),
+                )?;
             }
-            taken.request_count = 0;
+            (taken.count, taken.request_count) = (0, 0);
             self.master.peer().progress().notify();
-            let count = reader.read_arrived(|packet| self.take(packet, &mut taken))?;
+            arrived = reader.read_arrived(|packet| self.take(packet, &mut taken))?;
             let limit = self.master.peer().live_settings().sync_limit.int();
             let deadline = self.master.current_tick().saturating_add(limit);
             self.link.heard(deadline, time::elapsed_ms());
-            self.link.count_received(count, taken.request_count);
+            self.link.count_received(taken.count, taken.request_count);
         }
     }
 
     fn take(&self, packet: PacketRef<'_>, taken: &mut ReceivedPackets) -> Result<(), LearnerError> {
         let kind = PacketType::from_i32(packet.packet_type);
+        taken.count += 1;
         if kind == Some(PacketType::Ack) {
             taken.acks.push(packet.zxid);
             return Ok(());
@@ -494,10 +494,7 @@ impl LearnerHandler {
             Some(PacketType::KeptSessions) => {
                 self.master.sessions().claim_sessions(&self.link, data)?
             }
-            Some(PacketType::Request) => {
-                taken.requests.extend_from_slice(packet.bytes);
-                taken.request_count += 1;
-            }
+            Some(PacketType::Request) => taken.request_count += 1,
             Some(PacketType::Paused) => {
                 let is_stopping = Input::unbounded(data).read_bool().map_err(malformed)?;
                 let mut state = self.link.hand_over().lock();
@@ -519,7 +516,7 @@ impl LearnerHandler {
 /// The packets that a learner has sent together, by kind. The order of the kinds does not matter.
 struct ReceivedPackets {
     acks: Vec<Zxid>,
-    /// The REQUEST packets as they came, one after the other.
-    requests: Vec<u8>,
+    count: usize,
+    /// These are decoded in the reader's buffer, after the acknowledgements have counted.
     request_count: usize,
 }

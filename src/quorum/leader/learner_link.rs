@@ -13,7 +13,6 @@
 //! attempt would need the same snapshot and as large a queue. So the learner may also keep that much
 //! until it has caught up.
 
-use std::io::{IoSlice, Write};
 use std::mem;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -24,6 +23,7 @@ use super::hand_over_state::HandOverState;
 use super::out_packet::OutPacket;
 use crate::client_line;
 use crate::common::config::LearnerType;
+use crate::common::gather_buffer::GatherBuffer;
 use crate::common::millis::{ElapsedMs, WallMs};
 use crate::common::net::send_queue::{Outgoing, SendQueue, Sent};
 use crate::common::net::wire::Wire;
@@ -32,7 +32,7 @@ use crate::common::time;
 use crate::message_tracker::MessageTracker;
 use crate::metrics::ServerMetrics;
 use crate::packet_stream::PacketType;
-use crate::proto::{ServerId, Zxid};
+use crate::proto::{ServerId, TxnLogEntry, Zxid};
 use crate::server::report::ObserverReport;
 use crate::zab::answers_in_order::AnswersInOrder;
 use crate::zab::divergence::TreeVote;
@@ -68,7 +68,7 @@ struct Packets {
     /// The approximate size of the batch that a thread is sending.
     leaving: usize,
     /// The rest of earlier packets that the socket did not take, or an empty buffer.
-    unsent: Vec<u8>,
+    unsent: GatherBuffer<Arc<TxnLogEntry>>,
     /// The number of packets so far.
     added: usize,
     /// Answers about sessions leave in the order of the requests.
@@ -97,7 +97,7 @@ impl Packets {
 /// encoded yet.
 #[derive(Default)]
 struct Batch {
-    bytes: Vec<u8>,
+    bytes: GatherBuffer<Arc<TxnLogEntry>>,
     packets: Vec<OutPacket>,
 }
 
@@ -120,9 +120,8 @@ impl Outgoing for Packets {
 
     fn sent(&mut self, batch: Batch) {
         self.unsent = batch.bytes;
-        self.unsent.clear();
+        self.unsent.clear(KEEP_BYTES_MAX);
         self.leaving = 0;
-        self.unsent.shrink_to(KEEP_BYTES_MAX);
     }
 
     fn clear(&mut self) {
@@ -293,12 +292,11 @@ impl LearnerLink {
     pub fn flush(&self, metrics: &ServerMetrics) {
         self.packets.flush(|wire, batch| {
             self.encode(batch, metrics);
-            let sent = send_now(wire, &batch.bytes);
-            if sent == batch.bytes.len() {
-                return Sent::All;
-            }
-            batch.bytes.drain(..sent);
-            Sent::Blocked
+            // The sender's thread will meet an error again, and report it.
+            batch
+                .bytes
+                .write_with(|slices| wire.send_now(slices))
+                .map_or(Sent::Blocked, |()| Sent::All)
         });
     }
 
@@ -351,7 +349,6 @@ impl LearnerLink {
     }
 
     /// Encodes a batch's packets just before they leave.
-    #[expect(clippy::indexing_slicing, reason = "encoding only appends")]
     fn encode(&self, batch: &mut Batch, metrics: &ServerMetrics) {
         let (packets, out) = (mem::take(&mut batch.packets), &mut batch.bytes);
         let now_ms = time::elapsed_ms();
@@ -379,7 +376,7 @@ impl LearnerLink {
             }
         }
         if let Some(messages) = &self.messages {
-            messages.sent_encoded(&out[encoded_before..]);
+            messages.sent_encoded(&out.to_vec(encoded_before));
         }
     }
 
@@ -527,30 +524,19 @@ impl LearnerLink {
     pub fn send_packets(&self, metrics: &ServerMetrics) {
         self.has_sender.store(true, Ordering::Release);
         let key = self.sid().to_string();
-        self.packets.run(|mut wire, batch| {
+        self.packets.run(|wire, batch| {
             let count: usize = batch.packets.iter().map(OutPacket::count).sum();
             metrics.learner_handler_qp_size.add(&key, count as i64);
             self.encode(batch, metrics);
-            let Err(error) = wire.write_all(&batch.bytes) else { return Sent::All };
+            let Err(error) = batch.bytes.write_with(|slices| wire.send(slices)) else {
+                return Sent::All;
+            };
             if !self.is_closed() {
                 client_line!(Error, "Exception while sending packets in LearnerHandler: {error}");
             }
             Sent::Failed
         });
     }
-}
-
-/// Returns the number of bytes that the socket took without waiting. Ignores errors, because the
-/// sender's thread will meet them again.
-fn send_now(wire: &Wire, bytes: &[u8]) -> usize {
-    let mut sent = 0;
-    while let Some(rest) = bytes.get(sent..).filter(|rest| !rest.is_empty()) {
-        match wire.send_now(&[IoSlice::new(rest)]) {
-            Ok(count) => sent += count,
-            Err(_) => break,
-        }
-    }
-    sent
 }
 
 #[cfg(test)]
@@ -565,7 +551,7 @@ mod tests {
     use crate::jute::Limits;
     use crate::packet_stream::PacketReader;
     use crate::proto::txn::{SetDataTxn, TxnHeader};
-    use crate::proto::{OpCode, SessionId, Txn, TxnLogEntry};
+    use crate::proto::{OpCode, SessionId, Txn};
 
     fn pair() -> (Arc<LearnerLink>, TcpStream) {
         let (wire, learner) = wire::testing::pair();
@@ -640,6 +626,24 @@ mod tests {
         assert_eq!(all.len(), 500 * (4 + 8 + 4 + 60_000 + 4));
         sender.join().unwrap();
         assert!(link.is_closed());
+    }
+
+    #[test]
+    fn long_transactions_arrive_whole_although_the_socket_takes_them_in_parts() {
+        let ((link, learner), metrics) = (pair(), Arc::new(ServerMetrics::default()));
+        let sender = start(&link, &metrics);
+        let entry = |zxid: i64| {
+            let data = Some(vec![zxid as u8; 3000 + 17 * zxid as usize].into());
+            let txn = Txn::SetData(SetDataTxn { path: "/a".into(), data, version: 1 });
+            Arc::new(TxnLogEntry::new(txn.header(SessionId(1), Zxid(zxid), 0), txn, None))
+        };
+        (1..2000).for_each(|zxid| link.send(OutPacket::Proposal(entry(zxid)), &metrics));
+        link.close_after_flush();
+        let mut reader = PacketReader::new(learner, Limits::default());
+        for zxid in 1..2000 {
+            assert!(*reader.read_packet().unwrap().data.unwrap() == *entry(zxid).bytes(), "{zxid}");
+        }
+        sender.join().unwrap();
     }
 
     #[test]

@@ -195,7 +195,7 @@ pub(crate) trait SessionMaster {
     /// Errors: the data are malformed.
     fn claim_sessions(&self, link: &LearnerLink, claims: &[u8]) -> Result<(), LearnerError>;
 
-    /// Submits the REQUEST packets of a learner, which follow each other in `requests`. `limits` are
+    /// Submits the REQUEST packets among the whole packets of a learner in `requests`. `limits` are
     /// those of strings and buffers.
     ///
     /// Errors: a packet is malformed.

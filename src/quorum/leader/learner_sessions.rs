@@ -14,7 +14,7 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
 use crate::jute::Limits;
 use crate::metrics::ServerMetrics;
-use crate::packet_stream::packets;
+use crate::packet_stream::request_packets;
 use crate::proto::{Id, SessionId};
 use crate::server::request::Request;
 use crate::server::request_body::RequestBody;
@@ -132,7 +132,7 @@ impl SessionMaster for LearnerSessions {
         // Most clients have the same identities as the one before.
         let (mut ids, mut encoded_ids): (Arc<Vec<Id>>, &[u8]) = (Arc::default(), &[]);
         let mut decoded = Vec::new();
-        for packet in packets(requests) {
+        for packet in request_packets(requests) {
             let packet = packet.map_err(malformed)?;
             if encoded_ids != packet.ids {
                 ids = Arc::new(packet.authinfo().map_err(malformed)?);

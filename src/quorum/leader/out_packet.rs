@@ -2,10 +2,11 @@
 //!
 //! Proposals and commits go to every follower. They are encoded once, batch by batch, and the
 //! followers' queues share the bytes. So a follower costs the leader one entry in a queue and one copy
-//! into its socket's buffer for each batch.
+//! into its socket's buffer for each batch. A long transaction is sent from its own bytes instead.
 
 use std::sync::Arc;
 
+use crate::common::gather_buffer::{COPIED_BYTES_MAX, GatherBuffer};
 use crate::common::millis::ElapsedMs;
 use crate::jute::{Jute, OutputExt};
 use crate::packet_stream::PacketType;
@@ -39,10 +40,6 @@ pub struct Encoded {
     is_proposal: bool,
 }
 
-/// Larger transactions are not encoded in advance, so that a slow follower's queue holds no copies of
-/// them.
-const ENCODED_TXN_BYTES_MAX: usize = 4096;
-
 /// The bytes of a packet without data: type, zxid, and the lengths of data and ids.
 const BARE_PACKET_BYTES: usize = 4 + 8 + 4 + 4;
 
@@ -73,7 +70,7 @@ impl OutPacket {
 
     /// A PROPOSAL for each transaction.
     pub fn proposals(entries: &[Arc<TxnLogEntry>]) -> Vec<OutPacket> {
-        let is_large = |entry: &Arc<TxnLogEntry>| entry.bytes().len() > ENCODED_TXN_BYTES_MAX;
+        let is_large = |entry: &Arc<TxnLogEntry>| entry.bytes().len() > COPIED_BYTES_MAX;
         let mut packets = Vec::new();
         for part in entries.chunk_by(|one, next| is_large(one) == is_large(next)) {
             if part.first().is_some_and(is_large) {
@@ -145,20 +142,25 @@ impl OutPacket {
     }
 
     /// Appends its bytes.
-    pub fn encode(&self, out: &mut Vec<u8>) {
+    pub fn encode(&self, out: &mut GatherBuffer<Arc<TxnLogEntry>>) {
         match self {
-            OutPacket::Proposal(entry) => {
-                put(out, PacketType::Proposal, entry.zxid(), Some(entry.bytes()));
-            }
-            OutPacket::Commit(zxid) => put(out, PacketType::Commit, *zxid, None),
-            OutPacket::Inform(entry) => {
-                put(out, PacketType::Inform, entry.zxid(), Some(entry.bytes()));
-            }
-            OutPacket::Encoded(encoded) => out.extend_from_slice(&encoded.bytes),
-            OutPacket::Other(packet) => packet.encode(out),
+            OutPacket::Proposal(entry) => put_entry(out, PacketType::Proposal, entry),
+            OutPacket::Commit(zxid) => put(out.tail(), PacketType::Commit, *zxid, None),
+            OutPacket::Inform(entry) => put_entry(out, PacketType::Inform, entry),
+            OutPacket::Encoded(encoded) => out.tail().extend_from_slice(&encoded.bytes),
+            OutPacket::Other(packet) => packet.encode(out.tail()),
             OutPacket::Marker(_) => {}
         }
     }
+}
+
+/// As [`put`], without a copy of a long transaction.
+fn put_entry(out: &mut GatherBuffer<Arc<TxnLogEntry>>, kind: PacketType, entry: &Arc<TxnLogEntry>) {
+    out.tail().put_i32(kind.as_i32());
+    out.tail().put_i64(entry.zxid().0);
+    out.tail().put_count(entry.bytes().len());
+    out.push(Arc::clone(entry));
+    out.tail().put_count(0);
 }
 
 /// Writes a packet without ids.
@@ -189,9 +191,9 @@ mod tests {
     }
 
     fn bytes_of(packets: &[OutPacket]) -> Vec<u8> {
-        let mut out = Vec::new();
+        let mut out = GatherBuffer::default();
         packets.iter().for_each(|packet| packet.encode(&mut out));
-        out
+        out.to_vec(0)
     }
 
     #[test]
@@ -203,6 +205,11 @@ mod tests {
         assert_eq!(together.iter().map(OutPacket::count).sum::<usize>(), 6);
         let single: Vec<_> = entries.iter().cloned().map(OutPacket::Proposal).collect();
         assert_eq!(bytes_of(&together), bytes_of(&single));
+        let mut copied = Vec::new();
+        for entry in &entries {
+            put(&mut copied, PacketType::Proposal, entry.zxid(), Some(entry.bytes()));
+        }
+        assert_eq!(bytes_of(&together), copied);
         assert_eq!(together[0].proposed(), Some((Zxid(1), Zxid(2))));
 
         let together = OutPacket::commits(&entries).unwrap();

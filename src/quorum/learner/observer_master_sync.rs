@@ -22,7 +22,7 @@ use crate::leader::out_packet::OutPacket;
 use crate::leader::tree_poll::tell_confirmed;
 use crate::leader::txn_log_source::TxnLogSource;
 use crate::metrics::ServerMetrics;
-use crate::packet_stream::{PacketRef, PacketType, packets};
+use crate::packet_stream::{PacketRef, PacketType, request_packets};
 use crate::proto::{Epoch, OpCode, ServerId, SessionId, Zxid};
 use crate::quorum_peer::QuorumPeer;
 use crate::server::state::committed_log::CommittedLog;
@@ -229,7 +229,7 @@ impl SessionMaster for ObserverMaster {
     ) -> Result<(), LearnerError> {
         let mut syncs = Vec::new();
         let (mut forwarded, mut count) = (Vec::with_capacity(requests.len()), 0);
-        for packet in packets(requests) {
+        for packet in request_packets(requests) {
             let packet = packet.map_err(malformed)?;
             let op = operation(&packet)?;
             if op == Some(OpCode::Sync) {

@@ -46,7 +46,7 @@ pub fn start(
 fn batch_of(requests: Vec<Box<Request>>) -> Option<LogBatch<Box<Request>>> {
     let first = requests.first()?;
     let (queued_ms, clock) = (first.outcome.queued_ms, first.outcome.clock);
-    let entries = || requests.iter().filter_map(|request| request.outcome.entry.as_deref());
+    let entries = || requests.iter().filter_map(|request| request.outcome.entry.as_ref());
     let txns = entries().count();
     let records = (txns > 0).then(|| LogRecords::of(entries()));
     Some(LogBatch { items: requests, txns, records, queued_ms, clock })

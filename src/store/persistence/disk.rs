@@ -6,7 +6,7 @@
 
 use std::fmt;
 use std::fs::File;
-use std::io;
+use std::io::{self, IoSlice};
 use std::path::Path;
 
 /// A directory tree on one disk.
@@ -79,7 +79,11 @@ pub trait Disk: Send + Sync + fmt::Debug {
 pub trait LogFile: Send {
     /// Writes `bytes` at the end of the file; the next append overwrites the last `temporary` of them.
     /// Not durable before `sync`.
-    fn append(&mut self, bytes: &[u8], temporary: usize) -> io::Result<()>;
+    fn append(&mut self, bytes: &[u8], temporary: usize) -> io::Result<()> {
+        self.append_vectored(&mut [IoSlice::new(bytes)], temporary)
+    }
+    /// As `append`, for bytes in several pieces.
+    fn append_vectored(&mut self, slices: &mut [IoSlice<'_>], temporary: usize) -> io::Result<()>;
     /// Fails if somebody else has cut or removed the file. The appended records are then gone, and
     /// further appends would leave a hole, or end the process by SIGBUS.
     fn check(&self) -> io::Result<()>;

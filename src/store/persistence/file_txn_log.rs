@@ -35,6 +35,7 @@ use super::log_reader::{FILE_HEADER_BYTES, RECORD_HEAD_BYTES};
 use super::log_records::{LogRecords, put_record};
 use super::sync_mark::{self, MARK_BYTES};
 use super::txn_log_iterator::TxnLogIterator;
+use crate::common::gather_buffer::GatherBuffer;
 use crate::jute::Jute;
 use crate::proto::file::{FILE_VERSION, FileHeader, TXNLOG_MAGIC};
 use crate::proto::{TxnLogEntry, Zxid};
@@ -97,7 +98,7 @@ pub struct FileTxnLog {
     /// The file that is being written; none before the first append and after a roll.
     current: Option<OpenLog>,
     /// Records that have not gone to the file yet.
-    buffer: Vec<u8>,
+    buffer: GatherBuffer<Arc<TxnLogEntry>>,
     /// Invariant: zxids in the log strictly increase up to this one.
     last_zxid_seen: Zxid,
     /// The transactions since the last sync.
@@ -114,7 +115,7 @@ impl FileTxnLog {
             log_dir,
             options,
             current: None,
-            buffer: Vec::new(),
+            buffer: GatherBuffer::default(),
             last_zxid_seen: Zxid::NONE,
             unsynced_txns: 0,
             failure: None,
@@ -138,7 +139,7 @@ impl FileTxnLog {
     pub fn append(&mut self, entry: &TxnLogEntry) -> Result<(), PersistenceError> {
         self.sync_if_limit_exceeded(1)?;
         let start = self.buffer.len();
-        put_record(&mut self.buffer, self.last_zxid_seen, entry)?;
+        put_record(self.buffer.tail(), self.last_zxid_seen, entry)?;
         self.appended(start, entry.zxid(), entry.zxid(), 1)
     }
 
@@ -152,7 +153,7 @@ impl FileTxnLog {
                 return Err(PersistenceError::ZxidOrder { zxid: first, last });
             }
             let start = self.buffer.len();
-            self.buffer.extend_from_slice(&bytes);
+            self.buffer.append(bytes);
             self.appended(start, first, last, txns)?;
         }
         refusal.map_or(Ok(()), Err)
@@ -326,14 +327,15 @@ impl FileTxnLog {
         }
         if let Some(log) = &mut self.current {
             let end = log.file.position() + self.buffer.len() as u64;
-            self.buffer.extend_from_slice(&sync_mark::encode(end, log.synced));
-            let written = log.file.check().and_then(|()| log.file.append(&self.buffer, MARK_BYTES));
+            self.buffer.tail().extend_from_slice(&sync_mark::encode(end, log.synced));
+            let written = log.file.check().and_then(|()| {
+                self.buffer.with_slices(0, |slices| log.file.append_vectored(slices, MARK_BYTES))
+            });
             let written = written.at("write", &log.path);
             self.note_failure(written)?;
         }
-        self.buffer.clear();
         // Do not keep the memory of one huge transaction for ever.
-        self.buffer.shrink_to(2 * BUFFER_BYTES_MAX);
+        self.buffer.clear(2 * BUFFER_BYTES_MAX);
         Ok(())
     }
 

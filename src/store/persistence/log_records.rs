@@ -3,17 +3,21 @@
 //! One thread makes or receives transactions, and another one owns the log. The first
 //! encodes their records while they are still in its core's cache. The second copies one block of
 //! bytes, and touches nothing else of them. (A cache line that another core has written takes longer
-//! to read than the whole record takes to encode.)
+//! to read than the whole record takes to encode.) A long transaction is not copied at all: the log writes
+//! it from the entry's own bytes.
+
+use std::sync::Arc;
 
 use super::error::PersistenceError;
 use super::log_reader::{RECORD_HEAD_BYTES, RECORD_TRAILER};
+use crate::common::gather_buffer::{COPIED_BYTES_MAX, GatherBuffer};
 use crate::jute::OutputExt;
 use crate::proto::{TxnLogEntry, Zxid};
 
 /// The records of transactions whose zxids rise.
 #[derive(Debug)]
 pub struct LogRecords {
-    pub(super) bytes: Vec<u8>,
+    pub(super) bytes: GatherBuffer<Arc<TxnLogEntry>>,
     pub(super) txns: u64,
     /// The first of these transactions, and the last one; [`Zxid::NONE`] if there are none.
     pub(super) first: Zxid,
@@ -25,17 +29,23 @@ pub struct LogRecords {
 
 impl LogRecords {
     /// Encodes the records of `entries`.
-    pub fn of<'a>(entries: impl Iterator<Item = &'a TxnLogEntry> + Clone) -> LogRecords {
-        let size = entries.clone().map(|entry| RECORD_HEAD_BYTES + entry.len_hint() + 1).sum();
-        let mut records = LogRecords {
-            bytes: Vec::with_capacity(size),
-            txns: 0,
-            first: Zxid::NONE,
-            last: Zxid::NONE,
-            refusal: None,
-        };
+    pub fn of<'a>(entries: impl Iterator<Item = &'a Arc<TxnLogEntry>> + Clone) -> LogRecords {
+        let (mut bytes, mut copied_bytes, mut has_long) = (GatherBuffer::default(), 0, false);
+        for length in entries.clone().map(|entry| entry.len_hint()) {
+            let is_long = length > COPIED_BYTES_MAX;
+            copied_bytes += RECORD_HEAD_BYTES + if is_long { 0 } else { length } + 1;
+            has_long |= is_long;
+        }
+        bytes.tail().reserve_exact(copied_bytes);
+        let mut records =
+            LogRecords { bytes, txns: 0, first: Zxid::NONE, last: Zxid::NONE, refusal: None };
         for entry in entries {
-            if let Err(error) = put_record(&mut records.bytes, records.last, entry) {
+            let put = if has_long && entry.len_hint() > COPIED_BYTES_MAX {
+                put_long_record(&mut records.bytes, records.last, entry)
+            } else {
+                put_record(records.bytes.tail(), records.last, entry)
+            };
+            if let Err(error) = put {
                 records.refusal = Some(error);
                 break;
             }
@@ -55,33 +65,52 @@ pub(super) fn put_record(
     last: Zxid,
     entry: &TxnLogEntry,
 ) -> Result<(), PersistenceError> {
-    let zxid = entry.zxid();
-    if zxid <= last {
-        return Err(PersistenceError::ZxidOrder { zxid, last });
-    }
     let start = out.len();
     out.extend_from_slice(&[0; RECORD_HEAD_BYTES]);
     entry.encode(out);
-    let (head, payload) = out.split_at_mut(start).1.split_at_mut(RECORD_HEAD_BYTES);
-    let length = i32::try_from(payload.len()).unwrap_or(0);
-    if length == 0 {
-        out.truncate(start);
-        return Err(PersistenceError::FaultySerialization(zxid));
-    }
-    let (checksum, length_place) = head.split_at_mut(8);
-    checksum.copy_from_slice(&i64::from(simd_adler32::adler32(&&*payload)).to_be_bytes());
-    length_place.copy_from_slice(&length.to_be_bytes());
+    let (place, payload) = out.split_at_mut(start).1.split_at_mut(RECORD_HEAD_BYTES);
+    let head = record_head(last, entry.zxid(), payload).map(|head| place.copy_from_slice(&head));
+    head.inspect_err(|_| out.truncate(start))?;
     out.put_u8(RECORD_TRAILER);
     Ok(())
 }
 
+fn put_long_record(
+    out: &mut GatherBuffer<Arc<TxnLogEntry>>,
+    last: Zxid,
+    entry: &Arc<TxnLogEntry>,
+) -> Result<(), PersistenceError> {
+    out.tail().extend_from_slice(&record_head(last, entry.zxid(), entry.bytes())?);
+    out.push(Arc::clone(entry));
+    out.tail().put_u8(RECORD_TRAILER);
+    Ok(())
+}
+
+/// The checksum and the length of `payload`, if it may follow the record of `last`.
+fn record_head(
+    last: Zxid,
+    zxid: Zxid,
+    payload: &[u8],
+) -> Result<[u8; RECORD_HEAD_BYTES], PersistenceError> {
+    if zxid <= last {
+        return Err(PersistenceError::ZxidOrder { zxid, last });
+    }
+    let Ok(length @ 1..) = i32::try_from(payload.len()) else {
+        return Err(PersistenceError::FaultySerialization(zxid));
+    };
+    let mut head = [0; RECORD_HEAD_BYTES];
+    head[..8].copy_from_slice(&i64::from(simd_adler32::adler32(&payload)).to_be_bytes());
+    head[8..].copy_from_slice(&length.to_be_bytes());
+    Ok(head)
+}
+
 #[cfg(test)]
 mod tests {
-    use super::super::testing::{entry, log_in, sim_dir, zxids};
+    use super::super::testing::{entry, entry_of, log_in, sim_dir, zxids};
     use super::*;
 
     fn records(zxids: &[i64]) -> LogRecords {
-        LogRecords::of(zxids.iter().map(|zxid| entry(*zxid)).collect::<Vec<_>>().iter())
+        LogRecords::of(zxids.iter().map(|zxid| Arc::new(entry(*zxid))).collect::<Vec<_>>().iter())
     }
 
     #[test]
@@ -96,6 +125,34 @@ mod tests {
         together.commit().unwrap();
         let path = one.2.join("log.5");
         assert_eq!(one.0.read(&path).unwrap(), many.0.read(&path).unwrap());
+    }
+
+    /// More pieces than one `pwritev` takes, and short records before, between and after them.
+    #[test]
+    fn long_transactions_have_the_records_of_copied_ones_on_a_real_disk() {
+        let lengths = [10, 5000, 100_000, 0, 4000, 4100].into_iter().chain([5000; 600]).chain([7]);
+        let entries: Vec<_> = (1..).zip(lengths).map(|(zxid, n)| entry_of(zxid, n)).collect();
+        let file_of = |append: &dyn Fn(&mut super::super::FileTxnLog)| {
+            let dir = tempfile::tempdir().unwrap();
+            let disk: Arc<dyn super::super::disk::Disk> =
+                Arc::new(super::super::real_disk::RealDisk);
+            let mut log = log_in(&disk, dir.path());
+            append(&mut log);
+            log.close().unwrap();
+            assert_eq!(zxids(&log, 0), Ok((1..=entries.len() as i64).collect()));
+            std::fs::read(dir.path().join("log.1")).unwrap()
+        };
+        let copied = file_of(&|log| entries.iter().for_each(|entry| log.append(entry).unwrap()));
+        for make in [TxnLogEntry::new, TxnLogEntry::for_log] {
+            let made = |it: &TxnLogEntry| Arc::new(make(it.header, it.txn.clone(), it.digest));
+            let shared: Vec<_> = entries.iter().map(made).collect();
+            let file = file_of(&|log| {
+                for batch in [&shared[..2], &shared[2..3], &shared[3..]] {
+                    log.append_records(LogRecords::of(batch.iter())).unwrap();
+                }
+            });
+            assert!(file == copied);
+        }
     }
 
     #[test]

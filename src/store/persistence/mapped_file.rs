@@ -8,7 +8,7 @@
 //!   `preAllocSize` says, and leaves the rest to snapshots and others. If there is no space for
 //!   that either, it reserves space for the current batch.
 //! - It copies batches under a page into the map (the sync is the only system call), and writes
-//!   larger ones with `pwrite`. Both see the same page cache. The map is faster for small batches, and
+//!   larger ones with `pwrite` or `pwritev`. Both see the same page cache. The map is faster for small batches, and
 //!   `pwrite` from a page on. `fdatasync` is as fast as `msync` of the range, and also reports errors
 //!   of earlier write-backs, so we use it.
 //! - It keeps the system from reading ahead into the padding. Linux would cache that in pieces of up to
@@ -21,7 +21,7 @@
 #![expect(unsafe_code, reason = "memory maps have no safe constructor")]
 
 use std::fs::{File, OpenOptions};
-use std::io::{self, Seek, SeekFrom};
+use std::io::{self, IoSlice, Seek, SeekFrom};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::atomic::{Ordering, compiler_fence};
@@ -31,9 +31,10 @@ use rustix::fs::{
     Advice, AtFlags, FallocateFlags, StatxFlags, fadvise, fallocate, fdatasync, fstatfs, fstatvfs,
     statx,
 };
-use rustix::io::{Errno, retry_on_intr};
+use rustix::io::{Errno, pwritev, retry_on_intr};
 
 use super::disk::LogFile;
+use crate::common::gather_buffer::write_all;
 
 /// The space kept free after the position (`FilePadding`: "within 4KB of the known end").
 const NEAR_END_BYTES: u64 = 4096;
@@ -205,22 +206,29 @@ impl MappedFile {
 }
 
 impl LogFile for MappedFile {
-    fn append(&mut self, bytes: &[u8], temporary: usize) -> io::Result<()> {
-        if self.position == 0 {
-            // Nothing may precede the header: Java refuses a file that begins with zeros.
-            self.file.write_all_at(bytes, 0)?;
-            self.position = bytes.len() as u64;
-            self.allocated = self.position;
-            return Ok(());
+    fn append_vectored(&mut self, slices: &mut [IoSlice<'_>], temporary: usize) -> io::Result<()> {
+        let length: usize = slices.iter().map(|slice| slice.len()).sum();
+        assert!(temporary <= length, "{temporary} of {length} bytes are temporary");
+        // Nothing may precede the header: Java refuses a file that begins with zeros.
+        let is_header = self.position == 0;
+        if !is_header {
+            self.reserve(length as u64)?;
         }
-        self.reserve(bytes.len() as u64)?;
-        if self.method == Method::Map && bytes.len() < MAP_BATCH_BYTES_MAX {
-            self.copy(bytes)?;
-        } else {
-            self.file.write_all_at(bytes, self.position)?;
+        let is_mapped = self.method == Method::Map && length < MAP_BATCH_BYTES_MAX && !is_header;
+        match slices {
+            [bytes] if is_mapped => self.copy(bytes)?,
+            [bytes] => self.file.write_all_at(bytes, self.position)?,
+            _ => {
+                let mut offset = self.position;
+                write_all(slices, |rest| {
+                    let count = pwritev(&self.file, rest, offset)?;
+                    offset += count as u64;
+                    Ok(count)
+                })?;
+            }
         }
-        self.allocated = self.allocated.max(self.position + bytes.len() as u64);
-        self.position += bytes.len().saturating_sub(temporary) as u64;
+        self.allocated = self.allocated.max(self.position + length as u64);
+        self.position += (length - temporary) as u64;
         Ok(())
     }
 

@@ -329,8 +329,12 @@ impl SimWriter {
 }
 
 impl LogFile for SimWriter {
-    fn append(&mut self, bytes: &[u8], temporary: usize) -> io::Result<()> {
-        self.write_bytes(bytes)?;
+    fn append_vectored(
+        &mut self,
+        slices: &mut [io::IoSlice<'_>],
+        temporary: usize,
+    ) -> io::Result<()> {
+        self.write_bytes(&slices.iter().map(|slice| &**slice).collect::<Vec<_>>().concat())?;
         self.position -= temporary;
         Ok(())
     }

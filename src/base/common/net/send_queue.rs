@@ -10,8 +10,7 @@
 //! | user | the rest is sent by |
 //! | --- | --- |
 //! | outbox of a client | a selector thread, which the sender tells, with [`SendQueue::resume`] |
-//! | packets for a learner | the queue's own thread in [`SendQueue::run`], which may wait |
-//! | packets for the leader | the sender itself, which waits; or a thread in [`SendQueue::run`] |
+//! | packets for a learner or the leader | the queue's own thread in [`SendQueue::run`], which may wait |
 //!
 //! `tests/model` runs this file through the possible orders of its threads' steps.
 

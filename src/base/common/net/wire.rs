@@ -73,8 +73,20 @@ impl Wire {
         self.tls().map_or(0, TlsSession::kept_bytes)
     }
 
+    /// As [`Wire::send_now`], but waits until some bytes have left, up to the write timeout.
+    pub fn send(&self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+        match self.tls() {
+            None => self.send_socket_with(SendFlags::empty(), slices),
+            Some(tls) => tls.send(slices, Framing::Stream, |bytes| self.socket().write(bytes)),
+        }
+    }
+
     fn send_socket(&self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
-        let flags = SendFlags::DONTWAIT | SendFlags::NOSIGNAL;
+        self.send_socket_with(SendFlags::DONTWAIT, slices)
+    }
+
+    fn send_socket_with(&self, flags: SendFlags, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+        let flags = flags | SendFlags::NOSIGNAL;
         loop {
             let sent = match slices {
                 [bytes] => send(self.socket(), bytes, flags),
@@ -343,11 +355,7 @@ impl Read for Wire {
 /// Waits until the other side has taken the bytes.
 impl Write for &Wire {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match self.tls() {
-            None => self.socket().write(bytes),
-            Some(tls) => tls
-                .send(&[IoSlice::new(bytes)], Framing::Stream, |bytes| self.socket().write(bytes)),
-        }
+        self.send(&[IoSlice::new(bytes)])
     }
 
     /// Nothing is kept back.

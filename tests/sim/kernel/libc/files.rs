@@ -79,6 +79,10 @@ replace! {
     fn pwrite64(fd: Fd, start: *const c_void, length: usize, offset: usize) -> isize => {
         change(|kernel| kernel.write_file(fd, Some(offset), bytes(start, length))).map(|count| count as isize)
     };
+    fn pwritev64(fd: Fd, parts: *const libc::iovec, count: c_int, offset: usize) -> isize => {
+        let all = gather(parts, count as usize);
+        change(|kernel| kernel.write_file(fd, Some(offset), &all)).map(|count| count as isize)
+    };
     fn lseek64(fd: Fd, offset: i64, whence: c_int) -> i64 => with(|kernel| {
         let length = kernel.length(fd)? as i64;
         let file = kernel.file(fd)?;
