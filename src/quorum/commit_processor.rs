@@ -70,6 +70,7 @@ impl Applier for FinalRequestProcessor {
 
 /// The stage. End it with [`RequestProcessor::shutdown`].
 pub struct CommitProcessor {
+    /// A learner takes it while its link to the leader is locked.
     queue: Mutex<Option<Sender<Message>>>,
     /// The number of commits in the queue.
     queued_commits: Arc<AtomicI64>,
@@ -105,6 +106,7 @@ impl CommitProcessor {
             next: Arc::clone(&next),
             matcher: CommitMatcher::default(),
             found: FoundNodes::default(),
+            last_committed: Zxid::NONE,
             to_run: Vec::new(),
             released: Vec::new(),
             started_ms: time::elapsed_ms(),
@@ -118,7 +120,7 @@ impl CommitProcessor {
                 Ok(())
             })?;
         Ok(CommitProcessor {
-            queue: Mutex::new(Rank::Inbox, Some(queue)),
+            queue: Mutex::new(Rank::Leaf, Some(queue)),
             queued_commits,
             last_proposal: AtomicI64::new(Zxid::NONE.0),
             thread: Mutex::new(Rank::Inbox, Some(thread)),
@@ -251,6 +253,7 @@ struct Worker {
     next: Arc<dyn Applier>,
     matcher: CommitMatcher<Pending>,
     found: FoundNodes,
+    last_committed: Zxid,
     /// The current batch: the next requests and transactions to run, in order.
     to_run: Vec<ToApply>,
     /// Empty between commits.
@@ -319,6 +322,10 @@ impl Worker {
     }
 
     fn take_request(&mut self, request: Box<Request>, last_proposal: Zxid) {
+        if let Some(entry) = &request.outcome.entry {
+            let zxid = entry.zxid();
+            assert!(zxid > self.last_committed, "the request of {zxid} comes after its commit");
+        }
         let id = request.session_id;
         let needs_commit = request.needs_commit();
         match self.matcher.request(Pending { request, needs_commit, last_proposal }) {
@@ -334,6 +341,9 @@ impl Worker {
     }
 
     fn take_txn(&mut self, entry: Arc<TxnLogEntry>, received_ns: i64) {
+        // A learner has refused any other order of its leader before this stage.
+        let (last, zxid) = (mem::replace(&mut self.last_committed, entry.zxid()), entry.zxid());
+        assert!(zxid > last, "the commit of {zxid} comes after that of {last}");
         self.counts.commits += 1;
         let (now_ms, received_ms) = (self.started_ms, ElapsedMs::from_ns(received_ns));
         let own = self.matched(entry.header.client_id, |write| write.is_committed_by(&entry));

@@ -31,6 +31,7 @@ use super::cnxn::hold::HoldLimits;
 use super::cnxn::server_slot::ServerSlot;
 use super::held_clients;
 use super::state::gauges;
+use super::state::intake::FirstStage;
 use super::state::zookeeper_server::{CurrentServer, Parts, State, ZooKeeperServer};
 use super::timers::container_manager::{ContainerManager, ContainerServer};
 use crate::persistence::FileTxnSnapLog;
@@ -42,22 +43,23 @@ pub type Service = Box<dyn Send>;
 
 /// The processors of a role.
 pub trait Chain {
-    /// The first stage.
-    fn first(&self) -> &Stage;
+    fn first(&self) -> Box<dyn FirstStage>;
 
     /// Called when requests are accepted. No client is let in yet.
     fn opened(&self, _server: &Arc<ZooKeeperServer>) {}
 
     /// Ends all stages, first one first, and joins their threads.
-    fn end(&self) {
-        self.first().shutdown();
-    }
+    fn end(&self);
 }
 
 /// Each stage ends the next one.
 impl Chain for Stage {
-    fn first(&self) -> &Stage {
-        self
+    fn first(&self) -> Box<dyn FirstStage> {
+        self.sender()
+    }
+
+    fn end(&self) {
+        self.shutdown();
     }
 }
 
@@ -116,9 +118,7 @@ impl<C: Chain> RunningServer<C> {
         gauges::register(server);
         server.role().register_gauges(&server.metrics().gauges);
         held_clients::resume(server, self.slot.stop_hold_timer());
-        if let Some(sender) = self.chain.first().sender() {
-            server.start_intake(sender);
-        }
+        server.start_intake(self.chain.first());
         self.chain.opened(server);
         let held = std::mem::take(&mut *self.current.held_requests.lock());
         held_clients::resubmit(server, held);

@@ -12,6 +12,7 @@ use super::chain::stage::Stage;
 use super::cnxn::server_slot::ServerSlot;
 use super::prep::{PrepOptions, PrepState};
 use super::running_server::{Chain, RunningServer};
+use super::state::intake::FirstStage;
 use super::state::restore::{self, AfterSnapshot, Restored};
 use super::state::server_role::ServerRole;
 use super::state::snapshot_taker::take_snapshot;
@@ -119,8 +120,8 @@ pub struct StandaloneChain {
 }
 
 impl Chain for StandaloneChain {
-    fn first(&self) -> &Stage {
-        &self.first
+    fn first(&self) -> Box<dyn FirstStage> {
+        self.first.sender()
     }
 
     /// Everything in the log is committed here, so let the current snapshot finish.

@@ -41,6 +41,7 @@ use zabkeeper::server::request_body::RequestBody;
 use zabkeeper::server::running_server::{Chain, RunningServer};
 use zabkeeper::server::server_cnxn_factory::ServerCnxnFactory;
 use zabkeeper::server::state::committed_log::CommittedLog;
+use zabkeeper::server::state::intake::FirstStage;
 use zabkeeper::server::state::restore;
 use zabkeeper::server::state::server_role::{Revalidation, ServerRole};
 use zabkeeper::server::state::server_stats::BufferSizes;
@@ -319,8 +320,8 @@ impl ServerRole for Traced {
 struct TracedChain(Traced, Stage);
 
 impl Chain for TracedChain {
-    fn first(&self) -> &Stage {
-        &self.1
+    fn first(&self) -> Box<dyn FirstStage> {
+        self.1.sender()
     }
     fn opened(&self, server: &Arc<ZooKeeperServer>) {
         self.0.push(if server.is_running() { "opened" } else { "too early" });
@@ -413,7 +414,7 @@ impl Follower {
                 }
             }
         });
-        server.start_intake(first);
+        server.start_intake(Box::new(first));
         process.factory.slot().set_server(Arc::clone(&server));
         Follower { server, commit, thread, forwarded, last_zxid: 0 }
     }
@@ -597,7 +598,7 @@ fn a_read_only_server_refuses_other_clients_and_may_answer_late() {
     let (ask, asked) = unbounded();
     let server = process.server(ReadOnly(ask));
     let (first, requests) = linked_blocking_queue::unbounded::<Box<Request>>();
-    server.start_intake(first);
+    server.start_intake(Box::new(first));
     process.factory.slot().set_server(Arc::clone(&server));
     assert_eq!(process.word("isro"), "ro");
     let srvr = process.word("srvr");

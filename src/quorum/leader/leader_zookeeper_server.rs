@@ -39,6 +39,7 @@ use crate::server::prep::{Ensemble, PrepOptions, PrepState};
 use crate::server::report::{LearnerReport, MemberReport, ObserverReport, PeerReport, QuorumConf};
 use crate::server::request::Request;
 use crate::server::running_server::{Chain, NotStarted, RunningServer};
+use crate::server::state::intake::FirstStage;
 use crate::server::state::server_role::{Revalidation, ServerRole, shared_outstanding_limit};
 use crate::server::state::server_stats::BufferSizes;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
@@ -323,8 +324,8 @@ impl LeaderChain {
 }
 
 impl Chain for LeaderChain {
-    fn first(&self) -> &Stage {
-        &self.first
+    fn first(&self) -> Box<dyn FirstStage> {
+        self.first.sender()
     }
 
     fn opened(&self, server: &Arc<ZooKeeperServer>) {

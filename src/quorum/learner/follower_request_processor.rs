@@ -3,94 +3,80 @@
 //! only the leader can decide it.
 //!
 //! Deliberate differences: sessions are upgraded before this stage, on the threads of their
-//! connections. Requests are handled in batches, and each batch goes to the leader with one write.
+//! connections. The stage has no thread: it runs on the one that submits the requests, and never
+//! waits for the leader.
 
-use std::io;
 use std::sync::Arc;
 
-use super::leader_queries::{LeaderQueries, SyncRequester};
-use crate::common::sync::linked_blocking_queue::{Receiver, unbounded};
-use crate::common::thread;
+use super::leader_link::Encoded;
+use super::leader_queries::LeaderQueries;
 use crate::common::time;
 use crate::jute::{Jute, OutputExt};
-use crate::metrics::{ServerMetrics, WriteStage};
+use crate::metrics::WriteStage;
 use crate::packet_stream::PacketType;
 use crate::proto::OpCode;
 use crate::server::chain::request_processor::RequestProcessor;
-use crate::server::chain::stage::Stage;
 use crate::server::request::Request;
+use crate::server::state::intake::FirstStage;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::zab::pending_queries::Requester;
-
-/// The number of requests to pass on together.
-const BATCH_MAX: usize = 256;
-
-/// A larger buffer for packets is freed after sending.
-const KEEP_BYTES_MAX: usize = 512 << 10;
 
 /// The bytes before the body in the data of a REQUEST.
 const HEAD_BYTES: usize = 8 + 4 + 4;
 
-/// Starts the stage. `name` is the name of the Java class.
-pub(super) fn start(
-    name: &str,
-    server: &ZooKeeperServer,
-    queries: Arc<LeaderQueries>,
-    next: Arc<dyn RequestProcessor>,
-) -> io::Result<Stage> {
-    let (queue, requests) = unbounded();
-    let to = Arc::clone(&next);
-    let (name, metrics) = (format!("{name}:{}", server.role().server_id()), server.metrics_arc());
-    let thread_name = name.clone();
-    let thread = thread::spawn_critical(name, thread::STACK_BYTES, server.listener(), move || {
-        run(&metrics, &requests, &queries, &*to);
-        log::info!("{thread_name} exited loop!");
-        Ok(())
-    })?;
-    Ok(Stage::new(queue, thread, next))
+#[derive(Clone)]
+pub(super) struct FollowerRequestProcessor {
+    pub(super) server: Arc<ZooKeeperServer>,
+    pub(super) queries: Arc<LeaderQueries>,
+    pub(super) next: Arc<dyn RequestProcessor>,
 }
 
-fn run(
-    metrics: &ServerMetrics,
-    requests: &Receiver<Box<Request>>,
+impl FirstStage for FollowerRequestProcessor {
+    fn submit_all(&self, mut requests: Vec<Box<Request>>) {
+        self.server.metrics().learner_request_processor_queue_size.add(requests.len() as i64);
+        let (now_ns, mut count) = (time::elapsed_ns(), 0);
+        for request in &mut requests {
+            request.outcome.clock.end(WriteStage::Queue, now_ns);
+            count += i64::from(request.count());
+        }
+        let is_alone = self.server.intake().admission().in_process() <= count;
+        if !queue(&self.queries, &*self.next, requests) {
+            return;
+        }
+        // A lone request saves a switch of threads. Under load one `sendmsg` for many saves more.
+        let link = self.queries.link();
+        if is_alone { link.flush() } else { link.leave_to_thread() }
+    }
+}
+
+/// Gives all requests to `next`, and queues those that wait for a commit for the leader. Returns
+/// whether there were any of these.
+#[expect(clippy::vec_box, reason = "requests travel boxed")]
+fn queue(
     queries: &LeaderQueries,
     next: &dyn RequestProcessor,
-) {
-    let mut batch: Vec<Box<Request>> = Vec::new();
-    let mut packets: Vec<u8> = Vec::new();
-    while let Ok(first) = requests.recv() {
-        metrics.learner_request_processor_queue_size.add(requests.len() as i64 + 1);
-        batch.push(first);
-        batch.extend(requests.try_iter().take(BATCH_MAX - 1));
-        packets.clear();
-        let now_ns = time::elapsed_ns();
-        batch.iter_mut().for_each(|request| request.outcome.clock.end(WriteStage::Queue, now_ns));
-        let mut syncs: Vec<SyncRequester> = Vec::new();
-        let forwarded = batch.iter_mut().filter(|request| is_forwarded(request));
-        for request in forwarded {
-            if request.body.op_code() == Some(OpCode::Sync) {
-                syncs.push(Requester::Client((request.session_id, request.cxid)));
+    mut requests: Vec<Box<Request>>,
+) -> bool {
+    let is_forwarded = requests.iter().any(|request| request.needs_commit());
+    if is_forwarded {
+        // Both under the link's lock. So a request precedes its commit, and `next` has the leader's
+        // order even if two threads submit for one session.
+        queries.link().queue(|out| {
+            let mut syncs = Vec::new();
+            for request in requests.iter_mut().filter(|request| request.needs_commit()) {
+                if request.body.op_code() == Some(OpCode::Sync) {
+                    syncs.push(Requester::Client((request.session_id, request.cxid)));
+                }
+                put_request(request, out);
             }
-            put_request(request, &mut packets);
-        }
-        // First, so that each request precedes its answer.
-        next.process_requests(&mut batch);
-        if !packets.is_empty() {
-            queries.forward(&packets, syncs);
-            packets.shrink_to(KEEP_BYTES_MAX);
-        }
+            queries.note_syncs(syncs);
+            next.process_requests(&mut requests);
+            assert!(requests.is_empty(), "a request could leave before CommitProcessor has it");
+        });
     }
-}
-
-/// Whether the leader has to decide it.
-fn is_forwarded(request: &Request) -> bool {
-    if request.outcome.is_throttled {
-        return false;
-    }
-    match request.body.op_code() {
-        Some(OpCode::CreateSession | OpCode::CloseSession) => !request.is_local_session,
-        op => op.is_some_and(is_for_leader),
-    }
+    // Reads, or the link is closed: the end of the role then finds the requests unanswered.
+    next.process_requests(&mut requests);
+    is_forwarded
 }
 
 /// Whether only the leader can decide it.
@@ -100,21 +86,26 @@ pub(super) fn is_for_leader(op: OpCode) -> bool {
 }
 
 /// Appends a REQUEST packet. Its data are session id, cxid, operation, and the body as the client sent
-/// it (`Learner.request`). Drops the request's own copy of the body.
-fn put_request(request: &mut Request, out: &mut Vec<u8>) {
-    let body = std::mem::take(&mut request.bytes);
-    out.put_i32(PacketType::Request.as_i32());
-    out.put_i64(-1);
-    out.put_count(HEAD_BYTES + body.len());
-    out.put_i64(request.session_id.0);
-    out.put_i32(request.cxid);
-    out.put_i32(request.body.op_code().map_or(0, OpCode::as_i32));
-    out.extend_from_slice(&body);
-    request.auth_info.encode(out);
+/// it (`Learner.request`). Takes the body's bytes out of the request.
+fn put_request(request: &mut Request, out: &mut Encoded) {
+    #[expect(clippy::expect_used, reason = "only known operations wait for a commit")]
+    let op = request.body.op_code().expect("a forwarded request has an operation");
+    let (body, head) = (std::mem::take(&mut request.bytes), out.tail());
+    head.put_i32(PacketType::Request.as_i32());
+    head.put_i64(-1);
+    head.put_count(HEAD_BYTES + body.len());
+    head.put_i64(request.session_id.0);
+    head.put_i32(request.cxid);
+    head.put_i32(op.as_i32());
+    out.push(body);
+    request.auth_info.encode(out.tail());
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Mutex;
+
+    use super::super::leader_link::tests::pair;
     use super::*;
     use crate::common::millis::ElapsedMs;
     use crate::jute::Limits;
@@ -131,9 +122,9 @@ mod tests {
     #[test]
     fn writes_syncs_and_global_sessions_are_forwarded() {
         let check = |mut request: Request, expected| {
-            assert_eq!(is_forwarded(&request), expected, "{:?}", request.body);
+            assert_eq!(request.needs_commit(), expected, "{:?}", request.body);
             request.outcome.is_throttled = true;
-            assert!(!is_forwarded(&request));
+            assert!(!request.needs_commit());
         };
         check(request(RequestBody::Sync(SyncRequest { path: Some("/".into()) })), true);
         check(request(RequestBody::Malformed(OpCode::SetData)), true);
@@ -146,6 +137,59 @@ mod tests {
         check(request(RequestBody::Unknown(77)), false);
     }
 
+    /// Notes the cxids that it gets.
+    #[derive(Default)]
+    struct Next(Mutex<Vec<i32>>);
+
+    impl RequestProcessor for Next {
+        fn process_requests(&self, requests: &mut Vec<Box<Request>>) {
+            self.0.lock().unwrap().extend(requests.drain(..).map(|request| request.cxid));
+        }
+
+        fn shutdown(&self) {}
+    }
+
+    /// A write whose body is short or long, depending on `cxid`.
+    fn write(cxid: i32) -> Box<Request> {
+        let bytes = vec![cxid as u8; if cxid % 3 == 0 { 10 } else { 20_000 }];
+        Box::new(Request { cxid, bytes, ..request(RequestBody::Malformed(OpCode::SetData)) })
+    }
+
+    /// The socket takes much less than these 26 MB, and nobody reads until all threads are done.
+    #[test]
+    fn the_next_stage_has_the_order_of_the_leader_and_no_thread_waits_for_that() {
+        let (link, _sender, mut leader) = pair(false);
+        let (queries, next) = (LeaderQueries::new(&link), Next::default());
+        std::thread::scope(|scope| {
+            for thread in 0..4 {
+                let (queries, next, link) = (&queries, &next, &link);
+                scope.spawn(move || {
+                    for cxid in thread * 500..(thread + 1) * 500 {
+                        assert!(queue(queries, next, vec![write(cxid)]));
+                        if thread == 0 { link.leave_to_thread() } else { link.flush() }
+                    }
+                });
+            }
+        });
+        let order = next.0.into_inner().unwrap();
+        assert_eq!(order.len(), 2000);
+        for cxid in order {
+            let data = leader.read_packet().unwrap().data.unwrap();
+            assert_eq!(data[8..12], cxid.to_be_bytes());
+            assert!(data[HEAD_BYTES..] == write(cxid).bytes);
+        }
+    }
+
+    #[test]
+    fn reads_and_requests_without_a_leader_reach_the_next_stage() {
+        let (link, _sender, _leader) = pair(false);
+        let (queries, next) = (LeaderQueries::new(&link), Next::default());
+        assert!(!queue(&queries, &next, vec![Box::new(request(RequestBody::Ping))]));
+        link.close();
+        queue(&queries, &next, vec![write(1), write(2)]);
+        assert_eq!(*next.0.lock().unwrap(), [0, 1, 2]);
+    }
+
     #[test]
     fn a_leader_reads_what_was_asked() {
         let id = Id { scheme: "ip".into(), id: "127.0.0.1".into() };
@@ -156,8 +200,9 @@ mod tests {
             auth_info: Arc::new(vec![id.clone()]),
             ..request(RequestBody::Sync(sync.clone()))
         };
-        let mut bytes = Vec::new();
-        put_request(&mut request, &mut bytes);
+        let mut out = Encoded::default();
+        put_request(&mut request, &mut out);
+        let bytes = out.to_vec(0);
         let mut reader = PacketReader::new(&*bytes, Limits::default());
         let packet = reader.read_packet().unwrap();
         assert!(reader.read_packet().is_err(), "nothing is left over");

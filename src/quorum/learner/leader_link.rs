@@ -1,13 +1,18 @@
 //! The link to the leader: a socket that many threads write to (`Learner.writePacket`,
 //! `LearnerSender`).
 //!
-//! Packets are encoded into one buffer. [`SendQueue`] has the rules for sending: the sending thread
-//! waits for the leader. With `learner.asyncSending` a separate thread sends.
+//! No thread that adds a packet waits for the leader. It sends one batch, as far as the socket takes
+//! that at once. The thread `LearnerSender` sends the rest, and with `learner.asyncSending`
+//! everything.
+//!
+//! The queue needs no limit of its own: a forwarded request counts for admission until its commit,
+//! and the socket's write timeout ends the link to a leader that reads nothing.
 
-use std::io::{self, Write};
+use std::io;
 use std::mem;
 use std::sync::Arc;
 
+use crate::common::gather_buffer::GatherBuffer;
 use crate::common::net::send_queue::{Outgoing, SendQueue, Sent};
 use crate::common::net::wire::Wire;
 use crate::common::sync::Rank;
@@ -27,19 +32,22 @@ pub struct LeaderLink {
     messages: Option<Arc<MessageTracker>>,
 }
 
+/// Encoded packets. The long pieces are bodies of requests.
+pub(super) type Encoded = GatherBuffer<Vec<u8>>;
+
 #[derive(Default)]
 struct Packets {
-    bytes: Vec<u8>,
+    bytes: Encoded,
     /// The emptied buffer of the last batch, for reuse.
-    spare: Vec<u8>,
+    spare: Encoded,
     /// `learner.asyncSending`.
-    has_thread: bool,
+    is_async: bool,
 }
 
 impl Outgoing for Packets {
-    type Batch = Vec<u8>;
+    type Batch = Encoded;
 
-    fn take(&mut self) -> Option<Vec<u8>> {
+    fn take(&mut self) -> Option<Encoded> {
         if self.bytes.is_empty() {
             return None;
         }
@@ -47,28 +55,26 @@ impl Outgoing for Packets {
         Some(mem::replace(&mut self.bytes, next))
     }
 
-    fn put_back(&mut self, mut rest: Vec<u8>) {
-        rest.append(&mut self.bytes);
-        self.bytes = rest;
+    fn put_back(&mut self, rest: Encoded) {
+        let later = mem::replace(&mut self.bytes, rest);
+        self.bytes.append(later);
     }
 
-    fn sent(&mut self, mut batch: Vec<u8>) {
-        batch.clear();
-        if batch.capacity() <= KEEP_BYTES_MAX {
-            self.spare = batch;
-        }
+    fn sent(&mut self, mut batch: Encoded) {
+        batch.clear(KEEP_BYTES_MAX);
+        self.spare = batch;
     }
 
     fn clear(&mut self) {
-        (self.bytes, self.spare) = (Vec::new(), Vec::new());
+        *self = Packets::default();
     }
 
-    fn is_left_to_thread(&self, _batches: u32) -> bool {
-        self.has_thread && !self.bytes.is_empty()
+    fn is_left_to_thread(&self, batches: u32) -> bool {
+        (self.is_async || batches > 0) && !self.bytes.is_empty()
     }
 }
 
-/// The thread of `learner.asyncSending`. It ends when the link is closed.
+/// The thread that may wait for the leader. It ends when the link is closed.
 pub struct LearnerSender {
     link: Arc<LeaderLink>,
     _thread: OwnedThread,
@@ -86,20 +92,28 @@ impl LeaderLink {
         self.messages.as_ref()
     }
 
-    /// Starts a thread, named for this server, that does all further sending.
+    /// Starts a thread, named for this server, that sends what others leave to it, or with
+    /// `is_async` everything. Call it before the first packet.
     pub fn start_sending_thread(
         self: &Arc<Self>,
         server_id: ServerId,
+        is_async: bool,
         listener: &Arc<dyn ServerListener>,
     ) -> io::Result<LearnerSender> {
         let link = Arc::clone(self);
         let name = format!("LearnerSender:{server_id}");
         let thread = thread::spawn_critical(name, thread::STACK_BYTES, listener, move || {
-            link.packets.run(write);
+            link.packets.run(|wire, bytes| {
+                let Err(error) = bytes.write_with(|slices| wire.send(slices)) else {
+                    return Sent::All;
+                };
+                log::warn!("Closing connection to leader, exception during packet send: {error}");
+                Sent::Failed
+            });
             log::info!("LearnerSender exited");
             Ok(())
         })?;
-        self.packets.lock().has_thread = true;
+        self.packets.lock().is_async = is_async;
         Ok(LearnerSender { link: Arc::clone(self), _thread: thread })
     }
 
@@ -113,7 +127,7 @@ impl LeaderLink {
     /// have the order of the packets. It must only work in memory.
     pub fn send_and_note(&self, packets: &[QuorumPacket], note: impl FnOnce()) {
         self.append(|buffer| {
-            packets.iter().for_each(|packet| packet.encode(buffer));
+            packets.iter().for_each(|packet| packet.encode(buffer.tail()));
             note();
         });
     }
@@ -121,7 +135,7 @@ impl LeaderLink {
     /// Like [`Self::send_and_note`], for whole packets that are encoded already.
     pub fn send_encoded(&self, packets: &[u8], note: impl FnOnce()) {
         self.append(|buffer| {
-            buffer.extend_from_slice(packets);
+            buffer.tail().extend_from_slice(packets);
             note();
         });
     }
@@ -129,6 +143,7 @@ impl LeaderLink {
     /// Sends an ACK for each zxid, because Java's leaders count them one by one.
     pub fn send_acks(&self, zxids: impl IntoIterator<Item = Zxid>) {
         self.append(|buffer| {
+            let buffer = buffer.tail();
             for zxid in zxids {
                 buffer.put_i32(PacketType::Ack.as_i32());
                 buffer.put_i64(zxid.0);
@@ -139,19 +154,36 @@ impl LeaderLink {
         });
     }
 
-    #[expect(clippy::indexing_slicing, reason = "encoding only appends")]
-    fn append(&self, encode: impl FnOnce(&mut Vec<u8>)) {
+    fn append(&self, encode: impl FnOnce(&mut Encoded)) {
+        self.queue(encode);
+        self.flush();
+    }
+
+    /// Calls `encode`, unless the link is closed. Nothing that it adds can leave before it returns, so
+    /// it must only work in memory. Call [`Self::flush`] or [`Self::leave_to_thread`] afterwards.
+    pub(super) fn queue(&self, encode: impl FnOnce(&mut Encoded)) {
+        let mut packets = self.packets.lock();
         if self.is_closed() {
             return;
         }
-        let mut packets = self.packets.lock();
         let encoded_before = packets.bytes.len();
         encode(&mut packets.bytes);
         if let Some(messages) = &self.messages {
-            messages.sent_encoded(&packets.bytes[encoded_before..]);
+            messages.sent_encoded(&packets.bytes.to_vec(encoded_before));
         }
-        drop(packets);
-        self.packets.flush(write);
+    }
+
+    /// Sends the queued packets, or leaves them to the thread. Never waits for the leader.
+    pub(super) fn flush(&self) {
+        // The thread will meet an error again, and report it.
+        self.packets.flush(|wire, bytes| {
+            bytes.write_with(|slices| wire.send_now(slices)).map_or(Sent::Blocked, |()| Sent::All)
+        });
+    }
+
+    /// Lets the thread send the queued packets, with those that come until it runs.
+    pub(super) fn leave_to_thread(&self) {
+        self.packets.leave_to_thread();
     }
 
     /// Whether [`LeaderLink::close`] was called or the leader has gone.
@@ -165,18 +197,6 @@ impl LeaderLink {
     }
 }
 
-/// Waits until the leader has taken the bytes.
-#[expect(clippy::ptr_arg, reason = "the queue hands over its buffer")]
-fn write(mut wire: &Wire, bytes: &mut Vec<u8>) -> Sent {
-    match wire.write_all(bytes) {
-        Ok(()) => Sent::All,
-        Err(error) => {
-            log::warn!("Closing connection to leader, exception during packet send: {error}");
-            Sent::Failed
-        }
-    }
-}
-
 impl Drop for LearnerSender {
     fn drop(&mut self) {
         self.link.close();
@@ -184,7 +204,7 @@ impl Drop for LearnerSender {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use std::net::TcpStream;
 
     use super::*;
@@ -203,9 +223,14 @@ mod tests {
         }
     }
 
-    fn pair() -> (Arc<LeaderLink>, PacketReader<TcpStream>) {
+    pub(in crate::learner) fn pair(
+        is_async: bool,
+    ) -> (Arc<LeaderLink>, LearnerSender, PacketReader<TcpStream>) {
         let (wire, leader) = wire::testing::pair();
-        (LeaderLink::new(wire, None), PacketReader::new(leader, Limits::default()))
+        let link = LeaderLink::new(wire, None);
+        let listener: Arc<dyn ServerListener> = Arc::new(NoListener);
+        let sender = link.start_sending_thread(ServerId(1), is_async, &listener).unwrap();
+        (link, sender, PacketReader::new(leader, Limits::default()))
     }
 
     fn packets_arrive_whole_and_in_each_threads_order(
@@ -241,7 +266,7 @@ mod tests {
 
     #[test]
     fn many_threads_share_the_link() {
-        let (link, mut leader) = pair();
+        let (link, _sender, mut leader) = pair(false);
         packets_arrive_whole_and_in_each_threads_order(&link, &mut leader);
         link.close();
         assert!(leader.read_packet().is_err());
@@ -250,17 +275,24 @@ mod tests {
 
     #[test]
     fn a_thread_of_its_own_may_send() {
-        let (link, mut leader) = pair();
-        let listener: Arc<dyn ServerListener> = Arc::new(NoListener);
-        let sender = link.start_sending_thread(ServerId(1), &listener).unwrap();
+        let (link, sender, mut leader) = pair(true);
         packets_arrive_whole_and_in_each_threads_order(&link, &mut leader);
         drop(sender);
         assert!(link.is_closed());
     }
 
     #[test]
+    fn a_leader_that_reads_nothing_loses_the_link_after_the_write_timeout() {
+        let (link, _sender, _leader) = pair(false);
+        link.packets.wire().set_write_timeout(Some(std::time::Duration::from_millis(20))).unwrap();
+        link.send(&[PacketType::Ping.packet(Zxid(1), Some(vec![7; 32 << 20].into()))]);
+        wait_until(|| link.is_closed());
+        assert!(link.packets.lock().bytes.is_empty());
+    }
+
+    #[test]
     fn a_leader_that_is_gone_closes_the_link() {
-        let (link, leader) = pair();
+        let (link, _sender, leader) = pair(false);
         drop(leader);
         wait_until(|| {
             link.send_acks([Zxid(1)]);

@@ -55,7 +55,8 @@ impl LeaderQueries {
         self.link.send_encoded(requests, || self.note_syncs(syncs));
     }
 
-    fn note_syncs(&self, syncs: Vec<SyncRequester>) {
+    /// Call it while the link's queue is locked, with the requesters of the syncs just added to it.
+    pub(super) fn note_syncs(&self, syncs: Vec<SyncRequester>) {
         if !syncs.is_empty() {
             let mut open = self.open.lock();
             syncs.into_iter().for_each(|requester| open.ask_sync(requester));

@@ -200,7 +200,7 @@ struct Connected {
     leader: QuorumServer,
     link: Arc<LeaderLink>,
     /// Dropped before the link.
-    _sender: Option<LearnerSender>,
+    _sender: LearnerSender,
     _hook: StopHook,
     since: Instant,
 }
@@ -380,11 +380,11 @@ impl Learner<'_> {
             auth.connect(&wire, &leader.hostname, connect.timeout)?;
         }
         self.set_timeout(&reader, peer.live_settings().init_limit.int())?;
-        let sender = if settings.learner.async_sending {
-            Some(link.start_sending_thread(peer.my_id(), peer.listener())?)
-        } else {
-            None
-        };
+        let sender = link.start_sending_thread(
+            peer.my_id(),
+            settings.learner.async_sending,
+            peer.listener(),
+        )?;
         self.connected =
             Some(Connected { leader, link, _sender: sender, _hook: hook, since: Instant::now() });
         Ok(reader)

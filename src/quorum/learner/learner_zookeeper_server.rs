@@ -11,7 +11,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::follower_request_processor;
+use super::follower_request_processor::FollowerRequestProcessor;
 use super::hand_over;
 use super::leader_link::LeaderLink;
 use super::leader_queries::{LeaderQueries, LeaderStep};
@@ -28,10 +28,10 @@ use crate::quorum_database::{LentDatabase, QuorumDatabase};
 use crate::quorum_peer::QuorumPeer;
 use crate::server::chain::final_request_processor::FinalRequestProcessor;
 use crate::server::chain::request_processor::RequestProcessor;
-use crate::server::chain::stage::Stage;
 use crate::server::chain::sync_request_processor::LogHolder;
 use crate::server::cnxn::hold::HoldLimits;
 use crate::server::running_server::{Chain, NotStarted, RunningServer};
+use crate::server::state::intake::FirstStage;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::session::LearnerSessionTracker;
 use crate::txn_logger::TxnLogger;
@@ -264,8 +264,7 @@ fn own_step(step: LeaderStep) -> Option<Commit> {
 
 /// The processors of a learner.
 struct LearnerChain {
-    link: Arc<LeaderLink>,
-    first: Stage,
+    first: FollowerRequestProcessor,
     commit_processor: Arc<CommitProcessor>,
     /// `None` for an observer without a log.
     logger: Option<TxnLogger>,
@@ -291,20 +290,16 @@ impl LearnerChain {
         };
         let last = Arc::new(FinalRequestProcessor::new(Arc::clone(server)));
         let commit_processor = Arc::new(CommitProcessor::start(server, last)?);
-        let name = match kind {
-            LearnerKind::Follower => "FollowerRequestProcessor",
-            LearnerKind::Observer { .. } => "ObserverRequestProcessor",
-        };
-        let link = Arc::clone(queries.link());
-        let (queries, next) = (Arc::clone(queries), Arc::clone(&commit_processor));
-        let first = follower_request_processor::start(name, server, queries, next)?;
-        Ok(LearnerChain { link, first, commit_processor, logger })
+        let (server, queries) = (Arc::clone(server), Arc::clone(queries));
+        let first =
+            FollowerRequestProcessor { server, queries, next: Arc::clone(&commit_processor) as _ };
+        Ok(LearnerChain { first, commit_processor, logger })
     }
 }
 
 impl Chain for LearnerChain {
-    fn first(&self) -> &Stage {
-        &self.first
+    fn first(&self) -> Box<dyn FirstStage> {
+        Box::new(self.first.clone())
     }
 
     /// Claims the sessions of the kept connections, before these can write. The leader may know them
@@ -318,12 +313,15 @@ impl Chain for LearnerChain {
             .collect();
         for claims in claims.chunks(CLAIMS_PER_PACKET) {
             let data = claims.as_flattened().as_flattened();
-            self.link.send(&[PacketType::KeptSessions.packet(Zxid::NONE, Some(data.into()))]);
+            self.first
+                .queries
+                .link()
+                .send(&[PacketType::KeptSessions.packet(Zxid::NONE, Some(data.into()))]);
         }
     }
 
     fn end(&self) {
-        self.first.shutdown();
+        self.commit_processor.shutdown();
         if let Some(logger) = &self.logger {
             logger.shutdown();
         }

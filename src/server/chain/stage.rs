@@ -7,6 +7,7 @@ use crate::common::sync::linked_blocking_queue::Sender;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::OwnedThread;
 use crate::request::Request;
+use crate::state::intake::FirstStage;
 
 /// A thread that takes work from a queue until every sender is gone. The queue is unbounded, because
 /// admission limits the requests in the chain. Dropping this ends the thread as well.
@@ -56,10 +57,10 @@ impl Stage {
         Stage { thread: StageThread::new(queue, thread), next }
     }
 
-    /// A sender for the queue, so that each connection can queue without a lock; `None` after the
-    /// stage has ended.
-    pub fn sender(&self) -> Option<Sender<Box<Request>>> {
-        self.thread.queue.lock().clone()
+    /// A sender for the queue, so that each connection can queue without a lock.
+    #[expect(clippy::expect_used, reason = "a server opens its intake right after its start")]
+    pub fn sender(&self) -> Box<dyn FirstStage> {
+        Box::new(self.thread.queue.lock().clone().expect("the stage has ended"))
     }
 }
 

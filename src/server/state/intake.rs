@@ -18,14 +18,34 @@ use crate::request::Request;
 use crate::session::Session;
 use crate::throttle::request_throttler::{Admission, Arrival, Decision, Finished};
 
+/// Takes the requests that enter the chain, on any thread. Never waits.
+pub trait FirstStage: Send + Sync {
+    fn submit_all(&self, requests: Vec<Box<Request>>);
+
+    fn submit(&self, request: Box<Request>) {
+        self.submit_all(vec![request]);
+    }
+}
+
+/// The queue of a stage with a thread.
+impl FirstStage for Sender<Box<Request>> {
+    fn submit_all(&self, requests: Vec<Box<Request>>) {
+        self.send_all(requests);
+    }
+
+    fn submit(&self, request: Box<Request>) {
+        self.send_all([request]);
+    }
+}
+
 /// The entry to the processor chain.
 pub struct Intake {
     admission: Admission,
     metrics: Arc<ServerMetrics>,
     /// Whether the first processor is `Prep`, whose queue has a metric.
     is_prep_first: bool,
-    /// The queue of the first processor; `None` while requests are not accepted.
-    first_processor: ArcSwapOption<Sender<Box<Request>>>,
+    /// `None` while requests are not accepted.
+    first_processor: ArcSwapOption<Box<dyn FirstStage>>,
     /// The requests that still waited for the leader when the chain ended.
     unanswered: Mutex<Vec<Request>>,
     /// Signalled when the chain has become empty.
@@ -50,8 +70,7 @@ impl Intake {
         &self.admission
     }
 
-    /// Starts sending requests to this queue.
-    pub(super) fn open(&self, first: Sender<Box<Request>>) {
+    pub(super) fn open(&self, first: Box<dyn FirstStage>) {
         self.first_processor.store(Some(Arc::new(first)));
     }
 
@@ -66,8 +85,7 @@ impl Intake {
             self.metrics.prep_processor_request_queued.increment();
         }
         if let Some(first) = &*self.first_processor.load() {
-            // Boxed, because it moves from queue to queue, and the queues' blocks stay small.
-            let _ = first.send(request.into()); // The thread is gone: the server is stopping.
+            first.submit(request.into());
         }
     }
 
@@ -78,7 +96,7 @@ impl Intake {
             self.metrics.prep_processor_request_queued.add(requests.len() as i64);
         }
         if let Some(first) = &*self.first_processor.load() {
-            first.send_all(requests);
+            first.submit_all(requests);
         }
     }
 

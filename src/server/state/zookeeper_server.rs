@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicI64, AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 
 use super::current::Current;
-use super::intake::Intake;
+use super::intake::{FirstStage, Intake};
 use super::listings::Listings;
 use super::server_role::ServerRole;
 use super::server_stats::ServerStats;
@@ -28,7 +28,6 @@ use crate::auth::{AclPolicy, AuthenticationHelper};
 use crate::cnxn::cnxn_table::CnxnTable;
 use crate::cnxn::server_slot::{ClientPortNumbers, ServerSlot};
 use crate::common::config::{ContainerSettings, ServerConfig};
-use crate::common::sync::linked_blocking_queue::Sender;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::ServerListener;
 use crate::common::time;
@@ -398,8 +397,8 @@ impl ZooKeeperServer {
         self.state.store(state as u8, Ordering::Release);
     }
 
-    /// Opens the chain: requests go to this queue.
-    pub fn start_intake(&self, first: Sender<Box<Request>>) {
+    /// Opens the chain: requests go to this stage.
+    pub fn start_intake(&self, first: Box<dyn FirstStage>) {
         self.intake.open(first);
         self.set_state(State::Running);
     }
