@@ -14,7 +14,6 @@
 //!   may count its requests from the beginning again, and then the late commit of an earlier write
 //!   answers a new one, which may still be lost. See `Pending::is_committed_by`.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::{io, mem};
@@ -31,7 +30,6 @@ use crate::server::chain::final_request_processor::FinalRequestProcessor;
 use crate::server::chain::request_processor::{RequestProcessor, ToApply};
 use crate::server::request::Request;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
-use crate::tree::FoundNode;
 
 /// The most messages to handle together, and the most requests and transactions to pass on together.
 const BATCH_MAX: usize = 256;
@@ -87,8 +85,6 @@ enum Message {
     Requests(Vec<Box<Request>>, Zxid),
     /// With the time of their arrival, in ns of the elapsed clock.
     Commits(Vec<Commit>, i64),
-    /// See [`CommitProcessor::found`].
-    Found(Vec<(Zxid, FoundNode)>),
 }
 
 impl CommitProcessor {
@@ -105,7 +101,6 @@ impl CommitProcessor {
             queued_commits: Arc::clone(&queued_commits),
             next: Arc::clone(&next),
             matcher: CommitMatcher::default(),
-            found: FoundNodes::default(),
             last_committed: Zxid::NONE,
             to_run: Vec::new(),
             released: Vec::new(),
@@ -138,14 +133,6 @@ impl CommitProcessor {
             self.queued_commits.fetch_add(count, Ordering::Relaxed);
             self.metrics.request_commit_queued.add(count);
             self.send(Message::Commits(commits, time::elapsed_ns()), true);
-        }
-    }
-
-    /// The nodes that the leader's `Prep` has found for requests of learners, by their transactions, in
-    /// their order. Call it before the commits can come.
-    pub fn found(&self, found: Vec<(Zxid, FoundNode)>) {
-        if !found.is_empty() {
-            self.send(Message::Found(found), false);
         }
     }
 
@@ -234,25 +221,12 @@ impl LocalRequest for Pending {
     }
 }
 
-/// See [`CommitProcessor::found`]. Their zxids rise.
-#[derive(Default)]
-struct FoundNodes(VecDeque<(Zxid, FoundNode)>);
-
-impl FoundNodes {
-    /// Takes the node of this transaction out, and drops those of earlier ones.
-    fn take(&mut self, zxid: Zxid) -> Option<FoundNode> {
-        while self.0.pop_front_if(|(earlier, _)| *earlier < zxid).is_some() {}
-        self.0.pop_front_if(|(next, _)| *next == zxid).map(|(_, found)| found)
-    }
-}
-
 struct Worker {
     server: Arc<ZooKeeperServer>,
     messages: Receiver<Message>,
     queued_commits: Arc<AtomicI64>,
     next: Arc<dyn Applier>,
     matcher: CommitMatcher<Pending>,
-    found: FoundNodes,
     last_committed: Zxid,
     /// The current batch: the next requests and transactions to run, in order.
     to_run: Vec<ToApply>,
@@ -317,7 +291,6 @@ impl Worker {
                     self.run_released();
                 }
             }
-            Message::Found(found) => self.found.0.extend(found),
         }
     }
 
@@ -357,8 +330,7 @@ impl Worker {
             }
             None => {
                 self.waits.other_commits.push(now_ms - received_ms);
-                let found = self.found.take(entry.zxid());
-                ToApply::Txn(entry, found)
+                ToApply::Txn(entry)
             }
         };
         self.push(next);
@@ -463,7 +435,6 @@ mod tests {
     use crate::proto::messages::SetDataRequest;
     use crate::proto::txn::{SetDataTxn, Txn, TxnHeader};
     use crate::server::request_body::RequestBody;
-    use crate::tree::{DataTree, TreeOptions};
 
     const SESSION: SessionId = SessionId(5);
 
@@ -492,19 +463,5 @@ mod tests {
         let of_leader = pending(Some(set(12, 1, "/b")));
         assert!(of_leader.is_committed_by(&set(12, 1, "/b")));
         assert!(!of_leader.is_committed_by(&set(11, 1, "/b")));
-    }
-
-    #[test]
-    fn found_nodes_go_with_their_transactions() {
-        let tree = DataTree::new(TreeOptions::default());
-        let [one, two, three] =
-            ["/", "/zookeeper", "/zookeeper/quota"].map(|path| tree.node(path).unwrap().found());
-        let mut nodes = FoundNodes::default();
-        nodes.0.extend([(Zxid(2), one), (Zxid(3), two), (Zxid(6), three)]);
-        // Some transactions have no node, and others are this server's own.
-        let expected = [(1, None), (2, Some(one)), (5, None), (6, Some(three)), (7, None)];
-        for (zxid, found) in expected {
-            assert_eq!(nodes.take(Zxid(zxid)), found, "{zxid}");
-        }
     }
 }

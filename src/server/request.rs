@@ -12,7 +12,6 @@ use crate::jute::{Input, JuteError, Limits};
 use crate::metrics::WriteClock;
 use crate::proto::{Code, Id, OpCode, SessionId, TxnLogEntry};
 use crate::session::{Owner, Session};
-use crate::tree::FoundNode;
 
 /// A request. Its own fields do not change after it has arrived; the processors write only to its
 /// [`Outcome`]. (A learner drops `bytes` once it has forwarded them.)
@@ -69,8 +68,6 @@ pub struct Outcome {
     pub is_throttled: bool,
     /// The transaction, after `Prep`.
     pub entry: Option<Arc<TxnLogEntry>>,
-    /// The first node that the transaction needs, as `Prep` found it.
-    pub found: Option<FoundNode>,
     /// The error that `Prep` found.
     pub error: Option<Code>,
 }
@@ -83,7 +80,6 @@ impl Outcome {
             clock: WriteClock::start(now_ns),
             is_throttled: false,
             entry: None,
-            found: None,
             error: None,
         }
     }

@@ -11,7 +11,6 @@
 //!   sync here does not show.
 //! - A sync also waits until a quorum has [confirmed](crate::zab::unconfirmed_syncs) the leader.
 
-use std::mem;
 use std::sync::Arc;
 
 use super::broadcast::SyncFrom;
@@ -53,7 +52,7 @@ impl ProposalRequestProcessor {
 impl RequestProcessor for ProposalRequestProcessor {
     fn process_requests(&self, requests: &mut Vec<Box<Request>>) {
         let metrics = self.leader.peer().metrics();
-        let (mut own, mut found) = (Vec::new(), Vec::new());
+        let mut own = Vec::new();
         let (mut entries, mut of_learners) = (Vec::new(), 0);
         let mut has_syncs = false;
         for mut request in requests.drain(..) {
@@ -67,7 +66,6 @@ impl RequestProcessor for ProposalRequestProcessor {
                     waits.then_some(SyncFrom::Own { session_id, cxid })
                 };
                 // It goes after all earlier requests.
-                self.commit_processor.found(mem::take(&mut found));
                 self.commit_processor.process_requests(&mut own);
                 self.propose(&mut entries);
                 if let Some(from) = from {
@@ -78,9 +76,7 @@ impl RequestProcessor for ProposalRequestProcessor {
             }
             if request.is_of_learner() {
                 of_learners += 1;
-                let (entry, node) = (request.outcome.entry.take(), request.outcome.found);
-                found.extend(entry.as_ref().and_then(|entry| Some((entry.zxid(), node?))));
-                entries.extend(entry);
+                entries.extend(request.outcome.entry.take());
             } else {
                 // It keeps its transaction, by which it will know its commit.
                 entries.extend(request.outcome.entry.clone());
@@ -89,7 +85,6 @@ impl RequestProcessor for ProposalRequestProcessor {
         }
         metrics.requests_not_forwarded_to_commit_processor.add(of_learners);
         // Queue the requests first, so that each precedes its commit.
-        self.commit_processor.found(found);
         self.commit_processor.process_requests(&mut own);
         self.propose(&mut entries);
         if has_syncs {

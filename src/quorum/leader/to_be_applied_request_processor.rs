@@ -36,7 +36,7 @@ impl Applier for ToBeAppliedRequestProcessor {
         // Their zxids rise.
         let last: Option<Zxid> = work.iter().rev().find_map(|work| match work {
             ToApply::Request(request) => request.outcome.entry.as_ref().map(|entry| entry.zxid()),
-            ToApply::Txn(entry, _) => Some(entry.zxid()),
+            ToApply::Txn(entry) => Some(entry.zxid()),
         });
         Applier::apply(&self.next, work);
         if let Some(zxid) = last {

@@ -30,7 +30,7 @@ use crate::request_body::RequestBody;
 use crate::state::zk_database::TreeWriter;
 use crate::state::zookeeper_server::{State, ZooKeeperServer};
 use crate::throttle::request_throttler::Finished;
-use crate::tree::{DataTree, FoundNode, ProcessTxnResult};
+use crate::tree::{DataTree, ProcessTxnResult};
 
 /// The last stage of every chain.
 pub struct FinalRequestProcessor {
@@ -163,8 +163,8 @@ impl Batch<'_> {
         let server = self.server;
         let mut target = Target { sink, audit: self.audit.as_mut(), answering };
         let (entry, reads) = match next {
-            ToApply::Txn(entry, found) => {
-                apply_txn(server, tree, &mut target, &entry, found);
+            ToApply::Txn(entry) => {
+                apply_txn(server, tree, &mut target, &entry);
                 if matches!(entry.session_change(), Some(SessionChange::Closed)) {
                     server.cnxns().close_session(entry.header.client_id);
                 }
@@ -232,12 +232,11 @@ fn apply_txn<'t>(
     tree: &mut TreeWriter<'_>,
     Target { sink, audit, answering }: &mut Target<'_, '_, '_>,
     entry: &'t TxnLogEntry,
-    found: Option<FoundNode>,
 ) -> ProcessTxnResult<'t> {
     if let Some(lines) = audit {
         add_deleted_ephemerals(lines, tree, entry);
     }
-    let result = tree.process_found(entry, found, &mut **sink);
+    let result = tree.process_txn(entry, &mut **sink);
     sink.finish();
     match entry.session_change() {
         Some(SessionChange::Created { timeout_ms }) => {
@@ -262,9 +261,11 @@ fn process(
     watches_set: usize,
     scratch: &mut Vec<u8>,
 ) {
-    let result = request.outcome.entry.as_ref().map(|entry| {
-        (&entry.txn, apply_txn(server, tree, &mut target, entry, request.outcome.found))
-    });
+    let result = request
+        .outcome
+        .entry
+        .as_ref()
+        .map(|entry| (&entry.txn, apply_txn(server, tree, &mut target, entry)));
     let Target { audit, answering, .. } = target;
     let is_close = matches!(request.body, RequestBody::CloseSession);
     if is_close && request.is_local_session {

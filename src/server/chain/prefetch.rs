@@ -12,7 +12,7 @@ use crate::proto::multi::MultiOp;
 use crate::proto::{Txn, TxnLogEntry};
 use crate::request::Request;
 use crate::request_body::RequestBody;
-use crate::tree::{DataTree, FoundNode};
+use crate::tree::DataTree;
 
 /// The number of requests to load at once. More would push the first ones out of the nearest cache.
 const AHEAD_MAX: usize = 64;
@@ -34,33 +34,20 @@ pub(super) fn for_prep(tree: &DataTree, requests: &[Box<Request>]) {
 pub(super) fn for_final(tree: &DataTree, work: &[ToApply]) {
     let work = work.get(..AHEAD_MAX).unwrap_or(work);
     let txns = || work.iter().filter_map(txn_of);
-    black_box(txns().fold(0, |sum, (entry, _)| sum ^ entry.header.txn_type));
-    tree.prefetch(txns().filter_map(|(entry, found)| unknown_path(&entry.txn, found)));
-    let changes = txns().filter(|(entry, _)| entry.txn.created_path().is_none());
-    tree.prefetch_again(changes.filter_map(|(_, found)| found));
-    let parts = txns().flat_map(|(entry, _)| match &entry.txn {
+    black_box(txns().fold(0, |sum, entry| sum ^ entry.header.txn_type));
+    tree.prefetch(txns().filter_map(|entry| entry.txn.path()));
+    let parts = txns().flat_map(|entry| match &entry.txn {
         Txn::Multi(parts) => parts.as_slice(),
         _ => &[],
     });
-    tree.prefetch(parts.take(AHEAD_MAX).filter_map(|part| unknown_path(part, None)));
+    // Applying a check looks nothing up.
+    let changes = parts.take(AHEAD_MAX).filter(|part| !matches!(part, Txn::CheckVersion(_)));
+    tree.prefetch(changes.filter_map(Txn::path));
 }
 
-fn txn_of(next: &ToApply) -> Option<(&TxnLogEntry, Option<FoundNode>)> {
+fn txn_of(next: &ToApply) -> Option<&TxnLogEntry> {
     match next {
-        ToApply::Txn(entry, found) => Some((&**entry, *found)),
-        ToApply::Request(request) => {
-            Some((request.outcome.entry.as_deref()?, request.outcome.found))
-        }
-    }
-}
-
-/// The path that has to be looked up. For a create `Prep` has found only the parent, which many nodes
-/// share. For a leader's transactions a learner has found nothing.
-fn unknown_path(txn: &Txn, found: Option<FoundNode>) -> Option<&str> {
-    match txn {
-        Txn::SetData(txn) if found.is_none() => Some(&txn.path),
-        Txn::SetAcl(txn) if found.is_none() => Some(&txn.path),
-        Txn::Delete(txn) if found.is_none() => Some(&txn.path),
-        _ => txn.created_path(),
+        ToApply::Txn(entry) => Some(entry),
+        ToApply::Request(request) => request.outcome.entry.as_deref(),
     }
 }

@@ -140,7 +140,6 @@ fn prepare_batch(
             let _ = finished.try_send(code); // Perhaps nobody waits any more.
         }
         request.outcome.error = prepared.error;
-        request.outcome.found = prepared.found;
         request.outcome.entry =
             prepared.txn.map(|txn| Arc::new(make_entry(txn.header, txn.txn, txn.digest)));
         if !budget.spend(operations, time::elapsed_ns) {

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use crate::proto::TxnLogEntry;
 use crate::request::Request;
-use crate::tree::FoundNode;
 
 /// A stage takes batches of requests and passes them on in the same order. Roles build their chains
 /// from stages; the standalone server has Prep → Sync → Final.
@@ -20,7 +19,6 @@ pub trait RequestProcessor: Send + Sync {
 pub enum ToApply {
     /// A request of this server, with its transaction if it has one.
     Request(Box<Request>),
-    /// A transaction whose client, if any, waits at another server. The node is as in
-    /// [`DataTree::process_found`](crate::tree::DataTree::process_found).
-    Txn(Arc<TxnLogEntry>, Option<FoundNode>),
+    /// A transaction whose client, if any, waits at another server.
+    Txn(Arc<TxnLogEntry>),
 }

@@ -17,7 +17,7 @@ use hashbrown::hash_table::Entry;
 
 use crate::common::hashing::FastState;
 use crate::proto::{Acl, SessionId, StatPersisted, Zxid};
-use crate::tree::{DataTree, FoundNode, NodeRef, node_size_bytes};
+use crate::tree::{DataTree, NodeRef, node_size_bytes};
 
 /// A node after the outstanding changes. Clones share the ACL.
 #[derive(Debug, Clone)]
@@ -31,8 +31,6 @@ pub struct PendingNode {
     pub data_len: usize,
     /// The digest of path, data and statistics; 0 when digests are off.
     pub digest: u32,
-    /// The node in the tree, if it is there.
-    pub found: Option<FoundNode>,
 }
 
 impl PendingNode {
@@ -44,7 +42,6 @@ impl PendingNode {
             acl: Arc::clone(node.acl()),
             data_len: node.data_len(),
             digest: node.digest(),
-            found: Some(node.found()),
         }
     }
 
@@ -306,14 +303,7 @@ mod tests {
 
     fn node(version: i32, digest: u32) -> Option<PendingNode> {
         let stat = StatPersisted { version, ..StatPersisted::default() };
-        Some(PendingNode {
-            stat,
-            child_count: 0,
-            acl: Arc::new([]),
-            data_len: 0,
-            digest,
-            found: None,
-        })
+        Some(PendingNode { stat, child_count: 0, acl: Arc::new([]), data_len: 0, digest })
     }
 
     fn version(changes: &OutstandingChanges, path: &str) -> Option<i32> {

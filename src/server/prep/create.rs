@@ -117,7 +117,6 @@ impl Preparation<'_, '_, '_> {
         parent.child_count = parent.child_count.saturating_add(1);
         parent.stat.cversion = parent_cversion;
         parent.stat.pzxid = zxid;
-        self.found = parent.found;
         self.change_node(SharedPath::from(&path).parent(), parent, before);
         let node = PendingNode {
             stat: StatPersisted {
@@ -133,7 +132,6 @@ impl Preparation<'_, '_, '_> {
             acl: self.context.state.share_acl(&acl),
             data_len: 0,
             digest: 0,
-            found: None,
         };
         self.write_node(&path, node, request.data);
 

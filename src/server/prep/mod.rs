@@ -56,7 +56,7 @@ use crate::proto::txn::{ENTRY_OVERHEAD_BYTES, ErrorTxn, Txn, TxnDigest, TxnHeade
 use crate::proto::{Acl, Code, EphemeralType, Id, OpCode, SessionId, Zxid, reads};
 use crate::request_body::RequestBody;
 use crate::session::{Owner, SessionTracker};
-use crate::tree::{DataTree, FoundNode};
+use crate::tree::DataTree;
 
 /// The settings of the rules, besides those of the tree.
 #[derive(Debug, Clone)]
@@ -276,9 +276,6 @@ pub struct Prepared {
     /// The code if the request failed (`Request.getException`). `None` for a failed multi: its
     /// transaction has the codes, and its reply header says 0.
     pub error: Option<Code>,
-    /// The node that the transaction changes, or the parent of the one that it creates, if it was in
-    /// the tree.
-    pub found: Option<FoundNode>,
 }
 
 /// `PrepRequestProcessor.pRequest`: checks one request. For requests other than writes it checks
@@ -289,12 +286,12 @@ pub fn prepare(context: &mut PrepContext<'_>, request: &PrepRequest<'_>) -> Prep
             RequestBody::Unknown(_) => Some(Code::Unimplemented),
             _ => context.sessions.check_session(request.session, request.owner).err(),
         };
-        return Prepared { txn: None, error, found: None };
+        return Prepared { txn: None, error };
     }
     if request.is_local_session
         && matches!(request.body, RequestBody::CreateSession { .. } | RequestBody::CloseSession)
     {
-        return Prepared { txn: None, error: None, found: None };
+        return Prepared { txn: None, error: None };
     }
     let zxid = context.state.last_zxid.next();
     context.state.last_zxid = zxid;
@@ -317,21 +314,18 @@ pub fn prepare(context: &mut PrepContext<'_>, request: &PrepRequest<'_>) -> Prep
         owner: request.owner,
         error: request.error,
         has_moved: Cell::new(false),
-        found: None,
     };
     // Refuse a transaction that nobody could read back, before anybody else sees it.
     let prepared = preparation.p_request_2_txn(request.body);
     let prepared = prepared
         .and_then(|txn| if preparation.fits(&txn) { Ok(txn) } else { Err(Code::MarshallingError) })
         .and_then(|txn| preparation.reserve_size(request.body, queued_before).map(|()| txn));
-    let mut found = None;
     let (txn, digest, error) = match prepared {
         Ok(txn) => {
             // The results of a multi of a moved session have this code. Its connection has to end,
             // too.
             let error = preparation.has_moved.get().then_some(Code::SessionMoved);
             let digest = preparation.txn_digest(&txn);
-            found = preparation.found.filter(|_| !matches!(txn, Txn::Multi(_)));
             context.changes.commit();
             if let Txn::Reconfig(_) = txn {
                 context.state.last_reconfig = zxid;
@@ -358,7 +352,7 @@ pub fn prepare(context: &mut PrepContext<'_>, request: &PrepRequest<'_>) -> Prep
         context.metrics.outstanding_changes_queued.add(queued as i64);
     }
     let header = TxnHeader { txn_type: txn.op_code().as_i32(), ..header };
-    Prepared { txn: Some(PreparedTxn { header, txn, digest }), error, found }
+    Prepared { txn: Some(PreparedTxn { header, txn, digest }), error }
 }
 
 /// A write that is being checked. The files of this folder have its rules.
@@ -370,8 +364,6 @@ struct Preparation<'c, 'a, 'r> {
     error: Option<Code>,
     /// Whether the session has moved, according to its check.
     has_moved: Cell<bool>,
-    /// See [`Prepared::found`]. A multi leaves that of its last part.
-    found: Option<FoundNode>,
 }
 
 impl Preparation<'_, '_, '_> {

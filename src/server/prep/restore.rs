@@ -117,14 +117,8 @@ impl Preparation<'_, '_, '_> {
             ephemeral_owner: *owner,
             ..StatPersisted::default()
         };
-        let node = PendingNode {
-            stat,
-            child_count: 0,
-            acl: Arc::clone(acl),
-            data_len: 0,
-            digest: 0,
-            found: None,
-        };
+        let node =
+            PendingNode { stat, child_count: 0, acl: Arc::clone(acl), data_len: 0, digest: 0 };
         let path: Arc<str> = path.as_str().into();
         self.write_node(&path, node, data);
         // A create has version 0, so the data come with the version.

@@ -19,7 +19,6 @@ impl Preparation<'_, '_, '_> {
         node.stat.version = version;
         node.stat.mtime = self.header.time;
         node.stat.mzxid = self.header.zxid;
-        self.found = node.found;
         self.write_node(path, node, &request.data);
         let data = request.data.clone();
         Ok(Txn::SetData(SetDataTxn { path: Arc::clone(path), data, version }))

@@ -94,7 +94,7 @@ impl RestoreTarget for CountedTree<'_> {
         if self.has_left_out {
             return;
         }
-        apply_txn(self.tree, || sessions, entry, None, &mut self.writes);
+        apply_txn(self.tree, || sessions, entry, &mut self.writes);
         self.tree.notes().write();
     }
 

@@ -13,7 +13,7 @@ use crate::common::sync::{Mutex, Rank, RwLock, RwLockReadGuard, RwLockWriteGuard
 use crate::jute::Buffer;
 use crate::persistence::{Sessions, apply_txn};
 use crate::proto::{SessionId, TxnLogEntry, Zxid};
-use crate::tree::{DataTree, FoundNode, ProcessTxnResult, WatchSink, WatcherId, ZxidDigest};
+use crate::tree::{DataTree, ProcessTxnResult, WatchSink, WatcherId, ZxidDigest};
 
 /// The state of a server. The SyncThread owns the log itself.
 pub struct ZkDatabase {
@@ -189,17 +189,7 @@ impl TreeWriter<'_> {
         entry: &'t TxnLogEntry,
         sink: &mut dyn WatchSink,
     ) -> ProcessTxnResult<'t> {
-        self.process_found(entry, None, sink)
-    }
-
-    /// As [`process_txn`](Self::process_txn). `found` is as in [`DataTree::process_found`].
-    pub fn process_found<'t>(
-        &mut self,
-        entry: &'t TxnLogEntry,
-        found: Option<FoundNode>,
-        sink: &mut dyn WatchSink,
-    ) -> ProcessTxnResult<'t> {
-        let result = apply_txn(&mut self.tree, || self.db.sessions.lock(), entry, found, sink);
+        let result = apply_txn(&mut self.tree, || self.db.sessions.lock(), entry, sink);
         self.notes.append(self.tree.notes());
         self.db.publish(&self.tree);
         result

@@ -6,10 +6,10 @@ use std::ops::DerefMut;
 use super::file_snap::Sessions;
 use crate::proto::TxnLogEntry;
 use crate::proto::txn::SessionChange;
-use crate::tree::{DataTree, FoundNode, ProcessTxnResult, WatchSink};
+use crate::tree::{DataTree, ProcessTxnResult, WatchSink};
 
 /// Applies a transaction to the tree, then to the sessions (`FileTxnSnapLog.processTransaction`).
-/// Sends events to `sink`. `found` is as in [`DataTree::process_found`].
+/// Sends events to `sink`.
 ///
 /// `sessions` gives access to the table. It may take a lock, so it is called only if the transaction
 /// begins or ends a session.
@@ -17,10 +17,9 @@ pub fn apply_txn<'t, S: DerefMut<Target = Sessions>>(
     tree: &mut DataTree,
     sessions: impl FnOnce() -> S,
     entry: &'t TxnLogEntry,
-    found: Option<FoundNode>,
     sink: &mut dyn WatchSink,
 ) -> ProcessTxnResult<'t> {
-    let result = tree.process_found(entry, found, sink);
+    let result = tree.process_entry(entry, sink);
     if entry.session_change().is_some() {
         change_sessions(&mut sessions(), entry);
     }

@@ -82,7 +82,7 @@ impl RestoreTarget for DataTree {
     }
 
     fn process_txn(&mut self, entry: &TxnLogEntry, sessions: &mut Sessions) {
-        apply_txn(self, || sessions, entry, None, &mut NoWatches);
+        apply_txn(self, || sessions, entry, &mut NoWatches);
     }
 
     fn end_replay(&mut self) {

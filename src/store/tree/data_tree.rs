@@ -12,7 +12,7 @@ use super::data_node::{NewNode, NodeId};
 use super::digest::DigestLog;
 use super::ephemerals::Ephemerals;
 use super::node_ref::Tables;
-use super::node_store::{FoundNode, NodeHashMap};
+use super::node_store::NodeHashMap;
 use super::path_index::PathHash;
 use super::quotas::{CONFIG_NODE, PROC_ZOOKEEPER, QUOTA_ZOOKEEPER, QuotaPaths};
 use super::session_moves::SessionMoves;
@@ -46,8 +46,6 @@ impl Default for TreeOptions {
 pub struct DataTree {
     pub(super) options: TreeOptions,
     pub(super) nodes: NodeHashMap,
-    /// Where the node probably is that the current transaction looks up first.
-    found: Option<FoundNode>,
     pub(super) acls: ReferenceCountedAclCache,
     /// The ACLs that nodes had when the open walks began.
     pub(super) acl_history: AclHistory,
@@ -97,7 +95,6 @@ impl DataTree {
         let mut tree = DataTree {
             options,
             nodes: NodeHashMap::new(root),
-            found: None,
             acls: ReferenceCountedAclCache::new(),
             acl_history: AclHistory::default(),
             digest: AdHash::default(),
@@ -135,17 +132,6 @@ impl DataTree {
     /// The node at `path`.
     pub fn node(&self, path: &str) -> Option<NodeRef<'_>> {
         self.nodes.find(path).map(|id| self.at(id))
-    }
-
-    /// The node that a transaction changes, or the parent of the one that it creates.
-    pub(super) fn find_target(&mut self, path: &str) -> Option<NodeId> {
-        let found = self.found.take().and_then(|found| self.nodes.find_again(found, path));
-        found.or_else(|| self.nodes.find(path))
-    }
-
-    /// Says where the node probably is that the next transaction looks up first.
-    pub(super) fn expect_target(&mut self, found: Option<FoundNode>) {
-        self.found = found;
     }
 
     /// The node in a slot.

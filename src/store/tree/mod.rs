@@ -41,7 +41,6 @@ pub use data_tree::{DataTree, TreeOptions};
 pub use digest::{AdHash, Counters, DIGEST_VERSION, DigestCalculator, ZxidDigest};
 pub use error::TreeError;
 pub use node_ref::NodeRef;
-pub use node_store::FoundNode;
 pub use quota_usage::QuotaUsage;
 pub use quotas::StatsTrack;
 pub use serialize::SnapshotWalk;

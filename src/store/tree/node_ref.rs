@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::acl_cache::ReferenceCountedAclCache;
 use super::contents::Data;
 use super::data_node::{DataNode, NodeId};
-use super::node_store::{FoundNode, NodeHashMap};
+use super::node_store::NodeHashMap;
 use crate::jute::Buffer;
 use crate::proto::{Acl, EphemeralType, ExtendedTypes, Stat, StatPersisted};
 
@@ -37,11 +37,6 @@ impl<'a> NodeRef<'a> {
     #[inline]
     pub fn name_bytes(&self) -> &'a [u8] {
         self.tables.nodes.name(self.node)
-    }
-
-    /// The node for [`DataTree::process_found`](super::DataTree::process_found).
-    pub fn found(&self) -> FoundNode {
-        FoundNode { id: self.id }
     }
 
     /// The path, "/" for the root.

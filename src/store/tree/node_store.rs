@@ -15,13 +15,6 @@ use crate::proto::StatPersisted;
 /// Each open snapshot walk holds a token; see [`NodeHashMap::walk_token`].
 pub(super) type WalkToken = Arc<()>;
 
-/// The place where a lookup found a node. It saves most of the next lookup of the same path. That one
-/// compares the path, because another node may have the place by then.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct FoundNode {
-    pub(super) id: NodeId,
-}
-
 /// All nodes of a tree. The root always exists.
 #[derive(Debug)]
 pub(super) struct NodeHashMap {
@@ -164,11 +157,6 @@ impl NodeHashMap {
             return matches!(path, "" | "/").then_some(NodeId::ROOT);
         }
         self.find_hashed(path, self.hash(path))
-    }
-
-    /// The node at `path`, if it is still where `found` says. Never another node, whatever `found` is.
-    pub(super) fn find_again(&self, found: FoundNode, path: &str) -> Option<NodeId> {
-        self.has_path(found.id, path).then_some(found.id)
     }
 
     /// As [`find`](Self::find), for a path other than the root's.
@@ -443,26 +431,6 @@ mod tests {
         assert_eq!(store.find("/"), Some(NodeId::ROOT));
         assert_eq!(store.path(found), "/a/b");
         assert_eq!(store.path(NodeId::ROOT), "/");
-    }
-
-    #[test]
-    fn a_found_node_is_found_again_at_its_own_path_only() {
-        let (mut store, other) = (store(), store());
-        let one = insert(&mut store, "/one");
-        insert(&mut store, "/two");
-        let found = FoundNode { id: one };
-        assert_eq!(store.find_again(found, "/one"), Some(one));
-        assert_eq!(other.find_again(found, "/one"), None);
-        for path in ["", "/", "one", "/two", "/two/one", "/one/"] {
-            assert_eq!(store.find_again(found, path), None, "{path:?}");
-        }
-        let hash = store.hash("/one");
-        store.remove(one, hash);
-        assert_eq!(store.find_again(found, "/one"), None);
-        assert_eq!(insert(&mut store, "/three"), one, "it takes the free place");
-        assert_eq!(store.find_again(found, "/one"), None);
-        let root = FoundNode { id: NodeId::ROOT };
-        assert_eq!(store.find_again(root, ""), Some(NodeId::ROOT));
     }
 
     #[test]

@@ -9,7 +9,6 @@ use std::hint::black_box;
 
 use super::DataTree;
 use super::data_node::NodeId;
-use super::node_store::FoundNode;
 use super::path_index::PathHash;
 
 /// The most nodes to load at once. More would push the first ones out of the nearest cache.
@@ -33,23 +32,8 @@ impl DataTree {
         for (id, hash) in ids.iter_mut().zip(&hashes).take(count) {
             *id = self.nodes.likely(*hash);
         }
-        self.load_into_caches(ids.split_at(count).0);
-    }
-
-    /// As [`prefetch`](Self::prefetch), for nodes that were found before.
-    pub fn prefetch_again(&self, found: impl Iterator<Item = FoundNode>) {
-        let mut ids = [NodeId::NONE; AHEAD_MAX];
-        let mut count = 0;
-        for (id, found) in ids.iter_mut().zip(found) {
-            *id = found.id;
-            count += 1;
-        }
-        self.load_into_caches(ids.split_at(count).0);
-    }
-
-    fn load_into_caches(&self, ids: &[NodeId]) {
         // The sums keep the compiler from leaving out the loads.
-        let nodes = || ids.iter().map(|id| self.nodes.node(*id));
+        let nodes = || ids.iter().take(count).map(|id| self.nodes.node(*id));
         black_box(nodes().fold(0, |sum, node| sum ^ node.version));
         let name_and_data =
             |sum, node| sum ^ self.nodes.name(node).len() ^ self.nodes.data(node).len();

@@ -12,7 +12,7 @@ mod tests;
 use log::Level;
 use nodes::Creation;
 
-use super::{DataTree, FoundNode, WatchSink};
+use super::{DataTree, WatchSink};
 use crate::proto::txn::{CreateTxn, TxnLogEntry};
 use crate::proto::{Code, EphemeralType, OpCode, Stat, Txn, TxnHeader, Zxid};
 
@@ -59,21 +59,6 @@ impl DataTree {
     ) -> ProcessTxnResult<'t> {
         let result = self.process_txn(&entry.header, &entry.txn, sink);
         self.compare_digest(&entry.header, entry.digest.as_ref());
-        result
-    }
-
-    /// As [`process_entry`](Self::process_entry), for a caller that has already looked up the node
-    /// that the transaction changes, or the parent of the one that it creates. A wrong `found`
-    /// does no harm, and costs another lookup.
-    pub fn process_found<'t>(
-        &mut self,
-        entry: &'t TxnLogEntry,
-        found: Option<FoundNode>,
-        sink: &mut dyn WatchSink,
-    ) -> ProcessTxnResult<'t> {
-        self.expect_target(found);
-        let result = self.process_entry(entry, sink);
-        self.expect_target(None);
         result
     }
 

@@ -65,7 +65,7 @@ impl DataTree {
             });
             return Err(Code::BadArguments);
         };
-        let parent = self.find_target(parent_path).ok_or(Code::NoNode)?;
+        let parent = self.nodes.find(parent_path).ok_or(Code::NoNode)?;
         let hash = self.nodes.hash(path);
         if let Some(existing) = self.nodes.find_hashed(path, hash) {
             self.replace_acl(existing, new.acl);
@@ -199,7 +199,7 @@ impl DataTree {
         time: i64,
         sink: &mut dyn WatchSink,
     ) -> Result<Stat, Code> {
-        let id = self.find_target(path).ok_or(Code::NoNode)?;
+        let id = self.nodes.find(path).ok_or(Code::NoNode)?;
         let (last_len, data_len) = (self.at(id).data_len(), data.len());
         self.nodes.set_data(id, data);
         let node = self.nodes.node_mut(id);

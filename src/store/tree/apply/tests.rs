@@ -103,33 +103,6 @@ fn behaviour_7_create_on_an_existing_node_keeps_data_and_resets_the_acl() {
     assert_eq!((stat(&tree, "/").cversion, stat(&tree, "/").pzxid), (9, Zxid(4)));
 }
 
-/// Whatever a request was paired with on its way, a transaction changes the node at its own path.
-#[test]
-fn a_wrong_found_node_does_no_harm() {
-    let mut tree = tree();
-    for (zxid, path) in (1..).zip(["/a", "/b", "/gone"]) {
-        apply(&mut tree, zxid, &create(path));
-    }
-    let [a, b, gone] = ["/a", "/b", "/gone"].map(|path| tree.node(path).unwrap().found());
-    // The next node takes the place of this one.
-    apply(&mut tree, 4, &delete("/gone"));
-    apply(&mut tree, 5, &create("/new"));
-    for (zxid, found) in (6..).step_by(3).zip([a, b, gone]) {
-        let child = format!("/a/{zxid}");
-        for (zxid, txn) in (zxid..).zip([set("/a"), create(&child), delete(&child)]) {
-            let entry = TxnLogEntry::new(header(zxid, &txn), txn, None);
-            let result = tree.process_found(&entry, Some(found), &mut NoWatches);
-            assert_eq!(result.code, Code::Ok, "{entry:?}");
-        }
-        assert_eq!(stat(&tree, "/a").mzxid, Zxid(zxid));
-        assert_eq!(stat(&tree, "/a").pzxid, Zxid(zxid + 2));
-    }
-    for path in ["/b", "/new"] {
-        let stat = stat(&tree, path);
-        assert_eq!((stat.mzxid, stat.pzxid), (stat.czxid, stat.czxid), "{path}");
-    }
-}
-
 #[test]
 fn behaviour_7_delete_of_a_missing_node_moves_the_parents_pzxid_up_only() {
     let mut tree = tree();
