@@ -409,7 +409,8 @@ impl<R: Read> BufRead for PacketReader<R> {
     }
 
     fn consume(&mut self, count: usize) {
-        self.start = self.start.saturating_add(count).min(self.end);
+        assert!(count <= self.end - self.start, "{count} bytes have not arrived");
+        self.start += count;
         if self.start == self.end {
             (self.start, self.end) = (0, 0);
             if self.buffer.len() > KEEP_BYTES_MAX {

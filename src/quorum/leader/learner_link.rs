@@ -114,6 +114,7 @@ impl Outgoing for Packets {
     }
 
     fn put_back(&mut self, rest: Batch) {
+        assert!(rest.packets.is_empty(), "a batch is encoded before it is sent");
         self.unsent = rest.bytes;
         self.leaving = 0;
     }

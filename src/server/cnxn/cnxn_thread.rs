@@ -379,9 +379,9 @@ fn send_final_reply(open: &mut OpenCnxn, frames: &mut FrameReader, answer: &str)
         // If a newline after the command stayed unread, closing the socket would reset it, and
         // the client could lose the answer.
         let linger = Instant::now() + LINGER;
-        frames.consume(usize::MAX);
+        frames.discard();
         while fill_until(cnxn, frames, linger).is_ok() {
-            frames.consume(usize::MAX);
+            frames.discard();
         }
     }
     Disconnect::Probe

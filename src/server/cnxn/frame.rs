@@ -61,9 +61,9 @@ impl FrameReader {
         self.large_length.is_none() && self.buffered().is_empty()
     }
 
-    /// Drops the first `count` bytes.
-    pub fn consume(&mut self, count: usize) {
-        self.start = self.start.saturating_add(count).min(self.end);
+    /// Drops the [`buffered`](Self::buffered) bytes.
+    pub fn discard(&mut self) {
+        self.start = self.end;
     }
 
     /// Reads once from `source`. `Ok(0)` is the end of the stream.
@@ -132,7 +132,8 @@ impl FrameReader {
         if self.large_length.take().is_some() {
             self.large = Vec::new();
         } else {
-            self.consume(4 + length);
+            assert!(4 + length <= self.end - self.start, "the frame has not arrived");
+            self.start += 4 + length;
         }
     }
 }

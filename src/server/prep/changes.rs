@@ -188,6 +188,7 @@ impl OutstandingChanges {
         node: Option<PendingNode>,
         old_digest: u32,
     ) {
+        assert!(self.queue.back().is_none_or(|last| last.zxid <= zxid), "{zxid} is out of order");
         let new_digest = node.as_ref().map_or(0, |node| node.digest);
         // AdHash: the tree's digest is the wrapping sum of the nodes' digests.
         self.tree_digest = self

@@ -177,16 +177,19 @@ impl FileTxnLog {
         last: Zxid,
         txns: u64,
     ) -> Result<(), PersistenceError> {
-        if self.current.is_none() {
-            let opened = self.open_log(first);
-            self.current = Some(self.note_failure(opened)?);
-        }
-        if let Some(log) = &mut self.current {
-            let offset = log.file.position() + start as u64;
-            if offset >= log.indexed_offset + SPACING_BYTES {
-                log.indexed_offset = offset;
-                self.index.add(log.first_zxid, LogPosition { zxid: first, offset });
+        assert!(first <= last, "the records from {first} to {last} are out of order");
+        let log = match &mut self.current {
+            Some(log) => log,
+            None => {
+                let opened = self.open_log(first);
+                let opened = self.note_failure(opened)?;
+                self.current.insert(opened)
             }
+        };
+        let offset = log.file.position() + start as u64;
+        if offset >= log.indexed_offset + SPACING_BYTES {
+            log.indexed_offset = offset;
+            self.index.add(log.first_zxid, LogPosition { zxid: first, offset });
         }
         self.last_zxid_seen = last;
         self.unsynced_txns += txns;
@@ -325,15 +328,15 @@ impl FileTxnLog {
         if self.buffer.is_empty() {
             return Ok(());
         }
-        if let Some(log) = &mut self.current {
-            let end = log.file.position() + self.buffer.len() as u64;
-            self.buffer.tail().extend_from_slice(&sync_mark::encode(end, log.synced));
-            let written = log.file.check().and_then(|()| {
-                self.buffer.with_slices(0, |slices| log.file.append_vectored(slices, MARK_BYTES))
-            });
-            let written = written.at("write", &log.path);
-            self.note_failure(written)?;
-        }
+        #[expect(clippy::expect_used, reason = "an append opens a file, and a roll flushes first")]
+        let log = self.current.as_mut().expect("buffered records have a file");
+        let end = log.file.position() + self.buffer.len() as u64;
+        self.buffer.tail().extend_from_slice(&sync_mark::encode(end, log.synced));
+        let written = log.file.check().and_then(|()| {
+            self.buffer.with_slices(0, |slices| log.file.append_vectored(slices, MARK_BYTES))
+        });
+        let written = written.at("write", &log.path);
+        self.note_failure(written)?;
         // Do not keep the memory of one huge transaction for ever.
         self.buffer.clear(2 * BUFFER_BYTES_MAX);
         Ok(())
@@ -345,16 +348,16 @@ impl FileTxnLog {
         if self.unsynced_txns > 0 && self.options.force_sync {
             let synced = self.sync();
             let took = self.note_failure(synced)?;
-            report.sync_time = took;
-            let is_slow = took.is_some_and(|took| took > self.options.fsync_warning_threshold);
-            report.slow_syncs = is_slow.into();
+            report.sync_time = Some(took);
+            report.slow_syncs = (took > self.options.fsync_warning_threshold).into();
         }
         self.unsynced_txns = 0;
         Ok(report)
     }
 
-    fn sync(&mut self) -> Result<Option<Duration>, PersistenceError> {
-        let Some(log) = &mut self.current else { return Ok(None) };
+    fn sync(&mut self) -> Result<Duration, PersistenceError> {
+        #[expect(clippy::expect_used, reason = "an append opens a file, and a roll syncs first")]
+        let log = self.current.as_mut().expect("unsynced records have a file");
         let start = Instant::now();
         log.file.sync().at("fdatasync", &log.path)?;
         log.synced = log.file.position();
@@ -368,7 +371,7 @@ impl FileTxnLog {
                 log.file.allocated()
             );
         }
-        Ok(Some(took))
+        Ok(took)
     }
 
     fn check_failure(&self) -> Result<(), PersistenceError> {

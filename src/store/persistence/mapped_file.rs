@@ -174,6 +174,7 @@ impl MappedFile {
     /// Copies a small batch into the map. The space must be reserved.
     fn copy(&mut self, bytes: &[u8]) -> io::Result<()> {
         let end = self.position + bytes.len() as u64;
+        assert!(end <= self.allocated, "{end} is beyond the {} reserved bytes", self.allocated);
         self.uncache_padding(end);
         let is_mapped = self.window.as_ref().is_some_and(|window| {
             window.start <= self.position && end <= window.start + window.map.len() as u64
@@ -193,14 +194,11 @@ impl MappedFile {
             let _ = map.advise(memmap2::Advice::Random);
             self.window = Some(Window { start, map });
         }
-        let target = self.window.as_mut().and_then(|window| {
-            let from = usize::try_from(self.position - window.start).ok()?;
-            window.map.get_mut(from..from + bytes.len())
-        });
-        match target {
-            Some(target) => copy_records(bytes, target),
-            None => return self.file.write_all_at(bytes, self.position),
-        }
+        #[expect(clippy::expect_used, reason = "it was just mapped")]
+        let window = self.window.as_mut().expect("a window is mapped");
+        let from = (self.position - window.start) as usize;
+        #[expect(clippy::indexing_slicing, reason = "the window covers the reserved batch")]
+        copy_records(bytes, &mut window.map[from..from + bytes.len()]);
         Ok(())
     }
 }

@@ -58,11 +58,11 @@ impl<E: Copy + Ord + Hash> ExpiryQueue<E> {
     /// Removes an element. Returns false if it was missing.
     pub fn remove(&mut self, element: E) -> bool {
         let Some(bucket) = self.bucket_of.remove(&element) else { return false };
-        if let Some(set) = self.buckets.get_mut(&bucket) {
-            set.remove(&element);
-            if set.is_empty() {
-                self.buckets.remove(&bucket);
-            }
+        #[expect(clippy::expect_used, reason = "see `bucket_of`")]
+        let set = self.buckets.get_mut(&bucket).expect("the element's bucket exists");
+        assert!(set.remove(&element), "the element is in its bucket");
+        if set.is_empty() {
+            self.buckets.remove(&bucket);
         }
         true
     }

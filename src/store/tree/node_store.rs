@@ -215,6 +215,7 @@ impl NodeHashMap {
 
     /// Adds a node as the newest child of `parent`. The path must be new; `hash` is its hash.
     pub(super) fn insert(&mut self, parent: NodeId, new: NewNode<'_>, hash: PathHash) -> NodeId {
+        debug_assert_eq!(self.unindexed.len(), 0, "loaded nodes are indexed before any other");
         let id = self.link(parent, new);
         self.index.insert(hash, id.0);
         id
