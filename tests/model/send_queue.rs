@@ -15,6 +15,7 @@ pub const MODELS: &[Model] = &[
     ("send_queue::the_thread_sends_the_rest", the_thread_sends_the_rest),
     ("send_queue::the_thread_sends_all", the_thread_sends_all),
     ("send_queue::a_sender_that_waits_for_space_is_woken", a_sender_that_waits_for_space_is_woken),
+    ("send_queue::the_end_of_sending_is_noticed", the_end_of_sending_is_noticed),
     ("send_queue::a_close_wakes_all", a_close_wakes_all),
 ];
 
@@ -156,6 +157,20 @@ fn a_sender_that_waits_for_space_is_woken() {
     waiter.join().unwrap();
     other.join().unwrap();
     link.check(&[1]);
+}
+
+/// The model's waits have no deadline, so a missing notification leaves the waiter asleep.
+fn the_end_of_sending_is_noticed() {
+    let link = Link::new(false);
+    link.add(1);
+    link.add(3);
+    let waiter = link.spawn(|link| link.queue.wait_for_sender(std::time::Instant::now()));
+    assert_eq!(link.queue.flush(|_, batch| link.send_one(batch)), Flush::Blocked);
+    waiter.join().unwrap();
+    let waiter = link.spawn(|link| link.queue.wait_for_sender(std::time::Instant::now()));
+    assert_eq!(link.queue.resume(|_, batch| link.send_one(batch)), Flush::Done);
+    waiter.join().unwrap();
+    link.check(&[1, 3]);
 }
 
 fn a_close_wakes_all() {

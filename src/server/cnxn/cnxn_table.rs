@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use super::outbox::Flush;
 use super::selector_thread::SelectorHandle;
@@ -17,10 +17,6 @@ use crate::common::time;
 use crate::proto::SessionId;
 use crate::throttle::reply_limits::ReplyLimits;
 use crate::tree::WatcherId;
-
-/// The pause between two checks of a connection that another thread is sending to. That does not
-/// block.
-const SENDING_POLL_INTERVAL: Duration = Duration::from_micros(50);
 
 /// The reason for refusing a connection.
 #[derive(Debug, thiserror::Error)]
@@ -251,9 +247,7 @@ impl CnxnTable {
     pub fn flush_all(&self, deadline: Instant) {
         for cnxn in self.all() {
             self.flush(&cnxn);
-            while cnxn.outbox().is_sending() && Instant::now() < deadline {
-                std::thread::park_timeout(SENDING_POLL_INTERVAL);
-            }
+            cnxn.outbox().wait_for_sender(deadline);
         }
     }
 

@@ -298,9 +298,9 @@ impl Outbox {
         !self.is_closed() && self.lock().is_last()
     }
 
-    /// Whether a thread is sending at this moment.
-    pub fn is_sending(&self) -> bool {
-        self.queue.is_sending()
+    /// Waits until no thread is sending, or until `deadline`. No sender waits for the client.
+    pub fn wait_for_sender(&self, deadline: Instant) {
+        self.queue.wait_for_sender(deadline);
     }
 
     /// Whether the connection is closed, so that appending is useless.

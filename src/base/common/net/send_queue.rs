@@ -247,6 +247,9 @@ impl<O: Outgoing> SendQueue<O> {
                     queue = self.queue.lock();
                     continue;
                 }
+                if has_yielded {
+                    self.has_changed.notify_all();
+                }
                 queue.sending = Sending::Idle;
                 return Flush::Done;
             };
@@ -266,6 +269,7 @@ impl<O: Outgoing> SendQueue<O> {
                 }
                 Sent::Blocked => {
                     queue.put_back(batch);
+                    self.has_changed.notify_all();
                     self.hand_over(&mut queue);
                     return Flush::Blocked;
                 }
@@ -301,10 +305,9 @@ impl<O: Outgoing> SendQueue<O> {
         is_first
     }
 
-    /// Whether a thread is sending at this moment.
-    pub fn is_sending(&self) -> bool {
-        // A thread that finds the connection closed does not say that it stops.
-        self.queue.lock().sending == Sending::Somebody && !self.is_closed()
+    /// Waits until no thread is sending, or until `deadline`.
+    pub fn wait_for_sender(&self, deadline: Instant) {
+        self.wait_while(Some(deadline), |queue| queue.sending == Sending::Somebody);
     }
 
     /// Whether the connection is closed.
@@ -313,7 +316,7 @@ impl<O: Outgoing> SendQueue<O> {
     }
 
     /// Waits while `condition` holds, until `deadline` or the end of the connection. Checks it
-    /// again when a batch has left, and after [`SendQueue::notify`].
+    /// again when a sender has returned from the connection, and after [`SendQueue::notify`].
     pub fn wait_while(&self, deadline: Option<Instant>, condition: impl Fn(&Queue<O>) -> bool) {
         let mut queue = self.queue.lock();
         while !self.is_closed() && condition(&queue) {
