@@ -284,7 +284,7 @@ impl ServerSlot {
         }
     }
 
-    /// Signalled by all that the end of a role waits for: the last request of a paused server, and in
+    /// Signalled by all that the end of a role waits for: answered requests, applied transactions, and in
     /// an ensemble the packets and the ends of its learners, and its own change of phase.
     pub fn progress(&self) -> &ChangeSignal {
         &self.progress

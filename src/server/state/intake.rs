@@ -48,8 +48,8 @@ pub struct Intake {
     first_processor: ArcSwapOption<Box<dyn FirstStage>>,
     /// The requests that still waited for the leader when the chain ended.
     unanswered: Mutex<Vec<Request>>,
-    /// Signalled when the chain has become empty.
-    progress: ChangeSignal,
+    /// Signalled when requests have left the chain, or transactions are applied.
+    pub(super) progress: ChangeSignal,
 }
 
 impl Intake {
@@ -148,9 +148,7 @@ impl Intake {
     /// See [`Admission::release_capacity`].
     pub fn release_capacity(&self, finished: Finished) {
         self.admission.release_capacity(finished);
-        if self.admission.in_process() == 0 {
-            self.progress.notify();
-        }
+        self.progress.notify();
     }
 
     /// Called at the end of the chain with each request that has no answer, in its session's order.

@@ -439,11 +439,8 @@ impl ZooKeeperServer {
     /// Clients that do not read are not waited for.
     pub fn await_replies(&self, zxid: Zxid, timeout: Duration) {
         let deadline = Instant::now() + timeout;
-        while self.db.last_processed_zxid() < zxid {
-            if Instant::now() >= deadline {
-                return;
-            }
-            std::thread::park_timeout(Duration::from_millis(1));
+        if !self.intake.progress.wait_until(timeout, || self.db.last_processed_zxid() >= zxid) {
+            return;
         }
         // The zxid can be seen before the reply is in its outbox. Both happen under one guard.
         drop(self.db.tree());
