@@ -10,7 +10,7 @@ use crate::zab::hold_times::{HoldTimes, may_keep};
 
 /// This server's `leaderChange.holdTime`.
 pub(crate) fn own_hold_ms(peer: &QuorumPeer) -> i32 {
-    if peer.settings().is_like_java() { 0 } else { peer.settings().maintenance.hold_time_ms.max(0) }
+    if peer.abilities().hands_over { peer.settings().maintenance.hold_time_ms.max(0) } else { 0 }
 }
 
 /// Holds the clients for up to `hold_ms` while the present role ends in order: requests in flight are

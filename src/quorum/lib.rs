@@ -3,6 +3,7 @@
 //! [`verifier`] defines quorums, [`zab`] has the pure state machines, and [`election`] finds a
 //! leader.
 
+pub mod abilities;
 pub mod activated_config;
 pub mod auth;
 mod client_hold;

@@ -10,6 +10,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::abilities::Abilities;
 use super::auth::QuorumAuth;
 use super::config_files::ConfigFiles;
 use super::election::{ElectionPeer, ElectionSettings};
@@ -185,7 +186,11 @@ impl QuorumPeer {
         &self.settings
     }
 
-    /// Those of them that operators can change.
+    pub fn abilities(&self) -> Abilities {
+        Abilities::of(&self.settings)
+    }
+
+    /// The settings that operators can change.
     pub fn live_settings(&self) -> &LiveQuorumSettings {
         &self.live
     }
@@ -502,12 +507,13 @@ impl ElectionPeer for QuorumPeer {
         self.state.set_current_vote(vote);
     }
 
-    fn is_like_java(&self) -> bool {
-        self.settings().is_like_java()
+    fn abilities(&self) -> Abilities {
+        QuorumPeer::abilities(self)
     }
 
     fn vouches_for(&self, config: &QuorumVerifier) -> bool {
-        !self.is_like_java() && config.version() <= self.epochs.activated_config().version()
+        self.abilities().marks_committed_configs
+            && config.version() <= self.epochs.activated_config().version()
     }
 
     fn on_config(&self, config: &Arc<QuorumVerifier>) -> bool {
@@ -525,7 +531,7 @@ impl ElectionPeer for QuorumPeer {
 
     fn report_looking_voter(&self, voter: LookingVoter) {
         let hook = self.on_looking_voter.lock().clone();
-        if let Some(hook) = hook.filter(|_| !self.is_like_java()) {
+        if let Some(hook) = hook.filter(|_| self.abilities().elects_quickly) {
             hook(voter);
         }
     }

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use crate::abilities::Abilities;
 use crate::auth::QuorumAuth;
 use crate::common::config::QuorumSettings;
 use crate::common::net::resolver::Resolver;
@@ -94,9 +95,8 @@ pub trait ElectionPeer: Send + Sync {
     /// Called at the end of an election with the result of `look_for_leader`. Comes before
     /// `set_server_state`, so that nobody receives an old vote with the new state.
     fn set_current_vote(&self, vote: Vote);
-    /// See [`QuorumSettings::is_like_java`].
-    fn is_like_java(&self) -> bool {
-        false
+    fn abilities(&self) -> Abilities {
+        Abilities::ALL
     }
     /// Whether this server knows that the configuration was committed. It may have it from files that
     /// another program has written.

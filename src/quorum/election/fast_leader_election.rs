@@ -109,7 +109,7 @@ impl FastLeaderElection {
             settings.max_notification_interval_ms,
         );
         #[cfg(feature = "testing")]
-        let core = if peer.is_like_java() { core.like_java() } else { core };
+        let core = if peer.abilities().elects_quickly { core } else { core.like_java() };
         let inbox = Arc::new(CircularBlockingQueue::new(INBOX_CAPACITY));
         let absent = Arc::clone(&inbox);
         let on_lost = Box::new(move |sid| absent.offer(Inbox::Lost(sid)));
@@ -333,7 +333,7 @@ impl Shared {
     ) -> Vec<ServerId> {
         self.peer.set_current_vote(*vote);
         self.peer.set_server_state(state);
-        if self.peer.is_like_java() {
+        if !self.peer.abilities().elects_quickly {
             answer.clear();
         }
         answer.extend(self.inbox.drain().into_iter().filter_map(|item| match item {

@@ -468,7 +468,7 @@ impl Broadcast {
     /// that got them first would forget the pending configuration because of the older one.
     pub fn queue_new_leader(&self, link: &LearnerLink, zxid: Zxid) {
         let state = self.state.lock();
-        if self.peer.settings().is_like_java() {
+        if !self.peer.abilities().marks_committed_configs {
             let text = self.peer.membership().last_seen().to_string().into_bytes();
             let packet = PacketType::NewLeader.packet(zxid, Some(text.into()));
             return link.queue([OutPacket::Other(packet)]);

@@ -188,7 +188,7 @@ impl EpochGate {
 
     /// Sets or lifts the deadline for followers. Returns true if the time begins to run.
     fn count_followers(&self, beginning: &mut GateState) -> bool {
-        let waits = self.peer.settings().is_like_java();
+        let waits = !self.peer.abilities().elects_quickly;
         if waits || beginning.is_over || !beginning.core.cannot_reach_quorum() {
             beginning.followers_deadline = None;
             return false;

@@ -179,7 +179,7 @@ impl<'a> LeadLoop<'a> {
     /// Why the leader should try to hand over by itself.
     fn due_cause(&self) -> Option<Cause> {
         let peer = self.leader.peer();
-        if peer.settings().is_like_java() {
+        if !peer.abilities().hands_over {
             None
         } else if is_epoch_ending(self.start, self.leader.broadcast.last_proposed()) {
             Some(Cause::EpochEnds)
@@ -249,7 +249,7 @@ fn contradicts_itself(leader: &Leader) -> bool {
     let peer = leader.peer();
     let mismatches = leader.db().tree().mismatches_in_a_row();
     mismatches >= MISMATCHES_IN_A_ROW
-        && !peer.settings().is_like_java()
+        && peer.abilities().compares_trees
         && peer.settings().learner.digest_repair_enabled
         && peer.divergence().lock().steps_down(time::elapsed_ms())
 }

@@ -154,7 +154,7 @@ impl ServerRole for LeaderRole {
     }
 
     fn prepare_stop(&self) {
-        if !self.peer().settings().is_like_java()
+        if self.peer().abilities().hands_over
             && let Err(why) = hand_over::request(&self.leader, Cause::Stop)
         {
             log::info!("Stopping without a successor: {why}");
@@ -236,7 +236,7 @@ impl SessionExpirer for LeaderExpirer {
         // A learner answers a PING every half tick.
         let since_ms = time::elapsed_ms() + -i64::from(peer.tick_time_ms());
         let home = match session.owner() {
-            _ if peer.settings().is_like_java() => SessionHome::Serving,
+            _ if !peer.abilities().hands_over => SessionHome::Serving,
             Owner::Me => SessionHome::Serving,
             Owner::Unclaimed => SessionHome::Unknown,
             owner @ Owner::Learner(_) => match self.leader.learners.owner(owner) {

@@ -157,7 +157,7 @@ impl LearnerHandler {
         log::debug!("Sending UPTODATE message to {}", learner.sid);
         let packet = PacketType::UpToDate.packet(Zxid::NONE, None);
         self.link.send(OutPacket::Other(packet), self.master.peer().metrics());
-        if !self.master.peer().settings().is_like_java() {
+        if self.master.peer().abilities().hands_over {
             self.link.hand_over().lock().priority = learner.priority;
         }
         self.read_packets(acks.new_leader_acked(), &mut reader)

@@ -59,7 +59,7 @@ impl TreePoll {
 
     /// The current digest for learners to compare their trees with.
     pub(super) fn digest(&self) -> Option<TreeDigest> {
-        let now = self.db.tree().digest_now().filter(|_| !self.peer.settings().is_like_java())?;
+        let now = self.db.tree().digest_now().filter(|_| self.peer.abilities().compares_trees)?;
         Some(TreeDigest {
             zxid: now.zxid,
             version: match self.has_changed_tree {

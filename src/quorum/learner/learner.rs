@@ -428,7 +428,7 @@ impl Learner<'_> {
                     to_commit.push(LeaderStep::Commit(entry));
                 }
                 LearnerAction::CommitSync => to_commit.extend(self.server().next_sync()),
-                LearnerAction::CompareTree(_) if self.peer.settings().is_like_java() => {}
+                LearnerAction::CompareTree(_) if !self.peer.abilities().compares_trees => {}
                 LearnerAction::CompareTree(digest) => {
                     self.apply(&mut to_apply);
                     let leader = self.connected.as_ref().ok_or(FollowError::NoLeader)?.to_leader();
@@ -666,7 +666,7 @@ impl Learner<'_> {
             LearnerKind::Observer { .. } => PacketType::ObserverInfo,
         };
         let mut data = info.to_bytes();
-        if !self.peer.settings().is_like_java() {
+        if self.peer.abilities().hands_over {
             // Java's leaders read no further.
             data.push(self.peer.leader_priority() as u8);
             data.push(self.peer.server_slot().is_stopping().into());

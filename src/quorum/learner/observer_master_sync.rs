@@ -167,7 +167,7 @@ impl SyncMaster for ObserverMaster {
     }
 
     fn tree_digest(&self) -> Option<TreeDigest> {
-        let now = self.db.tree().digest_now().filter(|_| !self.peer.settings().is_like_java())?;
+        let now = self.db.tree().digest_now().filter(|_| self.peer.abilities().compares_trees)?;
         Some(TreeDigest {
             zxid: now.zxid,
             version: now.digest_version,

@@ -119,7 +119,7 @@ impl TreeCheck {
         let tree = self.db.tree();
         let (in_a_row, zxid) = (tree.mismatches_in_a_row(), tree.last_processed_zxid());
         drop(tree);
-        if in_a_row < MISMATCHES_IN_A_ROW || self.peer.settings().is_like_java() {
+        if in_a_row < MISMATCHES_IN_A_ROW || !self.peer.abilities().compares_trees {
             return Ok(());
         }
         let what =
