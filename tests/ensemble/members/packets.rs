@@ -339,7 +339,7 @@ fn a_reconfiguration_survives_the_end_of_the_counter() {
             };
             [2, 4].map(follow).map(|thread| thread.join().unwrap())
         });
-        assert_eq!(followers.map(|follower| follower.epoch), [Epoch(2); 2]);
+        assert_eq!(followers.each_ref().map(|follower| follower.epoch), [Epoch(2); 2]);
         cluster.await_leader(&[1]);
         assert_eq!(active_config_version(cluster.node(1)), pending, "{target}");
     }
