@@ -5,6 +5,7 @@
 #![expect(unsafe_code, reason = "functions of OpenSSL without a safe wrapper")]
 
 use std::ffi::{c_char, c_int, c_void};
+use std::marker::PhantomData;
 use std::ptr::{self, NonNull};
 
 use foreign_types::ForeignType;
@@ -31,20 +32,20 @@ unsafe extern "C" {
     fn PKCS12_mac_present(file: *const ffi::PKCS12) -> c_int;
     fn PKCS12_verify_mac(file: *mut ffi::PKCS12, password: *const c_char, length: c_int) -> c_int;
     fn PKCS12_unpack_authsafes(file: *const ffi::PKCS12) -> *mut OPENSSL_STACK;
-    fn PKCS12_unpack_p7data(safe: *mut c_void) -> *mut OPENSSL_STACK;
+    fn PKCS12_unpack_p7data(safe: &Safe) -> *mut OPENSSL_STACK;
     fn PKCS12_unpack_p7encdata(
-        safe: *mut c_void,
+        safe: &Safe,
         password: *const c_char,
         length: c_int,
     ) -> *mut OPENSSL_STACK;
     fn PKCS7_free(safe: *mut c_void);
     fn PKCS12_SAFEBAG_free(bag: *mut c_void);
-    fn PKCS12_SAFEBAG_get_nid(bag: *const c_void) -> c_int;
-    fn PKCS12_SAFEBAG_get0_attrs(bag: *const c_void) -> *const OPENSSL_STACK;
-    fn PKCS12_SAFEBAG_get0_p8inf(bag: *const c_void) -> *const ffi::PKCS8_PRIV_KEY_INFO;
-    fn PKCS12_SAFEBAG_get1_cert(bag: *const c_void) -> *mut ffi::X509;
+    fn PKCS12_SAFEBAG_get_nid(bag: &Bag) -> c_int;
+    fn PKCS12_SAFEBAG_get0_attrs(bag: &Bag) -> *const OPENSSL_STACK;
+    fn PKCS12_SAFEBAG_get0_p8inf(bag: &Bag) -> *const ffi::PKCS8_PRIV_KEY_INFO;
+    fn PKCS12_SAFEBAG_get1_cert(bag: &Bag) -> *mut ffi::X509;
     fn PKCS12_decrypt_skey(
-        bag: *const c_void,
+        bag: &Bag,
         password: *const c_char,
         length: c_int,
     ) -> *mut ffi::PKCS8_PRIV_KEY_INFO;
@@ -121,86 +122,160 @@ struct Bags {
 fn read(file: &[u8], password: &str) -> Result<Bags, StoreProblem> {
     check_iterations(file)?;
     let file = Pkcs12::from_der(file).map_err(|_| DAMAGED)?;
-    match unpack(&file, password, password.as_ptr().cast()) {
+    match unpack(&file, Some(password)) {
         // Some programs write "no password" as no bytes at all, without the closing zeros.
-        Err(StoreProblem::PasswordMissing) => unpack(&file, password, ptr::null()),
+        Err(StoreProblem::PasswordMissing) => unpack(&file, None),
         result => result,
     }
 }
 
-/// `text` points to `password`, or is null if that is empty.
-fn unpack(file: &Pkcs12, password: &str, text: *const c_char) -> Result<Bags, StoreProblem> {
-    let length = c_int::try_from(password.len()).map_err(|_| StoreProblem::PasswordWrong)?;
-    let failure = || StoreProblem::of_decryption(&ErrorStack::get(), password);
-    let mark = Asn1Object::from_str(TRUSTED_KEY_USAGE).map_err(|_| DAMAGED)?;
+fn unpack(file: &Pkcs12, password: Option<&str>) -> Result<Bags, StoreProblem> {
+    let password = Password::new(password)?;
     let mut found = Bags::default();
-    // SAFETY: `text` has `length` bytes. Safes and bags live as long as their `Stack`, and what
-    // `get0` returns as long as its bag. Each function that is given a safe or bag of another kind
-    // returns null. Results of `get1`, `decrypt` and `EVP_PKCS82PKEY` are ours, and freed once.
-    unsafe {
-        let file = file.as_ptr();
-        if PKCS12_mac_present(file) != 0 && PKCS12_verify_mac(file, text, length) != 1 {
-            return Err(failure());
-        }
-        let safes = Stack::own(PKCS12_unpack_authsafes(file), PKCS7_free).ok_or_else(failure)?;
-        for safe in safes.items() {
-            let mut bags = PKCS12_unpack_p7data(safe);
-            if bags.is_null() {
-                drop(ErrorStack::get()); // It says that the safe is encrypted.
-                bags = PKCS12_unpack_p7encdata(safe, text, length);
-            }
-            let bags = Stack::own(bags, PKCS12_SAFEBAG_free).ok_or_else(failure)?;
-            let key = |info: *const ffi::PKCS8_PRIV_KEY_INFO| {
-                let key = if info.is_null() { ptr::null_mut() } else { ffi::EVP_PKCS82PKEY(info) };
-                NonNull::new(key).map(|key| PKey::from_ptr(key.as_ptr())).ok_or_else(failure)
-            };
-            for bag in bags.items() {
-                match Nid::from_raw(PKCS12_SAFEBAG_get_nid(bag)) {
-                    Nid::KEYBAG => found.keys.push(key(PKCS12_SAFEBAG_get0_p8inf(bag))),
-                    Nid::PKCS8SHROUDEDKEYBAG => {
-                        let info = PKCS12_decrypt_skey(bag, text, length);
-                        found.keys.push(key(info));
-                        ffi::PKCS8_PRIV_KEY_INFO_free(info);
-                    }
-                    Nid::CERTBAG => {
-                        let Some(certificate) = NonNull::new(PKCS12_SAFEBAG_get1_cert(bag)) else {
-                            drop(ErrorStack::get());
-                            return Err(StoreProblem::Damaged("no X.509 certificate"));
-                        };
-                        let attributes = PKCS12_SAFEBAG_get0_attrs(bag);
-                        let is_marked = X509at_get_attr_by_OBJ(attributes, mark.as_ptr(), -1) >= 0;
-                        let list = if is_marked { &mut found.trusted } else { &mut found.others };
-                        list.push(X509::from_ptr(certificate.as_ptr()));
-                    }
-                    _ => {} // CRLs, and secrets of programs.
+    for safe in safes_of(file, password)?.items() {
+        for bag in safe.bags(password)?.items() {
+            match bag.kind() {
+                Nid::KEYBAG | Nid::PKCS8SHROUDEDKEYBAG => found.keys.push(bag.key(password)),
+                Nid::CERTBAG => {
+                    let certificate = bag.certificate()?;
+                    let list =
+                        if bag.is_trusted()? { &mut found.trusted } else { &mut found.others };
+                    list.push(certificate);
                 }
+                _ => {} // CRLs, and secrets of programs.
             }
         }
     }
     Ok(found)
 }
 
-/// A stack of OpenSSL, which is freed with its items.
-struct Stack(NonNull<OPENSSL_STACK>, Free);
+/// A password as OpenSSL takes it. Invariant: `pointer` is null, or has the `length` bytes of `text`.
+#[derive(Clone, Copy)]
+struct Password<'a> {
+    text: &'a str,
+    pointer: *const c_char,
+    length: c_int,
+}
 
-impl Stack {
-    /// # Safety
-    ///
-    /// `stack` is null or has no other owner, and `free` frees one of its items.
-    unsafe fn own(stack: *mut OPENSSL_STACK, free: Free) -> Option<Stack> {
-        NonNull::new(stack).map(|stack| Stack(stack, free))
+impl Password<'_> {
+    fn new(password: Option<&str>) -> Result<Password<'_>, StoreProblem> {
+        let text = password.unwrap_or_default();
+        let length = c_int::try_from(text.len()).map_err(|_| StoreProblem::PasswordWrong)?;
+        Ok(Password {
+            text,
+            pointer: password.map_or(ptr::null(), |_| text.as_ptr().cast()),
+            length,
+        })
     }
 
-    fn items(&self) -> Vec<*mut c_void> {
-        let stack = self.0.as_ptr();
-        // SAFETY: the stack is alive, and each index is below its length.
+    /// Why the last call with this password has failed.
+    fn failure(self) -> StoreProblem {
+        StoreProblem::of_decryption(&ErrorStack::get(), self.text)
+    }
+}
+
+fn safes_of(file: &Pkcs12, password: Password<'_>) -> Result<Stack<Safe>, StoreProblem> {
+    let (file, Password { pointer, length, .. }) = (file.as_ptr(), password);
+    // SAFETY: see `Password`. The stack of safes is ours.
+    let safes = unsafe {
+        if PKCS12_mac_present(file) != 0 && PKCS12_verify_mac(file, pointer, length) != 1 {
+            return Err(password.failure());
+        }
+        Stack::own(PKCS12_unpack_authsafes(file), PKCS7_free)
+    };
+    safes.ok_or_else(|| password.failure())
+}
+
+/// A `PKCS7`. It exists only as a reference into a [`Stack`].
+#[repr(C)]
+struct Safe([u8; 0]);
+
+impl Safe {
+    fn bags(&self, password: Password<'_>) -> Result<Stack<Bag>, StoreProblem> {
+        // SAFETY: see `Password`. A safe of another kind gives null. The stack of bags is ours.
+        let bags = unsafe {
+            let mut bags = PKCS12_unpack_p7data(self);
+            if bags.is_null() {
+                drop(ErrorStack::get()); // It says that the safe is encrypted.
+                bags = PKCS12_unpack_p7encdata(self, password.pointer, password.length);
+            }
+            Stack::own(bags, PKCS12_SAFEBAG_free)
+        };
+        bags.ok_or_else(|| password.failure())
+    }
+}
+
+/// A `PKCS12_SAFEBAG`. It exists only as a reference into a [`Stack`].
+#[repr(C)]
+struct Bag([u8; 0]);
+
+impl Bag {
+    fn kind(&self) -> Nid {
+        // SAFETY: the bag is alive.
+        Nid::from_raw(unsafe { PKCS12_SAFEBAG_get_nid(self) })
+    }
+
+    /// For the two kinds of bags with a key.
+    fn key(&self, password: Password<'_>) -> Result<PKey<Private>, StoreProblem> {
+        assert!(matches!(self.kind(), Nid::KEYBAG | Nid::PKCS8SHROUDEDKEYBAG));
+        // SAFETY: see `Password`. The result of `get0` lives as long as the bag. Those of `decrypt`
+        // and `EVP_PKCS82PKEY` are ours, and freed once.
         unsafe {
-            (0..ffi::OPENSSL_sk_num(stack)).map(|n| ffi::OPENSSL_sk_value(stack, n)).collect()
+            let key_of = |info: *const ffi::PKCS8_PRIV_KEY_INFO| {
+                let key = if info.is_null() { ptr::null_mut() } else { ffi::EVP_PKCS82PKEY(info) };
+                if key.is_null() { Err(password.failure()) } else { Ok(PKey::from_ptr(key)) }
+            };
+            if self.kind() == Nid::KEYBAG {
+                return key_of(PKCS12_SAFEBAG_get0_p8inf(self));
+            }
+            let info = PKCS12_decrypt_skey(self, password.pointer, password.length);
+            let key = key_of(info);
+            ffi::PKCS8_PRIV_KEY_INFO_free(info);
+            key
+        }
+    }
+
+    fn certificate(&self) -> Result<X509, StoreProblem> {
+        // SAFETY: a bag of another kind gives null. Any other result of `get1` is ours.
+        let certificate = unsafe {
+            NonNull::new(PKCS12_SAFEBAG_get1_cert(self)).map(|own| X509::from_ptr(own.as_ptr()))
+        };
+        certificate.ok_or_else(|| {
+            drop(ErrorStack::get());
+            StoreProblem::Damaged("no X.509 certificate")
+        })
+    }
+
+    fn is_trusted(&self) -> Result<bool, StoreProblem> {
+        let mark = Asn1Object::from_str(TRUSTED_KEY_USAGE).map_err(|_| DAMAGED)?;
+        // SAFETY: the attributes live as long as the bag, and may be null.
+        Ok(unsafe { X509at_get_attr_by_OBJ(PKCS12_SAFEBAG_get0_attrs(self), mark.as_ptr(), -1) }
+            >= 0)
+    }
+}
+
+/// A stack of OpenSSL, which is freed with its items.
+struct Stack<T>(NonNull<OPENSSL_STACK>, Free, PhantomData<T>);
+
+impl<T> Stack<T> {
+    /// # Safety
+    ///
+    /// `stack` is null or has no other owner, its items are of the type `T`, and `free` frees one.
+    unsafe fn own(stack: *mut OPENSSL_STACK, free: Free) -> Option<Stack<T>> {
+        NonNull::new(stack).map(|stack| Stack(stack, free, PhantomData))
+    }
+
+    fn items(&self) -> Vec<&T> {
+        let stack = self.0.as_ptr();
+        // SAFETY: each index is below the length, and the items live as long as the stack.
+        unsafe {
+            let item = |index| ffi::OPENSSL_sk_value(stack, index).cast::<T>().as_ref();
+            (0..ffi::OPENSSL_sk_num(stack)).filter_map(item).collect()
         }
     }
 }
 
-impl Drop for Stack {
+impl<T> Drop for Stack<T> {
     fn drop(&mut self) {
         // SAFETY: see `own`.
         unsafe { ffi::OPENSSL_sk_pop_free(self.0.as_ptr(), Some(self.1)) }
