@@ -15,6 +15,8 @@ mod zookeeper;
 
 pub use endpoint::{Endpoint, SaslOptions, Security, ToEndpoint};
 pub use error::ClientError;
+#[doc(hidden)]
+pub use raw::resume_request;
 pub use raw::{
     NO_SESSION, RawConnection, Reply, four_letter_word, frame, new_session_request, request_frame,
 };

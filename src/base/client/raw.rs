@@ -309,6 +309,13 @@ pub fn new_session_request(timeout_ms: i32) -> ConnectRequest {
     }
 }
 
+/// The connect request of a client that comes back with its session.
+#[doc(hidden)]
+pub fn resume_request(id: SessionId, passwd: &[u8; 16], timeout_ms: i32) -> ConnectRequest {
+    let passwd = Some(passwd[..].into());
+    ConnectRequest { session_id: id, passwd, ..new_session_request(timeout_ms) }
+}
+
 /// A length and the payload.
 pub fn frame(payload: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(4 + payload.len());

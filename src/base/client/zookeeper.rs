@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::operation::{self, Operation};
-use super::raw::{RawConnection, Reply, new_session_request};
+use super::raw::{RawConnection, Reply, new_session_request, resume_request};
 use super::{ClientError, NO_SESSION, ToEndpoint};
 use crate::jute::{Buffer, Jute};
 use crate::proto::messages::{
@@ -75,12 +75,8 @@ impl ZooKeeper {
         last_zxid_seen: Zxid,
         timeout: Duration,
     ) -> Result<ZooKeeper, ClientError> {
-        let request = ConnectRequest {
-            last_zxid_seen,
-            session_id: session.id,
-            passwd: Some(session.passwd[..].into()),
-            ..new_session_request(session_timeout_ms)
-        };
+        let request = resume_request(session.id, &session.passwd, session_timeout_ms);
+        let request = ConnectRequest { last_zxid_seen, ..request };
         let mut zk = ZooKeeper::connect_with(server, &request, timeout)?;
         zk.last_xid = session.last_xid;
         Ok(zk)
@@ -105,6 +101,12 @@ impl ZooKeeper {
             last_reply_xid: None,
             events: VecDeque::new(),
         })
+    }
+
+    /// The answer to the connect request.
+    #[doc(hidden)]
+    pub fn connect_response(&self) -> &ConnectResponse {
+        &self.session
     }
 
     /// The session's id.

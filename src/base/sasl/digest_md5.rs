@@ -23,6 +23,7 @@ use md5::{Digest as _, Md5};
 
 use super::{Authorized, ClientLogin, SaslClient, SaslError, SaslServer, ServerLogin, ServerStep};
 use crate::common::config::Password;
+use crate::common::text::to_hex;
 
 /// The longest response of a client. Java's limit.
 const RESPONSE_BYTES_MAX: usize = 4096;
@@ -340,10 +341,7 @@ impl Proof<'_> {
 
 /// The hash in hexadecimal digits.
 fn hex(bytes: &[u8]) -> String {
-    Md5::digest(bytes).iter().fold(String::with_capacity(32), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}"); // Writing to a String cannot fail.
-        text
-    })
+    to_hex(&Md5::digest(bytes))
 }
 
 /// One byte a character if that is possible for all of them, else UTF-8

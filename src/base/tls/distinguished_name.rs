@@ -4,13 +4,12 @@
 //! It is RFC 2253 in the JDK's reading: the parts stand in reverse order, and only nine types have
 //! a keyword. Others are printed as numbers, and their values in hexadecimal.
 
-use std::fmt::Write as _;
-
 use rustls::pki_types::CertificateDer;
 
 use super::der::{DerReader, Element, OBJECT_IDENTIFIER, SEQUENCE, SET};
 use super::library::object_id;
 use super::peer_certificate::{PeerCertificate, elements};
+use crate::common::text::to_hex;
 
 /// The name of the certificate's owner: `CN=alice,O=Example`. `None` if the certificate cannot be
 /// read, or names nobody: Java takes an empty name for an id, which all such certificates share.
@@ -99,12 +98,7 @@ fn write_attribute(attribute: &Attribute<'_>, text: &mut String) -> Option<()> {
     text.push('=');
     match value_text(attribute.value).filter(|_| keyword.is_some()) {
         Some(value) => write_escaped(&value, text),
-        None => {
-            text.push('#');
-            for byte in attribute.value.whole {
-                let _ = write!(text, "{byte:02x}"); // A `String` takes everything.
-            }
-        }
+        None => *text += &format!("#{}", to_hex(attribute.value.whole)),
     }
     Some(())
 }

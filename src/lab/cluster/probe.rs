@@ -11,7 +11,7 @@ use super::{credentials, plan, process, relay_control};
 use crate::client::{Endpoint, Security, four_letter_word};
 use crate::common::net::net_utils::HostPort;
 use crate::status::survey::Survey;
-use crate::status::verdict::Ensemble;
+use crate::status::verdict::{Ensemble, srvr_field};
 
 /// The first TLS handshake of a JVM takes seconds on a busy machine.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -44,16 +44,16 @@ impl NodeState {
     }
 
     fn with_answer(self, srvr: &str) -> NodeState {
-        let field = |name| srvr.lines().find_map(|line| line.strip_prefix(name));
-        let role = field("Mode: ").unwrap_or(match srvr {
+        let field = |name| srvr_field(srvr, name);
+        let role = field("Mode").unwrap_or(match srvr {
             "" => "silent",
             _ if srvr.contains("not currently serving") => "looking",
             _ => "unknown",
         });
         NodeState {
             role: role.to_owned(),
-            zxid: field("Zxid: ").map(str::to_owned),
-            release: field("Zookeeper version: ").and_then(Release::parse),
+            zxid: field("Zxid").map(str::to_owned),
+            release: field("Zookeeper version").and_then(Release::parse),
             ..self
         }
     }

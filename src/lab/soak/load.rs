@@ -11,6 +11,7 @@ use crate::common::thread::{self, STACK_BYTES};
 use crate::proto::messages::CreateRequest;
 use crate::proto::multi::MultiOp;
 use crate::proto::{Acl, CreateMode};
+use crate::status::verdict::srvr_field;
 
 /// The parent of the rounds' nodes.
 pub(super) const ROUNDS: &str = "/rounds";
@@ -51,7 +52,7 @@ pub(super) fn node_count(server: SocketAddr, options: &Options) -> Result<u64> {
         four_letter_word(server, "srvr", timeout)
     });
     let answer = answer.map_err(failed)?;
-    let count = answer.lines().find_map(|line| line.strip_prefix("Node count: ")?.parse().ok());
+    let count = srvr_field(&answer, "Node count").and_then(|count| count.parse().ok());
     count.ok_or_else(|| failed(answer.trim_end()))
 }
 

@@ -42,7 +42,7 @@ fn describe(report: &ServerReport, out: &mut String) {
     }
     // Java has no such line. It is here because no other word is allowed by default.
     if let Some(TreeSize { size_bytes, limit_bytes }) = report.tree {
-        let _ = writeln!(out, "{} {size_bytes}/{limit_bytes}", TreeSize::FIELD);
+        let _ = writeln!(out, "{}: {size_bytes}/{limit_bytes}", TreeSize::FIELD);
     }
 }
 

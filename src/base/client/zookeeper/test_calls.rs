@@ -7,19 +7,14 @@ use crate::client::raw::RawConnection;
 use crate::client::{ClientError, operation, sasl};
 use crate::jute::Jute;
 use crate::proto::messages::{
-    AddWatchRequest, ConnectResponse, ExistsRequest, GetAllChildrenNumberRequest,
-    GetEphemeralsRequest, PING_XID, SET_WATCHES_XID, SetWatches,
+    AddWatchRequest, ExistsRequest, GetAllChildrenNumberRequest, GetEphemeralsRequest, PING_XID,
+    SET_WATCHES_XID, SetWatches,
 };
 use crate::proto::multi::{MultiOp, MultiOperationRecord, MultiResult};
 use crate::proto::{Acl, AddWatchMode, ClientInfo, Code, CreateMode, OpCode, Stat};
 use crate::sasl::SaslClient;
 
 impl ZooKeeper {
-    /// The answer to the connect request.
-    pub fn connect_response(&self) -> &ConnectResponse {
-        &self.session
-    }
-
     /// Returns the connection without closing the session.
     pub fn into_raw(self) -> RawConnection {
         self.connection

@@ -4,8 +4,8 @@
 //! Difference: it syncs the directory as well, because a crash could undo the rename.
 
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Write};
-use std::path::{Path, PathBuf};
+use std::io::{self, Write};
+use std::path::Path;
 use std::sync::Once;
 
 use log::warn;
@@ -14,79 +14,24 @@ use rustix::io::Errno;
 /// Java appends this to the name while it writes the file.
 const TMP_EXTENSION: &str = ".tmp";
 
-/// A file being written. Dropped without [`commit`](Self::commit), it leaves no trace.
-#[derive(Debug)]
-pub struct AtomicFileOutputStream {
-    target: PathBuf,
-    temporary: PathBuf,
-    /// `None` once closed.
-    out: Option<BufWriter<File>>,
-}
-
-impl AtomicFileOutputStream {
-    /// Starts to write `<target>.tmp`, and replaces an old one.
-    pub fn create(target: impl Into<PathBuf>) -> io::Result<Self> {
-        let target = target.into();
-        let mut temporary = target.clone().into_os_string();
-        temporary.push(TMP_EXTENSION);
-        let temporary = PathBuf::from(temporary);
-        let out = Some(BufWriter::new(File::create(&temporary)?));
-        Ok(Self { target, temporary, out })
-    }
-
-    /// Replaces the target durably. After `Ok` a crash cannot bring the old content back; after
-    /// `Err` the old content is still there.
-    pub fn commit(mut self) -> io::Result<()> {
-        self.commit_file()
-    }
-
-    fn commit_file(&mut self) -> io::Result<()> {
-        let Some(out) = self.out.take() else { return Ok(()) };
-        let result = out
-            .into_inner()
-            .map_err(io::IntoInnerError::into_error)
-            .and_then(|file| file.sync_all())
-            .and_then(|()| fs::rename(&self.temporary, &self.target));
-        if result.is_err() {
-            self.remove();
-        }
-        result?;
-        sync_dir(self.target.parent().unwrap_or(Path::new("")))
-    }
-
-    fn remove(&self) {
-        if let Err(error) = fs::remove_file(&self.temporary) {
-            warn!("Unable to delete tmp file {}: {error}", self.temporary.display());
-        }
-    }
-}
-
-impl Write for AtomicFileOutputStream {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.out.as_mut().map_or(Ok(0), |out| out.write(bytes))
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.out.as_mut().map_or(Ok(()), Write::flush)
-    }
-}
-
-impl Drop for AtomicFileOutputStream {
-    fn drop(&mut self) {
-        if self.out.take().is_some() {
-            self.remove();
-        }
-    }
-}
-
-/// Writes a whole file: all of it, or nothing if `write` fails.
+/// Writes `<target>.tmp` with `write`, which replaces an old one, and gives it the name `target`
+/// once it is on the disk. After a failure the temporary file is removed.
 pub fn write_atomically(
     target: &Path,
     write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
 ) -> io::Result<()> {
-    let mut file = AtomicFileOutputStream::create(target)?;
-    write(&mut file)?;
-    file.commit()
+    let mut temporary = target.as_os_str().to_owned();
+    temporary.push(TMP_EXTENSION);
+    let mut file = File::create(&temporary)?;
+    let written = write(&mut file).and_then(|()| file.sync_all());
+    drop(file);
+    if let Err(error) = written.and_then(|()| fs::rename(&temporary, target)) {
+        if let Err(error) = fs::remove_file(&temporary) {
+            warn!("Unable to delete tmp file {}: {error}", temporary.display());
+        }
+        return Err(error);
+    }
+    sync_dir(target.parent().unwrap_or(Path::new("")))
 }
 
 /// Makes the entries of a directory durable. An empty path is the working directory.
@@ -141,6 +86,6 @@ mod tests {
         fs::create_dir_all(path.join("full")).unwrap();
         assert!(write_atomically(&path, |_| Ok(())).is_err());
         assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
-        assert!(AtomicFileOutputStream::create(directory.path().join("none/x")).is_err());
+        assert!(write_atomically(&directory.path().join("none/x"), |_| Ok(())).is_err());
     }
 }

@@ -6,3 +6,8 @@ pub mod properties;
 pub mod shell;
 pub mod text_file;
 pub mod text_lines;
+
+/// Two lower-case digits for each byte.
+pub fn to_hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}

@@ -124,19 +124,6 @@ pub fn decode_lenient(bytes: &[u8]) -> Result<String, DecodeError> {
     }))
 }
 
-/// As [`decode_lenient`], but a file that is neither UTF-16 nor has a BOM is ISO-8859-1, as Java
-/// reads a properties file.
-pub fn decode_latin_1(bytes: &[u8]) -> Result<String, DecodeError> {
-    match Encoding::of(bytes) {
-        Encoding::Unmarked => {
-            let text: String = bytes.iter().copied().map(char::from).collect();
-            // The BOM of a file that was appended to this one.
-            Ok(normalize(&text).replace("\n\u{ef}\u{bb}\u{bf}", "\n"))
-        }
-        Encoding::Utf8 | Encoding::Utf16 { .. } => decode_lenient(bytes),
-    }
-}
-
 /// What the first bytes of a file tell about its encoding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Encoding {
@@ -243,9 +230,7 @@ mod tests {
             for end in ["\n", "\r\n", "\r"] {
                 let text = format!("{bom}{}", clean.replace('\n', end));
                 let wide = [utf16(&text, u16::to_le_bytes), utf16(&text, u16::to_be_bytes)];
-                for bytes in &wide {
-                    assert_eq!(decode_latin_1(bytes).as_deref(), Ok(clean), "{bytes:?}");
-                }
+
                 for bytes in wide.iter().chain([&text.into_bytes()]) {
                     assert_eq!(decode(bytes).as_deref(), Ok(clean), "{bytes:?}");
                     assert_eq!(decode_lenient(bytes).as_deref(), Ok(clean), "{bytes:?}");
@@ -256,9 +241,12 @@ mod tests {
 
     #[test]
     fn only_a_bom_makes_a_properties_file_utf_8() {
-        assert_eq!(decode_latin_1("é".as_bytes()).unwrap(), "Ã©");
-        assert_eq!(decode_latin_1("\u{feff}é".as_bytes()).unwrap(), "é");
-        assert_eq!(decode_latin_1("a\n\u{feff}b".as_bytes()).unwrap(), "a\nb");
+        let value = |text: &str| {
+            crate::common::text::properties::load(text.as_bytes()).unwrap()["b"].clone()
+        };
+        assert_eq!(value("b=é"), "Ã©");
+        assert_eq!(value("\u{feff}b=é"), "é");
+        assert_eq!(value("a\n\u{feff}b=c"), "c");
     }
 
     #[test]
@@ -296,7 +284,7 @@ mod tests {
     proptest! {
         #[test]
         fn no_bytes_panic(bytes in prop::collection::vec(any::<u8>(), 0..40)) {
-            let _ = (decode(&bytes), decode_lenient(&bytes), decode_latin_1(&bytes));
+            let _ = (decode(&bytes), decode_lenient(&bytes));
         }
     }
 }

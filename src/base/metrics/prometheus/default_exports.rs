@@ -53,40 +53,26 @@ impl DefaultExports {
         let open_fds = Process::own().descriptors().map_or(0, Iterator::count);
         let max_fds = getrlimit(Resource::Nofile).current.map_or(f64::INFINITY, |max| max as f64);
         vec![
-            single(
+            counter(
                 "process_cpu_seconds_total",
                 "Total user and system CPU time spent in seconds.",
-                Kind::Counter,
                 cpu.tv_sec as f64 + cpu.tv_nsec as f64 / 1e9,
             ),
-            single(
+            gauge(
                 "process_start_time_seconds",
                 "Start time of the process since unix epoch in seconds.",
-                Kind::Gauge,
                 self.started_s,
             ),
-            single(
-                "process_open_fds",
-                "Number of open file descriptors.",
-                Kind::Gauge,
-                open_fds as f64,
-            ),
-            single(
-                "process_max_fds",
-                "Maximum number of open file descriptors.",
-                Kind::Gauge,
-                max_fds,
-            ),
-            single(
+            gauge("process_open_fds", "Number of open file descriptors.", open_fds as f64),
+            gauge("process_max_fds", "Maximum number of open file descriptors.", max_fds),
+            gauge(
                 "process_virtual_memory_bytes",
                 "Virtual memory size in bytes.",
-                Kind::Gauge,
                 bytes("VmSize:"),
             ),
-            single(
+            gauge(
                 "process_resident_memory_bytes",
                 "Resident memory size in bytes.",
-                Kind::Gauge,
                 bytes("VmRSS:"),
             ),
         ]
@@ -102,7 +88,7 @@ impl DefaultExports {
         }
         // Relaxed: a reader may miss a peak of the same moment.
         let peak = self.threads_peak.fetch_max(count, Ordering::Relaxed).max(count);
-        let gauge = |name, help, value: u64| single(name, help, Kind::Gauge, value as f64);
+        let gauge = |name, help, value: u64| gauge(name, help, value as f64);
         let mut states = Family {
             help: "Current count of threads by state",
             ..Family::new("jvm_threads_state", Kind::Gauge)
@@ -114,12 +100,7 @@ impl DefaultExports {
             gauge("jvm_threads_current", "Current thread count of a JVM", count),
             gauge("jvm_threads_daemon", "Daemon thread count of a JVM", 0),
             gauge("jvm_threads_peak", "Peak thread count of a JVM", peak),
-            single(
-                "jvm_threads_started_total",
-                "Started thread count of a JVM",
-                Kind::Counter,
-                peak as f64,
-            ),
+            counter("jvm_threads_started_total", "Started thread count of a JVM", peak as f64),
             gauge(
                 "jvm_threads_deadlocked",
                 "Cycles of JVM-threads that are in deadlock waiting to acquire object monitors or \
@@ -136,10 +117,14 @@ impl DefaultExports {
     }
 }
 
-fn single(name: &'static str, help: &'static str, kind: Kind, value: f64) -> Family {
-    let mut family = Family { help, ..Family::new(name, kind) };
+fn gauge(name: &'static str, help: &'static str, value: f64) -> Family {
+    let mut family = Family { help, ..Family::new(name, Kind::Gauge) };
     family.push(&[], value);
     family
+}
+
+fn counter(name: &'static str, help: &'static str, value: f64) -> Family {
+    Family { kind: Kind::Counter, ..gauge(name, help, value) }
 }
 
 fn memory() -> Vec<Family> {
@@ -187,7 +172,6 @@ pub fn resident_bytes() -> u64 {
 
 /// Parts that only a Java machine has.
 fn constants() -> Vec<Family> {
-    let classes = |name, help, kind| single(name, help, kind, 0.0);
     let buffers = |name, help| {
         let mut family = Family { help, ..Family::new(name, Kind::Gauge) };
         family.push(&[("pool", "direct")], 0.0);
@@ -210,21 +194,21 @@ fn constants() -> Vec<Family> {
     let version = env!("CARGO_PKG_VERSION");
     info.push(&[("version", version), ("vendor", "zabkeeper"), ("runtime", "none")], 1.0);
     vec![
-        classes(
+        gauge(
             "jvm_classes_loaded",
             "The number of classes that are currently loaded in the JVM",
-            Kind::Gauge,
+            0.0,
         ),
-        classes(
+        counter(
             "jvm_classes_loaded_total",
             "The total number of classes that have been loaded since the JVM has started execution",
-            Kind::Counter,
+            0.0,
         ),
-        classes(
+        counter(
             "jvm_classes_unloaded_total",
             "The total number of classes that have been unloaded since the JVM has started \
              execution",
-            Kind::Counter,
+            0.0,
         ),
         buffers("jvm_buffer_pool_used_bytes", "Used bytes of a given JVM buffer pool."),
         buffers("jvm_buffer_pool_capacity_bytes", "Bytes capacity of a given JVM buffer pool."),

@@ -11,7 +11,7 @@ mod tree_size;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub use server::{Role, Server, lag, short_version};
+pub use server::{Role, Server, lag, short_version, srvr_field};
 pub use tree_size::TreeSize;
 
 use crate::common::verifier::QuorumVerifier;

@@ -87,16 +87,16 @@ impl Server {
         if answer.contains("not currently serving requests") {
             return Server { role: Role::Looking, ..Server::default() };
         }
-        let field = |name| answer.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
-        let role = field("Mode:").map(Role::of_mode).unwrap_or_default();
+        let field = |name| srvr_field(answer, name);
+        let role = field("Mode").map(Role::of_mode).unwrap_or_default();
         if role == Role::Unknown {
             return Server::silent(role, "the answer to srvr names no known mode");
         }
-        let connections = field("Connections:").and_then(|count| count.parse::<u64>().ok());
+        let connections = field("Connections").and_then(|count| count.parse::<u64>().ok());
         Server {
             role,
-            version: field("Zookeeper version:").and_then(short_version),
-            zxid: field("Zxid: 0x").and_then(Zxid::from_hex),
+            version: field("Zookeeper version").and_then(short_version),
+            zxid: field("Zxid").and_then(|zxid| Zxid::from_hex(zxid.strip_prefix("0x")?)),
             // One of them has asked.
             clients: connections.map(|count| count.saturating_sub(1)),
             tree: field(TreeSize::FIELD).and_then(TreeSize::parse),
@@ -115,6 +115,12 @@ impl Server {
     pub fn is_in_doubt(&self) -> bool {
         self.role == Role::Unknown || (self.role.serves() && !self.is_confirmed)
     }
+}
+
+/// The value in the line `name: value` of an answer to `srvr`.
+#[must_use]
+pub fn srvr_field<'a>(answer: &'a str, name: &str) -> Option<&'a str> {
+    answer.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).map(str::trim)
 }
 
 /// Java's release, or ours, out of the whole text of a version.

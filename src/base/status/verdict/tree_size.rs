@@ -15,7 +15,7 @@ pub struct TreeSize {
 
 impl TreeSize {
     /// The name of the line in `srvr`. Its value is `SIZE/LIMIT`.
-    pub const FIELD: &str = "Tree size/limit:";
+    pub const FIELD: &str = "Tree size/limit";
 
     /// Reads the value of that line.
     pub(super) fn parse(text: &str) -> Option<TreeSize> {

@@ -6,10 +6,11 @@ use std::time::Duration;
 use anyhow::Context;
 
 use super::audit::{AUDIT_LOG, audit_lines};
-use super::members::{Answer, Ensemble, Member};
+use super::members::{Ensemble, Member};
 use super::shapes::{json_shape, metrics_shape};
 use super::{Facts, Subject};
 use crate::client::{ClientError, ZooKeeper, new_session_request};
+use crate::common::net::http_exchange::HttpResponse;
 use crate::compare::launch::Implementation;
 use crate::proto::messages::{ConnectRequest, DeleteRequest};
 use crate::proto::multi::MultiOp;
@@ -119,11 +120,15 @@ fn commands(member: &Member) -> anyhow::Result<BTreeSet<String>> {
     Ok(lines)
 }
 
-fn add_answer(command: &str, answer: &Answer, lines: &mut BTreeSet<String>) -> anyhow::Result<()> {
+fn add_answer(
+    command: &str,
+    answer: &HttpResponse,
+    lines: &mut BTreeSet<String>,
+) -> anyhow::Result<()> {
     lines.insert(format!("{command}: status {}", answer.status));
     // Java's other answers are pages for people.
-    if answer.status == "200" {
-        let value = serde_json::from_slice(&answer.content);
+    if answer.status == 200 {
+        let value = serde_json::from_slice(&answer.body);
         json_shape(command, &value.with_context(|| command.to_owned())?, lines);
     }
     Ok(())
@@ -137,19 +142,17 @@ fn add_owners_commands(
     facts: &mut Facts,
 ) -> anyhow::Result<()> {
     let mut lines = BTreeSet::new();
-    let kept = member.admin_as_owner("GET /commands/snapshot?streaming=false", &[])?;
-    let sent = member.admin_as_owner("GET /commands/snapshot", &[])?;
+    let kept = member.admin_as_owner("/commands/snapshot?streaming=false", None)?;
+    let sent = member.admin_as_owner("/commands/snapshot", None)?;
     for (command, answer) in [("snapshot, kept", &kept), ("snapshot, sent", &sent)] {
         for name in ["content-type", "last_zxid", "snapshot_size"] {
-            let is_there = answer.headers.lines().any(|line| {
-                line.split_once(':').is_some_and(|(one, _)| one.eq_ignore_ascii_case(name))
-            });
+            let is_there = answer.header(name).is_some();
             lines.insert(format!("{command}: header {name}: {is_there}"));
         }
     }
     add_answer("snapshot, kept", &kept, &mut lines)?;
     lines.insert(format!("snapshot, sent: status {}", sent.status));
-    let restored = member.admin_as_owner("POST /commands/restore", &sent.content)?;
+    let restored = member.admin_as_owner("/commands/restore", Some(&sent.body))?;
     add_answer("restore", &restored, &mut lines)?;
     facts.insert(Subject { role, what: "commands of owners" }, lines);
     Ok(())

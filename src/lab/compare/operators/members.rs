@@ -1,7 +1,6 @@
 //! Starts servers with everything for operators turned on: one alone, and an ensemble of two voters and
 //! an observer.
 
-use std::borrow::Cow;
 use std::fs;
 use std::path::PathBuf;
 use std::thread;
@@ -9,12 +8,17 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail, ensure};
 
-use crate::client::{RawConnection, four_letter_word};
+use crate::client::four_letter_word;
+use crate::common::net::http_exchange::{HttpRequest, HttpResponse};
 use crate::common::net::reserved_port::Port;
+use crate::common::net::wire::Wire;
 use crate::compare::launch::{Implementation, Server, Setup, fresh_dir};
+use crate::status::verdict::srvr_field;
 
 /// How long to wait for anything that a healthy server does at once.
 const TIMEOUT: Duration = Duration::from_secs(20);
+/// Far more than a page of metrics, or the snapshot of these small trees.
+const ANSWER_BYTES_MAX: u64 = 64 << 20;
 /// The class of the metrics for Prometheus.
 const PROMETHEUS: &str = "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
 
@@ -34,21 +38,6 @@ pub fn has_metrics(implementation: &Implementation) -> bool {
     names.any(|name| name.starts_with("zookeeper-prometheus-metrics"))
 }
 
-/// The answer to a request over HTTP.
-pub(super) struct Answer {
-    pub(super) status: String,
-    /// The lines after the status.
-    pub(super) headers: String,
-    pub(super) content: Vec<u8>,
-}
-
-impl Answer {
-    /// The content as text. Bytes that are none are replaced.
-    pub(super) fn text(&self) -> Cow<'_, str> {
-        String::from_utf8_lossy(&self.content)
-    }
-}
-
 impl Member {
     /// Starts a server alone.
     pub(super) fn alone(
@@ -61,29 +50,35 @@ impl Member {
     }
 
     /// Asks the admin server.
-    pub(super) fn admin(&self, path: &str) -> anyhow::Result<Answer> {
-        ask(&self.admin, &format!("GET {path} HTTP/1.0"), &[])
+    pub(super) fn admin(&self, path: &str) -> anyhow::Result<HttpResponse> {
+        ask(&self.admin, path, &[], None)
     }
 
-    /// Asks it for something that needs all permissions on `/`, which everybody has here. `line` is the
-    /// method and the path.
-    pub(super) fn admin_as_owner(&self, line: &str, content: &[u8]) -> anyhow::Result<Answer> {
-        let length = content.len();
-        let head = format!("{line} HTTP/1.0\r\nAuthorization: ip\r\nContent-Length: {length}");
-        ask(&self.admin, &head, content)
+    /// Asks it for something that needs all permissions on `/`, which everybody has here. With a
+    /// body the method is POST.
+    pub(super) fn admin_as_owner(
+        &self,
+        path: &str,
+        body: Option<&[u8]>,
+    ) -> anyhow::Result<HttpResponse> {
+        ask(&self.admin, path, &[("Authorization", "ip")], body)
     }
 
     /// The page for Prometheus, if there is one.
     pub(super) fn metrics(&self) -> anyhow::Result<Option<String>> {
-        let page = |port| ask(port, "GET /metrics HTTP/1.0", &[]);
-        let answer = self.metrics.as_ref().map(page).transpose()?;
-        Ok(answer.map(|answer| answer.text().into_owned()))
+        self.metrics.as_ref().map(|port| text(ask(port, "/metrics", &[], None)?)).transpose()
+    }
+
+    /// Whether the admin server has a server that serves; `None` if it does not answer.
+    fn serves(&self) -> Option<bool> {
+        let answer = self.admin("/commands/ruok").and_then(text).ok()?;
+        Some(!answer.contains("not currently serving"))
     }
 
     /// A line of `srvr`, after its name.
     fn srvr(&self, name: &str) -> Option<String> {
         let answer = four_letter_word(self.server.endpoint(), "srvr", TIMEOUT).ok()?;
-        answer.lines().find_map(|line| line.strip_prefix(name)).map(str::to_owned)
+        srvr_field(&answer, name).map(str::to_owned)
     }
 }
 
@@ -148,7 +143,7 @@ impl Ensemble {
     /// Puts the members into the order of these roles.
     pub(super) fn sort_by_role(&mut self, roles: &[&str]) -> anyhow::Result<()> {
         let place_of = |member: &Member| {
-            let mode = member.srvr("Mode: ").unwrap_or_default();
+            let mode = member.srvr("Mode").unwrap_or_default();
             roles.iter().position(|role| *role == mode)
         };
         self.members.sort_by_cached_key(place_of);
@@ -160,7 +155,7 @@ impl Ensemble {
     /// Waits until all have applied the same transactions.
     pub(super) fn await_same_zxid(&self) -> anyhow::Result<()> {
         await_that("all members have the same zxid", || {
-            let zxids: Vec<_> = self.members.iter().map(|member| member.srvr("Zxid: ")).collect();
+            let zxids: Vec<_> = self.members.iter().map(|member| member.srvr("Zxid")).collect();
             zxids.windows(2).all(|pair| pair.first() == pair.last())
         })
     }
@@ -172,8 +167,7 @@ impl Ensemble {
             voter.server.stop();
         }
         await_that("the observer notices that its leader is gone", || {
-            let answer = observer.admin("/commands/ruok");
-            answer.is_ok_and(|answer| answer.text().contains("not currently serving"))
+            observer.serves() == Some(false)
         })?;
         Ok(observer)
     }
@@ -188,11 +182,10 @@ impl Ensemble {
         let (directory, implementation) = (member.server.dir(), member.server.implementation());
         member.server = Server::on_dir(directory, implementation, &setup);
         member.server.restart()?;
-        let mode = member.srvr("Mode: ").unwrap_or_default();
+        let mode = member.srvr("Mode").unwrap_or_default();
         ensure!(mode == "read-only", "a voter without a quorum has the mode {mode}");
         await_that("the admin server knows the read-only server", || {
-            let answer = member.admin("/commands/ruok");
-            answer.is_ok_and(|answer| !answer.text().contains("not currently serving"))
+            member.serves() == Some(true)
         })?;
         Ok(member)
     }
@@ -232,24 +225,17 @@ fn setup(admin: &Port, metrics: Option<&Port>, more: &[String]) -> Setup {
     Setup { conf, properties: vec!["user.name=operator".to_owned()], ..Setup::default() }
 }
 
-/// Sends a request with this head, without its last line break, and reads the answer to its end.
-#[expect(
-    clippy::indexing_slicing,
-    reason = "the content begins with the empty line that was found"
-)]
-fn ask(port: &Port, head: &str, content: &[u8]) -> anyhow::Result<Answer> {
-    const END: &[u8] = b"\r\n\r\n";
-    let mut connection = RawConnection::connect(port.addr(), TIMEOUT)?;
-    connection.send_bytes(&[head.as_bytes(), END, content].concat())?;
-    let answer = connection.read_to_end()?;
-    let end = answer.windows(END.len()).position(|bytes| bytes == END);
-    let (head, content) =
-        end.and_then(|end| answer.split_at_checked(end)).context("no answer of HTTP")?;
-    let head = String::from_utf8_lossy(head);
-    let (status, headers) = head.split_once("\r\n").unwrap_or((&head, ""));
-    Ok(Answer {
-        status: status.split(' ').nth(1).unwrap_or_default().to_owned(),
-        headers: headers.to_owned(),
-        content: content[END.len()..].to_vec(),
-    })
+fn ask(
+    port: &Port,
+    target: &str,
+    headers: &[(&str, &str)],
+    body: Option<&[u8]>,
+) -> anyhow::Result<HttpResponse> {
+    let request = HttpRequest { target, host: &port.addr().to_string(), headers, body };
+    let wire = Wire::connect(&port.addr(), TIMEOUT)?;
+    Ok(request.send(&wire, Instant::now() + TIMEOUT, ANSWER_BYTES_MAX)?)
+}
+
+fn text(answer: HttpResponse) -> anyhow::Result<String> {
+    Ok(String::from_utf8(answer.body)?)
 }
