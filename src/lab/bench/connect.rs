@@ -62,12 +62,12 @@ impl ConnectWorker {
         let mut servers = self.servers.iter().cycle();
         let mut slots: Vec<Option<ConnectAttempt>> = Vec::new();
         slots.resize_with(self.slots, || None);
-        let mut last_answer = control.measure_from;
+
         let mut next_check = 0;
         loop {
             cpu.poll(control, outcome);
             let now = control.now();
-            let is_draining = now >= control.measure_until || control.is_used_up();
+            let is_draining = control.is_draining(now);
             let deadline = control.measure_until.saturating_add(DRAIN_NANOS);
             if is_draining && (slots.iter().all(Option::is_none) || now >= deadline) {
                 outcome.unanswered += slots.iter().flatten().count() as u64;
@@ -98,7 +98,7 @@ impl ConnectWorker {
                 if !ready.read {
                     continue;
                 }
-                let is_over = attempt.advance(control, &mut scratch, outcome, &mut last_answer);
+                let is_over = attempt.advance(control, &mut scratch, outcome);
                 if is_over.inspect_err(|why| outcome.lost(why)).unwrap_or(true) {
                     // Closing the socket removes it from the set.
                     *slot = None;
@@ -135,7 +135,6 @@ impl ConnectAttempt {
         control: &Control,
         scratch: &mut Scratch,
         outcome: &mut Outcome,
-        last_answer: &mut u64,
     ) -> anyhow::Result<bool> {
         let now = control.now();
         let mut frames: Vec<Vec<u8>> = Vec::new();
@@ -160,7 +159,7 @@ impl ConnectAttempt {
                         Some((1, err)) => outcome.error(err),
                         other => outcome.lost(&format!("answer out of order: {other:?}")),
                     }
-                    self.count(now, control, outcome, last_answer);
+                    self.count(now, control, outcome);
                 }
                 ConnectPhase::Closed => {}
             }
@@ -191,20 +190,13 @@ impl ConnectAttempt {
         Ok(())
     }
 
-    fn count(&self, now: u64, control: &Control, outcome: &mut Outcome, last_answer: &mut u64) {
+    fn count(&self, now: u64, control: &Control, outcome: &mut Outcome) {
         if control.is_measured(self.began) {
             outcome.latencies.record(now.saturating_sub(self.began));
             outcome.part("open").record(self.opened.saturating_sub(self.began));
             outcome.part("close").record(now.saturating_sub(self.opened));
         }
-        if control.is_measured(now) {
-            outcome.completed += 1;
-            let stall = now.saturating_sub(*last_answer);
-            outcome.stall_max_ns = outcome.stall_max_ns.max(stall);
-            *last_answer = now;
-        }
-        outcome.last_answer_ns = now;
-        control.progress(1);
+        control.count_answers(outcome, 1, now);
     }
 }
 

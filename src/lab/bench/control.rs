@@ -76,11 +76,6 @@ impl Control {
         self.count.saturating_sub(before).min(wanted)
     }
 
-    /// Whether a count ends the run and all operations are handed out.
-    pub fn is_used_up(&self) -> bool {
-        self.count != u64::MAX && self.taken.load(Ordering::Relaxed) >= self.count
-    }
-
     /// Whether this moment is within the measured time.
     pub fn is_measured(&self, at: u64) -> bool {
         (self.measure_from..self.measure_until).contains(&at)
@@ -91,16 +86,40 @@ impl Control {
         self.progress.fetch_add(answered, Ordering::Relaxed);
     }
 
+    /// Counts operations that were answered together, and the silence before them.
+    pub fn count_answers(&self, outcome: &mut Outcome, answered: u64, now: u64) {
+        if self.is_measured(now) {
+            outcome.completed += answered;
+            let stall = now.saturating_sub(outcome.last_measured_ns.max(self.measure_from));
+            outcome.stall_max_ns = outcome.stall_max_ns.max(stall);
+            outcome.last_measured_ns = now;
+        }
+        outcome.last_answer_ns = now;
+        self.progress(answered);
+    }
+
+    /// Whether no more operations are to begin.
+    pub fn is_draining(&self, now: u64) -> bool {
+        now >= self.measure_until || self.is_used_up()
+    }
+
+    /// Whether a count ends the run and all operations are handed out.
+    fn is_used_up(&self) -> bool {
+        self.count != u64::MAX && self.taken.load(Ordering::Relaxed) >= self.count
+    }
+
     /// Runs each worker on its own thread, and watches them until they end.
-    pub fn run<W>(&self, workers: Vec<W>, monitoring: Monitoring) -> anyhow::Result<Measured>
-    where
-        W: FnOnce(&Control) -> Outcome + Send,
-    {
+    pub fn run<W: Send>(
+        &self,
+        workers: impl IntoIterator<Item = W>,
+        run: fn(W, &Control) -> Outcome,
+        monitoring: Monitoring,
+    ) -> anyhow::Result<Measured> {
         thread::scope(|scope| {
             let mut threads = Vec::new();
             for worker in workers {
                 let thread = thread::Builder::new().name("bench".to_owned());
-                threads.push(thread.spawn_scoped(scope, move || worker(self))?);
+                threads.push(thread.spawn_scoped(scope, move || run(worker, self))?);
             }
             let sample = || Usage::of_all(&monitoring.pids);
             let mut before = None;
@@ -177,14 +196,14 @@ mod tests {
     #[test]
     fn workers_are_run_and_added_up() {
         let control = Control::start(Duration::ZERO, Duration::from_millis(10), None);
-        let worker = |control: &Control| {
+        let work = |(), control: &Control| {
             while control.now() < control.measure_until {
                 thread::yield_now();
             }
             Outcome { completed: 4, ..Outcome::default() }
         };
         let monitoring = Monitoring { live: false, pids: vec![std::process::id()] };
-        let measured = control.run(vec![worker, worker], monitoring).unwrap();
+        let measured = control.run([(), ()], work, monitoring).unwrap();
         assert_eq!(measured.outcome.completed, 8);
         assert!((measured.seconds - 0.01).abs() < 1e-9);
         assert!(measured.usage.is_some());

@@ -66,7 +66,7 @@ fn drive(
     // Spread the pings of all sessions evenly over the interval.
     let step = interval as f64 / sessions.len().max(1) as f64;
     let mut sent = 0u64;
-    let mut last_answer = control.measure_from;
+
     loop {
         cpu.poll(control, outcome);
         let now = control.now();
@@ -114,14 +114,7 @@ fn drive(
                 if control.is_measured(began) {
                     outcome.latencies.record(now.saturating_sub(began));
                 }
-                if control.is_measured(now) {
-                    outcome.completed += 1;
-                    outcome.stall_max_ns =
-                        outcome.stall_max_ns.max(now.saturating_sub(last_answer));
-                    last_answer = now;
-                }
-                outcome.last_answer_ns = now;
-                control.progress(1);
+                control.count_answers(outcome, 1, now);
             });
             match received {
                 Ok(Received::Open) => {}

@@ -53,7 +53,7 @@ struct Driver<'a> {
     sessions: Vec<Session>,
     window: usize,
     outcome: Outcome,
-    last_answer: u64,
+
     is_open_loop: bool,
     is_draining: bool,
 }
@@ -91,7 +91,7 @@ impl Session {
     }
 
     fn append_request(&mut self, started: u64) {
-        self.last_xid = if self.last_xid == i32::MAX { 1 } else { self.last_xid + 1 };
+        self.last_xid = self.last_xid.wrapping_add(1).max(1);
         self.source.append(self.link.out(), self.last_xid);
         self.started.push_back(started);
     }
@@ -123,7 +123,7 @@ impl<'a> Driver<'a> {
             sessions,
             window,
             outcome: Outcome::default(),
-            last_answer: control.measure_from,
+
             is_open_loop: worker.rate.is_some(),
             is_draining: false,
         };
@@ -137,7 +137,7 @@ impl<'a> Driver<'a> {
         loop {
             cpu.poll(self.control, &mut self.outcome);
             let now = self.control.now();
-            self.check_end(now);
+            self.is_draining |= self.control.is_draining(now);
             if self.is_over(now) {
                 return Ok(());
             }
@@ -161,7 +161,7 @@ impl<'a> Driver<'a> {
         loop {
             cpu.poll(self.control, &mut self.outcome);
             let now = self.control.now();
-            self.check_end(now);
+            self.is_draining |= self.control.is_draining(now);
             if self.is_over(now) {
                 return Ok(());
             }
@@ -223,14 +223,7 @@ impl<'a> Driver<'a> {
             (Ok(Received::Open), None) => None,
         };
         if answered > 0 {
-            if control.is_measured(now) {
-                outcome.completed += answered;
-                let stall = now.saturating_sub(self.last_answer);
-                outcome.stall_max_ns = outcome.stall_max_ns.max(stall);
-                self.last_answer = now;
-            }
-            outcome.last_answer_ns = now;
-            control.progress(answered);
+            control.count_answers(outcome, answered, now);
         }
         match trouble {
             Some(why) => self.lose(index, &why),
@@ -310,10 +303,6 @@ impl<'a> Driver<'a> {
         }
     }
 
-    fn check_end(&mut self, now: u64) {
-        self.is_draining |= now >= self.control.measure_until || self.control.is_used_up();
-    }
-
     fn is_over(&self, now: u64) -> bool {
         let waits = |session: &Session| {
             !(session.is_lost || session.started.is_empty() && session.backlog.is_empty())
@@ -386,9 +375,7 @@ impl CpuMeter {
         let now = control.now();
         match self.at_start {
             None if now >= control.measure_from => self.at_start = Some(thread_cpu_ns()),
-            Some(start)
-                if !self.is_done && (now >= control.measure_until || control.is_used_up()) =>
-            {
+            Some(start) if !self.is_done && control.is_draining(now) => {
                 outcome.generator_cpu_ns = thread_cpu_ns().saturating_sub(start);
                 self.is_done = true;
             }

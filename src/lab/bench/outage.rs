@@ -12,7 +12,7 @@ use anyhow::{Context, bail};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::args::OutageArgs;
 use super::control::Measured;
@@ -33,8 +33,7 @@ const RETRY: Duration = Duration::from_millis(2);
 /// Runs the writers, kills the server, and measures.
 pub fn outage(args: &OutageArgs) -> anyhow::Result<Report> {
     let servers = args.common.security.servers(&args.servers)?;
-    let first = servers.first().context("no servers")?.clone();
-    let setup = Setup::new(first, args.session_timeout, &args.common.root, "outage")?;
+    let setup = Setup::new(&servers, args.session_timeout, &args.common.root, "outage")?;
     setup.create_nodes(u64::from(args.sessions), args.size as usize)?;
     setup::catch_up(&servers, args.session_timeout)?;
 
@@ -86,15 +85,15 @@ pub fn outage(args: &OutageArgs) -> anyhow::Result<Report> {
     let silence = longest_silence(&mut answers, from, end);
     outcome.stall_max_ns = u64::try_from(silence.as_nanos()).unwrap_or(u64::MAX);
     let seconds = end.duration_since(start).as_secs_f64();
-    let parameters: Vec<(&'static str, Value)> = vec![
+    let parameters = vec![
         ("workload", json!("outage")),
         ("servers", json!(args.servers)),
         ("sessions", json!(args.sessions)),
         ("size", json!(args.size)),
         ("kill", json!(args.kill)),
     ];
-    let mut report = Report::new(parameters, Measured { outcome, seconds, usage: None });
-    report.unit = "writes";
+    let mut report = Report::new(parameters, "writes", Measured { outcome, seconds, usage: None });
+
     report.extras.push(("outage_ms", silence.as_secs_f64() * 1000.0));
     if args.kill.is_some() {
         report.extras.push(("killed_unix_s", killed_unix.as_secs_f64()));
@@ -110,11 +109,8 @@ pub fn outage(args: &OutageArgs) -> anyhow::Result<Report> {
 fn await_exit(process: &OwnedFd) -> Option<Instant> {
     let deadline = Instant::now() + EXIT_TIMEOUT;
     loop {
-        let left = deadline.saturating_duration_since(Instant::now());
-        let timeout = Timespec {
-            tv_sec: i64::try_from(left.as_secs()).unwrap_or(i64::MAX),
-            tv_nsec: left.subsec_nanos().into(),
-        };
+        let timeout =
+            Timespec::try_from(deadline.saturating_duration_since(Instant::now())).ok()?;
         match poll(&mut [PollFd::new(process, PollFlags::IN)], Some(&timeout)) {
             Err(Errno::INTR) => {}
             Ok(1) => return Some(Instant::now()),
@@ -128,13 +124,8 @@ fn longest_silence(times: &mut Vec<Instant>, from: Instant, end: Instant) -> Dur
     times.retain(|time| (from..end).contains(time));
     times.push(end);
     times.sort_unstable();
-    let mut last = from;
-    let mut longest = Duration::ZERO;
-    for time in times.iter() {
-        longest = longest.max(time.duration_since(last));
-        last = *time;
-    }
-    longest
+    let starts = std::iter::once(&from).chain(&*times);
+    starts.zip(&*times).map(|(start, end)| end.duration_since(*start)).max().unwrap_or_default()
 }
 
 /// One session.

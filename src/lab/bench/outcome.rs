@@ -79,6 +79,8 @@ pub struct Outcome {
     pub generator_cpu_ns: u64,
     /// The time of the last answer.
     pub last_answer_ns: u64,
+    /// The time of the last answer within the measured time; 0 before the first.
+    pub last_measured_ns: u64,
 }
 
 impl Outcome {

@@ -13,9 +13,9 @@ use super::load::CpuMeter;
 use super::outcome::Outcome;
 use super::poller::{Poller, SLEEP_NANOS_MAX};
 use super::sessions::{OpenSession, close_sessions};
-use crate::client::{Endpoint, frame, new_session_request};
+use crate::client::{Endpoint, frame};
 use crate::jute::{Input, Jute};
-use crate::proto::messages::{ConnectRequest, ConnectResponse};
+use crate::proto::messages::ConnectResponse;
 
 /// A session that is not back after this time is lost.
 const GIVE_UP_NANOS: u64 = 60_000_000_000;
@@ -50,7 +50,8 @@ impl ReconnectWorker {
         slots: &mut Vec<SessionSlot>,
         outcome: &mut Outcome,
     ) -> io::Result<()> {
-        let requests: Vec<Vec<u8>> = self.sessions.iter().map(request).collect();
+        let requests =
+            Vec::from_iter(self.sessions.iter().map(|one| frame(&one.resume.to_bytes())));
         for session in &self.sessions {
             // As if the client's machine were gone: a reset, and no port that has to wait.
             SockRef::from(session.link.stream()).set_linger(Some(Duration::ZERO))?;
@@ -107,14 +108,4 @@ impl ReconnectWorker {
         }
         Ok(())
     }
-}
-
-/// The connect request with which the client of a session comes back.
-fn request(session: &OpenSession) -> Vec<u8> {
-    let request = ConnectRequest {
-        session_id: session.id,
-        passwd: Some(session.passwd[..].into()),
-        ..new_session_request(session.timeout_ms)
-    };
-    frame(&request.to_bytes())
 }

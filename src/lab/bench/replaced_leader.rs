@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use rustix::process::{Pid, Signal, kill_process};
-use serde_json::{Value, json};
+use serde_json::json;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use signal_hook::low_level::emulate_default_handler;
@@ -64,8 +64,7 @@ pub fn replaced_leader(args: &ReplacedLeaderArgs) -> anyhow::Result<Report> {
     let others = args.common.security.servers(&args.others)?;
     let pid = i32::try_from(args.pid).ok().and_then(Pid::from_raw);
     let pid = pid.with_context(|| format!("--pid {}: not a process id", args.pid))?;
-    let first = others.first().context("no other servers")?.clone();
-    let setup = Setup::new(first, SESSION_TIMEOUT_MS, &args.common.root, "replaced-leader")?;
+    let setup = Setup::new(&others, SESSION_TIMEOUT_MS, &args.common.root, "replaced-leader")?;
     setup.create_nodes(1, 0)?;
     let path = node_path(setup.dir(), 0);
     let connect = |_| ZooKeeper::connect(&leader, SESSION_TIMEOUT_MS, TIMEOUT);
@@ -95,13 +94,13 @@ pub fn replaced_leader(args: &ReplacedLeaderArgs) -> anyhow::Result<Report> {
     let seconds = began.elapsed().as_secs_f64();
     let mut outcome = Outcome { completed: args.sessions.into(), ..Outcome::default() };
     outcome.problems.extend(setup.remove().err().map(|error| format!("{error:#}")));
-    let parameters: Vec<(&'static str, Value)> = vec![
+    let parameters = vec![
         ("workload", json!("replaced-leader")),
         ("leader", json!(args.leader)),
         ("sessions", json!(args.sessions)),
     ];
-    let mut report = Report::new(parameters, Measured { outcome, seconds, usage: None });
-    report.unit = "tries";
+    let mut report = Report::new(parameters, "tries", Measured { outcome, seconds, usage: None });
+
     report.details =
         vec![("stale", json!(stale)), ("fresh", json!(fresh)), ("refused", json!(refused))];
     Ok(report)

@@ -33,18 +33,14 @@ pub struct Report {
 
 impl Report {
     /// The report of a measured run.
-    pub fn new(parameters: Vec<(&'static str, Value)>, measured: Measured) -> Report {
+    pub fn new(
+        parameters: Vec<(&'static str, Value)>,
+        unit: &'static str,
+        measured: Measured,
+    ) -> Report {
         let Measured { outcome, seconds, usage } = measured;
-        Report {
-            parameters,
-            unit: "ops",
-            outcome,
-            seconds,
-            usage,
-            shares_process: false,
-            extras: Vec::new(),
-            details: Vec::new(),
-        }
+        let (extras, details) = (Vec::new(), Vec::new());
+        Report { parameters, unit, outcome, seconds, usage, shares_process: false, extras, details }
     }
 
     /// Operations per second.
@@ -54,8 +50,7 @@ impl Report {
 
     /// Prints the table or writes the JSON, or both. JSON to "-" replaces the table.
     pub fn publish(&self, json: Option<&Path>) -> anyhow::Result<()> {
-        let is_stdout = json.is_some_and(|path| path.as_os_str() == "-");
-        if is_stdout {
+        if json.is_some_and(|path| path.as_os_str() == "-") {
             return Ok(console::print(&format!("{:#}\n", self.to_json()))?);
         }
         console::print(&self.to_table())?;
@@ -114,16 +109,8 @@ impl Report {
             .collect();
         line("run", parameters.join(", "));
         let outcome = &self.outcome;
-        line(
-            "throughput",
-            format!(
-                "{:.0} {}/s ({} in {:.2} s)",
-                self.throughput(),
-                self.unit,
-                outcome.completed,
-                self.seconds
-            ),
-        );
+        let (rate, unit, seconds) = (self.throughput(), self.unit, self.seconds);
+        line("throughput", format!("{rate:.0} {unit}/s ({} in {seconds:.2} s)", outcome.completed));
         if outcome.latencies.count() > 0 {
             line("latency", latencies_line(&outcome.latencies));
         }
@@ -212,14 +199,9 @@ fn latencies_json(latencies: &Latencies) -> Value {
 }
 
 fn latencies_line(latencies: &Latencies) -> String {
-    format!(
-        "p50 {} p90 {} p99 {} p99.9 {} max {}",
-        time(latencies.percentile_us(50.0)),
-        time(latencies.percentile_us(90.0)),
-        time(latencies.percentile_us(99.0)),
-        time(latencies.percentile_us(99.9)),
-        time(latencies.max_us()),
-    )
+    let [p50, p90, p99, p999] =
+        [50.0, 90.0, 99.0, 99.9].map(|at| time(latencies.percentile_us(at)));
+    format!("p50 {p50} p90 {p90} p99 {p99} p99.9 {p999} max {}", time(latencies.max_us()))
 }
 
 /// A time in the most readable unit.
@@ -251,7 +233,7 @@ mod tests {
         let after = Usage { cpu_ns: 40_000_000, rss_kb: 2048, ..Usage::default() };
         let parameters = vec![("workload", json!("get")), ("rate", Value::Null)];
         let measured = Measured { outcome, seconds: 2.0, usage: Some((before, after)) };
-        Report::new(parameters, measured)
+        Report::new(parameters, "ops", measured)
     }
 
     #[test]

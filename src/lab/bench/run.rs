@@ -37,14 +37,7 @@ use crate::client::Endpoint;
 /// Runs `zabkeeper bench` with these arguments. Exit code 0: measured without problems; 1: errors,
 /// lost sessions or no measurement at all; 2: bad arguments.
 pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
-    let args = match BenchArgs::parse_from_bench(args) {
-        Ok(args) => args,
-        Err(error) => {
-            // Help and version are not errors, and go to standard output.
-            let _ = error.print();
-            return if error.use_stderr() { ExitCode::from(2) } else { ExitCode::SUCCESS };
-        }
-    };
+    let args = BenchArgs::parse_from_bench(args).unwrap_or_else(|error| error.exit());
     match execute(&args.command) {
         Ok(report) if report.outcome.trouble().is_none() => ExitCode::SUCCESS,
         Ok(_) => ExitCode::FAILURE,
@@ -59,14 +52,14 @@ fn execute(command: &Command) -> anyhow::Result<Report> {
     lift_file_limit();
     let (report, json) = match command {
         Command::Create(args) => (create(args)?, &args.load.json),
-        Command::Set(load) => (nodes("set", load, source_of(Template::set))?, &load.json),
-        Command::Get(load) => (nodes("get", load, |dir, _| plain(Template::get(dir)))?, &load.json),
+        Command::Set(load) => {
+            (nodes("set", load, |dir| plain(Template::set(dir, load.size as usize)))?, &load.json)
+        }
+        Command::Get(load) => (nodes("get", load, |dir| plain(Template::get(dir)))?, &load.json),
         Command::Exists(load) => {
-            (nodes("exists", load, |dir, _| plain(Template::exists(dir)))?, &load.json)
+            (nodes("exists", load, |dir| plain(Template::exists(dir)))?, &load.json)
         }
-        Command::Sync(load) => {
-            (nodes("sync", load, |dir, _| plain(Template::sync(dir)))?, &load.json)
-        }
+        Command::Sync(load) => (nodes("sync", load, |dir| plain(Template::sync(dir)))?, &load.json),
         Command::Children(args) => (children(args)?, &args.load.json),
         Command::Mixed(args) => (mixed(args)?, &args.load.json),
         Command::Multi(args) => (multi(args)?, &args.load.json),
@@ -93,10 +86,6 @@ fn plain(template: Template) -> Requests {
     (Arc::new(template), None)
 }
 
-fn source_of(template: fn(&str, usize) -> Template) -> impl Fn(&str, &LoadArgs) -> Requests {
-    move |dir, load| plain(template(dir, load.size as usize))
-}
-
 fn create(args: &CreateArgs) -> anyhow::Result<Report> {
     let size = args.load.size as usize;
     creates("create", &args.load, args.retain, |dir| {
@@ -112,7 +101,7 @@ fn creates(
     requests: impl Fn(&str) -> (Template, Template),
 ) -> anyhow::Result<Report> {
     let servers = load.security.servers(&load.servers)?;
-    let setup = Setup::new(first(&servers)?, load.session_timeout, &load.root, workload)?;
+    let setup = Setup::new(&servers, load.session_timeout, &load.root, workload)?;
     setup.create_dirs((0..load.sessions).map(parent_name))?;
     let mut report = drive(workload, load, &servers, monitoring(load), |index| {
         let (create, template) = requests(&format!("{}/{}", setup.dir(), parent_name(index)));
@@ -128,12 +117,12 @@ fn creates(
 fn nodes(
     workload: &str,
     load: &LoadArgs,
-    requests: impl Fn(&str, &LoadArgs) -> Requests,
+    requests: impl Fn(&str) -> Requests,
 ) -> anyhow::Result<Report> {
     let servers = load.security.servers(&load.servers)?;
-    let setup = Setup::new(first(&servers)?, load.session_timeout, &load.root, workload)?;
+    let setup = Setup::new(&servers, load.session_timeout, &load.root, workload)?;
     setup.create_nodes(u64::from(load.nodes), load.size as usize)?;
-    let source = at_random(load, requests(setup.dir(), load));
+    let source = at_random(load, requests(setup.dir()));
     let report = drive(workload, load, &servers, monitoring(load), source)?;
     clean(load, &setup)?;
     Ok(report)
@@ -155,7 +144,7 @@ fn gets_and_sets(dir: &str, load: &LoadArgs, read_percent: u32) -> Requests {
 }
 
 fn mixed(args: &MixedArgs) -> anyhow::Result<Report> {
-    let requests = |dir: &str, load: &LoadArgs| gets_and_sets(dir, load, args.read_percent);
+    let requests = |dir: &str| gets_and_sets(dir, &args.load, args.read_percent);
     let mut report = nodes("mixed", &args.load, requests)?;
     report.parameters.push(("read_percent", json!(args.read_percent)));
     Ok(report)
@@ -168,7 +157,7 @@ fn multi(args: &MultiArgs) -> anyhow::Result<Report> {
             (Template::multi_create(dir, size, ops), Template::multi_delete(dir, ops))
         })?
     } else {
-        nodes("multi", &args.load, |dir, _| plain(Template::multi(dir, size, ops)))?
+        nodes("multi", &args.load, |dir| plain(Template::multi(dir, size, ops)))?
     };
     report.parameters.push(("ops", json!(args.ops)));
     report.parameters.push(("create", json!(args.create.then_some(true))));
@@ -178,7 +167,7 @@ fn multi(args: &MultiArgs) -> anyhow::Result<Report> {
 fn children(args: &ChildrenArgs) -> anyhow::Result<Report> {
     let load = &args.load;
     let servers = load.security.servers(&load.servers)?;
-    let setup = Setup::new(first(&servers)?, load.session_timeout, &load.root, "children")?;
+    let setup = Setup::new(&servers, load.session_timeout, &load.root, "children")?;
     setup.create_nodes(u64::from(args.names), 0)?;
     let template = Arc::new(Template::children(setup.dir()));
     let mut report = drive("children", load, &servers, monitoring(load), |_| {
@@ -205,9 +194,8 @@ fn drive(
         let rate = load.rate.map(|rate| rate * sessions.len() as f64 / f64::from(load.sessions));
         LoadWorker { sessions, window: load.window as usize, rate }
     });
-    let workers = workers.map(|worker| |control: &Control| worker.run(control));
-    let measured = start(load)?.run(workers.collect(), monitoring)?;
-    Ok(Report::new(parameters(workload, load), measured))
+    let measured = start(load)?.run(workers, LoadWorker::run, monitoring)?;
+    Ok(Report::new(parameters(workload, load), "ops", measured))
 }
 
 fn connect(load: &LoadArgs) -> anyhow::Result<Report> {
@@ -229,18 +217,15 @@ fn connect_to(
         slots: slots.len(),
         session_timeout_ms: load.session_timeout,
     });
-    let workers = workers.map(|worker| |control: &Control| worker.run(control));
-    let measured = start(load)?.run(workers.collect(), monitoring)?;
-    let mut report = Report::new(parameters("connect", load), measured);
-    report.unit = "sessions";
-    Ok(report)
+    let measured = start(load)?.run(workers, ConnectWorker::run, monitoring)?;
+    Ok(Report::new(parameters("connect", load), "sessions", measured))
 }
 
 fn watch(args: &WatchArgs) -> anyhow::Result<Report> {
     let load = &args.load;
     ensure!(load.rate.is_none(), ArgumentError("--rate does not go with watches"));
     let servers = load.security.servers(&load.servers)?;
-    let setup = Setup::new(first(&servers)?, load.session_timeout, &load.root, "watch")?;
+    let setup = Setup::new(&servers, load.session_timeout, &load.root, "watch")?;
     setup.create_nodes(1, load.size as usize)?;
     let report = watch_node(args, &servers, node_path(setup.dir(), 0), monitoring(load))?;
     clean(load, &setup)?;
@@ -265,10 +250,8 @@ fn watch_node(
         mode: args.mode,
         window: load.window as usize,
     };
-    let workers = vec![|control: &Control| worker.run(control)];
-    let measured = start(load)?.run(workers, monitoring)?;
-    let mut report = Report::new(parameters("watch", load), measured);
-    report.unit = "events";
+    let measured = start(load)?.run([worker], WatchWorker::run, monitoring)?;
+    let mut report = Report::new(parameters("watch", load), "events", measured);
     let mode = match args.mode {
         WatchMode::OneShot => "one-shot",
         WatchMode::Persistent => "persistent",
@@ -297,11 +280,9 @@ fn idle(args: &IdleArgs) -> anyhow::Result<Report> {
         args.ping_interval.unwrap_or_else(|| u64::try_from(granted_ms / 3).unwrap_or(1).max(1));
     let workers = deal(sessions, load.threads)
         .into_iter()
-        .map(|sessions| IdleWorker { sessions, interval: interval_ms * 1_000_000 })
-        .map(|worker| |control: &Control| worker.run(control));
-    let measured = start(load)?.run(workers.collect(), monitoring(load))?;
-    let mut report = Report::new(parameters("idle", load), measured);
-    report.unit = "pings";
+        .map(|sessions| IdleWorker { sessions, interval: interval_ms * 1_000_000 });
+    let measured = start(load)?.run(workers, IdleWorker::run, monitoring(load))?;
+    let mut report = Report::new(parameters("idle", load), "pings", measured);
     report.parameters.push(("ping_interval_ms", json!(interval_ms)));
     report.extras.push(("seconds_to_open", opening));
     if let (Some(before), Some((_, after))) = (before, report.usage) {
@@ -341,7 +322,7 @@ fn watch_all(
     watches: u32,
     sessions: &mut [OpenSession],
 ) -> anyhow::Result<Watched> {
-    let setup = Setup::new(first(servers)?, load.session_timeout, &load.root, "idle")?;
+    let setup = Setup::new(servers, load.session_timeout, &load.root, "idle")?;
     setup.create_nodes(watches.into(), load.size as usize)?;
     setup::catch_up(servers, load.session_timeout)?;
     let before = Usage::of_all(&load.server_pid)?;
@@ -362,13 +343,10 @@ fn reconnect(load: &LoadArgs) -> anyhow::Result<Report> {
     let sessions = open_sessions(&servers, load.sessions as usize, load.session_timeout)?;
     let workers = deal(sessions, load.threads)
         .into_iter()
-        .map(|sessions| ReconnectWorker { sessions, servers: servers.clone() })
-        .map(|worker| |control: &Control| worker.run(control));
+        .map(|sessions| ReconnectWorker { sessions, servers: servers.clone() });
     let control = Control::start(Duration::ZERO, Duration::ZERO, Some(load.sessions.into()));
-    let measured = control.run(workers.collect(), monitoring(load))?;
-    let mut report = Report::new(parameters("reconnect", load), measured);
-    report.unit = "sessions back";
-    Ok(report)
+    let measured = control.run(workers, ReconnectWorker::run, monitoring(load))?;
+    Ok(Report::new(parameters("reconnect", load), "sessions back", measured))
 }
 
 fn unfinished(load: &LoadArgs) -> anyhow::Result<Report> {
@@ -378,11 +356,8 @@ fn unfinished(load: &LoadArgs) -> anyhow::Result<Report> {
         servers: load.security.servers(&load.servers)?,
         slots: load.sessions as usize,
     };
-    let workers = vec![|control: &Control| worker.run(control)];
-    let measured = start(load)?.run(workers, monitoring(load))?;
-    let mut report = Report::new(parameters("unfinished", load), measured);
-    report.unit = "dropped";
-    Ok(report)
+    let measured = start(load)?.run([worker], UnfinishedWorker::run, monitoring(load))?;
+    Ok(Report::new(parameters("unfinished", load), "dropped", measured))
 }
 
 fn echo(args: &EchoArgs) -> anyhow::Result<Report> {
@@ -413,23 +388,21 @@ fn echo(args: &EchoArgs) -> anyhow::Result<Report> {
     let servers: Vec<Endpoint> = servers.map(|server| server.addr().into()).collect();
     let monitoring = Monitoring { live: load.live, pids: vec![std::process::id()] };
     let dir = "/zabkeeper-bench/echo-123456789ab";
-    let (workload, requests) = match args.workload {
-        EchoWorkload::Get => ("get", plain(Template::get(dir))),
-        EchoWorkload::Set => ("set", plain(Template::set(dir, size))),
-        EchoWorkload::Create => ("create", plain(Template::create(dir, size))),
-        EchoWorkload::Mixed => ("mixed", gets_and_sets(dir, load, 90)),
-        EchoWorkload::Multi => ("multi", plain(Template::multi_create(dir, size, MULTI_OPS))),
-        EchoWorkload::Connect => ("connect", plain(Template::get(dir))),
-        EchoWorkload::Watch => ("watch", plain(Template::get(dir))),
+    let send = |workload, requests| {
+        drive(workload, load, &servers, monitoring.clone(), at_random(load, requests))
     };
-    let mut report = if args.workload == EchoWorkload::Connect {
-        connect_to(load, servers, monitoring)?
-    } else if args.workload == EchoWorkload::Watch {
-        let args = WatchArgs { mode: WatchMode::OneShot, load: load.clone() };
-        watch_node(&args, &servers, node_path(dir, 0), monitoring)?
-    } else {
-        drive(workload, load, &servers, monitoring, at_random(load, requests))?
-    };
+    let mut report = match args.workload {
+        EchoWorkload::Get => send("get", plain(Template::get(dir))),
+        EchoWorkload::Set => send("set", plain(Template::set(dir, size))),
+        EchoWorkload::Create => send("create", plain(Template::create(dir, size))),
+        EchoWorkload::Mixed => send("mixed", gets_and_sets(dir, load, 90)),
+        EchoWorkload::Multi => send("multi", plain(Template::multi_create(dir, size, MULTI_OPS))),
+        EchoWorkload::Connect => connect_to(load, servers, monitoring),
+        EchoWorkload::Watch => {
+            let args = WatchArgs { mode: WatchMode::OneShot, load: load.clone() };
+            watch_node(&args, &servers, node_path(dir, 0), monitoring)
+        }
+    }?;
     report.shares_process = true;
     let kind = if args.fdatasync { "echo+fdatasync" } else { "echo" };
     let unused =
@@ -465,10 +438,6 @@ fn monitoring(load: &LoadArgs) -> Monitoring {
 
 fn clean(load: &LoadArgs, setup: &Setup) -> anyhow::Result<()> {
     if load.keep { Ok(()) } else { setup.remove() }
-}
-
-fn first(servers: &[Endpoint]) -> anyhow::Result<Endpoint> {
-    servers.first().cloned().ok_or_else(|| anyhow::anyhow!("no servers"))
 }
 
 /// The parent of the nodes that session `index` creates.

@@ -25,13 +25,14 @@ pub struct Setup {
 }
 
 impl Setup {
-    /// Creates `root`, and a directory for this run in it.
+    /// Creates `root`, and a directory for this run in it, through the first of the servers.
     pub fn new(
-        server: Endpoint,
+        servers: &[Endpoint],
         session_timeout_ms: i32,
         root: &str,
         workload: &str,
     ) -> anyhow::Result<Setup> {
+        let server = servers.first().context("no servers")?.clone();
         let root = root.trim_end_matches('/');
         let dir = format!("{root}/{workload}-{:x}", wall_ms().0);
         let setup = Setup { server, session_timeout_ms, dir };

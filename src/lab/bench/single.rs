@@ -49,9 +49,7 @@ pub fn fdatasync(args: &FdatasyncArgs) -> anyhow::Result<Report> {
         ("size", json!(args.size)),
         ("blocks", json!(if args.unwritten { "unwritten" } else { "written" })),
     ];
-    let mut report = Report::new(parameters, Measured { outcome, seconds, usage: None });
-    report.unit = "syncs";
-    Ok(report)
+    Ok(Report::new(parameters, "syncs", Measured { outcome, seconds, usage: None }))
 }
 
 /// Asks until the server answers.
@@ -107,7 +105,6 @@ fn first_read_report(args: &FirstReadArgs, elapsed: Duration, usage: Option<Usag
         ("path", json!(args.path)),
     ];
     let seconds = elapsed.as_secs_f64();
-    let mut report = Report::new(parameters, Measured { outcome, seconds, usage });
-    report.unit = if args.write { "writes" } else { "reads" };
-    report
+    let unit = if args.write { "writes" } else { "reads" };
+    Report::new(parameters, unit, Measured { outcome, seconds, usage })
 }

@@ -55,7 +55,7 @@ struct Driver<'a> {
     rounds: VecDeque<Round>,
     /// The number of finished rounds, and so the number of the first one in `rounds`.
     first_round: u64,
-    last_answer: u64,
+
     outcome: Outcome,
 }
 
@@ -77,7 +77,7 @@ impl WatchWorker {
             links,
             rounds: VecDeque::new(),
             first_round: 0,
-            last_answer: control.measure_from,
+
             outcome: Outcome::default(),
         };
         let arm = match self.mode {
@@ -120,7 +120,7 @@ impl Driver<'_> {
         loop {
             cpu.poll(self.control, &mut self.outcome);
             let now = self.control.now();
-            let is_draining = now >= self.control.measure_until || self.control.is_used_up();
+            let is_draining = self.control.is_draining(now);
             if is_draining && self.rounds.is_empty() {
                 return Ok(());
             }
@@ -199,14 +199,7 @@ impl Driver<'_> {
             None => outcome.error(0),
         })?;
         if told > 0 {
-            if self.control.is_measured(now) {
-                outcome.completed += told;
-                let stall = now.saturating_sub(self.last_answer);
-                outcome.stall_max_ns = outcome.stall_max_ns.max(stall);
-                self.last_answer = now;
-            }
-            outcome.last_answer_ns = now;
-            self.control.progress(told);
+            self.control.count_answers(outcome, told, now);
         }
         if received == Received::Closed {
             return Err(io::Error::other("closed by the server"));

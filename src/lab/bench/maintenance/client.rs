@@ -12,9 +12,7 @@ use crate::bench::link::{Link, Received, Scratch};
 use crate::bench::outcome::Outcome;
 use crate::bench::poller::Poller;
 use crate::bench::sessions::OpenSession;
-use crate::client::{
-    EVENT_XID, Endpoint, SET_WATCHES_XID, frame, new_session_request, request_frame,
-};
+use crate::client::{EVENT_XID, Endpoint, SET_WATCHES_XID, frame, request_frame};
 use crate::jute::{Input, Jute};
 use crate::proto::messages::{
     ConnectRequest, ConnectResponse, GetDataRequest, GetDataResponse, ReplyHeader, SetDataRequest,
@@ -79,14 +77,10 @@ impl Client {
     ) -> io::Result<Client> {
         session.link.stream().set_nonblocking(true)?;
         shared.poller.add(session.link.stream(), index, true)?;
-        let resume = ConnectRequest {
-            session_id: session.id,
-            passwd: Some(session.passwd[..].into()),
-            ..new_session_request(session.timeout_ms)
-        };
+
         let mut client = Client {
             index,
-            resume: Some(resume),
+            resume: Some(session.resume),
             timeout_ns: u64::from(session.timeout_ms.unsigned_abs()) * 1_000_000,
             server: index % shared.servers.len(),
             attempts: 0,

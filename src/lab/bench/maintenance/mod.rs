@@ -42,8 +42,7 @@ pub fn maintenance(args: &MaintenanceArgs) -> anyhow::Result<Report> {
     );
     let servers = args.common.security.servers(&args.servers)?;
     let names: Vec<&str> = server_names(&args.servers).collect();
-    let first = servers.first().context("no servers")?.clone();
-    let setup = Setup::new(first, args.session_timeout, &args.common.root, "maintenance")?;
+    let setup = Setup::new(&servers, args.session_timeout, &args.common.root, "maintenance")?;
     setup.create_nodes(u64::from(args.sessions), NODE_BYTES)?;
     setup::catch_up(&servers, args.session_timeout)?;
     let mut load = Load::start(args, &servers, setup.dir())?;
@@ -90,7 +89,7 @@ pub fn maintenance(args: &MaintenanceArgs) -> anyhow::Result<Report> {
         ("rate", json!(args.rate)),
         ("command", json!(args.command)),
     ];
-    let mut report = Report::new(parameters, Measured { outcome, seconds, usage: None });
+    let mut report = Report::new(parameters, "ops", Measured { outcome, seconds, usage: None });
     report.details = vec![
         ("warmup", warmup.to_json(&names)),
         ("runs", Value::Array(runs)),
