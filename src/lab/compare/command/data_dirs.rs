@@ -5,14 +5,13 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
-use anyhow::{Context, anyhow, bail, ensure};
+use anyhow::{Context, anyhow, ensure};
 use clap::{Args, ValueEnum};
 
 use super::output::print_line;
 use super::report::publish;
 use super::sides::SidesArgs;
 use crate::common::sync::{Mutex, Rank};
-use crate::common::time;
 use crate::compare::data_dirs::{CASES, Case, Direction, Findings, Kind, Mismatch, run_case};
 use crate::compare::launch::Implementation;
 use crate::compare::launch::protection::Protection;
@@ -73,16 +72,12 @@ pub(super) fn run(args: &DataDirsArgs) -> anyhow::Result<bool> {
     let left = implementation(left_spec)?;
     let right = implementation(right_spec)?;
     let begun = Instant::now();
-    let mut report = Report {
-        left: info(&left),
-        right: info(&right),
-        started: time::iso8601(time::wall_ms()),
-        ..Report::default()
-    };
+    let mut report = Report::begin(SideInfo::started(&left), SideInfo::started(&right));
     let mut rows: BTreeMap<usize, Row> = BTreeMap::new();
     let sides = format!("--left {left_spec} --right {right_spec}");
-    for (at, found) in run_all(&tasks, &left, &right, args.jobs).into_iter().enumerate() {
-        let Some(task) = tasks.get(at) else { continue };
+    for (at, (task, found)) in
+        tasks.iter().zip(run_all(&tasks, &left, &right, args.jobs)).enumerate()
+    {
         let first = tasks
             .iter()
             .position(|one| (one.case.name, one.direction) == (task.case.name, task.direction));
@@ -95,7 +90,7 @@ pub(super) fn run(args: &DataDirsArgs) -> anyhow::Result<bool> {
         add(&mut report.differences, row, task, found, &sides);
     }
     report.rows = rows.into_values().collect();
-    report.took_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
+    report.took_ms = begun.elapsed().as_millis() as u64;
     report.list_deliberate();
     publish(&report, args.json.as_deref())
 }
@@ -134,18 +129,9 @@ fn implementation(spec: &SideSpec) -> anyhow::Result<Implementation> {
         spec.protection == Protection::default(),
         "{spec}: data directories need no TLS or SASL"
     );
-    match spec.server.implementation()? {
-        Some(implementation) => Ok(implementation),
-        None => {
-            bail!("{spec}: data directories need servers that are started here: java or zabkeeper")
-        }
-    }
-}
-
-fn info(implementation: &Implementation) -> SideInfo {
-    let version = implementation.version().unwrap_or_default();
-    let how = "started for the comparison".into();
-    SideInfo { name: implementation.to_string(), version, how }
+    spec.server.implementation()?.with_context(|| {
+        format!("{spec}: data directories need servers that are started here: java or zabkeeper")
+    })
 }
 
 fn name(task: &Task, left: &Implementation, right: &Implementation) -> String {
@@ -177,7 +163,7 @@ fn run_all(
             let begun = Instant::now();
             let found = run_case(task.case, task.direction, left, right, task.seed)
                 .with_context(|| format!("{}, seed {}", name(task, left, right), task.seed));
-            let took_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
+            let took_ms = begun.elapsed().as_millis() as u64;
             let verdict = match &found {
                 Ok(findings) if findings.mismatches.is_empty() => "same",
                 Ok(_) => "DIFFERENT",

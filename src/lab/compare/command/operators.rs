@@ -4,12 +4,11 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Instant;
 
-use anyhow::{anyhow, bail};
+use anyhow::{Context, anyhow};
 use clap::Args;
 
 use super::report::publish;
 use super::sides::SidesArgs;
-use crate::common::time;
 use crate::compare::launch::Implementation;
 use crate::compare::launch::side::SideInfo;
 use crate::compare::launch::side_spec::SideSpec;
@@ -34,12 +33,7 @@ const KIND: &str = "operators";
 pub(super) fn run(args: &OperatorsArgs) -> anyhow::Result<bool> {
     let (left, right) = (implementation(&args.sides.left)?, implementation(&args.sides.right)?);
     let begun = Instant::now();
-    let mut report = Report {
-        left: info(&left),
-        right: info(&right),
-        started: time::iso8601(time::wall_ms()),
-        ..Report::default()
-    };
+    let mut report = Report::begin(SideInfo::started(&left), SideInfo::started(&right));
     let with_metrics = has_metrics(&left) && has_metrics(&right);
     let is_java = [&left, &right].map(|side| matches!(side, Implementation::Java { .. }));
     let (left, right) = std::thread::scope(|scope| {
@@ -65,7 +59,7 @@ pub(super) fn run(args: &OperatorsArgs) -> anyhow::Result<bool> {
             args.sides.left, args.sides.right
         );
     }
-    report.took_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
+    report.took_ms = begun.elapsed().as_millis() as u64;
     report.list_deliberate();
     publish(&report, args.json.as_deref())
 }
@@ -126,15 +120,8 @@ fn compare(left: &Facts, right: &Facts, report: &mut Report) {
 }
 
 fn implementation(spec: &SideSpec) -> anyhow::Result<Implementation> {
-    match spec.server.implementation()? {
-        Some(implementation) => Ok(implementation),
-        None => bail!("{spec}: this comparison needs servers that it starts: java or zabkeeper"),
-    }
-}
-
-fn info(implementation: &Implementation) -> SideInfo {
-    let version = implementation.version().unwrap_or_default();
-    SideInfo { name: implementation.to_string(), version, how: "started for the comparison".into() }
+    let why = || format!("{spec}: this comparison needs servers that it starts: java or zabkeeper");
+    spec.server.implementation()?.with_context(why)
 }
 
 #[cfg(test)]

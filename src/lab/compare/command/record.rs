@@ -1,6 +1,5 @@
 //! `zabkeeper compare record`.
 
-use std::io::Write;
 use std::path::PathBuf;
 
 use anyhow::Context;
@@ -8,6 +7,7 @@ use clap::Args;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
+use super::output::print_line;
 use crate::compare::recording::proxy::RecordingProxy;
 
 /// Options of `record`.
@@ -31,19 +31,16 @@ pub(super) fn run(args: &RecordArgs) -> anyhow::Result<()> {
     let file = args.out.display().to_string();
     let proxy = RecordingProxy::start(&*args.listen, &*args.to, &args.out)
         .with_context(|| format!("recording from {} into {file}", args.listen))?;
-    say(&format!(
+    print_line(format_args!(
         "Recording connections to {}, forwarded to {}, into {file}\nEnd with Ctrl-C.",
         proxy.addr(),
         args.to
     ));
     let _ = signals.forever().next();
     let recorded = proxy.shutdown().with_context(|| file.clone())?;
-    say(&format!("{file}: {} connections, {} frames", recorded.connections, recorded.frames));
+    print_line(format_args!(
+        "{file}: {} connections, {} frames",
+        recorded.connections, recorded.frames
+    ));
     Ok(())
-}
-
-/// Another program may wait for this line. If nobody reads it, go on.
-fn say(text: &str) {
-    let mut out = std::io::stdout().lock();
-    let _ = writeln!(out, "{text}").and_then(|()| out.flush());
 }

@@ -9,7 +9,6 @@ use clap::Args;
 use super::output::print;
 use super::report::publish;
 use super::sides::SidesArgs;
-use crate::common::time;
 use crate::compare::launch::Setup;
 use crate::compare::launch::side_spec::side_info;
 use crate::compare::recording::replay::{Replayed, replay_on_both};
@@ -74,15 +73,11 @@ pub(super) fn run(args: &ReplayArgs) -> anyhow::Result<bool> {
         Setup { conf: args.conf.clone(), properties: args.property.clone(), ..Setup::default() };
     let left = args.sides.left.side(&setup)?;
     let right = args.sides.right.side(&setup)?;
-    let mut report = Report {
-        left: side_info(&left, &args.sides.left),
-        right: side_info(&right, &args.sides.right),
-        started: time::iso8601(time::wall_ms()),
-        ..Report::default()
-    };
+    let mut report =
+        Report::begin(side_info(&left, &args.sides.left), side_info(&right, &args.sides.right));
     let begun = Instant::now();
     let replayed = replay_on_both(&replay, &left, &right)?;
-    report.took_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
+    report.took_ms = begun.elapsed().as_millis() as u64;
     fill(&mut report, &file, &replay, &replayed, args);
     publish(&report, args.json.as_deref())
 }
@@ -121,14 +116,9 @@ fn fill(report: &mut Report, file: &str, replay: &Replay, replayed: &Replayed, a
     }
     for one in &compared.differences {
         report.differences.push(Difference {
-            kind: "replay".into(),
-            name: file.to_owned(),
-            operation: one.request.clone(),
-            left: one.left.join("\n"),
-            right: one.right.join("\n"),
-            deliberate: one.deliberate.map_or(String::new(), |found| found.id.to_owned()),
             sequence: steps_before(&replay.script, one.step),
             replay: again.clone(),
+            ..Difference::of("replay", file, one)
         });
     }
     report.list_deliberate();

@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{IsTerminal, Write};
+use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use crate::common::time;
 use crate::compare::launch::flavor::{Flavor, PLAIN, RANDOM};
 use crate::compare::launch::side::SideInfo;
 use crate::compare::launch::side_spec::{SideSpec, side_info};
@@ -18,7 +18,7 @@ use crate::compare::script::Script;
 use crate::compare::script::random::{Plan, sequence};
 use crate::compare::script::scenarios::{Scenario, about};
 use crate::compare::script::shrink::shrink;
-use crate::compare::verdict::difference::Compared;
+use crate::compare::verdict::difference::{Compared, Difference};
 use crate::compare::verdict::pair::{Pair, PairError};
 
 /// The maximal number of runs for shortening a script.
@@ -28,7 +28,7 @@ const SHRINK_BUDGET: usize = 600;
 const SHRINK_MAX: Duration = Duration::from_secs(60);
 
 /// The number of findings of a kind to shorten. Further ones are only counted.
-const SHRUNK_MAX: usize = 5;
+const SHRUNK_MAX: u64 = 5;
 
 /// The settings of all runs.
 pub struct Bench<'a> {
@@ -157,10 +157,7 @@ impl Bench<'_> {
             let progress = self.has_progress.then(|| scope.spawn(|| shared.tell(begin, total)));
             let mut result = Ok(());
             for worker in workers {
-                match worker.join() {
-                    Ok(outcome) => result = result.and(outcome),
-                    Err(panic) => std::panic::resume_unwind(panic),
-                }
+                result = result.and(worker.join().unwrap_or_else(|panic| resume_unwind(panic)));
             }
             shared.is_over.store(true, Ordering::Release);
             if let Some(progress) = progress {
@@ -171,18 +168,13 @@ impl Bench<'_> {
         });
         result?;
         let mut report = shared.report.into_inner();
-        report.took_ms = u64::try_from(begin.elapsed().as_millis()).unwrap_or(u64::MAX);
+        report.took_ms = begin.elapsed().as_millis() as u64;
         Ok(report)
     }
 
     fn empty_report(&self) -> Report {
         let side = |spec: &SideSpec| SideInfo { name: spec.to_string(), ..SideInfo::default() };
-        let mut report = Report {
-            left: side(self.left),
-            right: side(self.right),
-            started: time::iso8601(time::wall_ms()),
-            ..Report::default()
-        };
+        let mut report = Report::begin(side(self.left), side(self.right));
         report.list_deliberate();
         report
     }
@@ -241,57 +233,37 @@ impl Shared<'_> {
         let begin = Instant::now();
         let script = work.source.script();
         let compared = pair.run(&script)?;
-        self.operations.fetch_add(count(compared.operations), Ordering::Relaxed);
+        self.operations.fetch_add(compared.operations as u64, Ordering::Relaxed);
         self.scripts.fetch_add(1, Ordering::Relaxed);
         let mut found: Vec<report::Difference> = Vec::new();
         let mut seen = BTreeSet::new();
         for difference in &compared.differences {
             // Count each deliberate difference once per script.
-            if let Some(id) = difference.deliberate.map(|one| one.id)
-                && seen.insert(id)
-            {
-                found.push(self.entry(work, &script, &compared, id));
+            if difference.deliberate.is_some_and(|one| seen.insert(one.id)) {
+                found.push(self.entry(work, &script, difference));
             }
         }
         if compared.unexplained().is_some() {
             let number = self.different.fetch_add(1, Ordering::Relaxed);
             // Shortening needs empty servers, and leaves empty ones behind.
             pair.renew()?;
-            let is_shrunk = self.bench.shrinks && number < count(SHRUNK_MAX);
-            found.push(self.unexplained(work, &script, compared.clone(), pair, is_shrunk)?);
+            let is_shrunk = self.bench.shrinks && number < SHRUNK_MAX;
+            found.extend(self.unexplained(work, &script, compared.clone(), pair, is_shrunk)?);
             pair.renew()?;
         } else if pair.has_lost_a_server() {
             // The difference is deliberate, but the next script needs both servers.
             pair.renew()?;
         }
-        let took = u64::try_from(begin.elapsed().as_millis()).unwrap_or(u64::MAX);
+        let took = begin.elapsed().as_millis() as u64;
         self.add(work, &compared, found, took);
         Ok(())
     }
 
-    fn entry(
-        &self,
-        work: &Work,
-        script: &Script,
-        compared: &Compared,
-        id: &str,
-    ) -> report::Difference {
-        let found = compared
-            .differences
-            .iter()
-            .find(|difference| difference.deliberate.is_some_and(|one| one.id == id));
-        let (operation, left, right) = found.map_or_else(Default::default, |one| {
-            (one.request.clone(), one.left.join("\n"), one.right.join("\n"))
-        });
+    fn entry(&self, work: &Work, script: &Script, found: &Difference) -> report::Difference {
         report::Difference {
-            kind: work.kind.into(),
-            name: work.row.clone(),
-            operation: format!("{}: {operation}", work.place),
-            left,
-            right,
-            deliberate: id.to_owned(),
-            sequence: Vec::new(),
+            operation: format!("{}: {}", work.place, found.request),
             replay: self.replay(work, script),
+            ..report::Difference::of(work.kind, &work.row, found)
         }
     }
 
@@ -302,7 +274,7 @@ impl Shared<'_> {
         compared: Compared,
         pair: &mut Pair,
         is_shrunk: bool,
-    ) -> Result<report::Difference, PairError> {
+    ) -> Result<Option<report::Difference>, PairError> {
         let mut best = (script.clone(), compared);
         if is_shrunk {
             let mut failure = None;
@@ -318,13 +290,10 @@ impl Shared<'_> {
                     }
                     Ok(_) => false,
                     // The server has ended, which is a finding. Start it again.
-                    Err(PairError::ControlSession { .. }) => match pair.renew() {
-                        Ok(()) => true,
-                        Err(error) => {
-                            failure = Some(error);
-                            false
-                        }
-                    },
+                    Err(PairError::ControlSession { .. }) => {
+                        failure = pair.renew().err();
+                        failure.is_none()
+                    }
                     Err(error) => {
                         failure = Some(error);
                         false
@@ -336,20 +305,9 @@ impl Shared<'_> {
             }
         }
         let (script, compared) = best;
-        let (operation, left, right) =
-            compared.unexplained().map_or_else(Default::default, |one| {
-                (one.request.clone(), one.left.join("\n"), one.right.join("\n"))
-            });
-        Ok(report::Difference {
-            kind: work.kind.into(),
-            name: work.row.clone(),
-            operation: format!("{}: {operation}", work.place),
-            left,
-            right,
-            deliberate: String::new(),
-            sequence: script.steps.iter().map(ToString::to_string).collect(),
-            replay: self.replay(work, &script),
-        })
+        let sequence = script.steps.iter().map(ToString::to_string).collect();
+        let entry = compared.unexplained().map(|found| self.entry(work, &script, found));
+        Ok(entry.map(|entry| report::Difference { sequence, ..entry }))
     }
 
     fn replay(&self, work: &Work, script: &Script) -> String {
@@ -374,9 +332,9 @@ impl Shared<'_> {
                 seen.seen += 1;
             }
         }
-        let different = steps.get(&false).map_or(0, |set| count(set.len()));
-        let deliberate = steps.get(&true).map_or(0, |set| count(set.len()));
-        let operations = count(compared.operations);
+        let different = steps.get(&false).map_or(0, |set| set.len() as u64);
+        let deliberate = steps.get(&true).map_or(0, |set| set.len() as u64);
+        let operations = compared.operations as u64;
         let at = report.rows.iter().position(|row| row.kind == work.kind && row.name == work.row);
         let at = at.unwrap_or_else(|| {
             report.rows.push(Row {
@@ -429,8 +387,4 @@ impl Shared<'_> {
             eprint!("\r\x1b[K");
         }
     }
-}
-
-fn count(number: usize) -> u64 {
-    u64::try_from(number).unwrap_or(u64::MAX)
 }

@@ -2,17 +2,15 @@
 //! is masked, because a directory keeps its zxids, times and sessions when it is handed over.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write;
 use std::net::SocketAddr;
 
-use super::session::Session;
+use anyhow::Context;
+
+use super::session;
+use crate::compare::launch::SUPER_TOKEN;
 use crate::compare::script::{acl_text, data_text};
 use crate::jute::Buffer;
-use crate::proto::messages::{
-    GetAclRequest, GetAclResponse, GetChildrenRequest, GetChildrenResponse, GetDataRequest,
-    GetDataResponse,
-};
-use crate::proto::{Acl, OpCode, Stat};
+use crate::proto::{Acl, Stat};
 
 /// A node.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,36 +45,22 @@ impl Dump {
     /// Reads the tree as the super user, except the subtree at `left_out`. That is not visited, so
     /// its nodes may vanish meanwhile.
     pub fn of(addr: SocketAddr, left_out: &str) -> anyhow::Result<Dump> {
-        let mut session = Session::of_super_user(addr)?;
+        let mut session = session::open(addr, 30_000)?;
+        session.auth("digest", SUPER_TOKEN.as_bytes())?;
         let mut nodes = BTreeMap::new();
         let mut todo = vec!["/".to_owned()];
         while let Some(path) = todo.pop() {
             if path == left_out {
                 continue;
             }
-            let watch = false;
-            let data = GetDataRequest { path: path.clone(), watch };
-            let data: GetDataResponse = session.must(OpCode::GetData, &data)?.decode()?;
-            let acl = GetAclRequest { path: path.clone() };
-            let acl: GetAclResponse = session.must(OpCode::GetAcl, &acl)?.decode()?;
-            let list = GetChildrenRequest { path: path.clone(), watch };
-            let list: GetChildrenResponse = session.must(OpCode::GetChildren, &list)?.decode()?;
+            let (data, stat) = session.get(&path, false).with_context(|| path.clone())?;
+            let ((acl, _), children) = (session.acl(&path)?, session.children(&path, false)?);
             let slash = if path == "/" { "" } else { "/" };
-            todo.extend(list.children.iter().map(|child| format!("{path}{slash}{child}")));
-            nodes.insert(path, Node { data: data.data, stat: data.stat, acl: acl.acl });
+            todo.extend(children.iter().map(|child| format!("{path}{slash}{child}")));
+            nodes.insert(path, Node { data, stat, acl });
         }
         session.close()?;
         Ok(Dump { nodes })
-    }
-
-    /// The number of compared things.
-    pub fn len(&self) -> usize {
-        self.nodes.len()
-    }
-
-    /// Whether it is empty. No server's dump is.
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
     }
 
     /// The differences.
@@ -86,11 +70,8 @@ impl Dump {
         for path in paths {
             let (one, other) = (self.nodes.get(path), after.nodes.get(path));
             if one != other {
-                found.push(Mismatch {
-                    what: format!("node {path}"),
-                    before: text(one),
-                    after: text(other),
-                });
+                let (before, after) = (text(one), text(other));
+                found.push(Mismatch { what: format!("node {path}"), before, after });
             }
         }
         found
@@ -100,29 +81,16 @@ impl Dump {
 /// One field per line, so that differing ones stand out.
 fn text(node: Option<&Node>) -> String {
     let Some(Node { data, stat, acl }) = node else { return "no such node".into() };
-    let mut text = format!("data {}\nacl {}\n", data_text(data), acl_text(acl));
-    let numbers = [
-        ("czxid", stat.czxid.0),
-        ("mzxid", stat.mzxid.0),
-        ("pzxid", stat.pzxid.0),
-        ("ephemeralOwner", stat.ephemeral_owner),
-    ];
-    for (name, number) in numbers {
-        let _ = writeln!(text, "{name} {number:#x}"); // Writing to a string does not fail.
-    }
-    let numbers = [
-        ("ctime", stat.ctime),
-        ("mtime", stat.mtime),
-        ("version", stat.version.into()),
-        ("cversion", stat.cversion.into()),
-        ("aversion", stat.aversion.into()),
-        ("dataLength", stat.data_length.into()),
-        ("numChildren", stat.num_children.into()),
-    ];
-    for (name, number) in numbers {
-        let _ = writeln!(text, "{name} {number}"); // Likewise.
-    }
-    text
+    let Stat { czxid, mzxid, pzxid, ephemeral_owner, ctime, mtime, .. } = stat;
+    let Stat { version, cversion, aversion, data_length, num_children, .. } = stat;
+    format!(
+        "data {}\nacl {}\nczxid {czxid:#x}\nmzxid {mzxid:#x}\npzxid {pzxid:#x}\n\
+         ephemeralOwner {ephemeral_owner:#x}\nctime {ctime}\nmtime {mtime}\nversion {version}\n\
+         cversion {cversion}\naversion {aversion}\ndataLength {data_length}\n\
+         numChildren {num_children}\n",
+        data_text(data),
+        acl_text(acl)
+    )
 }
 
 #[cfg(test)]

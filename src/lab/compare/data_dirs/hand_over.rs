@@ -1,6 +1,5 @@
 //! Hands a directory from server to server.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -11,15 +10,15 @@ use super::cases::{Case, End, Refusal};
 use super::dump::{Dump, Mismatch};
 use super::history::{build, run_random_ops};
 use super::log_files::{last_logged, remove_snapshots, snapshots, tear_tail};
-use super::session::{Credentials, Session};
-use crate::client::{four_letter_word, request_frame};
+use super::session;
+use crate::client::{ZooKeeper, four_letter_word, operation, request_frame};
 use crate::common::split_mix::SplitMix64;
 use crate::compare::launch::{Implementation, LaunchError, Server};
 use crate::jute::Jute;
-use crate::proto::messages::{
-    CreateRequest, ExistsRequest, GetEphemeralsRequest, GetEphemeralsResponse,
-};
-use crate::proto::{Acl, OpCode};
+use crate::proto::CreateMode::{Ephemeral, Persistent};
+use crate::proto::messages::{ConnectResponse, CreateRequest, ExistsRequest, GetEphemeralsRequest};
+use crate::proto::{Acl, Code, OpCode};
+use crate::status::verdict::srvr_field;
 
 /// The number of random operations before each handover.
 const RANDOM_OPS: usize = 150;
@@ -45,7 +44,7 @@ pub struct Findings {
 
 impl Findings {
     /// Compares two values and counts that.
-    fn check(&mut self, label: &str, what: &str, before: &str, after: &str) {
+    pub(super) fn check(&mut self, label: &str, what: &str, before: &str, after: &str) {
         self.compared += 1;
         if before != after {
             let what = what.to_owned();
@@ -58,10 +57,10 @@ impl Findings {
 /// The state that the next server must find.
 struct ExpectedState {
     dump: Dump,
-    lasting: Credentials,
+    lasting: ConnectResponse,
     ephemerals: Vec<String>,
     zxid: String,
-    lost: Credentials,
+    lost: ConnectResponse,
     lost_path: String,
     /// Whether Java has written the newest snapshots.
     is_from_java: bool,
@@ -117,17 +116,16 @@ pub(super) fn hand_over(
     seed: u64,
     findings: &mut Findings,
 ) -> anyhow::Result<()> {
-    let first = home.implementation().clone();
     let mut rng = SplitMix64::new(seed);
-    let mut server_run = ServerRun::new(case, home, 0, &first);
-    let mut lasting = Session::open(server_run.server.addr(), 120_000)?;
-    lasting.create("/lasting", Some(b"e"), Acl::open_unsafe(), 1)?;
-    lasting.create(LOST, None, Acl::open_unsafe(), 0)?;
+    let mut server_run = ServerRun::new(case, home, 0);
+    let mut lasting = session::open(server_run.server.addr(), 120_000)?;
+    lasting.create("/lasting", Some(b"e"), &Acl::open_unsafe(), Ephemeral)?;
+    lasting.create(LOST, None, &Acl::open_unsafe(), Persistent)?;
     let mut carried = server_run.act_and_end(lasting, &mut rng, findings)?;
     let dir = home.dir().to_owned();
     for (n, implementation) in (1..).zip(later) {
         let mut successor = Server::on_dir(&dir, implementation, &case.setup());
-        let mut server_run = ServerRun::new(case, &mut successor, n, implementation);
+        let mut server_run = ServerRun::new(case, &mut successor, n);
         if !server_run.start(findings)? {
             return Ok(());
         }
@@ -138,13 +136,9 @@ pub(super) fn hand_over(
 }
 
 impl<'a> ServerRun<'a> {
-    fn new(
-        case: &'a Case,
-        server: &'a mut Server,
-        n: usize,
-        name: &Implementation,
-    ) -> ServerRun<'a> {
-        ServerRun { case, server, n, label: format!("{name}, turn {n}"), mismatches: "0".into() }
+    fn new(case: &'a Case, server: &'a mut Server, n: usize) -> ServerRun<'a> {
+        let label = format!("{}, turn {n}", server.implementation());
+        ServerRun { case, server, n, label, mismatches: "0".into() }
     }
 
     fn addr(&self) -> SocketAddr {
@@ -184,27 +178,27 @@ impl<'a> ServerRun<'a> {
         &mut self,
         before: &ExpectedState,
         findings: &mut Findings,
-    ) -> anyhow::Result<Session> {
+    ) -> anyhow::Result<ZooKeeper> {
         let zxid = zxid(self.addr())?;
         // The expiring session may already be gone, which takes a transaction.
         let sessions = four_letter_word(self.addr(), "dump", Duration::from_secs(10))?;
         if sessions.contains(&before.lost_path) {
             findings.check(&self.label, "the last zxid", &before.zxid, &zxid);
         }
-        let wrong = Credentials { passwd: [7; 16], ..before.lasting };
-        let refused = Session::take(self.addr(), &wrong)?.is_none();
+        let wrong = ConnectResponse { passwd: [7; 16], ..before.lasting };
+        let refused = session::resume(self.addr(), &wrong)?.is_none();
         findings.check(&self.label, "a wrong password", "refused: true", &refused_text(refused));
-        let Some(mut lasting) = Session::take(self.addr(), &before.lasting)? else {
-            let id = before.lasting.id;
-            bail!("{}: the session {id:#x} is lost\n{}", self.label, self.server.log_tail());
+        let Some(mut lasting) = session::resume(self.addr(), &before.lasting)? else {
+            let id = before.lasting.session_id;
+            bail!("{}: the session {id} is lost\n{}", self.label, self.server.log_tail());
         };
-        let text = |session: &Credentials| format!("{session:x?}");
-        let now = text(&lasting.credentials());
+        let text = |session: &ConnectResponse| format!("{session:x?}");
+        let now = text(lasting.connect_response());
         findings.check(&self.label, "the session", &text(&before.lasting), &now);
         let held = ephemerals(&mut lasting)?.join("\n");
         findings.check(&self.label, "its ephemerals", &before.ephemerals.join("\n"), &held);
         let after = Dump::of(self.addr(), LOST)?;
-        findings.compared += before.dump.len() as u64;
+        findings.compared += before.dump.nodes.len() as u64;
         let found = before.dump.mismatches(&after).into_iter();
         findings.mismatches.extend(found.map(|one| (self.label.clone(), one)));
         self.compare_digests(before.is_from_java, findings)?;
@@ -215,7 +209,7 @@ impl<'a> ServerRun<'a> {
     /// Waits for the end of a session whose client does not come back, and of its ephemeral.
     fn expect_expiry(
         &self,
-        session: &mut Session,
+        session: &mut ZooKeeper,
         before: &ExpectedState,
         findings: &mut Findings,
     ) -> anyhow::Result<()> {
@@ -223,7 +217,8 @@ impl<'a> ServerRun<'a> {
         let deadline = Instant::now() + EXPIRY_MAX;
         let mut is_gone = false;
         while !is_gone && Instant::now() < deadline {
-            is_gone = session.call(OpCode::Exists, &request)?.header.err == -101;
+            let xid = session.send(OpCode::Exists, &request)?;
+            is_gone = session.receive(xid)?.code() == Some(Code::NoNode);
             if !is_gone {
                 std::thread::sleep(Duration::from_millis(50));
             }
@@ -231,7 +226,7 @@ impl<'a> ServerRun<'a> {
         let expired = |gone: bool| if gone { "gone" } else { "there" };
         let what = "the ephemeral of a session that expires";
         findings.check(&self.label, what, expired(true), expired(is_gone));
-        let refused = Session::take(self.addr(), &before.lost)?.is_none();
+        let refused = session::resume(self.addr(), &before.lost)?.is_none();
         findings.check(&self.label, "an expired session", "refused: true", &refused_text(refused));
         Ok(())
     }
@@ -265,30 +260,30 @@ impl<'a> ServerRun<'a> {
     /// Runs more history, ends the server, and changes the directory as the case says.
     fn act_and_end(
         &mut self,
-        mut lasting: Session,
+        mut lasting: ZooKeeper,
         rng: &mut SplitMix64,
         findings: &mut Findings,
     ) -> anyhow::Result<ExpectedState> {
         let (addr, n) = (self.addr(), self.n);
-        let mut session = Session::open(addr, 20_000)?;
+        let mut session = session::open(addr, 20_000)?;
         build(&mut session, n).with_context(|| self.label.clone())?;
         session.close()?;
-        let mut session = Session::open(addr, 20_000)?;
-        session.auth("some:body")?;
+        let mut session = session::open(addr, 20_000)?;
+        session.auth("digest", b"some:body")?;
         run_random_ops(&mut session, n, RANDOM_OPS, rng).with_context(|| self.label.clone())?;
         session.close()?;
-        lasting.create(&format!("/lasting-{n}"), None, Acl::open_unsafe(), 1)?;
+        lasting.create(&format!("/lasting-{n}"), None, &Acl::open_unsafe(), Ephemeral)?;
         self.wait_for_snapshot()?;
         let dump = Dump::of(addr, LOST)?;
         self.check_digests(findings)?;
         let ephemerals = ephemerals(&mut lasting)?;
-        let mut forgotten = Session::open(addr, LOST_TIMEOUT_MS)?;
+        let mut forgotten = session::open(addr, LOST_TIMEOUT_MS)?;
         let lost_path = format!("{LOST}/{n}");
-        forgotten.create(&lost_path, None, Acl::open_unsafe(), 1)?;
+        forgotten.create(&lost_path, None, &Acl::open_unsafe(), Ephemeral)?;
         if self.case.tear.is_some() {
             // The last record of the log, which spans several sectors.
             let data = [b'x'; 3000];
-            lasting.create(&format!("/torn-{n}"), Some(&data), Acl::open_unsafe(), 0)?;
+            lasting.create(&format!("/torn-{n}"), Some(&data), &Acl::open_unsafe(), Persistent)?;
         }
         match self.case.end {
             End::Kill => self.server.kill(),
@@ -306,8 +301,8 @@ impl<'a> ServerRun<'a> {
         if self.case.is_log_only {
             remove_snapshots(&version_dir)?;
         }
-        let lasting = lasting.credentials();
-        let lost = forgotten.credentials();
+        let lasting = lasting.connect_response().clone();
+        let lost = forgotten.connect_response().clone();
         let is_from_java = matches!(self.server.implementation(), Implementation::Java { .. });
         Ok(ExpectedState { dump, lasting, ephemerals, zxid, lost, lost_path, is_from_java })
     }
@@ -333,10 +328,9 @@ fn refused_text(refused: bool) -> String {
     format!("refused: {refused}")
 }
 
-fn ephemerals(session: &mut Session) -> anyhow::Result<Vec<String>> {
+fn ephemerals(session: &mut ZooKeeper) -> anyhow::Result<Vec<String>> {
     let request = GetEphemeralsRequest { prefix_path: Some("/".to_owned()) };
-    let reply = session.must(OpCode::GetEphemerals, &request)?;
-    let mut paths = reply.decode::<GetEphemeralsResponse>()?.ephemerals;
+    let mut paths = session.call(operation::GetEphemerals, &request)?.ephemerals;
     paths.sort();
     Ok(paths)
 }
@@ -350,8 +344,7 @@ fn mismatching_digests(addr: SocketAddr) -> anyhow::Result<String> {
 
 fn zxid(addr: SocketAddr) -> anyhow::Result<String> {
     let srvr = four_letter_word(addr, "srvr", Duration::from_secs(10))?;
-    let zxid = srvr.lines().find_map(|line| line.strip_prefix("Zxid: "));
-    Ok(zxid.context("no zxid in srvr")?.trim().to_owned())
+    Ok(srvr_field(&srvr, "Zxid").context("no zxid in srvr")?.to_owned())
 }
 
 /// Kills the server in the middle of a stream of writes. The next server must have all acknowledged
@@ -368,7 +361,7 @@ pub(super) fn stream(
     let dir = home.dir().to_owned();
     for (n, implementation) in (1..).zip(later) {
         let mut successor = Server::on_dir(&dir, implementation, &case.setup());
-        let mut server_run = ServerRun::new(case, &mut successor, n, implementation);
+        let mut server_run = ServerRun::new(case, &mut successor, n);
         if !server_run.start(findings)? {
             return Ok(());
         }
@@ -376,10 +369,8 @@ pub(super) fn stream(
         let dump = Dump::of(server_run.addr(), LOST)?;
         let count = dump.nodes.keys().filter(|path| path.starts_with("/w-")).count();
         findings.compared += count as u64;
-        let names: BTreeMap<String, ()> =
-            (0..count).map(|number| (format!("/w-{number:010}"), ())).collect();
-        let holes: Vec<&String> =
-            names.keys().filter(|path| !dump.nodes.contains_key(*path)).collect();
+        let names = (0..count).map(|number| format!("/w-{number:010}"));
+        let holes: Vec<String> = names.filter(|path| !dump.nodes.contains_key(path)).collect();
         findings.check(&label, "missing in the middle", "[]", &format!("{holes:?}"));
         let lost = acknowledged.saturating_sub(count);
         findings.check(&label, "acknowledged writes that are lost", "0", &lost.to_string());
@@ -394,7 +385,7 @@ pub(super) fn stream(
 /// Sends 2,000 creates at once, and kills the server after some acknowledgements. Returns the
 /// number of acknowledged creates.
 fn write_until_killed(server: &mut Server, seed: u64) -> anyhow::Result<usize> {
-    let mut session = Session::open(server.addr(), 20_000)?;
+    let mut session = session::open(server.addr(), 20_000)?;
     let request = CreateRequest {
         path: "/w-".into(),
         data: Some(b"x"[..].into()),
@@ -406,11 +397,11 @@ fn write_until_killed(server: &mut Server, seed: u64) -> anyhow::Result<usize> {
     for xid in 1..=2000 {
         bytes.extend(request_frame(xid, OpCode::Create.as_i32(), &body));
     }
-    session.send_bytes(&bytes)?;
+    session.raw().send_bytes(&bytes)?;
     let mut acknowledged = 0;
     let enough = 200 + SplitMix64::new(seed).below(1200);
     while acknowledged < enough {
-        let reply = session.next_reply().context("the server ends by itself")?;
+        let reply = session.raw().read_reply().context("the server ends by itself")?;
         if reply.header.err != 0 {
             bail!("create: {}", reply.header.err);
         }
@@ -418,7 +409,7 @@ fn write_until_killed(server: &mut Server, seed: u64) -> anyhow::Result<usize> {
     }
     server.kill();
     // Replies that were already in flight count too.
-    while session.next_reply().is_some_and(|reply| reply.header.err == 0) {
+    while session.raw().read_reply().is_ok_and(|reply| reply.header.err == 0) {
         acknowledged += 1;
     }
     Ok(acknowledged)

@@ -5,54 +5,50 @@ use std::sync::Arc;
 
 use anyhow::{Context, ensure};
 
-use super::session::Session;
+use crate::client::ZooKeeper;
 use crate::common::split_mix::SplitMix64;
+use crate::jute::Jute;
+use crate::proto::CreateMode::{Persistent, PersistentSequential, PersistentWithTtl};
 use crate::proto::messages::{
     CheckVersionRequest, CreateRequest, CreateTtlRequest, DeleteRequest, SetAclRequest,
     SetDataRequest,
 };
 use crate::proto::multi::{MultiOp, MultiOperationRecord};
-use crate::proto::{Acl, OpCode, perms};
+use crate::proto::{Acl, Code, OpCode, perms};
 
 /// Runs some of each operation, below `/stage-{n}`. Older releases of Java's server lack some of
 /// them.
-pub(super) fn build(session: &mut Session, n: usize) -> anyhow::Result<()> {
+pub(super) fn build(session: &mut ZooKeeper, n: usize) -> anyhow::Result<()> {
     let root = format!("/stage-{n}");
-    let open = Acl::open_unsafe;
-    session.create(&root, Some(b"root of a stage"), open(), 0)?;
-    session.create(&format!("{root}/null"), None, open(), 0)?;
-    session.create(&format!("{root}/empty"), Some(b""), open(), 0)?;
-    session.create(&format!("{root}/big"), Some(&[b'b'; 200_000]), open(), 0)?;
-    session.create(&format!("{root}/\u{e4}\u{4e2d}"), Some("\u{fc}".as_bytes()), open(), 0)?;
+    let open = Acl::open_unsafe();
+    session.create(&root, Some(b"root of a stage"), &open, Persistent)?;
+    session.create(&format!("{root}/null"), None, &open, Persistent)?;
+    session.create(&format!("{root}/empty"), Some(b""), &open, Persistent)?;
+    session.create(&format!("{root}/big"), Some(&[b'b'; 200_000]), &open, Persistent)?;
+    session.create(
+        &format!("{root}/\u{e4}\u{4e2d}"),
+        Some("\u{fc}".as_bytes()),
+        &open,
+        Persistent,
+    )?;
     for _ in 0..20 {
-        session.create(&format!("{root}/seq-"), Some(b"s"), open(), 2)?;
+        session.create(&format!("{root}/seq-"), Some(b"s"), &open, PersistentSequential)?;
     }
-    let seventh = DeleteRequest { path: format!("{root}/seq-0000000007").into(), version: -1 };
-    session.must(OpCode::Delete, &seventh)?;
-    session.auth("owner:pw")?;
-    let acls = vec![
+    session.delete(&format!("{root}/seq-0000000007"), -1)?;
+    session.auth("digest", b"owner:pw")?;
+    let acls = [
         Acl::new(perms::ALL, "auth", ""),
         Acl::new(perms::READ, "ip", "10.0.0.0/8"),
         Acl::new(perms::READ, "world", "anyone"),
     ];
-    session.create(&format!("{root}/acl"), Some(b"a"), acls, 0)?;
-    let path = format!("{root}/null");
-    session.must(
-        OpCode::SetAcl,
-        &SetAclRequest { path: path.into(), acl: Acl::read_unsafe(), version: 0 },
-    )?;
+    session.create(&format!("{root}/acl"), Some(b"a"), &acls, Persistent)?;
+    session.set_acl(&format!("{root}/null"), &Acl::read_unsafe(), 0)?;
     for version in 0..5 {
-        let path = format!("{root}/empty");
-        let data = Some(Arc::from(version.to_string().into_bytes()));
-        session.must(OpCode::SetData, &SetDataRequest { path: path.into(), data, version })?;
+        session.set(&format!("{root}/empty"), Some(version.to_string().as_bytes()), version)?;
     }
-    let container = create_request(&format!("{root}/container"), 4);
-    session.must(OpCode::CreateContainer, &container)?;
-    session.create(&format!("{root}/container/x"), Some(b""), open(), 0)?;
-    let path = format!("{root}/ttl");
-    let ttl =
-        CreateTtlRequest { path: path.into(), data: None, acl: open(), flags: 5, ttl: 86_400_000 };
-    session.must(OpCode::CreateTtl, &ttl)?;
+    session.create_container(&format!("{root}/container"), Some(b""), &open)?;
+    session.create(&format!("{root}/container/x"), Some(b""), &open, Persistent)?;
+    session.create_ttl(&format!("{root}/ttl"), None, &open, PersistentWithTtl, 86_400_000)?;
     let multi = format!("{root}/multi");
     let ops = vec![
         MultiOp::Create(create_request(&multi, 0)),
@@ -60,74 +56,79 @@ pub(super) fn build(session: &mut Session, n: usize) -> anyhow::Result<()> {
         set(&multi, "m", 0),
         delete(&format!("{multi}/x")),
     ];
-    session.must(OpCode::Multi, &MultiOperationRecord { ops })?;
+    session.multi(ops)?;
     // The log has failures, too.
     let ops = vec![MultiOp::Create(create_request(&format!("{root}/no"), 0)), delete("/missing")];
-    session.must(OpCode::Multi, &MultiOperationRecord { ops })?;
-    let again = session.call(OpCode::Create, &create_request(&root, 0))?;
-    ensure!(again.header.err == -110, "a second create of {root}: {}", again.header.err);
+    session.multi(ops)?;
+    let again = attempt(session, OpCode::Create, &create_request(&root, 0))?;
+    ensure!(again == Code::NodeExists.as_i32(), "a second create of {root}: {again}");
     let quota = format!("/zookeeper/quota{root}");
-    session.create(&quota, Some(b""), open(), 0)?;
+    session.create(&quota, Some(b""), &open, Persistent)?;
     let limits = Some(&b"count=100000,bytes=-1"[..]);
-    session.create(&format!("{quota}/zookeeper_limits"), limits, open(), 0)?;
-    session.create(&format!("{quota}/zookeeper_stats"), Some(b"count=0,bytes=0"), open(), 0)?;
+    session.create(&format!("{quota}/zookeeper_limits"), limits, &open, Persistent)?;
+    session.create(
+        &format!("{quota}/zookeeper_stats"),
+        Some(b"count=0,bytes=0"),
+        &open,
+        Persistent,
+    )?;
     Ok(())
 }
 
 /// Runs random operations below `/random-{n}`. Some may fail.
 pub(super) fn run_random_ops(
-    session: &mut Session,
+    session: &mut ZooKeeper,
     n: usize,
     operations: usize,
     rng: &mut SplitMix64,
 ) -> anyhow::Result<()> {
     let root = format!("/random-{n}");
-    session.create(&root, None, Acl::open_unsafe(), 0)?;
+    session.create(&root, None, &Acl::open_unsafe(), Persistent)?;
     for at in 0..operations {
         step(session, &root, rng).with_context(|| format!("random operation {at}"))?;
     }
     Ok(())
 }
 
-fn step(session: &mut Session, root: &str, rng: &mut SplitMix64) -> anyhow::Result<()> {
+fn step(session: &mut ZooKeeper, root: &str, rng: &mut SplitMix64) -> anyhow::Result<i32> {
     let path = random_path(root, rng);
     match rng.below(12) {
         0..4 => {
             let flags = rng.one_of(&[0, 0, 0, 1, 2, 3]);
             let request = CreateRequest { acl: random_acl(rng), ..create_request(&path, flags) };
             let op = if rng.is_one_in(2) { OpCode::Create2 } else { OpCode::Create };
-            session.call(op, &request)?;
+            attempt(session, op, &request)
         }
-        4 => {
-            session.call(OpCode::CreateContainer, &create_request(&path, 4))?;
-        }
+        4 => attempt(session, OpCode::CreateContainer, &create_request(&path, 4)),
         5 => {
             let flags = if rng.below(2) == 0 { 5 } else { 6 };
             let ttl = 80_000_000 + rng.below(1000) as i64;
             let acl = Acl::open_unsafe();
             let request = CreateTtlRequest { path: path.into(), data: None, acl, flags, ttl };
-            session.call(OpCode::CreateTtl, &request)?;
+            attempt(session, OpCode::CreateTtl, &request)
         }
         6..8 => {
             let data = random_data(rng);
             let version = rng.below(4) as i32 - 1;
-            session.call(OpCode::SetData, &SetDataRequest { path: path.into(), data, version })?;
+            attempt(session, OpCode::SetData, &SetDataRequest { path: path.into(), data, version })
         }
-        8 => {
-            let request = DeleteRequest { path: path.into(), version: -1 };
-            session.call(OpCode::Delete, &request)?;
-        }
+        8 => attempt(session, OpCode::Delete, &DeleteRequest { path: path.into(), version: -1 }),
         9 => {
             let request = SetAclRequest { path: path.into(), acl: random_acl(rng), version: -1 };
-            session.call(OpCode::SetAcl, &request)?;
+            attempt(session, OpCode::SetAcl, &request)
         }
         _ => {
             let count = 1 + rng.below(4);
             let ops = (0..count).map(|_| random_part(root, rng)).collect();
-            session.call(OpCode::Multi, &MultiOperationRecord { ops })?;
+            attempt(session, OpCode::Multi, &MultiOperationRecord { ops })
         }
     }
-    Ok(())
+}
+
+/// Sends a request that the server may refuse, and returns the code of its reply.
+fn attempt(session: &mut ZooKeeper, op: OpCode, record: &impl Jute) -> anyhow::Result<i32> {
+    let xid = session.send(op, record)?;
+    Ok(session.receive(xid).context(op.name())?.header.err)
 }
 
 fn random_part(root: &str, rng: &mut SplitMix64) -> MultiOp {

@@ -1,7 +1,7 @@
 //! Reads the transaction log of a stopped server record by record, without the server's own code,
 //! and damages its end.
 
-use std::fs::{self, File};
+use std::fs::{self};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
@@ -80,6 +80,11 @@ struct Record<'a> {
 }
 
 impl Record<'_> {
+    /// The records of a file, up to its padding.
+    fn all(bytes: &[u8]) -> impl Iterator<Item = Record<'_>> {
+        std::iter::successors(Record::at(bytes, HEADER_BYTES), |last| Record::at(bytes, last.end))
+    }
+
     /// `None` for padding and at the end.
     fn at(bytes: &[u8], at: usize) -> Option<Record<'_>> {
         let rest = bytes.get(at..)?;
@@ -118,11 +123,8 @@ pub(super) fn last_logged(version_dir: &Path) -> anyhow::Result<Option<i64>> {
     let mut last = None;
     for (_, path) in log_files(version_dir)? {
         let bytes = fs::read(&path)?;
-        let mut at = HEADER_BYTES;
-        while let Some(record) = Record::at(&bytes, at).filter(|one| one.is_whole && one.is_checked)
-        {
+        for record in Record::all(&bytes).take_while(|one| one.is_whole && one.is_checked) {
             last = last.max(Some(TxnLogEntry::decode(record.payload)?.header.zxid.0));
-            at = record.end;
         }
     }
     Ok(last)
@@ -133,33 +135,22 @@ pub(super) fn last_logged(version_dir: &Path) -> anyhow::Result<Option<i64>> {
 pub(super) fn tear_tail(version_dir: &Path, how: Tear) -> anyhow::Result<i64> {
     for (_, path) in log_files(version_dir)?.into_iter().rev() {
         let mut bytes = fs::read(&path)?;
-        let (mut at, mut last) = (HEADER_BYTES, None);
-        while let Some(record) = Record::at(&bytes, at) {
-            last = Some((at, record.end, TxnLogEntry::decode(record.payload)?.header.zxid.0));
-            at = record.end;
-        }
-        let Some((from, to, zxid)) = last else { continue };
+        let Some(last) = Record::all(&bytes).last() else { continue };
+        let (from, to) = (last.end - 1 - last.payload.len() - PREFIX_BYTES, last.end);
         ensure!(to <= bytes.len(), "{} ends inside its last record", path.display());
+        let zxid = TxnLogEntry::decode(last.payload)?.header.zxid.0;
         let middle = from + (to - from) / 2;
         match how {
-            Tear::Cut => File::options().write(true).open(&path)?.set_len(middle as u64)?,
-            Tear::Zeros => {
-                bytes[middle..].fill(0);
-                fs::write(&path, bytes)?;
-            }
+            Tear::Cut => bytes.truncate(middle),
+            Tear::Zeros => bytes[middle..].fill(0),
             Tear::Sector => {
                 let sector = from.next_multiple_of(SECTOR_BYTES);
                 ensure!(sector + SECTOR_BYTES < to, "the last record has no whole sector");
                 bytes[sector..sector + SECTOR_BYTES].fill(0);
-                fs::write(&path, bytes)?;
             }
-            Tear::Flip => {
-                if let Some(byte) = bytes.get_mut(middle) {
-                    *byte ^= 0x20;
-                }
-                fs::write(&path, bytes)?;
-            }
+            Tear::Flip => bytes[middle] ^= 0x20,
         }
+        fs::write(&path, bytes)?;
         return Ok(zxid);
     }
     bail!("no log in {} has a record", version_dir.display())
@@ -178,13 +169,9 @@ pub(super) fn remove_snapshots(version_dir: &Path) -> anyhow::Result<usize> {
 pub(super) fn snapshots(version_dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for file in fs::read_dir(version_dir).with_context(|| version_dir.display().to_string())? {
-        let path = file?.path();
-        let is_snapshot = path
-            .file_name()
-            .and_then(|name| name.to_str())
-            .is_some_and(|name| name.starts_with("snapshot."));
-        if is_snapshot {
-            found.push(path);
+        let file = file?;
+        if file.file_name().to_string_lossy().starts_with("snapshot.") {
+            found.push(file.path());
         }
     }
     Ok(found)

@@ -14,9 +14,9 @@ use clap::ValueEnum;
 pub use cases::{CASES, Case, End, Kind, Refusal};
 pub use dump::{Dump, Mismatch, Node};
 pub use hand_over::Findings;
+use hand_over::run_in_new_dir;
 pub use log_files::{LogRecord, Tear, log_records};
 pub use records::record_lines;
-pub use session::{Credentials, Session};
 
 use crate::compare::launch::Implementation;
 
@@ -64,12 +64,8 @@ pub fn run_case(
     let mut findings = Findings::default();
     let route = direction.route(left, right);
     match case.kind {
-        Kind::HandOver => {
-            hand_over::run_in_new_dir(hand_over::hand_over, case, &route, seed, &mut findings)?
-        }
-        Kind::Stream => {
-            hand_over::run_in_new_dir(hand_over::stream, case, &route, seed, &mut findings)?
-        }
+        Kind::HandOver => run_in_new_dir(hand_over::hand_over, case, &route, seed, &mut findings)?,
+        Kind::Stream => run_in_new_dir(hand_over::stream, case, &route, seed, &mut findings)?,
         Kind::Records => records::compare_records(case, left, right, seed, &mut findings)?,
     }
     Ok(findings)

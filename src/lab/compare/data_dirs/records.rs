@@ -1,11 +1,10 @@
 //! Runs the same history on two servers, and compares their logs record by record.
 
 use super::cases::Case;
-use super::dump::Mismatch;
 use super::hand_over::Findings;
 use super::history::{build, run_random_ops};
 use super::log_files::{LogRecord, log_records};
-use super::session::Session;
+use super::session;
 use crate::common::split_mix::SplitMix64;
 use crate::compare::launch::{Implementation, Server};
 use crate::proto::txn::CloseSessionTxn;
@@ -28,24 +27,24 @@ pub(super) fn compare_records(
     let other = lines_of(case, right, seed)?;
     let nothing = String::from("(nothing)");
     for at in 0..one.len().max(other.len()) {
-        findings.compared += 1;
         let (before, after) = (one.get(at).unwrap_or(&nothing), other.get(at).unwrap_or(&nothing));
-        if before != after {
-            let what = format!("record {}", at + 1);
-            let mismatch = Mismatch { what, before: before.clone(), after: after.clone() };
-            findings.mismatches.push((format!("{left} and {right}"), mismatch));
-        }
+        findings.check(
+            &format!("{left} and {right}"),
+            &format!("record {}", at + 1),
+            before,
+            after,
+        );
     }
     Ok(())
 }
 
 fn lines_of(case: &Case, who: &Implementation, seed: u64) -> anyhow::Result<Vec<String>> {
     let mut server = Server::start(who, &case.setup())?;
-    let mut session = Session::open(server.addr(), 20_000)?;
+    let mut session = session::open(server.addr(), 20_000)?;
     build(&mut session, 0)?;
     session.close()?;
-    let mut session = Session::open(server.addr(), 30_000)?;
-    session.auth("some:body")?;
+    let mut session = session::open(server.addr(), 30_000)?;
+    session.auth("digest", b"some:body")?;
     run_random_ops(&mut session, 0, RANDOM_OPS, &mut SplitMix64::new(seed))?;
     session.close()?;
     server.stop();

@@ -63,8 +63,7 @@ impl ControlSession {
             return Err(ControlSessionError::NotSuper);
         }
         // The server accepts a wrong password as just another identity.
-        let reply = control.call(Request::WhoAmI)?;
-        if !is_super(&reply) {
+        if !is_super(&control.call(Request::WhoAmI)?) {
             return Err(ControlSessionError::NotSuper);
         }
         Ok(control)
@@ -72,7 +71,7 @@ impl ControlSession {
 
     /// Fails if there are nodes that an empty server lacks.
     pub fn check_empty(&mut self) -> Result<(), ControlSessionError> {
-        let children = self.children("/")?.unwrap_or_default();
+        let children = self.children("/")?;
         match children.iter().find(|name| *name != "zookeeper" && *name != ROOT.trim_matches('/')) {
             None => Ok(()),
             Some(name) => Err(ControlSessionError::NotEmpty(format!("/{name}"))),
@@ -155,16 +154,8 @@ impl ControlSession {
     }
 
     fn expect(&mut self, request: Request, codes: &[i32]) -> Result<Reply, ControlSessionError> {
-        let text = request.to_string();
-        let reply = self.call(request)?;
-        if codes.contains(&reply.header.err) {
-            Ok(reply)
-        } else {
-            Err(ControlSessionError::Refused {
-                request: text,
-                reply: format!("{:?}", reply.header),
-            })
-        }
+        let reply = self.call(request.clone())?;
+        check(&request, &reply, codes).map(|()| reply)
     }
 
     fn burst(&mut self, requests: &[Request]) -> Result<Vec<Reply>, ControlSessionError> {
@@ -185,19 +176,20 @@ impl ControlSession {
         Ok(replies)
     }
 
-    fn children(&mut self, path: &str) -> Result<Option<Vec<String>>, ControlSessionError> {
+    /// None if the node is missing.
+    fn children(&mut self, path: &str) -> Result<Vec<String>, ControlSessionError> {
         let request =
             Request::GetChildren(GetChildrenRequest { path: path.to_owned(), watch: false });
         let reply = self.expect(request, &[0, -101])?;
         if reply.header.err != 0 {
-            return Ok(None);
+            return Ok(Vec::new());
         }
-        Ok(Some(reply.decode::<GetChildrenResponse>()?.children))
+        Ok(reply.decode::<GetChildrenResponse>()?.children)
     }
 
     /// The paths of the children, sorted, without those that every server has.
     fn below(&mut self, path: &str) -> Result<Vec<String>, ControlSessionError> {
-        let mut names = self.children(path)?.unwrap_or_default();
+        let mut names = self.children(path)?;
         names.sort();
         let parent = if path == "/" { "" } else { path };
         Ok(names
@@ -232,13 +224,19 @@ impl ControlSession {
             .collect();
         for (reply, request) in self.burst(&requests)?.iter().zip(&requests) {
             // Ephemerals and containers may have vanished already.
-            if !matches!(reply.header.err, 0 | -101) {
-                let reply = format!("{:?}", reply.header);
-                return Err(ControlSessionError::Refused { request: request.to_string(), reply });
-            }
+            check(request, reply, &[0, -101])?;
         }
         Ok(())
     }
+}
+
+/// Fails unless the reply has one of these codes.
+fn check(request: &Request, reply: &Reply, codes: &[i32]) -> Result<(), ControlSessionError> {
+    if codes.contains(&reply.header.err) {
+        return Ok(());
+    }
+    let (request, reply) = (request.to_string(), format!("{:?}", reply.header));
+    Err(ControlSessionError::Refused { request, reply })
 }
 
 /// Whether whoAmI lists the scheme `super`.

@@ -290,9 +290,7 @@ impl Driver {
                 Passwd::Right => Some(Arc::from(right)),
                 Passwd::Wrong => {
                     let mut wrong = right;
-                    if let Some(first) = wrong.first_mut() {
-                        *first ^= 1;
-                    }
+                    wrong[0] ^= 1;
                     Some(Arc::from(wrong))
                 }
                 Passwd::Bytes(bytes) => bytes.clone(),
@@ -408,10 +406,9 @@ impl Driver {
         let has_session = self.session(who).is_some();
         let Some(wire) = self.wire(who) else { return self.note(who, Seen::Gone) };
         let seen = match wire.receive(limit) {
-            Received::Frame(frame) if has_session => match parse(frame) {
-                Ok(packet) => Seen::Packet(packet),
-                Err(frame) => Seen::Frame(frame),
-            },
+            Received::Frame(frame) if has_session => {
+                parse(frame).map_or_else(Seen::Frame, Seen::Packet)
+            }
             // The first frame of a connection whose connect request was raw bytes.
             Received::Frame(frame) => {
                 match ConnectResponse::decode(&mut Input::unbounded(&frame)) {
@@ -473,11 +470,6 @@ fn unframed(received: Received) -> Seen {
 /// Splits a frame into header and body. Returns the frame if it is too short.
 fn parse(frame: Vec<u8>) -> Result<Reply, Vec<u8>> {
     let mut input = Input::unbounded(&frame);
-    match ReplyHeader::decode(&mut input) {
-        Ok(header) => {
-            let body = input.rest().to_vec();
-            Ok(Reply { header, body })
-        }
-        Err(_) => Err(frame),
-    }
+    let Ok(header) = ReplyHeader::decode(&mut input) else { return Err(frame) };
+    Ok(Reply { header, body: input.rest().to_vec() })
 }

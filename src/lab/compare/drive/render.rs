@@ -3,12 +3,12 @@
 
 use std::collections::HashMap;
 use std::fmt::Write;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::client::Reply;
 use crate::compare::script::acl_text;
 use crate::jute::{Buffer, Input, Jute, JuteError, Record};
 // The table of the operations names the records.
+use crate::common::time::wall_ms;
 use crate::proto::messages::*;
 use crate::proto::multi::{MultiHeader, MultiResponse};
 use crate::proto::{Acl, ClientInfo, Code, OpCode, Stat, operations};
@@ -76,14 +76,10 @@ impl Names {
         let version = i64::from_str_radix(version, 16).ok()?;
         let mut shown = String::new();
         for line in members.lines() {
-            match line.strip_prefix("server.1=127.0.0.1:").map(|rest| rest.splitn(3, ':')) {
-                Some(mut parts) => {
-                    let _ = writeln!(shown, "server.1=itself:{}", parts.nth(2)?);
-                }
-                None => {
-                    let _ = writeln!(shown, "{line}");
-                }
-            }
+            shown += &match line.strip_prefix("server.1=127.0.0.1:") {
+                Some(rest) => format!("server.1=itself:{}\n", rest.splitn(3, ':').nth(2)?),
+                None => format!("{line}\n"),
+            };
         }
         Some(format!("{shown}version={}", self.zxid(version)))
     }
@@ -290,9 +286,7 @@ pub fn time(ms: i64) -> String {
 
 /// Whether it is within some minutes of now. A comparison takes no longer.
 pub fn is_recent(ms: i64) -> bool {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
-    let now = i64::try_from(now).unwrap_or(i64::MAX);
-    now.wrapping_sub(ms).unsigned_abs() < RECENT_MS
+    wall_ms().0.wrapping_sub(ms).unsigned_abs() < RECENT_MS
 }
 
 const RECENT_MS: u64 = 600_000;

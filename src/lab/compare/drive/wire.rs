@@ -3,10 +3,9 @@
 //! that treats the end of the connection, and even invalid data, as an answer.
 
 use std::net::Shutdown;
-use std::sync::Arc;
 use std::time::Duration;
 
-use crate::client::{ClientError, RawConnection, ToEndpoint, new_session_request};
+use crate::client::{ClientError, RawConnection, ToEndpoint, resume_request};
 use crate::common;
 use crate::proto::SessionId;
 use crate::proto::messages::ConnectRequest;
@@ -85,9 +84,5 @@ impl ScriptedClient {
 
 /// A connect request for an existing session.
 pub fn old_session(id: i64, passwd: &[u8; 16], timeout_ms: i32) -> ConnectRequest {
-    ConnectRequest {
-        session_id: SessionId(id),
-        passwd: Some(Arc::from(*passwd)),
-        ..new_session_request(timeout_ms)
-    }
+    resume_request(SessionId(id), passwd, timeout_ms)
 }

@@ -21,6 +21,7 @@ use rustix::process::Signal;
 
 use crate::client::{Endpoint, Security, four_letter_word};
 use crate::common::net::reserved_port::Port;
+use crate::status::verdict::srvr_field;
 pub use error::LaunchError;
 use process::Process;
 use protection::Protection;
@@ -224,17 +225,9 @@ pub struct Server {
 impl Server {
     /// Starts a server with a fresh data directory and waits until it serves.
     pub fn start(implementation: &Implementation, setup: &Setup) -> Result<Server, LaunchError> {
-        let dir = fresh_dir()?;
-        let mut server = Server {
-            implementation: implementation.clone(),
-            setup: setup.clone(),
-            port: None,
-            other_ports: Vec::new(),
-            dir,
-            owns_dir: true,
-            running: None,
-            security: setup.protection.security()?,
-        };
+        let mut server = Server::on_dir(&fresh_dir()?, implementation, setup);
+        server.owns_dir = true;
+        server.security = setup.protection.security()?;
         server.restart()?;
         Ok(server)
     }
@@ -313,7 +306,7 @@ impl Server {
                 return Err(self.dead(format!("exit status {status}")));
             }
             let answer = four_letter_word(self.endpoint(), "srvr", ASK_MAX);
-            if answer.is_ok_and(|text| text.contains("Mode: ")) {
+            if answer.is_ok_and(|text| srvr_field(&text, "Mode").is_some()) {
                 return Ok(());
             }
             if Instant::now() > deadline {

@@ -1,6 +1,6 @@
 //! One of the two compared servers: its address, and its process if this program has started it.
 
-use super::{LaunchError, Server};
+use super::{Implementation, LaunchError, Server};
 use crate::client::Endpoint;
 
 /// A compared server, for the report.
@@ -12,6 +12,18 @@ pub struct SideInfo {
     pub version: String,
     /// The address, or the way in which it was started.
     pub how: String,
+}
+
+impl SideInfo {
+    /// A server that the comparison starts itself.
+    pub fn started(implementation: &Implementation) -> SideInfo {
+        let version = implementation.version().unwrap_or_default();
+        SideInfo {
+            name: implementation.to_string(),
+            version,
+            how: "started for the comparison".into(),
+        }
+    }
 }
 
 /// A compared server.
@@ -56,14 +68,10 @@ impl Side {
     /// Restarts the server with an empty data directory. Returns false if this program has not
     /// started it.
     pub fn renew(&mut self) -> Result<bool, LaunchError> {
-        match self.server() {
-            None => Ok(false),
-            Some(server) => {
-                server.kill();
-                server.clear_data()?;
-                server.restart()?;
-                Ok(true)
-            }
-        }
+        let Some(server) = self.server() else { return Ok(false) };
+        server.kill();
+        server.clear_data()?;
+        server.restart()?;
+        Ok(true)
     }
 }

@@ -11,6 +11,7 @@ use super::protection::Protection;
 use super::side::{Side, SideInfo};
 use super::{Implementation, LaunchError, Server, Setup, release_of};
 use crate::client::four_letter_word;
+use crate::status::verdict::srvr_field;
 
 /// A server to compare, with the settings for connecting to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -134,8 +135,7 @@ impl SideSpec {
 pub fn side_info(side: &Side, spec: &SideSpec) -> SideInfo {
     let srvr =
         four_letter_word(side.endpoint(), "srvr", Duration::from_secs(5)).unwrap_or_default();
-    let version =
-        srvr.lines().find_map(|line| line.strip_prefix("Zookeeper version: ")).map(release_of);
+    let version = srvr_field(&srvr, "Zookeeper version").map(release_of);
     let how = match spec.server {
         ServerSpec::At(_) => spec.to_string(),
         _ => "started for the comparison".into(),

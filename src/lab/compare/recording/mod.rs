@@ -280,28 +280,8 @@ impl<R: Read> Checked<R> {
         self.hasher.clone().finalize()
     }
 
-    fn note(&mut self, bytes: &[u8]) {
-        self.hasher.update(bytes);
-        self.count = self.count.saturating_add(bytes.len() as u64);
-    }
-
     fn array<const N: usize>(&mut self) -> io::Result<[u8; N]> {
-        let mut bytes = [0; N];
-        let mut filled = 0;
-        // Not `read_exact`, because the bytes of an incomplete end count as well.
-        while let Some(rest) = bytes.get_mut(filled..).filter(|rest| !rest.is_empty()) {
-            match self.input.read(rest) {
-                Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
-                Ok(count) => {
-                    self.count = self.count.saturating_add(count as u64);
-                    filled += count;
-                }
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(error),
-            }
-        }
-        self.hasher.update(&bytes);
-        Ok(bytes)
+        self.bytes(N as u64)?.try_into().map_err(|_| io::ErrorKind::UnexpectedEof.into())
     }
 
     /// `None` for more than nine bytes.
@@ -321,7 +301,9 @@ impl<R: Read> Checked<R> {
     fn bytes(&mut self, length: u64) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::new();
         self.input.by_ref().take(length).read_to_end(&mut bytes)?;
-        self.note(&bytes);
+        // The bytes of an incomplete end count as well.
+        self.hasher.update(&bytes);
+        self.count = self.count.saturating_add(bytes.len() as u64);
         if (bytes.len() as u64) < length {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }

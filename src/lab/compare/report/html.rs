@@ -67,11 +67,10 @@ fn head(report: &Report) -> String {
 }
 
 fn totals(report: &Report) -> String {
-    let same: u64 = report.rows.iter().map(|row| row.same).sum();
     let seconds = report.took_ms as f64 / 1000.0;
     let cards = [
         (grouped(report.operations()), "operations compared"),
-        (grouped(same), "the same"),
+        (grouped(report.same()), "the same"),
         (grouped(report.on_purpose()), "different on purpose"),
         (grouped(report.unexplained()), "different, unexplained"),
         (format!("{seconds:.1} s"), "it took"),
@@ -106,13 +105,13 @@ fn rows(report: &Report) -> String {
         }
         out.push_str(&one_row(row));
     }
-    let same: u64 = report.rows.iter().map(|row| row.same).sum();
+
     out.push_str(&format!(
         "<tr class=\"total\"><td>All</td><td class=\"n\">{}</td><td class=\"n\">{}</td>\
          <td class=\"n\">{}</td><td class=\"n\">{}</td><td class=\"n\">{}</td></tr>\n\
          </tbody></table></div>\n",
         grouped(report.operations()),
-        grouped(same),
+        grouped(report.same()),
         grouped(report.on_purpose()),
         grouped(report.unexplained()),
         duration(report.rows.iter().map(|row| row.took_ms).sum()),

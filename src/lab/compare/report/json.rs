@@ -9,22 +9,52 @@ use crate::compare::launch::side::SideInfo;
 /// The version of the layout, for other readers.
 const VERSION: u64 = 1;
 
+/// Reads a field of an object. It is empty if it is missing or has another type.
+macro_rules! field {
+    ($object:ident, $name:ident) => {{
+        let value = $object.get(stringify!($name)).cloned();
+        value.and_then(|value| serde_json::from_value(value).ok()).unwrap_or_default()
+    }};
+}
+
+/// Converts the parts of a report in both directions, by the names of their fields.
+macro_rules! convert {
+    ($($part:ident { $($name:ident),* })*) => {$(
+        impl $part {
+            fn to_json(&self) -> Value {
+                json!({ $(stringify!($name): self.$name),* })
+            }
+
+            fn from_json(value: &Value) -> $part {
+                $part { $($name: field!(value, $name)),* }
+            }
+        }
+    )*};
+}
+
+convert! {
+    SideInfo { name, version, how }
+    Row { kind, name, about, operations, same, different, deliberate, skipped, took_ms }
+    Difference { kind, name, operation, left, right, deliberate, sequence, replay }
+    Deliberate { id, reason, reference, scenario, seen }
+}
+
 impl Report {
     /// The whole report, with its totals.
     pub fn to_json(&self) -> Value {
         json!({
             "version": VERSION,
-            "left": side_to_json(&self.left),
-            "right": side_to_json(&self.right),
+            "left": self.left.to_json(),
+            "right": self.right.to_json(),
             "started": self.started,
             "took_ms": self.took_ms,
             "operations": self.operations(),
             "unexplained": self.unexplained(),
             "on_purpose": self.on_purpose(),
             "equal": self.is_equal(),
-            "rows": self.rows.iter().map(row_to_json).collect::<Vec<_>>(),
-            "differences": self.differences.iter().map(difference_to_json).collect::<Vec<_>>(),
-            "deliberate": self.deliberate.iter().map(deliberate_to_json).collect::<Vec<_>>(),
+            "rows": self.rows.iter().map(Row::to_json).collect::<Vec<_>>(),
+            "differences": self.differences.iter().map(Difference::to_json).collect::<Vec<_>>(),
+            "deliberate": self.deliberate.iter().map(Deliberate::to_json).collect::<Vec<_>>(),
         })
     }
 
@@ -35,103 +65,20 @@ impl Report {
             return Err("there are no \"rows\": this is not a report of zabkeeper compare".into());
         }
         Ok(Report {
-            left: side_from_json(fields.get("left")),
-            right: side_from_json(fields.get("right")),
-            started: text(fields, "started"),
-            took_ms: number(fields, "took_ms"),
-            rows: list(fields, "rows", row_from_json),
-            differences: list(fields, "differences", difference_from_json),
-            deliberate: list(fields, "deliberate", deliberate_from_json),
+            left: SideInfo::from_json(value.get("left").unwrap_or(&Value::Null)),
+            right: SideInfo::from_json(value.get("right").unwrap_or(&Value::Null)),
+            started: field!(value, started),
+            took_ms: field!(value, took_ms),
+            rows: list(fields, "rows", Row::from_json),
+            differences: list(fields, "differences", Difference::from_json),
+            deliberate: list(fields, "deliberate", Deliberate::from_json),
         })
     }
 }
 
-fn side_to_json(side: &SideInfo) -> Value {
-    json!({"name": side.name, "version": side.version, "how": side.how})
-}
-
-fn side_from_json(value: Option<&Value>) -> SideInfo {
-    let Some(fields) = value.and_then(Value::as_object) else { return SideInfo::default() };
-    SideInfo {
-        name: text(fields, "name"),
-        version: text(fields, "version"),
-        how: text(fields, "how"),
-    }
-}
-
-fn row_to_json(row: &Row) -> Value {
-    json!({
-        "kind": row.kind, "name": row.name, "about": row.about, "operations": row.operations,
-        "same": row.same, "different": row.different, "deliberate": row.deliberate,
-        "skipped": row.skipped, "took_ms": row.took_ms,
-    })
-}
-
-fn row_from_json(fields: &Map<String, Value>) -> Row {
-    Row {
-        kind: text(fields, "kind"),
-        name: text(fields, "name"),
-        about: text(fields, "about"),
-        operations: number(fields, "operations"),
-        same: number(fields, "same"),
-        different: number(fields, "different"),
-        deliberate: number(fields, "deliberate"),
-        skipped: text(fields, "skipped"),
-        took_ms: number(fields, "took_ms"),
-    }
-}
-
-fn difference_to_json(difference: &Difference) -> Value {
-    json!({
-        "kind": difference.kind, "name": difference.name, "operation": difference.operation,
-        "left": difference.left, "right": difference.right, "deliberate": difference.deliberate,
-        "sequence": difference.sequence, "replay": difference.replay,
-    })
-}
-
-fn difference_from_json(fields: &Map<String, Value>) -> Difference {
-    let sequence = fields.get("sequence").and_then(Value::as_array);
-    let steps = sequence.into_iter().flatten().filter_map(Value::as_str);
-    Difference {
-        kind: text(fields, "kind"),
-        name: text(fields, "name"),
-        operation: text(fields, "operation"),
-        left: text(fields, "left"),
-        right: text(fields, "right"),
-        deliberate: text(fields, "deliberate"),
-        sequence: steps.map(str::to_owned).collect(),
-        replay: text(fields, "replay"),
-    }
-}
-
-fn deliberate_to_json(entry: &Deliberate) -> Value {
-    json!({
-        "id": entry.id, "reason": entry.reason, "reference": entry.reference,
-        "scenario": entry.scenario, "seen": entry.seen,
-    })
-}
-
-fn deliberate_from_json(fields: &Map<String, Value>) -> Deliberate {
-    Deliberate {
-        id: text(fields, "id"),
-        reason: text(fields, "reason"),
-        reference: text(fields, "reference"),
-        scenario: text(fields, "scenario"),
-        seen: number(fields, "seen"),
-    }
-}
-
-fn text(fields: &Map<String, Value>, name: &str) -> String {
-    fields.get(name).and_then(Value::as_str).unwrap_or_default().to_owned()
-}
-
-fn number(fields: &Map<String, Value>, name: &str) -> u64 {
-    fields.get(name).and_then(Value::as_u64).unwrap_or_default()
-}
-
-fn list<T>(fields: &Map<String, Value>, name: &str, read: fn(&Map<String, Value>) -> T) -> Vec<T> {
+fn list<T>(fields: &Map<String, Value>, name: &str, read: fn(&Value) -> T) -> Vec<T> {
     let items = fields.get(name).and_then(Value::as_array);
-    items.into_iter().flatten().filter_map(Value::as_object).map(read).collect()
+    items.into_iter().flatten().filter(|item| item.is_object()).map(read).collect()
 }
 
 #[cfg(test)]

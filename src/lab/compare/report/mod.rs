@@ -14,10 +14,12 @@ mod table;
 pub use html::page;
 pub use table::table;
 
+use crate::common::time;
 use crate::compare::data_dirs::{CASES, Refusal};
 use crate::compare::launch::side::SideInfo;
 use crate::compare::operators;
 use crate::compare::verdict::deliberate::{self, TABLE};
+use crate::compare::verdict::difference;
 
 /// A row of the report.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -63,6 +65,21 @@ pub struct Difference {
     pub replay: String,
 }
 
+impl Difference {
+    /// A difference between the answers to a script, in the row `name` of this kind.
+    pub fn of(kind: &str, name: &str, found: &difference::Difference) -> Difference {
+        Difference {
+            kind: kind.to_owned(),
+            name: name.to_owned(),
+            operation: found.request.clone(),
+            left: found.left.join("\n"),
+            right: found.right.join("\n"),
+            deliberate: found.deliberate.map_or("", |entry| entry.id).to_owned(),
+            ..Difference::default()
+        }
+    }
+}
+
 /// An entry in the list of deliberate differences, with the number of its occurrences.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Deliberate {
@@ -98,6 +115,11 @@ pub struct Report {
 }
 
 impl Report {
+    /// The empty report of a comparison that begins now.
+    pub fn begin(left: SideInfo, right: SideInfo) -> Report {
+        Report { left, right, started: time::iso8601(time::wall_ms()), ..Report::default() }
+    }
+
     /// The number of compared operations.
     pub fn operations(&self) -> u64 {
         self.rows.iter().map(|row| row.operations).sum()
@@ -106,6 +128,11 @@ impl Report {
     /// The number of unexplained differences. Sums up the rows, because the list may be shortened.
     pub fn unexplained(&self) -> u64 {
         self.rows.iter().map(|row| row.different).sum()
+    }
+
+    /// The number of equal answers.
+    fn same(&self) -> u64 {
+        self.rows.iter().map(|row| row.same).sum()
     }
 
     /// The number of deliberate differences.

@@ -11,13 +11,7 @@ pub fn table(report: &Report) -> String {
     for row in &report.rows {
         if row.kind != kind {
             kind = &row.kind;
-            lines.push([
-                kind.to_owned(),
-                String::new(),
-                String::new(),
-                String::new(),
-                String::new(),
-            ]);
+            lines.push([kind, "", "", "", ""].map(str::to_owned));
         }
         let name = format!("  {}", row.name);
         if row.skipped.is_empty() {
@@ -25,18 +19,12 @@ pub fn table(report: &Report) -> String {
             let [operations, same, deliberate, different] = counts.map(grouped);
             lines.push([name, operations, same, deliberate, different]);
         } else {
-            let skipped = format!("left out: {}", row.skipped);
-            lines.push([
-                format!("{name}  ({skipped})"),
-                "-".into(),
-                "-".into(),
-                "-".into(),
-                "-".into(),
-            ]);
+            let name = format!("{name}  (left out: {})", row.skipped);
+            lines.push([&name, "-", "-", "-", "-"].map(str::to_owned));
         }
     }
-    let same = report.rows.iter().map(|row| row.same).sum();
-    let sums = [report.operations(), same, report.on_purpose(), report.unexplained()];
+
+    let sums = [report.operations(), report.same(), report.on_purpose(), report.unexplained()];
     let [operations, same, deliberate, different] = sums.map(grouped);
     lines.push(["all".into(), operations, same, deliberate, different]);
 

@@ -2,8 +2,8 @@
 
 use std::fmt::{self, Display, Formatter, Write};
 
-use super::value::hex_text;
 use super::{Action, Call, Hello, Passwd, Script, ScriptZxid, Step, TIMEOUT_MS};
+use crate::common::text::to_hex;
 
 impl Display for Script {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
@@ -33,7 +33,7 @@ impl Display for Action {
             Action::Send(call) => call.fmt(f),
             Action::Raw(bytes) => match printable(bytes) {
                 Some(text) if !text.is_empty() => write!(f, "raw {text:?}"),
-                _ => write!(f, "raw hex:{}", hex_text(bytes)),
+                _ => write!(f, "raw hex:{}", to_hex(bytes)),
             },
             Action::Receive => f.write_str("receive"),
             Action::Ends => f.write_str("ends"),
@@ -65,7 +65,7 @@ impl Hello {
             Passwd::Wrong => text.push_str(" passwd=wrong"),
             Passwd::Bytes(None) => text.push_str(" passwd=null"),
             Passwd::Bytes(Some(bytes)) => {
-                let _ = write!(text, " passwd=hex:{}", hex_text(bytes));
+                let _ = write!(text, " passwd=hex:{}", to_hex(bytes));
             }
         }
         match self.read_only {
@@ -74,7 +74,7 @@ impl Hello {
             Some(false) => {}
         }
         if !self.more.is_empty() {
-            let _ = write!(text, " more={}", hex_text(&self.more));
+            let _ = write!(text, " more={}", to_hex(&self.more));
         }
         text
     }

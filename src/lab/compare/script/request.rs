@@ -5,9 +5,10 @@ use std::fmt::{self, Display, Formatter, Write};
 
 use super::ScriptZxid;
 use super::lexer::{SyntaxError, Tokens};
-use super::value::{Value, hex_text};
+use super::value::Value;
 use crate::jute::{Buffer, Input, Jute, JuteError, OutputExt};
 // The table of the operations names the records.
+use crate::common::text::to_hex;
 use crate::proto::messages::*;
 use crate::proto::multi::{MultiOp, MultiOperationRecord};
 use crate::proto::{OpCode, operations};
@@ -65,7 +66,7 @@ macro_rules! request {
                     Request::Auth { scheme, auth } => {
                         (scheme.clone(), auth.clone()).print(&mut text);
                     }
-                    Request::Any { op, body } => text = format!(" {op} hex:{}", hex_text(body)),
+                    Request::Any { op, body } => text = format!(" {op} hex:{}", to_hex(body)),
                 }
                 text
             }

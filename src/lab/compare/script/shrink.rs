@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::{Action, Call, Request, Script, SetWatchesAt, Step};
 use crate::proto::Acl;
-use crate::proto::messages::CreateRequest;
+use crate::proto::messages::{CreateRequest, DeleteRequest, SetDataRequest};
 use crate::proto::multi::MultiOperationRecord;
 
 /// Returns the shortest script found for which `fails` is true. Calls `fails` up to `budget` times.
@@ -110,19 +110,13 @@ fn simpler(request: &Request) -> Vec<Request> {
         Request::Create2(r) => creates(r, Request::Create2),
         Request::CreateContainer(r) => creates(r, Request::CreateContainer),
         Request::SetData(r) if r.data.as_ref().is_none_or(|data| !data.is_empty()) => {
-            let mut plain = r.clone();
-            plain.data = Some(Arc::from([]));
-            vec![Request::SetData(plain)]
+            vec![Request::SetData(SetDataRequest { data: Some(Arc::from([])), ..r.clone() })]
         }
         Request::SetData(r) if r.version != -1 => {
-            let mut plain = r.clone();
-            plain.version = -1;
-            vec![Request::SetData(plain)]
+            vec![Request::SetData(SetDataRequest { version: -1, ..r.clone() })]
         }
         Request::Delete(r) if r.version != -1 => {
-            let mut plain = r.clone();
-            plain.version = -1;
-            vec![Request::Delete(plain)]
+            vec![Request::Delete(DeleteRequest { version: -1, ..r.clone() })]
         }
         Request::Multi(multi) => shorter_multis(multi).into_iter().map(Request::Multi).collect(),
         Request::MultiRead(multi) => {

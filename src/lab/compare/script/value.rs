@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::ScriptZxid;
 use super::lexer::{SyntaxError, Token, Tokens, number};
+use crate::common::text::to_hex;
 use crate::jute::{Buffer, Record};
 use crate::proto::{Acl, Zxid, messages};
 
@@ -133,7 +134,7 @@ pub fn data_text(buffer: &Buffer) -> String {
         }
         Some(bytes) => match std::str::from_utf8(bytes) {
             Ok(text) => format!("{text:?}"),
-            Err(_) => format!("hex:{}", hex_text(bytes)),
+            Err(_) => format!("hex:{}", to_hex(bytes)),
         },
     }
 }
@@ -157,15 +158,6 @@ pub(super) fn data(token: &str) -> Result<Buffer, SyntaxError> {
     Err(SyntaxError(format!("no data: {token}")))
 }
 
-/// Two digits per byte.
-pub(super) fn hex_text(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len() * 2);
-    for byte in bytes {
-        let _ = write!(text, "{byte:02x}");
-    }
-    text
-}
-
 pub(super) fn hex(digits: &str) -> Result<Vec<u8>, SyntaxError> {
     let bad = || SyntaxError(format!("no hexadecimal digits: {digits}"));
     let nibbles: Vec<u8> = digits
@@ -182,18 +174,10 @@ pub(super) fn hex(digits: &str) -> Result<Vec<u8>, SyntaxError> {
 
 /// `(31 world:anyone, 1 ip:::1)`. Ids with blanks or marks are quoted.
 pub fn acl_text(list: &[Acl]) -> String {
-    let entries: Vec<String> = list
-        .iter()
-        .map(|acl| {
-            format!(
-                "{} {}:{}",
-                acl.perms,
-                quoted_if_needed(&acl.id.scheme),
-                quoted_if_needed(&acl.id.id)
-            )
-        })
-        .collect();
-    format!("({})", entries.join(", "))
+    let entry = |Acl { perms, id }: &Acl| {
+        format!("{perms} {}:{}", quoted_if_needed(&id.scheme), quoted_if_needed(&id.id))
+    };
+    format!("({})", Vec::from_iter(list.iter().map(entry)).join(", "))
 }
 
 fn quoted_if_needed(text: &str) -> String {

@@ -169,14 +169,8 @@ impl SequenceGenerator {
         let end = if self.rng.is_one_in(2) { Action::Cut } else { Action::Reset };
         self.act(who, end);
         self.reconnect(who);
-        let since = ScriptZxid::Relative(self.zxid_offset());
-        let mut lists = [const { Vec::new() }; 5];
-        for list in &mut lists {
-            for _ in 0..self.rng.below(4) {
-                list.push(self.model.path(&mut self.rng));
-            }
-        }
-        self.send(who, Request::SetWatches2(SetWatchesAt { since, lists }));
+        let watches = self.watches(4);
+        self.send(who, Request::SetWatches2(watches));
     }
 
     /// Another connection asks for the session with a wrong password, which does not harm the
@@ -231,9 +225,14 @@ impl SequenceGenerator {
         self.act(who, Action::Send(Call { is_joined: true, ..Call::new(request) }));
     }
 
-    /// A zxid from the past, sometimes from the future.
-    fn zxid_offset(&mut self) -> i64 {
-        self.rng.below(self.zxids + 3) as i64
+    /// Watches to set again, fewer than `limit` of each kind. Their zxid is from the past,
+    /// sometimes from the future.
+    fn watches(&mut self, limit: usize) -> SetWatchesAt<5> {
+        let since = ScriptZxid::Relative(self.rng.below(self.zxids + 3) as i64);
+        let lists = std::array::from_fn(|_| {
+            (0..self.rng.below(limit)).map(|_| self.model.path(&mut self.rng)).collect()
+        });
+        SetWatchesAt { since, lists }
     }
 
     fn flags(&mut self) -> i32 {
@@ -350,13 +349,7 @@ impl SequenceGenerator {
                 Request::CheckWatches(CheckWatchesRequest { path, watcher_type })
             }
             87 | 88 => {
-                let since = ScriptZxid::Relative(self.zxid_offset());
-                let mut lists = [const { Vec::new() }; 5];
-                for list in &mut lists {
-                    for _ in 0..self.rng.below(3) {
-                        list.push(self.model.path(&mut self.rng));
-                    }
-                }
+                let SetWatchesAt { since, lists } = self.watches(3);
                 if self.rng.is_one_in(3) {
                     let [a, b, c, ..] = lists;
                     Request::SetWatches(SetWatchesAt { since, lists: [a, b, c] })

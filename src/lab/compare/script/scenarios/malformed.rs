@@ -90,6 +90,10 @@ impl MalformedScriptBuilder {
         self.script.steps.push(Step::new(who, action));
     }
 
+    fn send(&mut self, who: &str, request: Request) {
+        self.script.steps.push(Step::send(who, request));
+    }
+
     fn begin(&mut self) -> String {
         if self.count == 0 {
             self.step("witness", Action::Open(Hello::new(20_000)));
@@ -107,7 +111,7 @@ impl MalformedScriptBuilder {
         }
         self.step(&who, Action::Receive);
         self.step(&who, Action::Cut);
-        self.script.steps.push(Step::send("witness", Request::Ping));
+        self.send("witness", Request::Ping);
     }
 
     /// Sends bytes on a connection with a session.
@@ -120,12 +124,16 @@ impl MalformedScriptBuilder {
         self.step(&who, Action::Open(Hello::new(5000)));
         self.step(&who, Action::Raw(bytes.to_vec()));
         self.step(&who, Action::Receive);
-        // Check whether the connection and the session still exist.
-        self.script.steps.push(check(&who));
-        self.script.steps.push(Step::send("witness", Request::Ping));
-        self.step(&who, Action::Take { from: who.clone(), hello: Hello::new(5000) });
-        self.script.steps.push(Step::send(&who, Request::CloseSession));
-        self.step(&who, Action::Ends);
+        self.check_survival(&who, check);
+    }
+
+    /// Shows whether the connection and the session still exist, and closes them.
+    fn check_survival(&mut self, who: &str, check: fn(&str) -> Step) {
+        self.script.steps.push(check(who));
+        self.send("witness", Request::Ping);
+        self.step(who, Action::Take { from: who.to_owned(), hello: Hello::new(5000) });
+        self.send(who, Request::CloseSession);
+        self.step(who, Action::Ends);
     }
 
     /// Sends a request on a connection with a session, and shows whether both survive.
@@ -142,12 +150,8 @@ impl MalformedScriptBuilder {
     fn request_and(&mut self, op: i32, body: Vec<u8>, then: fn(&str) -> Step) {
         let who = self.begin();
         self.step(&who, Action::Open(Hello::new(5000)));
-        self.script.steps.push(Step::send(&who, Request::Any { op, body }));
-        self.script.steps.push(then(&who));
-        self.script.steps.push(Step::send("witness", Request::Ping));
-        self.step(&who, Action::Take { from: who.clone(), hello: Hello::new(5000) });
-        self.script.steps.push(Step::send(&who, Request::CloseSession));
-        self.step(&who, Action::Ends);
+        self.send(&who, Request::Any { op, body });
+        self.check_survival(&who, then);
     }
 }
 
@@ -200,7 +204,7 @@ fn long_multi_read() -> Scenario {
     let get = MultiOp::GetData(GetDataRequest { path: "/t/missing".into(), watch: false });
     for count in [1000, 1001] {
         let ops = vec![get.clone(); count];
-        s.script.steps.push(Step::send(&who, Request::MultiRead(MultiOperationRecord { ops })));
+        s.send(&who, Request::MultiRead(MultiOperationRecord { ops }));
     }
     scenario("long_multi_read", s.script)
 }
@@ -343,14 +347,14 @@ fn characters_beyond_the_bmp() -> Scenario {
     let who = s.begin();
     s.step(&who, Action::Open(Hello::new(5000)));
     let path = Some("/t/\u{1f600}".to_owned());
-    s.script.steps.push(Step::send(&who, Request::Sync(SyncRequest { path })));
+    s.send(&who, Request::Sync(SyncRequest { path }));
     let acl = vec![Acl::new(31, "digest", "\u{1f600}:x"), Acl::new(31, "world", "anyone")];
     let create = CreateRequest { path: "/t/n".into(), data: None, acl, flags: 0 };
-    s.script.steps.push(Step::send(&who, Request::Create(create)));
+    s.send(&who, Request::Create(create));
     let get = GetAclRequest { path: "/t/n".into() };
-    s.script.steps.push(Step::send(&who, Request::GetAcl(get)));
+    s.send(&who, Request::GetAcl(get));
     let delete = DeleteRequest { path: "/t/n".into(), version: -1 };
-    s.script.steps.push(Step::send(&who, Request::Delete(delete)));
+    s.send(&who, Request::Delete(delete));
     scenario("characters_beyond_the_bmp", s.script)
 }
 
@@ -379,7 +383,7 @@ fn create_session_by_a_client() -> Scenario {
     let who = "c1".to_owned();
     s.step(&who, Action::Open(Hello::new(5000)));
     let op = OpCode::CreateSession.as_i32();
-    s.script.steps.push(Step::send(&who, Request::Any { op, body: vec![0, 0, 0x10, 0] }));
+    s.send(&who, Request::Any { op, body: vec![0, 0, 0x10, 0] });
     s.step(&who, Action::Ends);
     scenario("create_session_by_a_client", s.script)
 }
