@@ -7,17 +7,17 @@
 
 use std::time::Duration;
 
+use super::ToolError;
 use super::host_and_port::client_address;
 use super::java_flags::{NO_FILE, client_properties, install_network};
 use super::output::Output;
-use super::{ToolError, help};
 use crate::client::{Endpoint, Security, four_letter_word};
 use crate::common::config::TlsSettings;
 use crate::common::net::net_utils::HostPort;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number;
 
-const HELP: &str = "\
+pub(super) const HELP: &str = "\
 Usage: zabkeeper four-letter-word HOST[:PORT] WORD [true]
        zabkeeper four-letter-word HOST PORT WORD [true]
 
@@ -41,9 +41,6 @@ const STATUS_FLAGS: [&str; 3] = ["CLIENT_JVMFLAGS", "SERVER_JVMFLAGS", "JVMFLAGS
 
 /// Runs the tool.
 pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
-    if help::print_if_asked(args, HELP, out) {
-        return Ok(ExitCode::ExecutionFinished);
-    }
     let (HostPort { host, port }, word, secure) = read_args(args, out)?;
     let is_secure = secure.is_some_and(|secure| java_number::parse_boolean(secure));
     if let Some(secure) = secure.filter(|text| !is_secure && !text.eq_ignore_ascii_case("false")) {

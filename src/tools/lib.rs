@@ -14,7 +14,7 @@ mod connect_failure;
 mod default_parser;
 mod error;
 mod four_letter_word_main;
-mod help;
+
 mod host_and_port;
 mod java_flags;
 pub mod leader;
@@ -47,26 +47,37 @@ use crate::common::os::exit_code::ExitCode;
 /// The function of a tool. An error that it returns is printed to standard error.
 type Run = fn(&[String], &mut Output) -> Result<ExitCode, ToolError>;
 
-/// The subcommands: Java's class names, in kebab case.
-const TOOLS: [(&str, Run); 9] = [
-    ("txn-log-toolkit", txn_log_toolkit::run),
-    ("snapshot-formatter", snapshot_formatter::run),
-    ("snapshot-comparer", snapshot_comparer::run),
-    ("snapshot-recursive-summary", snapshot_recursive_summary::run),
-    ("purge-txn-log", purge_txn_log::run),
-    ("four-letter-word", four_letter_word_main::run),
-    ("reconfig", reconfig::run),
-    ("backup", backup::backup),
-    ("restore", backup::restore),
+/// The subcommands: Java's class names, in kebab case. Each has the text for `--help` and `-h`,
+/// unless its own parser knows these options.
+const TOOLS: [(&str, Option<&str>, Run); 9] = [
+    ("txn-log-toolkit", None, txn_log_toolkit::run),
+    ("snapshot-formatter", Some(snapshot_formatter::HELP), snapshot_formatter::run),
+    ("snapshot-comparer", Some(snapshot_comparer::HELP), snapshot_comparer::run),
+    (
+        "snapshot-recursive-summary",
+        Some(snapshot_recursive_summary::HELP),
+        snapshot_recursive_summary::run,
+    ),
+    ("purge-txn-log", Some(purge_txn_log::HELP), purge_txn_log::run),
+    ("four-letter-word", Some(four_letter_word_main::HELP), four_letter_word_main::run),
+    ("reconfig", Some(reconfig::USAGE), reconfig::run),
+    ("backup", None, backup::backup),
+    ("restore", None, backup::restore),
 ];
 
 /// Runs the tool with this name; `None` if there is none. Hides the log lines of shared parts,
 /// which are meant for a server's log.
 pub fn run(name: &str, args: impl Iterator<Item = OsString>) -> Option<std::process::ExitCode> {
-    let (_, run) = TOOLS.iter().find(|(tool, _)| *tool == name)?;
+    let (_, help, run) = TOOLS.iter().find(|(tool, ..)| *tool == name)?;
     let args: Vec<String> = args.map(|arg| arg.to_string_lossy().into_owned()).collect();
     let result = Output::stdout().map_err(ToolError::from).and_then(|mut out| {
-        let result = run(&args, &mut out);
+        let result = match help.filter(|_| args.iter().any(|arg| arg == "--help" || arg == "-h")) {
+            Some(help) => {
+                out.print(format_args!("{help}"));
+                Ok(ExitCode::ExecutionFinished)
+            }
+            None => run(&args, &mut out),
+        };
         // Keep the order of events: first the printed text, then the error.
         let printed = out.finish();
         let code = result?;

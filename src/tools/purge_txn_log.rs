@@ -8,8 +8,8 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
+use super::ToolError;
 use super::output::Output;
-use super::{ToolError, help};
 use crate::common::millis::WallMs;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number;
@@ -20,7 +20,7 @@ use crate::persistence::{
     FileTxnSnapLog, RETAIN_COUNT_MIN, SnapLogOptions, VERSION_DIR, purge_with,
 };
 
-const HELP: &str = "\
+pub(super) const HELP: &str = "\
 Usage: zabkeeper purge-txn-log DATALOGDIR [DATADIR] -n COUNT
        zkCleanup.sh [--config DIR] -n COUNT
 
@@ -45,9 +45,6 @@ PurgeTxnLog dataLogDir [snapDir] -n count
 
 /// Runs the tool.
 pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
-    if help::print_if_asked(args, HELP, out) {
-        return Ok(ExitCode::ExecutionFinished);
-    }
     match parse(args) {
         Ok(purge) => purge.run(out),
         Err(message) => {

@@ -12,7 +12,7 @@ use super::default_parser::{self, CliOption, CommandLine};
 use super::java_flags::{NO_FILE, client_properties};
 use super::output::Output;
 use super::reconfig_options::{self, OptionError};
-use super::{ToolError, connect_failure, help};
+use super::{ToolError, connect_failure};
 use crate::client::{ClientError, Security, ZooKeeper};
 use crate::common::config::TlsSettings;
 use crate::common::config::jvm_flags::CLIENT_VARIABLES;
@@ -23,7 +23,7 @@ use crate::proto::Code;
 use crate::proto::messages::ReconfigRequest;
 use crate::tree::quotas::CONFIG_NODE;
 
-const USAGE: &str = "\
+pub(super) const USAGE: &str = "\
 Usage: zabkeeper reconfig HOST:PORT[,HOST:PORT]... [OPTION]...
 
 Prints the members of the ensemble, or changes them:
@@ -66,9 +66,6 @@ const OPTIONS: [CliOption; 7] = [
 
 /// Runs the tool.
 pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
-    if help::print_if_asked(args, USAGE, out) {
-        return Ok(ExitCode::ExecutionFinished);
-    }
     let line = default_parser::parse(&OPTIONS, args).map_err(|why| wrong(&why))?;
     let [servers] = line.args.as_slice() else { return Err(wrong("Which server?")) };
     if let Some(warning) = reconfig_options::repeated(&line) {

@@ -6,16 +6,16 @@ use std::io::BufRead;
 use std::path::Path;
 use std::time::Instant;
 
+use super::ToolError;
 use super::default_parser::{self, CliOption};
 use super::output::Output;
 use super::scanner::Scanner;
 use super::snapshot_file::{SnapshotFile, Step, walk};
-use super::{ToolError, help};
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number;
 use crate::tree::DataTree;
 
-const HELP: &str = "\
+pub(super) const HELP: &str = "\
 Usage: zabkeeper snapshot-comparer -l SNAPSHOT -r SNAPSHOT -b BYTES -n NODES [-d] [-i]
        zkSnapshotComparer.sh -l SNAPSHOT -r SNAPSHOT -b BYTES -n NODES [-d] [-i]
 
@@ -65,9 +65,6 @@ const OPTIONS: [CliOption; 6] = [
 
 /// Runs the tool.
 pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
-    if help::print_if_asked(args, HELP, out) {
-        return Ok(ExitCode::ExecutionFinished);
-    }
     let line = match default_parser::parse(&OPTIONS, args) {
         Ok(line) => line,
         Err(message) => {

@@ -7,9 +7,9 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+use super::ToolError;
 use super::output::Output;
 use super::snapshot_file::{SnapshotFile, Step, walk};
-use super::{ToolError, help};
 use crate::common::millis::WallMs;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::time;
@@ -17,7 +17,7 @@ use crate::persistence::file_names::{SNAPSHOT_FILE_PREFIX, zxid_from_name};
 use crate::proto::Zxid;
 use crate::tree::{DataTree, NodeRef};
 
-const HELP: &str = "\
+pub(super) const HELP: &str = "\
 Usage: zabkeeper snapshot-formatter [-d | -json] SNAPSHOT
        zkSnapShotToolkit.sh [-d | -json] SNAPSHOT
 
@@ -43,9 +43,6 @@ const FIRST_INODE: u64 = 1001;
 
 /// Runs the tool.
 pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
-    if help::print_if_asked(args, HELP, out) {
-        return Ok(ExitCode::ExecutionFinished);
-    }
     let invalid = |message: &str| ToolError::new(ExitCode::InvalidInvocation, message);
     let is_option = |arg: &&String| *arg == "-d" || *arg == "-json";
     let options: Vec<&String> = args.iter().take_while(is_option).collect();

@@ -3,14 +3,14 @@
 
 use std::path::Path;
 
+use super::ToolError;
 use super::output::Output;
 use super::snapshot_file::{SnapshotFile, Step, walk};
-use super::{ToolError, help};
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number;
 use crate::tree::DataTree;
 
-const HELP: &str = "\
+pub(super) const HELP: &str = "\
 Usage: zabkeeper snapshot-recursive-summary SNAPSHOT NODE DEPTH
        zkSnapshotRecursiveSummaryToolkit.sh SNAPSHOT NODE DEPTH
 
@@ -41,9 +41,6 @@ level of details displayed, NOT the calculation.";
 
 /// Runs the tool.
 pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
-    if help::print_if_asked(args, HELP, out) {
-        return Ok(ExitCode::ExecutionFinished);
-    }
     let usage = || ToolError::new(ExitCode::InvalidInvocation, USAGE);
     let [file, start, depth_max] = args else { return Err(usage()) };
     let depth_max = java_number::parse_int(depth_max).ok_or_else(usage)?;

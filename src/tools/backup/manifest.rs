@@ -18,6 +18,7 @@ use std::fmt::{Display, Write as _};
 
 use sha2::{Digest, Sha256};
 
+use crate::common::text::to_hex;
 use crate::persistence::file_names::{
     LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, make_log_name, zxid_from_name,
 };
@@ -160,11 +161,12 @@ impl Manifest {
         }
         for Snapshot { name, bytes, sha, until, usable_ms, .. } in &self.snapshots {
             let (until, usable) = (or_dash(*until), or_dash(*usable_ms));
-            let _ = writeln!(text, "snapshot {name} {bytes} {} {until} {usable}", hex(sha));
+            let _ = writeln!(text, "snapshot {name} {bytes} {} {until} {usable}", to_hex(sha));
         }
         for segment in &self.segments {
             let Segment { last, bytes, sha, time_ms, .. } = segment;
-            let _ = writeln!(text, "log {} {bytes} {} {last} {time_ms}", segment.name(), hex(sha));
+            let _ =
+                writeln!(text, "log {} {bytes} {} {last} {time_ms}", segment.name(), to_hex(sha));
         }
         text
     }
@@ -231,7 +233,7 @@ fn unless_dash<T>(text: &str, parse: impl Fn(&str) -> Option<T>) -> Option<Optio
 }
 
 fn digest_of(lines: &str) -> String {
-    hex(&Sha256::digest(lines.as_bytes()).into())
+    to_hex(&Sha256::digest(lines.as_bytes()))
 }
 
 /// A name that leads to no other folder.
@@ -248,10 +250,6 @@ pub(super) fn parse_zxid(text: &str) -> Option<Zxid> {
 /// The first transaction of an epoch.
 pub(super) fn first_of(epoch: Epoch) -> Zxid {
     Zxid::new(epoch, 1)
-}
-
-pub(super) fn hex(sha: &Sha) -> String {
-    sha.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn unhex(text: &str) -> Option<Sha> {

@@ -18,7 +18,7 @@ use super::notices::{Event, Notice};
 use super::watch_manager::{Change, Registration, WatchManager};
 use crate::client::{
     AUTH_XID, ClientError, EVENT_XID, NO_SESSION, PING_XID, RawConnection, Reply, SET_WATCHES_XID,
-    Security, new_session_request, request_frame,
+    Security, request_frame, resume_request,
 };
 use crate::common::net::net_utils::delimited_host;
 use crate::common::net::wire::Wire;
@@ -340,19 +340,11 @@ impl Driver {
             });
             let mut connection = match connected {
                 Ok(connection) => connection,
-                Err(ClientError::SessionExpired) => {
-                    self.set_state(State::Closed);
-                    self.tell("Expired", "None", None, Zxid(-1));
-                    return;
-                }
+                Err(ClientError::SessionExpired) => return self.enter(State::Closed, "Expired"),
                 Err(
                     ClientError::Sasl(_)
                     | ClientError::Code(Code::AuthFailed | Code::SessionClosedRequireSaslAuth),
-                ) => {
-                    self.set_state(State::AuthFailed);
-                    self.tell("AuthFailed", "None", None, Zxid(-1));
-                    return;
-                }
+                ) => return self.enter(State::AuthFailed, "AuthFailed"),
                 Err(_) => {
                     self.refused += 1;
                     if self.refused.is_multiple_of(self.target.servers.len()) && !self.pause() {
@@ -367,30 +359,26 @@ impl Driver {
             match self.serve(&mut connection) {
                 ConnectionEnd::Lost(error) => {
                     self.tell_once(format!("Lost the connection to {server}: {error}"));
-                    self.set_state(State::Connecting);
-                    self.tell("Disconnected", "None", None, Zxid(-1));
+                    self.enter(State::Connecting, "Disconnected");
                     for (_, request) in std::mem::take(&mut connection.pending) {
                         self.fail(request);
                     }
                 }
                 ConnectionEnd::Closed(done) => {
-                    self.set_state(State::Closed);
-                    self.tell("Closed", "None", None, Zxid(-1));
+                    self.enter(State::Closed, "Closed");
                     drop(done);
                     return;
                 }
-                ConnectionEnd::AuthFailed => {
-                    self.set_state(State::AuthFailed);
-                    self.tell("AuthFailed", "None", None, Zxid(-1));
-                    return;
-                }
+                ConnectionEnd::AuthFailed => return self.enter(State::AuthFailed, "AuthFailed"),
                 ConnectionEnd::Left => return,
             }
         }
     }
 
-    fn set_state(&self, state: State) {
+    /// Changes the state, and tells the user with Java's name of the event's state.
+    fn enter(&self, state: State, event: &'static str) {
         self.state.store(state as u8, Ordering::Release);
+        self.tell(event, "None", None, Zxid(-1));
     }
 
     fn tell(&self, state: &'static str, kind: &'static str, path: Option<&str>, zxid: Zxid) {
@@ -428,17 +416,13 @@ impl Driver {
         let server = connect_failure::resolve(host, port)?.with(&self.target.security);
         let mut connection = RawConnection::connect(&server, timeout)?;
         let (session_id, passwd) = self.session;
-        let response = handshake(
-            &mut connection,
-            &ConnectRequest {
-                last_zxid_seen: self.last_zxid,
-                session_id,
-                passwd: Some(passwd[..].into()),
-                read_only: Some(self.target.read_only),
-                ..new_session_request(self.target.timeout_ms)
-            },
-        )
-        .map_err(|error| connect_failure::with_server_state(error, &server))?;
+        let request = ConnectRequest {
+            last_zxid_seen: self.last_zxid,
+            read_only: Some(self.target.read_only),
+            ..resume_request(session_id, &passwd, self.target.timeout_ms)
+        };
+        let response = handshake(&mut connection, &request)
+            .map_err(|error| connect_failure::with_server_state(error, &server))?;
         self.session = (response.session_id, response.passwd);
         let granted = Duration::from_millis(u64::try_from(response.timeout_ms).unwrap_or(0));
         let mut connection = self.read(connection, granted * 2 / 3)?;
@@ -450,10 +434,10 @@ impl Driver {
         for packet in &self.auth {
             connection.send_auth(packet)?;
         }
-        let is_read_only = response.read_only == Some(true);
-        self.set_state(if is_read_only { State::ConnectedReadOnly } else { State::Connected });
-        let state = if is_read_only { "ConnectedReadOnly" } else { "SyncConnected" };
-        self.tell(state, "None", None, Zxid(-1));
+        match response.read_only {
+            Some(true) => self.enter(State::ConnectedReadOnly, "ConnectedReadOnly"),
+            _ => self.enter(State::Connected, "SyncConnected"),
+        }
         if self.target.has_sasl {
             self.tell("SaslAuthenticated", "None", None, Zxid(-1));
         }
@@ -514,8 +498,7 @@ impl Driver {
                 Message::Received(..) => {}
                 Message::Leave => return false,
                 Message::Close(done) => {
-                    self.set_state(State::Closed);
-                    self.tell("Closed", "None", None, Zxid(-1));
+                    self.enter(State::Closed, "Closed");
                     let _ = done.send(()); // It waits only for a while.
                     return false;
                 }
@@ -574,11 +557,10 @@ impl Driver {
                 Message::Received(generation, received) if generation == self.generation => {
                     connection.last_heard = Instant::now();
                     match received.and_then(|reply| self.receive(connection, reply)) {
-                        Ok(()) => Ok(()),
                         Err(ClientError::Code(Code::AuthFailed)) => {
                             return ConnectionEnd::AuthFailed;
                         }
-                        Err(error) => Err(error),
+                        result => result,
                     }
                 }
                 Message::Received(..) => Ok(()),

@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 
 use super::failure::Failure;
 use super::texts;
+use crate::common::text::to_hex;
 use crate::output::Output;
 use crate::proto::Stat;
 
@@ -144,7 +145,7 @@ impl Report {
         let (text, name) = match (encoding, str::from_utf8(data)) {
             (Encoding::Plain, Ok(text)) => (text.to_owned(), "utf-8"),
             (Encoding::Plain | Encoding::Base64, _) => (texts::base64(data), "base64"),
-            (Encoding::Hex, _) => (texts::hex(data), "hex"),
+            (Encoding::Hex, _) => (to_hex(data), "hex"),
         };
         self.field("data", text);
         self.field("encoding", name);

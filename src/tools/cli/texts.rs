@@ -56,14 +56,6 @@ pub(super) fn hex_dump(data: &[u8]) -> String {
     text
 }
 
-/// Two digits for each byte.
-pub(super) fn hex(data: &[u8]) -> String {
-    data.iter().fold(String::new(), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}"); // A string takes everything.
-        text
-    })
-}
-
 /// Base64 with padding.
 pub(super) fn base64(data: &[u8]) -> String {
     general_purpose::STANDARD.encode(data)
