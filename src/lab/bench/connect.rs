@@ -62,7 +62,6 @@ impl ConnectWorker {
         let mut servers = self.servers.iter().cycle();
         let mut slots: Vec<Option<ConnectAttempt>> = Vec::new();
         slots.resize_with(self.slots, || None);
-
         let mut next_check = 0;
         loop {
             cpu.poll(control, outcome);

@@ -66,7 +66,6 @@ fn drive(
     // Spread the pings of all sessions evenly over the interval.
     let step = interval as f64 / sessions.len().max(1) as f64;
     let mut sent = 0u64;
-
     loop {
         cpu.poll(control, outcome);
         let now = control.now();

@@ -53,7 +53,6 @@ struct Driver<'a> {
     sessions: Vec<Session>,
     window: usize,
     outcome: Outcome,
-
     is_open_loop: bool,
     is_draining: bool,
 }
@@ -123,7 +122,6 @@ impl<'a> Driver<'a> {
             sessions,
             window,
             outcome: Outcome::default(),
-
             is_open_loop: worker.rate.is_some(),
             is_draining: false,
         };

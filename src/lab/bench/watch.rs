@@ -55,7 +55,6 @@ struct Driver<'a> {
     rounds: VecDeque<Round>,
     /// The number of finished rounds, and so the number of the first one in `rounds`.
     first_round: u64,
-
     outcome: Outcome,
 }
 
@@ -77,7 +76,6 @@ impl WatchWorker {
             links,
             rounds: VecDeque::new(),
             first_round: 0,
-
             outcome: Outcome::default(),
         };
         let arm = match self.mode {

@@ -230,7 +230,6 @@ mod tests {
             for end in ["\n", "\r\n", "\r"] {
                 let text = format!("{bom}{}", clean.replace('\n', end));
                 let wide = [utf16(&text, u16::to_le_bytes), utf16(&text, u16::to_be_bytes)];
-
                 for bytes in wide.iter().chain([&text.into_bytes()]) {
                     assert_eq!(decode(bytes).as_deref(), Ok(clean), "{bytes:?}");
                     assert_eq!(decode_lenient(bytes).as_deref(), Ok(clean), "{bytes:?}");

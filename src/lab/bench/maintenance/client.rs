@@ -77,7 +77,6 @@ impl Client {
     ) -> io::Result<Client> {
         session.link.stream().set_nonblocking(true)?;
         shared.poller.add(session.link.stream(), index, true)?;
-
         let mut client = Client {
             index,
             resume: Some(session.resume),
