@@ -37,7 +37,14 @@ use crate::client::Endpoint;
 /// Runs `zabkeeper bench` with these arguments. Exit code 0: measured without problems; 1: errors,
 /// lost sessions or no measurement at all; 2: bad arguments.
 pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
-    let args = BenchArgs::parse_from_bench(args).unwrap_or_else(|error| error.exit());
+    let args = match BenchArgs::parse_from_bench(args) {
+        Ok(args) => args,
+        Err(error) => {
+            // Help and version are not errors, and go to standard output.
+            let _ = error.print();
+            return if error.use_stderr() { ExitCode::from(2) } else { ExitCode::SUCCESS };
+        }
+    };
     match execute(&args.command) {
         Ok(report) if report.outcome.trouble().is_none() => ExitCode::SUCCESS,
         Ok(_) => ExitCode::FAILURE,

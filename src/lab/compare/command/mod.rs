@@ -68,7 +68,14 @@ fn after_help(example: &str, success: &str, failure: &str) -> String {
 /// Runs `zabkeeper compare` with these arguments.
 pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
     let name = OsString::from("zabkeeper compare");
-    let args = CompareArgs::parse_from(std::iter::once(name).chain(args));
+    let args = match CompareArgs::try_parse_from(std::iter::once(name).chain(args)) {
+        Ok(args) => args,
+        Err(error) => {
+            // Help and version are not errors, and go to standard output.
+            let _ = error.print();
+            return if error.use_stderr() { ExitCode::from(2) } else { ExitCode::SUCCESS };
+        }
+    };
     let is_same = match &args.command {
         None => scripts::run(&args.run),
         Some(Command::DataDirs(args)) => data_dirs::run(args),
