@@ -72,8 +72,8 @@ pub(super) struct RunningHandOver {
     pub(super) cause: Cause,
     pause: Option<Pause>,
     changes: Subscription,
-    /// Hears when the successor is chosen.
-    pub(super) requester: Option<Sender<Result<(), Refusal>>>,
+    /// They hear when the next leader is known.
+    pub(super) requesters: Vec<Sender<Result<(), Refusal>>>,
 }
 
 impl RunningHandOver {
@@ -81,7 +81,13 @@ impl RunningHandOver {
         let core = with_progress(leader, false, |progress| HandOver::begin(cause, progress))?;
         log::info!("Handing over the leadership: {}", describe(cause));
         let changes = leader.peer().progress().subscribe();
-        Ok(RunningHandOver { core, cause, pause: None, changes, requester: None })
+        Ok(RunningHandOver { core, cause, pause: None, changes, requesters: Vec::new() })
+    }
+
+    /// Called when the role ends, and the next leader is known.
+    pub(super) fn answer_requesters(self) {
+        // Perhaps nobody waits any more.
+        self.requesters.iter().for_each(|requester| _ = requester.send(Ok(())));
     }
 
     /// When to call [`advance`](Self::advance) again: after a message, or at that time.
@@ -109,12 +115,7 @@ impl RunningHandOver {
                     self.pause = Some(Pause { learners, is_holding });
                 }
                 HandOverAction::StopProposing => leader.broadcast.stop_proposing(),
-                HandOverAction::Finish(successor) => {
-                    if let Some(requester) = self.requester.take() {
-                        let _ = requester.send(Ok(())); // Perhaps nobody waits any more.
-                    }
-                    return Some(successor);
-                }
+                HandOverAction::Finish(successor) => return Some(successor),
             }
         }
     }

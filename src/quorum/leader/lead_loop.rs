@@ -19,7 +19,7 @@ use crate::quorum_peer::Next;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::verifier::OracleSays;
 use crate::zab::divergence::MISMATCHES_IN_A_ROW;
-use crate::zab::successor::{Cause, Successor, is_epoch_ending};
+use crate::zab::successor::{Cause, Refusal, Successor, is_epoch_ending};
 
 /// The time for the last replies and packets to leave after a reconfiguration has ended the role.
 const LAST_REPLIES_TIMEOUT: Duration = Duration::from_secs(1);
@@ -75,6 +75,9 @@ impl<'a> LeadLoop<'a> {
         apply_config(self.leader, self.acceptor, self.writer);
         loop {
             if let Break(end) = self.step(events) {
+                if let Some(hand_over) = self.hand_over.filter(|_| end.1 != Next::Elect) {
+                    hand_over.answer_requesters();
+                }
                 return end;
             }
         }
@@ -113,14 +116,10 @@ impl<'a> LeadLoop<'a> {
         let leader = self.leader;
         match event {
             LeaderEvent::End(why) => return elect(why),
-            // Dropping a second request tells its sender that the role ends.
-            LeaderEvent::HandOver(..) if self.hand_over.is_some() => {}
-            LeaderEvent::HandOver(cause, requester) => {
-                match RunningHandOver::begin(leader, cause) {
-                    Ok(begun) => self.hand_over.insert(begun).requester = Some(requester),
-                    Err(refusal) => _ = requester.send(Err(refusal)), // Perhaps nobody waits any more.
-                }
-            }
+            LeaderEvent::HandOver(cause, requester) => match self.hand_over_for(cause) {
+                Ok(hand_over) => hand_over.requesters.push(requester),
+                Err(refusal) => _ = requester.send(Err(refusal)), // Perhaps nobody waits any more.
+            },
             LeaderEvent::Reconfigured { activated, designated_leader, zxid } => {
                 if let Some(next) =
                     leader.peer().after_reconfig(&activated, designated_leader, zxid)
@@ -134,6 +133,16 @@ impl<'a> LeadLoop<'a> {
             }
         }
         Continue(())
+    }
+
+    /// A server that stops waits for a hand-over that is running, whatever its cause.
+    fn hand_over_for(&mut self, cause: Cause) -> Result<&mut RunningHandOver, Refusal> {
+        if self.hand_over.is_some() && cause != Cause::Stop {
+            return Err(Refusal::HandingOver);
+        }
+        let running = self.hand_over.take();
+        let hand_over = running.map_or_else(|| RunningHandOver::begin(self.leader, cause), Ok)?;
+        Ok(self.hand_over.insert(hand_over))
     }
 
     fn on_half_tick(&mut self) -> ControlFlow<End> {

@@ -66,6 +66,8 @@ pub enum Refusal {
     /// Which members count is not decided.
     #[error("A reconfiguration is pending")]
     Reconfiguring,
+    #[error("Another hand-over is running")]
+    HandingOver,
     /// It is no member, an observer, or has the weight 0.
     #[error("Server {0} is no voter that can lead")]
     NoVoter(ServerId),

@@ -2,6 +2,7 @@
 //! and before the zxids end.
 
 use std::net::{Ipv4Addr, SocketAddr};
+use std::process::Stdio;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -102,6 +103,18 @@ fn after_a_transfer_the_old_leader_restarts_as_a_follower() {
 }
 
 /// No client writes in any of these epochs.
+/// The paused follower makes the hand-over last half a second.
+#[test]
+fn a_leader_that_is_stopped_during_a_transfer_completes_it() {
+    let mut cluster = Administered::start(&patient(&[Z; 3]), 3);
+    cluster.node(1).pause();
+    let mut transfer = cluster.command(&[3], "--to 2").stderr(Stdio::null()).spawn().unwrap();
+    cluster.node(3).await_log("Handing over the leadership");
+    cluster.node_mut(3).stop();
+    transfer.wait().unwrap();
+    assert!(cluster.node(3).log().contains("server 2 takes over"), "{}", cluster.report());
+}
+
 #[test]
 fn an_idle_ensemble_hands_over() {
     let mut cluster = Administered::start(&patient(&[Z; 3]), 3);
