@@ -1,5 +1,7 @@
 //! The machine's limits: the descriptors run out, or the server stands still.
 
+use std::io::Write;
+use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, Instant};
 
@@ -9,6 +11,7 @@ use zabkeeper::compare::launch::{Implementation, Server, Setup};
 use zabkeeper::proto::messages::{GetDataRequest, SetDataRequest};
 use zabkeeper::proto::{Acl, CreateMode, OpCode};
 
+use crate::support::certificates::Certificates;
 use crate::support::server::{Target, TestServer};
 use crate::support::skip::skip_unless_required;
 use crate::support::{TIMEOUT, wait_until};
@@ -85,7 +88,7 @@ fn no_session_expires_because_the_server_stood_still() {
 
 /// A server that believes that it may have 128 threads. The kernel does not hold root to the limit, and
 /// for another user it would count the threads of other tests.
-fn start_with_few_threads(conf: &str) -> Option<Server> {
+fn start_with_few_threads(more: &[&str]) -> Option<Server> {
     if !rustix::process::geteuid().is_root() {
         skip_unless_required("ROOT", "a limit on threads would count those of other tests");
         return None;
@@ -95,8 +98,8 @@ fn start_with_few_threads(conf: &str) -> Option<Server> {
     let script = format!("#!/bin/bash\nulimit -u 128\nexec {binary} \"$@\"\n");
     std::fs::write(&limited, script).unwrap();
     std::fs::set_permissions(&limited, std::fs::Permissions::from_mode(0o755)).unwrap();
-    let conf =
-        ["maxClientCnxns=0", "maxSessionTimeout=600000", "4lw.commands.whitelist=ruok", conf];
+    let conf = ["maxClientCnxns=0", "maxSessionTimeout=600000", "4lw.commands.whitelist=ruok"];
+    let conf = [&conf, more].concat();
     Some(
         Server::start(&Implementation::Zabkeeper { binary: limited }, &Setup::new(&conf, &[]))
             .unwrap(),
@@ -117,7 +120,7 @@ fn assert_serves_newcomers(server: &Server) {
 #[test]
 fn clients_leave_threads_for_probes_and_for_the_server() {
     for park in ["idleConnectionParkMs=60000", "idleConnectionParkMs=0"] {
-        let Some(server) = start_with_few_threads(park) else { return };
+        let Some(server) = start_with_few_threads(&[park]) else { return };
         let mut clients: Vec<ZooKeeper> = (0..300).map(|_| connect(&server)).collect();
         for _ in 0..3 {
             for client in &mut clients {
@@ -141,7 +144,7 @@ fn stalled_clients_give_scarce_threads_back() {
         (0..40).for_each(|_| drop(client.send(OpCode::GetData, &get)));
     };
     for stall in [half_a_frame, unread_replies] {
-        let Some(server) = start_with_few_threads("idleConnectionParkMs=50") else { return };
+        let Some(server) = start_with_few_threads(&["idleConnectionParkMs=50"]) else { return };
         let mut stalled: Vec<ZooKeeper> = (0..50).map(|_| connect(&server)).collect();
         let mut healthy = connect(&server);
         let (big, open) = (vec![7; 500_000], Acl::open_unsafe());
@@ -153,4 +156,20 @@ fn stalled_clients_give_scarce_threads_back() {
             healthy.sync("/").unwrap();
         }
     }
+}
+
+/// With the usual ten seconds for each handshake, a probe would wait for a minute.
+#[test]
+fn stalled_handshakes_give_scarce_threads_back() {
+    let certificates = Certificates::new("both");
+    let [key_store, trust_store] = certificates.conf("ssl.");
+    let conf = ["client.portUnification=true", &key_store, &trust_store];
+    let Some(server) = start_with_few_threads(&conf) else { return };
+    let stall = |_| {
+        let mut socket = TcpStream::connect(server.addr()).unwrap();
+        socket.write_all(&[22, 3, 1, 0, 200, 1]).unwrap();
+        socket
+    };
+    let _stalled: Vec<TcpStream> = (0..300).map(stall).collect();
+    assert_serves_newcomers(&server);
 }

@@ -22,6 +22,8 @@ use crate::tls::tls_error::TlsError;
 
 /// How long a client may take for its handshake (Netty's default, which Java keeps).
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The same near the limit on threads, where probes may be waiting for this one.
+const SCARCE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The protocols that a port for clients takes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -83,6 +85,7 @@ pub(super) fn secure(
     server: &dyn CnxnHandler,
     cnxn: &ServerCnxn,
     security: Security,
+    are_threads_scarce: bool,
 ) -> Result<(), Disconnect> {
     if security == Security::Tls {
         cnxn.set_is_secure();
@@ -91,7 +94,8 @@ pub(super) fn secure(
         metrics.cnxn_closed_without_zk_server_running.increment();
         return Err(Disconnect::NotRunning);
     }
-    let deadline = Instant::now() + HANDSHAKE_TIMEOUT;
+    let deadline =
+        Instant::now() + if are_threads_scarce { SCARCE_TIMEOUT } else { HANDSHAKE_TIMEOUT };
     let failed = |error: io::Error| {
         metrics.unsuccessful_handshake.increment();
         server.count_failed_authentication();

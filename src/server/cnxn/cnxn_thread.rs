@@ -133,7 +133,7 @@ fn greet(
     }
     if let Some(tls) = slot.tls().filter(|_| security != Security::Plain) {
         let outstanding = slot.cnxns().outstanding_handshakes();
-        secure(tls, slot.metrics(), outstanding, &**server, cnxn, security)?;
+        secure(tls, slot.metrics(), outstanding, &**server, cnxn, security, soon.is_some())?;
     }
     let timeout_ms =
         u64::try_from(slot.config().connections.sessionless_cnxn_timeout_ms).unwrap_or(0);
