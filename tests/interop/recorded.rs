@@ -15,7 +15,7 @@ use zabkeeper::compare::recording::script::{Replay, replay_of};
 use crate::java_client::zk_cli;
 use crate::kazoo::python;
 use crate::run;
-use crate::support::server::{Target, java_home, targets};
+use crate::support::server::{Target, both_targets, java_home};
 
 fn setup() -> Setup {
     Setup::new(
@@ -37,7 +37,7 @@ fn zabkeeper() -> Implementation {
 /// Java's server where its answers are to be equal, else zabkeeper.
 fn reference() -> Implementation {
     match java_home() {
-        Some(home) if targets().contains(&Target::Java) => {
+        Some(home) if both_targets().contains(&Target::Java) => {
             Implementation::Java { home: home.to_owned() }
         }
         _ => zabkeeper(),
