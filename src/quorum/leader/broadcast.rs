@@ -262,9 +262,11 @@ impl Broadcast {
     /// Proposes transactions under one rule.
     #[expect(clippy::indexing_slicing, reason = "`proposed` counts entries of this list")]
     fn propose_part(&self, entries: &[Arc<TxnLogEntry>]) -> usize {
-        let membership = self.peer.membership();
         let mut packets = OutPacket::proposals(entries);
         let mut state = self.state.lock();
+        // Read under the lock, which a reconfiguration commits under. With the members from before
+        // that commit, a proposal would wait for ever for those that have left.
+        let membership = self.peer.membership();
         let State { proposals, forwarding, is_proposing: true, .. } = &mut *state else {
             return 0;
         };
