@@ -34,6 +34,9 @@ const INBOX_CAPACITY: usize = 1000;
 const ANSWER_PAUSE: Duration = Duration::from_millis(20);
 /// The pause between two queries to the voters of a configuration that others have reported.
 const ASK_PAUSE: Duration = Duration::from_secs(1);
+/// The longest pause between two attempts to connect to a missing voter. The timeout for notifications
+/// grows to a minute, and nobody else connects to an observer after a partition.
+const REDIAL_PAUSE: Duration = Duration::from_secs(3);
 /// The pause between two log lines about the quorums that a pending configuration demands.
 const PENDING_REPORT: Duration = Duration::from_secs(1);
 
@@ -68,13 +71,14 @@ struct Shared {
     last_queried: AtomicI64,
 }
 
-/// What a running election reports besides its result.
+/// What a running election does besides its rounds.
 struct Watch {
     /// This server, and those whose notifications it has read.
     heard: BTreeSet<ServerId>,
     /// When these have to be a quorum; `None` after that.
     isolated_at: Option<Instant>,
     next_report: Instant,
+    next_dial: Instant,
 }
 
 impl Watch {
@@ -84,6 +88,7 @@ impl Watch {
             heard: BTreeSet::from([my_id]),
             isolated_at: Some(now + Duration::from_millis(ISOLATED_AFTER_MS)),
             next_report: now + PENDING_REPORT,
+            next_dial: now + REDIAL_PAUSE,
         }
     }
 }
@@ -260,6 +265,10 @@ impl Shared {
     ) -> Polled<Inbox> {
         loop {
             let now = Instant::now();
+            if now >= watch.next_dial {
+                watch.next_dial = now + REDIAL_PAUSE;
+                self.manager.connect_all();
+            }
             if now >= watch.next_report {
                 watch.next_report = now + PENDING_REPORT;
                 let membership = self.peer.membership();

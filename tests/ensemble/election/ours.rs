@@ -237,3 +237,17 @@ fn a_newer_configuration_is_offered_and_may_end_the_election() {
     assert_eq!(leaders(&nodes), [3, 3]);
     assert_eq!(nodes[0].peer.configs.lock().first(), Some(&Zxid(5)));
 }
+
+/// After a long partition the timeout for notifications is this long.
+#[test]
+fn a_missing_voter_is_dialled_before_the_next_notification_is_due() {
+    let network = Network::new();
+    let mut peer = TestPeer::new(3, &network.config(&[1, 2, 3], &[]));
+    peer.settings.min_notification_interval_ms = 60_000;
+    let node = Node::start(peer);
+    let outcome = node.start_election();
+    assert_eq!(outcome.wait_for(Duration::from_millis(500)), None);
+    let stream = raw::accept(&raw::listen(network, 1));
+    raw::read_hello(&stream);
+    assert_eq!(raw::read_notification(&stream).1[0], 3);
+}
