@@ -33,7 +33,8 @@ pub fn in_realm(settings: &str, body: impl FnOnce(&Realm)) {
     let mut command = Command::new(std::env::current_exe().unwrap());
     realm.environment(&mut command);
     let test = super::current_test();
-    let output = command.args([&test, "--exact", "--nocapture"]).output().unwrap();
+    let output =
+        command.args([&test, "--exact", "--include-ignored", "--nocapture"]).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
     // Indented, or the inner result would be counted as that of a binary.
     let text = text.replace('\n', "\n  ");

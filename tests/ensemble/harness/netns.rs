@@ -58,7 +58,7 @@ pub fn within(body: impl FnOnce()) {
         return;
     }
     let output = unshare(&std::env::current_exe().unwrap())
-        .args(["--exact", &crate::support::current_test(), "--nocapture"])
+        .args(["--exact", &crate::support::current_test(), "--include-ignored", "--nocapture"])
         .env(INSIDE_VARIABLE, "1")
         .output()
         .unwrap();
