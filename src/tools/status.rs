@@ -17,7 +17,9 @@ use crate::common::net::net_utils::HostPort;
 use crate::common::time;
 use crate::proto::ServerId;
 use zabkeeper_base::status::survey::Survey;
-use zabkeeper_base::status::verdict::{Answer, Ensemble, Health, Server, lag};
+use zabkeeper_base::status::verdict::{
+    Answer, Ensemble, Health, Percentiles, Server, lag, round_trip,
+};
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -34,8 +36,10 @@ Exit codes:
   4  no quorum serves";
 
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
-const COLUMNS: [&str; 9] =
-    ["id", "address", "role", "voter", "version", "zxid", "lag", "clients", "can_stop"];
+const COLUMNS: [&str; 11] = [
+    "id", "address", "role", "voter", "version", "zxid", "lag", "clients", "sync_ms", "rtt_ms",
+    "can_stop",
+];
 
 /// Shows the members of an ensemble, of zabkeeper or of Apache ZooKeeper, how many more failures it
 /// survives, and which members may be stopped now.
@@ -142,9 +146,15 @@ fn row(ensemble: &Ensemble, server: &Server) -> Value {
         "zxid": server.zxid.map(|zxid| zxid.to_string()),
         "lag": leader.zip(server.zxid).and_then(|(leader, own)| lag(leader, own)),
         "clients": server.clients,
+        "sync_us": server.timings.sync.map(percentiles),
+        "round_trip_us": round_trip(&ensemble.servers, server.id).map(percentiles),
         "can_stop": server.id.map(|id| ensemble.can_stop(id).0.name()),
         "note": server.note,
     })
+}
+
+fn percentiles(times: Percentiles) -> Value {
+    json!({"p50": times.p50_us, "p99": times.p99_us})
 }
 
 fn text(ensemble: &Ensemble, asked: Option<&Asked>) -> String {
@@ -152,7 +162,10 @@ fn text(ensemble: &Ensemble, asked: Option<&Asked>) -> String {
     let mut notes = Vec::new();
     for server in &ensemble.servers {
         let row = row(ensemble, server);
+        let link = round_trip(&ensemble.servers, server.id);
         table.push(COLUMNS.map(|key| match row.get(key) {
+            None if let ("sync_ms", Some(times)) = (key, server.timings.sync) => times.to_string(),
+            None if let ("rtt_ms", Some(times)) = (key, link) => times.to_string(),
             Some(Value::String(text)) => text.clone(),
             Some(Value::Number(number)) => number.to_string(),
             Some(Value::Bool(is_so)) => (if *is_so { "yes" } else { "no" }).to_owned(),

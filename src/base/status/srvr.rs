@@ -3,16 +3,20 @@
 use std::io::{self, ErrorKind, Read, Write};
 use std::time::{Duration, Instant};
 
-use super::verdict::Server;
+use super::verdict::{Server, Timings};
 use crate::common::net::wire::Wire;
 
 /// A real answer has about 300 bytes. The rest of a longer one is not read.
 const ANSWER_BYTES_MAX: u64 = 4096;
 
 /// Sends the word over a new connection. Errors: no answer came in time, or only part of a line.
-pub fn ask(mut wire: &Wire, timeout: Duration) -> io::Result<Server> {
+///
+/// With the `version` of a zabkeeper it also asks for the timings. Java might reset the connection
+/// because of the bytes that it has not read.
+pub fn ask(mut wire: &Wire, version: Option<&str>, timeout: Duration) -> io::Result<Server> {
+    let is_ours = version.is_some_and(|version| version.starts_with("zabkeeper"));
     wire.set_write_timeout(Some(timeout))?;
-    wire.write_all(b"srvr")?;
+    wire.write_all(["srvr", if is_ours { Timings::ARGUMENT } else { "" }].concat().as_bytes())?;
     let mut answer = Vec::new();
     match wire.until(Instant::now() + timeout).take(ANSWER_BYTES_MAX).read_to_end(&mut answer) {
         // Not every server ends TLS in order.
@@ -36,6 +40,6 @@ mod tests {
         let wire = Wire::connect(&listener.local_addr().unwrap(), timeout).unwrap();
         let (mut other, _) = listener.accept().unwrap();
         other.write_all(&[0xff; 2 * ANSWER_BYTES_MAX as usize]).unwrap();
-        assert_eq!(ask(&wire, timeout).unwrap().role, Role::Unknown);
+        assert_eq!(ask(&wire, None, timeout).unwrap().role, Role::Unknown);
     }
 }

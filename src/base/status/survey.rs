@@ -57,17 +57,20 @@ impl Survey {
         visits.extend(in_parallel(&more, |(at, is_tried)| self.visit(Visit::new(at, *is_tried))));
         // The zxids are comparable only if they are of one moment, and a visit may have taken long.
         let again = in_parallel(&visits, |one| {
-            let address = one.resolved.first().filter(|_| one.server.is_up())?;
-            Some(self.srvr(&self.endpoint(&one.place, *address)))
+            // A server that is too slow for a session may still tell why.
+            let address = one.resolved.first().filter(|_| one.server.role.serves())?;
+            Some(self.srvr(&self.endpoint(&one.place, *address), one.server.version.as_deref()))
         });
         for (Visit { server, .. }, again) in visits.iter_mut().zip(again) {
             match again {
-                Some(again) if again.role == server.role => server.zxid = again.zxid,
-                Some(again) => {
+                Some(again) if again.role == server.role => {
+                    (server.zxid, server.timings) = (again.zxid, again.timings);
+                }
+                Some(again) if server.is_up() => {
                     let note = again.note.or(Some("its role has just changed".to_owned()));
                     *server = Server { note, ..again };
                 }
-                None => {}
+                _ => {}
             }
         }
         self.assemble(visits)
@@ -76,7 +79,7 @@ impl Survey {
     /// A name may stand for several members, so all questions go to the first address that answers.
     fn visit(&self, mut visit: Visit) -> Visit {
         let answering = visit.resolved.iter().copied().find(|address| {
-            visit.server = self.srvr(&self.endpoint(&visit.place, *address));
+            visit.server = self.srvr(&self.endpoint(&visit.place, *address), None);
             visit.server.role != Role::Down
         });
         let Some(address) = answering else { return visit };
@@ -99,9 +102,9 @@ impl Survey {
         Endpoint::new(&place.host, address).with(&self.security)
     }
 
-    fn srvr(&self, endpoint: &Endpoint) -> Server {
+    fn srvr(&self, endpoint: &Endpoint, version: Option<&str>) -> Server {
         let connection = RawConnection::connect(endpoint, self.timeout);
-        let answer = connection.and_then(|one| Ok(srvr::ask(one.wire(), self.timeout)?));
+        let answer = connection.and_then(|one| Ok(srvr::ask(one.wire(), version, self.timeout)?));
         answer.unwrap_or_else(|error| self.without_answer(&error))
     }
 

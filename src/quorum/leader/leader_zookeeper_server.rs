@@ -193,6 +193,7 @@ impl ServerRole for LeaderRole {
             is_follower: link.is_participant(),
             is_synced: synced.contains(&link.id()),
             last_acked: link.last_acked(),
+            round_trip: link.round_trips().percentiles(time::elapsed_ns()).map(Into::into),
         };
         self.leader.learners.all().iter().map(report).collect()
     }

@@ -25,6 +25,7 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::duplicate_sid_probe::is_probe;
 use super::hand_over_steps::stop_timeout;
 use super::learner_link::LearnerLink;
 use super::learner_master::{LearnerError, LearnerMaster, malformed};
@@ -477,6 +478,9 @@ impl LearnerHandler {
             Some(PacketType::Ping) => {
                 if self.link.sid_probe().answer(packet.zxid) {
                     self.master.answered(&self.link);
+                }
+                if !is_probe(packet.zxid) {
+                    self.link.round_trips().answered(time::elapsed_ns());
                 }
                 let mut input = Input::unbounded(data);
                 while !input.is_empty() {

@@ -21,6 +21,7 @@ use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, AtomicUsize
 use super::duplicate_sid_probe::DuplicateSidProbe;
 use super::hand_over_state::HandOverState;
 use super::out_packet::OutPacket;
+use super::round_trips::RoundTrips;
 use crate::client_line;
 use crate::common::config::LearnerType;
 use crate::common::gather_buffer::GatherBuffer;
@@ -154,6 +155,7 @@ pub struct LearnerLink {
     /// The least that has waited for the learner since it has its history; `usize::MAX` before.
     least_unsent: AtomicUsize,
     sid_probe: DuplicateSidProbe,
+    round_trips: RoundTrips,
     hand_over: Mutex<HandOverState>,
     /// What it has said of its master's tree, until it hears that a quorum has that tree.
     tree_vote: Mutex<Option<TreeVote>>,
@@ -194,6 +196,7 @@ impl LearnerLink {
             sync_limit_check: Mutex::new(Rank::Leaf, SyncLimitCheck::default()),
             least_unsent: AtomicUsize::new(usize::MAX),
             sid_probe: DuplicateSidProbe::default(),
+            round_trips: RoundTrips::new(),
             hand_over: Mutex::new(Rank::Leaf, HandOverState::default()),
             tree_vote: Mutex::new(Rank::Leaf, None),
             established_ms: time::wall_ms(),
@@ -236,6 +239,11 @@ impl LearnerLink {
     /// Its relation to other connections in the name of the same server.
     pub fn sid_probe(&self) -> &DuplicateSidProbe {
         &self.sid_probe
+    }
+
+    /// Its answers to pings.
+    pub(super) fn round_trips(&self) -> &RoundTrips {
+        &self.round_trips
     }
 
     /// Its part in a hand-over.
@@ -492,6 +500,7 @@ impl LearnerLink {
             return;
         }
         if self.sync_limit_check.lock().check(now_ms, sync_timeout_ms) {
+            self.round_trips.sent(time::elapsed_ns());
             self.send(OutPacket::Other(PacketType::Ping.packet(last_proposed, None)), metrics);
         } else {
             client_line!(Warn, "Closing connection to peer due to transaction timeout.");

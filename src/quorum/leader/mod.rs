@@ -24,6 +24,7 @@ pub(super) mod learner_sync_throttler;
 pub(super) mod learners;
 pub(super) mod out_packet;
 mod proposal_request_processor;
+mod round_trips;
 mod sync_follower;
 #[cfg(test)]
 mod tests;

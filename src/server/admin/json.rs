@@ -5,6 +5,7 @@ use std::fmt::{Display, Write as _};
 
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::text::java_number::java_double;
+use crate::status::verdict::Percentiles;
 
 /// A JSON value under construction. It begins with one object; [`Json::finish`] ends that.
 pub(super) struct Json {
@@ -127,6 +128,16 @@ impl Json {
     /// A list of texts.
     pub(super) fn texts(&mut self, items: impl IntoIterator<Item: AsRef<str>>) {
         self.list(items, |json, item| json.text(item.as_ref()));
+    }
+
+    /// A member with both percentiles, if there are any.
+    pub(super) fn percentiles(&mut self, key: &str, times: Option<Percentiles>) {
+        if let Some(times) = times {
+            self.key(key).object(|json| {
+                json.key("p50").integer(times.p50_us);
+                json.key("p99").integer(times.p99_us);
+            });
+        }
     }
 
     fn end_object(&mut self) {

@@ -325,6 +325,8 @@ impl<T, N: FnMut(&mut Vec<LogBatch<T>>)> SyncThread<T, N> {
             let millis = i64::try_from(sync_time.as_millis()).unwrap_or(i64::MAX);
             self.server.metrics().fsynctime.add(millis);
             self.server.stats().set_last_sync_ms(millis);
+            let micros = i64::try_from(sync_time.as_micros()).unwrap_or(i64::MAX);
+            self.server.stats().recent_syncs().add(time::elapsed_ms(), micros);
         }
         if report.slow_syncs > 0 {
             self.server.stats().fsync_threshold_exceed_count().add(report.slow_syncs.into());

@@ -10,8 +10,9 @@ use crate::cnxn::server_cnxn::ServerCnxn;
 use crate::common::config::ConnectionSettings;
 use crate::common::net::inet_address::socket_address_text;
 use crate::metrics::ServerMetrics;
-use crate::report::{ConfReport, DirectorySizes, ServerReport};
+use crate::report::{ConfReport, DirectorySizes, ServerReport, timings};
 use crate::state::zookeeper_server::ZooKeeperServer;
+use crate::status::verdict::Timings;
 
 /// The answer to words that need a serving server, from one that does not serve (`ZK_NOT_SERVING`).
 pub const NOT_SERVING: &str = "This ZooKeeper instance is not currently serving requests";
@@ -88,8 +89,11 @@ pub fn answer(
     if word == Word::Stmk && mask.is_none() && is_enabled(settings, word) {
         return Err(Disconnect::Probe);
     }
-    let answer = execute(server, settings, cnxn, word, mask);
+    let mut answer = execute(server, settings, cnxn, word, mask);
     if let Some(server) = server {
+        if word == Word::Srvr && tail.starts_with(Timings::ARGUMENT.as_bytes()) {
+            answer += &timings(server).to_string();
+        }
         server.stats().increment_packets_sent();
     }
     Ok(Some(answer))

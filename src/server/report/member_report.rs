@@ -8,6 +8,7 @@ use crate::common::millis::WallMs;
 use crate::common::net::net_utils::{HostPort, MultipleAddresses};
 use crate::live_settings::LiveQuorumSettings;
 use crate::proto::{ServerId, Zxid};
+use crate::status::verdict::Percentiles;
 
 /// A member of an ensemble, also between its roles.
 pub trait EnsembleMember: Send + Sync {
@@ -62,6 +63,8 @@ pub struct LearnerReport {
     pub is_synced: bool,
     /// The last transaction that it has acknowledged. Observers acknowledge none.
     pub last_acked: Option<Zxid>,
+    /// The leader's last pings.
+    pub round_trip: Option<Percentiles>,
 }
 
 /// The connection of an observer to its leader.

@@ -14,6 +14,7 @@ mod member_report;
 mod memory_report;
 mod quorum_report;
 mod server_report;
+mod timings_report;
 mod view_report;
 mod watches_report;
 
@@ -27,5 +28,6 @@ pub use member_report::{EnsembleMember, LearnerReport, MemberReport, ObserverRep
 pub use memory_report::MemoryReport;
 pub use quorum_report::{PeerReport, QuorumConf};
 pub use server_report::ServerReport;
+pub use timings_report::timings;
 pub use view_report::ViewReport;
 pub use watches_report::{each_watched_path, watching_sessions};

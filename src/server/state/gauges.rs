@@ -9,7 +9,7 @@ use super::zk_database::ZkDatabase;
 use super::zookeeper_server::ZooKeeperServer;
 use crate::common::os::procfs::Process;
 use crate::metrics::{Gauges, Member, MetricValue, limit_keys};
-use crate::report::MemoryReport;
+use crate::report::{MemoryReport, timings};
 use crate::tree::QuotaUsage;
 
 /// Registers every gauge of a standalone server. The gauges do not keep the server alive.
@@ -96,6 +96,13 @@ fn tree_size(gauges: &Gauges, db: &Arc<ZkDatabase>, limit_bytes: i64) {
 
 /// The gauges that Java lacks.
 fn own(gauges: &Gauges, server: &Weak<ZooKeeperServer>) {
+    let leader = Weak::clone(server);
+    gauges.register_set("round_trip_seconds", move || {
+        let links = leader.upgrade().into_iter().flat_map(|server| timings(&server).round_trips);
+        links
+            .map(|(id, it)| (id.to_string(), MetricValue::Double(it.p50_us as f64 / 1e6)))
+            .collect()
+    });
     let server = Weak::clone(server);
     gauges.register_set("memory_bytes", move || {
         let Some(server) = server.upgrade() else { return Vec::new() };

@@ -11,7 +11,7 @@ use crossbeam_utils::CachePadded;
 
 use crate::common::millis::ElapsedMs;
 use crate::common::time;
-use crate::metrics::{AvgMinMax, Counter, ServerMetrics, Totals};
+use crate::metrics::{AvgMinMax, Counter, RecentTimes, ServerMetrics, Totals};
 
 /// Statistics since the start or the last reset. Everything is relaxed, so a reader may see counts
 /// from different moments.
@@ -28,6 +28,7 @@ pub struct ServerStats {
     auth_failed_count: Counter,
     /// How long the last sync of the log took, ms; -1 before the first.
     last_sync_ms: AtomicI64,
+    recent_syncs: RecentTimes,
     start_ms: ElapsedMs,
 }
 
@@ -46,8 +47,14 @@ impl ServerStats {
             non_mtls_local_conn_count: Counter::default(),
             auth_failed_count: Counter::default(),
             last_sync_ms: AtomicI64::new(-1),
+            recent_syncs: RecentTimes::default(),
             start_ms: time::elapsed_ms(),
         }
+    }
+
+    /// The last syncs of the log.
+    pub fn recent_syncs(&self) -> &RecentTimes {
+        &self.recent_syncs
     }
 
     /// Counts a reply at `now_ms` (monotonic clock) to a request that was read at `created_ms`.

@@ -2,12 +2,14 @@
 
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::scenarios::start_with_leader_3;
 use crate::support::server::Target::{Java, Zabkeeper};
+use crate::support::tracer::Tracer;
 
 fn command(cluster: &Cluster, ids: &[usize], options: &str) -> Command {
     let hosts = Vec::from_iter(ids.iter().map(|id| cluster.node(*id).addr().to_string()));
@@ -81,4 +83,31 @@ fn status_judges_a_mixed_ensemble_while_it_fails() {
     let line = BufReader::new(watch.stdout.take().unwrap()).lines().next().unwrap().unwrap();
     assert_eq!(column(&line, "role")[3], "down");
     assert_eq!(watch.wait().unwrap().code(), Some(4));
+}
+
+#[test]
+fn status_names_the_member_whose_disk_is_slow() {
+    if !Tracer::is_possible() {
+        return;
+    }
+    // The others' syncs stay out, because a busy machine has slow ones too.
+    let mut cluster = Cluster::prepare(&ClusterSetup::new(&[Zabkeeper; 3]));
+    [1, 3].into_iter().for_each(|id| cluster.node(id).set_conf("forceSync", "no"));
+    start_with_leader_3(&mut cluster);
+    let _slow =
+        Tracer::delay(cluster.node(2).pid().unwrap(), "fdatasync", Duration::from_millis(150));
+    // Each look opens sessions, which are writes.
+    cluster.await_that("the disk is named", || {
+        let text = expect(&cluster, &[1, 2, 3], "--timeout 30", 0);
+        text.contains("The disk of server 2 is slow: a sync of its log takes ").then_some(())
+    });
+    let warning = "But each write would wait for slow server";
+    assert!(expect(&cluster, &[1, 2, 3], "--timeout 30 --can-stop 1", 0).contains(warning));
+    cluster.await_that("both followers have answered a ping", || {
+        let report = expect(&cluster, &[1, 2, 3], "--timeout 30 --json", 0);
+        assert!(column(&report, "sync_us")[1]["p50"].as_i64() > Some(140_000), "{report}");
+        let trips = column(&report, "round_trip_us");
+        (trips[0]["p99"].is_i64() && trips[1]["p99"].is_i64() && trips[2].is_null()).then_some(())
+    });
+    assert!(!cluster.node(2).word("srvr").unwrap().contains("Sync"));
 }

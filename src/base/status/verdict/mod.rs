@@ -4,14 +4,18 @@
 //! known, no member may be stopped.
 
 mod server;
+mod slowness;
 #[cfg(test)]
 mod tests;
+mod timings;
 mod tree_size;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub use server::{Role, Server, lag, short_version, srvr_field};
+pub use slowness::{round_trip, slowness};
+pub use timings::{Percentiles, Timings};
 pub use tree_size::TreeSize;
 
 use crate::common::verifier::QuorumVerifier;
@@ -141,6 +145,7 @@ impl Ensemble {
     #[must_use]
     pub fn summary(&self) -> Vec<String> {
         let mut lines = self.summary_of_members();
+        lines.extend(slowness(&self.servers).into_iter().map(|(_, text)| text));
         lines.extend(self.tree().and_then(TreeSize::warning));
         lines
     }
@@ -198,10 +203,19 @@ impl Ensemble {
                 let then = survival(count, "would then stop", "would then survive");
                 let leads = self.leader().is_some_and(|leader| leader.id == Some(id));
                 let leader = if leads { " It leads, so the leader changes." } else { "" };
-                (Answer::Yes, then + leader)
+                (Answer::Yes, then + leader + &self.slow_quorum(without(self.voting())))
             }
             _ => (Answer::Unknown, doubts.join(" ")),
         }
+    }
+
+    /// A warning if these voters are a quorum only with slow ones; otherwise empty.
+    fn slow_quorum(&self, voters: Ids) -> String {
+        let slow: Ids = slowness(&self.servers).into_iter().filter_map(|(id, _)| id).collect();
+        if self.spare(&(&voters - &slow)).is_some() {
+            return String::new();
+        }
+        format!(" But each write would wait for slow {}.", named(&(&voters & &slow)))
     }
 
     /// What keeps the quorum from being judged.

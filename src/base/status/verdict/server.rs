@@ -1,5 +1,6 @@
 //! What is known about one server, and how its answer to `srvr` is read.
 
+use super::timings::Timings;
 use super::tree_size::TreeSize;
 use crate::proto::{ServerId, Zxid};
 
@@ -72,6 +73,8 @@ pub struct Server {
     pub clients: Option<u64>,
     /// Its tree, if it has a limit.
     pub tree: Option<TreeSize>,
+    /// Its disk and its links; empty for Java's servers.
+    pub timings: Timings,
 }
 
 impl Server {
@@ -100,6 +103,7 @@ impl Server {
             // One of them has asked.
             clients: connections.map(|count| count.saturating_sub(1)),
             tree: field(TreeSize::FIELD).and_then(TreeSize::parse),
+            timings: Timings::parse(answer),
             ..Server::default()
         }
     }

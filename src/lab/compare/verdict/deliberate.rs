@@ -236,8 +236,8 @@ pub const TABLE: &[Deliberate] = &[
     },
     Deliberate {
         id: "own-families",
-        reason: "The page for Prometheus has two families that Java lacks: write_stage_seconds, where \
-                 the time of writes goes, and memory_bytes. mntr leaves them out.",
+        reason: "The page for Prometheus has families that Java lacks: write_stage_seconds, where the \
+                 time of writes goes, round_trip_seconds and memory_bytes. mntr leaves them out.",
         ..UNSHOWN
     },
     Deliberate {

@@ -13,7 +13,7 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
 use crate::proto::{ServerId, Zxid};
 use crate::report::{LearnerReport, ViewReport};
-use crate::status::verdict::{Ensemble, Role, Server, TreeSize, lag};
+use crate::status::verdict::{Ensemble, Role, Server, TreeSize, lag, round_trip, slowness};
 use crate::tls::context::TlsContext;
 
 /// Describes the members.
@@ -53,6 +53,7 @@ impl Members {
         json.key("leader").text(&view.leader.map(|id| id.to_string()).unwrap_or_default());
         json.key("health").text(ensemble.health().name());
         json.key("summary").texts(ensemble.summary());
+        json.key("slow").texts(slowness(&ensemble.servers).iter().map(|(_, text)| text));
         if let Some(warning) = ensemble.tree().and_then(TreeSize::warning) {
             json.key("tree_warning").text(&warning);
         }
@@ -70,6 +71,8 @@ impl Members {
                 json.key("is_voter").boolean(ensemble.is_voter(id));
                 json.key("address").text(&address.unwrap_or_default());
                 describe_server(server, json);
+                json.percentiles("sync_us", server.timings.sync);
+                json.percentiles("round_trip_us", round_trip(&ensemble.servers, Some(id)));
                 let (answer, reason) = ensemble.can_stop(id);
                 json.key("can_stop").text(answer.name());
                 json.key("reason").text(&reason);

@@ -20,7 +20,7 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 use crate::common::time;
 use crate::proto::ServerId;
-use crate::report::ServerReport;
+use crate::report::{ServerReport, timings};
 use crate::status::srvr;
 use crate::status::survey::{client_address, own_host};
 use crate::status::verdict::{Role, Server, short_version};
@@ -109,6 +109,7 @@ pub(super) fn describe_self(process: &ProcessView) -> Server {
         zxid: Some(report.last_processed_zxid),
         clients: Some(report.connections as u64),
         tree: report.tree,
+        timings: timings(&server),
         ..Server::default()
     }
 }
@@ -135,7 +136,8 @@ fn ask_all(
         if member.id == view.id {
             answers.insert(member.id, describe_self(process));
         } else if let Some(place) = place(member, &members, own_port) {
-            let server = ask(&place, tls).unwrap_or_else(|(role, error)| {
+            let version = versions.get(&member.id).map(String::as_str);
+            let server = ask(&place, version, tls).unwrap_or_else(|(role, error)| {
                 let is_certain = place.is_certain || versions.contains_key(&member.id);
                 let role = if is_certain { role } else { Role::Unknown };
                 Server::silent(role, format!("no answer at {}: {error}", place.address))
@@ -170,7 +172,11 @@ fn place(
 }
 
 /// An error comes with what it says about the member.
-fn ask(place: &Place, tls: Option<&TlsContext>) -> Result<Server, (Role, io::Error)> {
+fn ask(
+    place: &Place,
+    version: Option<&str>,
+    tls: Option<&TlsContext>,
+) -> Result<Server, (Role, io::Error)> {
     let wire = place.address.resolve().and_then(|address| Wire::connect(&address, TIMEOUT));
     let wire = wire.map_err(|error| (Role::Down, error))?;
     let exchange = || {
@@ -178,7 +184,7 @@ fn ask(place: &Place, tls: Option<&TlsContext>) -> Result<Server, (Role, io::Err
             let tls = tls.ok_or_else(|| io::Error::other("this server has no key for TLS"))?;
             tls.connect(&wire, &place.address.host, Instant::now() + TIMEOUT)?;
         }
-        srvr::ask(&wire, TIMEOUT)
+        srvr::ask(&wire, version, TIMEOUT)
     };
     // The first handshake of a JVM takes long.
     exchange().map_err(|error| match error.kind() {

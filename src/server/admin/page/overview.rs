@@ -9,10 +9,10 @@ use crate::admin::json::Json;
 use crate::admin::process_view::ProcessView;
 use crate::http::{Request, Response};
 use crate::metrics::prometheus::resident_bytes;
-use crate::report::{MemoryReport, ServerReport};
+use crate::report::{MemoryReport, ServerReport, timings};
 use crate::state::zk_database::ZkDatabase;
 use crate::state::zookeeper_server::ZooKeeperServer;
-use crate::status::verdict::TreeSize;
+use crate::status::verdict::{Server, TreeSize, slowness};
 use crate::timers::request_path_metrics_collector::RequestPathMetricsCollector;
 use crate::version;
 
@@ -58,6 +58,10 @@ fn describe_server(server: &ZooKeeperServer, is_standalone: bool, json: &mut Jso
     // In an ensemble the leader's limit counts.
     if let Some(warning) = report.tree.filter(|_| is_standalone).and_then(TreeSize::warning) {
         json.key("tree_warning").text(&warning);
+    }
+    if is_standalone {
+        let own = [Server { timings: timings(server), ..Server::default() }];
+        json.key("slow").texts(slowness(&own).iter().map(|(_, text)| text));
     }
     let tree = server.db().tree();
     let (watches, ephemerals) = (tree.watches_summary(), tree.ephemerals_count());

@@ -29,6 +29,12 @@ function pageOf(member, now) {
   return `${location.protocol}//${host}${location.port && `:${location.port}`}/`;
 }
 
+/** The median of the last seconds. It is slow from where `status` says so. */
+function timing(times) {
+  if (!times) return { text: '–', class: 'number' };
+  return { text: micros(times.p50), class: times.p50 >= 100e3 ? 'number bad' : 'number', title: `99 % within ${micros(times.p99)}` };
+}
+
 function memberRow(member, now) {
   const { role } = member;
   const [lag, unit] = member.lag !== undefined ? [member.lag, 'write'] : [member.queued_packets, 'packet'];
@@ -43,6 +49,8 @@ function memberRow(member, now) {
       { text: member.zxid || '–', class: 'mono' },
       { text: lag === undefined ? '–' : lag === 0 ? 'nothing' : plural(lag, unit), class: lag > 0 ? '' : 'soft' },
       { text: member.clients === undefined ? '–' : number(member.clients), class: 'number' },
+      timing(member.sync_us),
+      timing(member.round_trip_us),
       { text: member.address, class: 'mono soft wide' },
     ],
   };
@@ -54,7 +62,7 @@ function alarm(now) {
   if (!now.is_serving) lines.push('This server serves no clients at the moment, because it has no leader.');
   if (now.members && (!now.is_serving || now.health === 'degraded' || now.health === 'unavailable')) lines.push(...now.summary);
   if (now.health === 'unavailable') lines.push('Start the missing voters, or check the network between their election and quorum ports.');
-  if (now.tree_warning && !lines.includes(now.tree_warning)) lines.push(now.tree_warning);
+  lines.push(...[now.tree_warning, ...(now.slow ?? [])].filter((line) => line && !lines.includes(line)));
   return lines.join(' ');
 }
 
