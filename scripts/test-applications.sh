@@ -80,6 +80,7 @@ fi
 [ -x "$ZABKEEPER" ] || die "cannot run $ZABKEEPER"
 export ZABKEEPER
 { ensure_java && ensure_zookeeper "$target"; } || die "no Java ZooKeeper"
+javac --release 17 -version >/dev/null 2>&1 || die "the programs' stories need a JDK of version 17 or later"
 for name in "${names[@]}"; do
   ensure_application "$target" "$name" || die "cannot get $name"
   if [ "$name" = hbase ]; then ensure_kdc "$target" || die "no Kerberos KDC"; fi
@@ -108,7 +109,7 @@ run() { # NAME SERVER DIRECTORY
 }
 
 # The JVM gets Ctrl-C too, and ends its processes.
-trap 'exit 130' INT
+trap 'echo "interrupted: the logs are in ${dir:-no directory}" >&2; exit 130' INT
 verdicts=() status=0
 for name in "${names[@]}"; do
   for server in "${servers[@]}"; do
@@ -120,6 +121,8 @@ for name in "${names[@]}"; do
       verdicts+=("PASSED  $what")
       rm -rf "$dir"
     else
+      # The servers outlive a JVM that was killed. Usually none runs any more.
+      "$ZABKEEPER" cluster kill 1,2,3 --dir "$dir/ensemble" >/dev/null 2>&1 || true
       verdicts+=("FAILED  $what: see $dir")
       status=1
     fi

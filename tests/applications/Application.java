@@ -1,5 +1,4 @@
 import java.util.List;
-import java.util.Map;
 import java.util.regex.Pattern;
 
 /** A program that keeps its state in ZooKeeper. {@link Story} does the rest for all of them. */
@@ -29,12 +28,24 @@ interface Application {
         return List.of();
     }
 
-    /** What the program's users wait for, by name and unit. */
-    default Map<String, Sample> figures() {
-        return Map.of();
+    /** What the program's users wait for. */
+    default List<Figure> figures() {
+        return List.of();
     }
 
-    record Step(String name, Action action) {}
+    /** Only a failure may cost a session or an election. */
+    record Step(String name, boolean isFailure, Action action) {
+        static Step failure(String name, Action action) {
+            return new Step(name, true, action);
+        }
+
+        static Step operation(String name, Action action) {
+            return new Step(name, false, action);
+        }
+    }
+
+    /** A rate, or else a time. The name says the unit. */
+    record Figure(String name, boolean isRate, Sample sample) {}
 
     interface Action {
         void run() throws Exception;

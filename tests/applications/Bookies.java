@@ -3,11 +3,11 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashSet;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
@@ -80,26 +80,21 @@ final class Bookies implements Application {
     @Override
     public List<Step> steps() {
         return List.of(
-            new Step("a ledger is fenced", this::fence),
-            new Step("all are read, most are collected", this::collectGarbage),
-            new Step("the auditor's bookie is killed", this::killAuditor));
+            Step.operation("a ledger is fenced", this::fence),
+            Step.operation("all are read, most are collected", this::collectGarbage),
+            Step.failure("the auditor's bookie is killed", this::killAuditor));
     }
 
     @Override
     public String check() throws Exception {
         var all = List.copyOf(ledgers);
-        forEach(all, id -> open(id).thenCompose(ledger -> ledger.readAsync(0, 0)
-            .thenAccept(entries -> {
-                try (entries) {
-                    Run.require(Arrays.equals(entries.getEntry(0).getEntryBytes(), entry(id)), "ledger " + id);
-                }
-            }).thenCompose(done -> ledger.closeAsync())));
+        read(all);
         return "the entries of all " + all.size() + " ledgers";
     }
 
     @Override
-    public Map<String, Sample> figures() {
-        return Map.of("ledgers created a second", () -> {
+    public List<Figure> figures() {
+        return List.of(new Figure("ledgers created a second", true, () -> {
             int count = run.size(10000, 100);
             Set<Long> made = ConcurrentHashMap.newKeySet();
             long start = System.nanoTime();
@@ -110,7 +105,7 @@ final class Bookies implements Application {
             double rate = count * 1000 / Run.millisSince(start);
             delete(List.copyOf(made)); // So that each sample finds the same tree.
             return rate;
-        });
+        }));
     }
 
     private void fence() throws Exception {
@@ -159,7 +154,8 @@ final class Bookies implements Application {
     private void killAuditor() throws Exception {
         String auditor = run.logs.leader();
         var lost = BookieId.parse(auditor);
-        var left = new HashSet<>(ledgers);
+        var recovered = List.copyOf(ledgers);
+        var left = new HashSet<>(recovered);
         run.kill(auditor);
         run.await("another auditor", () -> !run.logs.leader().equals(auditor));
         run.await("the recovery of its ledgers", () -> {
@@ -167,6 +163,7 @@ final class Bookies implements Application {
                 .noneMatch(bookies -> bookies.contains(lost)));
             return left.isEmpty();
         });
+        read(recovered);
         run.startAgain(auditor);
         awaitBookies();
     }
@@ -181,6 +178,15 @@ final class Bookies implements Application {
                 ledgers.add(ledger.getId());
                 return ledger.closeAsync();
             })));
+    }
+
+    private void read(List<Long> ids) throws Exception {
+        forEach(ids, id -> open(id).thenCompose(ledger -> ledger.readAsync(0, 0)
+            .thenAccept(entries -> {
+                try (entries) {
+                    Run.require(Arrays.equals(entries.getEntry(0).getEntryBytes(), entry(id)), "ledger " + id);
+                }
+            }).thenCompose(done -> ledger.closeAsync())));
     }
 
     private void delete(List<Long> ids) throws Exception {
@@ -205,9 +211,9 @@ final class Bookies implements Application {
         var room = new Semaphore(IN_FLIGHT);
         var results = new ArrayList<CompletableFuture<Void>>();
         for (T item : items) {
-            room.acquire();
+            Run.require(room.tryAcquire(Run.TIMEOUT_S, TimeUnit.SECONDS), "no operation ends");
             results.add(action.apply(item).whenComplete((done, error) -> room.release()));
         }
-        CompletableFuture.allOf(results.toArray(CompletableFuture<?>[]::new)).get();
+        CompletableFuture.allOf(results.toArray(CompletableFuture<?>[]::new)).get(Run.TIMEOUT_S, TimeUnit.SECONDS);
     }
 }

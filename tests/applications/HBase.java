@@ -51,6 +51,7 @@ final class HBase implements Application {
             });
         // As in HBase's manual.
         return List.of(
+            "--conf", "4lw.commands.whitelist=srvr,stat",
             "--conf", "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
             "--conf", "kerberos.removeHostFromPrincipal=true",
             "--conf", "kerberos.removeRealmFromPrincipal=true");
@@ -106,10 +107,10 @@ final class HBase implements Application {
     @Override
     public List<Step> steps() {
         return List.of(
-            new Step("regions split", this::split),
-            new Step("the master is killed", this::killMaster),
-            new Step("a region server is killed", this::killRegionServer),
-            new Step("zk_dump", this::dump));
+            Step.operation("regions split", this::split),
+            Step.failure("the master is killed", this::killMaster),
+            Step.failure("a region server is killed", this::killRegionServer),
+            Step.operation("zk_dump", this::dump));
     }
 
     @Override
@@ -122,6 +123,12 @@ final class HBase implements Application {
         }
         Run.require(missing.isEmpty(), missing.size() + " acknowledged rows are missing");
         Run.require(List.of(admin.listTableNames()).containsAll(tables), "an acknowledged table is missing");
+        // The master answers from its memory.
+        try (var watcher = new ZKWatcher(configuration, "check", null)) {
+            var names = tables.stream().map(TableName::getNameAsString).toList();
+            run.await("every acknowledged table in ZooKeeper", () ->
+                watcher.getRecoverableZooKeeper().getChildren("/hbase/table", false).containsAll(names));
+        }
         return "all %d rows in %d regions, and all %d tables"
             .formatted(rows.size(), admin.getRegions(ROWS).size(), tables.size());
     }

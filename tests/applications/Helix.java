@@ -32,6 +32,7 @@ final class Helix implements Application {
     private Run run;
     private ZKHelixAdmin admin;
     private HelixManager manager;
+    private int largeNodeSeed;
 
     @Override
     public Pattern elected() {
@@ -86,8 +87,9 @@ final class Helix implements Application {
     @Override
     public List<Step> steps() {
         return List.of(
-            new Step("the controller's session expires", this::pauseController),
-            new Step("a participant is killed, and returns", this::killParticipant));
+            Step.operation("a large node is replaced", this::storeLargeNode),
+            Step.failure("the controller's session expires", this::pauseController),
+            Step.failure("a participant is killed, and returns", this::killParticipant));
     }
 
     @Override
@@ -104,15 +106,15 @@ final class Helix implements Application {
     }
 
     @Override
-    public Map<String, Sample> figures() {
-        return Map.of("rebalance off a participant and back, ms", () -> {
+    public List<Figure> figures() {
+        return List.of(new Figure("rebalance off a participant and back, ms", false, () -> {
             long start = System.nanoTime();
             setEnabled(false);
             awaitOnline(PARTICIPANTS.subList(1, 3));
             setEnabled(true);
             awaitOnline(PARTICIPANTS);
             return Run.millisSince(start);
-        });
+        }));
     }
 
     private void setEnabled(boolean isEnabled) {
@@ -183,14 +185,15 @@ final class Helix implements Application {
     }
 
     private void storeLargeNode() {
+        largeNodeSeed++;
         Run.require(manager.getHelixPropertyStore().set("/large", largeRecord(), AccessOption.PERSISTENT),
             "the large node was not stored");
     }
 
     /** Some megabytes, which Helix compresses to a little less than {@code jute.maxbuffer}. */
-    private static ZNRecord largeRecord() {
+    private ZNRecord largeRecord() {
         var record = new ZNRecord("large");
-        var random = new Random(1);
+        var random = new Random(largeNodeSeed);
         for (int n = 0; n < 65000; n++) {
             record.setSimpleField("the segment with the number " + n, Long.toHexString(random.nextLong()));
         }

@@ -3,7 +3,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -39,6 +38,7 @@ final class Kafka implements Application {
     private String servers;
     private Admin admin;
     private KafkaProducer<String, String> producer;
+    private boolean hasMigrated;
 
     @Override
     public List<String> ensembleOptions(Run run) {
@@ -95,14 +95,14 @@ final class Kafka implements Application {
     @Override
     public List<Step> steps() {
         return List.of(
-            new Step("the controller is killed", this::killController),
-            new Step("partitions are reassigned", this::reassign),
-            new Step("zookeeper-shell", this::useShell));
+            Step.failure("the controller is killed", this::killController),
+            Step.operation("partitions are reassigned", this::reassign),
+            Step.operation("zookeeper-shell", this::useShell));
     }
 
     @Override
     public List<Step> lastSteps() {
-        return List.of(new Step("migration to KRaft", this::migrate));
+        return List.of(Step.failure("migration to KRaft", this::migrate));
     }
 
     @Override
@@ -119,17 +119,19 @@ final class Kafka implements Application {
             });
         }
         run.await("every acknowledged topic", () -> admin.listTopics().names().get().containsAll(smallTopics));
+        if (!hasMigrated) {
+            // The brokers answer from their caches.
+            run.await("every acknowledged topic in ZooKeeper", () -> topicsInZooKeeper().containsAll(smallTopics));
+        }
         return "all %d messages in %d partitions, and all %d further topics"
             .formatted(messages.size(), topics.size() * TOPIC_PARTITIONS, smallTopics.size());
     }
 
     @Override
-    public Map<String, Sample> figures() {
-        var figures = new LinkedHashMap<String, Sample>();
-        for (int partitions : List.of(run.size(2000, 100), run.size(20000, 200))) {
-            figures.put("controller fail-over at " + partitions + " partitions, ms", () -> failOver(partitions));
-        }
-        return figures;
+    public List<Figure> figures() {
+        return IntStream.of(run.size(2000, 100), run.size(20000, 200)).mapToObj(partitions ->
+            new Figure("controller fail-over at " + partitions + " partitions, ms", false, () -> failOver(partitions)))
+            .toList();
     }
 
     /** Deletes the controller's node. A kill would add the session's timeout, on any server. */
@@ -209,10 +211,15 @@ final class Kafka implements Application {
         Run.require(acl.contains("'sasl,'client\n: cdrwa") && acl.contains("'world,'anyone\n: r\n"), acl);
     }
 
+    private List<String> topicsInZooKeeper() throws Exception {
+        return List.of(shell("ls", "/brokers/topics").split("[\\[\\], ]+"));
+    }
+
     /** The class that zookeeper-shell.sh starts. */
     private String shell(String command, String path) throws Exception {
+        String settings = run.write("shell.properties", run.isSecure() ? tlsSettings() : "");
         return run.output(run.java("org.apache.zookeeper.ZooKeeperMainWithTlsSupportForKafka",
-            "-server", servers, "-zk-tls-config-file", run.write("shell.properties", tlsSettings()), command, path));
+            "-server", servers, "-zk-tls-config-file", settings, command, path));
     }
 
     /** The steps of Kafka's manual, "ZooKeeper to KRaft Migration". */
@@ -240,11 +247,12 @@ final class Kafka implements Application {
             .contains("Completed migration of metadata from ZooKeeper to KRaft"));
         // Until the migration is final, the new controller also writes to ZooKeeper.
         admin.createTopics(List.of(new NewTopic("written-twice", 1, (short) 2))).all().get();
-        run.await("the topic in ZooKeeper", () -> shell("ls", "/brokers/topics").contains("written-twice"));
+        run.await("the topic in ZooKeeper", () -> topicsInZooKeeper().contains("written-twice"));
         restartBrokers(quorum + "process.roles=broker\nnode.id=");
         run.stop("controller");
         run.write("controller.properties", controller);
         run.startAgain("controller");
+        hasMigrated = true;
     }
 
     /** The settings end with the key of the id. */

@@ -1,4 +1,5 @@
 import java.util.concurrent.Callable;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.ReentrantLock;
 
@@ -15,6 +16,10 @@ final class Load {
     void start(Application application) {
         var thread = new Thread(() -> work(application), "load");
         thread.setDaemon(true);
+        thread.setUncaughtExceptionHandler((ended, error) -> {
+            error.printStackTrace(System.out);
+            System.exit(1);
+        });
         thread.start();
     }
 
@@ -34,7 +39,7 @@ final class Load {
     }
 
     <T> T whilePaused(Callable<T> action) throws Exception {
-        turn.lock();
+        Run.require(turn.tryLock(Run.TIMEOUT_S, TimeUnit.SECONDS), "a round of the load does not end");
         try {
             return action.call();
         } finally {

@@ -29,8 +29,8 @@ final class Run {
 
     private final Map<String, Process> running = new ConcurrentHashMap<>();
     private final Map<String, List<String>> commands = new HashMap<>();
-    // Below the ports that the system gives to outgoing connections.
-    private int nextPort = ThreadLocalRandom.current().nextInt(24000, 32000);
+    // Between the ports of local clusters and those that the system gives to outgoing connections.
+    private int nextPort = ThreadLocalRandom.current().nextInt(30100, 32500);
 
     Run(Mode mode, Path dir) {
         this.mode = mode;

@@ -59,8 +59,7 @@ final class Story {
         });
         roll(isOurs ? "zabkeeper replaces the nodes" : "Java replaces the nodes", isOurs);
         roll("rolling restart", isOurs);
-        Logs.Counts handOver = harmless(isOurs ? "hand-over" : "the leader restarts", ensemble::handOver);
-        Run.require(!isOurs || handOver.disconnections() == 0, "the hand-over has closed a connection");
+        handOver();
         harmless("the leader is killed", () -> {
             String id = ensemble.killLeader();
             settle();
@@ -69,6 +68,7 @@ final class Story {
         if (run.mode == Run.Mode.STORY) {
             steps(application.steps());
         }
+        check();
         roll("back to Java", false);
         check();
         if (run.mode == Run.Mode.STORY && !application.lastSteps().isEmpty()) {
@@ -78,22 +78,31 @@ final class Story {
         }
     }
 
+    private void handOver() throws Exception {
+        int failedBefore = load.failedRounds();
+        Logs.Counts counts = harmless(isOurs ? "hand-over" : "the leader restarts", ensemble::handOver);
+        if (isOurs) {
+            Run.require(counts.disconnections() == 0, "the hand-over has closed a connection");
+            Run.require(load.failedRounds() == failedBefore, "the hand-over has failed a round of the load");
+        }
+    }
+
     /** The same processes work on both servers. Java comes second, when they are warmer. */
     private void measure() throws Exception {
         ensemble.start(true, application.ensembleOptions(run));
         startApplication(ensemble.servers());
-        for (var figure : application.figures().entrySet()) {
-            System.out.println(figure.getKey());
-            for (boolean toOurs : List.of(true, false)) {
-                ensemble.roll(toOurs);
-                awaitSessions();
-                System.out.printf("  %-10s %s%n", toOurs ? "zabkeeper" : "java", median(figure.getValue()));
-            }
+        for (Application.Figure figure : application.figures()) {
+            System.out.println(figure.name());
+            long ours = median(true, figure.sample());
+            long java = median(false, figure.sample());
+            Run.require(figure.isRate() ? ours >= java : ours <= java, "it is slower on zabkeeper");
         }
         Run.require(run.logs.counts().expiries() == 0, "a session has expired");
     }
 
-    private String median(Application.Sample sample) throws Exception {
+    private long median(boolean onOurs, Application.Sample sample) throws Exception {
+        ensemble.roll(onOurs);
+        awaitSessions();
         sample.take(); // May add data first.
         long start = System.nanoTime();
         while (Run.millisSince(start) < WARM_UP_MS) {
@@ -106,7 +115,9 @@ final class Story {
         }
         long cpuMs = ensemble.cpuTime().minus(before).toMillis() / SAMPLES;
         long median = values.stream().sorted().toList().get(SAMPLES / 2);
-        return "%d, the median of %s; the servers' CPU for each: %d ms".formatted(median, values, cpuMs);
+        System.out.printf("  %-10s %d, the median of %s; the servers' CPU for each: %d ms%n",
+            onOurs ? "zabkeeper" : "java", median, values, cpuMs);
+        return median;
     }
 
     /** Leaves the program's traffic in traffic.zkrec. */
@@ -119,8 +130,8 @@ final class Story {
         for (int round = 0; round < 10; round++) {
             application.work(round);
         }
-        for (Application.Sample sample : application.figures().values()) {
-            sample.take();
+        for (Application.Figure figure : application.figures()) {
+            figure.sample().take();
         }
         check();
         run.stop("recorder");
@@ -147,7 +158,11 @@ final class Story {
     private void steps(List<Application.Step> steps) throws Exception {
         load.setLight(true);
         for (Application.Step step : steps) {
-            step(step.name(), step.action());
+            if (step.isFailure()) {
+                step(step.name(), step.action());
+            } else {
+                harmless(step.name(), step.action());
+            }
         }
         load.setLight(false);
     }
