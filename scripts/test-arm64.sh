@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Builds the packages for arm64, and tests them under qemu-user on a Debian 12 with another processor: the
-# unit tests of the formats, an ensemble of both processors, and data that move between them.
+# unit tests of the formats, an ensemble of both processors, data that move between them, and the image.
+# The image needs root, and Linux 6.7.
 #
 #   scripts/test-arm64.sh
 #
@@ -32,16 +33,20 @@ trap '[ ! -e "$work/cluster" ] || cluster clean >/dev/null; rm -rf "$work"' EXIT
 scripts/package.sh --target arm64 --output "$work"
 ensure_rust
 ensure_arm64 "$target"
-type -P jq >/dev/null || apt_install jq
+ensure_podman "$target"
+# Unpacked, because the package would register qemu with the machine's kernel.
+[ -d "$target/qemu-static/usr" ] || apt_unpack "a static qemu" "$target/qemu-static" qemu-user-static
 if [ -z "${ZABKEEPER:-}" ]; then
   cargo build --release --locked --bin zabkeeper
   ZABKEEPER="$target/release/zabkeeper"
 fi
 
 echo "== the packages"
-tar -xzf "$work"/zabkeeper-*-linux-aarch64.tar.gz -C "$work" --strip-components=1
+mkdir -p "$work/context/zabkeeper"
+tar -xzf "$work"/zabkeeper-*-linux-aarch64.tar.gz -C "$work/context/zabkeeper" --strip-components=1
+binary="$work/context/zabkeeper/bin/zabkeeper"
 [ "$(dpkg-deb --field "$work"/zookeeper_*_arm64.deb Architecture)" = arm64 ]
-dpkg-deb --fsys-tarfile "$work"/zookeeper_*_arm64.deb | tar -xO ./usr/bin/zabkeeper | cmp - "$work/bin/zabkeeper"
+dpkg-deb --fsys-tarfile "$work"/zookeeper_*_arm64.deb | tar -xO ./usr/bin/zabkeeper | cmp - "$binary"
 
 echo "== the formats"
 cargo test --locked --quiet --target aarch64-unknown-linux-gnu --package zabkeeper-base --package zabkeeper-store \
@@ -51,7 +56,7 @@ echo "== an ensemble of both processors"
 # The script chooses the processor of each node, so that the next start may choose the other one.
 cat >"$work/either" <<END
 #!/bin/sh
-case "\$*" in *"/cluster/\$(cat "$work/arm-node")/"*) exec qemu-aarch64 "$work/bin/zabkeeper" "\$@" ;; esac
+case "\$*" in *"/cluster/\$(cat "$work/arm-node")/"*) exec qemu-aarch64 "$binary" "\$@" ;; esac
 exec "$ZABKEEPER" "\$@"
 END
 chmod +x "$work/either"
@@ -72,7 +77,10 @@ for node in 3 1; do
   cluster stop >/dev/null
   # Each processor replays all files, and compares the digests in them.
   "$ZABKEEPER" doctor "$work"/cluster/*/zoo.cfg >/dev/null
-  qemu-aarch64 "$work/bin/zabkeeper" doctor "$work"/cluster/*/zoo.cfg >/dev/null
+  qemu-aarch64 "$binary" doctor "$work"/cluster/*/zoo.cfg >/dev/null
   echo "node $node on arm64: all nodes have all data, and both processors read all files"
 done
+
+echo "== the image"
+tests/containers/arm64-image.sh "$target" "$work/context"
 echo PASSED
