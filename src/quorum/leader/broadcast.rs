@@ -59,6 +59,18 @@ pub enum SyncFrom {
         /// Its number of the sync.
         cxid: i32,
     },
+    /// A client that hears something else than the answer to a sync.
+    Other(Confirmed),
+}
+
+/// Runs when a quorum has confirmed the leader, without a lock. Must not block.
+pub(super) type Confirmed = Box<dyn FnOnce() + Send>;
+
+/// What is left to do for answered syncs when the lock is released.
+#[derive(Default)]
+struct Synced {
+    to_flush: Vec<Arc<LearnerLink>>,
+    to_run: Vec<Confirmed>,
 }
 
 /// Guarded by the lock of rank 30.
@@ -78,20 +90,20 @@ pub(crate) struct State {
 }
 
 impl State {
-    /// Queues the answers to syncs, and adds the links that have to be flushed to `synced`. Earlier
-    /// commits must be queued already.
-    fn answer_syncs(&self, syncs: Vec<SyncFrom>, synced: &mut Vec<Arc<LearnerLink>>) {
+    /// Queues the answers to syncs. Earlier commits must be queued already.
+    fn answer_syncs(&self, syncs: Vec<SyncFrom>, synced: &mut Synced) {
         for from in syncs {
             match from {
                 SyncFrom::Learner(link) => {
                     link.queue([OutPacket::Other(PacketType::Sync.packet(Zxid(0), None))]);
-                    synced.push(link);
+                    synced.to_flush.push(link);
                 }
                 SyncFrom::Own { session_id, cxid } => {
                     if let Some(processor) = &self.commit_processor {
                         processor.commit(vec![Commit::Sync { session_id, cxid }]);
                     }
                 }
+                SyncFrom::Other(confirmed) => synced.to_run.push(confirmed),
             }
         }
     }
@@ -387,7 +399,7 @@ impl Broadcast {
         }
         let metrics = self.peer.metrics();
         let mut committed = Vec::with_capacity(actions.len());
-        let mut synced = Vec::new();
+        let mut synced = Synced::default();
         for action in actions {
             if !state.syncs.is_empty() && !matches!(action, ProposalAction::AnswerSync(_)) {
                 self.queue_commits(&state, &mut committed);
@@ -410,9 +422,10 @@ impl Broadcast {
         state.answer_syncs(syncs, &mut synced);
         let (followers, observers) = (Arc::clone(&state.forwarding), Arc::clone(&state.observing));
         drop(state);
-        for link in followers.iter().chain(observers.iter()).chain(&synced) {
+        for link in followers.iter().chain(observers.iter()).chain(&synced.to_flush) {
             link.flush(metrics);
         }
+        synced.to_run.into_iter().for_each(|confirmed| confirmed());
     }
 
     fn queue_commits(&self, state: &State, committed: &mut Vec<Arc<TxnLogEntry>>) {

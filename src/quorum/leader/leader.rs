@@ -171,14 +171,19 @@ impl Leader {
 
     /// Starts serving. Passes commits to `commit_processor`.
     pub fn start_serving(
-        &self,
+        self: &Arc<Self>,
         server: &Arc<ZooKeeperServer>,
         tracker: &Arc<LeaderSessionTracker>,
         commit_processor: Arc<CommitProcessor>,
     ) {
         self.peer.divergence().lock().serves();
         self.broadcast.start_committing(commit_processor);
-        self.sessions.start(server, tracker);
+        let leader = Arc::clone(self);
+        let confirm = move |confirmed| {
+            leader.process_sync(SyncFrom::Other(confirmed));
+            leader.probe_for_syncs();
+        };
+        self.sessions.start(server, tracker, Box::new(confirm));
         self.epoch.start_serving();
     }
 

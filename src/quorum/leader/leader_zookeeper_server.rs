@@ -130,10 +130,8 @@ impl ServerRole for LeaderRole {
             // The session has just ended, so answer as if it had ended before.
             return tracker.session(id).map_or(Revalidation::Invalid, Revalidation::Valid);
         }
-        if !tracker.is_global_session(id) {
-            return Revalidation::Invalid;
-        }
-        // Answer the client when its move is committed, or the closeSession of a closing session.
+        // Answer the client when a quorum has committed its move or its session's end, or has
+        // confirmed that nobody else leads.
         let (server, cnxn) = (self.server.get().cloned().unwrap_or_default(), Arc::clone(cnxn));
         let answer = move |moved_at: Option<Zxid>| {
             if let Some(server) = server.upgrade() {

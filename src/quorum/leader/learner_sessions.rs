@@ -2,10 +2,12 @@
 //! and `LeaderZooKeeperServer` that `LearnerHandler` calls for PING, REVALIDATE and REQUEST).
 //!
 //! Deliberate differences: a learner hears of an expired session only when its closeSession is
-//! committed. A reconnection is a transaction, so that members that hold connections learn of it.
+//! committed, and of an unknown one when a quorum has confirmed the leader. A reconnection is a
+//! transaction, so that members that hold connections learn of it.
 
 use std::sync::Arc;
 
+use super::broadcast::Confirmed;
 use super::learner_link::LearnerLink;
 use super::learner_master::{LearnerError, SessionMaster, malformed, session_claims};
 use super::out_packet::OutPacket;
@@ -21,12 +23,16 @@ use crate::server::request_body::RequestBody;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::session::leader_session_tracker::{LeaderSessionTracker, RevalidationAnswer};
 use crate::tree::SESSION_MOVE_CXID;
-use zabkeeper_store::session::Owner;
+use zabkeeper_store::session::{Owner, SessionTracker};
+
+/// Asks a quorum whether this server still leads.
+type Confirm = Box<dyn Fn(Confirmed) + Send + Sync>;
 
 /// The server and its sessions, while it handles requests.
 struct Serving {
     server: Arc<ZooKeeperServer>,
     tracker: Arc<LeaderSessionTracker>,
+    confirm: Confirm,
     since_ms: ElapsedMs,
 }
 
@@ -49,10 +55,16 @@ impl LearnerSessions {
     }
 
     /// Starts passing the learners' requests to `server`.
-    pub fn start(&self, server: &Arc<ZooKeeperServer>, tracker: &Arc<LeaderSessionTracker>) {
+    pub fn start(
+        &self,
+        server: &Arc<ZooKeeperServer>,
+        tracker: &Arc<LeaderSessionTracker>,
+        confirm: Confirm,
+    ) {
         let serving = Serving {
             server: Arc::clone(server),
             tracker: Arc::clone(tracker),
+            confirm,
             since_ms: time::elapsed_ms(),
         };
         *self.serving.lock() = Some(Arc::new(serving));
@@ -79,7 +91,10 @@ impl LearnerSessions {
         answer: RevalidationAnswer,
     ) {
         let Some(serving) = self.serving() else { return };
-        if !self.logs_moves {
+        if !serving.tracker.is_global_session(id) {
+            // If this leader has been replaced without noticing, its successor may have created it.
+            (serving.confirm)(Box::new(move || answer(None)));
+        } else if !self.logs_moves {
             serving.tracker.revalidate(id, timeout_ms, owner, answer);
         } else if serving.tracker.queue_move(id, timeout_ms, owner, answer) {
             let request = Request::internal(id, RequestBody::MoveSession, time::elapsed_ms());

@@ -290,6 +290,8 @@ impl Learner {
 }
 
 const SESSION: i64 = 0x0100_0000_0000_0001;
+/// Such a leader answers a reconnection at once, which shows that it has handled all earlier packets.
+const NO_MOVES: &str = "leaderChange.holdTime=0";
 
 #[test]
 fn a_follower_is_led_from_the_first_packet_to_the_last() {
@@ -382,7 +384,7 @@ fn an_expired_session_is_told_so_once_that_is_committed() {
     follower.expect(PacketType::Commit);
     follower.request(SESSION, 1, OpCode::CloseSession, &[]);
     follower.expect(PacketType::Proposal);
-    // The leader knows the second answer at once. But Java's followers rely on the order.
+    // The second answer needs no commit of its own. But Java's followers rely on the order.
     for session in [SESSION, SESSION + 1] {
         let mut data = Vec::new();
         data.put_i64(session);
@@ -399,7 +401,7 @@ fn an_expired_session_is_told_so_once_that_is_committed() {
 
 #[test]
 fn observers_are_informed_and_do_not_vote() {
-    let leading = Leading::start(&[], "");
+    let leading = Leading::start(&[], NO_MOVES);
     let mut follower = leading.synced(1, 0, 0);
     let mut observer = leading.connect();
     observer.introduce(PacketType::ObserverInfo, 9, 0);
@@ -413,7 +415,7 @@ fn observers_are_informed_and_do_not_vote() {
     let proposed = follower.expect(PacketType::Proposal);
     observer.send(PacketType::Ack, 0x1_0000_0001, None);
     // This answer comes last, so the acknowledgement was handled and committed nothing.
-    assert!(!observer.revalidate(SESSION + 1));
+    assert!(observer.revalidate(SESSION));
     follower.send(PacketType::Ack, 0x1_0000_0001, None);
     follower.expect(PacketType::Commit);
     let inform = observer.expect(PacketType::Inform);
@@ -690,7 +692,7 @@ fn a_server_that_comes_back_ends_its_older_connection() {
 #[test]
 fn an_impostor_does_not_replace_a_follower_that_answers() {
     // Within a tick even a busy machine runs the thread that answers.
-    let leading = Leading::start(&[], "tickTime=2000");
+    let leading = Leading::start(&[], &format!("tickTime=2000\n{NO_MOVES}"));
     let mut follower = leading.synced(1, 0, 0);
     follower.create_session(SESSION);
     follower.expect_zxids(PacketType::Proposal, &[0x1_0000_0001]);
@@ -701,10 +703,10 @@ fn an_impostor_does_not_replace_a_follower_that_answers() {
     let mut impostor = leading.late(1, &[0x1_0000_0001]);
     impostor.send(PacketType::Ack, 0x1_0000_0001, None);
     // This answer comes last, so the acknowledgement was handled and committed nothing.
-    assert!(!impostor.revalidate(SESSION + 1));
+    assert!(impostor.revalidate(SESSION));
     impostor.create_session(SESSION + 1);
     let mut follower = answering.join().unwrap();
-    assert!(!follower.revalidate(SESSION + 2));
+    assert!(follower.revalidate(SESSION));
     follower.send(PacketType::Ack, 0x1_0000_0001, None);
     follower.expect_zxids(PacketType::Commit, &[0x1_0000_0001]);
     impostor.expect_zxids(PacketType::Proposal, &[0x1_0000_0002]);
@@ -749,7 +751,7 @@ fn a_learner_that_acknowledges_what_was_never_proposed_is_left() {
 
 #[test]
 fn impostors_do_not_disturb_the_synchronisation_of_a_follower() {
-    let leading = Leading::start(&[], "");
+    let leading = Leading::start(&[], NO_MOVES);
     let mut follower = leading.follower(1, 0, 0);
     follower.expect(PacketType::Diff);
     follower.expect(PacketType::NewLeader);
@@ -772,7 +774,7 @@ fn impostors_do_not_disturb_the_synchronisation_of_a_follower() {
         }
     }
     follower.send(PacketType::Ack, 0x1_0000_0001, None);
-    assert!(!follower.revalidate(SESSION + 1));
+    assert!(follower.revalidate(SESSION));
     for probe in probes {
         follower.send(PacketType::Ping, probe, Some(&[]));
     }

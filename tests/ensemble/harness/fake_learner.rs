@@ -12,9 +12,6 @@ use zabkeeper::quorum::packet_stream::{PacketReader, PacketType, PacketWriter};
 
 use crate::support::{TIMEOUT, wait_until};
 
-/// A session that no server knows.
-const NOBODY: i64 = 1;
-
 /// One connection, from the learner's side.
 pub struct FakeLearner {
     /// Packets from its leader.
@@ -154,12 +151,13 @@ impl FakeLearner {
     }
 
     /// Waits until the leader has dealt with everything that it was sent, and returns what it has sent
-    /// by then. Ends early if the connection does.
-    pub fn await_reactions(&mut self) -> Vec<QuorumPacket> {
+    /// by then. Ends early if the connection does. It asks for `session`, which must live, of a leader
+    /// that logs no moves: no other answer comes without a quorum.
+    pub fn await_reactions(&mut self, session: i64) -> Vec<QuorumPacket> {
         let mut seen = Vec::new();
         // A leader may answer a request before it counts the acknowledgements that came with it.
         for _ in 0..2 {
-            self.revalidate(NOBODY);
+            self.revalidate(session);
             loop {
                 match self.receive() {
                     Ok(packet) if is(&packet, PacketType::Revalidate) => break,

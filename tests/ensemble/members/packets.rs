@@ -102,6 +102,8 @@ struct Ensemble {
     /// Has no vote and acknowledges nothing, and sees what followers are sent.
     witness: FakeLearner,
     client: ZooKeeper,
+    /// For [`FakeLearner::await_reactions`], which moves it.
+    spare: ZooKeeper,
     /// The last proposal.
     last: Zxid,
     /// The one before the first of the scenario.
@@ -111,9 +113,10 @@ struct Ensemble {
 impl Ensemble {
     fn start(target: Target, conf: &str) -> Ensemble {
         const IDS: [i64; 4] = [2, 3, 4, 5];
-        let (mut cluster, voters) = prepare(target, &format!("{ENABLED}\n{conf}"), IDS);
+        let conf = format!("{ENABLED}\nleaderChange.holdTime=0\nmaxSessionTimeout=100000\n{conf}");
+        let (mut cluster, voters) = prepare(target, &conf, IDS);
         cluster.start_all();
-        let client = cluster.node(1).session();
+        let (client, spare) = (cluster.node(1).session(), cluster.node(1).client(100_000));
         let last = cluster.node(1).zxid().unwrap();
         let port = learners_port(cluster.node(1));
         let follow = |id| FakeLearner::connect(port, PacketType::FollowerInfo, id, last).follow();
@@ -123,6 +126,7 @@ impl Ensemble {
             witness: follow(6),
             cluster,
             client,
+            spare,
             last,
             start: last,
         }
@@ -175,21 +179,22 @@ impl Ensemble {
             for number in &numbers[1..] {
                 follower.send(PacketType::Ack, Zxid(self.start.0 + number), None);
             }
-            follower.await_reactions();
+            follower.await_reactions(self.spare.session_id().0);
         }
     }
 
     /// The new commits.
     fn commits(&mut self) -> String {
-        let commits = self.witness.await_reactions().into_iter().map(|packet| {
-            let number = packet.zxid.0 - self.start.0;
-            if is(&packet, PacketType::Commit) {
-                return number.to_string();
-            }
-            assert!(is(&packet, PacketType::CommitAndActivate), "{packet:?}");
-            let leader = i64::from_be_bytes(packet.data.unwrap()[..].try_into().unwrap());
-            format!("{number}>{leader}")
-        });
+        let commits =
+            self.witness.await_reactions(self.spare.session_id().0).into_iter().map(|packet| {
+                let number = packet.zxid.0 - self.start.0;
+                if is(&packet, PacketType::Commit) {
+                    return number.to_string();
+                }
+                assert!(is(&packet, PacketType::CommitAndActivate), "{packet:?}");
+                let leader = i64::from_be_bytes(packet.data.unwrap()[..].try_into().unwrap());
+                format!("{number}>{leader}")
+            });
         commits.collect::<Vec<_>>().join(" ")
     }
 
@@ -308,8 +313,8 @@ fn check_old_leader(ensemble: Ensemble) {
 #[test]
 fn a_reconfiguration_survives_the_end_of_the_counter() {
     for target in targets() {
-        // A session, two reconfigurations, and one transaction too many.
-        let conf = format!("testingonly.initialZxid={}", u32::MAX - 4);
+        // Two sessions, two reconfigurations, and one transaction too many.
+        let conf = format!("testingonly.initialZxid={}", u32::MAX - 5);
         let mut ensemble = Ensemble::start(*target, &conf);
         run_scenarios(&mut ensemble, "members 1 2 3\nreconfig 1 4 5");
         let pending = ensemble.last;

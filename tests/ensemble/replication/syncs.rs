@@ -1,4 +1,4 @@
-//! A leader answers `sync` only when a quorum has confirmed it since.
+//! A leader answers `sync`, and denies a session, only when a quorum has confirmed it since.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -43,7 +43,7 @@ fn check_order(client: &mut ZooKeeper) {
 }
 
 #[test]
-fn a_replaced_leader_answers_no_sync() {
+fn a_replaced_leader_answers_no_sync_and_denies_no_session() {
     within(check_replaced_leader);
 }
 
@@ -68,7 +68,15 @@ fn check_replaced_leader() {
         cluster.spawn(id);
     }
     let next = cluster.await_leader(&[1, 2, 3]);
-    create(&mut cluster.node(next).client(SESSION_MS), "/new", b"x");
+    let mut newcomer = cluster.node(next).client(SESSION_MS);
+    create(&mut newcomer, "/new", b"x");
+    // As a client that has had no answer yet, and so knows no zxid.
+    let (session, wait) = (newcomer.credentials(), Duration::from_millis(200));
+    for id in [5, 4, 6] {
+        let moved =
+            ZooKeeper::reattach(cluster.node(id).addr(), SESSION_MS, &session, Zxid(0), wait);
+        assert!(matches!(moved, Err(ClientError::Timeout)), "{id}: {:?}", moved.err());
+    }
     let xids = clients.each_mut().map(|client| {
         assert_eq!(read(client, "/new"), None);
         let xid = send_sync(client);
