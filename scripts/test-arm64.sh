@@ -34,6 +34,7 @@ scripts/package.sh --target arm64 --output "$work"
 ensure_rust
 ensure_arm64 "$target"
 ensure_podman "$target"
+type -P mmdebstrap >/dev/null || apt_install mmdebstrap
 # Unpacked, because the package would register qemu with the machine's kernel.
 [ -d "$target/qemu-static/usr" ] || apt_unpack "a static qemu" "$target/qemu-static" qemu-user-static
 if [ -z "${ZABKEEPER:-}" ]; then

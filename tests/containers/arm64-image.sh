@@ -18,6 +18,7 @@ if [[ $1 != --inside ]]; then
   exit
 fi
 
+(($$ == 1)) || { echo "--inside is only for this script's own namespaces" >&2 && exit 2; }
 qemu=$2/qemu-static base=$2/arm64-debian context=$3
 # shellcheck source=scripts/setup.sh
 . scripts/setup.sh
@@ -33,7 +34,7 @@ ensure_directory "$base" "a Debian for arm64" \
 
 # Buildah keeps its images and caches there.
 for where in /run /var/lib; do mount -t tmpfs tmpfs "$where"; done
-export STORAGE_DRIVER=vfs BUILDAH_ISOLATION=chroot
+export TMPDIR=/run STORAGE_DRIVER=vfs BUILDAH_ISOLATION=chroot
 container=$(buildah from scratch)
 buildah add --quiet "$container" "$base/base.tar" >/dev/null
 buildah config --arch arm64 --env PATH=/usr/sbin:/usr/bin:/sbin:/bin "$container"
