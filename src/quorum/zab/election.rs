@@ -24,6 +24,8 @@
 //!   Java a pending configuration needs one as well. But it may have been given up without this
 //!   server, which then could never join. Safety does not depend on this, because the leader needs
 //!   all quorums itself.
+//! - A server that is looking no longer counts for the leader that it has followed. In Java it does, and
+//!   others then join an old leader that has no quorum.
 //! - The round of a voter counts even if it names no leader. A member of a pending configuration
 //!   alone cannot vote for itself, and in Java nobody joins its round, nor it an earlier one.
 //! - A server that *yields* names no candidate at first, and so votes for any other. It stands after
@@ -310,6 +312,9 @@ impl ElectionCore {
                     return actions;
                 }
                 self.lost.remove(&sid);
+                if vote.state == ServerState::Looking && !self.is_java {
+                    self.out_of_election.remove(&sid);
+                }
                 self.notification(view, sid, &vote, &mut actions);
             }
         }

@@ -180,6 +180,16 @@ fn a_server_that_yields_stands_after_two_timeouts() {
     assert!(!votes[0].contains("(3,") && votes[1].starts_with("(3, 5, 1) round 1"), "{votes:?}");
 }
 
+#[test]
+fn a_leader_is_not_joined_for_followers_that_have_left_it() {
+    let start = "voters 1 2 3 4 5\nme 3 zxid 5 epoch 1\n< start
+< 1 FOLLOWING (4, 0, 1) round 0\n< 2 FOLLOWING (4, 0, 1) round 0";
+    let joins = |meanwhile: &str| {
+        replay(&format!("{start}{meanwhile}\n< 4 LEADING (4, 0, 1) round 0")).contains("> decided")
+    };
+    assert!(joins("") && !joins("\n< 2 LOOKING (2, 5, 1) round 1"));
+}
+
 /// What server 1 of three decides after these inputs, if it could not reach server 3.
 fn decision_when_avoiding(inputs: &[&str]) -> Option<String> {
     let start = "voters 1 2 3\nme 1 zxid 5 epoch 1\navoids 3\n< start".to_owned();
