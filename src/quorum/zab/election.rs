@@ -28,8 +28,8 @@
 //!   others then join an old leader that has no quorum.
 //! - The round of a voter counts even if it names no leader. A member of a pending configuration
 //!   alone cannot vote for itself, and in Java nobody joins its round, nor it an earlier one.
-//! - A server that *yields* names no candidate at first, and so votes for any other. It stands after
-//!   all as soon as it hears of one with less history than its own, or of none for a while.
+//! - A server that *yields* names no candidate at first, and so votes for any other with as much
+//!   history. It stands after all if it hears of none: after two timeouts, or one if a server has less.
 //! - A server that could not reach a winner ignores the votes for it for a while
 //!   ([`avoided`]). In Java a voter that a firewall hides wins again and again.
 //! - A server that cannot lead does not vote for itself. With its id and history it would never vote
@@ -489,15 +489,17 @@ impl ElectionCore {
         }
         let new = vote.candidate();
         let has_less = (new.peer_epoch, new.zxid) < (self.history.current_epoch, self.own_zxid());
-        if self.yield_timeouts > 0 && has_less && vote.election_epoch >= self.clock {
-            self.stop_yielding(view, actions);
+        let is_too_little = self.yield_timeouts > 0 && has_less;
+        if is_too_little && vote.election_epoch >= self.clock {
+            // Not at once: a server with as much may speak a moment later.
+            self.yield_timeouts = 1;
         }
         if vote.election_epoch > self.clock {
-            self.join_round(view, vote.election_epoch, Some(new), actions);
+            self.join_round(view, vote.election_epoch, (!is_too_little).then_some(new), actions);
         } else if vote.election_epoch < self.clock {
             // It learned our round when its notification arrived.
             return;
-        } else if view.supersedes(&new, &self.proposal) {
+        } else if !is_too_little && view.supersedes(&new, &self.proposal) {
             self.proposal = new;
             self.broadcast(view, actions);
         } else {

@@ -166,12 +166,18 @@ fn a_server_that_yields_votes_for_an_equal_history_with_a_lower_id() {
 }
 
 #[test]
-fn a_server_that_yields_stands_at_once_against_less_history() {
-    for less in ["1 LOOKING (1, 4, 1) round 1", "1 LOOKING (1, 9, 0) round 1"] {
-        assert_eq!(votes_when_yielding(&[less]), ["(3, 5, 1) round 1"], "{less}");
+fn a_server_that_yields_stands_against_less_history_after_one_timeout() {
+    for less in ["(1, 4, 1) round 1", "(1, 9, 0) round 1", "(1, 4, 1) round 4"] {
+        let votes = votes_when_yielding(&[&format!("1 LOOKING {less}"), "timeout"]);
+        assert!(!votes[0].contains("(1,") && !votes[0].contains("(3,"), "{votes:?}");
+        assert!(votes[1].starts_with(&format!("(3, 5, 1){}", &less[9..])), "{votes:?}");
     }
-    let later = votes_when_yielding(&["1 LOOKING (1, 4, 1) round 4"]);
-    assert!(later[0].ends_with("(3, 5, 1) round 4") && !later[0].contains("(1,"), "{later:?}");
+}
+
+#[test]
+fn a_server_that_yields_takes_an_equal_history_that_comes_after_a_shorter_one() {
+    let inputs = ["1 LOOKING (1, 4, 1) round 1", "2 LOOKING (2, 5, 1) round 1"];
+    assert_eq!(votes_when_yielding(&inputs), ["", "(2, 5, 1) round 1"]);
 }
 
 #[test]
