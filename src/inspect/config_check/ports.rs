@@ -278,11 +278,18 @@ mod tests {
         let optional = Listener { is_optional: true, ..Listener::new(String::new(), address) };
         assert_eq!(own.ports_of_others(std::slice::from_ref(&optional)), []);
         assert_eq!(taken(&[optional], &own)[0].severity, Severity::Warning);
-        let found = taken(std::slice::from_ref(&listener), &own);
         let expected = format!("clientPort: process {} (", std::process::id());
-        assert!(found[0].text.starts_with(&expected), "{found:?}");
-        let found = own.ports_of_others(std::slice::from_ref(&listener));
-        assert!(found.len() == 1 && found[0].text.starts_with(&expected), "{found:?}");
+        // A child of another test has the socket too, until it starts its program.
+        let deadline = std::time::Instant::now() + std::time::Duration::from_secs(30);
+        loop {
+            let found = taken(std::slice::from_ref(&listener), &own);
+            let others = own.ports_of_others(std::slice::from_ref(&listener));
+            assert_eq!((found.len(), others.len()), (1, 1));
+            if found[0].text.starts_with(&expected) && others[0].text.starts_with(&expected) {
+                break;
+            }
+            assert!(std::time::Instant::now() < deadline, "{found:?} {others:?}");
+        }
         drop(taken_port);
         assert!(are_here(std::slice::from_ref(&listener)));
         // Another test may get a free port before this one looks at it.
