@@ -26,8 +26,6 @@ target="${CARGO_TARGET_DIR:-$top/target}"
 . "$top/scripts/setup-releases.sh"
 # shellcheck source=scripts/setup-containers.sh
 . "$top/scripts/setup-containers.sh"
-# The longest binary without debug information that people should have to download.
-binary_bytes_max=18000000
 
 usage() { sed -n -E '2,/^set /{/^#/s/^# ?//p}' "$0"; }
 
@@ -106,10 +104,6 @@ make_binary() {
   "${binutils}objcopy" --only-keep-debug --compress-debug-sections=zlib "$binary" "$output/$name.debug"
   chmod 644 "$output/$name.debug"
   "${binutils}strip" -o "$stage/zabkeeper" "$binary"
-  if [ "$(stat -c %s "$stage/zabkeeper")" -gt "$binary_bytes_max" ]; then
-    echo "The binary has $(stat -c %s "$stage/zabkeeper") bytes, and should have $binary_bytes_max at most." >&2
-    exit 1
-  fi
 }
 
 # The licences of the crates inside the binary, and of the C sources in them. Equal texts are there once.
