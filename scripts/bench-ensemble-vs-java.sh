@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures ensembles of Java ZooKeeper and of zabkeeper in turn on this machine, started by
-# zkCluster.sh, with fresh data directories. docs/BENCHMARK.md says what each row means.
+# zkCluster.sh, with fresh data directories. docs/reference/benchmarks.md says what each row means.
 set -euo pipefail
 
 usage() {

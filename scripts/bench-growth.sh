@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures three nodes of zabkeeper at a usual size and at ten times that: CPU time per operation, and
-# memory per item. docs/BENCHMARK.md has the results.
+# memory per item. docs/reference/benchmarks.md has the results.
 set -euo pipefail
 
 usage() {

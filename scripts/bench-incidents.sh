@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures top, limit and du at three nodes of zabkeeper with 10,000 sessions, and prints tables in
-# Markdown. docs/BENCHMARK.md has the method and the results.
+# Markdown. docs/reference/benchmarks.md has the method and the results.
 set -euo pipefail
 
 usage() {

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures what clients notice of maintenance, at ensembles of Java ZooKeeper and of zabkeeper on this
-# machine, and prints a table in Markdown. docs/BENCHMARK.md has the method.
+# machine, and prints a table in Markdown. docs/reference/benchmarks.md has the method.
 # shellcheck disable=SC2016 # Programs of jq, and commands for another shell.
 set -euo pipefail
 

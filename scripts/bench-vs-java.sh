@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures Java ZooKeeper and zabkeeper in turn on this machine, with fresh data directories, and
-# the machine's bare limits beside them. docs/BENCHMARK.md says what each row means.
+# the machine's bare limits beside them. docs/reference/benchmarks.md says what each row means.
 set -euo pipefail
 
 usage() {

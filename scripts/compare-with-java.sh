@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Compares zabkeeper with Java ZooKeeper on this machine: what they answer, what they leave on disk,
-# and how fast they are. docs/COMPARE.md says what is compared and what is masked.
+# and how fast they are. docs/reference/compare.md says what is compared and what is masked.
 set -euo pipefail
 
 usage() {

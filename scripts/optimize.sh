@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the fastest binary: the compiler sees a profile of servers under load (profile-guided
-# optimization). See docs/internals/PROFILING.md.
+# optimization). See docs/internals/profiling.md.
 set -euo pipefail
 
 usage() {

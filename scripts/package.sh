@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Makes what people install: an archive with the layout of Apache ZooKeeper's, and the Debian packages
-# zookeeper and zookeeperd, which take the place of Debian's. docs/INSTALL.md describes both.
+# zookeeper and zookeeperd, which take the place of Debian's. docs/start/install.md describes both.
 #
 #   scripts/package.sh [--binary FILE] [--target arm64] [--output DIR] [--quick]
 #
@@ -95,7 +95,7 @@ SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(git -C "$top" log -1 --format=%ct 2>/d
 export SOURCE_DATE_EPOCH
 
 # The binary without its debug information, which is five times as long. With that file at the place that
-# docs/INSTALL.md names, backtraces and debuggers have names and lines again.
+# docs/start/install.md names, backtraces and debuggers have names and lines again.
 make_binary() {
   if [ -n "$quick" ]; then
     "${binutils}strip" -o "$stage/zabkeeper" "$binary"
@@ -270,9 +270,8 @@ make_debian_packages() {
   gzip -9 -n <"$files/zabkeeper.1" >"$tree/usr/share/man/man1/zabkeeper.1.gz"
   install -D -m 644 -t "$tree/usr/share/doc/zookeeper/conf" \
     "$top"/conf/{grafana-dashboard.json,prometheus-alerts.yml}
+  # zoo.cfg names pages by their old paths: if it changed, dpkg would stop to ask all who have edited theirs.
   install_docs "$tree/usr/share/doc/zookeeper" . /usr/share/zookeeper/bin
-  # zoo.cfg names this page. For any change of that file dpkg stops to ask all who have edited theirs.
-  ln -s MONITORING.md "$tree/usr/share/doc/zookeeper/OPERATIONS.md"
   gzip -9 -n <"$stage/LICENSE-THIRD-PARTY" >"$tree/usr/share/doc/zookeeper/LICENSE-THIRD-PARTY.gz"
   make_package zookeeper "$tree" "adduser, libc6 (>= $(needed_glibc)), libgcc-s1, libssl3 | libssl3t64" \
     "coordination service for distributed applications (zabkeeper)" \

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Shows where a server's time goes, per operation: CPU by stage, by function and by system call, and
 # how often threads sleep, wake others, enter the kernel and allocate.
-# docs/internals/PROFILING.md describes the method.
+# docs/internals/profiling.md describes the method.
 set -euo pipefail
 
 usage() {

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs seeds of the simulator; see docs/internals/SIMULATOR.md.
+# Runs seeds of the simulator; see docs/internals/simulator.md.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 # shellcheck source=scripts/setup.sh

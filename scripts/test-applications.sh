@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs programs that depend on ZooKeeper on a local cluster of three, and ends with a verdict. Each works
 # while zabkeeper replaces Java's nodes, restarts, hands over, loses its leader, and is replaced by Java
-# again. The control is the same story with Java alone. See docs/APPLICATIONS.md.
+# again. The control is the same story with Java alone. See docs/start/applications.md.
 #
 #   scripts/test-applications.sh [--short | --figures | --replay] [--only SERVER] [NAME...]
 #

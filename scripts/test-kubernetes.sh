@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the container images and runs them: with podman, under systemd, and with the Helm chart on a
-# Kubernetes of one node. Ends with a verdict. It needs root, and no registry. See docs/KUBERNETES.md.
+# Kubernetes of one node. Ends with a verdict. It needs root, and no registry. See docs/start/kubernetes.md.
 #
 #   scripts/test-kubernetes.sh [STEP...]
 #

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Removes logs and snapshots that newer snapshots make superfluous: Java's bin/zkCleanup.sh. See
-# docs/TOOLS.md.
+# docs/reference/commands.md.
 
 ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 # shellcheck source=scripts/zkEnv.sh

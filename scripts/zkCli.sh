@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The shell: Java's bin/zkCli.sh. See docs/TOOLS.md.
+# The shell: Java's bin/zkCli.sh. See docs/reference/shell.md.
 
 ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 # shellcheck source=scripts/zkEnv.sh

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Makes empty data directories for a new server: Java's bin/zkServer-initialize.sh, word for word as
-# seen from outside. See docs/TOOLS.md.
+# seen from outside. See docs/reference/commands.md.
 #
 # Deliberate differences: the file that lets the empty server vote is also made in dataLogDir, where
 # the server looks for it; a directory that cannot be made ends the script; --help has an example,

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prints a snapshot: Java's bin/zkSnapShotToolkit.sh. See docs/TOOLS.md.
+# Prints a snapshot: Java's bin/zkSnapShotToolkit.sh. See docs/reference/commands.md.
 
 ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 # shellcheck source=scripts/zkEnv.sh

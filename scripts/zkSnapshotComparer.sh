@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Compares two snapshots: Java's bin/zkSnapshotComparer.sh. See docs/TOOLS.md.
+# Compares two snapshots: Java's bin/zkSnapshotComparer.sh. See docs/reference/commands.md.
 
 ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 # shellcheck source=scripts/zkEnv.sh

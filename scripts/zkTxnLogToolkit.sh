@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Prints, verifies, repairs or cuts a transaction log: Java's bin/zkTxnLogToolkit.sh. See docs/TOOLS.md.
+# Prints, verifies, repairs or cuts a transaction log: Java's bin/zkTxnLogToolkit.sh.
+# See docs/reference/commands.md.
 
 ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 # shellcheck source=scripts/zkEnv.sh

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Starts the server in a container. Obeys the environment variables of the official image of ZooKeeper, of
-# Bitnami's and of Confluent's: docs/INSTALL.md lists them. The first two make zoo.cfg and myid only if
+# Bitnami's and of Confluent's: docs/start/containers.md lists them. The first two make zoo.cfg and myid only if
 # these files are missing, and Confluent's at each start. A variable without effect gets a warning.
 set -euo pipefail
 set -f # "4lw.commands.whitelist=*" is no pattern for files.

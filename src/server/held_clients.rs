@@ -1,7 +1,7 @@
 //! Carries the connections of a member from one role to the next. Java closes them all.
 //!
 //! A client may keep its connection if nothing of it is in doubt: each write that was handled has
-//! its answer, no event is missing, and its session has not moved. `docs/internals/REPLICATION.md`
+//! its answer, no event is missing, and its session has not moved. `docs/internals/leader-change.md`
 //! has the argument.
 
 use std::sync::Arc;

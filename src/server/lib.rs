@@ -1,5 +1,5 @@
 //! The server: connections, the processor chain, the four letter words.
-//! `docs/internals/THREADS.md` describes the threads.
+//! `docs/internals/threads.md` describes the threads.
 //!
 //! The folders are layers. Each imports only those below it:
 //!

@@ -1,7 +1,7 @@
 //! The offline tools, and the clients for four letter words and reconfigurations, each under the name
 //! of Java's script: `scripts/zk*.sh` call the subcommands in [`TOOLS`]. Their output and exit codes
 //! are Java's, unless the tool's file names a difference.
-//! `docs/TOOLS.md` has examples and lists the differences.
+//! `docs/reference/commands.md` has examples and lists the differences.
 //!
 //! The files may be damaged or malicious. So memory grows with the bytes that a file holds, never
 //! with a length that it claims, and nothing recurses.

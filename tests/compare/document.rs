@@ -1,4 +1,4 @@
-//! Keeps the tables of docs/COMPARE.md and docs/DEVIATIONS.md equal to those of the code.
+//! Keeps the tables of docs/reference/compare.md and docs/reference/differences.md equal to those of the code.
 //! `ZABKEEPER_BLESS=1` writes them.
 
 use std::fmt::Write;
@@ -49,6 +49,6 @@ fn check(document: &str, name: &str, table: &str) {
 
 #[test]
 fn the_tables_of_the_documents_are_those_of_the_code() {
-    check("DEVIATIONS.md", "DELIBERATE", &deliberate());
-    check("COMPARE.md", "CASES", &cases());
+    check("reference/differences.md", "DELIBERATE", &deliberate());
+    check("reference/compare.md", "CASES", &cases());
 }

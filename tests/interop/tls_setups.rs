@@ -15,7 +15,7 @@
 //! | `key:TEXT`, `trust:TEXT` | Java cannot use the key store, or the trust store, and we can |
 //! | `choice:TEXT` | Java does not always show the key that it would accept, and we do |
 //!
-//! `TEXT` stands in the row of docs/DEVIATIONS.md that lists the difference.
+//! `TEXT` stands in the row of docs/reference/differences.md that lists the difference.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -36,7 +36,7 @@ use crate::support::server::{self, Target, TestServer, java_command, java_home};
 use crate::tls::Helper;
 
 const VERSIONS: [&str; 2] = ["TLSv1.3", "TLSv1.2"];
-const DEVIATIONS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/DEVIATIONS.md");
+const DEVIATIONS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/differences.md");
 
 #[test]
 #[ignore = "a long story: scripts/test.sh --all"]
@@ -184,7 +184,7 @@ impl<'a> Setup<'a> {
             return wrong(&format!("no refusal says {:?}", self.reason));
         }
         if !std::fs::read_to_string(DEVIATIONS).unwrap().contains(deviation) {
-            return wrong(&format!("DEVIATIONS.md lacks {deviation:?}"));
+            return wrong(&format!("docs/reference/differences.md lacks {deviation:?}"));
         }
         let reported = self.report();
         match kind {

@@ -43,7 +43,7 @@ fn archive_is_unpacked_and_used() {
     others.retain(|name| !name.ends_with(".md"));
     assert_eq!(others, ["LICENSE", "LICENSE-THIRD-PARTY", "NOTICE", "bin", "conf", "docs"]);
     check_manual(&home, "docs");
-    // docs/INSTALL.md says what became of Java's other two files.
+    // docs/start/install.md says what became of Java's other two files.
     assert_eq!(
         names("conf"),
         ["grafana-dashboard.json", "prometheus-alerts.yml", "zoo_sample.cfg"]

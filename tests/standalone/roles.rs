@@ -700,7 +700,7 @@ fn a_log_that_goes_backwards_ends_the_process() {
     process.factory.shutdown();
 }
 
-/// Recovery relies on it: see `docs/internals/STORAGE.md`.
+/// Recovery relies on it: see `docs/internals/storage.md`.
 #[test]
 fn a_sync_covers_no_more_transactions_than_allowed() {
     let mut process = Process::start(|_| {});

@@ -26,6 +26,18 @@ const PRIVATE_WORDS: &[(&str, &str)] = &[
     ("anew", "again"),
 ];
 
+/// Paths that the binaries, sample files or chart of earlier releases name. Each keeps a pointer.
+const MOVED: [&str; 8] = [
+    "docs/BENCHMARK.md",
+    "docs/COMPARE.md",
+    "docs/CONFIGURATION.md",
+    "docs/DEVIATIONS.md",
+    "docs/KUBERNETES.md",
+    "docs/MONITORING.md",
+    "docs/OPERATIONS.md",
+    "docs/TOOLS.md",
+];
+
 /// All text files but recorded ones: the path from the root, and the text.
 fn texts() -> Vec<(PathBuf, String)> {
     let mut files = Vec::new();
@@ -80,27 +92,43 @@ fn links_lead_to_files_and_headings() {
     report("links that lead nowhere", &findings);
 }
 
-/// Comments, messages and help texts send people to pages too.
+/// Comments, messages, alerts and help texts send people to pages too.
 #[test]
 fn pages_that_any_file_names_exist() {
-    let page = Regex::new(r"docs/[A-Za-z/]+\.md").unwrap();
+    let page = Regex::new(r"(docs/[A-Za-z/_-]+\.md)(?:#([a-z0-9-]+))?").unwrap();
     let mut findings = Vec::new();
     for (path, text) in texts() {
-        let missing = page.find_iter(&text).filter(|page| !root().join(page.as_str()).exists());
-        findings.extend(missing.map(|page| format!("{}: {}", path.display(), page.as_str())));
+        for found in page.captures_iter(&text) {
+            let has_anchor = |page: String| {
+                found.get(2).is_none_or(|anchor| anchors(&page).contains(anchor.as_str()))
+            };
+            let exists = fs::read_to_string(root().join(&found[1])).is_ok_and(has_anchor);
+            if !exists || MOVED.contains(&&found[1]) {
+                findings.push(format!("{}: {}", path.display(), &found[0]));
+            }
+        }
     }
-    report("pages that do not exist", &findings);
+    report("pages or headings that do not exist, or have moved", &findings);
 }
 
 #[test]
-fn the_readme_lists_every_page() {
-    let readme = fs::read_to_string(root().join("README.md")).unwrap();
+fn paths_that_releases_print_point_to_the_new_pages() {
+    for path in MOVED {
+        let text = fs::read_to_string(root().join(path)).expect(path);
+        assert!(text.starts_with("This page has moved to [") && text.len() < 300, "{path}");
+    }
+}
+
+#[test]
+fn the_index_lists_every_page() {
+    let index = fs::read_to_string(root().join("docs/index.md")).unwrap();
+    let is_missing = |page: &str| page != "index.md" && !index.contains(&format!("]({page})"));
     let pages = texts().into_iter().map(|(path, _)| path.display().to_string());
     let missing: Vec<String> = pages
-        .filter(|path| path.starts_with("docs/") && path.ends_with(".md"))
-        .filter(|path| !readme.contains(&format!("]({path})")))
+        .filter(|path| path.ends_with(".md") && !MOVED.contains(&path.as_str()))
+        .filter(|path| path.strip_prefix("docs/").is_some_and(is_missing))
         .collect();
-    report("pages that the README lacks", &missing);
+    report("pages that docs/index.md lacks", &missing);
 }
 
 #[test]
@@ -123,7 +151,7 @@ fn no_file_uses_a_private_word() {
 /// Long-lived threads carry Java's names, and the map of the threads lists them.
 #[test]
 fn threads_of_the_source_are_documented() {
-    let map = fs::read_to_string(root().join("docs/internals/THREADS.md")).unwrap();
+    let map = fs::read_to_string(root().join("docs/internals/threads.md")).unwrap();
     let mut findings = Vec::new();
     for source in rust_files("src") {
         if source.path == "src/base/common/thread.rs" {
@@ -155,7 +183,7 @@ fn threads_of_the_source_are_documented() {
             }
         }
     }
-    report("threads that docs/internals/THREADS.md does not name", &findings);
+    report("threads that docs/internals/threads.md does not name", &findings);
 }
 
 /// The fixed beginning of the first string literal that is an argument of the `call` on `line`.
@@ -171,11 +199,11 @@ fn first_literal_argument(text: &str, line: usize, call: &str) -> Option<String>
     is_first.then(|| fixed.trim_end_matches(|c: char| c.is_ascii_digit()).to_owned())
 }
 
-/// Rows like "| CVE-… | … | `file`, `test` |" in `docs/SECURITY.md`. The file has a comment with the
-/// number.
+/// Rows like "| CVE-… | … | `file`, `test` |" in `docs/reference/security.md`. The file has a
+/// comment with the number.
 #[test]
 fn published_vulnerabilities_have_their_tests() {
-    let text = fs::read_to_string(root().join("docs/SECURITY.md")).unwrap();
+    let text = fs::read_to_string(root().join("docs/reference/security.md")).unwrap();
     let (mut count, mut findings) = (0, Vec::new());
     for row in text.lines().filter(|line| line.starts_with("| CVE-")) {
         let cells: Vec<&str> = row.split('|').map(str::trim).collect();
@@ -199,7 +227,7 @@ fn published_vulnerabilities_have_their_tests() {
 fn the_document_of_the_configuration_has_the_table_of_the_code() {
     const MARK: &str =
         "<!-- The table is written by tests/tidy.rs with ZABKEEPER_UPDATE_DOCS=1. -->\n";
-    let path = root().join("docs/CONFIGURATION.md");
+    let path = root().join("docs/reference/options.md");
     let text = fs::read_to_string(&path).unwrap();
     let (head, table) = text.split_once(MARK).expect("the mark before the table");
     let expected = format!("\n{}", zabkeeper::common::config::options_markdown());

@@ -1,4 +1,4 @@
-# docs/KUBERNETES.md says how to use these.
+# docs/start/kubernetes.md says how to use these.
 
 # The voters, and the servers that do not vote. An upgrade may change both.
 members: 3

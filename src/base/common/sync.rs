@@ -17,7 +17,7 @@ use std::ops::{Deref, DerefMut};
 use std::time::{Duration, Instant};
 
 /// All long-lived locks, in the order of taking. A thread that holds one may take those below it in
-/// this list. `docs/internals/THREADS.md` says which data each guards.
+/// this list. `docs/internals/threads.md` says which data each guards.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Rank {

@@ -1,4 +1,4 @@
-//! The findings of the doctor. `docs/RECOVERY.md` lists them, with the repairs.
+//! The findings of the doctor. `docs/operate/repair.md` lists them, with the repairs.
 
 /// The severity of a finding. The worst one decides the exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,6 +1,6 @@
 //! `zabkeeper doctor`: reads the directories of a stopped server, or of all members of an ensemble.
 //! Reports their content and the damage, foresees the result of a start, and proposes repairs that
-//! lose no acknowledged data. Java has nothing like it. `docs/RECOVERY.md` lists the findings and
+//! lose no acknowledged data. Java has nothing like it. `docs/operate/repair.md` lists the findings and
 //! the repairs.
 //!
 //! It does not guess the result of a start: [`trial`] runs the server's own recovery over a disk

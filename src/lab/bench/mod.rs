@@ -1,5 +1,5 @@
 //! `zabkeeper bench`: a load generator for any ZooKeeper server, with measurements of the machine's
-//! own limits. `docs/BENCHMARK.md` explains its use and its figures.
+//! own limits. `docs/reference/benchmarks.md` explains its use and its figures.
 //!
 //! One thread (or a few) drives all sessions with epoll. Requests are encoded beforehand, and each
 //! session costs one read and one write per wake-up, whatever its window. So the generator takes

@@ -1,5 +1,5 @@
 //! `zabkeeper compare`: sends two servers the same requests and compares all answers, byte for byte
-//! after masking values that must differ. `docs/COMPARE.md` explains its use.
+//! after masking values that must differ. `docs/reference/compare.md` explains its use.
 //!
 //! Each folder imports only those before it:
 //!

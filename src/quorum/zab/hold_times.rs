@@ -3,7 +3,7 @@
 //! A client counts its session's timeout from the end of its connection, so a hold starts that clock
 //! late. That is safe only if the next leader gives sessions the same time more. Java's leaders do
 //! not, nor do those of 0.2.0. So the leader, who knows its voters, tells each learner the limit.
-//! `docs/internals/REPLICATION.md` has the whole argument.
+//! `docs/internals/leader-change.md` has the whole argument.
 
 use crate::proto::Epoch;
 

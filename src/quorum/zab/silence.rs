@@ -1,7 +1,7 @@
 //! Decides whether a learner leaves a leader that has been silent for `leaderChange.silenceTime`.
 //!
 //! Its own link may be the cause, so it asks the voters at their election ports. It leaves if a quorum
-//! does without that leader. Java's members neither ask nor agree. `docs/internals/REPLICATION.md` says
+//! does without that leader. Java's members neither ask nor agree. `docs/internals/leader-change.md` says
 //! why no session expires earlier than with Java.
 
 use std::collections::{BTreeMap, BTreeSet};

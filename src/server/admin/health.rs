@@ -250,7 +250,7 @@ mod tests {
         ProcessFacts { peer_state: Some(state.to_owned()), server, ..ProcessFacts::default() }
     }
 
-    /// The rows of the table in `docs/MONITORING.md`, with the states that they are about.
+    /// The rows of the table in `docs/operate/monitor.md`, with the states that they are about.
     fn states() -> Vec<(&'static str, ProcessFacts)> {
         let loading = ProcessFacts { loading_ms: Some(5000), ..ProcessFacts::default() };
         let standalone = ProcessFacts { server: serving("standalone"), ..ProcessFacts::default() };
@@ -281,12 +281,12 @@ mod tests {
 
     #[test]
     fn the_documentation_has_the_meaning_of_each_state() {
-        let document = include_str!("../../../docs/MONITORING.md");
+        let document = include_str!("../../../docs/operate/monitor.md");
         for (name, facts) in states() {
             let status = |probe: Probe| probe.result(&facts.checks(probe, false), false).0;
             let [live, ready, started] = [Probe::Live, Probe::Ready, Probe::Started].map(status);
             let row = format!("| {name} | {live} | {ready} | {started} |");
-            assert!(document.contains(&row), "docs/MONITORING.md needs the row {row}");
+            assert!(document.contains(&row), "docs/operate/monitor.md needs the row {row}");
         }
     }
 

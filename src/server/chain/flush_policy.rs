@@ -11,7 +11,7 @@ pub struct FlushPolicy {
     /// How long to wait on an empty queue before a flush, within the delay.
     pub max_write_queue_poll_time_ms: i64,
     /// The most requests in one flush; 0 means no limit. The log itself syncs at
-    /// the latest after as many as recovery expects, see `docs/internals/STORAGE.md`.
+    /// the latest after as many as recovery expects, see `docs/internals/storage.md`.
     pub max_batch_size: usize,
 }
 

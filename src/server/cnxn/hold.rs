@@ -1,5 +1,5 @@
 //! The time for which a member without a leader holds its clients: it keeps their connections, and
-//! answers nothing. `docs/internals/REPLICATION.md` argues for the limits.
+//! answers nothing. `docs/internals/leader-change.md` argues for the limits.
 
 use std::time::Duration;
 

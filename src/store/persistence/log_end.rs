@@ -1,5 +1,5 @@
 //! Decides what an unreadable record means: the one rule for damaged transaction logs.
-//! `docs/internals/STORAGE.md` has the reasoning.
+//! `docs/internals/storage.md` has the reasoning.
 //!
 //! A record is *torn* if a crash can have left it so in a batch that was not synced, and so never
 //! acknowledged: it is cut short with nothing after it, or it lacks a whole sector. Everything

@@ -1,6 +1,6 @@
 //! The shell (`ZooKeeperMain`, `zkCli.sh`): commands typed into a terminal, read from a pipe, or given
 //! on the command line. Messages, streams and exit codes are Java's; `tests/tools/shell.rs` compares
-//! them, and `docs/TOOLS.md` lists the differences.
+//! them, and `docs/reference/differences.md` lists the differences.
 //!
 //! From top to bottom: [`shell`] runs the commands of the table in [`commands`], which call
 //! [`zoo_keeper`]; [`client_cnxn`] keeps the session on a thread of its own. Results leave through

@@ -3,7 +3,7 @@
 //!
 //! `ZABKEEPER_ROUNDS` sets how often everything is repeated. With more than one round this is a check
 //! for releases: if `ZABKEEPER_TEST_BINARY` names a release build, the longest outage counts, too.
-//! `docs/BENCHMARK.md` has the command.
+//! `docs/reference/benchmarks.md` has the command.
 
 use std::env;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Releases of each line of Java's server, beside zabkeeper: the table of `docs/MIGRATION.md`.
+//! Releases of each line of Java's server, beside zabkeeper: the table of `docs/start/migrate.md`.
 //! `scripts/test-java-releases.sh` selects the tests by the version in their names.
 
 use zabkeeper::client::operation;

@@ -1,4 +1,4 @@
-//! Follows `docs/MIGRATION.md` with a Java ensemble, by the commands that stand there: each server is
+//! Follows `docs/start/migrate.md` with a Java ensemble, by the commands that stand there: each server is
 //! replaced while a client writes, and put back.
 
 use std::fs;
@@ -89,7 +89,7 @@ impl Drop for Operator {
     }
 }
 
-const GUIDE: &str = include_str!("../../../docs/MIGRATION.md");
+const GUIDE: &str = include_str!("../../../docs/start/migrate.md");
 
 fn commands(name: &str) -> String {
     guide::commands(GUIDE, name)

@@ -115,7 +115,7 @@ pub(crate) fn notes(
     .collect()
 }
 
-/// The table as Markdown, the body of `docs/CONFIGURATION.md`.
+/// The table as Markdown, the body of `docs/reference/options.md`.
 #[must_use]
 #[cfg(any(test, feature = "testing"))]
 pub fn options_markdown() -> String {

@@ -1,5 +1,5 @@
 //! The macros `options!` and `file_options!`. From one row per option they generate the field, its
-//! default, its reader and its row in `docs/CONFIGURATION.md`.
+//! default, its reader and its row in `docs/reference/options.md`.
 //!
 //! ```text
 //! options! {

@@ -43,7 +43,7 @@ pub fn page(report: &Report, bench: Option<&Value>) -> String {
     }
     out.push_str(
         "<footer>Written by <code>zabkeeper compare report</code>. Masked before comparing: session ids \
-         and passwords, wall times, the order of child lists; see docs/COMPARE.md.</footer>\n\
+         and passwords, wall times, the order of child lists; see docs/reference/compare.md.</footer>\n\
          </main>\n</body>\n</html>\n",
     );
     out
@@ -269,7 +269,7 @@ fn performance(bench: &Value) -> String {
     format!(
         "<h2 id=\"performance\">Performance</h2>\n<p class=\"soft\">Java and zabkeeper in turn on one \
          machine: {}; commit {}; median of {pairs} pair{}. The bare limit is an echo server with the \
-         same load, and the disk. docs/BENCHMARK.md says what each row measures.</p>\n\
+         same load, and the disk. docs/reference/benchmarks.md says what each row measures.</p>\n\
          <div class=\"panels\">\n{}</div>\n",
         escape(text("machine")),
         escape(text("commit")),

@@ -1,5 +1,5 @@
 //! The deliberate differences from Java, each with its reason and a scenario that shows it.
-//! `docs/DEVIATIONS.md` has the same table. Compare reports such a difference as deliberate, and
+//! `docs/reference/differences.md` has the same table. Compare reports such a difference as deliberate, and
 //! never hides it.
 //!
 //! A matcher is as narrow as possible: it looks at the request, at Java's answer and at
@@ -54,7 +54,7 @@ pub struct StepAnswers<'a> {
     pub entries: &'a [&'a Entry],
 }
 
-const DEVIATIONS: &str = "DEVIATIONS.md";
+const DEVIATIONS: &str = "docs/reference/differences.md";
 
 /// Documented, without a scenario.
 const UNSHOWN: Deliberate = Deliberate {
