@@ -65,6 +65,8 @@ mod docs;
 mod modules;
 #[path = "tidy/mutants.rs"]
 mod mutants;
+#[path = "tidy/options.rs"]
+mod options;
 
 struct Source {
     /// Relative to the package, with forward slashes.

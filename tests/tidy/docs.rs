@@ -1,4 +1,4 @@
-//! Keeps the manual and the code in step: links, generated tables, threads, and the choice of words.
+//! Keeps the manual and the code in step: links, threads, and the choice of words.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -220,20 +220,4 @@ fn published_vulnerabilities_have_their_tests() {
     }
     assert!(count > 8, "the table was not found");
     report("vulnerabilities without a test", &findings);
-}
-
-/// `ZABKEEPER_UPDATE_DOCS=1` makes this test write the table.
-#[test]
-fn the_document_of_the_configuration_has_the_table_of_the_code() {
-    const MARK: &str =
-        "<!-- The table is written by tests/tidy.rs with ZABKEEPER_UPDATE_DOCS=1. -->\n";
-    let path = root().join("docs/reference/options.md");
-    let text = fs::read_to_string(&path).unwrap();
-    let (head, table) = text.split_once(MARK).expect("the mark before the table");
-    let expected = format!("\n{}", zabkeeper::common::config::options_markdown());
-    if std::env::var_os("ZABKEEPER_UPDATE_DOCS").is_some() {
-        fs::write(&path, format!("{head}{MARK}{expected}")).unwrap();
-    } else {
-        assert!(table == expected, "run: ZABKEEPER_UPDATE_DOCS=1 cargo test --test tidy");
-    }
 }

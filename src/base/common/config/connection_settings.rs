@@ -14,8 +14,8 @@ options! {
         client_tcp_keep_alive: bool = false => "clientTcpKeepAlive", after "serverCnxnFactory";
         /// time after which a connection without a session is closed
         sessionless_cnxn_timeout_ms: i32 = 10_000 => "nio.sessionlessCnxnTimeout", note "ms";
-        /// a connection that is idle for this long releases its thread; 0 or less = never. Not in
-        /// Java
+        /// a connection that is idle for this long releases its thread, and many busy ones share
+        /// threads too; 0 or less = every connection keeps its own. Not in Java
         idle_connection_park_ms: i32 = 1000 => "idleConnectionParkMs", kind "duration", note "ms",
             by lenient_ms;
         /// selector threads

@@ -51,7 +51,7 @@ pub use admin_settings::AdminSettings;
 pub use audit_settings::AuditSettings;
 pub use auth_settings::{AuthSettings, EnforceAuthSettings};
 pub use client_settings::client_settings;
-pub use config_option::ConfigOption;
+pub use config_option::{ConfigOption, Status};
 pub use connection_settings::ConnectionSettings;
 pub use data_settings::{ContainerSettings, DataSettings};
 pub use error::{ConfigError, ConfigErrorKind, USAGE};
@@ -62,8 +62,6 @@ pub use listener_settings::ListenerSettings;
 pub use logging_settings::LoggingSettings;
 pub use maintenance_settings::MaintenanceSettings;
 pub use my_id::read_my_id;
-#[cfg(any(test, feature = "testing"))]
-pub use options::options_markdown;
 pub use path_stats_settings::PathStatsSettings;
 pub use prometheus_settings::PrometheusSettings;
 pub use purge_interval::PurgeInterval;

@@ -8,7 +8,7 @@ use std::path::Path;
 use proptest::prelude::*;
 
 use super::host_environment::HostEnvironment;
-use super::options::{OPTIONS, find, options_markdown};
+use super::options::{OPTIONS, find};
 use super::settings::Row;
 use super::*;
 use crate::common::net::inet_address::InetAddress;
@@ -575,7 +575,6 @@ fn table_is_well_formed() {
         Some("metricsProvider.httpHost")
     );
     assert_eq!((find("servers"), find("server.")), (None, find("server.1")));
-    assert_eq!(options_markdown().lines().count(), rows + 2);
 }
 
 #[test]

@@ -1,0 +1,103 @@
+//! Keeps the tables of `docs/reference/options.md` equal to the options in the code.
+//! `ZABKEEPER_UPDATE_DOCS=1` writes them.
+//!
+//! The page decides the topics. A mark such as `<!-- options: dataDir snap* -->` takes the options
+//! that match and that no earlier mark has taken. Their table fills the rest of the section.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::fs;
+
+use zabkeeper::common::config::options::{OPTIONS, find};
+use zabkeeper::common::config::{ConfigOption, Status};
+
+use super::{report, root};
+
+const MARK: &str = "<!-- options: ";
+
+fn matches(pattern: &str, option: &ConfigOption) -> bool {
+    match option.status {
+        Status::NoEffect(_) | Status::OtherVersion => pattern == "(no-effect)",
+        Status::Client => pattern == "(client)",
+        Status::Scripts => pattern == "(scripts)",
+        Status::InEffect => match pattern.strip_suffix('*') {
+            Some(prefix) => option.key.starts_with(prefix),
+            None => option.key == pattern,
+        },
+    }
+}
+
+/// Whether this is an `ssl.quorum.` key that the row of its `ssl.` key describes.
+fn repeats_a_row(option: &ConfigOption) -> bool {
+    let other = option.key.strip_prefix("ssl.quorum.").and_then(|key| find(&format!("ssl.{key}")));
+    other.is_some_and(|other| {
+        (other.status, other.meaning, &other.default)
+            == (option.status, option.meaning, &option.default)
+    })
+}
+
+fn cell(text: &str) -> String {
+    text.replace('|', "\\|").replace('<', "&lt;").replace('*', "\\*")
+}
+
+fn table(options: &[&ConfigOption]) -> String {
+    let mut text =
+        String::from("| Key | Default | Meaning | Type | Set in |\n|---|---|---|---|---|\n");
+    for option in options {
+        let ConfigOption { key, kind, .. } = option;
+        let place = match option.property {
+            None if option.status == Status::Scripts => "env".to_owned(),
+            None => "file".to_owned(),
+            Some(name) if name == *key => "-DKEY".to_owned(),
+            Some(name) if name == format!("zookeeper.{key}") => "file, -D".to_owned(),
+            Some(name) => format!("file, `-D{name}`"),
+        };
+        let scope = if option.scope == "ensemble" { " (E)" } else { "" };
+        let (default, meaning) = (cell(&option.default), cell(option.meaning));
+        writeln!(text, "| `{key}`{scope} | {default} | {meaning} | {kind} | {place} |").unwrap();
+    }
+    text
+}
+
+fn table_by_reason(options: &[&ConfigOption]) -> String {
+    let mut keys: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for option in options {
+        let reason = if let Status::NoEffect(why) = option.status { why } else { "not in 3.9.4" };
+        keys.entry(reason).or_default().push(option.key);
+    }
+    let row = |(reason, keys): (&str, Vec<&str>)| {
+        format!("| `{}` | {} |\n", keys.join("`, `"), cell(reason))
+    };
+    let mut rows: Vec<String> = keys.into_iter().map(row).collect();
+    rows.sort();
+    format!("| Keys | Why |\n|---|---|\n{}", rows.concat())
+}
+
+#[test]
+fn the_manual_has_every_option_under_a_topic() {
+    let path = root().join("docs/reference/options.md");
+    let page = fs::read_to_string(&path).unwrap();
+    let mut left: Vec<_> = OPTIONS.iter().filter(|option| !repeats_a_row(option)).collect();
+    let mut sections = page.split(MARK);
+    let mut expected = sections.next().unwrap().to_owned();
+    for section in sections {
+        let (patterns, rest) = section.split_once(" -->\n").unwrap();
+        let mut options = Vec::new();
+        for pattern in patterns.split_whitespace() {
+            let before = options.len();
+            options.extend(left.extract_if(.., |option| matches(pattern, option)));
+            assert!(options.len() > before, "no option is left for {pattern}");
+        }
+        let table =
+            if patterns == "(no-effect)" { table_by_reason(&options) } else { table(&options) };
+        let next = rest.find("\n## ").map_or("", |at| &rest[at..]);
+        write!(expected, "{MARK}{patterns} -->\n\n{table}{next}").unwrap();
+    }
+    let left: Vec<String> = left.iter().map(|option| option.key.to_owned()).collect();
+    report("add these options to the mark of a topic in docs/reference/options.md", &left);
+    if std::env::var_os("ZABKEEPER_UPDATE_DOCS").is_some() {
+        fs::write(&path, expected).unwrap();
+    } else {
+        assert!(page == expected, "run: ZABKEEPER_UPDATE_DOCS=1 cargo test --test tidy");
+    }
+}
