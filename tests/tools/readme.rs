@@ -67,7 +67,7 @@ fn every_block_is_run_here_or_says_why_not() {
     let marks = README.split("\n```sh\n").filter_map(|before| before.lines().last());
     let marks: Vec<&str> = marks.take(README.matches("```sh").count()).collect();
     let tested = marks.into_iter().filter(|mark| !mark.starts_with("<!-- not run: "));
-    let expected = ["cluster", "clone", "mixed", "replace"];
+    let expected = ["clone", "replace", "cluster", "mixed"];
     assert_eq!(tested.collect::<Vec<_>>(), expected.map(|name| format!("<!-- tested: {name} -->")));
 }
 
