@@ -20,7 +20,7 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE = ROOT / "docs/internals/simulator.md"
+PAGE = ROOT / "tests/sim/mutants.md"
 BEGIN, END = "<!-- mutants -->\n", "<!-- /mutants -->"
 NOT_COPIED = {".git", "target", "corpus", "artifacts"}
 
@@ -135,7 +135,7 @@ def parse_arguments(known):
     add("--from", type=int, default=1, dest="first", metavar="SEED", help="the first seed [default: 1]")
     add("--jobs", type=int, help="so many seeds at a time [default: one for each core]")
     add("--replay", type=int, metavar="SEED", help="print the trace of this seed with one mutant")
-    add("--write", action="store_true", help="put the table into docs/internals/simulator.md")
+    add("--write", action="store_true", help="put the table into tests/sim/mutants.md")
     add("--tree", type=Path, default=ROOT / "target/sim-mutants", metavar="DIR", help="the copy to build")
     args = parser.parse_args()
     if unknown := set(args.names) - known:
