@@ -9,7 +9,7 @@ options! {
     pub struct AdminSettings for "both" {
         /// run the HTTP server for admin commands
         is_enabled: bool = true => "admin.enableServer", by unless_false, after "jdk.tls.rejectClientInitiatedRenegotiation";
-        /// bind host
+        /// address on which the admin server listens
         server_address: String = "0.0.0.0".to_owned() => "admin.serverAddress";
         /// port; 0 = any free one. If it is taken the server only warns, but a standalone server
         /// for which it was set ends with code 4

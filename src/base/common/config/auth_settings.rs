@@ -22,10 +22,10 @@ options! {
 options! {
     /// The authentication providers, the permissions and the passwords of sessions.
     pub struct AuthSettings for "both" {
-        /// value yes disables all ACL checks
+        /// turn all ACL checks off
         skip_acl: bool = false => "skipACL", kind "yes or no", shown "no", by only_yes,
             after "enforceQuota";
-        /// check write ACL on the node that took the request before forwarding
+        /// check a write's ACL on the client's server, before it is forwarded to the leader
         enable_eager_acl_check: bool = false => "enableEagerACLCheck", for "ensemble";
         /// scheme digest available
         digest_enabled: bool = true => "DigestAuthenticationProvider.enabled",
@@ -38,7 +38,8 @@ options! {
         /// ACL id of the scheme sasl that any SASL user matches
         any_sasl_user: Option<String> = None => "letAnySaslUserDoX", shown "unset",
             after "SASLAuthenticationProvider.superPassword";
-        /// comma list of names accepted by scheme ensemble; else the connection is closed
+        /// names of this ensemble, with commas. A client that gives another name with the scheme
+        /// ensemble is disconnected
         ensemble_auth_name: Option<String> = None => "ensembleAuthName", shown "unset",
             after "letAnySaslUserDoX";
         /// class of a further auth provider; any but Java's built-in ones is skipped with a warning

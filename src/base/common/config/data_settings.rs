@@ -16,7 +16,7 @@ options! {
         /// closeSession txn carries the list of ephemeral paths; false writes no body
         close_session_txn_enabled: bool = true => "closeSessionTxn.enabled",
             after "serializeLastProcessedZxid.enabled";
-        /// hard quota limits reject with -125, else only log
+        /// refuse writes beyond a hard quota with QUOTAEXCEEDED; otherwise they are only logged
         enforce_quota: bool = false => "enforceQuota";
         /// size of the tree beyond which the leader refuses writes that add data, with
         /// BADARGUMENTS, except for a reserve of 5 % for locks; at least 1MB, or 0 for no limit. Not in Java

@@ -25,8 +25,8 @@ file_options! {
         /// listen() backlog of the client ports
         client_port_listen_backlog: i32 = -1 => "clientPortListenBacklog",
             note "(4096; Java: 50)", after "secureClientPortAddress";
-        /// per source IP limit on client connections, 0 = none; with command line form (port dir
-        /// tick max) the default is 0
+        /// most connections from one IP address; 0 = no limit, which is the default without a
+        /// configuration file
         max_client_cnxns: i32 = 60 => "maxClientCnxns";
     }
     and {

@@ -22,15 +22,15 @@ use crate::proto::ServerId;
 file_options! {
     /// The settings of a member of an ensemble. Times are in ms, limits in ticks.
     pub struct QuorumSettings for "ensemble" {
-        /// new sessions are kept on the serving node only until upgraded
+        /// only the server of a new session knows of it, until the session is upgraded
         local_sessions_enabled: bool = false => "localSessionsEnabled",
             after "maxSessionTimeout";
         /// allow upgrade of a local session when it creates an ephemeral; else error -120
         local_sessions_upgrading_enabled: bool = false => "localSessionsUpgradingEnabled";
-        /// ticks for connect+sync to leader and for the leader to gather epoch/ack quorums
+        /// ticks in which a follower must connect and catch up, and a new leader must get its
+        /// quorum
         init_limit: i32 = 0 => "initLimit", note "(required in quorum mode)";
-        /// ticks a learner may lag (socket timeout after sync, ack deadline, oldest unacked
-        /// proposal)
+        /// ticks that a follower or observer may be silent, or lag, before the leader drops it
         sync_limit: i32 = 0 => "syncLimit", note "(required in quorum mode)";
         /// ticks for the TCP connect phase of a learner only
         connect_to_learner_master_limit: i32 = 0 => "connectToLearnerMasterLimit",
@@ -55,7 +55,7 @@ file_options! {
         /// and lets reconfig shrink to 1
         standalone_enabled: bool = true => "standaloneEnabled",
             after "autopurge.purgeInterval";
-        /// file whose first char 1 lets a 2-voter ensemble go on with one server (QuorumOracleMaj)
+        /// file that lets one of two voters continue alone, if its first character is 1
         oracle_path: Option<PathBuf> = None => "oraclePath", shown "unset", after "version";
         /// max pool size for election connection handling
         quorum_cnxn_threads_size: i32 = 20 => "quorum.cnxn.threads.size",
@@ -105,7 +105,7 @@ file_options! {
 options! {
     /// The options of a leader.
     pub struct LeaderSettings for "ensemble" {
-        /// value no: leader takes no clients
+        /// whether the leader accepts clients
         serves: bool = true => "leaderServes", kind "yes or no", shown "yes", by unless_no,
             after "forward_learner_requests_to_commit_processor_disabled";
         /// sample rate of ack_latency (zxid modulo)
@@ -142,10 +142,10 @@ options! {
         /// TCP_NODELAY on the socket to the leader
         nodelay: bool = true => "follower.nodelay" = "follower.nodelay", by only_true,
             after "leader.nodelay";
-        /// random wait below this before reconnecting to a learner master
+        /// an observer waits a random time of up to this many ms before it reconnects
         observer_reconnect_delay_ms: i64 = 0 => "observer.reconnectDelayMs", kind "int",
             after "forceSnapshotSync";
-        /// random wait below this before going LOOKING again
+        /// an observer waits a random time of up to this many ms before it looks for a leader
         observer_election_delay_ms: i64 = 200 => "observer.election.DelayMs", kind "int";
         /// bytes of committed packets that a follower keeps for late observers. Also the limit on
         /// what may wait for one of them; 16 times as much while it receives a snapshot

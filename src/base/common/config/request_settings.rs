@@ -13,8 +13,8 @@ const MULTI_READ_BYTES: i64 = 64 << 20;
 options! {
     /// Limits on the requests in the processor chain.
     pub struct AdmissionSettings for "both" {
-        /// in-flight + queued requests above which reading from busy connections stops; leader and
-        /// follower divide by (voters-1) when voters > 2
+        /// requests in flight above which the server stops reading from busy clients. With more
+        /// than two voters, each voter divides it by the number of followers
         global_outstanding_limit: i32 = 10_000 => "globalOutstandingLimit",
             after "multiAddress.reachabilityCheckTimeoutMs";
         /// sum of in-flight large requests allowed
@@ -23,7 +23,7 @@ options! {
         /// bytes from which a request counts as large
         large_request_threshold_bytes: i32 = -1 => "largeRequestThreshold", note "(off)",
             by large_request_threshold;
-        /// ms in throttle queue after which an op is answered -127 unexecuted
+        /// a request that was throttled for this many ms is not executed, and gets THROTTLEDOP
         throttled_op_wait_time_ms: i32 = 0 => "throttled_op_wait_time", note "(off)",
             after "maxResponseCacheSize";
         /// max requests in the pipeline
@@ -43,7 +43,7 @@ options! {
 options! {
     /// The limits on the length of requests and replies, and on what is kept for replies.
     pub struct PacketSettings for "both" {
-        /// max client packet; also bounds every string/buffer read
+        /// largest packet from a client, in bytes. It also limits each string and value in a packet
         jute_maxbuffer: i32 = 0xf_ffff => "jute.maxbuffer" = "jute.maxbuffer",
             note "(0xfffff)", after "auditlog.maxBackupIndex";
         /// added to the bound when decoding strings/buffers of packets; data files are read without

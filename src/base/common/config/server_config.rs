@@ -36,12 +36,10 @@ pub(super) const DEFAULT_METRICS_PROVIDER: &str =
 file_options! {
     /// The settings of a server. `Default` is Java's, with no port and no directory.
     pub struct ServerConfig for "both" {
-        /// directory of snapshots, myid, currentEpoch, acceptedEpoch (all but myid live in
-        /// dataDir/version-2)
+        /// directory for myid, and for snapshots and epoch files in its folder version-2
         data_dir: PathBuf = PathBuf::new() => "dataDir",
             kind "path", shown "(required; start fails without it)", by directory, after "";
-        /// directory of txn logs (dataLogDir/version-2); also where the file named initialize is
-        /// looked for
+        /// directory for the transaction logs (in its folder version-2) and the file initialize
         data_log_dir: PathBuf = PathBuf::new() => "dataLogDir", kind "path", shown "= dataDir",
             by directory;
         /// allow reconfig, which also rewrites zoo.cfg and its dynamic files

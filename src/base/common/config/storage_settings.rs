@@ -22,7 +22,7 @@ pub enum SnapshotCompression {
 options! {
     /// The options of the transaction log and the snapshots.
     pub struct StorageSettings for "both" {
-        /// log file growth step; 0 or less = no padding
+        /// step by which a transaction log grows; 0 or less = no preallocation
         pre_alloc_size_kb: i64 = 65536 => "preAllocSize", note "(KB)", by pre_alloc_size,
             after "multiAddress.reachabilityCheckTimeoutMs";
         /// txns after which a snapshot is due: a random count from half of this to all of it.
@@ -47,7 +47,7 @@ options! {
         /// that is at most this part of the tree's size; 0 = no limit
         snapshot_size_factor: f64 = 0.33 => "snapshotSizeFactor", for "ensemble",
             shown "0.33; >1 becomes 0.33; negative = off", by snapshot_size_factor;
-        /// value no skips fsync of the txn log
+        /// fsync the transaction log before a write is acknowledged
         force_sync: bool = true => "forceSync", kind "yes or no", shown "yes", by unless_no;
         /// slow fsync warning; also read without the zookeeper. prefix
         fsync_warning_threshold_ms: i64 = 1000 => "fsync.warningthresholdms",
