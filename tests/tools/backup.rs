@@ -1,6 +1,7 @@
 //! `zabkeeper backup` beside a busy server, both killed again and again, and what
 //! `zabkeeper restore` makes of it. Java's server starts from it, too.
 
+mod full_disk;
 mod undo;
 
 use std::collections::BTreeMap;

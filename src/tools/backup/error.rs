@@ -29,6 +29,12 @@ impl BackupError {
             BackupError::Refused(_) => false,
         }
     }
+
+    /// Whether the disk, or the user's quota of it, is used up.
+    pub(super) fn is_disk_full(&self) -> bool {
+        let BackupError::Files(PersistenceError::Io { source, .. }) = self else { return false };
+        matches!(source.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+    }
 }
 
 impl From<BackupError> for ToolError {

@@ -7,7 +7,7 @@
 //! | [`source`] | the server's files |
 //! | [`relation`] | compares the server's log with the backup |
 //! | [`open_history`], [`store`], [`manifest`], [`edition`] | the backup's files |
-//! | [`retention`] | decides which files may be removed |
+//! | [`retention`], [`expiry`] | decide which files may be removed, and remove them |
 //! | [`restore_command`], [`restore_point`], [`mod@restore`], [`restored_tree`], [`subtree`], [`to_server`] | restoring |
 //! | [`restored_epochs`] | gives each restore an epoch of its own |
 //! | [`inspection`] | list and verify |
@@ -22,6 +22,7 @@ mod args;
 mod changes;
 mod edition;
 mod error;
+mod expiry;
 mod inspection;
 mod log_command;
 mod manifest;

@@ -7,10 +7,11 @@
 use std::path::PathBuf;
 
 use super::error::{BackupError, is_damage};
+use super::expiry;
 use super::manifest::{Snapshot, SourceLogPosition};
 use super::open_history::OpenHistory;
 use super::relation::{LogRelation, relate};
-use super::retention::{expired, is_expired};
+use super::retention::restorable;
 use super::source::SourceDirectories;
 use super::store::Store;
 use crate::persistence::file_names::ZxidFile;
@@ -33,6 +34,8 @@ pub(super) struct Shipper {
     store: Store,
     /// How long restore points stay, in milliseconds; `None`: for ever.
     keep_ms: Option<i64>,
+    /// The time of the server's last transaction, when the backup's disk was last full.
+    source_ms: Option<i64>,
     history: Option<OpenHistory>,
     log_state: SourceLogState,
     /// An incomplete snapshot, and its length then.
@@ -82,6 +85,7 @@ impl Shipper {
             source,
             store,
             keep_ms,
+            source_ms: None,
             history: None,
             log_state: SourceLogState::Unknown,
             refused: None,
@@ -118,22 +122,40 @@ impl Shipper {
     /// error the next poll begins with the files on the disk.
     pub(super) fn poll(&mut self, now_ms: i64) -> Result<PollReport, BackupError> {
         let mut poll = PollReport::default();
-        self.is_current = false;
-        let result = self.try_poll(now_ms, &mut poll);
-        if result.is_err() {
-            self.history = None;
-            self.log_state = SourceLogState::Unknown;
+        let mut result = self.try_poll(now_ms, &mut poll);
+        for remedy in [Shipper::expire_by_source, Shipper::skip_expired] {
+            if self.keep_ms.is_some() && result.as_ref().is_err_and(BackupError::is_disk_full) {
+                self.close_history();
+                result = remedy(self, now_ms, &mut poll);
+                result = result.and_then(|()| self.try_poll(now_ms, &mut poll));
+            }
         }
-        result.map(|()| poll)
+        let Err(error) = result else { return Ok(poll) };
+        self.close_history();
+        if error.is_disk_full() {
+            let keep = if self.keep_ms.is_some() { "a shorter --keep" } else { "--keep" };
+            let text = format!("{error}. Remove old states with {keep}, or enlarge the disk");
+            return Err(BackupError::Refused(text));
+        }
+        Err(error)
+    }
+
+    /// Forgets all that is not saved.
+    fn close_history(&mut self) {
+        self.history = None;
+        self.log_state = SourceLogState::Unknown;
+        self.is_current = false;
     }
 
     fn try_poll(&mut self, now_ms: i64, poll: &mut PollReport) -> Result<(), BackupError> {
+        self.is_current = false;
         if self.pause > 0 {
             self.pause -= 1;
             return Ok(());
         }
         if self.history.is_none() {
             self.open_newest(poll)?;
+            self.expire(now_ms)?;
         }
         if !self.find_place(poll)? {
             return Ok(());
@@ -170,14 +192,18 @@ impl Shipper {
             has_changed = true;
         }
         self.is_current = self.unread.is_none();
-        if let Some(snapshot) = self.ship_snapshot()? {
-            has_changed = true;
-            self.history.iter_mut().for_each(|h| h.manifest.snapshots.push(snapshot.clone()));
-        }
-        if let Some(history) = self.history.as_mut().filter(|_| has_changed) {
+        if has_changed {
             history.save(&self.store)?;
         }
-        self.expire(now_ms)
+        // The next snapshot may need the space.
+        self.expire(now_ms)?;
+        if let Some(snapshot) = self.ship_snapshot()?
+            && let Some(history) = &mut self.history
+        {
+            history.manifest.snapshots.push(snapshot);
+            history.save(&self.store)?;
+        }
+        Ok(())
     }
 
     /// Opens the newest history, unless it is damaged or a newer one has lost its manifest.
@@ -204,8 +230,7 @@ impl Shipper {
             "History {number} of the backup is damaged, so another one begins: {error}"
         ));
         self.given_up = Some(number);
-        self.history = None;
-        self.log_state = SourceLogState::Unknown;
+        self.close_history();
     }
 
     /// Finds the place in the server's log from which the history goes on, or begins another
@@ -430,34 +455,67 @@ impl Shipper {
         Ok(copied)
     }
 
-    /// Removes the files that only old restore points need.
-    fn expire(&mut self, now_ms: i64) -> Result<(), BackupError> {
-        let (Some(history), Some(keep_ms)) = (&mut self.history, self.keep_ms) else {
-            return Ok(());
-        };
+    /// Removes the files that only old restore points need. The open history must be saved. Returns
+    /// the time from which on states are kept, if there is one.
+    fn expire(&mut self, now_ms: i64) -> Result<Option<i64>, BackupError> {
+        let Some(keep_ms) = self.keep_ms else { return Ok(None) };
+        let mut histories = expiry::sound_histories(&self.store)?;
+        if self.history.is_none() {
+            // A damaged history is no reason to give up the one before it.
+            histories.retain(|(number, _)| Some(*number) != self.given_up);
+        }
         // A wrong clock must not cost restore points.
-        let newest_ms = history.manifest.last_time_ms().unwrap_or(now_ms).min(now_ms);
+        let copied_ms = histories.iter().find_map(|(_, manifest)| manifest.last_time_ms());
+        let newest_ms = copied_ms.max(self.source_ms).unwrap_or(now_ms).min(now_ms);
         let limit_ms = newest_ms.saturating_sub(keep_ms);
-        let older: Vec<u32> =
-            self.store.numbers()?.into_iter().filter(|number| *number < history.number).collect();
-        let mut later = history.manifest.clone();
-        for number in older.into_iter().rev() {
-            let manifest = match self.store.load_newest(number) {
-                Err(error) if error.is_damage() => continue, // Only sound histories may expire.
-                other => other?,
-            };
-            if is_expired(&manifest, &later, limit_ms) {
-                self.store.remove(number)?;
-            } else {
-                later = manifest;
+        for (number, shorter) in expiry::expire(&self.store, &histories, limit_ms)? {
+            if let Some(history) = self.history.as_mut().filter(|open| open.number == number) {
+                history.manifest.snapshots = shorter.snapshots;
+                history.manifest.segments = shorter.segments;
             }
         }
-        if let Some(shorter) = expired(&history.manifest, limit_ms) {
-            history.manifest = shorter;
+        Ok(Some(limit_ms))
+    }
+
+    /// On a full disk: removes what would have expired if the copy had reached the end of the log.
+    fn expire_by_source(&mut self, now_ms: i64, poll: &mut PollReport) -> Result<(), BackupError> {
+        self.source_ms = self.source.last_time_ms()?;
+        self.open_newest(poll)?;
+        self.expire(now_ms)?;
+        // A snapshot that names its own end is usable without the rest of the log.
+        if let Some(history) = &mut self.history
+            && history.manifest.snapshots.iter().all(|snapshot| snapshot.until.is_some())
+            && !history.manifest.segments.is_empty()
+            && history.cover(&self.store, now_ms)?
+        {
             history.save(&self.store)?;
-            self.store.tidy(history.number, &history.manifest)?;
+            self.expire(now_ms)?;
         }
         Ok(())
+    }
+
+    /// On a full disk: begins a history after the part of the server's log that has expired before it
+    /// could be copied.
+    fn skip_expired(&mut self, now_ms: i64, poll: &mut PollReport) -> Result<(), BackupError> {
+        self.open_newest(poll)?;
+        let (Some(limit_ms), Some(history)) = (self.expire(now_ms)?, &self.history) else {
+            return Ok(());
+        };
+        let is_base = |file: &ZxidFile| {
+            let written_s = self.source.disk.modified_s(&file.path);
+            file.zxid > history.last() && written_s.is_ok_and(|time| time < limit_ms / 1000)
+        };
+        let Some(base) = self.source.snapshots()?.into_iter().rfind(is_base) else { return Ok(()) };
+        if restorable(&history.manifest).is_none() {
+            // Otherwise each attempt would leave another snapshot.
+            self.store.remove(history.number)?;
+            self.close_history();
+        }
+        poll.notes.push(format!(
+            "The disk has no space for the log up to {}, which is older than --keep",
+            base.zxid
+        ));
+        self.begin(Some(Zxid(base.zxid.0 - 1)), poll).map(drop)
     }
 }
 

@@ -70,6 +70,15 @@ impl SourceDirectories {
         Ok(SourceLog::new(self, log_files_from(&logs, zxid).iter().cloned().collect(), 0))
     }
 
+    /// The time of the last transaction that can be read; `None` if there is none.
+    pub(super) fn last_time_ms(&self) -> Result<Option<i64>, BackupError> {
+        let logs = find_logs(self.disk.as_ref(), &self.log_dir)?;
+        Ok(logs.into_iter().rev().find_map(|file| {
+            let mut log = LogTail::open(self.disk.as_ref(), file, 0).ok()?;
+            std::iter::from_fn(|| log.next_record().ok()?).map(|record| record.time_ms).max()
+        }))
+    }
+
     /// Copies a snapshot into a history of the backup, durably. `None` if it has vanished, or is
     /// not whole, for example because Java is still writing it.
     pub(super) fn copy_snapshot(

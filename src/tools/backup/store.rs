@@ -213,15 +213,20 @@ impl Store {
         let names = self.disk.list(&folder).map_err(at("list", &folder))?;
         let edition = folder.join(ManifestEdition::next(&names, manifest).name());
         self.disk.create(&edition).map_err(at("create", &edition))?;
-        self.sync_folder(number)?;
         let write = || {
+            self.disk.sync_dir(&folder)?;
             let mut file = self.disk.create(&temporary)?;
             file.write(manifest.to_text().as_bytes())?;
             file.sync()?;
-            self.disk.rename(&temporary, &path)?;
-            self.disk.sync_dir(&self.dir)
+            self.disk.rename(&temporary, &path)
         };
-        write().map_err(at("write", &path))?;
+        let written = write().map_err(at("write", &path));
+        if written.as_ref().is_err_and(BackupError::is_disk_full) {
+            // Editions without their manifests would make the stored one look like an old copy.
+            self.disk.remove(&edition).map_err(at("remove", &edition))?;
+        }
+        written?;
+        self.disk.sync_dir(&self.dir).map_err(at("sync", &self.dir))?;
         for name in names.iter().filter(|name| is_edition(name)) {
             let path = folder.join(name);
             self.disk.remove(&path).map_err(at("remove", &path))?;
@@ -282,7 +287,7 @@ impl Store {
         self.disk.sync_dir(&folder).map_err(at("sync", &folder))
     }
 
-    /// Removes the remains of a crash or an expiry from a history: files that the manifest does not
+    /// Removes the remains of a crash from a history: files that the manifest does not
     /// list, and the ends of logs after the listed length. The manifest must be the stored one,
     /// and the newest.
     pub(super) fn tidy(&self, number: u32, manifest: &Manifest) -> Result<(), BackupError> {
@@ -298,14 +303,33 @@ impl Store {
         Ok(())
     }
 
+    /// Removes the snapshots and logs of a history that this manifest does not list.
+    pub(super) fn remove_unlisted_data(
+        &self,
+        number: u32,
+        manifest: &Manifest,
+    ) -> Result<(), BackupError> {
+        let listed: HashSet<String> = manifest.names().collect();
+        self.remove_files(number, |name| !listed.contains(name) && !is_edition(name))?;
+        // Some file systems give the space back only then.
+        self.sync_folder(number)
+    }
+
     /// Removes a history: first its manifest, which must be the newest, then its files.
     pub(super) fn remove(&self, number: u32) -> Result<(), BackupError> {
         let mark = self.folder(number).join(UNLISTED_FILE);
-        let create = || self.disk.create(&mark)?.sync();
-        create().map_err(at("create", &mark))?;
-        self.sync_folder(number)?;
         let path = self.manifest_path(number);
-        self.disk.remove(&path).map_err(at("remove", &path))?;
+        let create = || self.disk.create(&mark)?.sync();
+        match create().map_err(at("create", &mark)) {
+            Err(error) if error.is_disk_full() => {
+                self.disk.rename(&path, &mark).map_err(at("rename", &path))?;
+            }
+            created => {
+                created?;
+                self.sync_folder(number)?;
+                self.disk.remove(&path).map_err(at("remove", &path))?;
+            }
+        }
         self.disk.sync_dir(&self.dir).map_err(at("sync", &self.dir))?;
         self.remove_remnant(number)
     }

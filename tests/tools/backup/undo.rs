@@ -47,7 +47,7 @@ fn ok(dir: &Path, line: &str) -> String {
 }
 
 /// The files of a data directory, and the tree with which a server starts from them.
-fn start(data: &Path) -> (FileTxnSnapLog, DataTree) {
+pub(super) fn start(data: &Path) -> (FileTxnSnapLog, DataTree) {
     let options = SnapLogOptions::default();
     let mut files = FileTxnSnapLog::new(Arc::new(RealDisk), data, data, options).unwrap();
     let mut tree = DataTree::new(TreeOptions::default());
@@ -67,12 +67,12 @@ fn with_log(txns: Vec<(i64, i64, Txn)>) -> TempDir {
     dir
 }
 
-fn create(path: &str, ephemeral: bool) -> Txn {
+pub(super) fn create(path: &str, ephemeral: bool) -> Txn {
     let (path, acl) = (path.into(), Acl::open_unsafe());
     Txn::Create(CreateTxn { path, data: None, acl, ephemeral, parent_cversion: -1 })
 }
 
-fn set(path: &str, bytes: usize) -> Txn {
+pub(super) fn set(path: &str, bytes: usize) -> Txn {
     Txn::SetData(SetDataTxn { path: path.into(), data: Some(vec![7; bytes].into()), version: 1 })
 }
 
