@@ -11,6 +11,7 @@ use std::process::{Child, Command, Output, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
+use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use zabkeeper::client::{ClientError, ZooKeeper};
 use zabkeeper::compare::launch::Server;
@@ -245,4 +246,20 @@ fn only_a_backup_that_is_up_to_date_reports_its_time() {
     command.args(args).args([&data, "--follow", "--interval", "20ms"]).stderr(Stdio::null());
     let _following = BackupProcess(command.spawn().unwrap());
     wait_until(TIMEOUT, || reported().filter(|time| *time > first)).expect("a later time");
+}
+
+#[test]
+fn a_following_backup_makes_a_last_copy_on_sigterm() {
+    let server = TestServer::start(Target::Zabkeeper, &Setup::default());
+    let mut zk = ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
+    command.args("backup --follow --interval 1h --data-dir data --to backup".split(' '));
+    command.current_dir(server.dir()).stdout(Stdio::null()).stderr(Stdio::null());
+    let mut following = BackupProcess(command.spawn().unwrap());
+    let backup = server.dir().join("backup").display().to_string();
+    wait_until(TIMEOUT, || range(&backup)).expect("the first copy");
+    let last = zk.set("/", Some(b"last"), -1).unwrap().mzxid;
+    kill_process(Pid::from_child(&following.0), Signal::TERM).unwrap();
+    let status = wait_until(TIMEOUT, || following.0.try_wait().unwrap()).expect("its end");
+    assert_eq!((status.code(), range(&backup).unwrap().1), (Some(0), last.0));
 }

@@ -144,7 +144,7 @@ pub(super) struct ShipArgs {
     /// The folder of the backup.
     #[arg(long, value_name = "DIR")]
     pub(super) to: Option<PathBuf>,
-    /// Go on until the process is ended.
+    /// Go on until the process is ended. After SIGTERM, make a last copy and exit.
     #[arg(long)]
     pub(super) follow: bool,
     /// With --follow: the time between two polls of the server's files.

@@ -42,6 +42,8 @@ mod to_server;
 
 use std::collections::HashSet;
 use std::fs::{File, TryLockError};
+use std::io::{self, Read};
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -148,7 +150,8 @@ fn ship(args: &ShipArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
     }
     let mut shipper = Shipper::new(source, store, keep_ms);
     if args.follow {
-        return follow(&mut shipper, &dir, args, out);
+        follow(&mut shipper, &dir, args, out)?;
+        out.note("Stopping on SIGTERM, after a last copy");
     }
     let mut said = HashSet::new();
     for count in 1..=POLLS_MAX {
@@ -177,13 +180,17 @@ fn ship(args: &ShipArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
     Ok(if is_sound { ExitCode::ExecutionFinished } else { ExitCode::UnexpectedError })
 }
 
-/// Polls without end. A failure, such as a full disk, ends nothing: the next poll tries again.
+/// Polls until SIGTERM. A failure, such as a full disk, ends nothing: the next poll tries again.
 fn follow(
     shipper: &mut Shipper,
     dir: &Path,
     args: &ShipArgs,
     out: &mut Output,
-) -> Result<ExitCode, ToolError> {
+) -> io::Result<()> {
+    // As process 1 of a container it would ignore the signal without a handler.
+    let (mut terminated, handler) = UnixStream::pair()?;
+    signal_hook::low_level::pipe::register(signal_hook::consts::SIGTERM, handler)?;
+    terminated.set_read_timeout(Some(args.interval.max(Duration::from_millis(1))))?;
     let mut last_said = String::new();
     loop {
         let said = match shipper.poll(time::wall_ms().0) {
@@ -201,7 +208,10 @@ fn follow(
             }
         }
         remove_empty_folders(dir);
-        std::thread::sleep(args.interval);
+        match terminated.read_exact(&mut [0]) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+            other => return other,
+        }
     }
 }
 
