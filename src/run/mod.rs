@@ -10,5 +10,6 @@ mod service;
 mod service_manager;
 mod signals;
 mod start_failure;
+mod temporary;
 mod thread_dump;
 mod zookeeper_server_main;

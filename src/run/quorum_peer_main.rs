@@ -15,6 +15,7 @@ use super::service::{raise_open_files_limit, serve, start_audit};
 use super::start_failure::{
     StartFailure, persistence_failure, tls_failure, unexpected, with_doctor,
 };
+use super::temporary::Temporary;
 use super::zookeeper_server_main;
 use crate::common::config::{
     AuditSettings, ConfigError, Configuration, LoggingSettings, QuorumSettings, SystemProperties,
@@ -45,6 +46,7 @@ Runs a server in the foreground: a member of an ensemble if CONF lists one, else
 
 Usage: zabkeeper server CONF [-Dname=value]...
        zabkeeper server PORT DATADIR [TICKTIME [MAXCNXNS]] [-Dname=value]...
+       zabkeeper server --temporary [-Dname=value]...
 
 Arguments:
   CONF          A zoo.cfg, as for Java's server; zabkeeper check-config CONF checks it
@@ -55,6 +57,8 @@ Arguments:
 
 Options:
   -Dname=value  A system property, also from SERVER_JVMFLAGS and JVMFLAGS
+  --temporary   For tests: free ports on 127.0.0.1, and a temporary directory. Prints one line of JSON
+                when it serves. Ends and removes its data when its standard input closes
   -h, --help    Print help
 Other flags count as flags for a JVM, and are ignored.
 
@@ -83,15 +87,20 @@ pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
 }
 
 fn initialize_and_run(args: impl IntoIterator<Item = String>) -> ExitCode {
-    let line = CommandLine::read(args);
+    let mut line = CommandLine::read(args);
+    let temporary = match Temporary::if_asked(&mut line) {
+        Ok(temporary) => temporary.map(Arc::new),
+        Err((code, error)) => return console::fail(error, code),
+    };
     let system = &line.system;
     let args: Vec<_> = line.arguments.iter().filter(|arg| !arg.starts_with('-')).cloned().collect();
     let krb5_conf = krb5_conf::set_environment(system);
     logging::init(&LoggingSettings::of_properties(system));
     // The file may choose the format of the log, so it is read before the first line.
-    let configuration = match &line.refusal {
-        Some(error) => Err(error.clone()),
-        None => Configuration::from_args(&args, system),
+    let configuration = match (&line.refusal, &temporary) {
+        (Some(error), _) => Err(error.clone()),
+        (None, Some(temporary)) => temporary.configuration(system),
+        (None, None) => Configuration::from_args(&args, system),
     };
     if let Ok(configuration) = &configuration {
         logging::configure(&configuration.server.logging);
@@ -131,15 +140,17 @@ fn initialize_and_run(args: impl IntoIterator<Item = String>) -> ExitCode {
                 Err(error) => return refuse(&error, &config.system_properties),
             };
             log::info!("Starting quorum peer, myid={}", settings.server_id);
-            serve(&config, reloader, is_lost_tail_fatal(&membership.load()), |process| {
+            serve(&config, reloader, None, is_lost_tail_fatal(&membership.load()), |process| {
                 start(process, settings, membership)
             })
         }
         None => {
-            log::warn!(
-                "Either no config or no quorum defined in config, running in standalone mode"
-            );
-            zookeeper_server_main::run(&config, reloader)
+            if temporary.is_none() {
+                log::warn!(
+                    "Either no config or no quorum defined in config, running in standalone mode"
+                );
+            }
+            zookeeper_server_main::run(&config, reloader, temporary)
         }
     }
 }

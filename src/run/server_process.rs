@@ -8,6 +8,7 @@
 //! replies, then the timers. A failed start ends in the same way.
 
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use super::data_dir::{cleanup_manager, open_data_dir};
@@ -174,6 +175,11 @@ impl<S: Serving> ServerProcess<S> {
         cleanup.start()?;
         self.services.push(Box::new(cleanup));
         Ok(())
+    }
+
+    /// The port for clients, and the address of the admin server.
+    pub(super) fn ports(&self) -> (u16, Option<SocketAddr>) {
+        (self.factory.slot().client_port(), self.admin.server.as_ref().map(AdminServer::address))
     }
 
     /// Reports "not ready", and lets other members take over the work of this one.

@@ -12,10 +12,11 @@ use super::reload::Reloader;
 use super::server_process::{ProcessResources, ServerProcess, Serving};
 use super::signals;
 use super::start_failure::StartFailure;
+use super::temporary::{Temporary, watch_input};
 use crate::common::config::{AuditSettings, ServerConfig, SystemProperties};
 use crate::common::log::logging;
 use crate::common::os::exit_code::ExitCode;
-use crate::common::thread::{self, ServerListener};
+use crate::common::thread::{self, ServerListener, StoppableThread};
 use crate::server::admin::Reloaded;
 use crate::server::audit::ZkAuditProvider;
 use crate::server::report;
@@ -35,6 +36,8 @@ pub(super) fn raise_open_files_limit() {
 /// What wakes the main thread. All but a reload stop the server.
 enum Event {
     Signal(i32),
+    /// Only for a temporary server.
+    InputClosed,
     Failure(ExitCode),
     /// By SIGHUP, or by an admin command that waits for the outcome.
     Reload(Option<Sender<Result<Reloaded, String>>>),
@@ -69,11 +72,32 @@ pub(super) fn start_audit(
     })
 }
 
+/// Tells the parent of a temporary server that it serves, and watches for the end of the parent.
+fn attach_to_parent<S: Serving>(
+    temporary: &Temporary,
+    process: &ServerProcess<S>,
+    stop: &Sender<Event>,
+) -> Option<StoppableThread> {
+    let (port, admin) = process.ports();
+    let on_closed = stop.clone();
+    let watcher = temporary.announce(port, admin).and_then(|()| {
+        watch_input(move || {
+            let _ = on_closed.send(Event::InputClosed); // Main has gone: it is stopping already.
+        })
+    });
+    if let Err(error) = &watcher {
+        log::error!("The temporary server cannot report to its parent: {error}");
+        let _ = stop.send(Event::Failure(ExitCode::UnexpectedError)); // The caller has the receiver.
+    }
+    watcher.ok()
+}
+
 /// Starts a server, waits for a signal or a failure, and shuts it down. The arguments are those of
 /// [`ServerProcess::start`].
 pub(super) fn serve<S: Serving>(
     config: &Arc<ServerConfig>,
     mut reloader: Reloader,
+    temporary: Option<Arc<Temporary>>,
     is_lost_tail_fatal: bool,
     start: impl FnOnce(ProcessResources<'_>) -> Result<S, StartFailure>,
 ) -> ExitCode {
@@ -92,6 +116,7 @@ pub(super) fn serve<S: Serving>(
     };
     let signals_handle = signals.handle();
     let signal_audit = audit.clone();
+    let signal_temporary = temporary.clone();
     let on_signal = stop.clone();
     let serving = Arc::new(AtomicBool::new(false));
     let is_orderly = Arc::clone(&serving);
@@ -110,6 +135,9 @@ pub(super) fn serve<S: Serving>(
                 logging::flush();
                 if let Some(audit) = &signal_audit {
                     audit.flush();
+                }
+                if let Some(temporary) = &signal_temporary {
+                    temporary.remove_dir();
                 }
                 std::process::exit(ExitCode::ExecutionFinished.value().into());
             }
@@ -135,6 +163,8 @@ pub(super) fn serve<S: Serving>(
                     None => log::info!("ZooKeeper audit is disabled."),
                 }
                 serving.store(true, Ordering::SeqCst);
+                let _input =
+                    temporary.as_ref().and_then(|it| attach_to_parent(it, &process, &stop));
                 process.admin.process.set_reload(Box::new(move |outcome| {
                     let _ = stop.send(Event::Reload(Some(outcome))); // The asker sees the end.
                 }));
@@ -143,6 +173,10 @@ pub(super) fn serve<S: Serving>(
                         Ok(Event::Reload(asker)) => {
                             let outcome = reloader.reload(&mut process.admin, asker.is_none());
                             let _ = asker.map(|asker| asker.try_send(outcome)); // It may have gone.
+                        }
+                        Ok(Event::InputClosed) => {
+                            log::warn!("The temporary server stops: its standard input has closed");
+                            break ExitCode::ExecutionFinished;
                         }
                         Ok(Event::Failure(code)) => break code,
                         Ok(Event::Signal(signal)) => {
@@ -160,7 +194,7 @@ pub(super) fn serve<S: Serving>(
                 // Failures during the shutdown count too.
                 let failure = stopped.try_iter().find_map(|stop| match stop {
                     Event::Failure(code) => Some(code),
-                    Event::Signal(_) | Event::Reload(_) => None,
+                    Event::Signal(_) | Event::InputClosed | Event::Reload(_) => None,
                 });
                 failure.filter(|_| code == ExitCode::ExecutionFinished).unwrap_or(code)
             }

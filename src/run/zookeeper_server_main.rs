@@ -6,15 +6,20 @@ use super::reload::Reloader;
 use super::server_process::{ProcessResources, Serving};
 use super::service::serve;
 use super::start_failure::{StartFailure, admin_failure, persistence_failure, unexpected};
+use super::temporary::Temporary;
 use crate::common::config::ServerConfig;
 use crate::common::os::exit_code::ExitCode;
 use crate::server::server_cnxn_factory::ServerCnxnFactory;
 use crate::server::standalone::{self, StandaloneServer, StartError};
 
 /// Runs a server until it is told to stop or fails.
-pub(super) fn run(config: &Arc<ServerConfig>, reloader: Reloader) -> ExitCode {
+pub(super) fn run(
+    config: &Arc<ServerConfig>,
+    reloader: Reloader,
+    temporary: Option<Arc<Temporary>>,
+) -> ExitCode {
     log::info!("Starting server");
-    serve(config, reloader, true, start)
+    serve(config, reloader, temporary, true, start)
 }
 
 impl Serving for StandaloneServer {

@@ -24,5 +24,6 @@ mod shell_scripting;
 mod snapshots;
 #[path = "../support/mod.rs"]
 mod support;
+mod temporary;
 mod terminal;
 mod tls;

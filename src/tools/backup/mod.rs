@@ -181,12 +181,7 @@ fn ship(args: &ShipArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
 }
 
 /// Polls until SIGTERM. A failure, such as a full disk, ends nothing: the next poll tries again.
-fn follow(
-    shipper: &mut Shipper,
-    dir: &Path,
-    args: &ShipArgs,
-    out: &mut Output,
-) -> io::Result<()> {
+fn follow(shipper: &mut Shipper, dir: &Path, args: &ShipArgs, out: &mut Output) -> io::Result<()> {
     // As process 1 of a container it would ignore the signal without a handler.
     let (mut terminated, handler) = UnixStream::pair()?;
     signal_hook::low_level::pipe::register(signal_hook::consts::SIGTERM, handler)?;

@@ -90,8 +90,11 @@ impl Story {
         zabkeeper(&["backup", "verify", "--tree", &self.backup]);
         let (from, to) = (&self.backup, self.data.path().join("restored"));
         let oldest = format!("--to-time 1970-01-01T{:02}:00:00Z", self.hour - hours);
-        outcome::zabkeeper(&format!("restore --from {from} {oldest} --to-data-dir {}", to.display()))
-            .done();
+        outcome::zabkeeper(&format!(
+            "restore --from {from} {oldest} --to-data-dir {}",
+            to.display()
+        ))
+        .done();
     }
 }
 

@@ -1,0 +1,66 @@
+//! `zabkeeper server --temporary`, as the tests of another program use it.
+
+use std::fs;
+use std::io::{BufRead, BufReader, Read};
+use std::net::TcpListener;
+use std::process::{Child, Command, Stdio};
+
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::Value;
+use tempfile::TempDir;
+use zabkeeper::client::ZooKeeper;
+use zabkeeper::proto::{Acl, CreateMode};
+
+use crate::support::outcome::zabkeeper;
+use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
+
+/// A server, its line, and its `TMPDIR`.
+fn start(flags: &[&str]) -> (Child, Value, TempDir) {
+    let dir = TempDir::with_prefix("é \\ ").unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
+    command.args(["server", "--temporary"]).args(flags).env("TMPDIR", dir.path());
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+    let mut child = command.spawn().unwrap();
+    let mut line = String::new();
+    BufReader::with_capacity(1, child.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
+    (child, serde_json::from_str(&line).unwrap(), dir)
+}
+
+fn assert_ends_without_a_trace(mut child: Child, dir: &TempDir) {
+    let status = wait_until(TIMEOUT, || child.try_wait().unwrap()).expect("its end");
+    let mut rest = String::new();
+    child.stdout.unwrap().read_to_string(&mut rest).unwrap();
+    assert_eq!((status.code(), &*rest, fs::read_dir(dir).unwrap().count()), (Some(0), "", 0));
+}
+
+#[test]
+fn it_serves_on_loopback_until_its_input_closes() {
+    let (mut child, line, dir) = start(&[]);
+    let servers = line["servers"].as_str().unwrap();
+    let mut zk = ZooKeeper::connect(servers, LONG_SESSION_MS, TIMEOUT).unwrap();
+    zk.create_ttl("/ttl", None, &Acl::open_unsafe(), CreateMode::PersistentWithTtl, 1).unwrap();
+    wait_until(TIMEOUT, || zk.exists("/ttl", false).unwrap().is_none().then_some(())).unwrap();
+    for port in ["client_port", "admin_port"].map(|key| line[key].as_u64().unwrap() as u16) {
+        TcpListener::bind(("127.0.0.1", port)).expect_err("the port is open");
+        TcpListener::bind(("127.0.0.2", port)).expect("on no other address");
+    }
+    let log = format!("{}/version-2/log.1", line["data_dir"].as_str().unwrap());
+    assert!(fs::metadata(log).unwrap().len() < 1 << 20);
+    drop(child.stdin.take());
+    assert_ends_without_a_trace(child, &dir);
+}
+
+#[test]
+fn it_takes_properties_and_cleans_up_after_a_signal() {
+    let (child, line, dir) =
+        start(&["-Dzookeeper.admin.enableServer=false", "-Dzookeeper.log.level=INFO"]);
+    assert!(line["admin_port"].is_null(), "{line}");
+    kill_process(Pid::from_child(&child), Signal::TERM).unwrap();
+    assert_ends_without_a_trace(child, &dir);
+}
+
+#[test]
+fn it_never_takes_the_data_of_a_configuration() {
+    let refused = zabkeeper("server --temporary zoo.cfg");
+    assert!(refused.code == Some(2) && refused.err.contains("takes only -D"), "{refused:?}");
+}
