@@ -125,7 +125,7 @@ ensure_java() {
 # Python with kazoo, in the virtual environment that tests/interop looks for.
 ensure_kazoo() { # TARGET_DIR
   local venv="$1/interop-venv"
-  if "$venv/bin/python" -c 'import kazoo, puresasl' 2>/dev/null; then
+  if "$venv/bin/python" -c 'import kazoo, puresasl, pytest' 2>/dev/null; then
     return 0
   fi
   installing_allowed "the Python package kazoo" || return 1
