@@ -1,7 +1,7 @@
 //! The command `du`: the largest subtrees below a node. Java has none.
 //!
 //! Like `getAllChildrenNumber`, it needs the permission to read that node, and counts all below it. A
-//! subtree is named if the viewer may list its parent.
+//! subtree is named if the viewer may list all nodes from there to its parent.
 
 use super::authorization::{Caller, Denied};
 use super::json::Json;
@@ -50,15 +50,9 @@ pub(super) fn du(
         }
     };
     drop(walk);
-    // A subtree comes after those that contain it, and its path would tell their names.
-    let mut hidden: Vec<String> = Vec::new();
-    let mut is_shown = |row: &&(String, Usage)| {
-        let is_shown = !hidden.iter().any(|above| row.0.starts_with(above))
-            && (row.0 == path || is_visible(db, &viewer, &row.0));
-        hidden.extend((!is_shown).then(|| format!("{}/", row.0)));
-        is_shown
-    };
-    json.key("subtrees").list(rows.iter().filter(&mut is_shown), |json, (path, usage)| {
+    let (shown, hidden): (Vec<_>, Vec<_>) =
+        rows.iter().partition(|(subtree, _)| is_visible(db, &viewer, path, subtree));
+    json.key("subtrees").list(shown, |json, (path, usage)| {
         json.object(|json| {
             json.key("path").text(path);
             MEASURES.iter().for_each(|(name, measure)| json.key(name).integer(measure(usage)));

@@ -1,7 +1,7 @@
 //! The command `top`: the heaviest clients and paths of the last seconds. Java has none.
 //!
 //! Everybody sees addresses and sessions, as with `connections`. As on the page, a path is shown if
-//! the viewer may list its parent, and identities need the permission to administer `/`.
+//! the viewer may list all nodes above it, and identities need the permission to administer `/`.
 
 use super::authorization::{Caller, Denied};
 use super::json::Json;
@@ -27,7 +27,8 @@ pub(super) fn top(
 ) -> Done {
     let root_acl = server.db().tree().node("/").map(|root| root.acl().clone()).unwrap_or_default();
     let shows_identities = viewer.as_ref().is_ok_and(|it| it.may(perms::ADMIN, &root_acl));
-    let may_show = |path: &str| viewer.as_ref().is_ok_and(|it| is_visible(server.db(), it, path));
+    let may_show =
+        |path: &str| viewer.as_ref().is_ok_and(|it| is_visible(server.db(), it, "/", path));
     describe_server(server, json);
     match &viewer {
         Err((_, why)) => json.key("note").text(&format!("Identities and paths are hidden: {why}")),

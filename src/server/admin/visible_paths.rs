@@ -3,25 +3,19 @@
 use std::sync::Arc;
 
 use crate::admin::authorization::Caller;
-use crate::proto::{Acl, perms};
+use crate::proto::perms;
 use crate::state::zk_database::ZkDatabase;
-use crate::tree::DataTree;
 
-/// Whether the viewer could find `path` by listing its parent. The ACL is checked without the tree's
-/// guard.
-pub(super) fn is_visible(db: &ZkDatabase, viewer: &Caller<'_>, path: &str) -> bool {
-    let acl = acl_above(&db.tree(), path);
-    viewer.may(perms::READ, &acl)
-}
+/// Each level costs a lookup from the root, and clients choose the depth. Deeper paths stay hidden.
+const LEVELS_MAX: usize = 128;
 
-/// The ACL of the nearest node above `path`, which shows the names below it.
-fn acl_above(tree: &DataTree, path: &str) -> Arc<[Acl]> {
-    let mut above = path;
-    while let Some((parent, _)) = above.rsplit_once('/') {
-        if let Some(node) = tree.node(parent) {
-            return Arc::clone(node.acl());
-        }
-        above = parent;
-    }
-    tree.node("/").map(|root| Arc::clone(root.acl())).unwrap_or_default()
+/// Whether a viewer who knows `top` could find `path` below it, by listing one node after the other.
+/// The ACLs are checked without the tree's guard.
+pub(super) fn is_visible(db: &ZkDatabase, viewer: &Caller<'_>, top: &str, path: &str) -> bool {
+    let ancestors = path.match_indices('/').map(|(at, _)| &path[..at.max(1)]);
+    ancestors
+        .filter(|ancestor| ancestor.len() >= top.len())
+        .map_while(|ancestor| db.tree().node(ancestor).map(|node| Arc::clone(node.acl())))
+        .enumerate()
+        .all(|(level, acl)| level < LEVELS_MAX && viewer.may(perms::READ, &acl))
 }

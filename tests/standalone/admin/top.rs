@@ -118,6 +118,32 @@ fn paths_and_identities_need_their_permissions() {
 }
 
 #[test]
+fn open_nodes_below_an_unreadable_one_stay_hidden() {
+    let server = start(Target::Zabkeeper, &["admin.page.enabled=true"]);
+    let mut client = server.session();
+    client.auth("digest", b"bob:secret").unwrap();
+    client.create("/own", None, &[Acl::new(31, "auth", "")], CreateMode::Persistent).unwrap();
+    create(&mut client, "/own/customer", 0);
+    create(&mut client, "/own/customer/token", 10_000);
+    client.create("/own/customer/lock", None, &Acl::open_unsafe(), CreateMode::Ephemeral).unwrap();
+    let session = client.session_id();
+    let mut load = || {
+        client.get("/own/customer/token", true).unwrap();
+        client.exists("/own/customer/missing/child", true).unwrap();
+    };
+    let expected = [("/paths/0/path", json!("/own/customer/token"))];
+    let top = await_top(&server, &server.as_bob(), &expected, &mut load);
+    let card = format!("/page/client?id={}&session={session}", top["sessions"][0]["connection"]);
+    for path in ["/commands/top", "/page/top", "/commands/du", "/page/du", &card] {
+        load();
+        let answer = server.get(path);
+        assert!(answer.status == 200 && !answer.text().contains("customer"), "{}", answer.text());
+    }
+    // Who knows a name may look below it, as with a session.
+    assert!(server.run("du", "/own/customer").done().contains("/own/customer/token"));
+}
+
+#[test]
 fn the_live_view_sorts_by_keys_and_keeps_clients_texts_harmless() {
     let server = start(Target::Zabkeeper, &[]);
     let mut client = server.session();

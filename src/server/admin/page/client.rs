@@ -1,7 +1,7 @@
 //! One connection: who it is, what it watches, and which nodes its session owns.
 //!
-//! Paths are shown as far as the viewer may list their parents. The names of users need the permission
-//! to administer `/`, and a digest's hash is never shown.
+//! Paths are shown as far as the viewer may list all nodes above them. The names of users need the
+//! permission to administer `/`, and a digest's hash is never shown.
 
 use super::json_response::json_response;
 use crate::admin::authorization::{Caller, Denied};
@@ -42,7 +42,7 @@ pub(super) fn client(
         paths.dedup();
         let count = paths.len();
         paths.truncate(PATHS_MAX);
-        paths.retain(|path| is_visible(db, viewer, path));
+        paths.retain(|path| is_visible(db, viewer, "/", path));
         json.key(key).object(|json| {
             json.key("has_more").boolean(paths.len() < count);
             json.key("paths").texts(&paths);
