@@ -9,6 +9,7 @@ use crate::cnxn::frame::split_frame;
 use crate::cnxn::server_cnxn::ServerCnxn;
 use crate::cnxn::traffic::Activity;
 use crate::common::millis::ElapsedMs;
+use crate::common::split_mix::SplitMix64;
 use crate::common::time;
 use crate::jute::{Input, Jute};
 use crate::proto::OpCode;
@@ -23,7 +24,8 @@ const TIMEOUT_PARTS: u32 = 4;
 /// The length, xid and operation of a request, and the length of its reply.
 const FRAMING_BYTES: usize = 16;
 
-/// Counts a request when it is answered. May be called with locks held.
+/// Counts a request when it is answered, and a multi by its operations, as limits do. May be called
+/// with locks held.
 #[inline]
 pub(super) fn answered(
     server: &ZooKeeperServer,
@@ -33,10 +35,20 @@ pub(super) fn answered(
     now_ms: ElapsedMs,
 ) {
     let bytes = FRAMING_BYTES + request_bytes + reply_bytes;
-    server.cnxns().traffic().count(cnxn, (xid, bytes), now_ms, || {
-        let activity = if body.is_write() { Activity::Write } else { Activity::Read };
-        (activity, body.paths().next())
-    });
+    let traffic = server.cnxns().traffic();
+    let activity = || if body.is_write() { Activity::Write } else { Activity::Read };
+    match body {
+        RequestBody::Multi(multi) | RequestBody::MultiRead(multi) if multi.ops.len() > 1 => {
+            // The xid only seeds the sampling, in which each operation needs its own chance.
+            let mut seeds = SplitMix64::new(u64::from(xid.cast_unsigned()));
+            let share = bytes.div_ceil(multi.ops.len());
+            for op in &multi.ops {
+                let seed = seeds.next_u64() as i32;
+                traffic.count(cnxn, (seed, share), now_ms, || (activity(), Some(op.path())));
+            }
+        }
+        _ => traffic.count(cnxn, (xid, bytes), now_ms, || (activity(), body.paths().next())),
+    }
     let limits = server.cnxns().rate_limits();
     if limits.is_active() && !matches!(body, RequestBody::Ping) {
         let ids = cnxn.auth_info();

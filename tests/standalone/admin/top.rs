@@ -7,6 +7,7 @@ use zabkeeper::proto::{Acl, CreateMode, OpCode};
 
 use super::{ServerWithAdmin, start};
 use crate::support::outcome::zabkeeper;
+use crate::support::peer::op_set;
 use crate::support::server::Target;
 use crate::support::shell::Shell;
 use crate::support::{TIMEOUT, wait_until};
@@ -76,6 +77,22 @@ fn each_kind_of_flood_is_first_by_its_measure() {
         &[("/addresses/0/address", json!("127.0.0.1"))],
         short_session,
     );
+}
+
+#[test]
+fn each_operation_of_a_multi_counts_at_its_own_path() {
+    let server = start(Target::Zabkeeper, &["forceSync=no"]);
+    let [mut batches, mut singles] = [0; 2].map(|_| server.session());
+    ["/first", "/batch", "/single"].iter().for_each(|path| create(&mut singles, path, 0));
+    let expected = [
+        ("/sessions/0/session", json!(batches.session_id().to_string())),
+        ("/paths/0/path", json!("/batch")),
+    ];
+    await_top(&server, "", &expected, || {
+        let paths = ["/first"].into_iter().chain(["/batch"; 200]);
+        batches.multi(paths.map(|path| op_set(path, "", -1)).collect()).unwrap();
+        (0..40).for_each(|_| _ = singles.set("/single", None, -1).unwrap());
+    });
 }
 
 #[test]
