@@ -10,6 +10,7 @@ mod service;
 mod service_manager;
 mod signals;
 mod start_failure;
+mod super_digest;
 mod temporary;
 mod thread_dump;
 mod zookeeper_server_main;

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::server_process::Admin;
+use super::super_digest::{self, SuperDigest};
 use crate::common::config::effective::{Effect, Source, Written, effective_options};
 use crate::common::config::{Configuration, ServerConfig, SystemProperties, is_member_key};
 use crate::common::log::logging;
@@ -96,6 +97,9 @@ impl Reloader {
             let setting = process.live_settings().reloadable(&key).zip(wanted.reloadable(&key));
             if let Some((live, wanted)) = setting {
                 live.set(wanted.get());
+            } else if super_digest::KEYS.contains(&key.as_str()) {
+                let provider = process.acl_policy().providers().digest();
+                admin.super_digest = SuperDigest::apply(provider, &new.auth);
             } else if !(has_levels && is_level(&key) || switches_admin && key.starts_with("admin."))
             {
                 reloaded.not_applied.push(key);

@@ -15,6 +15,7 @@ use super::data_dir::{cleanup_manager, open_data_dir};
 use super::metrics_page;
 use super::service_manager::ServiceManager;
 use super::start_failure::{StartFailure, auth_failure, tls_failure, unexpected};
+use super::super_digest::SuperDigest;
 use crate::auth::{AclPolicy, AuthenticationHelper, ProviderRegistry};
 use crate::common::config::ServerConfig;
 use crate::common::thread::ServerListener;
@@ -64,6 +65,7 @@ pub(super) struct ServerProcess<S> {
 /// The admin server, and its view of this process.
 pub(super) struct Admin {
     pub(super) process: Arc<ProcessView>,
+    pub(super) super_digest: SuperDigest,
     metrics: Arc<ServerMetrics>,
     server: Option<AdminServer>,
 }
@@ -119,6 +121,7 @@ impl<S: Serving> ServerProcess<S> {
         let snap_log = open_data_dir(config, is_lost_tail_fatal)?;
         let cleanup = cleanup_manager(&config.purge, &snap_log);
         let providers = ProviderRegistry::new(&config.auth, &metrics).map_err(unexpected)?;
+        let super_digest = SuperDigest::apply(providers.digest(), &config.auth);
         let providers = Arc::new(providers);
         let auth_helper =
             AuthenticationHelper::new(&config.enforce_auth, &providers).map_err(auth_failure)?;
@@ -137,8 +140,12 @@ impl<S: Serving> ServerProcess<S> {
         let acl_policy = AclPolicy::new(providers, config.auth.skip_acl);
         let live = factory.slot().live_settings();
         let view = ProcessView::new(config, live, acl_policy.clone(), auth_helper.clone());
-        let mut admin =
-            Admin { process: Arc::new(view), metrics: Arc::clone(&metrics), server: None };
+        let mut admin = Admin {
+            process: Arc::new(view),
+            super_digest,
+            metrics: Arc::clone(&metrics),
+            server: None,
+        };
         let service_manager = ServiceManager::start(&admin.process).map_err(unexpected)?;
         let serving = serve(ProcessResources {
             config,

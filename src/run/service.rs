@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crossbeam_channel::{Sender, unbounded};
+use crossbeam_channel::{RecvTimeoutError, Sender, unbounded};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use signal_hook::consts::SIGHUP;
 
@@ -169,7 +169,11 @@ pub(super) fn serve<S: Serving>(
                     let _ = stop.send(Event::Reload(Some(outcome))); // The asker sees the end.
                 }));
                 let code = loop {
-                    match stopped.recv() {
+                    let event = match process.admin.super_digest.poll_interval() {
+                        Some(interval) => stopped.recv_timeout(interval),
+                        None => stopped.recv().map_err(RecvTimeoutError::from),
+                    };
+                    match event {
                         Ok(Event::Reload(asker)) => {
                             let outcome = reloader.reload(&mut process.admin, asker.is_none());
                             let _ = asker.map(|asker| asker.try_send(outcome)); // It may have gone.
@@ -184,7 +188,8 @@ pub(super) fn serve<S: Serving>(
                             process.prepare_stop();
                             break ExitCode::ExecutionFinished;
                         }
-                        Err(_) => break ExitCode::UnexpectedError,
+                        Err(RecvTimeoutError::Timeout) => process.admin.super_digest.poll(),
+                        Err(RecvTimeoutError::Disconnected) => break ExitCode::UnexpectedError,
                     }
                 };
                 if let Some(audit) = &audit {

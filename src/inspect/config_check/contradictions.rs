@@ -85,6 +85,7 @@ fn of_member(server: &ServerConfig, quorum: &QuorumSettings) -> Vec<Finding> {
         )));
     }
     let has_super_user = server.auth.super_digest.is_some()
+        || server.auth.super_digest_path.is_some()
         || server.auth.x509_super_user.is_some()
         || !server.sasl.super_users.is_empty()
         || server.sasl.super_password.is_some()

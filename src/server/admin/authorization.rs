@@ -114,13 +114,15 @@ impl Authorizer {
         }
         if !has_certificate && clients_need_certificates(self.process.config()) {
             let why = "Clients of this server need a certificate that ssl.trustStore accepts. \
-                       Without one only the super user is accepted here";
+                       Without one only the super user is accepted here: the one of \
+                       DigestAuthenticationProvider.superDigest, which SIGHUP reloads on this server";
             return Err((401, why));
         }
         if !self.process.auth_helper().admits(ids) {
             let why = "Clients of this server must authenticate (enforce.auth.schemes, \
                        sessionRequireClientSASLAuth). Without such an id only the super user is \
-                       accepted here";
+                       accepted here: not SASL's, but the one of \
+                       DigestAuthenticationProvider.superDigest, which SIGHUP reloads on this server";
             return Err((401, why));
         }
         Ok(())

@@ -3,7 +3,9 @@
 //! Difference: this always decodes the client's bytes as UTF-8; Java uses the platform's charset.
 
 use std::fmt::Write as _;
+use std::sync::Arc;
 
+use arc_swap::ArcSwapOption;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sha1::Digest as _;
@@ -83,14 +85,27 @@ impl DigestAlgorithm {
 #[derive(Debug, Clone)]
 pub struct DigestAuthenticationProvider {
     algorithm: DigestAlgorithm,
-    super_digest: Option<String>,
+    /// Clones share it.
+    super_digest: Arc<ArcSwapOption<String>>,
 }
 
 impl DigestAuthenticationProvider {
     /// A client that proves the id `super_digest` also gets the id of the scheme `super`.
     #[must_use]
     pub fn new(algorithm: DigestAlgorithm, super_digest: Option<String>) -> Self {
+        let super_digest = Arc::new(ArcSwapOption::new(super_digest.map(Arc::new)));
         DigestAuthenticationProvider { algorithm, super_digest }
+    }
+
+    /// Changes the super user. Connections keep the ids that they have proved.
+    pub fn set_super_digest(&self, digest: Option<String>) {
+        self.super_digest.store(digest.map(Arc::new));
+    }
+
+    /// The hash of the ids.
+    #[must_use]
+    pub fn algorithm(&self) -> DigestAlgorithm {
+        self.algorithm
     }
 
     /// The ids that `auth` (`user:password`) proves. Any text proves something.
@@ -98,7 +113,7 @@ impl DigestAuthenticationProvider {
     pub fn ids(&self, auth: &[u8]) -> Vec<Id> {
         let digest = self.algorithm.generate_digest(&String::from_utf8_lossy(auth));
         let mut ids = Vec::with_capacity(2);
-        if self.super_digest.as_deref() == Some(digest.as_str()) {
+        if self.super_digest.load().as_deref() == Some(&digest) {
             ids.push(Id::new("super", ""));
         }
         ids.push(Id::new("digest", &digest));

@@ -18,9 +18,10 @@ use super::{
 use crate::common::config::AuthSettings;
 use crate::metrics::ServerMetrics;
 
-/// Providers by scheme. Immutable after the start.
+/// Providers by scheme. Only the super user changes after the start.
 pub struct ProviderRegistry {
     providers: BTreeMap<String, Box<dyn AuthenticationProvider>>,
+    digest: DigestAuthenticationProvider,
 }
 
 impl ProviderRegistry {
@@ -32,12 +33,12 @@ impl ProviderRegistry {
         settings: &AuthSettings,
         metrics: &Arc<ServerMetrics>,
     ) -> Result<ProviderRegistry, AuthConfigError> {
-        let mut registry = ProviderRegistry { providers: BTreeMap::new() };
-        registry.add(Box::new(IpAuthenticationProvider));
         let digest = DigestAuthenticationProvider::new(
             DigestAlgorithm::from_name(&settings.digest_alg)?,
             settings.super_digest.as_ref().map(|digest| digest.reveal().to_owned()),
         );
+        let mut registry = ProviderRegistry { providers: BTreeMap::new(), digest: digest.clone() };
+        registry.add(Box::new(IpAuthenticationProvider));
         info!("ACL digest algorithm is: {}", settings.digest_alg);
         info!("zookeeper.DigestAuthenticationProvider.enabled = {}", settings.digest_enabled);
         if settings.digest_enabled {
@@ -83,6 +84,12 @@ impl ProviderRegistry {
     #[must_use]
     pub fn provider(&self, scheme: &str) -> Option<&dyn AuthenticationProvider> {
         self.providers.get(scheme).map(AsRef::as_ref)
+    }
+
+    /// The provider of the scheme `digest`, also if that is off.
+    #[must_use]
+    pub fn digest(&self) -> &DigestAuthenticationProvider {
+        &self.digest
     }
 
     /// The schemes, each followed by a space, for the log.

@@ -117,3 +117,27 @@ fn hangup_starts_and_ends_the_admin_server() {
     assert!(server.run("top", "--once").out.contains("connection refused"));
     client.ping().unwrap();
 }
+
+#[test]
+fn the_super_user_changes_without_a_restart() {
+    let sasl = "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
+    let server = start(Target::Zabkeeper, &[sasl, "sessionRequireClientSASLAuth=true"]);
+    let limit = || server.run("limit", &server.as_bob());
+    limit().assert_refused("only the super user");
+    let digest = "bob:fyVmFCwVbTJYrznoSu1koqYEYF0=";
+    append(&server, &format!("DigestAuthenticationProvider.superDigest={digest}"));
+    hang_up(&server);
+    await_log(&server, "applied DigestAuthenticationProvider.superDigest");
+    limit().done();
+
+    let file = server.server.dir().join("super");
+    append(&server, "DigestAuthenticationProvider.superDigest=");
+    append(&server, &format!("DigestAuthenticationProvider.superDigestPath={}", file.display()));
+    server.run("reload", &server.as_bob()).done();
+    limit().assert_refused("DigestAuthenticationProvider.superDigest");
+    for (content, code) in [("\u{feff}digest bob:secret \r\n", 0), ("bob:secret", 1), (digest, 0)] {
+        fs::write(&file, content).unwrap();
+        wait_until(TIMEOUT, || (limit().code == Some(code)).then_some(())).expect(content);
+    }
+    assert!(!server.server.log().contains("bob:"), "{}", server.server.log_tail());
+}

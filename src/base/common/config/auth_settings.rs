@@ -1,6 +1,8 @@
 //! The options of authentication and permissions (Java: `ProviderRegistry`, `AuthenticationHelper`,
 //! `DigestAuthenticationProvider`, `EnsembleAuthenticationProvider`).
 
+use std::path::PathBuf;
+
 use super::error::ConfigError;
 use super::secret::{Password, Secret};
 use super::settings::{only_yes, options};
@@ -32,6 +34,10 @@ options! {
             after "sessionRequireClientSASLAuth";
         /// user:base64(hash(user:password)) of the super user
         super_digest: Option<Password> = None => "DigestAuthenticationProvider.superDigest",
+            shown "unset";
+        /// a file with that value, or with the line `digest user:PASSWORD`. It wins over the value,
+        /// and is read again every second. Not in Java
+        super_digest_path: Option<PathBuf> = None => "DigestAuthenticationProvider.superDigestPath",
             shown "unset";
         /// hash of the digest scheme; must be equal on all servers
         digest_alg: String = "SHA1".to_owned() => "DigestAuthenticationProvider.digestAlg";
