@@ -1,5 +1,6 @@
 //! The process of a server: its start, its signals and its exit code.
 
+mod certificate_gauge;
 mod data_dir;
 mod metrics_page;
 pub mod quorum_peer_main;

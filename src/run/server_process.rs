@@ -11,6 +11,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use super::certificate_gauge;
 use super::data_dir::{cleanup_manager, open_data_dir};
 use super::metrics_page;
 use super::service_manager::ServiceManager;
@@ -160,6 +161,9 @@ impl<S: Serving> ServerProcess<S> {
         })?;
         if let Some(server) = &admin.server {
             server.warn_if_open();
+        }
+        if config.prometheus.is_some() {
+            certificate_gauge::register(factory.slot(), &admin.process);
         }
         let mut process = ServerProcess { serving, factory, admin, service_manager, services };
         match process.start_services(cleanup, config, &metrics) {

@@ -22,6 +22,8 @@ macro_rules! server_metrics {
             pub gauges: Gauges,
             /// Gauges that Java lacks. Only Prometheus gets them.
             pub own_gauges: Gauges,
+            /// More of them, which outlive the roles.
+            pub process_gauges: Gauges,
             /// Where the time of writes goes. Only Prometheus gets it.
             pub write_times: WriteTimes,
             /// The counters `op_count_*`.
@@ -67,7 +69,8 @@ impl ServerMetrics {
     pub fn families(&self) -> Vec<Family> {
         let mut families = self.javas_families();
         if !families.is_empty() {
-            families.extend(own_families(&self.write_times, &self.own_gauges));
+            families
+                .extend(own_families(&self.write_times, &[&self.own_gauges, &self.process_gauges]));
         }
         families
     }

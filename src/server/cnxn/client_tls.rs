@@ -19,6 +19,7 @@ use crate::tls::context::TlsContext;
 use crate::tls::detection::detect;
 use crate::tls::distinguished_name::subject_name;
 use crate::tls::tls_error::TlsError;
+use crate::tls::validity::Validity;
 
 /// How long a client may take for its handshake (Netty's default, which Java keeps).
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -55,6 +56,11 @@ impl ClientTls {
             outstanding_max: config.client_tls.outstanding_handshake_limit.into(),
             drops_early: config.client_tls.early_drop,
         }))
+    }
+
+    /// See [`TlsContext::first_to_expire`].
+    pub fn first_to_expire(&self) -> Option<Validity> {
+        self.context.first_to_expire()
     }
 }
 

@@ -6,9 +6,11 @@ use super::text_format::{Family, Kind};
 use crate::metrics::{BOUNDS_US, Gauges, WriteStage, WriteTimes};
 
 /// The times of writes by stage, then the gauges.
-pub fn own_families(write_times: &WriteTimes, gauges: &Gauges) -> Vec<Family> {
+pub fn own_families(write_times: &WriteTimes, gauges: &[&Gauges]) -> Vec<Family> {
     let mut families = vec![write_stages(write_times)];
-    gauges.read(&mut |name, reading| families.push(gauge(name, reading)));
+    for some in gauges {
+        some.read(&mut |name, reading| families.push(gauge(name, reading)));
+    }
     families
 }
 
@@ -42,7 +44,7 @@ mod tests {
         let (times, gauges) = (WriteTimes::default(), Gauges::default());
         times.add(WriteStage::Sync, [(20_000, 1), (900_000, 1), (60_000_000_000, 1)]);
         gauges.register_set("memory_bytes", || vec![("tree".to_owned(), MetricValue::Integer(7))]);
-        let page = page(&own_families(&times, &gauges), &[]);
+        let page = page(&own_families(&times, &[&gauges]), &[]);
         for lines in [
             "# TYPE write_stage_seconds histogram\n\
              write_stage_seconds_bucket{key=\"queue\",le=\"0.00001\",} 0.0\n",

@@ -36,6 +36,7 @@ const EXPLAINED: &[(&str, &[&str])] = &[
     (
         "own-families",
         &[
+            "certificate_expiry_timestamp_seconds",
             "memory_bytes",
             "rate_limits",
             "round_trip_seconds",
