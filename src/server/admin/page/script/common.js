@@ -3,19 +3,25 @@
 
 const find = (id) => document.getElementById(id);
 
+const escaped = (character) => `\\u{${character.codePointAt(0).toString(16)}}`;
+/** Clients choose names and data. These characters would turn the direction of writing. */
+const inOrder = (text) => String(text).replace(/\p{Bidi_Control}/gu, escaped);
+/** A name must not look like two, or like another one. */
+const oneLine = (text) => inOrder(text).replace(/[\p{Cc}\u2028\u2029]/gu, escaped);
+
 /** Makes an element. `properties` may have `class` and attributes; the rest are texts and elements. */
 function make(name, properties = {}, ...content) {
   const element = document.createElement(name);
   for (const [key, value] of Object.entries(properties)) {
     if (value !== null && value !== undefined && value !== false) element.setAttribute(key, value);
   }
-  element.append(...content);
+  element.append(...content.map((part) => (typeof part === 'string' ? inOrder(part) : part)));
   return element;
 }
 
 /** Changes a text only if it differs, so that a selection by the reader stays. */
 function setText(element, text) {
-  if (element.textContent !== String(text)) element.textContent = text;
+  if (element.textContent !== inOrder(text)) element.textContent = inOrder(text);
 }
 
 /** Shows a text, or hides the element if there is none. */
@@ -37,7 +43,7 @@ function fillTable(body, rows) {
       const { text, class: kind = '', title = '', href } = typeof cell === 'object' ? cell : { text: cell };
       const place = line.cells[column] || line.insertCell();
       place.className = kind;
-      place.title = title;
+      place.title = oneLine(title);
       if (Boolean(href) !== Boolean(place.firstElementChild)) place.replaceChildren(href ? make('a') : '');
       if (href) place.firstElementChild.href = href;
       setText(place.firstElementChild || place, text);

@@ -76,6 +76,9 @@ function showMembers(now) {
   setText(find('ensemble-summary'), `${now.leader && now.is_serving ? `Epoch ${now.elections[0]?.epoch ?? now.epoch}, ${leading}` : 'No leader'}. ${now.summary[0]}`);
   fillTable(find('members'), now.members.map((member) => memberRow(member, now)));
   const notes = now.members.filter((member) => member.note).map(({ id, note }) => `Server ${id}: ${note}.`);
+  if (now.is_serving && now.role !== 'leader' && now.members.some((member) => member.role === 'unknown')) {
+    notes.push(`To see which may be stopped, open the page of the leader, server ${now.leader}, or run zabkeeper status.`);
+  }
   setHint(find('ensemble-hint'), now.summary.slice(1).concat(notes).join('\n'));
   fillTable(find('elections'), now.elections.map((election) => ({
     cells: [

@@ -34,7 +34,7 @@ function showTop() {
   markSort(find('top-head'), topSort);
   const rows = (top?.[table] ?? []).filter((row) => row[topSort] > 0).sort((a, b) => b[topSort] - a[topSort]);
   const textCell = (row, key) => ({
-    text: row[key] ?? '–', title: row[key], class: 'mono cut', href: key === 'session' && `#/clients/${row.connection}/${row.session}`,
+    text: oneLine(row[key] ?? '–'), title: row[key], class: 'mono cut', href: key === 'session' && `#/clients/${row.connection}/${row.session}`,
   });
   fillTable(find('top'), rows.slice(0, TOP_ROWS).map((row) => (
     { cells: [...topTexts[table].map((key) => textCell(row, key)), ...measureCells(row, topMeasures)] })));

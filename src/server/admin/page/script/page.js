@@ -174,9 +174,9 @@ async function refreshClient() {
   const card = find('client-card');
   card.hidden ||= !id;
   if (!id) return;
-  const lines = ({ paths, has_more: hasMore }) => [...paths, ...(hasMore ? ['… and more than is shown here'] : [])].join('\n') || 'none';
+  const lines = ({ paths, has_more: hasMore }) => [...paths.map(oneLine), ...(hasMore ? ['… and more than is shown here'] : [])].join('\n') || 'none';
   const facts = await ask('/page/client', { id, session }).then((client) => [
-    ['Identities', client.identities?.join('\n') ?? 'Sign in, under Tree, as a user who may administer /.'],
+    ['Identities', client.identities?.map(oneLine).join('\n') ?? 'Sign in, under Tree, as a user who may administer /.'],
     ['Watches', lines(client.watches)],
     ['Ephemeral nodes', lines(client.ephemerals)],
   ], (error) => {

@@ -108,7 +108,7 @@ function showNode(node) {
   const list = make('dl', { class: 'facts' });
   for (const [name, ...lines] of facts) {
     const value = make('dd', { class: ['Zxids', 'Access', 'Session'].includes(name) ? 'mono' : '' });
-    lines.forEach((line) => value.append(make('div', {}, line)));
+    lines.forEach((line) => value.append(make('div', {}, oneLine(line))));
     list.append(make('dt', {}, name), value);
   }
   find('node-body').replaceChildren(...body, list);
@@ -171,7 +171,7 @@ function drawLines(list, children) {
 
 function childLine(list, child) {
   const path = below(list, child.name);
-  const name = make('span', { class: 'name' }, child.name);
+  const name = make('span', { class: 'name' }, oneLine(child.name));
   const isReadable = child.kind !== undefined;
   if (isReadable && child.kind !== 'persistent') name.append(make('span', { class: 'tag' }, child.kind));
   const about = !isReadable ? 'not readable'
