@@ -8,11 +8,11 @@
 use std::time::Duration;
 
 use super::ToolError;
-use super::host_and_port::client_address;
 use super::java_flags::{NO_FILE, client_properties, install_network};
 use super::output::Output;
 use crate::client::{Endpoint, Security, four_letter_word};
 use crate::common::config::TlsSettings;
+use crate::common::net::host_and_port::client_address;
 use crate::common::net::net_utils::HostPort;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number;

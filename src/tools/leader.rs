@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::ToolError;
 use super::admin_client::{AdminOptions, Answer, Method};
-use super::host_and_port::admin_address;
+use crate::common::net::host_and_port::admin_address;
 use crate::common::net::net_utils::HostPort;
 use crate::common::os::{console, exit_code};
 

@@ -14,7 +14,6 @@ mod connect_failure;
 mod default_parser;
 mod error;
 mod four_letter_word_main;
-mod host_and_port;
 pub mod incident;
 mod java_flags;
 pub mod leader;

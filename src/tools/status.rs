@@ -10,10 +10,11 @@ use std::time::Duration;
 use clap::Parser;
 use serde_json::{Value, json};
 
-use super::host_and_port::client_address;
 use super::output::Output;
 use super::{ToolError, connect_failure, reconfig};
+use crate::common::net::host_and_port::client_address;
 use crate::common::net::net_utils::HostPort;
+use crate::common::text::table::aligned;
 use crate::common::time;
 use crate::proto::ServerId;
 use zabkeeper_base::status::survey::Survey;
@@ -174,12 +175,8 @@ fn text(ensemble: &Ensemble, asked: Option<&Asked>) -> String {
         let name = server.id.map(|id| format!("Server {id}")).or_else(|| server.address.clone());
         notes.extend(name.zip(server.note.as_ref()).map(|(name, note)| format!("{name}: {note}")));
     }
-    let width = |at: usize| table.iter().filter_map(|row| row.get(at)).map(String::len).max();
-    let line = |row: &[String; COLUMNS.len()]| {
-        let cell = |(at, cell)| format!("{cell:<0$}  ", width(at).unwrap_or(0));
-        row.iter().enumerate().map(cell).collect::<String>().trim_end().to_owned()
-    };
-    let mut lines = Vec::from_iter(table.iter().map(line).chain([String::new()]));
+    let mut lines = aligned(&table, |_| false);
+    lines.push(String::new());
     lines.extend(ensemble.summary().into_iter().chain(notes));
     lines.extend(asked.map(|(id, (answer, why))| match answer {
         Answer::Yes => format!("Server {id} may be stopped. {why}"),

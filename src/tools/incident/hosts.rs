@@ -1,8 +1,8 @@
 //! The members that a command asks.
 
 use super::table::plain;
+use crate::common::net::host_and_port::admin_address;
 use crate::common::net::net_utils::HostPort;
-use crate::host_and_port::admin_address;
 use crate::output::Output;
 
 pub(super) const HOSTS_HELP: &str =

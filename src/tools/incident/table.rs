@@ -2,25 +2,15 @@
 
 use serde_json::Value;
 
+use crate::common::text::table::aligned;
+
 /// A table with a column for each of the `keys`. Numbers are aligned to the right. The last column has
 /// no padding, so it is the place for long texts.
 pub(super) fn table(keys: &[&str], rows: &[Value]) -> Vec<String> {
-    let mut lines = vec![String::new(); rows.len() + 1];
-    for (at, key) in keys.iter().enumerate() {
-        let cells = rows.iter().map(|row| cell(key, row.get(key)));
-        let cells = Vec::from_iter(std::iter::once((*key).to_owned()).chain(cells));
-        let width = cells.iter().map(|cell| cell.chars().count()).max().unwrap_or(0).min(60);
-        let is_number = rows.iter().any(|row| row.get(key).is_some_and(Value::is_number));
-        for (line, cell) in lines.iter_mut().zip(cells) {
-            line.push_str(&match (is_number, at + 1 == keys.len()) {
-                (true, true) => format!("{cell:>width$}"),
-                (true, false) => format!("{cell:>width$}  "),
-                (false, true) => cell,
-                (false, false) => format!("{cell:<width$}  "),
-            });
-        }
-    }
-    lines
+    let mut cells = vec![Vec::from_iter(keys.iter().map(|key| (*key).to_owned()))];
+    cells.extend(rows.iter().map(|row| keys.iter().map(|key| cell(key, row.get(key))).collect()));
+    let is_number = |key: &&str| rows.iter().any(|row| row.get(key).is_some_and(Value::is_number));
+    aligned(&cells, |at| keys.get(at).is_some_and(is_number))
 }
 
 fn cell(key: &str, value: Option<&Value>) -> String {
@@ -40,7 +30,9 @@ fn cell(key: &str, value: Option<&Value>) -> String {
 /// Escapes what would control a terminal, begin a line or turn the direction of writing.
 pub(super) fn plain(text: &str) -> String {
     let escaped = |c: char| match c {
-        '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => c.escape_unicode().to_string(),
+        '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => {
+            c.escape_unicode().to_string()
+        }
         _ if c.is_control() => c.escape_default().to_string(),
         _ => c.to_string(),
     };

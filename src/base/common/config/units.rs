@@ -1,5 +1,7 @@
 //! Durations and sizes with units, for the options that Java does not have.
 
+use std::time::Duration;
+
 use super::settings::{Checked, Reader};
 use crate::common::text::java_number::{decode_long, parse_long};
 
@@ -16,8 +18,16 @@ pub(super) fn parse_ms(text: &str) -> Option<i64> {
         "s" => Some(1000),
         "m" | "min" => Some(60_000),
         "h" => Some(3_600_000),
+        "d" => Some(86_400_000),
         _ => None,
     })
+}
+
+/// Reads a duration of a command line, which needs its unit.
+pub fn parse_duration(text: &str) -> Result<Duration, String> {
+    let ms = parse_ms(text).filter(|_| text.trim_end().ends_with(char::is_alphabetic));
+    let duration = ms.and_then(|ms| ms.try_into().ok()).map(Duration::from_millis);
+    duration.ok_or_else(|| "expected a number and ms, s, m, h or d, such as 12h".to_owned())
 }
 
 /// Reads `4096`, `10MB` and the like. The units are powers of 1024, as in logback.

@@ -1,6 +1,7 @@
 //! Addresses, DNS, and connections with or without TLS.
 
 pub mod address_family;
+pub mod host_and_port;
 pub mod hosts_file;
 pub mod http_exchange;
 pub mod inet_address;

@@ -4,6 +4,7 @@ pub mod java_number;
 pub mod krb5_conf;
 pub mod properties;
 pub mod shell;
+pub mod table;
 pub mod text_file;
 pub mod text_lines;
 

@@ -1,6 +1,7 @@
 //! The table of a report for the terminal.
 
 use super::Report;
+use crate::common::text::table::aligned;
 
 /// A line for each row, the totals, the unexplained differences and the verdict. Ends with a
 /// newline.
@@ -28,24 +29,7 @@ pub fn table(report: &Report) -> String {
     let [operations, same, deliberate, different] = sums.map(grouped);
     lines.push(["all".into(), operations, same, deliberate, different]);
 
-    let width = |column: usize| {
-        let cells = lines.iter().filter_map(|line| line.get(column));
-        cells.map(|cell| cell.chars().count()).max().unwrap_or(0)
-    };
-    let widths: Vec<usize> = (0..5).map(width).collect();
-    let mut out = String::new();
-    for line in &lines {
-        let mut text = String::new();
-        for (column, (cell, width)) in line.iter().zip(&widths).enumerate() {
-            if column == 0 {
-                text.push_str(&format!("{cell:<width$}"));
-            } else {
-                text.push_str(&format!("  {cell:>width$}"));
-            }
-        }
-        out.push_str(text.trim_end());
-        out.push('\n');
-    }
+    let mut out = aligned(&lines, |column| column > 0).join("\n") + "\n";
     for difference in report.differences.iter().filter(|one| one.deliberate.is_empty()) {
         out.push_str(&format!(
             "\n{} {}: {}\n",

@@ -7,15 +7,15 @@ use crate::common::net::net_utils::HostPort;
 /// The usual `clientPort`.
 const CLIENT_PORT: u16 = 2181;
 /// The default of `admin.serverPort`.
-const ADMIN_PORT: u16 = 8080;
+pub const ADMIN_PORT: u16 = 8080;
 
 /// An address for clients: `HOST` or `HOST:PORT`.
-pub(super) fn client_address(text: &str) -> Result<HostPort, &'static str> {
+pub fn client_address(text: &str) -> Result<HostPort, &'static str> {
     host_and_port(text, CLIENT_PORT)
 }
 
 /// The address of an admin server: `HOST` or `HOST:PORT`.
-pub(super) fn admin_address(text: &str) -> Result<HostPort, &'static str> {
+pub fn admin_address(text: &str) -> Result<HostPort, &'static str> {
     host_and_port(text, ADMIN_PORT)
 }
 
