@@ -76,6 +76,8 @@ impl Admin {
     /// cannot be used.
     pub(super) fn start(&mut self, config: &Arc<ServerConfig>) -> io::Result<()> {
         self.server = AdminServer::start(config, &self.metrics, &self.process)?;
+        let listener = self.server.as_ref().map(|server| Arc::new(server.listener()));
+        self.process.live_settings().admin_listener.store(listener);
         Ok(())
     }
 

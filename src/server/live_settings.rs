@@ -2,8 +2,11 @@
 
 use std::sync::Arc;
 
+use arc_swap::ArcSwapOption;
+
 use crate::common::config::{QuorumSettings, ServerConfig};
 use crate::common::sync::live_setting::{LiveAdmission, LiveSetting};
+use crate::status::verdict::AdminListener;
 
 /// The settings. All threads share them.
 #[derive(Debug)]
@@ -31,6 +34,8 @@ pub struct LiveSettings {
     pub page_enabled: LiveSetting,
     /// `admin.jolokia.enabled`.
     pub jolokia_enabled: LiveSetting,
+    /// The admin server, while it runs.
+    pub admin_listener: ArcSwapOption<AdminListener>,
     /// The limits on the requests in the processor chain.
     pub admission: Arc<LiveAdmission>,
 }
@@ -53,6 +58,7 @@ impl LiveSettings {
             tree_max_bytes: LiveSetting::new(config.data.tree_max_bytes.unwrap_or(0)),
             page_enabled: LiveSetting::new(config.admin.page_enabled),
             jolokia_enabled: LiveSetting::new(config.admin.jolokia_enabled),
+            admin_listener: ArcSwapOption::empty(),
             admission: Arc::new(LiveAdmission::new(&config.admission)),
         }
     }

@@ -147,6 +147,7 @@ fn row(ensemble: &Ensemble, server: &Server) -> Value {
         "zxid": server.zxid.map(|zxid| zxid.to_string()),
         "lag": leader.zip(server.zxid).and_then(|(leader, own)| lag(leader, own)),
         "clients": server.clients,
+        "limits": server.admin.as_ref().map(|admin| admin.rate_limits),
         "sync_us": server.timings.sync.map(percentiles),
         "round_trip_us": round_trip(&ensemble.servers, server.id).map(percentiles),
         "can_stop": server.id.map(|id| ensemble.can_stop(id).0.name()),

@@ -67,6 +67,7 @@ impl Survey {
             match again {
                 Some(again) if again.role == server.role => {
                     (server.zxid, server.timings) = (again.zxid, again.timings);
+                    server.admin = again.admin;
                 }
                 Some(again) if server.is_up() => {
                     let note = again.note.or(Some("its role has just changed".to_owned()));
@@ -153,7 +154,7 @@ impl Survey {
         let down = [ConnectionRefused, HostUnreachable, NetworkUnreachable, TimedOut, WouldBlock];
         let role = match error {
             ClientError::Timeout => {
-                let why = format!("no answer in {} s", self.timeout.as_secs());
+                let why = format!("no answer in {} s", self.timeout.as_secs_f64());
                 return Server::silent(Role::Down, why);
             }
             ClientError::Io(error) if down.contains(&error.kind()) => Role::Down,
@@ -394,7 +395,7 @@ fn has_same_rules(one: &QuorumVerifier, other: &QuorumVerifier) -> bool {
 }
 
 /// So that servers that do not answer take one timeout together.
-fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+pub fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     std::thread::scope(|scope| {
         let threads = Vec::from_iter(items.iter().map(|item| scope.spawn(|| work(item))));
         let results = threads.into_iter().map(|thread| thread.join());

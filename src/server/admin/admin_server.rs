@@ -25,6 +25,7 @@ use crate::common::net::net_utils::listen;
 use crate::common::net::wire::Wire;
 use crate::http::{HttpServer, HttpSettings, Request, Response, Service, refuse_method};
 use crate::metrics::ServerMetrics;
+use crate::status::verdict::AdminListener;
 use crate::tls::context::TlsContext;
 
 /// The number of connections that the kernel keeps until the server accepts them.
@@ -109,6 +110,17 @@ impl AdminServer {
     /// The address, because the kernel may have chosen the port.
     pub fn address(&self) -> std::net::SocketAddr {
         self.http.address()
+    }
+
+    /// What tools need to reach it.
+    pub fn listener(&self) -> AdminListener {
+        let admin = &self.commands.config.admin;
+        AdminListener {
+            address: self.address(),
+            takes_plain: !admin.force_https,
+            takes_tls: self.commands.tls.is_some(),
+            command_url: admin.command_url.clone(),
+        }
     }
 
     /// Warns if any caller may download or replace all data. Call it once the data is loaded.

@@ -10,7 +10,7 @@ use crate::cnxn::server_cnxn::ServerCnxn;
 use crate::common::config::ConnectionSettings;
 use crate::common::net::inet_address::socket_address_text;
 use crate::metrics::ServerMetrics;
-use crate::report::{ConfReport, DirectorySizes, ServerReport, reach, timings};
+use crate::report::{ConfReport, DirectorySizes, ServerReport, admin_facts, reach, timings};
 use crate::state::zookeeper_server::ZooKeeperServer;
 use crate::status::verdict::{Reach, Timings};
 
@@ -93,6 +93,7 @@ pub fn answer(
     if let Some(server) = server {
         if word == Word::Srvr && tail.starts_with(Timings::ARGUMENT.as_bytes()) {
             answer += &timings(server).to_string();
+            answer += &admin_facts(server).to_string();
         } else if word == Word::Srvr {
             answer += &reach(server, &Reach::asked(tail)).to_string();
         }

@@ -4,6 +4,7 @@
 //! The parts of a report may be from slightly different moments, because counters change while they
 //! are read. Printing holds no lock.
 
+mod admin_report;
 mod cnxn_report;
 mod conf_report;
 mod ensemble_report;
@@ -20,6 +21,7 @@ pub mod top_report;
 mod view_report;
 mod watches_report;
 
+pub use admin_report::admin_facts;
 pub use cnxn_report::{CnxnExpiryReport, CnxnReport, CnxnSessionReport};
 pub use conf_report::{ConfReport, DirectorySizes};
 pub use ensemble_report::{EnsembleMemberReport, EnsembleReport};

@@ -3,6 +3,7 @@
 //! Only voters that are known to serve count towards a quorum. While the state of a voter is not
 //! known, no member may be stopped.
 
+mod admin_facts;
 mod reach;
 mod server;
 mod sick;
@@ -15,6 +16,7 @@ mod tree_size;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+pub use admin_facts::{AdminFacts, AdminListener, limits_warning};
 pub use reach::{Ports, Reach};
 pub use server::{Role, Server, lag, short_version, srvr_field};
 pub use slowness::{round_trip, slowness};

@@ -1,5 +1,6 @@
 //! What is known about one server, and how its answer to `srvr` is read.
 
+use super::admin_facts::AdminFacts;
 use super::reach::Reach;
 use super::timings::Timings;
 use super::tree_size::TreeSize;
@@ -78,6 +79,8 @@ pub struct Server {
     pub timings: Timings,
     /// Which other followers it can connect to.
     pub reach: Reach,
+    /// Its admin port and its limits, if it tells them.
+    pub admin: Option<AdminFacts>,
 }
 
 impl Server {
@@ -108,6 +111,7 @@ impl Server {
             tree: field(TreeSize::FIELD).and_then(TreeSize::parse),
             timings: Timings::parse(answer),
             reach: Reach::parse(answer),
+            admin: AdminFacts::parse(answer),
             ..Server::default()
         }
     }

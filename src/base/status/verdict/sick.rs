@@ -10,7 +10,8 @@ impl Ensemble {
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let slow = super::slowness(&self.servers).into_iter().map(|(_, text)| text);
-        slow.chain(self.closed_ports()).collect()
+        let limits = super::limits_warning(self.servers.iter().filter_map(|it| it.admin.as_ref()));
+        slow.chain(self.closed_ports()).chain(limits).collect()
     }
 
     /// The voters whose acknowledgements cannot be relied on.

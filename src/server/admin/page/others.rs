@@ -21,7 +21,7 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 use crate::common::time;
 use crate::proto::ServerId;
-use crate::report::{ServerReport, reach, timings};
+use crate::report::{ServerReport, admin_facts, reach, timings};
 use crate::status::srvr;
 use crate::status::survey::{client_address, own_host};
 use crate::status::verdict::{Ensemble, Reach, Role, Server, short_version};
@@ -113,6 +113,7 @@ pub(super) fn describe_self(process: &ProcessView) -> Server {
         clients: Some(report.connections as u64),
         tree: report.tree,
         timings: timings(&server),
+        admin: Some(admin_facts(&server)),
         ..Server::default()
     }
 }

@@ -7,9 +7,9 @@ use crate::admin::json::Json;
 use crate::admin::process_view::ProcessView;
 use crate::http::Response;
 use crate::metrics::prometheus::resident_bytes;
-use crate::report::{MemoryReport, ServerReport, timings};
+use crate::report::{MemoryReport, ServerReport, admin_facts, timings};
 use crate::state::zookeeper_server::ZooKeeperServer;
-use crate::status::verdict::{Server, TreeSize, slowness};
+use crate::status::verdict::{Server, TreeSize, limits_warning, slowness};
 use crate::version;
 
 /// `is_serving` is false, and the figures of the tree are missing, while a member looks for a leader.
@@ -47,7 +47,8 @@ fn describe_server(server: &ZooKeeperServer, is_standalone: bool, json: &mut Jso
     }
     if is_standalone {
         let own = [Server { timings: timings(server), ..Server::default() }];
-        json.key("slow").texts(slowness(&own).iter().map(|(_, text)| text));
+        let slow = slowness(&own).into_iter().map(|(_, text)| text);
+        json.key("slow").texts(slow.chain(limits_warning([&admin_facts(server)])));
     }
     let tree = server.db().tree();
     let (watches, ephemerals) = (tree.watches_summary(), tree.ephemerals_count());

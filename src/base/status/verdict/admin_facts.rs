@@ -1,0 +1,76 @@
+//! Where a server's admin port is and how many rate limits it has, and how `srvr` tells that with its
+//! timings. So tools need only an address for clients.
+
+use std::fmt;
+use std::net::SocketAddr;
+
+use crate::proto::ServerId;
+
+/// What a zabkeeper tells from version 0.3.0 on.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AdminFacts {
+    pub id: ServerId,
+    /// `None` if the admin server is off.
+    pub listener: Option<AdminListener>,
+    pub rate_limits: usize,
+}
+
+/// A running admin server.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AdminListener {
+    /// May be a wildcard.
+    pub address: SocketAddr,
+    pub takes_plain: bool,
+    pub takes_tls: bool,
+    /// `admin.commandURL`.
+    pub command_url: String,
+}
+
+impl AdminFacts {
+    /// Reads them from an answer to `srvr`.
+    pub(super) fn parse(answer: &str) -> Option<AdminFacts> {
+        let field = |name| answer.lines().find_map(|line| line.strip_prefix(name));
+        Some(AdminFacts {
+            id: ServerId(field("Server id: ")?.parse().ok()?),
+            listener: AdminListener::parse(field("Admin server: ")?),
+            rate_limits: field("Rate limits: ")?.parse().ok()?,
+        })
+    }
+}
+
+impl AdminListener {
+    fn parse(text: &str) -> Option<AdminListener> {
+        let mut words = text.split_whitespace();
+        let (address, protocols) = (words.next()?.parse().ok()?, words.next()?);
+        let [takes_plain, takes_tls] =
+            ["http", "https"].map(|name| protocols.split(',').any(|it| it == name));
+        let command_url = words.next().unwrap_or_default().to_owned();
+        Some(AdminListener { address, takes_plain, takes_tls, command_url })
+    }
+}
+
+/// The lines for `srvr`.
+impl fmt::Display for AdminFacts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "Server id: {}\nRate limits: {}", self.id, self.rate_limits)?;
+        let Some(listener) = &self.listener else { return writeln!(f, "Admin server: off") };
+        let protocols = match (listener.takes_plain, listener.takes_tls) {
+            (true, true) => "http,https",
+            (false, true) => "https",
+            (_, false) => "http",
+        };
+        writeln!(f, "Admin server: {} {protocols} {}", listener.address, listener.command_url)
+    }
+}
+
+/// A sentence about the limits of these servers, if there are any.
+pub fn limits_warning<'a>(servers: impl IntoIterator<Item = &'a AdminFacts>) -> Option<String> {
+    let servers = Vec::from_iter(servers);
+    let count = |it: &&AdminFacts| format!("{} on server {}", it.rate_limits, it.id);
+    let counts = match servers.as_slice() {
+        all if all.iter().all(|it| it.rate_limits == 0) => return None,
+        [only] => only.rate_limits.to_string(),
+        all => Vec::from_iter(all.iter().map(count)).join(", "),
+    };
+    Some(format!("Rate limits are set: {counts}. `zabkeeper limit` lists them."))
+}
