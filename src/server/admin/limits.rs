@@ -9,15 +9,19 @@ use ipnet::IpNet;
 
 use super::json::Json;
 use super::maintenance::Done;
-use crate::common::config::parse_bytes;
+use crate::common::config::{parse_bytes, parse_duration};
 use crate::common::log::client_lines::Shown;
 use crate::common::path_utils::validate_path;
+use crate::common::time;
 use crate::http::Request;
 use crate::proto::SessionId;
 use crate::state::zookeeper_server::ZooKeeperServer;
 use crate::throttle::rate_limits::{LIMITS_MAX, Rate, RateLimit, RateLimits, Selector};
 
-const PARAMETERS: [&str; 6] = ["address", "identity", "subtree", "requests", "bytes", "mode"];
+const PARAMETERS: [&str; 7] =
+    ["address", "identity", "subtree", "requests", "bytes", "mode", "for"];
+/// The schemes of the ids that a connection can have.
+const SCHEMES: [&str; 6] = ["digest", "sasl", "x509", "ip", "key", "super"];
 
 /// Ends the `session`, if its client is connected here or this server expires it. Other members could
 /// not keep the order of its requests.
@@ -85,6 +89,9 @@ pub(super) fn list(limits: &RateLimits, json: &mut Json) {
                 rate.as_ref().inspect(|rate| json.key(name).integer(rate.per_second.get()));
             }
             json.key("mode").text(if limit.is_report_only { "report" } else { "enforce" });
+            if let Some(until_ns) = limit.until_ns {
+                json.key("seconds_left").integer((until_ns - time::elapsed_ns()) / 1_000_000_000);
+            }
             json.key("matched").integer(limit.matched.load(Ordering::Relaxed));
             json.key("delayed").integer(limit.delayed.load(Ordering::Relaxed));
         });
@@ -109,9 +116,13 @@ fn read_limit(request: &Request<'_>) -> Result<RateLimit, String> {
         Some("report") => true,
         Some(mode) => return Err(format!("mode={mode}: expected enforce or report")),
     };
+    let duration = |text| parse_duration(text).map_err(|why| format!("for={text}: {why}"));
+    let until_ns = request.parameter("for").map(duration).transpose()?.map(|duration| {
+        time::elapsed_ns().saturating_add(duration.as_nanos().try_into().unwrap_or(i64::MAX))
+    });
     let (matched, delayed) = (AtomicU64::new(0), AtomicU64::new(0));
     let selector = read_selector(request)?;
-    Ok(RateLimit { selector, requests, bytes, is_report_only, matched, delayed })
+    Ok(RateLimit { selector, requests, bytes, is_report_only, until_ns, matched, delayed })
 }
 
 fn read_selector(request: &Request<'_>) -> Result<Selector, String> {
@@ -134,10 +145,13 @@ fn read_selector(request: &Request<'_>) -> Result<Selector, String> {
         Some((scheme, user)) if scheme.eq_ignore_ascii_case("digest") && user.contains(':') => {
             Err("identity: expected digest:USER, without a password or its hash".to_owned())
         }
-        Some((scheme, user)) if !scheme.is_empty() => {
+        Some((scheme, user)) if SCHEMES.iter().any(|it| it.eq_ignore_ascii_case(scheme)) => {
             Ok(format!("{}:{user}", scheme.to_ascii_lowercase()))
         }
-        _ => Err(format!("identity={text}: expected SCHEME:USER, as top shows it")),
+        _ => Err(format!(
+            "identity: expected SCHEME:USER, as top shows it, with one of {}",
+            SCHEMES.join(", ")
+        )),
     });
     let subtree = request.parameter("subtree").map(|text| {
         // As `top` shows it.

@@ -15,6 +15,7 @@ use arc_swap::ArcSwap;
 use ipnet::IpNet;
 
 use crate::common::sync::{Mutex, Rank};
+use crate::common::time;
 use crate::proto::Id;
 use crate::request_body::RequestBody;
 
@@ -45,6 +46,8 @@ pub struct RateLimit {
     pub bytes: Option<Rate>,
     /// Whether it only counts the requests that it would delay.
     pub is_report_only: bool,
+    /// When it ends by itself, in the time of [`time::elapsed_ns`].
+    pub until_ns: Option<i64>,
     pub matched: AtomicU64,
     pub delayed: AtomicU64,
 }
@@ -81,7 +84,24 @@ impl RateLimits {
 
     /// All limits, oldest first.
     pub fn all(&self) -> Arc<Vec<Arc<RateLimit>>> {
+        self.remove_expired();
         self.limits.load_full()
+    }
+
+    fn remove_expired(&self) {
+        let mut changes = self.changes.lock();
+        let old = self.limits.load();
+        let new = Vec::from_iter(old.iter().filter(|it| !it.is_expired()).cloned());
+        if new.len() < old.len() {
+            self.store(new, &mut changes);
+        }
+    }
+
+    fn store(&self, limits: Vec<Arc<RateLimit>>, changes: &mut u64) {
+        let is_active = !limits.is_empty();
+        self.limits.store(Arc::new(limits));
+        self.is_active.store(is_active, Ordering::Relaxed);
+        *changes += 1;
     }
 
     /// Differs after each change.
@@ -92,15 +112,16 @@ impl RateLimits {
     /// Replaces or removes the limit with this selector. Returns whether there was one; `None` if
     /// there would be more than [`LIMITS_MAX`].
     pub fn replace(&self, selector: &Selector, limit: Option<RateLimit>) -> Option<bool> {
+        self.remove_expired();
         let mut changes = self.changes.lock();
-        let old = self.all();
+        let old = self.limits.load();
         let mut new = Vec::from_iter(old.iter().filter(|it| it.selector != *selector).cloned());
         let was_there = new.len() < old.len();
         new.extend(limit.map(Arc::new));
-        let count = Some(new.len()).filter(|count| *count <= LIMITS_MAX)?;
-        self.limits.store(Arc::new(new));
-        self.is_active.store(count > 0, Ordering::Relaxed);
-        *changes += 1;
+        if new.len() > LIMITS_MAX {
+            return None;
+        }
+        self.store(new, &mut changes);
         Some(was_there)
     }
 
@@ -112,6 +133,10 @@ impl RateLimits {
         mut each: impl FnMut(&RateLimit),
     ) {
         for limit in self.limits.load().iter() {
+            if limit.is_expired() {
+                self.remove_expired();
+                continue;
+            }
             let Selector { address: network, identity, subtree } = &limit.selector;
             let has_identity = |wanted: &String| {
                 ids.iter().any(|id| wanted.split_once(':') == Some(identity_name(id)))
@@ -129,6 +154,10 @@ impl RateLimits {
 }
 
 impl RateLimit {
+    fn is_expired(&self) -> bool {
+        self.until_ns.is_some_and(|until_ns| until_ns <= time::elapsed_ns())
+    }
+
     /// Counts a request of `operations` and `bytes`, and returns how long it has to wait, in ns.
     pub fn admit(&self, (operations, bytes): (usize, usize), now_ns: i64) -> i64 {
         let wait =

@@ -224,6 +224,7 @@ fn wrong_limits_are_refused_and_all_remedies_need_authorisation() {
         ("--address host", "address=host: expected an IP address"),
         ("--address 10.0.0.0/33", "expected an IP address"),
         ("--identity bob", "expected SCHEME:USER"),
+        ("--identity digset:bob", "with one of digest, sasl"),
         ("--identity digest:bob:secret", "without a password"),
         ("--subtree a", "subtree=a: "),
     ] {
