@@ -6,4 +6,6 @@ ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 . "$ZOOBINDIR/zkEnv.sh"
 
 require_binary || exit 1
+# Scripts that were written for Java's shell must reach the same server, as the same user.
+unset ZABKEEPER_{SERVERS,SECURE,CA,CERT,KEY,AUTH_FILE,SASL,TIMEOUT}
 exec "$ZABKEEPER_BIN" cli "$@"

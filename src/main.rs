@@ -29,6 +29,7 @@ const COMMANDS: &[(&str, &str, Run)] = &[
     ("status", "Show the members of an ensemble, and which may be stopped", |_, args| tools::status::run(args)),
     ("top", "Show the heaviest clients and paths of an ensemble", tools::incident::run),
     ("du", "Show the largest subtrees of a running server", tools::incident::run),
+    ("sessions", "Show the sessions, or who holds a lock", tools::incident::run),
     ("limit", "Limit the rate of some clients, or list the limits", tools::incident::run),
     ("close-session", "End a client's session", tools::incident::run),
     ("reload", "Apply the changes of zoo.cfg to running members", tools::incident::run),

@@ -1,51 +1,45 @@
 //! Runs a command at an admin server, ours or Java's.
 
 use std::fmt::Write as _;
-use std::path::{Path, PathBuf};
+use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
-use clap::Args;
 use serde_json::Value;
 
-use super::java_flags::{NO_FILE, client_properties, install_network};
-use super::{ToolError, connect_failure};
+use super::connect_failure;
 use crate::client::{ClientError, Security};
-use crate::common::config::TlsSettings;
-use crate::common::config::jvm_flags::CLIENT_VARIABLES;
 use crate::common::net::http_exchange::{HttpError, HttpRequest};
 use crate::common::net::net_utils::HostPort;
-use crate::common::text::text_file;
 
+/// The server demands some identity, even if the ACL allows everybody.
+pub(super) const ANONYMOUS: &str = "ip";
+/// The commands that have no use for a password, and so do not get it.
+const PUBLIC: [&str; 4] = ["configuration", "connections", "leader", "server_stats"];
 /// Enough for Java's list of 100,000 connections.
 const ANSWER_BYTES_MAX: u64 = 64 << 20;
 
-/// The options of all tools that use admin servers.
-#[derive(Debug, Args)]
-pub(super) struct AdminOptions {
-    /// A file with who asks, if / has an ACL: "digest user:PASSWORD" or "x509"
-    #[arg(long, value_name = "FILE")]
-    auth_file: Option<PathBuf>,
-    /// Use TLS, with the settings zookeeper.ssl.* in CLIENT_JVMFLAGS
-    #[arg(long)]
-    secure: bool,
-    /// The members' admin.commandURL
-    #[arg(long, value_name = "PATH", default_value = "/commands", value_parser = command_url)]
-    command_url: String,
-    /// How many seconds a member has for a short answer
-    #[arg(long, value_name = "S", default_value_t = 5)]
-    #[arg(value_parser = clap::value_parser!(u16).range(1..))]
-    timeout: u16,
+/// One admin server, and how it is reached.
+#[derive(Clone)]
+pub(super) struct AdminClient {
+    pub address: HostPort,
+    pub security: Security,
+    /// `admin.commandURL`, without a slash at its end.
+    pub command_url: String,
+    /// The header `Authorization`.
+    pub identity: String,
+    /// The time for a connection, and for a short answer.
+    pub timeout: Duration,
 }
 
-/// What is the same for all members.
-pub(super) struct AdminClient {
-    security: Security,
-    /// `admin.commandURL`, without a slash at its end.
-    command_url: String,
-    /// The header `Authorization`.
-    identity: String,
-    /// The time for a connection, and for a short answer.
-    pub(super) timeout: Duration,
+/// Why a command has no answer.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum NoAnswer {
+    #[error("connection refused: nothing listens on this port")]
+    Refused,
+    #[error("no HTTP answer: is this the admin port{0}?")]
+    NoHttp(&'static str),
+    #[error("{0}")]
+    Other(String),
 }
 
 /// How a command is sent.
@@ -63,54 +57,47 @@ pub(super) struct Answer {
     pub(super) json: Value,
 }
 
-impl AdminOptions {
-    /// Reads the files that the options name.
-    pub(super) fn client(&self) -> Result<AdminClient, ToolError> {
-        let security = if self.secure {
-            let settings = TlsSettings::of_client(&client_properties(CLIENT_VARIABLES, NO_FILE)?);
-            Security::tls(&settings.map_err(ToolError::unexpected)?)
-                .map_err(ToolError::unexpected)?
-        } else {
-            install_network(CLIENT_VARIABLES);
-            Security::default()
-        };
-        // The server demands some identity, even if the ACL allows everybody.
-        let identity = self.auth_file.as_deref().map_or(Ok("ip".to_owned()), read_identity)?;
-        let (command_url, timeout) = (self.command_url.clone(), self.timeout.into());
-        Ok(AdminClient { security, command_url, identity, timeout: Duration::from_secs(timeout) })
-    }
-}
-
 impl AdminClient {
-    /// Sends `command`, which may have a query.
-    ///
-    /// Errors: a text with the reason why there is no answer after `timeout`.
+    /// Sends `command`, which may have a query, and waits for `timeout`.
     pub(super) fn run(
         &self,
-        server: &HostPort,
         method: Method,
         command: &str,
         timeout: Duration,
-    ) -> Result<Answer, String> {
+    ) -> Result<Answer, NoAnswer> {
         let target = format!("{}/{command}", self.command_url);
-        // Members that have no use for a password do not get it.
-        let is_public = ["leader", "connections", "server_stats"].contains(&command);
-        let headers = Vec::from_iter((!is_public).then_some(("Authorization", &*self.identity)));
-        let (host, body) = (server.to_string(), (method == Method::Post).then_some(&[][..]));
-        let request = HttpRequest { target: &target, host: &host, headers: &headers, body };
-        let has_tls = self.security.has_tls();
-        let cause = |error| connect_failure::cause(&error, has_tls);
-        let endpoint = connect_failure::resolve(&server.host, server.port).map_err(cause)?;
-        let wire = endpoint.with(&self.security).connect(self.timeout);
-        let wire = wire.map_err(ClientError::Io).map_err(cause)?;
+        let identity = (!PUBLIC.contains(&command)).then_some(("Authorization", &*self.identity));
+        let (host, body) = (self.address.to_string(), (method == Method::Post).then_some(&[][..]));
+        let request =
+            HttpRequest { target: &target, host: &host, headers: identity.as_slice(), body };
+        let endpoint = connect_failure::resolve(&self.address.host, self.address.port);
+        let wire = endpoint
+            .and_then(|it| it.with(&self.security).connect(self.timeout).map_err(ClientError::Io))
+            .map_err(|error| self.explain(&error))?;
+        let hint = if self.security.has_tls() { "" } else { ", and does it need --secure" };
+        let closed = [ErrorKind::ConnectionReset, ErrorKind::UnexpectedEof];
         match request.send(&wire, Instant::now() + timeout, ANSWER_BYTES_MAX) {
             Ok(response) => Ok(Answer::new(response.status, &response.body)),
-            Err(HttpError::Io(error)) => Err(cause(ClientError::Io(error))),
-            Err(HttpError::NoHttp) => {
-                let hint = if has_tls { "" } else { ", and does it need --secure" };
-                Err(format!("no HTTP answer: is this the admin port{hint}?"))
+            Err(HttpError::Io(error)) if !closed.contains(&error.kind()) => {
+                Err(self.explain(&ClientError::Io(error)))
             }
-            Err(error) => Err(error.to_string()),
+            Err(HttpError::Io(_) | HttpError::NoHttp) => Err(NoAnswer::NoHttp(hint)),
+            Err(error) => Err(NoAnswer::Other(error.to_string())),
+        }
+    }
+
+    fn explain(&self, error: &ClientError) -> NoAnswer {
+        let has_tls = self.security.has_tls();
+        match error {
+            ClientError::Io(error) if error.kind() == ErrorKind::ConnectionRefused => {
+                NoAnswer::Refused
+            }
+            ClientError::Io(error) if has_tls && connect_failure::lacks_tls(error) => {
+                let why = "this port has no TLS. An admin port takes it with \
+                           admin.portUnification=true; --secure=false does without";
+                NoAnswer::Other(why.to_owned())
+            }
+            _ => NoAnswer::Other(connect_failure::cause(error, has_tls)),
         }
     }
 }
@@ -135,7 +122,8 @@ impl Answer {
         match self.status {
             200 if self.get("error") == Some(&Value::Null) => Ok(self.json),
             _ if self.is_unknown() => {
-                Err("it lacks this command: it is Java's ZooKeeper, or an older zabkeeper"
+                Err("it lacks this command: it is Java's ZooKeeper, or an older zabkeeper. SIGHUP \
+                     may end it"
                     .to_owned())
             }
             401 | 403 => Err(format!("{}: see --auth-file", self.error())),
@@ -164,23 +152,6 @@ pub(super) fn with_query(command: &str, parameters: &[(&str, Option<String>)]) -
         }
     }
     text
-}
-
-/// The value of the header `Authorization`.
-fn read_identity(file: &Path) -> Result<String, ToolError> {
-    let text = text_file::read(file).map_err(ToolError::unexpected)?;
-    match text.split_whitespace().collect::<Vec<_>>().as_slice() {
-        words @ (["ip" | "x509"] | ["digest", _]) => Ok(words.join(" ")),
-        _ => Err(ToolError::unexpected(format!(
-            "{}: expected `digest user:PASSWORD` without further blanks, `x509` or `ip`",
-            file.display()
-        ))),
-    }
-}
-
-fn command_url(text: &str) -> Result<String, &'static str> {
-    let is_path = text.starts_with('/') && text.bytes().all(|byte| byte.is_ascii_graphic());
-    is_path.then(|| text.trim_end_matches('/').to_owned()).ok_or("expected a path, like /commands")
 }
 
 #[cfg(test)]

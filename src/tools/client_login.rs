@@ -15,11 +15,20 @@ pub(super) fn with_login(
     if !settings.boolean("zookeeper.sasl.client", true) {
         return None;
     }
-    let with_sasl =
-        security.clone().with_sasl_properties(Path::new(file), sasl_options(settings), settings);
+    let with_sasl = login(security, Path::new(file), settings);
     // As in Java: the file may be that of a server, without a section for clients.
     let going_on = "Going on without SASL, if the server allows it.";
     Some(with_sasl.map_err(|error| format!("{error}. {going_on}")))
+}
+
+/// Security with the login in this JAAS file.
+pub(super) fn login(
+    security: &Security,
+    file: &Path,
+    settings: &SystemProperties,
+) -> Result<Security, String> {
+    let with_sasl = security.clone().with_sasl_properties(file, sasl_options(settings), settings);
+    with_sasl.map_err(|error| error.to_string())
 }
 
 fn sasl_options(settings: &SystemProperties) -> SaslOptions {

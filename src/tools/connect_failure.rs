@@ -11,7 +11,7 @@ use zabkeeper_base::status::verdict::Role;
 use crate::client::{ClientError, Endpoint, RawConnection};
 use crate::proto::Code;
 
-const KEY_STORE: &str = "zookeeper.ssl.keyStore.location";
+const KEY_STORE: &str = "zookeeper.ssl.keyStore.location or --cert";
 const NOT_SERVING: &str = "have no quorum, or have reached maxClientCnxns";
 /// The time for a question that only makes a message better. The next server waits meanwhile.
 const SRVR_TIMEOUT: Duration = Duration::from_secs(1);
@@ -73,7 +73,7 @@ pub(super) fn cause(error: &ClientError, has_tls: bool) -> String {
         }
         ClientError::Code(Code::AuthFailed | Code::SessionClosedRequireSaslAuth) => {
             "SASL: the server refused the login; check the user and the password or keytab in the \
-             JAAS file"
+             JAAS file (--sasl)"
                 .to_owned()
         }
         ClientError::FrameLength(_) | ClientError::BadReply(_) | ClientError::Jute(_) => {
@@ -86,6 +86,16 @@ pub(super) fn cause(error: &ClientError, has_tls: bool) -> String {
     }
 }
 
+/// Whether a handshake has failed in the way that it does at a plain port.
+pub(super) fn lacks_tls(error: &io::Error) -> bool {
+    let inner = error.get_ref().and_then(|inner| inner.downcast_ref());
+    matches!(inner, Some(rustls::Error::InvalidMessage(_)))
+        || matches!(
+            error.kind(),
+            ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe
+        )
+}
+
 fn of_socket(error: &io::Error, has_tls: bool) -> String {
     if let Some(error) = error.get_ref().and_then(|inner| inner.downcast_ref()) {
         return of_tls(error);
@@ -95,9 +105,7 @@ fn of_socket(error: &io::Error, has_tls: bool) -> String {
         ErrorKind::TimedOut | ErrorKind::WouldBlock => {
             "timeout: no answer; the host may be down, or a firewall may drop the packets".into()
         }
-        ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe
-            if has_tls =>
-        {
+        _ if has_tls && lacks_tls(error) => {
             "the server closed the connection in the TLS handshake: this port may have no TLS \
              (use its secureClientPort)"
                 .into()

@@ -21,6 +21,11 @@ impl ToolError {
         ToolError::new(ExitCode::UnexpectedError, message)
     }
 
+    /// Exit code 2: an argument, a variable or a file that they name is wrong.
+    pub(super) fn usage(message: impl ToString) -> ToolError {
+        ToolError::new(ExitCode::InvalidInvocation, message)
+    }
+
     /// The exit code of the process.
     pub(super) fn exit_code(&self) -> ExitCode {
         self.exit_code

@@ -5,25 +5,29 @@
 //! scripts. Differences: without a trust store Java trusts the CAs that come with it. Java ends with
 //! 0 after its usage, and if the server does not carry out the word. It takes host and port only apart.
 
-use std::time::Duration;
+use serde_json::json;
 
 use super::ToolError;
+use super::connection::{self, ConnectionArgs, SHORT_TIMEOUT, Servers};
 use super::java_flags::{NO_FILE, client_properties, install_network};
 use super::output::Output;
 use crate::client::{Endpoint, Security, four_letter_word};
 use crate::common::config::TlsSettings;
-use crate::common::net::host_and_port::client_address;
+use crate::common::config::client_options::java_flags_ask_for_tls;
 use crate::common::net::net_utils::HostPort;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number;
 
 pub(super) const HELP: &str = "\
-Usage: zabkeeper four-letter-word HOST[:PORT] WORD [true]
+Usage: zabkeeper four-letter-word [HOST[:PORT],...] WORD [true] [--json] [OPTION]...
        zabkeeper four-letter-word HOST PORT WORD [true]
 
 Sends a four letter word (srvr, ruok, mntr, conf, ...) to a server and prints the answer.
 The port is 2181 if none is given. With `true` it uses TLS, with the settings
 zookeeper.ssl.* in CLIENT_JVMFLAGS.
+
+It connects as `zabkeeper status` does: with --servers, --secure, --ca, --cert, --key and --timeout,
+or their variables. The second form is Java's, where only arguments turn TLS on.
 
 Example:
   zabkeeper four-letter-word localhost:2181 srvr
@@ -34,67 +38,124 @@ Exit codes: 0 answered; 1 no connection, no answer, the word is not in the serve
 
 /// Java's, for mistakes.
 const USAGE: &str = "Usage: FourLetterWordMain <host> <port> <cmd> <secure(optional)>";
-/// The timeout of the connection, and of each part of the answer.
-const TIMEOUT: Duration = Duration::from_secs(5);
 /// The variables of Java's `zkServer.sh status`. The last one wins.
 const STATUS_FLAGS: [&str; 3] = ["CLIENT_JVMFLAGS", "SERVER_JVMFLAGS", "JVMFLAGS"];
 
+/// The arguments without the options.
+struct Question<'a> {
+    named: Option<Servers>,
+    word: &'a str,
+    /// Java's argument for TLS.
+    secure: Option<&'a String>,
+    /// Whether host and port are apart. Scripts and probes use this form for a port that they know.
+    is_javas: bool,
+}
+
 /// Runs the tool.
 pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
-    let (HostPort { host, port }, word, secure) = read_args(args, out)?;
-    let is_secure = secure.is_some_and(|secure| java_number::parse_boolean(secure));
-    if let Some(secure) = secure.filter(|text| !is_secure && !text.eq_ignore_ascii_case("false")) {
-        out.complain(&format!("Warning: `{secure}` counts as false; TLS needs `true`"));
+    let (connection, mut args) = ConnectionArgs::extract(args)?;
+    let is_json = args.extract_if(.., |arg| arg == "--json").count() > 0;
+    let question = read_args(&args, connection.has_servers(), out)?;
+    if connection.auth_file.is_some() || connection.sasl.is_some() {
+        out.complain("Warning: --auth-file and --sasl have no effect: a word has no session");
     }
-    let at_host =
-        |error: &dyn std::fmt::Display| ToolError::unexpected(format!("{host}:{port}: {error}"));
     install_network(&STATUS_FLAGS);
-    let mut server = Endpoint::resolve(&host, port).map_err(|error| at_host(&error))?;
-    if is_secure {
-        let settings = TlsSettings::of_client(&client_properties(&STATUS_FLAGS, NO_FILE)?);
-        let mut settings = settings.map_err(ToolError::unexpected)?;
-        // Compat: by default this client does not check the server's host name.
-        settings.hostname_verification &= !settings.fips_mode;
-        server = server.with(&Security::tls(&settings).map_err(ToolError::unexpected)?);
+    let hosts = connection.servers(question.named.as_ref())?.hosts;
+    let security = security(&connection, &question, out)?;
+    let timeout = connection.timeout()?.unwrap_or(SHORT_TIMEOUT);
+    let (mut rows, mut errors) = (Vec::new(), Vec::new());
+    for server in &hosts {
+        let answer = Endpoint::resolve(&server.host, server.port)
+            .map_err(|error| error.to_string())
+            .and_then(|endpoint| {
+                let answer = four_letter_word(endpoint.with(&security), question.word, timeout);
+                answer.map_err(|error| error.to_string())
+            });
+        let error = answer.as_ref().map_or_else(|why| Some(why.as_str()), |text| refusal(text));
+        errors.extend(error.map(|why| format!("{server}: {why}")));
+        let answer = answer.as_ref().ok();
+        rows.push(json!({"server": server.to_string(), "answer": answer, "error": error}));
+        if let Some(answer) = answer.filter(|_| !is_json) {
+            if hosts.len() > 1 {
+                out.println(format_args!("{server}:"));
+            }
+            // Java reads the answer line by line, and prints a newline more.
+            answer.lines().chain([""]).for_each(|line| out.println(format_args!("{line}")));
+        }
     }
-    let answer = four_letter_word(server, word, TIMEOUT).map_err(|error| at_host(&error))?;
-    // Java reads the answer line by line, and prints a newline more.
-    for line in answer.lines() {
-        out.println(format_args!("{line}"));
+    if is_json {
+        out.println(format_args!("{}", json!({"servers": rows})));
     }
-    out.println(format_args!(""));
-    match refusal(&answer) {
-        Some(why) => Err(at_host(&why)),
-        None => Ok(ExitCode::ExecutionFinished),
+    match errors.is_empty() {
+        true => Ok(ExitCode::ExecutionFinished),
+        false => Err(ToolError::unexpected(errors.join("\n"))),
     }
 }
 
-/// The server, the word, and the argument for TLS.
+fn security(
+    connection: &ConnectionArgs,
+    question: &Question<'_>,
+    out: &mut Output,
+) -> Result<Security, ToolError> {
+    let (flags, settings) = (&connection.tls, || client_properties(&STATUS_FLAGS, NO_FILE));
+    let choice = flags.choice().map_err(ToolError::usage)?;
+    let has_flags = flags.secure == Some(true) || flags.has_file();
+    let is_asked = choice.unwrap_or_else(java_flags_ask_for_tls);
+    match question.secure {
+        _ if has_flags => return connection::tls(flags, &settings()?),
+        Some(text) if java_number::parse_boolean(text) => {
+            let mut tls = TlsSettings::of_client(&settings()?).map_err(ToolError::unexpected)?;
+            if choice == Some(true) && tls.trust_store_location.is_none() {
+                return connection::tls(flags, &settings()?);
+            }
+            // Compat: by default this client does not check the server's host name.
+            tls.hostname_verification &= !tls.fips_mode;
+            return Security::tls(&tls).map_err(ToolError::unexpected);
+        }
+        Some(text) if !text.eq_ignore_ascii_case("false") => {
+            out.complain(&format!("Warning: `{text}` counts as false; TLS needs `true`"));
+        }
+        None if is_asked && question.is_javas => {
+            out.complain("Warning: HOST PORT WORD uses no TLS: add `true`, or `false`");
+        }
+        None if is_asked => return connection::tls(flags, &settings()?),
+        _ => {}
+    }
+    Ok(Security::default())
+}
+
 fn read_args<'a>(
     args: &'a [String],
+    has_servers: bool,
     out: &mut Output,
-) -> Result<(HostPort, &'a String, Option<&'a String>), ToolError> {
+) -> Result<Question<'a>, ToolError> {
     let is_boolean =
         |text: &str| ["true", "false"].iter().any(|one| text.eq_ignore_ascii_case(one));
     let is_word = |text: &str| java_number::parse_int(text).is_none();
-    let wrong = |why: &str| ToolError::new(ExitCode::InvalidInvocation, why);
+    if let Some(option) = args.iter().find(|arg| arg.starts_with("--")) {
+        return Err(ToolError::usage(format!("Unknown option: {option}")));
+    }
     match args {
-        [server, word] | [server, word, _]
+        [word] if has_servers => Ok(Question { named: None, word, secure: None, is_javas: false }),
+        [servers, word] | [servers, word, _]
             if is_word(word) && args.get(2).is_none_or(|secure| is_boolean(secure)) =>
         {
-            let address =
-                client_address(server).map_err(|why| wrong(&format!("{server}: {why}")))?;
-            Ok((address, word, args.get(2)))
+            let named =
+                servers.parse().map_err(|why| ToolError::usage(format!("{servers}: {why}")));
+            Ok(Question { named: Some(named?), word, secure: args.get(2), is_javas: false })
         }
         [host, port, word] | [host, port, word, _] => {
             let port = java_number::parse_int(port).and_then(|port| u16::try_from(port).ok());
             let port =
                 port.ok_or_else(|| ToolError::unexpected("The port is not a number up to 65535"))?;
-            Ok((HostPort::new(host, port), word, args.get(3)))
+            let named = Servers { hosts: vec![HostPort::new(host, port)], chroot: String::new() };
+            Ok(Question { named: Some(named), word, secure: args.get(3), is_javas: true })
         }
         _ => {
             out.println(format_args!("{USAGE}"));
-            Err(wrong("Name a server and a word: zabkeeper four-letter-word localhost:2181 srvr"))
+            Err(ToolError::usage(
+                "Name a server and a word: zabkeeper four-letter-word localhost:2181 srvr",
+            ))
         }
     }
 }

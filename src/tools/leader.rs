@@ -9,17 +9,19 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Args, Parser};
-use serde_json::Value;
+use serde_json::{Value, json};
+use zabkeeper_base::status::verdict::Role;
 
 use super::ToolError;
-use super::admin_client::{AdminOptions, Answer, Method};
+use super::admin_client::{Answer, Method};
+use super::members::{AdminOptions, HOSTS_HELP, Hosts};
 use crate::common::net::host_and_port::admin_address;
 use crate::common::net::net_utils::HostPort;
 use crate::common::os::{console, exit_code};
 
 const AFTER_HELP: &str = "\
 Examples:
-  zabkeeper leader transfer zk1,zk2,zk3
+  zabkeeper leader transfer --servers zk1
   zabkeeper leader transfer zk1:8080,zk2:8080,zk3:8080 --to 2 --auth-file admin
 
 Exit codes: 0 another server leads now, with --to server N; 1 refused, failed, or no leader
@@ -32,17 +34,16 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(120);
 #[derive(Debug, Parser)]
 #[command(name = "zabkeeper leader", bin_name = "zabkeeper leader", no_binary_name = true)]
 #[command(after_help = AFTER_HELP)]
-enum Command {
+pub(crate) enum Command {
     /// Move the leadership to another member, while clients keep their connections
     #[command(after_help = AFTER_HELP)]
     Transfer(Transfer),
 }
 
 #[derive(Debug, Args)]
-struct Transfer {
-    /// The admin servers of the members (port 8080 if none is given), separated by commas
+pub(crate) struct Transfer {
     #[arg(value_name = "HOST[:PORT]", value_delimiter = ',', value_parser = admin_address)]
-    #[arg(required_unless_present = "admin", conflicts_with = "admin")]
+    #[arg(help = HOSTS_HELP, conflicts_with = "admin")]
     hosts: Vec<HostPort>,
     /// The same as an option
     #[arg(long, value_name = "HOST[:PORT]", value_delimiter = ',', value_parser = admin_address)]
@@ -50,6 +51,9 @@ struct Transfer {
     /// The id of the next leader. Without it the leader chooses
     #[arg(long, value_name = "N")]
     to: Option<i64>,
+    /// Print one line of JSON
+    #[arg(long)]
+    json: bool,
     #[command(flatten)]
     options: AdminOptions,
 }
@@ -58,33 +62,48 @@ struct Transfer {
 pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
     let Command::Transfer(transfer) = Command::parse_from(args);
     match transfer.run() {
-        Ok(text) => console::finish(&format!("{text}\n"), exit_code::ExitCode::ExecutionFinished),
+        Ok((old, new)) => {
+            let text = if transfer.json {
+                json!({"previous": old, "leader": new}).to_string()
+            } else if old == new {
+                format!("Server {new} leads already.")
+            } else {
+                format!("Server {new} leads now, in place of server {old}.")
+            };
+            console::finish(&format!("{text}\n"), exit_code::ExitCode::ExecutionFinished)
+        }
         Err(error) => console::fail(&error, error.exit_code()),
     }
     .into()
 }
 
 impl Transfer {
-    /// Returns the line that says who leads.
-    fn run(&self) -> Result<String, ToolError> {
-        let client = self.options.client()?;
+    /// Returns the ids of the previous leader and of the present one.
+    fn run(&self) -> Result<(i64, i64), ToolError> {
+        let named = Hosts([self.hosts.as_slice(), &self.admin].concat());
+        let members = self.options.members(Some(&named).filter(|named| !named.0.is_empty()))?;
         let query = self.to.map(|to| format!("?to={to}")).unwrap_or_default();
         let command = format!("transfer_leadership{query}");
         let mut skipped = vec!["None of these servers leads:".to_owned()];
-        for server in self.hosts.iter().chain(&self.admin) {
-            let leader =
-                match client.run(server, Method::Get, "leader", client.timeout).and_then(own_id) {
-                    Ok(leader) if self.to == Some(leader) => {
-                        return Ok(format!("Server {leader} leads already."));
-                    }
-                    Ok(leader) => leader,
-                    Err(why) => {
-                        skipped.push(format!("{server}: {why}"));
-                        continue;
-                    }
-                };
+        for member in &members.all {
+            let server = &member.name;
+            let own_id = match member.server.id {
+                Some(id) if member.is_java() && member.server.role == Role::Leader => Ok(id.0),
+                _ => member.run(Method::Get, "leader", member.timeout).and_then(own_id),
+            };
+            let leader = match own_id {
+                Ok(leader) if self.to == Some(leader) => return Ok((leader, leader)),
+                Ok(leader) if member.is_java() => {
+                    return Err(ToolError::unexpected(cannot_hand_over(leader)));
+                }
+                Ok(leader) => leader,
+                Err(why) => {
+                    skipped.push(format!("{server}: {why}"));
+                    continue;
+                }
+            };
             let failed = |why| ToolError::unexpected(format!("{server}: {why}"));
-            let answer = client.run(server, Method::Post, &command, TRANSFER_TIMEOUT);
+            let answer = member.run(Method::Post, &command, TRANSFER_TIMEOUT);
             let answer =
                 answer.map_err(|why| failed(format!("{why}\nIt may have handed over.")))?;
             if answer.status != 421 {
@@ -112,18 +131,22 @@ fn own_id(answer: Answer) -> Result<i64, String> {
 }
 
 /// What the answer of the leader `old` to `transfer_leadership` means.
-fn outcome(old: i64, answer: &Answer) -> Result<String, String> {
+fn outcome(old: i64, answer: &Answer) -> Result<(i64, i64), String> {
     let why = answer.error();
     if answer.is_unknown() {
-        return Err(format!(
-            "Server {old} leads, and cannot hand over: it is Java's ZooKeeper, or zabkeeper 0.1.0. \
-             Restart it instead, if `zabkeeper status --can-stop {old}` allows that. The others \
-             then elect a leader, and zabkeeper's members keep their idle clients."
-        ));
+        return Err(cannot_hand_over(old));
     }
     match (answer.status, answer.get("leader_id").and_then(Value::as_i64)) {
-        (200, Some(new)) => Ok(format!("Server {new} leads now, in place of server {old}.")),
+        (200, Some(new)) => Ok((old, new)),
         (401 | 403, _) => Err(format!("{why}. This needs all permissions on /: see --auth-file")),
         _ => Err(why),
     }
+}
+
+fn cannot_hand_over(old: i64) -> String {
+    format!(
+        "Server {old} leads, and cannot hand over: it is Java's ZooKeeper, or zabkeeper 0.1.0. \
+         Restart it instead, if `zabkeeper status --can-stop {old}` allows that. The others \
+         then elect a leader, and zabkeeper's members keep their idle clients."
+    )
 }

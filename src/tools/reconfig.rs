@@ -4,27 +4,21 @@
 //! Differences: the credentials come from a file, because other users can read command lines. Host
 //! names keep their case. A request that no leader would accept is not sent.
 
-use std::path::Path;
-use std::time::Duration;
+use serde_json::{Map, Value, json};
 
-use super::client_login::with_login;
+use super::ToolError;
+use super::connection::{ConnectionArgs, Servers};
 use super::default_parser::{self, CliOption, CommandLine};
-use super::java_flags::{NO_FILE, client_properties};
 use super::output::Output;
 use super::reconfig_options::{self, OptionError};
-use super::{ToolError, connect_failure};
-use crate::client::{ClientError, Security, ZooKeeper};
-use crate::common::config::TlsSettings;
-use crate::common::config::jvm_flags::CLIENT_VARIABLES;
+use crate::client::{ClientError, ZooKeeper};
 use crate::common::os::exit_code::ExitCode;
-use crate::common::text::krb5_conf;
-use crate::common::text::text_file;
 use crate::proto::Code;
 use crate::proto::messages::ReconfigRequest;
 use crate::tree::quotas::CONFIG_NODE;
 
 pub(super) const USAGE: &str = "\
-Usage: zabkeeper reconfig HOST:PORT[,HOST:PORT]... [OPTION]...
+Usage: zabkeeper reconfig [HOST[:PORT],...] [OPTION]...
 
 Prints the members of the ensemble, or changes them:
 
@@ -33,28 +27,23 @@ Prints the members of the ensemble, or changes them:
   -members LINES    all members, in place of the present ones: server.N=...,...
   -file FILE        the same from a file with a line for each
   -v VERSION        only if this is the version of the present configuration (hexadecimal)
-  -authFile FILE    who asks: a file with a scheme and its credentials, such as
-                    digest super:PASSWORD
-  -secure           over TLS, with the settings zookeeper.ssl.* in CLIENT_JVMFLAGS
+  --json            print one line of JSON
 
-With -Djava.security.auth.login.config=FILE in CLIENT_JVMFLAGS it authenticates by SASL.
+It connects as `zabkeeper status` does: with --servers, --secure, --ca, --cert, --key, --auth-file,
+--sasl and --timeout, or their variables. -secure and -authFile are other spellings.
 
 Examples:
   zabkeeper reconfig localhost:2181
-  zabkeeper reconfig localhost:2181 -authFile admin -add 'server.4=zk4:2888:3888;2181' -remove 1
+  zabkeeper reconfig localhost:2181 --auth-file admin -add 'server.4=zk4:2888:3888;2181' -remove 1
 
 Exit codes: 0 done, 1 refused or no connection, 2 wrong usage.
 ";
-
-const SESSION_TIMEOUT_MS: i32 = 10_000;
-/// The longest time for an answer. A new configuration has to reach a quorum of its own.
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 const fn option(name: &'static str, has_arg: bool) -> CliOption {
     CliOption { short: name, long: name, has_arg, is_required: false }
 }
 
-const OPTIONS: [CliOption; 7] = [
+const OPTIONS: [CliOption; 8] = [
     option("add", true),
     option("remove", true),
     option("members", true),
@@ -62,17 +51,26 @@ const OPTIONS: [CliOption; 7] = [
     option("v", true),
     option("authFile", true),
     option("secure", false),
+    option("json", false),
 ];
 
 /// Runs the tool.
 pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
-    let line = default_parser::parse(&OPTIONS, args).map_err(|why| wrong(&why))?;
-    let [servers] = line.args.as_slice() else { return Err(wrong("Which server?")) };
+    let (mut connection, args) = ConnectionArgs::extract(args)?;
+    let line = default_parser::parse(&OPTIONS, &args).map_err(|why| wrong(&why))?;
+    connection.tls.secure = line.has_option("secure").then_some(true).or(connection.tls.secure);
+    connection.auth_file = line.value("authFile").map(Into::into).or(connection.auth_file);
+    let named: Option<Servers> = match line.args.as_slice() {
+        [] if connection.has_servers() => None,
+        [text] => Some(text.parse().map_err(|why| wrong(&format!("{text}: {why}")))?),
+        _ => return Err(wrong("Which server?")),
+    };
+    let servers = &connection.servers(named.as_ref())?;
     if let Some(warning) = reconfig_options::repeated(&line) {
         out.complain(&format!("Warning: {warning}"));
     }
     let request = request(&line)?;
-    let mut zk = open_session(servers, line.has_option("secure"), line.value("authFile"), out)?;
+    let mut zk = connection.load()?.session(servers)?;
     let answer = match &request {
         Some(request) => zk.reconfigure(request).map_err(|error| explained(&error, servers)),
         None => {
@@ -82,10 +80,16 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
     };
     let _ = zk.close(); // A leader that hands over may be gone already.
     let (data, _) = answer?;
-    if request.is_some() {
-        out.println(format_args!("Committed new configuration:"));
+    let text = String::from_utf8_lossy(data.as_deref().unwrap_or_default());
+    if line.has_option("json") {
+        let entries = text.lines().filter_map(|line| line.split_once('='));
+        let config = Map::from_iter(entries.map(|(key, it)| (key.to_owned(), Value::from(it))));
+        out.println(format_args!("{}", json!({"changed": request.is_some(), "config": config})));
+    } else if request.is_some() {
+        out.println(format_args!("Committed new configuration:\n{text}"));
+    } else {
+        out.println(format_args!("{text}"));
     }
-    out.println(format_args!("{}", String::from_utf8_lossy(data.as_deref().unwrap_or_default())));
     Ok(ExitCode::ExecutionFinished)
 }
 
@@ -95,36 +99,12 @@ pub(super) fn open_session(
     servers: &str,
     is_secure: bool,
     auth_file: Option<&str>,
-    out: &mut Output,
+    _: &mut Output,
 ) -> Result<ZooKeeper, ToolError> {
-    let mut zk = connect(servers, &security(is_secure, out)?)?;
-    if let Some(file) = auth_file {
-        let (scheme, credentials) = read_credentials(file)?;
-        let refused = |error| ToolError::unexpected(format!("{file}: {scheme}: {error}"));
-        zk.auth(&scheme, credentials.as_bytes()).map_err(refused)?;
-    }
-    Ok(zk)
-}
-
-/// TLS and SASL by the settings of Java's clients.
-pub(super) fn security(is_secure: bool, out: &mut Output) -> Result<Security, ToolError> {
-    let settings = client_properties(CLIENT_VARIABLES, NO_FILE)?;
-    if let Err(error) = krb5_conf::set_environment(&settings) {
-        out.complain(&format!("java.security.krb5.conf has no effect: {error}"));
-    }
-    let mut security = match is_secure {
-        true => {
-            let tls = TlsSettings::of_client(&settings).map_err(ToolError::unexpected)?;
-            Security::tls(&tls).map_err(ToolError::unexpected)?
-        }
-        false => Security::default(),
-    };
-    match with_login(&security, &settings) {
-        Some(Ok(with_sasl)) => security = with_sasl,
-        Some(Err(warning)) => out.complain(&warning),
-        None => {}
-    }
-    Ok(security)
+    let mut connection =
+        ConnectionArgs { auth_file: auth_file.map(Into::into), ..Default::default() };
+    connection.tls.secure = is_secure.then_some(true);
+    connection.load()?.session(&servers.parse::<Servers>().map_err(ToolError::usage)?)
 }
 
 fn wrong(why: &str) -> ToolError {
@@ -145,43 +125,8 @@ fn request(line: &CommandLine) -> Result<Option<ReconfigRequest>, ToolError> {
     }
 }
 
-/// The scheme and the credentials in this file.
-pub(super) fn read_credentials(file: &str) -> Result<(String, String), ToolError> {
-    let text = text_file::read(Path::new(file)).map_err(ToolError::unexpected)?;
-    let tokens = text.trim().split_once(char::is_whitespace);
-    let (scheme, credentials) = tokens.ok_or_else(|| {
-        ToolError::unexpected(format!("{file}: expected a scheme and credentials"))
-    })?;
-    Ok((scheme.to_owned(), credentials.trim_start().to_owned()))
-}
-
-/// A session with the first server that opens one.
-fn connect(servers: &str, security: &Security) -> Result<ZooKeeper, ToolError> {
-    let mut errors = Vec::new();
-    for server in servers.split(',').filter(|server| !server.is_empty()) {
-        match connect_to(server, security) {
-            Ok(zk) => return Ok(zk),
-            Err(error) => {
-                let cause = connect_failure::cause(&error, security.has_tls());
-                errors.push(format!("{server}: {cause}"));
-            }
-        }
-    }
-    Err(ToolError::unexpected(errors.join("\n")))
-}
-
-fn connect_to(server: &str, security: &Security) -> Result<ZooKeeper, ClientError> {
-    let no_port = || std::io::Error::other("expected HOST:PORT");
-    let (host, port) = server.rsplit_once(':').ok_or_else(no_port)?;
-    let port = port.parse().map_err(|_| no_port())?;
-    let host = host.trim_start_matches('[').trim_end_matches(']');
-    let endpoint = connect_failure::resolve(host, port)?.with(security);
-    ZooKeeper::connect(&endpoint, SESSION_TIMEOUT_MS, TIMEOUT)
-        .map_err(|error| connect_failure::with_server_state(error, &endpoint))
-}
-
 /// Adds advice to a refusal.
-fn explained(error: &ClientError, servers: &str) -> ToolError {
+fn explained(error: &ClientError, servers: &Servers) -> ToolError {
     let hint = match error {
         ClientError::Code(Code::ReconfigDisabled) => "the leader needs reconfigEnabled=true",
         ClientError::Code(Code::Unimplemented) => "a standalone server has no members",
@@ -192,7 +137,7 @@ fn explained(error: &ClientError, servers: &str) -> ToolError {
              after it was removed"
         }
         ClientError::Code(Code::NoAuth) => {
-            "only the super user may do this, unless /zookeeper/config has another ACL; see -authFile"
+            "only the super user may do this, unless /zookeeper/config has another ACL; see --auth-file"
         }
         ClientError::Code(Code::BadArguments | Code::MarshallingError) => {
             "the lines are well-formed, but make no valid ensemble (too few voters, an address \

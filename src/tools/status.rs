@@ -3,21 +3,18 @@
 
 use std::ffi::OsString;
 use std::io::IsTerminal;
-use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Parser;
 use serde_json::{Value, json};
 
+use super::ToolError;
+use super::connection::{ConnectionArgs, Servers};
 use super::output::Output;
-use super::{ToolError, connect_failure, reconfig};
-use crate::common::net::host_and_port::client_address;
-use crate::common::net::net_utils::HostPort;
 use crate::common::text::table::aligned;
 use crate::common::time;
 use crate::proto::ServerId;
-use zabkeeper_base::status::survey::Survey;
 use zabkeeper_base::status::verdict::{
     Answer, Ensemble, Health, Percentiles, Server, lag, round_trip,
 };
@@ -26,8 +23,6 @@ const AFTER_HELP: &str = "\
 Examples:
   zabkeeper status zk1,zk2,zk3
   zabkeeper status zk1:2181,zk2:2181,zk3:2181 --can-stop 2 && ssh zk2 systemctl restart zookeeper
-
-With -Djava.security.auth.login.config=FILE in CLIENT_JVMFLAGS it authenticates by SASL.
 
 Exit codes:
   0  all members serve; with --can-stop: it may be stopped
@@ -46,10 +41,10 @@ const COLUMNS: [&str; 11] = [
 /// survives, and which members may be stopped now.
 #[derive(Debug, Parser)]
 #[command(name = "zabkeeper status", no_binary_name = true, after_help = AFTER_HELP)]
-struct Args {
+pub(crate) struct Args {
     /// Addresses for clients (port 2181 if none is given), separated by commas. It looks for the other members itself
-    #[arg(required = true, value_name = "HOST[:PORT]", value_delimiter = ',', value_parser = client_address)]
-    hosts: Vec<HostPort>,
+    #[arg(value_name = "HOST[:PORT]")]
+    hosts: Vec<Servers>,
     /// Say whether server N may be stopped now, also by the exit code
     #[arg(long, value_name = "N")]
     can_stop: Option<i64>,
@@ -59,15 +54,8 @@ struct Args {
     /// Repeat every two seconds
     #[arg(long)]
     watch: bool,
-    /// Use TLS, with the settings zookeeper.ssl.* in CLIENT_JVMFLAGS
-    #[arg(long)]
-    secure: bool,
-    /// A file with a scheme and its credentials, such as: digest user:PASSWORD
-    #[arg(long, value_name = "FILE")]
-    auth_file: Option<PathBuf>,
-    /// How many seconds a server has for each answer
-    #[arg(long, value_name = "S", default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..))]
-    timeout: u16,
+    #[command(flatten)]
+    connection: ConnectionArgs,
 }
 
 /// Runs the command with the arguments after `status`.
@@ -80,15 +68,11 @@ pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
 
 fn show(args: &Args) -> Result<u8, ToolError> {
     let mut out = Output::stdout()?;
-    let auth_file = args.auth_file.as_ref().map(|file| file.to_string_lossy());
-    let survey = Survey {
-        security: reconfig::security(args.secure, &mut out)?,
-        auth: auth_file.map(|file| reconfig::read_credentials(&file)).transpose()?,
-        timeout: Duration::from_secs(args.timeout.into()),
-        explain: connect_failure::cause,
-    };
+    let mut hosts = args.connection.servers(args.hosts.first())?.hosts;
+    hosts.extend(args.hosts.iter().skip(1).flat_map(|more| more.hosts.clone()));
+    let survey = args.connection.load()?.survey();
     loop {
-        let ensemble = survey.run(&args.hosts);
+        let ensemble = survey.run(&hosts);
         let asked = args.can_stop.map(|id| (id, ensemble.can_stop(ServerId(id))));
         let report = report(&ensemble, asked.as_ref());
         if args.json {

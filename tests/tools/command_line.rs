@@ -134,7 +134,7 @@ fn bench_exits_with_2_for_wrong_arguments() {
     for (line, part) in [
         ("bench echo --fdatasync --members 1 --followers-only", "at least two --members"),
         ("bench echo --fdatasync --workload watch --dir missing", "does not go with watches"),
-        ("bench get --servers 127.0.0.1", "127.0.0.1: not host:port"),
+        ("bench get --servers 127.0.0.1:x", "127.0.0.1:x: not host:port"),
         ("bench first-read --server 127.0.0.1:65536", "127.0.0.1:65536: not host:port"),
         ("bench maintenance --servers , --command true", "no servers"),
         ("bench echo --workload connect --rate 1", "--rate does not go with"),

@@ -41,7 +41,17 @@ pub fn load_key_store(settings: &TlsSettings) -> Result<Option<KeyStore>, TlsErr
         password_path: settings.key_store_password_path.as_deref(),
         type_name: settings.key_store_type.as_deref(),
     };
-    let mut store = options.load(parse_key_store)?;
+    let read_key = |path: &Path| {
+        read_file(path, FILE_BYTES_MAX)
+            .map_err(|why| TlsError(format!("{}: {why}", path.display())))
+    };
+    let key_file = settings.key_file.as_deref().map(read_key).transpose()?;
+    let mut store = options.load(|file, store_type, password| {
+        let Some(key_file) = &key_file else { return parse_key_store(file, store_type, password) };
+        library::init();
+        let entries = vec![pem::read_key(key_file, file, password)?];
+        Ok(KeyStore { entries, warnings: Vec::new() })
+    })?;
     for warning in store.iter_mut().flat_map(|store| &mut store.warnings) {
         *warning = format!("{}: {warning}", options.name);
     }
@@ -85,7 +95,7 @@ pub fn parse_key_store(
 ) -> Result<KeyStore, StoreProblem> {
     library::init();
     let found = match store_type {
-        StoreType::Pem => vec![pem::read_key(file, password)],
+        StoreType::Pem => vec![pem::read_key(file, file, password)],
         StoreType::Binary if file.starts_with(&jks::MAGIC) => jks::read_keys(file, password)?,
         StoreType::Binary => pkcs12::read_keys(file, password)?,
     };

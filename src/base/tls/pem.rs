@@ -20,10 +20,14 @@ pub(super) fn is_pem(file: &[u8]) -> bool {
     text_file::decode_lenient(file).is_ok_and(|text| text.contains(BEGIN))
 }
 
-/// The first private key of the file, and all its certificates in their order.
-pub(super) fn read_key(file: &[u8], password: &str) -> Result<KeyEntry, StoreProblem> {
+/// The first private key of `file`, and all certificates of `chain` in their order.
+pub(super) fn read_key(
+    file: &[u8],
+    chain: &[u8],
+    password: &str,
+) -> Result<KeyEntry, StoreProblem> {
     let key = blocks(file, "PRIVATE KEY")?.into_iter().next().ok_or(StoreProblem::KeyMissing)?;
-    KeyEntry::new(key.private_key(password)?, read_certificates(file)?)
+    KeyEntry::new(key.private_key(password)?, read_certificates(chain)?)
 }
 
 /// All certificates of the file, in their order. There may be none.

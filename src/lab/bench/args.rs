@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 use super::security_args::SecurityArgs;
+use crate::common::config::client_options::{SERVERS, variable};
 
 /// Load generator for any ZooKeeper server.
 ///
@@ -91,8 +92,9 @@ pub enum Command {
 /// Common options of the workloads.
 #[derive(Debug, Clone, Args)]
 pub struct LoadArgs {
-    /// Servers, host:port, separated by commas; the sessions are spread over them.
-    #[arg(long, default_value = "127.0.0.1:2181")]
+    /// Servers, host:port, separated by commas; the sessions are spread over them
+    /// [env: ZABKEEPER_SERVERS].
+    #[arg(long, default_value_t = variable(SERVERS).unwrap_or_else(|| "127.0.0.1:2181".to_owned()))]
     pub servers: String,
     /// Sessions, each with its own connection.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]

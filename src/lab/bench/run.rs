@@ -343,7 +343,7 @@ fn watch_all(
 fn reconnect(load: &LoadArgs) -> anyhow::Result<Report> {
     ensure!(load.rate.is_none(), ArgumentError("--rate does not go with sessions that come back"));
     ensure!(
-        load.security.sasl_login.is_none(),
+        load.security.login().is_none(),
         ArgumentError("--sasl does not go with sessions that come back")
     );
     let servers = load.security.servers(&load.servers)?;
@@ -382,7 +382,7 @@ fn echo(args: &EchoArgs) -> anyhow::Result<Report> {
             return echo(&EchoArgs { load, ..args.clone() });
         }
     }
-    if load.security.has_tls() || load.security.sasl_login.is_some() {
+    if load.security.has_tls() || load.security.login().is_some() {
         eprintln!("zabkeeper bench: echo knows neither TLS nor SASL, and measures without them");
     }
     let files = (0..members).filter(|_| args.fdatasync);
@@ -463,7 +463,7 @@ fn parameters(workload: &str, load: &LoadArgs) -> Vec<(&'static str, Value)> {
         ("nodes", json!(load.nodes)),
         ("threads", json!(load.threads)),
         ("tls", json!(load.security.has_tls().then_some(true))),
-        ("sasl", json!(load.security.sasl_login.is_some().then_some(true))),
+        ("sasl", json!(load.security.login().is_some().then_some(true))),
     ]
 }
 

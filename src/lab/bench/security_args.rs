@@ -1,6 +1,5 @@
 //! The options for TLS and SASL towards the servers.
 
-use std::net::ToSocketAddrs;
 use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
@@ -8,13 +7,18 @@ use clap::Args;
 
 use super::argument_error::ArgumentError;
 use crate::client::{Endpoint, SaslOptions, Security};
+use crate::common::config::client_options::{self, TlsArgs, java_flags_ask_for_tls};
+use crate::common::config::jvm_flags::{CLIENT_VARIABLES, JvmFlags};
 use crate::common::config::{TlsSettings, TlsSide};
+use crate::common::net::host_and_port::client_address;
 
 /// The options. Without any the connections are plain, and the sessions are anonymous.
 #[derive(Debug, Clone, Default, Args)]
 pub struct SecurityArgs {
+    #[command(flatten)]
+    pub tls: TlsArgs,
     /// Use TLS, and trust the certificates in this file (.pem, .p12 or .jks).
-    #[arg(long, visible_alias = "tls", value_name = "FILE")]
+    #[arg(long, visible_alias = "tls", value_name = "FILE", conflicts_with = "TlsArgs")]
     pub tls_trust_store: Option<PathBuf>,
     /// The key and certificate for servers that ask for one.
     #[arg(long, value_name = "FILE", requires = "tls_trust_store")]
@@ -25,7 +29,8 @@ pub struct SecurityArgs {
     /// TLSv1.3 or TLSv1.2.
     #[arg(long, value_name = "VERSION", requires = "tls_trust_store")]
     pub tls_protocol: Option<String>,
-    /// Authenticate each session with the section "Client" of this login configuration (JAAS).
+    /// Authenticate each session with the section "Client" of this login configuration (JAAS)
+    /// [env: ZABKEEPER_SASL].
     #[arg(long, visible_alias = "sasl", value_name = "FILE")]
     pub sasl_login: Option<PathBuf>,
     /// The first part of the servers' Kerberos names; the second is the host as given here.
@@ -37,28 +42,44 @@ impl SecurityArgs {
     /// Whether connections are encrypted.
     #[must_use]
     pub fn has_tls(&self) -> bool {
-        self.tls_trust_store.is_some()
+        // `security` reports a mistake.
+        let choice = self.tls.choice().unwrap_or(Some(true));
+        self.tls_trust_store.is_some() || choice.unwrap_or_else(java_flags_ask_for_tls)
+    }
+
+    /// The login configuration, if sessions are authenticated.
+    #[must_use]
+    pub fn login(&self) -> Option<PathBuf> {
+        client_options::file(self.sasl_login.as_deref(), client_options::SASL)
     }
 
     /// The options for TLS by the names that servers and Java's client have for them.
-    #[must_use]
-    pub fn settings(&self) -> TlsSettings {
+    pub fn settings(&self) -> anyhow::Result<TlsSettings> {
+        if self.tls_trust_store.is_none() {
+            let of_java =
+                TlsSettings::of_client(&JvmFlags::read(CLIENT_VARIABLES, Vec::new())?.system)?;
+            return self
+                .tls
+                .choice()
+                .and_then(|_| self.tls.apply(of_java))
+                .map_err(anyhow::Error::msg);
+        }
         let mut settings = TlsSettings::new(TlsSide::Client);
         settings.trust_store_location.clone_from(&self.tls_trust_store);
         settings.trust_store_password_path.clone_from(&self.tls_password_file);
         settings.key_store_location.clone_from(&self.tls_key_store);
         settings.key_store_password_path.clone_from(&self.tls_password_file);
         settings.protocol.clone_from(&self.tls_protocol);
-        settings
+        Ok(settings)
     }
 
     /// Reads the files.
     pub fn security(&self) -> anyhow::Result<Security> {
         let mut security = Security::default();
         if self.has_tls() {
-            security = Security::tls(&self.settings()).context("TLS")?;
+            security = Security::tls(&self.settings()?).context("TLS")?;
         }
-        let Some(file) = &self.sasl_login else { return Ok(security) };
+        let Some(file) = &self.login() else { return Ok(security) };
         let options = SaslOptions { service: self.sasl_service.clone(), ..SaslOptions::default() };
         security.with_sasl_options(file, options).context("SASL")
     }
@@ -68,12 +89,10 @@ impl SecurityArgs {
         let security = self.security()?;
         let mut found = Vec::new();
         for server in server_names(servers) {
-            let parts = server.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok());
-            let parts = parts.ok_or(ArgumentError("not host:port"));
-            let (host, _) = parts.with_context(|| server.to_owned())?;
-            let mut addresses = server.to_socket_addrs().with_context(|| server.to_owned())?;
-            let address = addresses.next().with_context(|| format!("{server}: no address"))?;
-            found.push(Endpoint::new(host, address).with(&security));
+            let place = client_address(server).map_err(|_| ArgumentError("not host:port"));
+            let place = place.with_context(|| server.to_owned())?;
+            let address = place.resolve().with_context(|| server.to_owned())?;
+            found.push(Endpoint::new(&place.host, address).with(&security));
         }
         ensure!(!found.is_empty(), ArgumentError("no servers"));
         Ok(found)
@@ -95,6 +114,6 @@ mod tests {
         let ports = servers.iter().map(|server| server.address().unwrap().port());
         assert_eq!(ports.collect::<Vec<_>>(), [1, 2]);
         assert!(SecurityArgs::default().servers("").is_err());
-        assert!(SecurityArgs::default().servers("127.0.0.1").is_err());
+        assert!(SecurityArgs::default().servers("127.0.0.1:x").is_err());
     }
 }

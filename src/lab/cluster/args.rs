@@ -120,6 +120,15 @@ pub(super) enum Command {
         #[arg(value_name = "[ID] COMMAND", trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
+    /// Print the variables with which the other commands reach the cluster, as its super user
+    #[command(after_help = "Example: eval \"$(zabkeeper cluster env)\"; zabkeeper top")]
+    Env,
+    /// Says how to run these commands. Otherwise `top` would get the suggestion `stop`
+    #[command(hide = true, aliases = ["du", "limit", "sessions", "close-session", "reload"])]
+    Top {
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        _arguments: Vec<OsString>,
+    },
     /// Kill what runs, and remove the cluster's files
     #[command(after_help = "Example: zabkeeper cluster clean --dir ./cluster")]
     Clean(Wait),

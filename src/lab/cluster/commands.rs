@@ -18,6 +18,8 @@ use super::probe::{Probe, active};
 use super::quoting::java_tool_options;
 use super::status::Status;
 use super::{credentials, lifecycle, network, process, relay, relay_control};
+use crate::common::config::client_options::OF_AN_ENSEMBLE;
+use crate::common::os::console;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -65,6 +67,12 @@ pub(super) fn execute(dir: &Directory, command: Command) -> Result<bool> {
         Command::Status { json, wait } => status(dir, json, Duration::from_secs(wait.into())),
         Command::Logs { ids, follow } => Err(logs(dir, &ids, follow)?),
         Command::Cli { arguments } => Err(cli(dir, &arguments)?),
+        Command::Env => console::print(&credentials::shell_variables(dir, &dir.load()?))
+            .map(done)
+            .map_err(failed),
+        Command::Top { .. } => Err(refused(
+            "run `eval \"$(zabkeeper cluster env)\"`, and then this command without `cluster`",
+        )),
         Command::Clean(wait) => clean(dir, wait.timeout()).map(done),
         Command::Add { nodes, kinds } => change_members(dir, &nodes, |members, _| {
             let (ids, role) = nodes.ids_and_role()?;
@@ -257,6 +265,9 @@ fn cli(dir: &Directory, arguments: &[String]) -> Result<ClusterError> {
     let binary = process::own_binary()?;
     let mut shell = std::process::Command::new(&binary);
     shell.args(["cli", "-server", &servers]).args(arguments);
+    for variable in OF_AN_ENSEMBLE {
+        shell.env_remove(variable);
+    }
     shell.env("JAVA_TOOL_OPTIONS", java_tool_options(&credentials::client_flags(dir, &cluster)));
     Ok(at(&binary)(shell.exec()))
 }

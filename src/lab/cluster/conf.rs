@@ -119,6 +119,8 @@ pub(super) fn common_cfg(cluster: &Cluster, common: &Common<'_>) -> String {
         settings.extend([
             ("serverCnxnFactory", "org.apache.zookeeper.server.NettyServerCnxnFactory"),
             ("sslQuorum", "true"),
+            // The tools send the super user's password only over TLS.
+            ("admin.portUnification", "true"),
             ("ssl.trustStore.location", &ca),
             ("ssl.quorum.trustStore.location", &ca),
         ]);

@@ -9,9 +9,10 @@ use base64::prelude::BASE64_STANDARD;
 use super::certificates::Identity;
 use super::directory::{Directory, create_folder, write, write_secret};
 use super::error::{Result, at, failed};
-use super::model::{Cluster, NodeId};
+use super::model::{Cluster, NodeId, connect_string};
+use super::quoting::for_shell;
 use crate::client::Security;
-use crate::common::config::{SystemProperties, TlsSettings};
+use crate::common::config::{SystemProperties, TlsSettings, client_options as options};
 
 pub(super) const CA: &str = "tls/ca.pem";
 const CA_KEY: &str = "tls/ca.key";
@@ -92,6 +93,23 @@ pub(super) fn client_properties(dir: &Directory, cluster: &Cluster) -> Vec<(&'st
 pub(super) fn client_flags(dir: &Directory, cluster: &Cluster) -> Vec<String> {
     let properties = client_properties(dir, cluster);
     properties.iter().map(|(name, value)| format!("-D{name}={value}")).collect()
+}
+
+/// Lines for a POSIX shell with the variables of the other commands. Those of another ensemble go.
+pub(super) fn shell_variables(dir: &Directory, cluster: &Cluster) -> String {
+    let line = |name: &str| {
+        let value = match name {
+            options::SERVERS => connect_string(&cluster.nodes),
+            options::AUTH_FILE if fs::metadata(dir.file("super")).is_ok() => dir.file("super"),
+            options::CA if cluster.has_tls => dir.file(CA),
+            options::CERT if cluster.has_tls => dir.file(CLIENT_CERTIFICATE),
+            options::KEY if cluster.has_tls => dir.file(CLIENT_KEY),
+            options::SASL if cluster.has_sasl => dir.file(CLIENT_LOGIN),
+            _ => return format!("unset {name};\n"),
+        };
+        format!("export {name}={};\n", for_shell(&value))
+    };
+    options::OF_AN_ENSEMBLE.map(line).concat()
 }
 
 /// How this command connects to the nodes.

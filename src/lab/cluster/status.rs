@@ -113,6 +113,8 @@ impl<'a> Status<'a> {
             let text = "down, so the nodes cannot reach each other; `start` restarts it";
             notes.push(("relay:", text.to_owned()));
         }
+        let env = format!("zabkeeper cluster env --dir {}", for_shell(dir.path()));
+        notes.push(("tools:", format!("eval \"$({env})\"")));
         let flags = credentials::client_flags(dir, cluster);
         if flags.is_empty() {
             return notes;

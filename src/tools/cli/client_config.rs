@@ -5,29 +5,25 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::failure::Failure;
-use crate::client::Security;
-use crate::client_login::with_login;
+use crate::common::config::SystemProperties;
+use crate::common::config::client_options::SECURE_PROPERTY;
 use crate::common::config::jvm_flags::CLIENT_VARIABLES;
-use crate::common::config::{SystemProperties, TlsSettings};
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number::parse_long;
 use crate::common::text::properties::{self, Entry};
 use crate::common::text::text_file;
+use crate::connection::{ConnectionArgs, Connector};
 use crate::java_flags::client_properties;
 
 /// TLS, SASL, and the behaviour of the session.
 pub(super) struct ClientConfig {
     /// For the connections.
-    pub security: Security,
-    /// Whether there is a login.
-    pub has_sasl: bool,
+    pub connector: Connector,
     /// How long a call waits for its answer (`zookeeper.request.timeout`). `None`: for ever.
     pub request_timeout: Option<Duration>,
     /// Whether a new connection gets the watches of the old one
     /// (`zookeeper.disableAutoWatchReset`).
     pub sets_watches_again: bool,
-    /// The reason why there is no login, although the settings ask for one.
-    pub warning: Option<String>,
 }
 
 /// The settings of the environment and of `file`. Errors: one of them is unreadable.
@@ -40,26 +36,26 @@ pub(super) fn settings(file: Option<&str>) -> Result<SystemProperties, Failure> 
 
 impl ClientConfig {
     /// Reads the files that the settings name. Errors: invalid settings.
-    pub(super) fn read(settings: &SystemProperties) -> Result<ClientConfig, Failure> {
-        let mut security = Security::default();
-        if settings.boolean("zookeeper.client.secure", false) {
-            let tls = TlsSettings::of_client(settings);
-            let tls = tls.map_err(|error| Failure::new(error.to_string()))?;
-            security = Security::tls(&tls).map_err(|error| Failure::new(error.to_string()))?;
-        }
-        let mut config = ClientConfig {
-            security,
-            has_sasl: false,
+    pub(super) fn read(
+        flags: &ConnectionArgs,
+        settings: &SystemProperties,
+    ) -> Result<ClientConfig, Failure> {
+        let connector = flags.load_with(settings).map_err(|error| {
+            let failure = Failure::new(error.to_string());
+            // Compat: with only Java's settings for TLS, a mistake ends the shell with 1.
+            let is_javas =
+                flags.tls.choice() == Ok(None) && settings.boolean(SECURE_PROPERTY, false);
+            if is_javas {
+                failure
+            } else {
+                Failure { exit_code: error.exit_code().value(), ..failure }
+            }
+        })?;
+        Ok(ClientConfig {
+            connector,
             request_timeout: request_timeout(settings)?,
             sets_watches_again: !settings.boolean("zookeeper.disableAutoWatchReset", false),
-            warning: None,
-        };
-        match with_login(&config.security, settings) {
-            Some(Ok(security)) => (config.security, config.has_sasl) = (security, true),
-            Some(Err(warning)) => config.warning = Some(warning),
-            None => {}
-        }
-        Ok(config)
+        })
     }
 }
 
@@ -95,7 +91,7 @@ mod tests {
     fn read(flags: &[(&str, &str)]) -> Result<ClientConfig, Failure> {
         let mut settings = SystemProperties::default();
         flags.iter().for_each(|(name, value)| settings.set(*name, *value));
-        ClientConfig::read(&settings)
+        ClientConfig::read(&ConnectionArgs::default(), &settings)
     }
 
     #[test]
@@ -113,8 +109,7 @@ mod tests {
         let login = ("java.security.auth.login.config", file);
         let config =
             |section| read(&[login, ("zookeeper.sasl.clientconfig", section)]).ok().unwrap();
-        assert!(config("QuorumLearner").has_sasl);
-        let warning = config("Nobody").warning.unwrap();
-        assert!(warning.contains("no section Nobody"), "{warning}");
+        assert!(config("QuorumLearner").connector.has_sasl);
+        assert!(!config("Nobody").connector.has_sasl);
     }
 }

@@ -2,6 +2,8 @@
 //! the tokens of a typed line.
 
 use super::report::Format;
+use crate::common::config::client_options::{SERVERS, variable};
+use crate::connection::{ConnectionArgs, VALUE_FLAGS};
 
 /// For `--help`. The commands follow.
 pub(super) const HELP: &str = "\
@@ -11,8 +13,13 @@ Usage: zabkeeper cli [OPTION]... [COMMAND [ARGUMENT]...]
 ZooKeeper's shell. Runs one command, or those on standard input, where blank lines and
 lines that begin with # are skipped. Options take one dash or two.
 
-  -server HOST:PORT[,...][/CHROOT]  the servers (localhost:2181)
-  -timeout MS                       the timeout of the session (30000)
+  -server HOST:PORT[,...][/CHROOT]  the servers (localhost:2181); also --servers
+  -timeout MS                       the timeout of the session (30000); also with a unit: 30s
+  --secure                          use TLS; --ca and --cert imply it
+  --ca FILE                         the CA of the servers, in PEM
+  --cert FILE, --key FILE           the client's certificate and its key, in PEM
+  --auth-file FILE                  a file with who asks, such as: digest user:PASSWORD
+  --sasl FILE                       log in with the section Client of this JAAS file
   -r                                accept a read-only server
   -waitforconnection                connect before the first command, or fail
   -client-configuration FILE        settings for TLS and SASL, as in CLIENT_JVMFLAGS
@@ -24,14 +31,16 @@ lines that begin with # are skipped. Options take one dash or two.
                                     credentials, data or ACLs
   -h, --help                        print this
 
+The options from -server to --sasl have variables, which zkCli.sh ignores: ZABKEEPER_SERVERS,
+ZABKEEPER_AUTH_FILE and so on.
+
 Examples:
   zabkeeper cli -server zk1:2181,zk2:2181
   zabkeeper cli create -p /app/db/config '{\"pool\": 8}'      # -p creates missing parents
   zabkeeper cli -q get /app/db/config | jq .pool
   zabkeeper cli --json ls /app | jq -r '.children[]'
   zabkeeper cli --stop-on-error < commands.txt
-  CLIENT_JVMFLAGS='-Dzookeeper.client.secure=true -Dzookeeper.ssl.trustStore.location=ca.pem' \\
-    zabkeeper cli -server zk1:2281 ls /
+  zabkeeper cli --servers zk1:2281 --ca ca.pem ls /
 
 The exit code is that of the last command: 0 done, 1 failed, 127 no such command; 2 is for
 wrong options. With --quiet, --json or --stop-on-error the mistakes that Java's shell only
@@ -41,12 +50,14 @@ Commands (`exit` is `quit`):
 ";
 
 /// The options before a command, and the command.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub(super) struct MyCommandOptions {
     /// `-server`
     pub server: String,
-    /// `-timeout`, in milliseconds.
-    pub timeout: String,
+    /// `-timeout`, in milliseconds or with a unit.
+    pub timeout: Option<String>,
+    /// TLS and who asks.
+    pub connection: ConnectionArgs,
     /// `-r`
     pub read_only: bool,
     /// `-waitforconnection`
@@ -69,11 +80,12 @@ pub(super) struct MyCommandOptions {
 
 impl MyCommandOptions {
     /// Reads the arguments of the process. As in Java an unknown option is skipped,
-    /// unless [`MyCommandOptions::is_strict`]. The error is a message.
+    /// unless [`MyCommandOptions::is_strict`] or [`is_about_connection`]. The error is a message.
     pub(super) fn parse(args: &[String]) -> Result<MyCommandOptions, String> {
         let mut options = MyCommandOptions {
-            server: "localhost:2181".to_owned(),
-            timeout: "30000".to_owned(),
+            server: variable(SERVERS).unwrap_or_else(|| "localhost:2181".to_owned()),
+            timeout: None,
+            connection: ConnectionArgs::default(),
             read_only: false,
             wait_for_connection: false,
             client_configuration: None,
@@ -84,7 +96,7 @@ impl MyCommandOptions {
             command: Vec::new(),
             warnings: Vec::new(),
         };
-        let mut mistake = None;
+        let (mut mistake, mut connection) = (None, Vec::new());
         let mut tokens = args.iter().peekable();
         while let Some(token) = tokens.next_if(|token| token.starts_with('-')) {
             let (option, attached) = match token.split_once('=') {
@@ -92,7 +104,8 @@ impl MyCommandOptions {
                 None => (token.as_str(), None),
             };
             let name = option.trim_start_matches('-');
-            if matches!(name, "server" | "timeout" | "client-configuration" | "history") {
+            if matches!(name, "server" | "servers" | "timeout" | "client-configuration" | "history")
+            {
                 match attached.or_else(|| tokens.next().map(String::as_str)) {
                     Some(value) => options.set(name, value.to_owned()),
                     None => {
@@ -116,6 +129,15 @@ impl MyCommandOptions {
                 ("stop-on-error", None) => options.stops_on_error = true,
                 ("h" | "help", None) => options.wants_help = true,
                 ("", None) => {}
+                _ if name == "secure" || VALUE_FLAGS.contains(&name) => {
+                    connection.push(format!("--{}", token.trim_start_matches('-')));
+                    connection.extend(
+                        tokens.next_if(|_| name != "secure" && attached.is_none()).cloned(),
+                    );
+                }
+                _ if is_about_connection(option) => {
+                    return Err(format!("Unknown option: {option}"));
+                }
                 // Without the value, which may be a password.
                 (_, Some(_)) => {
                     options
@@ -129,6 +151,8 @@ impl MyCommandOptions {
                 }
             }
         }
+        (options.connection, _) =
+            ConnectionArgs::extract(&connection).map_err(|it| it.to_string())?;
         options.command = tokens.cloned().collect();
         match mistake {
             Some(mistake) if options.is_strict() => Err(mistake),
@@ -138,8 +162,8 @@ impl MyCommandOptions {
 
     fn set(&mut self, name: &str, value: String) {
         match name {
-            "server" => self.server = value,
-            "timeout" => self.timeout = value,
+            "server" | "servers" => self.server = value,
+            "timeout" => self.timeout = Some(value),
             "history" => self.history = Some(value),
             _ => self.client_configuration = Some(value),
         }
@@ -150,6 +174,41 @@ impl MyCommandOptions {
     pub(super) fn is_strict(&self) -> bool {
         self.stops_on_error || self.format != Format::Java
     }
+}
+
+/// Whether an unknown option seems to say where or how to connect. Without it the command would go to
+/// another server, or without its protection. Scripts for Java's shell may have stray options with one
+/// dash, so there only a request for TLS counts.
+fn is_about_connection(option: &str) -> bool {
+    const OF_TLS: [&str; 3] = ["secur", "tls", "ssl"];
+    const OTHERS: [&str; 19] = [
+        "serv",
+        "host",
+        "port",
+        "addr",
+        "connect",
+        "endpoint",
+        "url",
+        "zk",
+        "zookeeper",
+        "chroot",
+        "ca-",
+        "cafile",
+        "cert",
+        "key",
+        "trust",
+        "auth",
+        "sasl",
+        "jaas",
+        "client-conf",
+    ];
+    let name = option.trim_start_matches('-').to_ascii_lowercase();
+    if !option.starts_with("--") {
+        return OF_TLS.iter().any(|part| name.starts_with(part)) || name.ends_with("client.secure");
+    }
+    let is_misspelt = |known| strsim::damerau_levenshtein(&name, known) <= 2;
+    OF_TLS.iter().chain(&OTHERS).any(|part| name.contains(part))
+        || ["servers", "secure", "client-configuration"].into_iter().any(is_misspelt)
 }
 
 /// Whether it separates tokens.
@@ -214,6 +273,6 @@ mod tests {
         assert_eq!(options.command, ["ls", "-server", "b"]);
         let options = parse("-timeout 5 -server");
         assert_eq!(options.warnings, ["Error: no argument found for option -server"]);
-        assert_eq!((options.timeout.as_str(), options.command.len()), ("5", 0));
+        assert_eq!((options.timeout.as_deref(), options.command.len()), (Some("5"), 0));
     }
 }

@@ -23,13 +23,14 @@ use super::notices::{Notice, Notices, Printer};
 use super::report::{Format, Report, Stream};
 use super::terminal::Terminal;
 use super::zoo_keeper::{Session, ZooKeeper};
+use crate::common::config::parse_duration;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number::{decode_int, parse_int};
-use crate::common::text::krb5_conf;
 use crate::output::Output;
 
 /// How long the first prompt waits for a connection, to show that there is one.
 const PROMPT_WAIT: Duration = Duration::from_millis(300);
+const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 /// The number of lines that `history` shows before its own.
 const HISTORY_SHOWN: usize = 10;
 
@@ -78,10 +79,8 @@ fn run_commands(
     report: &mut Report,
 ) -> Result<u8, Failure> {
     let settings = settings(options.client_configuration.as_deref());
-    if let Ok(settings) = &settings
-        && let Err(error) = krb5_conf::set_environment(settings)
-    {
-        eprintln!("java.security.krb5.conf has no effect: {error}");
+    if let Ok(settings) = &settings {
+        options.connection.prepare_kerberos(settings);
     }
     options.warnings.iter().for_each(|warning| report.out.complain(warning));
     report.chatter(format_args!("Connecting to {}", options.server));
@@ -99,8 +98,8 @@ fn run_commands(
         (None, _) => {}
     }
     let printer = terminal.as_mut().and_then(Terminal::printer);
-    let config = ClientConfig::read(&settings?)?;
-    let mut shell = Shell::start(options, version, config, session, printer, report)?;
+    let config = ClientConfig::read(&options.connection, &settings?)?;
+    let mut shell = Shell::start(options, version, config, session, printer)?;
     if shell.options.command.is_empty() {
         match terminal {
             Some(mut terminal) => shell.talk(&mut terminal, report),
@@ -137,13 +136,14 @@ impl<'v> Shell<'v> {
         config: ClientConfig,
         session: Session,
         printer: Option<Printer>,
-        report: &mut Report,
     ) -> Result<Shell<'v>, Failure> {
-        if let Some(warning) = &config.warning {
-            report.out.complain(warning);
-        }
-        let timeout = &options.timeout;
-        let timeout_ms = parse_int(timeout).ok_or_else(|| Failure::number(timeout))?;
+        let millis = |time: Duration| i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
+        let timeout_ms = match &options.timeout {
+            Some(text) => parse_int(text)
+                .or_else(|| parse_duration(text).ok().map(millis))
+                .ok_or_else(|| Failure::number(text))?,
+            None => millis(config.connector.timeout.unwrap_or(SESSION_TIMEOUT)),
+        };
         let notices = Notices::start(options.format, printer);
         let mut shell = Shell {
             version,
@@ -167,8 +167,8 @@ impl<'v> Shell<'v> {
         let ConnectString { servers, chroot } = ConnectString::parse(host)?;
         let target = Target {
             servers,
-            security: self.config.security.clone(),
-            has_sasl: self.config.has_sasl,
+            security: self.config.connector.security.clone(),
+            has_sasl: self.config.connector.has_sasl,
             sets_watches_again: self.config.sets_watches_again,
             request_timeout: self.config.request_timeout,
             timeout_ms: self.timeout_ms,
@@ -194,6 +194,9 @@ impl<'v> Shell<'v> {
                 self.notices.flush();
                 return Err(ensemble::connection_loss());
             }
+        }
+        if let Some((scheme, credentials)) = self.config.connector.session_auth() {
+            zk.add_auth_info(scheme, Some(credentials.as_bytes()));
         }
         Ok(())
     }

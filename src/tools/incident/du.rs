@@ -5,19 +5,19 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::Value;
 
-use super::hosts::{Hosts, complain};
-use super::table::{plain_json, rows, table};
+use super::table::{complain, plain_json, rows, table};
 use crate::ToolError;
-use crate::admin_client::{AdminOptions, Answer, Method, with_query};
+use crate::admin_client::{Answer, Method, with_query};
+use crate::members::{AdminOptions, HOSTS_HELP, Hosts};
 use crate::output::Output;
 
 const AFTER_HELP: &str = "\
 Examples:
   zabkeeper du /
-  zabkeeper du zk1,zk2,zk3 /apps --sort nodes --depth 1
+  zabkeeper du --servers zk1 /apps --sort nodes --depth 1
 
 Each row counts a node and all below it. Bytes are those of paths and data. Watches are those of
-the clients of the member that answers.
+the clients of the member that answers. Without any servers it asks localhost:8080.
 
 Exit codes: 0 listed; 1 no member could list it; 2 wrong arguments.";
 
@@ -28,9 +28,8 @@ const WALK_TIMEOUT: Duration = Duration::from_secs(300);
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP, allow_missing_positional = true)]
 pub(super) struct Du {
-    /// Admin servers (port 8080 if none is given), separated by commas. The first that can answers
-    #[arg(value_name = "HOST[:PORT]", default_value = "localhost")]
-    hosts: Hosts,
+    #[arg(value_name = "HOST[:PORT]", help = HOSTS_HELP)]
+    hosts: Option<Hosts>,
     /// The top of the subtree
     path: String,
     /// What makes a subtree large
@@ -54,24 +53,25 @@ pub(super) struct Du {
 impl Du {
     pub(super) fn run(self, out: &mut Output) -> Result<bool, ToolError> {
         if !self.path.starts_with('/') {
-            let why = "the last argument is a path, as in: zabkeeper du zk1 /\n";
-            clap::Error::raw(clap::error::ErrorKind::InvalidValue, why).exit();
+            return Err(ToolError::usage("the last argument is a path, as in: zabkeeper du zk1 /"));
         }
-        let client = self.options.client()?;
-        let path = Some(self.path.trim_end_matches('/')).filter(|path| !path.is_empty());
+        let default = "localhost".parse().ok().filter(|_| !self.options.connection.has_servers());
+        let members = self.options.members(self.hosts.or(default).as_ref())?;
+        let path = members.path(&self.path);
+        let path = Some(path.trim_end_matches('/')).filter(|path| !path.is_empty());
         let parameters = [
             ("path", path.map(str::to_owned)),
             ("sort", Some(self.sort)),
             ("rows", Some(self.rows.to_string())),
             ("depth", self.depth.map(|depth| depth.to_string())),
         ];
-        for host in &self.hosts.0 {
+        for member in &members.all {
             // A member that hangs is skipped after the short timeout.
-            let answer = client.run(host, Method::Get, "leader", client.timeout).and_then(|_| {
-                client.run(host, Method::Get, &with_query("du", &parameters), WALK_TIMEOUT)
+            let answer = member.run(Method::Get, "leader", member.timeout).and_then(|_| {
+                member.run(Method::Get, &with_query("du", &parameters), WALK_TIMEOUT)
             });
             match answer.and_then(Answer::content) {
-                Err(why) => complain(out, host, &why),
+                Err(why) => complain(out, member, &why),
                 Ok(answer) if self.json => {
                     out.println(format_args!("{}", plain_json(&answer)));
                     return Ok(true);

@@ -5,18 +5,17 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
+use zabkeeper_base::status::verdict::short_version;
 
-use super::table::rows;
-use crate::admin_client::{AdminClient, Method};
-use crate::common::net::net_utils::HostPort;
+use super::connections::{Connection, connections};
+use crate::members::Member;
 use crate::proto::SessionId;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// An answer in the form of the command `top`.
-pub(super) fn top(client: &AdminClient, host: &HostPort) -> Result<Value, String> {
-    let get = |command| client.run(host, Method::Get, command, client.timeout)?.content();
-    let look = || get("connections").map(|answer| (packets(&answer), Instant::now()));
+pub(super) fn top(member: &Member) -> Result<Value, String> {
+    let look = || connections(member).map(|all| (packets(all), Instant::now()));
     let (before, begun) = look()?;
     std::thread::sleep(INTERVAL);
     let (after, ended) = look()?;
@@ -27,7 +26,7 @@ pub(super) fn top(client: &AdminClient, host: &HostPort) -> Result<Value, String
         let address = remote.rsplit_once(':').map_or("", |(host, _)| host.trim_matches(['[', ']']));
         let address =
             address.parse().map_or(address.to_owned(), |it: std::net::IpAddr| it.to_string());
-        let session = SessionId(*session).to_string();
+        let session = session.to_string();
         if count > 0 {
             sessions.push(
                 json!({"session": session, "address": address, "load": rate, "requests": rate}),
@@ -36,10 +35,18 @@ pub(super) fn top(client: &AdminClient, host: &HostPort) -> Result<Value, String
     }
     let rate: f64 = sessions.iter().filter_map(|row| row.get("load")?.as_f64()).sum();
     let of_address = |row: &Value| json!({"address": row.get("address"), "load": row.get("load"), "requests": row.get("load")});
+    let stats = member.get("server_stats").unwrap_or_default();
+    let version = stats.get("version").and_then(Value::as_str).and_then(short_version);
+    let version = version.or_else(|| member.server.version.clone());
+    let kind = match version.as_deref().unwrap_or("of an unknown version") {
+        ours if ours.starts_with("zabkeeper") => ours.to_owned(),
+        version => format!("Java's ZooKeeper {version}, which SIGHUP would end"),
+    };
     Ok(json!({
-        "role": get("server_stats")?.pointer("/server_stats/server_state"),
+        "role": stats.pointer("/server_stats/server_state"),
+        "version": version,
         "connections": after.len(),
-        "note": "It tells only the requests of its sessions, and takes no limits",
+        "note": format!("It is {kind}. It tells only the requests of its sessions, and takes no limits"),
         "total": {"load": rate, "requests": rate},
         "addresses": Vec::from_iter(sessions.iter().map(of_address)),
         "sessions": sessions,
@@ -47,11 +54,6 @@ pub(super) fn top(client: &AdminClient, host: &HostPort) -> Result<Value, String
 }
 
 /// The received packets, by session and socket.
-fn packets(answer: &Value) -> HashMap<(i64, String), u64> {
-    let one = |cnxn: &Value| {
-        let remote = cnxn.get("remote_socket_address")?.as_str()?.to_owned();
-        Some(((cnxn.get("session_id")?.as_i64()?, remote), cnxn.get("packets_received")?.as_u64()?))
-    };
-    let all = rows(answer, "connections").iter().chain(rows(answer, "secure_connections"));
-    all.filter_map(one).collect()
+fn packets(all: Vec<Connection>) -> HashMap<(SessionId, String), u64> {
+    all.into_iter().map(|it| ((it.session, it.remote), it.packets)).collect()
 }

@@ -1,11 +1,13 @@
-//! The commands for an incident, which ask the members' admin servers: `top` and `du` find the cause,
-//! and `limit`, `close-session` and `reload` act. Java has none of them.
+//! The commands for an incident, which ask the members' admin servers: `top`, `du` and `sessions` find
+//! the cause, and `limit`, `close-session` and `reload` act. Java has none of them.
 
+mod connections;
 mod du;
-mod hosts;
 mod java_member;
+mod limit;
 mod remedies;
 mod screen;
+mod sessions;
 mod table;
 mod top;
 
@@ -22,7 +24,8 @@ use super::output::Output;
 enum Command {
     Top(top::Top),
     Du(du::Du),
-    Limit(remedies::Limit),
+    Limit(limit::Limit),
+    Sessions(sessions::Sessions),
     CloseSession(remedies::CloseSession),
     Reload(remedies::Reload),
 }
@@ -35,6 +38,7 @@ pub fn run(name: &str, args: impl Iterator<Item = OsString>) -> ExitCode {
         let is_done = match command {
             Command::Top(top) => top.run(&mut out),
             Command::Du(du) => du.run(&mut out),
+            Command::Sessions(sessions) => sessions.run(&mut out),
             Command::Limit(limit) => limit.run(&mut out),
             Command::CloseSession(close) => close.run(&mut out),
             Command::Reload(reload) => reload.run(&mut out),
@@ -42,9 +46,11 @@ pub fn run(name: &str, args: impl Iterator<Item = OsString>) -> ExitCode {
         out.finish()?;
         is_done
     };
-    let is_done = run().unwrap_or_else(|error| {
-        eprintln!("zabkeeper {name}: {error}");
-        false
-    });
-    ExitCode::from(u8::from(!is_done))
+    match run() {
+        Ok(is_done) => ExitCode::from(u8::from(!is_done)),
+        Err(error) => {
+            eprintln!("error: {error}");
+            error.exit_code().into()
+        }
+    }
 }

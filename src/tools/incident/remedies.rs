@@ -1,33 +1,19 @@
-//! `zabkeeper limit`, `close-session` and `reload`: the commands that change running members.
+//! `zabkeeper close-session` and `reload`, which change running members.
 
 use std::time::Duration;
 
-use clap::{ArgGroup, Args};
+use clap::Args;
 use serde_json::{Value, json};
 
-use super::hosts::{HOSTS_HELP, Hosts, complain};
-use super::table::{plain, rows, table};
+use super::table::{complain, plain, plain_json, rows};
 use crate::ToolError;
-use crate::admin_client::{AdminOptions, Answer, Method, with_query};
-use crate::common::config::parse_bytes;
+use crate::admin_client::{Answer, Method, with_query};
+use crate::members::{AdminOptions, HOSTS_HELP, Hosts};
 use crate::output::Output;
-
-const LIMIT_HELP: &str = "\
-Examples:
-  zabkeeper limit zk1,zk2,zk3 --address 10.0.0.7 --requests 100
-  zabkeeper limit zk1,zk2,zk3 --identity digest:bob --subtree /big --bytes 1MB --report-only
-  zabkeeper limit zk1,zk2,zk3 --address 10.0.0.7 --remove
-  zabkeeper limit zk1,zk2,zk3
-
-A limit applies to the requests that fit all of --address, --identity and --subtree, and they share
-it. Each member counts alone, and forgets its limits when it restarts. Without these options the
-limits are listed.
-
-Exit codes: 0 done on all members; 1 not on all; 2 wrong arguments.";
 
 const CLOSE_HELP: &str = "\
 Example:
-  zabkeeper close-session zk1,zk2,zk3 0x100003d7a2b0001
+  zabkeeper close-session --servers zk1 0x100003d7a2b0001
 
 Its ephemeral nodes are deleted. Most clients open a new session at once: see `zabkeeper limit`.
 
@@ -35,11 +21,12 @@ Exit codes: 0 closed; 1 no member could close it; 2 wrong arguments.";
 
 const RELOAD_HELP: &str = "\
 Example:
-  zabkeeper reload zk1,zk2,zk3
+  zabkeeper reload --servers zk1
 
 It applies log.level, log.level.*, log.slowRequestMs, treeMaxBytes, maxClientCnxns,
-admin.page.enabled and admin.jolokia.enabled. SIGHUP does the same, and also applies
-admin.enableServer. A file with a mistake changes nothing.
+admin.page.enabled, admin.jolokia.enabled and the super user's digest. A file with a mistake changes
+nothing. SIGHUP does the same on zabkeeper, and also applies admin.enableServer. Never send SIGHUP to
+Java's ZooKeeper: it ends the process.
 
 Exit codes: 0 all changes are applied; 1 a file is wrong, a change needs a restart, or a member does
 not answer; 2 wrong arguments.";
@@ -47,47 +34,18 @@ not answer; 2 wrong arguments.";
 /// Longer than the server waits for its reload.
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(70);
 
-/// Slows clients down to a rate, without an error or a lost session.
-#[derive(Debug, Args)]
-#[command(after_help = LIMIT_HELP)]
-#[command(group(ArgGroup::new("whom").multiple(true).requires("what")))]
-#[command(group(ArgGroup::new("what").multiple(true).requires("whom")))]
-pub(super) struct Limit {
-    #[arg(value_name = "HOST[:PORT]", help = HOSTS_HELP)]
-    hosts: Hosts,
-    /// The clients at an IP address, or in a network such as 10.1.0.0/16
-    #[arg(long, group = "whom")]
-    address: Option<String>,
-    /// The clients with this identity, as top shows it
-    #[arg(long, value_name = "SCHEME:USER", group = "whom")]
-    identity: Option<String>,
-    /// The requests for this node and all below it
-    #[arg(long, value_name = "PATH", group = "whom")]
-    subtree: Option<String>,
-    /// Requests and new sessions per second
-    #[arg(long, value_name = "N", group = "what", value_parser = clap::value_parser!(i64).range(1..))]
-    requests: Option<i64>,
-    /// Bytes of requests and replies per second, such as 500KB
-    #[arg(long, value_name = "SIZE", group = "what", value_parser = size)]
-    bytes: Option<i64>,
-    /// Delay nothing, and only count the requests that are over the limit
-    #[arg(long, requires = "what")]
-    report_only: bool,
-    /// Remove the limit
-    #[arg(long, group = "what", conflicts_with_all = ["requests", "bytes", "report_only"])]
-    remove: bool,
-    #[command(flatten)]
-    options: AdminOptions,
-}
-
 /// Ends a session, as if it had expired.
 #[derive(Debug, Args)]
-#[command(after_help = CLOSE_HELP)]
+#[command(after_help = CLOSE_HELP, allow_missing_positional = true)]
 pub(super) struct CloseSession {
     #[arg(value_name = "HOST[:PORT]", help = HOSTS_HELP)]
-    hosts: Hosts,
-    /// Its id, as top shows it
+    hosts: Option<Hosts>,
+    /// Its id, as top and sessions show it
+    #[arg(value_parser = session)]
     session: String,
+    /// Print one line of JSON
+    #[arg(long)]
+    json: bool,
     #[command(flatten)]
     options: AdminOptions,
 }
@@ -97,99 +55,69 @@ pub(super) struct CloseSession {
 #[command(after_help = RELOAD_HELP)]
 pub(super) struct Reload {
     #[arg(value_name = "HOST[:PORT]", help = HOSTS_HELP)]
-    hosts: Hosts,
+    hosts: Option<Hosts>,
+    /// Print one line of JSON
+    #[arg(long)]
+    json: bool,
     #[command(flatten)]
     options: AdminOptions,
 }
 
-impl Limit {
-    pub(super) fn run(self, out: &mut Output) -> Result<bool, ToolError> {
-        let client = self.options.client()?;
-        let (method, command) = match (self.remove, self.requests.or(self.bytes)) {
-            (true, _) => (Method::Post, "remove_limit"),
-            (false, Some(_)) => (Method::Post, "set_limit"),
-            (false, None) => (Method::Get, "limits"),
-        };
-        let parameters = [
-            ("address", self.address),
-            ("identity", self.identity),
-            ("subtree", self.subtree),
-            ("requests", self.requests.map(|rate| rate.to_string())),
-            ("bytes", self.bytes.map(|rate| rate.to_string())),
-            ("mode", self.report_only.then(|| "report".to_owned())),
-        ];
-        let command = with_query(command, &parameters);
-        let answers = self.hosts.each(|host| client.run(host, method, &command, client.timeout));
-        let (mut limits, mut answered) = (Vec::new(), 0);
-        for (host, answer) in self.hosts.0.iter().zip(answers) {
-            let Ok(answer) =
-                answer.and_then(Answer::content).map_err(|it| complain(out, host, &it))
-            else {
-                continue;
-            };
-            answered += 1;
-            for mut limit in rows(&answer, "limits").iter().filter_map(Value::as_object).cloned() {
-                limit.insert("member".to_owned(), json!(host.to_string()));
-                limits.push(limit.into());
-            }
-        }
-        if !limits.is_empty() {
-            let keys = ["member", "requests", "bytes", "mode", "matched", "delayed", "selector"];
-            out.println(format_args!("{}", table(&keys, &limits).join("\n")));
-        } else if answered > 0 {
-            out.println(format_args!("No limits."));
-        }
-        Ok(answered == self.hosts.0.len())
-    }
-}
-
 impl CloseSession {
     pub(super) fn run(self, out: &mut Output) -> Result<bool, ToolError> {
-        let client = self.options.client()?;
+        let members = self.options.members(self.hosts.as_ref())?;
         let command = with_query("close_session", &[("session", Some(self.session.clone()))]);
         let mut refusals = Vec::new();
-        for host in &self.hosts.0 {
-            match client.run(host, Method::Post, &command, client.timeout).and_then(Answer::content)
-            {
-                Ok(_) => {
-                    out.println(format_args!("{host} closes the session {}.", self.session));
-                    return Ok(true);
-                }
-                Err(why) => refusals.push((host, why)),
-            }
+        let closer = members.all.iter().find(|member| {
+            let answer = member.run(Method::Post, &command, member.timeout);
+            answer.and_then(Answer::content).map_err(|why| refusals.push((*member, why))).is_ok()
+        });
+        if self.json {
+            let report = json!({"session": self.session, "closed_by": closer.map(|it| &it.name)});
+            out.println(format_args!("{}", plain_json(&report)));
+        } else if let Some(member) = closer {
+            out.println(format_args!("{} closes the session {}.", member.name, self.session));
         }
-        refusals.iter().for_each(|(host, why)| complain(out, host, why));
-        Ok(false)
+        if closer.is_none() {
+            refusals.iter().for_each(|(member, why)| complain(out, member, why));
+        }
+        Ok(closer.is_some())
     }
 }
 
 impl Reload {
     pub(super) fn run(self, out: &mut Output) -> Result<bool, ToolError> {
-        let client = self.options.client()?;
-        let answers =
-            self.hosts.each(|host| client.run(host, Method::Post, "reload", RELOAD_TIMEOUT));
-        let mut is_done = true;
-        for (host, answer) in self.hosts.0.iter().zip(answers) {
-            let keys = |answer: &Value, name| {
-                Vec::from_iter(rows(answer, name).iter().filter_map(Value::as_str).map(plain))
-                    .join(", ")
-            };
-            let failure = answer.and_then(Answer::content).and_then(|answer| {
-                let (applied, left) = (keys(&answer, "applied"), keys(&answer, "not_applied"));
-                let applied = if applied.is_empty() { "nothing" } else { &applied };
-                out.println(format_args!("{host}: applied {applied}"));
-                if left.is_empty() {
-                    Ok(())
-                } else {
-                    Err(format!("a restart is needed for {left}"))
-                }
+        let members = self.options.members(self.hosts.as_ref())?;
+        let answers = members.each(|it| it.run(Method::Post, "reload", RELOAD_TIMEOUT)?.content());
+        let (mut is_done, mut outcomes) = (!members.may_lack_some, Vec::new());
+        for (member, answer) in members.all.iter().zip(answers) {
+            let [applied, left] = ["applied", "not_applied"].map(|name| {
+                let keys = answer.iter().flat_map(|answer| rows(answer, name));
+                Vec::from_iter(keys.filter_map(Value::as_str).map(plain))
             });
-            is_done &= failure.map_err(|why| complain(out, host, &why)).is_ok();
+            if answer.is_ok() && !self.json {
+                let keys = if applied.is_empty() { "nothing" } else { &applied.join(", ") };
+                out.println(format_args!("{}: applied {keys}", member.name));
+            }
+            let restart = || format!("a restart is needed for {}", left.join(", "));
+            let error = answer.err().or_else(|| (!left.is_empty()).then(restart));
+            error.iter().for_each(|why| complain(out, member, why));
+            is_done &= error.is_none();
+            outcomes.push(json!({
+                "member": member.name, "applied": applied, "not_applied": left, "error": error,
+            }));
+        }
+        if self.json {
+            out.println(format_args!("{}", plain_json(&json!({"members": outcomes}))));
         }
         Ok(is_done)
     }
 }
 
-fn size(text: &str) -> Result<i64, &'static str> {
-    parse_bytes(text).filter(|bytes| *bytes > 0).ok_or("expected bytes, or a size such as 500KB")
+fn session(text: &str) -> Result<String, &'static str> {
+    let is_id = match text.trim().to_ascii_lowercase().strip_prefix("0x") {
+        Some(hex) => u64::from_str_radix(hex, 16).is_ok(),
+        None => text.trim().parse::<i64>().is_ok(),
+    };
+    is_id.then(|| text.to_owned()).ok_or("expected an id such as 0x100003d7a2b0001")
 }

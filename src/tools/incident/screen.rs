@@ -7,6 +7,7 @@ use crossterm::event::{self, Event, KeyCode, KeyModifiers};
 use crossterm::style::Print;
 use crossterm::terminal::{self, Clear, ClearType};
 use crossterm::{cursor, execute, queue};
+use unicode_width::UnicodeWidthStr;
 
 /// Dropping it gives the terminal back as it was.
 pub(super) struct Screen(());
@@ -29,10 +30,19 @@ impl Screen {
         terminal::size().ok().filter(|(_, lines)| *lines > 0).map_or(24, |(_, lines)| lines.into())
     }
 
+    /// The number of columns, without the last: clearing the rest of the screen would erase that one.
+    pub(super) fn width(&self) -> usize {
+        terminal::size()
+            .ok()
+            .and_then(|(columns, _)| columns.checked_sub(1))
+            .map_or(79, usize::from)
+    }
+
     /// Shows as much of the lines as fits. They must have no control characters.
     pub(super) fn draw(&self, lines: &[String]) -> io::Result<()> {
-        let mut frame = Vec::new();
+        let (mut frame, width) = (Vec::new(), self.width());
         for (at, line) in (0..=u16::MAX).zip(lines.iter().take(self.height())) {
+            let line = cut(line, width);
             queue!(frame, cursor::MoveTo(0, at), Clear(ClearType::CurrentLine), Print(line))?;
         }
         queue!(frame, Clear(ClearType::FromCursorDown))?;
@@ -64,4 +74,26 @@ impl Drop for Screen {
         );
         let _ = terminal::disable_raw_mode();
     }
+}
+
+/// Breaks a sentence at blanks, so that its end is not lost.
+pub(super) fn wrapped(text: &str, width: usize) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in text.split(' ') {
+        match lines.last_mut() {
+            Some(line) if line.width() + word.width() < width => line.extend([" ", word]),
+            Some(_) => lines.push(format!("  {word}")),
+            None => lines.push(word.to_owned()),
+        }
+    }
+    lines
+}
+
+/// Marks the cut, because the beginning of a name looks like another name.
+fn cut(line: &str, width: usize) -> String {
+    if line.width() <= width {
+        return line.to_owned();
+    }
+    let starts = line.char_indices().map(|(at, _)| &line[..at]);
+    format!("{}…", starts.take_while(|start| start.width() < width).last().unwrap_or_default())
 }

@@ -3,6 +3,8 @@
 use serde_json::Value;
 
 use crate::common::text::table::aligned;
+use crate::members::Member;
+use crate::output::Output;
 
 /// A table with a column for each of the `keys`. Numbers are aligned to the right. The last column has
 /// no padding, so it is the place for long texts.
@@ -46,6 +48,11 @@ pub(super) fn plain_json(value: &Value) -> String {
         _ => format!("\\u{unit:04x}"),
     };
     value.to_string().encode_utf16().map(escaped).collect()
+}
+
+/// Prints why a member has not done what it was asked.
+pub(super) fn complain(out: &mut Output, member: &Member, why: &str) {
+    out.complain(&plain(&format!("{}: {why}", member.name)));
 }
 
 /// The rows under a key; none if it is missing.

@@ -6,21 +6,21 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::{Map, Value, json};
-use zabkeeper_base::status::verdict::Percentiles;
+use unicode_width::UnicodeWidthStr;
+use zabkeeper_base::status::verdict::{Percentiles, Role};
 
-use super::hosts::{HOSTS_HELP, Hosts};
 use super::java_member;
-use super::screen::Screen;
+use super::screen::{Screen, wrapped};
 use super::table::{plain, plain_json, rows, table};
 use crate::ToolError;
-use crate::admin_client::{AdminClient, AdminOptions, Method};
-use crate::common::net::net_utils::HostPort;
+use crate::admin_client::{Answer, Method};
+use crate::members::{AdminOptions, HOSTS_HELP, Hosts, Member, Members};
 use crate::output::Output;
 
 const AFTER_HELP: &str = "\
 Examples:
-  zabkeeper top zk1,zk2,zk3
-  zabkeeper top zk1,zk2,zk3 --once --sort bytes
+  zabkeeper top --servers zk1
+  zabkeeper top zk1:8080,zk2:8080 --once --sort bytes
 
 Figures are per second, over the last five. Load counts a read or a watch event as 1, a write as 5,
 and each KB as 1 more. PATH/* stands for the lighter nodes below PATH. The first letter of a column
@@ -44,16 +44,16 @@ const KEY_INTERVAL: Duration = Duration::from_millis(50);
 #[command(after_help = AFTER_HELP)]
 pub(super) struct Top {
     #[arg(value_name = "HOST[:PORT]", help = HOSTS_HELP)]
-    hosts: Hosts,
+    hosts: Option<Hosts>,
     /// Print once, and end
     #[arg(long)]
     once: bool,
     /// Print once, as one line of JSON
     #[arg(long)]
     json: bool,
-    /// The order of the rows
-    #[arg(long, default_value = "load", ignore_case = true, value_parser = MEASURES)]
-    sort: String,
+    /// The order of the rows [default: load; beside Java's members, which tell no writes, requests]
+    #[arg(long, ignore_case = true, value_parser = MEASURES)]
+    sort: Option<String>,
     /// The rows of each table [default: 5, or as many as fit the screen]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=20))]
     rows: Option<u8>,
@@ -63,42 +63,52 @@ pub(super) struct Top {
 
 impl Top {
     pub(super) fn run(mut self, out: &mut Output) -> Result<bool, ToolError> {
-        self.sort.make_ascii_lowercase();
-        let client = self.options.client()?;
-        let mut answers = self.hosts.each(|host| ask(&client, host));
+        let members = self.options.members(self.hosts.as_ref())?;
+        let mut answers = members.each(ask);
         if self.once || self.json || !(stdout().is_terminal() && stdin().is_terminal()) {
-            let report = self.report(&answers, self.rows.unwrap_or(5).into());
-            let text = if self.json { plain_json(&report) } else { lines(&report).join("\n") };
+            let report = self.report(&members, &answers, self.rows.unwrap_or(5).into());
+            let text =
+                if self.json { plain_json(&report) } else { lines(&report, None).join("\n") };
             out.println(format_args!("{text}"));
         } else {
-            let hosts = self.hosts.clone();
+            let asked = members.clone();
             let (sender, later) = crossbeam_channel::bounded(0);
             // It ends with the process, so that a member that hangs does not delay `q`.
             std::thread::spawn(move || {
                 std::thread::sleep(INTERVAL);
-                while sender.send(hosts.each(|host| ask(&client, host))).is_ok() {
+                while sender.send(asked.each(ask)).is_ok() {
                     std::thread::sleep(INTERVAL);
                 }
             });
             let screen = Screen::enter()?;
-            while let Some(newer) = self.show(&screen, &answers, || later.try_recv().ok())? {
+            while let Some(newer) =
+                self.show(&screen, &members, &answers, || later.try_recv().ok())?
+            {
                 answers = newer.unwrap_or(answers);
             }
         }
-        Ok(answers.iter().all(|answer| answer.get("total").is_some()))
+        Ok(!members.may_lack_some && answers.iter().all(|answer| answer.get("total").is_some()))
     }
 
     /// Draws, and waits for a key or newer answers. Returns `None` at the end.
     fn show(
         &mut self,
         screen: &Screen,
+        members: &Members,
         answers: &[Value],
         newer: impl Fn() -> Option<Vec<Value>>,
     ) -> std::io::Result<Option<Option<Vec<Value>>>> {
-        let fitting = |count: &usize| lines(&self.report(answers, *count)).len() < screen.height();
+        let view = |count| {
+            let head =
+                format!("Per second, by {}. Keys: l r w b e n sort, q ends", self.measure(answers));
+            let warnings =
+                members.warnings.iter().flat_map(|it| wrapped(&plain(it), screen.width()));
+            let tables = lines(&self.report(members, answers, count), Some(screen.width()));
+            Vec::from_iter([head].into_iter().chain(warnings).chain(tables))
+        };
+        let fitting = |count: &usize| view(*count).len() <= screen.height();
         let count = self.rows.map(usize::from).or_else(|| (1..=20).take_while(fitting).last());
-        let mut all = lines(&self.report(answers, count.unwrap_or(1)));
-        all.insert(0, format!("Per second, by {}. Keys: l r w b e n sort, q ends", self.sort));
+        let all = view(count.unwrap_or(1));
         screen.draw(&all)?;
         loop {
             match (screen.key(KEY_INTERVAL)?, newer()) {
@@ -106,16 +116,31 @@ impl Top {
                 (Some('q'), _) => return Ok(None),
                 (key, answers) => {
                     let measure = MEASURES.iter().find(|name| name.chars().next() == key);
-                    measure.inspect(|name| self.sort = (**name).to_owned());
+                    measure.inspect(|name| self.sort = Some((**name).to_owned()));
                     return Ok(Some(answers));
                 }
             }
         }
     }
 
-    fn report(&self, answers: &[Value], count: usize) -> Value {
-        let members = self.hosts.0.iter().zip(answers).map(|(host, it)| member(host, it, answers));
-        let mut report = Map::from_iter([("members".to_owned(), members.collect())]);
+    /// The writes of Java's clients count as reads, so only requests compare with them.
+    fn measure(&self, answers: &[Value]) -> String {
+        let mut totals = answers.iter().filter_map(|answer| answer.get("total"));
+        let default = if totals.all(|it| it.get("writes").is_some()) { "load" } else { "requests" };
+        self.sort.as_deref().unwrap_or(default).to_ascii_lowercase()
+    }
+
+    fn report(&self, members: &Members, answers: &[Value], count: usize) -> Value {
+        let sort = self.measure(answers);
+        let each = members.all.iter().zip(answers).map(|(one, it)| member(one, it, answers));
+        let mut report = Map::from_iter([
+            ("members".to_owned(), each.collect()),
+            ("sort".to_owned(), json!(sort)),
+        ]);
+        if members.servers.is_none() && shows_others(answers) {
+            let note = "The ensemble has more members: --servers with a client port finds all.";
+            report.insert("note".to_owned(), note.into());
+        }
         for (name, key, _) in TABLES {
             let mut all = Vec::from_iter(answers.iter().flat_map(|answer| rows(answer, name)));
             // The texts of a sum are those of its heaviest part.
@@ -126,8 +151,8 @@ impl Top {
                 sum.and_modify(|sum| add(sum, row)).or_insert_with(|| row.clone());
             }
             let mut sums = Vec::from_iter(sums.into_values());
-            sums.retain(|row| number(row, &self.sort) > 0.0);
-            sums.sort_by(|a, b| number(b, &self.sort).total_cmp(&number(a, &self.sort)));
+            sums.retain(|row| number(row, &sort) > 0.0);
+            sums.sort_by(|a, b| number(b, &sort).total_cmp(&number(a, &sort)));
             report.insert(name.to_owned(), sums.into_iter().take(count).collect());
         }
         report.into()
@@ -135,21 +160,40 @@ impl Top {
 }
 
 /// A member's answer. Without one there is only a note.
-fn ask(client: &AdminClient, host: &HostPort) -> Value {
-    let answer = client.run(host, Method::Get, "top", client.timeout).and_then(|answer| {
-        if answer.is_unknown() { java_member::top(client, host) } else { answer.content() }
-    });
+fn ask(member: &Member) -> Value {
+    let answer = match member.run(Method::Get, "top", member.timeout) {
+        Ok(answer) if answer.is_unknown() => java_member::top(member),
+        Err(_) if member.is_java() => java_member::top(member),
+        answer => answer.and_then(Answer::content),
+    };
     answer.unwrap_or_else(|why| json!({"note": why}))
 }
 
-fn member(host: &HostPort, answer: &Value, all: &[Value]) -> Value {
+/// Whether the answers prove that some members were not asked.
+fn shows_others(answers: &[Value]) -> bool {
+    let learners =
+        |it: &Value| it.get("round_trips_us").and_then(Value::as_object).map_or(0, Map::len);
+    let is_learner =
+        |it: &Value| it.get("role").is_some_and(|it| it == "follower" || it == "observer");
+    answers.iter().all(is_learner) || answers.iter().any(|it| learners(it) >= answers.len())
+}
+
+fn member(member: &Member, answer: &Value, all: &[Value]) -> Value {
     let mut row = answer.get("total").and_then(Value::as_object).cloned().unwrap_or_default();
-    row.insert("member".to_owned(), host.to_string().into());
-    for key in ["id", "role", "connections", "limits", "sync_us", "note"] {
-        row.extend(answer.get(key).map(|value| (key.to_owned(), value.clone())));
+    row.insert("member".to_owned(), json!(member.name));
+    let server = &member.server;
+    let found = json!({
+        "id": server.id.map(|id| id.0),
+        "role": (server.role != Role::Unknown).then(|| server.role.name()),
+        "version": server.version,
+    });
+    for key in ["id", "role", "version", "connections", "limits", "sync_us", "note"] {
+        let value =
+            [answer, &found].into_iter().filter_map(|it| it.get(key)).find(|it| !it.is_null());
+        row.extend(value.map(|value| (key.to_owned(), value.clone())));
     }
     // Only the leader knows it.
-    let link = answer.get("id").map(|id| format!("/round_trips_us/{id}"));
+    let link = row.get("id").map(|id| format!("/round_trips_us/{id}"));
     let round_trip = link.and_then(|link| all.iter().find_map(|other| other.pointer(&link)));
     row.extend(round_trip.map(|times| ("round_trip_us".to_owned(), times.clone())));
     row.into()
@@ -166,7 +210,8 @@ fn add(sum: &mut Value, row: &Value) {
     }
 }
 
-fn lines(report: &Value) -> Vec<String> {
+/// The text of a report. `width` is that of a screen.
+fn lines(report: &Value, width: Option<usize>) -> Vec<String> {
     let (mut members, mut notes) = (rows(report, "members").to_vec(), Vec::new());
     for member in members.iter_mut().filter_map(Value::as_object_mut) {
         let text = |key| member.get(key).and_then(Value::as_str).map(plain);
@@ -182,12 +227,33 @@ fn lines(report: &Value) -> Vec<String> {
         }
     }
     let keys = ["member", "id", "role", "connections", "requests", "limits", "sync_ms", "rtt_ms"];
-    let mut lines = table(&keys, &members);
-    lines.extend(notes);
+    let mut lines = fitted(keys.to_vec(), 3, &members, width);
+    notes.extend(report.get("note").and_then(Value::as_str).map(str::to_owned));
+    lines.extend(notes.iter().flat_map(|note| wrapped(note, width.unwrap_or(usize::MAX))));
+    let sort = report.get("sort").and_then(Value::as_str);
+    let (first, others): (Vec<_>, Vec<_>) = MEASURES.into_iter().partition(|it| Some(*it) == sort);
     for (name, key, more) in TABLES.into_iter().filter(|(name, ..)| !rows(report, name).is_empty())
     {
+        // On a screen the names matter more than the other measures.
+        let keys = match width {
+            Some(_) => [&first[..], &[key], more, &others].concat(),
+            None => [&MEASURES[..], &[key], more].concat(),
+        };
         lines.push(String::new());
-        lines.extend(table(&[&MEASURES[..], &[key], more].concat(), rows(report, name)));
+        lines.extend(fitted(keys, 2 + more.len(), rows(report, name), width));
     }
     lines
+}
+
+/// A table without the last columns that do not fit, but with at least `kept`.
+fn fitted(mut keys: Vec<&str>, kept: usize, rows: &[Value], width: Option<usize>) -> Vec<String> {
+    loop {
+        let lines = table(&keys, rows);
+        if keys.len() <= kept
+            || width.is_none_or(|width| lines.iter().all(|it| it.width() <= width))
+        {
+            return lines;
+        }
+        keys.pop();
+    }
 }

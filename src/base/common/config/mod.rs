@@ -6,6 +6,7 @@
 mod admin_settings;
 mod audit_settings;
 mod auth_settings;
+pub mod client_options;
 mod client_settings;
 mod config_option;
 mod connection_settings;

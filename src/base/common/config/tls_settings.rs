@@ -91,6 +91,8 @@ macro_rules! tls_options {
             pub fips_mode: bool,
             /// The proxy for CRLs and OCSP, if one of them is on.
             pub http_proxy: Option<HttpProxy>,
+            /// A file in PEM with the private key, if the key store has only certificates.
+            pub key_file: Option<PathBuf>,
             $($(#[doc = $meaning])+ pub $field: $type,)+
         }
 
@@ -106,7 +108,8 @@ macro_rules! tls_options {
             /// The defaults of a side.
             #[must_use]
             pub fn new(side: TlsSide) -> TlsSettings {
-                TlsSettings { side, fips_mode: true, http_proxy: None, $($field: $default,)+ }
+                let (http_proxy, key_file) = (None, None);
+                TlsSettings { side, fips_mode: true, http_proxy, key_file, $($field: $default,)+ }
             }
 
             /// The options with their values, for reports.

@@ -37,7 +37,7 @@ const RECOVERY_NANOS_MAX: u64 = 60_000_000_000;
 /// Runs the clients and the command, and measures.
 pub fn maintenance(args: &MaintenanceArgs) -> anyhow::Result<Report> {
     ensure!(
-        args.common.security.sasl_login.is_none(),
+        args.common.security.login().is_none(),
         ArgumentError("--sasl does not go with sessions that come back")
     );
     let servers = args.common.security.servers(&args.servers)?;

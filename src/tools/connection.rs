@@ -1,0 +1,277 @@
+//! The options with which all commands reach servers: where they are, TLS, and who asks.
+//!
+//! A flag wins over its variable, and that wins over the settings of Java's clients in
+//! `CLIENT_JVMFLAGS`. Credentials come only from files, because other users can read command lines.
+
+use std::fmt;
+use std::path::PathBuf;
+use std::str::FromStr;
+use std::time::Duration;
+
+use clap::{Args, Command, FromArgMatches};
+use zabkeeper_base::status::survey::Survey;
+
+use super::client_login::{login, with_login};
+use super::java_flags::{NO_FILE, client_properties};
+use super::{ToolError, connect_failure};
+use crate::client::{ClientError, Security, ZooKeeper};
+use crate::common::config::client_options::{self as options, HEADING, TlsArgs};
+use crate::common::config::jvm_flags::CLIENT_VARIABLES;
+use crate::common::config::{SystemProperties, TlsSettings, parse_duration};
+use crate::common::net::host_and_port::client_address;
+use crate::common::net::net_utils::HostPort;
+use crate::common::path_utils::validate_path;
+use crate::common::text::{krb5_conf, text_file};
+
+/// The default of `--timeout` for questions about a server's state.
+pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The default for work in a session. A new configuration has to reach a quorum of its own.
+const WORK_TIMEOUT: Duration = Duration::from_secs(30);
+const TIMEOUT_MAX: Duration = Duration::from_secs(86_400);
+const SESSION_TIMEOUT_MS: i32 = 10_000;
+/// The flags that take a value. `secure` is the only other one.
+pub(crate) const VALUE_FLAGS: [&str; 7] =
+    ["servers", "ca", "cert", "key", "auth-file", "sasl", "timeout"];
+
+/// The flags.
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct ConnectionArgs {
+    /// Addresses for clients, or an application's connect string [env: ZABKEEPER_SERVERS]
+    #[arg(long, value_name = "HOST[:PORT],...", help_heading = HEADING)]
+    pub servers: Option<Servers>,
+    #[command(flatten)]
+    pub tls: TlsArgs,
+    /// A file with who asks, such as: digest user:PASSWORD [env: ZABKEEPER_AUTH_FILE]
+    #[arg(long, value_name = "FILE", help_heading = HEADING)]
+    pub auth_file: Option<PathBuf>,
+    /// Log in by SASL, with the section Client of this JAAS file [env: ZABKEEPER_SASL]
+    #[arg(long, value_name = "FILE", help_heading = HEADING)]
+    pub sasl: Option<PathBuf>,
+    /// How long a server has for an answer, such as 500ms or 5s [env: ZABKEEPER_TIMEOUT]
+    #[arg(long, value_name = "TIME", value_parser = timeout, help_heading = HEADING)]
+    pub timeout: Option<Duration>,
+}
+
+/// A connect string: `zk1,zk2:2182/app`.
+#[derive(Debug, Clone)]
+pub(crate) struct Servers {
+    /// Never empty.
+    pub hosts: Vec<HostPort>,
+    /// Empty, or a path.
+    pub chroot: String,
+}
+
+/// The options, with their files read.
+#[derive(Clone)]
+pub(crate) struct Connector {
+    pub security: Security,
+    pub has_sasl: bool,
+    /// The scheme and the credentials of the auth file. `ip` and `x509` have none.
+    pub auth: Option<(String, String)>,
+    pub timeout: Option<Duration>,
+}
+
+impl ConnectionArgs {
+    /// A command with only these flags.
+    pub(crate) fn command(name: &'static str) -> Command {
+        ConnectionArgs::augment_args(Command::new(name).no_binary_name(true))
+    }
+
+    /// Takes the flags out of the arguments of a command with Java's syntax, and returns the rest too.
+    pub(crate) fn extract(args: &[String]) -> Result<(ConnectionArgs, Vec<String>), ToolError> {
+        let (mut own, mut rest, mut args) = (Vec::new(), Vec::new(), args.iter());
+        while let Some(arg) = args.next() {
+            match arg.strip_prefix("--").and_then(|flag| flag.split('=').next()) {
+                Some("secure") => own.push(arg),
+                Some(name) if VALUE_FLAGS.contains(&name) => {
+                    own.push(arg);
+                    own.extend(if arg.contains('=') { None } else { args.next() });
+                }
+                _ => rest.push(arg.clone()),
+            }
+        }
+        let command = ConnectionArgs::command("zabkeeper").args_override_self(true);
+        let flags = command.try_get_matches_from(own).and_then(|it| Self::from_arg_matches(&it));
+        Ok((flags.map_err(|error| ToolError::usage(error.to_string().trim_end()))?, rest))
+    }
+
+    /// The servers that the command has `named` in its own way, or else those of the flag or variable.
+    pub(crate) fn servers(&self, named: Option<&Servers>) -> Result<Servers, ToolError> {
+        let servers = match (named, &self.servers) {
+            (Some(_), Some(_)) => {
+                Err("the servers are named twice: leave out --servers".to_owned())
+            }
+            (Some(servers), None) | (None, Some(servers)) => Ok(Some(servers.clone())),
+            (None, None) => options::parsed_variable(options::SERVERS, str::parse),
+        };
+        let missing = "which servers? Add --servers HOST[:PORT], or set ZABKEEPER_SERVERS";
+        servers.map_err(ToolError::usage)?.ok_or_else(|| ToolError::usage(missing))
+    }
+
+    /// Whether the flag or its variable names servers.
+    pub(crate) fn has_servers(&self) -> bool {
+        self.servers.is_some() || options::variable(options::SERVERS).is_some()
+    }
+
+    /// Reads the variables and the files. Kerberos may need a new start of the process, so call it
+    /// before any output.
+    pub(crate) fn load(&self) -> Result<Connector, ToolError> {
+        let settings = client_properties(CLIENT_VARIABLES, NO_FILE)?;
+        self.prepare_kerberos(&settings);
+        self.load_with(&settings)
+    }
+
+    /// The first half of [`ConnectionArgs::load`], for a caller with settings of its own.
+    pub(crate) fn prepare_kerberos(&self, settings: &SystemProperties) {
+        let mut settings = settings.clone();
+        if let Some(file) = options::file(self.sasl.as_deref(), options::SASL) {
+            settings.set("java.security.auth.login.config", file.to_string_lossy());
+        }
+        if let Err(error) = krb5_conf::set_environment(&settings) {
+            eprintln!("java.security.krb5.conf has no effect: {error}");
+        }
+    }
+
+    /// The second half.
+    pub(crate) fn load_with(&self, settings: &SystemProperties) -> Result<Connector, ToolError> {
+        let choice = self.tls.choice().map_err(ToolError::usage)?;
+        let has_tls = choice.unwrap_or_else(|| settings.boolean(options::SECURE_PROPERTY, false));
+        let security = if has_tls { tls(&self.tls, settings)? } else { Security::default() };
+        let with_sasl = match options::file(self.sasl.as_deref(), options::SASL) {
+            Some(file) => Some(login(&security, &file, settings).map_err(ToolError::usage)?),
+            None => with_login(&security, settings)
+                .and_then(|login| login.inspect_err(|warning| eprintln!("{warning}")).ok()),
+        };
+        Ok(Connector {
+            has_sasl: with_sasl.is_some(),
+            security: with_sasl.unwrap_or(security),
+            auth: self.auth()?,
+            timeout: self.timeout()?,
+        })
+    }
+
+    /// Reads the auth file.
+    pub(crate) fn auth(&self) -> Result<Option<(String, String)>, ToolError> {
+        let Some(file) = options::file(self.auth_file.as_deref(), options::AUTH_FILE) else {
+            return Ok(None);
+        };
+        let text = text_file::read(&file).map_err(ToolError::usage)?;
+        let text = text.trim();
+        let (scheme, credentials) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
+        // The scheme of a provider that Java has loaded may have capitals.
+        let known = ["digest", "ip", "x509"].into_iter().find(|it| it.eq_ignore_ascii_case(scheme));
+        if credentials.is_empty() && !matches!(known, Some("ip" | "x509")) {
+            return Err(ToolError::usage(format!(
+                "{}: expected a scheme and credentials, such as `digest user:PASSWORD`",
+                file.display()
+            )));
+        }
+        Ok(Some((known.unwrap_or(scheme).to_owned(), credentials.trim_start().to_owned())))
+    }
+
+    /// That of the flag or its variable.
+    pub(crate) fn timeout(&self) -> Result<Option<Duration>, ToolError> {
+        match self.timeout {
+            None => options::parsed_variable(options::TIMEOUT, timeout).map_err(ToolError::usage),
+            given => Ok(given),
+        }
+    }
+}
+
+impl Connector {
+    /// A logged-in session with the first server that opens one. It has no chroot: see
+    /// [`Servers::path`].
+    pub(crate) fn session(&self, servers: &Servers) -> Result<ZooKeeper, ToolError> {
+        let mut errors = Vec::new();
+        for server in &servers.hosts {
+            match self.session_at(server) {
+                Ok(zk) => return Ok(zk),
+                Err(error) => {
+                    let cause = connect_failure::cause(&error, self.security.has_tls());
+                    errors.push(format!("{server}: {cause}"));
+                }
+            }
+        }
+        Err(ToolError::unexpected(errors.join("\n")))
+    }
+
+    /// What finds the members and their states.
+    pub(crate) fn survey(&self) -> Survey {
+        Survey {
+            security: self.security.clone(),
+            auth: self.session_auth().cloned(),
+            timeout: self.timeout.unwrap_or(SHORT_TIMEOUT),
+            explain: connect_failure::cause,
+        }
+    }
+
+    /// What a session has to send. It has the ids of its address and its certificate anyway.
+    pub(crate) fn session_auth(&self) -> Option<&(String, String)> {
+        self.auth.as_ref().filter(|(_, credentials)| !credentials.is_empty())
+    }
+
+    fn session_at(&self, server: &HostPort) -> Result<ZooKeeper, ClientError> {
+        let endpoint = connect_failure::resolve(&server.host, server.port)?.with(&self.security);
+        let timeout = self.timeout.unwrap_or(WORK_TIMEOUT);
+        let mut zk = ZooKeeper::connect(&endpoint, SESSION_TIMEOUT_MS, timeout)
+            .map_err(|error| connect_failure::with_server_state(error, &endpoint))?;
+        if let Some((scheme, credentials)) = self.session_auth() {
+            let refused = |error| connect_failure::explained(format!("the auth file: {error}"));
+            zk.auth(scheme, credentials.as_bytes()).map_err(refused)?;
+        }
+        Ok(zk)
+    }
+}
+
+impl Servers {
+    /// The path on the servers of one that the user has given.
+    pub(crate) fn path(&self, path: &str) -> String {
+        match path {
+            "/" if !self.chroot.is_empty() => self.chroot.clone(),
+            _ if path.starts_with('/') => format!("{}{path}", self.chroot),
+            // It stays invalid.
+            _ => path.to_owned(),
+        }
+    }
+}
+
+impl FromStr for Servers {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Servers, String> {
+        let text = text.trim();
+        let (hosts, chroot) = text.split_at(text.find('/').unwrap_or(text.len()));
+        let hosts = hosts.split(',').filter(|host| !host.trim().is_empty()).map(client_address);
+        let hosts = hosts.collect::<Result<Vec<_>, _>>()?;
+        let chroot = chroot.trim_end_matches('/').to_owned();
+        if hosts.is_empty() {
+            return Err("expected HOST[:PORT],...".to_owned());
+        }
+        if !chroot.is_empty() {
+            validate_path(&chroot).map_err(|why| format!("the chroot: {why}"))?;
+        }
+        Ok(Servers { hosts, chroot })
+    }
+}
+
+impl fmt::Display for Servers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let hosts = Vec::from_iter(self.hosts.iter().map(HostPort::to_string));
+        write!(f, "{}{}", hosts.join(","), self.chroot)
+    }
+}
+
+/// TLS with the files of flags and variables, and else with `zookeeper.ssl.*`.
+pub(crate) fn tls(args: &TlsArgs, settings: &SystemProperties) -> Result<Security, ToolError> {
+    let settings = TlsSettings::of_client(settings).map_err(ToolError::usage)?;
+    let settings = args.apply(settings).map_err(ToolError::usage)?;
+    let hint = if settings.trust_store_location.is_none() { "TLS needs --ca FILE: " } else { "" };
+    Security::tls(&settings).map_err(|error| ToolError::usage(format!("{hint}{error}")))
+}
+
+/// A number without a unit means seconds.
+fn timeout(text: &str) -> Result<Duration, String> {
+    let timeout = text.parse().map(Duration::from_secs).or_else(|_| parse_duration(text)).ok();
+    let timeout = timeout.filter(|timeout| !timeout.is_zero() && *timeout <= TIMEOUT_MAX);
+    timeout.ok_or_else(|| "expected a time from 1ms to 1d, such as 5s".to_owned())
+}

@@ -1,0 +1,179 @@
+//! The options of the commands that use admin servers.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use zabkeeper_base::status::survey::in_parallel;
+use zabkeeper_base::status::verdict::{Role, Server};
+
+use super::finder::Finder;
+use super::member::{Member, Members};
+use crate::ToolError;
+use crate::admin_client::{ANONYMOUS, AdminClient, Method, NoAnswer};
+use crate::client::Security;
+use crate::common::config::client_options::{self, ADMIN_CA, HEADING, TlsArgs};
+use crate::common::config::jvm_flags::CLIENT_VARIABLES;
+use crate::common::net::host_and_port::{ADMIN_PORT, admin_address};
+use crate::common::net::net_utils::HostPort;
+use crate::connection::{self, ConnectionArgs, Connector, SHORT_TIMEOUT, Servers};
+use crate::java_flags::{NO_FILE, client_properties, install_network};
+use crate::output::visible;
+
+pub(crate) const HOSTS_HELP: &str = "In place of --servers: only these admin servers (port 8080 if \
+                                     none is given), separated by commas";
+/// A port for clients closes a connection with HTTP at once.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Admin servers that the user has named, each once.
+#[derive(Debug, Clone)]
+pub(crate) struct Hosts(pub Vec<HostPort>);
+
+/// The flags.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct AdminOptions {
+    #[command(flatten)]
+    pub connection: ConnectionArgs,
+    /// Use TLS at the admin ports, with this CA in place of --ca [env: ZABKEEPER_ADMIN_CA]
+    #[arg(long, value_name = "FILE", help_heading = HEADING)]
+    admin_ca: Option<PathBuf>,
+    /// The admin.commandURL of members that do not tell it
+    #[arg(long, value_name = "PATH", default_value = "/commands", value_parser = command_url)]
+    #[arg(help_heading = HEADING)]
+    command_url: String,
+}
+
+impl AdminOptions {
+    /// The `named` members, or else all that the servers know. Prints the warnings.
+    pub(crate) fn members(&self, named: Option<&Hosts>) -> Result<Members, ToolError> {
+        let given = named.map(|hosts| Servers { hosts: hosts.0.clone(), chroot: String::new() });
+        let servers = self.connection.servers(given.as_ref())?;
+        let members = match named {
+            Some(_) => self.named(&servers)?,
+            None => self.find(&servers, self.connection.load()?)?,
+        };
+        members.warnings.iter().for_each(|warning| eprintln!("Warning: {}", visible(warning)));
+        Ok(members)
+    }
+
+    /// All members that these servers know.
+    pub(crate) fn find(
+        &self,
+        servers: &Servers,
+        connector: Connector,
+    ) -> Result<Members, ToolError> {
+        let of_clients = Some(connector.security.clone()).filter(Security::has_tls);
+        let finder = Finder {
+            servers: servers.clone(),
+            tls: self.admin_tls()?.or(of_clients),
+            identity: identity(connector.auth.as_ref())?,
+            command_url: self.command_url.clone(),
+            connector,
+        };
+        Ok(finder.find())
+    }
+
+    fn named(&self, servers: &Servers) -> Result<Members, ToolError> {
+        install_network(CLIENT_VARIABLES);
+        let choice = self.connection.tls.choice().map_err(ToolError::usage)?;
+        let security = match self.admin_tls()? {
+            Some(security) => security,
+            None if choice == Some(true) => tls(&self.connection.tls)?,
+            None => Security::default(),
+        };
+        let timeout = self.connection.timeout()?.unwrap_or(SHORT_TIMEOUT);
+        let client = |address: &HostPort, identity: &str, timeout| AdminClient {
+            address: address.clone(),
+            security: security.clone(),
+            command_url: self.command_url.clone(),
+            identity: identity.to_owned(),
+            timeout,
+        };
+        let probes =
+            servers.hosts.iter().map(|it| client(it, ANONYMOUS, timeout.min(PROBE_TIMEOUT)));
+        if may_be_client_ports(&Vec::from_iter(probes)) {
+            let found = self.find(servers, self.connection.load()?)?;
+            if found.all.iter().any(|it| !matches!(it.server.role, Role::Down | Role::Unknown)) {
+                return Ok(found);
+            }
+        }
+        let identity = identity(self.connection.auth()?.as_ref())?;
+        let mut warnings = Vec::new();
+        if choice.is_none() && !security.has_tls() && client_options::java_flags_ask_for_tls() {
+            let text = "zookeeper.client.secure is for client ports, so these admin ports are asked \
+                        in plain text. Add --secure, or --secure=false";
+            warnings.push(text.to_owned());
+        }
+        if self.connection.sasl.is_some() {
+            warnings.push("--sasl has no effect at admin ports: see --auth-file".to_owned());
+        }
+        let member = |address: &HostPort| Member {
+            name: address.to_string(),
+            server: Server::default(),
+            client_port: None,
+            admin: Ok(client(address, &identity, timeout)),
+            timeout,
+        };
+        Ok(Members {
+            all: servers.hosts.iter().map(member).collect(),
+            warnings,
+            ..Members::default()
+        })
+    }
+
+    /// TLS with the admin ports' own CA, if there is one.
+    fn admin_tls(&self) -> Result<Option<Security>, ToolError> {
+        let flags = &self.connection.tls;
+        let ca = match flags.secure {
+            Some(false) => self.admin_ca.clone(),
+            _ => client_options::file(self.admin_ca.as_deref(), ADMIN_CA),
+        };
+        ca.map(|ca| tls(&TlsArgs { ca: Some(ca), ..flags.clone() })).transpose()
+    }
+}
+
+impl std::str::FromStr for Hosts {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Hosts, String> {
+        let mut hosts = Vec::new();
+        for host in text.split(',').map(admin_address) {
+            let host = host.map_err(|why| format!("{why}. --servers takes a connect string"))?;
+            hosts.extend(Some(host).filter(|host| !hosts.contains(host)));
+        }
+        Ok(Hosts(hosts))
+    }
+}
+
+/// `status` takes client ports at the place where these commands take admin ports, so users mix them up.
+fn may_be_client_ports(clients: &[AdminClient]) -> bool {
+    if clients.iter().any(|client| client.address.port == ADMIN_PORT) {
+        return false;
+    }
+    let answers = in_parallel(clients, |client| client.run(Method::Get, "leader", client.timeout));
+    answers.iter().all(Result::is_err)
+        && answers.iter().any(|it| matches!(it, Err(NoAnswer::NoHttp(_))))
+}
+
+fn tls(flags: &TlsArgs) -> Result<Security, ToolError> {
+    connection::tls(flags, &client_properties(CLIENT_VARIABLES, NO_FILE)?)
+}
+
+/// The value of the header `Authorization`.
+fn identity(auth: Option<&(String, String)>) -> Result<String, ToolError> {
+    match auth.map(|(scheme, credentials)| (scheme.as_str(), credentials.as_str())) {
+        None => Ok(ANONYMOUS.to_owned()),
+        Some((scheme @ ("ip" | "x509"), "")) => Ok(scheme.to_owned()),
+        Some(("digest", login)) if !login.contains(char::is_whitespace) => {
+            Ok(format!("digest {login}"))
+        }
+        Some(_) => Err(ToolError::usage(
+            "the auth file: expected `digest user:PASSWORD` without further blanks, `x509` or `ip`",
+        )),
+    }
+}
+
+fn command_url(text: &str) -> Result<String, &'static str> {
+    let is_path = text.starts_with('/') && text.bytes().all(|byte| byte.is_ascii_graphic());
+    is_path.then(|| text.trim_end_matches('/').to_owned()).ok_or("expected a path, like /commands")
+}
