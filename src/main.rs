@@ -6,7 +6,8 @@
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use clap::Command;
+use clap::{Command, CommandFactory, Parser};
+use clap_complete::Shell;
 use tikv_jemallocator::Jemalloc;
 use zabkeeper::common::os::{console, exit_code};
 use zabkeeper::inspect::{config_check, doctor, membership_tool};
@@ -20,37 +21,54 @@ static ALLOCATOR: Jemalloc = Jemalloc;
 type Args = std::vec::IntoIter<OsString>;
 /// Runs the command of this name.
 type Run = fn(&str, Args) -> ExitCode;
+/// The name of a command, its line in the help, and its function.
+type Row = (&'static str, &'static str, Run);
 
-/// The name of each command, its line in the help, and its function.
+/// The commands, by task.
 #[rustfmt::skip]
-const COMMANDS: &[(&str, &str, Run)] = &[
-    ("server", "Run a server", |_, args| quorum_peer_main::run(lossy(args)).into()),
-    ("cli", "The ZooKeeper shell (zkCli.sh)", |_, args| tools::cli::run(args, &version::full())),
-    ("status", "Show the members of an ensemble, and which may be stopped", |_, args| tools::status::run(args)),
-    ("top", "Show the heaviest clients and paths of an ensemble", tools::incident::run),
-    ("du", "Show the largest subtrees of a running server", tools::incident::run),
-    ("sessions", "Show the sessions, or who holds a lock", tools::incident::run),
-    ("limit", "Limit the rate of some clients, or list the limits", tools::incident::run),
-    ("close-session", "End a client's session", tools::incident::run),
-    ("reload", "Apply the changes of zoo.cfg to running members", tools::incident::run),
-    ("cluster", "Run an ensemble on this machine (zkCluster.sh)", |_, args| cluster::run(args)),
-    ("soak", "Test a local cluster with hours of load and faults (soak.sh)", |_, args| soak::run(args)),
-    ("check-config", "Show the effective settings, and what is wrong", |_, args| config_check::run(lossy(args)).into()),
-    ("doctor", "Find damage in data directories, and the repair", |_, args| doctor::run(lossy(args)).into()),
-    ("reconfig", "Print or change the members of a running ensemble", tool),
-    ("leader", "Move the leadership of a running ensemble", |_, args| tools::leader::run(args)),
-    ("membership", "Show or repair the members that a stopped server knows", |_, args| membership_tool::run(lossy(args)).into()),
-    ("backup", "Copy a server's data while it runs", tool),
-    ("restore", "Bring back an earlier state from a backup", tool),
-    ("bench", "Generate load for any ZooKeeper server", |_, args| bench::run(args)),
-    ("compare", "Compare two servers side by side", |_, args| compare::run(args)),
-    ("four-letter-word", "Send a four letter word to a server", tool),
-    ("txn-log-toolkit", "Print, verify, repair or cut a transaction log", tool),
-    ("snapshot-formatter", "Print a snapshot", tool),
-    ("snapshot-comparer", "Compare two snapshots", tool),
-    ("snapshot-recursive-summary", "Count the nodes and bytes below each node", tool),
-    ("purge-txn-log", "Remove old logs and snapshots", tool),
-    ("version", "Print the version (also -V, --version)", |_, args| print_version(args)),
+const COMMANDS: &[(&str, &[Row])] = &[
+    ("Run servers", &[
+        ("server", "Run a server", |_, args| quorum_peer_main::run(lossy(args)).into()),
+        ("cluster", "Run an ensemble on this machine (zkCluster.sh)", |_, args| cluster::run(args)),
+        ("check-config", "Show the effective settings, and what is wrong", |_, args| config_check::run(lossy(args)).into()),
+    ]),
+    ("Read and move data", &[
+        ("cli", "The ZooKeeper shell (zkCli.sh)", |_, args| tools::cli::run(args, &version::full())),
+        ("backup", "Copy a server's data while it runs", tool),
+        ("restore", "Bring back an earlier state from a backup", tool),
+    ]),
+    ("Find the cause of an incident", &[
+        ("status", "Show the members of an ensemble, and which may be stopped", |_, args| tools::status::run(args)),
+        ("top", "Show the heaviest clients and paths of an ensemble", tools::incident::run),
+        ("du", "Show the largest subtrees of a running server", tools::incident::run),
+        ("sessions", "Show the sessions, or who holds a lock", tools::incident::run),
+        ("four-letter-word", "Send a four letter word to a server", tool),
+    ]),
+    ("Change a running ensemble", &[
+        ("limit", "Limit the rate of some clients, or list the limits", tools::incident::run),
+        ("close-session", "End a client's session", tools::incident::run),
+        ("reload", "Apply the changes of zoo.cfg to running members", tools::incident::run),
+        ("leader", "Move the leadership of a running ensemble", |_, args| tools::leader::run(args)),
+        ("reconfig", "Print or change the members of a running ensemble", tool),
+    ]),
+    ("Inspect and repair a server's files", &[
+        ("doctor", "Find damage in data directories, and the repair", |_, args| doctor::run(lossy(args)).into()),
+        ("membership", "Show or repair the members that a stopped server knows", |_, args| membership_tool::run(lossy(args)).into()),
+        ("txn-log-toolkit", "Print, verify, repair or cut a transaction log", tool),
+        ("snapshot-formatter", "Print a snapshot", tool),
+        ("snapshot-comparer", "Compare two snapshots", tool),
+        ("snapshot-recursive-summary", "Count the nodes and bytes below each node", tool),
+        ("purge-txn-log", "Remove old logs and snapshots", tool),
+    ]),
+    ("Test and measure", &[
+        ("bench", "Generate load for any ZooKeeper server", |_, args| bench::run(args)),
+        ("compare", "Compare two servers side by side", |_, args| compare::run(args)),
+        ("soak", "Test a local cluster with hours of load and faults (soak.sh)", |_, args| soak::run(args)),
+    ]),
+    ("Other", &[
+        ("completions", "Print completions for bash, zsh or fish", |_, args| print_completions(args)),
+        ("version", "Print the version (also -V, --version)", |_, args| print_version(args)),
+    ]),
 ];
 
 /// The commands that answer `help SUBCOMMAND` themselves.
@@ -62,7 +80,27 @@ Examples:
   zabkeeper cli -server 127.0.0.1:2181 ls /
   zabkeeper help doctor
 
+Commands that talk to servers take --servers, --ca, --cert, --key, --auth-file and --sasl, or the
+variables ZABKEEPER_SERVERS, ZABKEEPER_CA and so on.
+
 The help of each command has its exit codes. An unknown command exits with 2.";
+
+const COMPLETIONS_HELP: &str = "\
+Examples:
+  source <(zabkeeper completions bash)
+  zabkeeper completions zsh > ~/.zfunc/_zabkeeper
+  zabkeeper completions fish > ~/.config/fish/completions/zabkeeper.fish
+
+Exit codes: 0 printed; 2 wrong arguments.";
+
+/// Prints the script with which a shell completes commands and options.
+#[derive(Parser)]
+#[command(name = "completions", bin_name = "zabkeeper completions", no_binary_name = true)]
+#[command(after_help = COMPLETIONS_HELP)]
+struct Completions {
+    #[arg(ignore_case = true)]
+    shell: Shell,
+}
 
 fn main() -> ExitCode {
     version::set_build(env!("ZABKEEPER_COMMIT_SUFFIX"), env!("ZABKEEPER_BUILT_ON"));
@@ -73,7 +111,7 @@ fn main() -> ExitCode {
             let is_option = sub.as_encoded_bytes().starts_with(b"-");
             (name, if is_option { vec!["--help".into()] } else { vec![help.clone(), sub.clone()] })
         }
-        [help, name, more @ ..] if help == "help" && COMMANDS.iter().any(|it| name == it.0) => {
+        [help, name, more @ ..] if help == "help" && commands().any(|it| name == it.0) => {
             warn_of_ignored("help", more);
             (name, vec!["--help".into()])
         }
@@ -89,23 +127,52 @@ fn main() -> ExitCode {
         Some("--version" | "-V") => Some("version"),
         name => name,
     };
-    match COMMANDS.iter().find(|(known, ..)| Some(*known) == name) {
+    match commands().find(|(known, ..)| Some(*known) == name) {
         Some((name, _, run)) => run(name, rest.into_iter()),
         None => without_command(&args),
     }
 }
 
+fn commands() -> impl Iterator<Item = &'static Row> {
+    COMMANDS.iter().flat_map(|(_, rows)| *rows)
+}
+
 /// Prints the help, or an error with the nearest command.
 fn without_command(args: &[OsString]) -> ExitCode {
+    let width = commands().map(|(name, ..)| name.len()).max().unwrap_or(0);
+    let mut list = String::new();
+    for (task, rows) in COMMANDS {
+        list += &format!("\n\n {task}");
+        list.extend(rows.iter().map(|(name, about, _)| format!("\n  {name:<width$}  {about}")));
+    }
+    let template = format!("{{about}}\n\nUsage: {{usage}}\n\nCommands:{list}{{after-help}}");
     let mut program = Command::new("zabkeeper")
         .about("A server for Apache ZooKeeper's clients and ensembles, and its tools")
         .no_binary_name(true)
         .arg_required_else_help(true)
         .subcommand_required(true)
-        .subcommands(COMMANDS.iter().map(|(name, about, _)| Command::new(*name).about(*about)))
+        .subcommands(commands().map(|(name, ..)| Command::new(*name)))
+        .help_template(template)
         .after_help(AFTER_HELP);
     program.clone().get_matches_from(args);
     console::fail(program.render_help(), exit_code::ExitCode::InvalidInvocation).into()
+}
+
+fn print_completions(args: Args) -> ExitCode {
+    let shell = Completions::parse_from(args).shell;
+    let mut known = tools::syntax();
+    known.extend([bench::syntax(), cluster::syntax(), compare::syntax(), soak::syntax()]);
+    known.extend([config_check::syntax(), doctor::syntax(), membership_tool::syntax()]);
+    known.push(Completions::command());
+    let mut program = Command::new("zabkeeper").subcommands(commands().map(|(name, about, _)| {
+        let syntax = known.iter().find(|command| command.get_name() == *name).cloned();
+        let with_files = || Command::new(*name).arg(clap::Arg::new("FILE").num_args(0..));
+        syntax.unwrap_or_else(with_files).bin_name(format!("zabkeeper {name}")).about(*about)
+    }));
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut program, "zabkeeper", &mut script);
+    console::finish(&String::from_utf8_lossy(&script), exit_code::ExitCode::ExecutionFinished)
+        .into()
 }
 
 /// Wrappers pass the same arguments to every command. Values may be passwords, and stay out.

@@ -135,6 +135,12 @@ impl Failure {
     }
 }
 
+/// The syntax, for completions.
+#[must_use]
+pub fn syntax() -> clap::Command {
+    <Args as clap::CommandFactory>::command().name("membership")
+}
+
 /// Runs the tool.
 pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
     let line = CommandLine::read(args);

@@ -41,6 +41,9 @@ use zabkeeper_store::{persistence, tree};
 
 use std::ffi::OsString;
 
+use clap::{Arg, ArgAction, CommandFactory};
+
+use self::connection::ConnectionArgs;
 pub use self::error::ToolError;
 use self::output::Output;
 use crate::common::os::exit_code::ExitCode;
@@ -92,4 +95,16 @@ pub fn run(name: &str, args: impl Iterator<Item = OsString>) -> Option<std::proc
             error.exit_code().into()
         }
     })
+}
+
+/// The syntax of the commands, for completions. Of those with Java's syntax it has only our flags.
+pub fn syntax() -> Vec<clap::Command> {
+    let json = Arg::new("json").long("json").action(ArgAction::SetTrue);
+    let mut all = incident::syntax();
+    all.extend([status::Args::command().name("status"), leader::Command::command().name("leader")]);
+    all.extend(
+        ["cli", "reconfig", "four-letter-word"]
+            .map(|name| ConnectionArgs::command(name).arg(&json)),
+    );
+    all
 }

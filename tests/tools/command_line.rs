@@ -56,7 +56,8 @@ fn run_into_closed_pipe(dir: &Path, line: &str) -> Outcome {
 /// The commands that a help lists.
 fn commands(help: &str) -> Vec<&str> {
     let list = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-    let list = list.take_while(|line| !line.is_empty()).filter(|line| !line.starts_with("   "));
+    let list = list.take_while(|line| line.is_empty() || line.starts_with(' '));
+    let list = list.filter(|line| line.starts_with("  ") && !line.starts_with("   "));
     list.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help").collect()
 }
 
@@ -107,6 +108,31 @@ fn every_command_has_help_and_refuses_an_unknown_option() {
     assert!(commands.contains(&"server") && commands.contains(&"version"), "{help:?}");
     let faults: Vec<String> = commands.into_iter().flat_map(faults).collect();
     assert!(faults.is_empty(), "\n{}", faults.join("\n"));
+}
+
+#[test]
+fn shells_complete_commands_and_options() {
+    let dir = TempDir::new().unwrap();
+    fs::write(dir.path().join("script"), run(dir.path(), "completions bash").out).unwrap();
+    for (words, expected) in [
+        ("sess", "sessions"),
+        ("top --serv", "--servers"),
+        ("close-session --auth", "--auth-file"),
+        ("cluster en", "env"),
+    ] {
+        let script = format!(
+            ". ./script; COMP_WORDS=(zabkeeper {words}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1))
+            _zabkeeper zabkeeper ${{COMP_WORDS[-1]}} ${{COMP_WORDS[-2]}}; echo ${{COMPREPLY[*]}}"
+        );
+        let output = Command::new("bash").args(["-c", &script]).current_dir(&dir).output().unwrap();
+        assert_eq!(String::from_utf8_lossy(&output.stdout).trim(), expected, "{output:?}");
+    }
+    for shell in ["zsh", "fish"] {
+        assert!(
+            run(dir.path(), &format!("completions {shell}")).out.contains("can-stop"),
+            "{shell}"
+        );
+    }
 }
 
 #[test]

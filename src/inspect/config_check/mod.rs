@@ -72,6 +72,12 @@ struct Args {
 /// A wrong file in place of `zoo.cfg` has a warning for each line.
 const LOGGED_FINDINGS_MAX: usize = 100;
 
+/// The syntax, for completions.
+#[must_use]
+pub fn syntax() -> clap::Command {
+    <Args as clap::CommandFactory>::command().name("check-config")
+}
+
 /// Runs the check.
 pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
     let mut line = CommandLine::read(args);

@@ -91,6 +91,12 @@ struct Args {
     no_tree: bool,
 }
 
+/// The syntax, for completions.
+#[must_use]
+pub fn syntax() -> clap::Command {
+    <Args as clap::CommandFactory>::command().name("doctor")
+}
+
 /// Runs the tool.
 pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
     let line = CommandLine::read(args);

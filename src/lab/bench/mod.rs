@@ -39,3 +39,9 @@ pub mod usage;
 pub mod watch;
 
 pub use run::run;
+
+/// The syntax, for completions.
+#[must_use]
+pub fn syntax() -> clap::Command {
+    <args::BenchArgs as clap::CommandFactory>::command().name("bench")
+}

@@ -35,6 +35,12 @@ use std::process::ExitCode;
 use args::CommandLine;
 use directory::Directory;
 
+/// The syntax, for completions.
+#[must_use]
+pub fn syntax() -> clap::Command {
+    <CommandLine as clap::CommandFactory>::command().name("cluster")
+}
+
 /// Runs the command with the arguments after `cluster`.
 pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
     let CommandLine { dir, command } = CommandLine::read(args);

@@ -26,3 +26,9 @@ pub mod script;
 pub mod verdict;
 
 pub use command::run;
+
+/// The syntax, for completions.
+#[must_use]
+pub fn syntax() -> clap::Command {
+    <command::CompareArgs as clap::CommandFactory>::command().name("compare")
+}

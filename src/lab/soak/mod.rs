@@ -19,6 +19,12 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
+/// The syntax, for completions.
+#[must_use]
+pub fn syntax() -> clap::Command {
+    <args::Options as clap::CommandFactory>::command().name("soak")
+}
+
 /// Runs the command with the arguments after `soak`.
 pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
     ExitCode::from(run::soak(&args::Options::parse_from(args)).unwrap_or_else(|error| {

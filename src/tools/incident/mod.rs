@@ -14,7 +14,7 @@ mod top;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use clap::Parser;
+use clap::{CommandFactory, Parser};
 
 use super::ToolError;
 use super::output::Output;
@@ -28,6 +28,11 @@ enum Command {
     Sessions(sessions::Sessions),
     CloseSession(remedies::CloseSession),
     Reload(remedies::Reload),
+}
+
+/// The syntax of each, for completions.
+pub(crate) fn syntax() -> Vec<clap::Command> {
+    Command::command().get_subcommands().cloned().collect()
 }
 
 /// Runs the command `name` with the arguments after it.
