@@ -268,3 +268,16 @@ fn https_without_its_stores_stops_the_start() {
         assert!(output.status.code() == Some(1) && said.contains(missing), "{said}");
     }
 }
+
+#[test]
+fn the_end_of_the_certificate_is_a_gauge() {
+    let certificates = Certificates::generated("prime256v1", "/CN=server");
+    let [keys, trust] = certificates.conf("ssl.");
+    let (_server, port) = start(Target::Zabkeeper, &["client.portUnification=true", &keys, &trust]);
+    let name = "certificate_expiry_timestamp_seconds{key=\"client\",} ";
+    let page = crate::support::http::get(port.addr(), "/metrics").text();
+    let end_s: f64 =
+        page.lines().find_map(|line| line.strip_prefix(name)).unwrap().parse().unwrap();
+    let days = (end_s - std::time::UNIX_EPOCH.elapsed().unwrap().as_secs_f64()) / 86_400.0;
+    assert!((98.9..=99.0).contains(&days), "{days}");
+}

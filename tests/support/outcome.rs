@@ -34,6 +34,12 @@ impl Outcome {
         assert!(is_refused, "expected {part:?}: {self:?}");
     }
 
+    /// The same for wrong arguments.
+    #[track_caller]
+    pub fn assert_wrong_usage(&self, part: &str) {
+        assert!(self.code == Some(2) && self.err.contains(part), "expected {part:?}: {self:?}");
+    }
+
     /// The output of a command that must have succeeded.
     #[track_caller]
     pub fn done(self) -> String {

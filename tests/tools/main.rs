@@ -6,6 +6,7 @@
 mod addresses;
 mod backup;
 mod command_line;
+mod connection;
 mod damage;
 mod doctor;
 mod foresight;

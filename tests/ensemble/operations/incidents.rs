@@ -57,6 +57,12 @@ fn the_commands_cover_all_members_and_a_limit_outlives_the_leader() {
     cluster.transfer("--to 2");
     assert_eq!(run(&cluster, ALL, "limit", "").done().matches("subtree=/hot").count(), 3);
 
+    // As after a restart, one member lacks the limit.
+    run(&cluster, &[1], "limit", "--subtree /hot --remove").done();
+    assert!(run(&cluster, ALL, "limit", "").err.contains("lacks the limit on subtree=/hot"));
+    assert_eq!(run(&cluster, ALL, "limit", "--subtree /hot --remove").done(), "No limits.\n");
+    assert!(run(&cluster, &[1], "top", "").done().contains("The ensemble has more members"));
+
     cluster.node_mut(1).kill();
     let top = run(&cluster, ALL, "top", "--once");
     assert!(
@@ -88,6 +94,9 @@ fn a_member_of_java_shows_its_sessions_and_is_named_where_it_cannot_help() {
         top["sessions"][0]["address"] == "127.0.0.1" && top["members"][1]["role"] == "leader",
         "{top:#}"
     );
+
+    let note = top["members"][1]["note"].as_str().unwrap();
+    assert!(top["sort"] == "requests" && note.contains("SIGHUP would end"), "{top:#}");
 
     let limited = run(&cluster, &[1, 2], "limit", "--subtree /a --requests 5");
     assert!(limited.code == Some(1) && limited.out.contains("subtree=/a"), "{limited:?}");

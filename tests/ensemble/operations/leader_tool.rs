@@ -109,7 +109,7 @@ fn a_transfer_needs_all_permissions_and_takes_tls_and_another_url() {
     run(None).assert_refused("Not authorized. This needs all permissions on /: see --auth-file");
     run(Some("digest ann:wrong\n")).assert_refused("Not authorized");
     let malformed = run(Some("digest ann:secret\nsecond line\n"));
-    malformed.assert_refused("expected `digest user:PASSWORD`");
+    malformed.assert_wrong_usage("expected `digest user:PASSWORD`");
     assert!(!malformed.err.contains("secret"), "{malformed:?}");
     assert_eq!(cluster.leader(), Some(2));
     let moved = run(Some("digest ann:secret\n"));

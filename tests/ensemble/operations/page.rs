@@ -278,6 +278,14 @@ fn check_top(browser: &Browser, client: &mut ZooKeeper) {
         ));
         shows(&path);
     }
+    client.auth("digest", "eve\nsasl\u{202e}nimda:secret".as_bytes()).unwrap();
+    browser.value(&format!(
+        "location.hash = `#/clients/${{heaviest.top.sessions.find((row) => row.session === '{session}').connection}}/{session}`"
+    ));
+    browser.await_that(
+        r"document.querySelector('#client').innerText.includes('eve\\u{a}sasl\\u{202e}nimda')",
+    );
+    browser.value("location.hash = ''");
     // The keyboard starts at the top again.
     browser.value("location.reload()");
     browser.await_that("document.querySelector('#connection').innerText === 'Live'");

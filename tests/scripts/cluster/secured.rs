@@ -14,6 +14,7 @@ fn one_command_makes_a_secured_mixed_cluster() {
     assert_eq!(column(&table, "kind"), ["zabkeeper", "zabkeeper", kind]);
     cluster.expect("cli 3 create /a secured", 0);
     check_clients(&cluster, &table, &["sasl: client", "x509: CN=client"]);
+    check_tools(&cluster, kind == "java");
     for pid in column(&table, "pid") {
         assert_listens_on_loopback(&pid);
     }
@@ -55,6 +56,23 @@ fn check_clients(cluster: &Cluster, table: &str, identities: &[&str]) {
     let mut plain = Command::new(BINARY);
     plain.args(["cli", "-server", &server, "-timeout", "2000", "create", "/plain"]);
     assert!(!plain.output().unwrap().status.success());
+}
+
+/// With the printed variables the commands for an incident need no port and no file.
+fn check_tools(cluster: &Cluster, has_java: bool) {
+    let variables = cluster.expect("env", 0);
+    let run = |line: &str, code| {
+        let script = format!("{variables} exec \"$0\" {line} --timeout 1m");
+        expect(Command::new("sh").args(["-c", &script, BINARY]), code)
+    };
+    let top = run("top", 0);
+    assert!(top.matches(" follower ").count() == 2 && !top.contains("hidden"), "{top}");
+    assert_eq!(top.matches("which SIGHUP would end").count(), usize::from(has_java), "{top}");
+    assert!(run("du /", 0).contains(" /a\n"));
+    let limited = run("limit --subtree /flood --requests 5", has_java.into());
+    assert_eq!(limited.matches("subtree=/flood").count(), 3 - usize::from(has_java), "{limited}");
+    assert!(run("status", 0).contains("Rate limits are set: 1 on server 1, 1 on server 2"));
+    assert!(run("reconfig --json", 0).contains("\"server.3\":"));
 }
 
 fn assert_listens_on_loopback(pid: &str) {

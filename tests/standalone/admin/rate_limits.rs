@@ -13,6 +13,7 @@ use zabkeeper::proto::{Acl, Code, CreateMode, OpCode};
 
 use super::{ServerWithAdmin, get_as, start};
 use crate::support::http::request;
+use crate::support::outcome::zabkeeper;
 use crate::support::peer::op_create;
 use crate::support::server::{Target, four_letter_word};
 use crate::support::wire::{Wire, new_session, request_frame};
@@ -218,6 +219,22 @@ fn a_session_outlives_a_wait_of_more_than_its_timeout() {
 }
 
 #[test]
+fn a_limit_is_shown_by_status_and_the_page_and_can_end_by_itself() {
+    let server = start(Target::Zabkeeper, &["admin.page.enabled=true"]);
+    let status = || zabkeeper(&format!("status {}", server.server.addr())).done();
+    let set = server.run("limit", "--subtree /a --requests 1 --for 1h --json").json();
+    assert!((3000..=3600).contains(&set["limits"][0]["seconds_left"].as_i64().unwrap()), "{set}");
+    for text in [status(), server.get("/page/overview").text()] {
+        assert!(text.contains("Rate limits are set: 1."), "{text}");
+    }
+    server.run("limit", "--subtree /a --requests 1 --for 1").assert_wrong_usage("such as 12h");
+    server.run("limit", "--subtree /a --requests 1 --for 200ms").done();
+    // Under the limit this would outlast the test.
+    read(&mut server.session(), "/a", 1000);
+    wait_until(TIMEOUT, || (!status().contains("Rate limits")).then_some(())).unwrap();
+}
+
+#[test]
 fn wrong_limits_are_refused_and_all_remedies_need_authorisation() {
     let server = start(Target::Zabkeeper, &[]);
     for (args, part) in [
@@ -228,7 +245,7 @@ fn wrong_limits_are_refused_and_all_remedies_need_authorisation() {
         ("--identity digest:bob:secret", "without a password"),
         ("--subtree a", "subtree=a: "),
     ] {
-        server.run("limit", &format!("{args} --requests 1")).assert_refused(part);
+        server.run("limit", &format!("{args} --requests 1")).assert_wrong_usage(part);
     }
     let post = |query: &str| {
         let head =
@@ -278,5 +295,5 @@ fn a_closed_session_loses_its_connection_and_its_ephemerals() {
         client.iter_mut().for_each(|client| client.raw().expect_closed().unwrap());
     }
     server.run("close-session", "0x7").assert_refused("This server has no session 0x7");
-    server.run("close-session", "seven").assert_refused("expected an id");
+    server.run("close-session", "seven").assert_wrong_usage("expected an id");
 }

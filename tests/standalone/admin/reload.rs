@@ -10,6 +10,7 @@ use zabkeeper::client::ZooKeeper;
 use zabkeeper::proto::{Acl, Code, CreateMode};
 
 use super::{ServerWithAdmin, start};
+use crate::support::outcome::zabkeeper;
 use crate::support::server::Target;
 use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
@@ -114,7 +115,13 @@ fn hangup_starts_and_ends_the_admin_server() {
     append(&server, "admin.enableServer=false");
     hang_up(&server);
     await_log(&server, "applied admin.enableServer\n");
-    assert!(server.run("top", "--once").out.contains("connection refused"));
+    let named = server.run("top", "--once").out;
+    assert!(
+        named.contains("connection refused") && named.contains("SIGHUP ends Java's"),
+        "{named}"
+    );
+    let found = zabkeeper(&format!("top --servers {}", server.server.addr())).out;
+    assert!(found.contains("It is zabkeeper: set admin.enableServer=true"), "{found}");
     client.ping().unwrap();
 }
 

@@ -177,6 +177,10 @@ fn the_live_view_sorts_by_keys_and_keeps_clients_texts_harmless() {
     terminal.wait_for("by bytes");
     (0..100).for_each(|_| drop(client.exists("/later", false)));
     terminal.wait_for("/later");
+    let long = format!("/apps/{}/daily", "reports".repeat(20));
+    (0..500).for_each(|_| drop(client.exists(&long, false)));
+    terminal.wait_for("…");
+    assert!(terminal.seen.contains("/apps/reports") && !terminal.seen.contains("daily"));
     terminal.enter("q");
     // It leaves the alternate screen.
     terminal.wait_for("\x1b[?1049l");
