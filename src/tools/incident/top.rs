@@ -5,6 +5,7 @@ use std::io::{IsTerminal, stdin, stdout};
 use std::time::Duration;
 
 use clap::Args;
+use crossbeam_channel::Sender;
 use serde_json::{Map, Value, json};
 use unicode_width::UnicodeWidthStr;
 use zabkeeper_base::status::verdict::{Percentiles, Role};
@@ -38,6 +39,11 @@ const TABLES: [(&str, &str, &[&str]); 4] = [
 ];
 const INTERVAL: Duration = Duration::from_secs(1);
 const KEY_INTERVAL: Duration = Duration::from_millis(50);
+/// While a member is missing, the members are looked for once in so many rounds. That costs sessions.
+const ROUNDS_PER_SEARCH: u64 = 10;
+
+/// The members, and the answer of each.
+type Round = (Members, Vec<Value>);
 
 /// Shows the heaviest clients and paths of the last seconds, and the members' disks and links.
 #[derive(Debug, Args)]
@@ -63,7 +69,7 @@ pub(super) struct Top {
 
 impl Top {
     pub(super) fn run(mut self, out: &mut Output) -> Result<bool, ToolError> {
-        let members = self.options.members(self.hosts.as_ref())?;
+        let mut members = self.options.members(self.hosts.as_ref())?;
         let mut answers = members.each(ask);
         if self.once || self.json || !(stdout().is_terminal() && stdin().is_terminal()) {
             let report = self.report(&members, &answers, self.rows.unwrap_or(5).into());
@@ -71,20 +77,15 @@ impl Top {
                 if self.json { plain_json(&report) } else { lines(&report, None).join("\n") };
             out.println(format_args!("{text}"));
         } else {
-            let asked = members.clone();
+            let (options, asked) = (self.options.clone(), members.clone());
             let (sender, later) = crossbeam_channel::bounded(0);
             // It ends with the process, so that a member that hangs does not delay `q`.
-            std::thread::spawn(move || {
-                std::thread::sleep(INTERVAL);
-                while sender.send(asked.each(ask)).is_ok() {
-                    std::thread::sleep(INTERVAL);
-                }
-            });
+            std::thread::spawn(move || keep_asking(&options, asked, &sender));
             let screen = Screen::enter()?;
             while let Some(newer) =
                 self.show(&screen, &members, &answers, || later.try_recv().ok())?
             {
-                answers = newer.unwrap_or(answers);
+                (members, answers) = newer.unwrap_or((members, answers));
             }
         }
         Ok(!members.may_lack_some && answers.iter().all(|answer| answer.get("total").is_some()))
@@ -96,8 +97,8 @@ impl Top {
         screen: &Screen,
         members: &Members,
         answers: &[Value],
-        newer: impl Fn() -> Option<Vec<Value>>,
-    ) -> std::io::Result<Option<Option<Vec<Value>>>> {
+        newer: impl Fn() -> Option<Round>,
+    ) -> std::io::Result<Option<Option<Round>>> {
         let view = |count| {
             let head =
                 format!("Per second, by {}. Keys: l r w b e n sort, q ends", self.measure(answers));
@@ -137,7 +138,7 @@ impl Top {
             ("members".to_owned(), each.collect()),
             ("sort".to_owned(), json!(sort)),
         ]);
-        if members.servers.is_none() && shows_others(answers) {
+        if members.origin.is_none() && shows_others(answers) {
             let note = "The ensemble has more members: --servers with a client port finds all.";
             report.insert("note".to_owned(), note.into());
         }
@@ -156,6 +157,25 @@ impl Top {
             report.insert(name.to_owned(), sums.into_iter().take(count).collect());
         }
         report.into()
+    }
+}
+
+fn keep_asking(options: &AdminOptions, mut members: Members, rounds: &Sender<Round>) {
+    for round in 1.. {
+        std::thread::sleep(INTERVAL);
+        let answers = members.each(ask);
+        let is_whole = answers.iter().all(|answer| answer.get("total").is_some());
+        if rounds.send((members.clone(), answers)).is_err() {
+            return;
+        }
+        if !is_whole
+            && round % ROUNDS_PER_SEARCH == 0
+            && let Some((servers, connector)) = &members.origin
+            && let Ok(found) = options.find(servers, connector.clone())
+            && found.all.len() >= members.all.len()
+        {
+            members = found;
+        }
     }
 }
 
@@ -182,9 +202,11 @@ fn member(member: &Member, answer: &Value, all: &[Value]) -> Value {
     let mut row = answer.get("total").and_then(Value::as_object).cloned().unwrap_or_default();
     row.insert("member".to_owned(), json!(member.name));
     let server = &member.server;
+    // It may have ended since it was found.
+    let has_role = server.role != Role::Unknown && member.admin.is_err();
     let found = json!({
         "id": server.id.map(|id| id.0),
-        "role": (server.role != Role::Unknown).then(|| server.role.name()),
+        "role": has_role.then(|| server.role.name()),
         "version": server.version,
     });
     for key in ["id", "role", "version", "connections", "limits", "sync_us", "note"] {

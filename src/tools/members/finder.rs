@@ -41,8 +41,7 @@ impl Finder {
         let all = in_parallel(&ensemble.servers, |server| self.member(server, &ensemble));
         let mut warnings = ensemble.conflicts.clone();
         let is_member = |it: &&Server| it.role.serves() && it.role != Role::Standalone;
-        let untold =
-            ensemble.servers.iter().find(is_member).filter(|_| ensemble.configs.is_empty());
+        let untold = ensemble.servers.iter().find(is_member).filter(|_| !is_complete(&ensemble));
         warnings.extend(untold.map(|server| {
             let why = server.note.as_deref().unwrap_or("no server has named them");
             format!("the ensemble may have more members: {why}")
@@ -53,7 +52,7 @@ impl Finder {
         warnings.extend((!plain.is_empty()).then(|| format!("{WITHOUT_TLS}: {}", plain.join(","))));
         Members {
             all,
-            servers: Some(self.servers.clone()),
+            origin: Some((self.servers.clone(), self.connector.clone())),
             may_lack_some: untold.is_some(),
             warnings,
         }
@@ -120,6 +119,14 @@ impl Finder {
             timeout: self.connector.timeout.unwrap_or(SHORT_TIMEOUT),
         }
     }
+}
+
+/// Only a session reads the list of members. Without one the leader's pings tell which of them serve.
+fn is_complete(ensemble: &Ensemble) -> bool {
+    let serving = ensemble.servers.iter().filter(|server| server.role.serves());
+    let mut learners = serving.clone().map(|server| server.timings.round_trips.len());
+    let count = serving.count();
+    !ensemble.configs.is_empty() || learners.any(|learners| (1..count).contains(&learners))
 }
 
 fn place(server: &Server) -> Option<HostPort> {

@@ -8,7 +8,7 @@ use zabkeeper_base::status::verdict::Server;
 
 use crate::admin_client::{AdminClient, Answer, Method, NoAnswer};
 use crate::client::Endpoint;
-use crate::connection::Servers;
+use crate::connection::{Connector, Servers};
 
 /// A closed port does not tell which kind of server has it.
 const REFUSED_ADVICE: &str = "If the member runs, --servers with its client port tells whether it is \
@@ -32,8 +32,8 @@ pub(crate) struct Member {
 #[derive(Clone, Default)]
 pub(crate) struct Members {
     pub all: Vec<Member>,
-    /// From where they were found; `None` if the user has named their admin ports.
-    pub servers: Option<Servers>,
+    /// From where and how they were found; `None` if the user has named their admin ports.
+    pub origin: Option<(Servers, Connector)>,
     /// Whether the ensemble may have others, which the user has not left out on purpose.
     pub may_lack_some: bool,
     pub warnings: Vec<String>,
@@ -72,6 +72,6 @@ impl Members {
 
     /// A path of the user's, with the chroot of the connect string.
     pub(crate) fn path(&self, path: &str) -> String {
-        self.servers.as_ref().map_or_else(|| path.to_owned(), |servers| servers.path(path))
+        self.origin.as_ref().map_or_else(|| path.to_owned(), |(servers, _)| servers.path(path))
     }
 }
