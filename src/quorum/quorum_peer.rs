@@ -26,6 +26,7 @@ use super::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
 use super::zab::divergence::DivergenceState;
 use super::zab::election_replies::LookingVoter;
 use super::zab::hold_times::HoldTimes;
+use super::zab::known_histories::KnownHistories;
 use super::zab::learner_masters::LearnerMasters;
 use super::zab::silence::{VoterReport, VoterReports};
 use super::zab::{Membership, ServerState, Vote};
@@ -116,6 +117,7 @@ pub struct QuorumPeer {
     /// The leader's callback for voters that look for another leader.
     on_looking_voter: Mutex<Option<OnLookingVoter>>,
     voter_reports: Mutex<VoterReports>,
+    known_histories: Mutex<KnownHistories>,
     last_served: Mutex<(Epoch, HoldTimes)>,
     metrics: Arc<ServerMetrics>,
     listener: Arc<dyn ServerListener>,
@@ -162,6 +164,7 @@ impl QuorumPeer {
             learner_masters: Mutex::new(Rank::Leaf, LearnerMasters::default()),
             on_looking_voter: Mutex::new(Rank::Leaf, None),
             voter_reports: Mutex::new(Rank::Leaf, VoterReports::new()),
+            known_histories: Mutex::new(Rank::Leaf, KnownHistories::default()),
             last_served: Mutex::new(Rank::Leaf, (Epoch(-1), HoldTimes::default())),
             metrics: parts.metrics,
             listener: parts.listener,
@@ -340,6 +343,7 @@ impl QuorumPeer {
             let since_ms = self.state.unavailable_since_ms().unwrap_or_else(time::elapsed_ms);
             let (leader, epoch) = (self.state.current_vote().id, self.epochs.current_epoch());
             self.history.begins_to_serve(leader, epoch, since_ms);
+            *self.known_histories.lock() = KnownHistories::default();
         }
         self.state.set_zab_state(state, &self.metrics);
         self.progress().notify();
@@ -386,6 +390,11 @@ impl QuorumPeer {
     /// What each voter has last said at the election port.
     pub fn voter_reports(&self) -> VoterReports {
         self.voter_reports.lock().clone()
+    }
+
+    /// What votes have shown of the other voters' data.
+    pub fn known_histories(&self) -> KnownHistories {
+        self.known_histories.lock().clone()
     }
 
     /// Sets the callback for voters that look for a leader while this server does not. A leader
@@ -531,6 +540,15 @@ impl ElectionPeer for QuorumPeer {
 
     fn report_voter(&self, sid: ServerId, report: VoterReport) {
         self.voter_reports.lock().insert(sid, report);
+        if self.abilities().elects_quickly {
+            let membership = QuorumPeer::membership(self);
+            self.known_histories.lock().hear(&membership, sid, &report.vote);
+        }
+    }
+
+    fn awaited_history(&self) -> Option<(Zxid, ServerId)> {
+        let longest = self.known_histories().longest(&QuorumPeer::membership(self));
+        longest.filter(|(end, _)| *end > Zxid(0) && self.epochs.current_epoch() == Epoch(0))
     }
 
     fn report_isolated(&self) {

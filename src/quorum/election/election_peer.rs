@@ -9,7 +9,7 @@ use crate::common::config::QuorumSettings;
 use crate::common::net::resolver::Resolver;
 use crate::common::thread::ServerListener;
 use crate::link_security::LinkSecurity;
-use crate::proto::ServerId;
+use crate::proto::{ServerId, Zxid};
 use crate::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
 use crate::zab::election_replies::LookingVoter;
 use crate::zab::silence::VoterReport;
@@ -119,6 +119,10 @@ pub trait ElectionPeer: Send + Sync {
     }
     /// Called with each notification of a voter.
     fn report_voter(&self, _sid: ServerId, _report: VoterReport) {}
+    /// For a server that has never had a leader: the longest history that it has heard of, and whose it is.
+    fn awaited_history(&self) -> Option<(Zxid, ServerId)> {
+        None
+    }
     /// Called once in an election if no quorum has answered within
     /// [`ISOLATED_AFTER_MS`](crate::zab::hold_times::ISOLATED_AFTER_MS).
     fn report_isolated(&self) {}

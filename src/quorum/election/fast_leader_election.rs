@@ -14,6 +14,7 @@ use super::notification::{self, NotificationMessage};
 use super::pacer::Pacer;
 use super::quorum_cnx_manager::QuorumCnxManager;
 use super::recv_worker::Message;
+use crate::common::config::LearnerType;
 use crate::common::log::client_lines::Shown;
 use crate::common::sync::circular_blocking_queue::{CircularBlockingQueue, Polled};
 use crate::common::sync::{Mutex, Rank};
@@ -218,9 +219,20 @@ fn warn_of_unproven(sid: ServerId, version: Zxid) {
     );
 }
 
+fn warn_of_awaited_history(end: Zxid, sid: ServerId) {
+    log::warn!(
+        "This server has no data, and votes for no server with less than server {sid} has ({end}). \
+         If those data are lost for good, run `zkServer.sh stop` on all servers, then start them"
+    );
+}
+
 impl Shared {
     fn view(&self) -> ElectionView {
-        ElectionView { membership: self.peer.membership(), oracle: self.peer.oracle_says() }
+        ElectionView {
+            membership: self.peer.membership(),
+            oracle: self.peer.oracle_says(),
+            awaited_history: self.peer.awaited_history().map(|(end, _)| end),
+        }
     }
 
     fn look_for_leader(&self, core: &mut ElectionCore, history: OwnHistory) -> Option<Vote> {
@@ -235,6 +247,7 @@ impl Shared {
                 self.inbox.offer(item);
             }
         }
+        let began = Instant::now();
         let mut event = ElectionEvent::Start(history);
         let (mut wait_ms, mut deadline) = (0, None);
         let mut watch = Watch::begin(self.peer.my_id());
@@ -261,6 +274,13 @@ impl Shared {
                 Polled::Item(Inbox::Abandon) | Polled::Closed => return None,
                 Polled::TimedOut => {
                     log::info!("Notification time out: {wait_ms} ms");
+                    if began.elapsed() > PENDING_REPORT
+                        && history.last_logged_zxid == Zxid(0)
+                        && history.learner_type == LearnerType::Participant
+                        && let Some((end, sid)) = self.peer.awaited_history()
+                    {
+                        warn_of_awaited_history(end, sid);
+                    }
                     ElectionEvent::Timeout { has_delivered: self.manager.have_delivered() }
                 }
             };

@@ -29,8 +29,6 @@ struct GateState {
     quorum_deadline: Option<Instant>,
     /// Set while too few voters are connected and others have gone: enough have to connect by then.
     followers_deadline: Option<Instant>,
-    /// Set while the new epoch is written after a fail-over: the learners wait no longer.
-    write_deadline: Option<Instant>,
     /// Somebody has connected to the quorum port.
     was_reached: bool,
     /// A voter looked for another leader, or the role has ended.
@@ -63,7 +61,6 @@ impl EpochGate {
                     to_write: None,
                     quorum_deadline: None,
                     followers_deadline: None,
-                    write_deadline: None,
                     was_reached: false,
                     is_over: false,
                     is_serving: false,
@@ -96,9 +93,12 @@ impl EpochGate {
         // In a fail-over those that have elected this server are on their way.
         let (peer, state) = (&self.peer, self.peer.state());
         let is_fail_over = state.has_served() && !state.current_vote().is_designated();
+        // With an empty voter, Java's servers could elect one that lacks this server's data.
+        let may_give_up =
+            is_fail_over && !peer.known_histories().has_empty_voter(&peer.membership());
         let first_follower = Instant::now()
             .checked_add(self.followers_timeout)
-            .filter(|soon| *soon < deadline && is_fail_over && peer.abilities().elects_quickly);
+            .filter(|soon| *soon < deadline && may_give_up && peer.abilities().elects_quickly);
         let epoch = loop {
             if let Some(epoch) = beginning.to_write.take() {
                 break epoch;
@@ -118,11 +118,6 @@ impl EpochGate {
         drop(beginning);
         self.waiting_since_ms.store(-1, Ordering::Relaxed);
         self.peer.epochs().set_accepted_epoch(epoch)?;
-        let write_deadline = self.beginning.lock().write_deadline.take();
-        if write_deadline.is_some_and(|deadline| deadline <= Instant::now()) {
-            // The followers may have left. Next time they wait longer.
-            self.peer.state().give_up();
-        }
         Ok(epoch)
     }
 
@@ -255,9 +250,6 @@ impl EpochGate {
         let progress = beginning.core.follower_info(sid, accepted_epoch, oracle)?;
         if let EpochProgress::WriteAcceptedEpoch(epoch) = progress {
             beginning.to_write = Some(epoch);
-            let is_quick = self.peer.abilities().elects_quickly && self.peer.state().has_served();
-            beginning.write_deadline =
-                Instant::now().checked_add(self.followers_timeout).filter(|_| is_quick);
             self.has_changed.notify_all();
         }
         Ok(beginning)
@@ -315,20 +307,15 @@ impl EpochMaster for EpochGate {
             if let Some(epoch) = beginning.core.epoch() {
                 return Ok(epoch);
             }
-            // The leader's own thread cannot give up while its disk hangs.
-            let (deadline, what) = match beginning.write_deadline {
-                Some(soon) if soon < deadline => {
-                    (soon, "this server's disk to write the new epoch")
-                }
-                _ => (deadline, "epoch from quorum"),
-            };
-            self.wait(&mut beginning, deadline, what)?;
+            self.wait(&mut beginning, deadline, "epoch from quorum")?;
         }
     }
 
     fn wait_for_epoch_ack(&self, sid: ServerId, summary: StateSummary) -> Result<(), LearnerError> {
         let (deadline, oracle) = (self.deadline(), self.peer.oracle().says());
+        let longest = self.peer.known_histories().longest(&self.peer.membership());
         let mut beginning = self.beginning.lock();
+        beginning.core.set_longest_known_history(longest.map(|(end, _)| end));
         let acked = beginning.core.epoch_ack(sid, summary, oracle);
         if acked.is_err() {
             // That voter takes part in the next election, which must not wait for `initLimit`.
@@ -336,6 +323,14 @@ impl EpochMaster for EpochGate {
         }
         self.has_changed.notify_all();
         acked?;
+        if let Some((end, owner)) = longest.filter(|_| beginning.core.is_left_out_as_empty(sid)) {
+            crate::client_line!(
+                Warn,
+                "Server {sid} has no data, and does not count for a quorum, because server {owner} has \
+                 more than this server ({end}). If those data are lost for good, run `zkServer.sh \
+                 stop` on all servers, then start them"
+            );
+        }
         if beginning.core.is_not_restored(sid) {
             drop(beginning);
             crate::client_line!(

@@ -30,6 +30,9 @@
 //!   alone cannot vote for itself, and in Java nobody joins its round, nor it an earlier one.
 //! - A server that *yields* names no candidate at first, and so votes for any other with as much
 //!   history. It stands after all if it hears of none: after two timeouts, or one if a server has less.
+//!   It stands at once if those with less are a quorum, because one of them may have lost its disk.
+//! - A server without data votes for no candidate with less than the longest history that it has
+//!   heard of ([`known_histories`](super::known_histories)).
 //! - A server that could not reach a winner ignores the votes for it for a while
 //!   ([`avoided`]). In Java a voter that a firewall hides wins again and again.
 //! - A server that cannot lead does not vote for itself. With its id and history it would never vote
@@ -45,6 +48,7 @@ use std::sync::Arc;
 use self::avoided::Avoided;
 pub use self::avoided::Unreached;
 use super::joint::JointQuorum;
+use super::known_histories::history_end;
 use super::membership::Membership;
 use super::vote::{Candidate, ServerState, Vote, supersedes};
 use crate::common::config::LearnerType;
@@ -64,6 +68,8 @@ pub struct ElectionView {
     pub membership: Arc<Membership>,
     /// The oracle's answer, which can let one of two voters go on alone.
     pub oracle: OracleSays,
+    /// For a server that has never had a leader: the end of the longest history that it has heard of.
+    pub awaited_history: Option<Zxid>,
 }
 
 impl ElectionView {
@@ -219,6 +225,8 @@ pub struct ElectionCore {
     lost: BTreeSet<ServerId>,
     /// The timeouts for which this server still yields.
     yield_timeouts: u8,
+    /// While it yields: the voters that have less history.
+    lagging: BTreeSet<ServerId>,
     avoided: Option<Avoided>,
     /// Whether all differences from Java are off. Only simulations set this.
     is_java: bool,
@@ -254,6 +262,7 @@ impl ElectionCore {
             agreeing: BTreeSet::new(),
             lost: BTreeSet::new(),
             yield_timeouts: 0,
+            lagging: BTreeSet::new(),
             avoided: None,
             is_java: false,
         }
@@ -305,7 +314,11 @@ impl ElectionCore {
                 }
             }
             ElectionEvent::Notification(Notification { sid, vote }) => {
-                if self.avoided.as_mut().is_some_and(|avoided| avoided.holds_back(sid, vote)) {
+                let lacks_data = vote.state == ServerState::Looking
+                    && self.lacks_awaited_history(view, &vote.candidate());
+                if lacks_data
+                    || self.avoided.as_mut().is_some_and(|avoided| avoided.holds_back(sid, vote))
+                {
                     self.withdraw_vote(view, sid);
                     self.out_of_election.remove(&sid);
                     self.join_round_of(view, sid, &vote, &mut actions);
@@ -316,6 +329,7 @@ impl ElectionCore {
                     self.out_of_election.remove(&sid);
                 }
                 self.notification(view, sid, &vote, &mut actions);
+                self.revoke_vote_for_too_little(view, &mut actions);
             }
         }
         actions
@@ -335,6 +349,7 @@ impl ElectionCore {
         self.out_of_election.clear();
         self.agreeing.clear();
         self.lost.clear();
+        self.lagging.clear();
         self.avoided = Avoided::new(history.avoids, self.my_id);
         let may_be_alone = view.has_quorum(&BTreeSet::from([self.my_id]));
         self.yield_timeouts = if history.yields && !may_be_alone { YIELD_TIMEOUTS } else { 0 };
@@ -406,6 +421,31 @@ impl ElectionCore {
             self.join_round_of(view, sid, vote, actions);
         }
         self.set_looking_timer(actions);
+    }
+
+    /// Whether this server has no data, and knows a longer history than the candidate's.
+    fn lacks_awaited_history(&self, view: &ElectionView, candidate: &Candidate) -> bool {
+        self.own_zxid() == Zxid(0)
+            && view.membership.is_voter(candidate.id)
+            && view.awaited_history > Some(history_end(candidate.peer_epoch, candidate.zxid))
+    }
+
+    /// News of a longer history may come without a vote that could replace ours. Then only a new round
+    /// takes ours back.
+    fn revoke_vote_for_too_little(
+        &mut self,
+        view: &ElectionView,
+        actions: &mut Vec<ElectionAction>,
+    ) {
+        if self.phase != Phase::Idle
+            && self.proposal.id != self.my_id
+            && self.lacks_awaited_history(view, &self.proposal)
+        {
+            self.phase = Phase::Looking;
+            self.agreeing.clear();
+            self.join_round(view, self.clock.wrapping_add(1), None, actions);
+            self.set_looking_timer(actions);
+        }
     }
 
     /// Handles a vote whose candidate does not count. Its round does.
@@ -493,6 +533,12 @@ impl ElectionCore {
         if is_too_little && vote.election_epoch >= self.clock {
             // Not at once: a server with as much may speak a moment later.
             self.yield_timeouts = 1;
+        }
+        if is_too_little {
+            self.lagging.extend([sid, vote.id]);
+            if view.has_quorum(&self.lagging) {
+                self.stop_yielding(view, actions);
+            }
         }
         if vote.election_epoch > self.clock {
             self.join_round(view, vote.election_epoch, (!is_too_little).then_some(new), actions);

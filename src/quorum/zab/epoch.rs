@@ -31,6 +31,7 @@ use std::sync::Arc;
 
 use super::election::FINALIZE_WAIT_MS;
 use super::joint::JointQuorum;
+use super::known_histories::history_end;
 use crate::common::config::LearnerType;
 use crate::proto::{Epoch, ServerId, Zxid};
 use crate::verifier::OracleSays;
@@ -144,6 +145,10 @@ pub struct EpochNegotiation {
     is_restored: bool,
     /// The voters of such a leader that were not restored with it, and whether they have data.
     not_restored: BTreeMap<ServerId, bool>,
+    /// The voters that have promised the epoch without any data.
+    empty: BTreeSet<ServerId>,
+    /// Whether a voter is known to have more history than the leader. Empty voters do not count then.
+    knows_longer_history: bool,
     /// Whether a voter has named a better leader.
     has_better_candidate: bool,
     is_election_finished: bool,
@@ -178,6 +183,8 @@ impl EpochNegotiation {
             astray: BTreeSet::new(),
             is_restored: false,
             not_restored: BTreeMap::new(),
+            empty: BTreeSet::new(),
+            knows_longer_history: false,
             has_better_candidate: false,
             is_election_finished: false,
             new_leader: BTreeSet::new(),
@@ -196,7 +203,18 @@ impl EpochNegotiation {
         self.not_restored.contains_key(&sid)
     }
 
-    /// Whether the epoch can never begin because of such voters.
+    /// Notes the end of the longest history that another voter is known to have.
+    pub fn set_longest_known_history(&mut self, end: Option<Zxid>) {
+        let StateSummary { current_epoch, last_zxid } = self.summary;
+        self.knows_longer_history = end > Some(history_end(current_epoch, last_zxid));
+    }
+
+    /// Whether `sid` does not count, because it has no data and a longer history is known.
+    pub fn is_left_out_as_empty(&self, sid: ServerId) -> bool {
+        self.knows_longer_history && self.empty.contains(&sid)
+    }
+
+    /// Whether the epoch can never begin because too few voters were restored.
     pub fn is_restored_alone(&self) -> bool {
         self.not_restored.values().any(|has_data| *has_data)
             && !self.quorum.has_quorum_without(&self.not_restored.keys().copied().collect())
@@ -299,9 +317,11 @@ impl EpochNegotiation {
             }
             if summary.last_zxid != Zxid::NONE && self.counts(sid) {
                 self.electing.insert(sid);
+                self.empty.extend((!has_data).then_some(sid));
             }
         }
         let mut counting = self.electing.clone();
+        counting.retain(|sid| !self.is_left_out_as_empty(*sid));
         let is_restored_or_empty = |sid: &ServerId| {
             self.electing.contains(sid) && self.not_restored.get(sid) != Some(&true)
         };

@@ -15,6 +15,7 @@ pub mod hand_over;
 pub mod history_cut;
 pub mod hold_times;
 mod joint;
+pub mod known_histories;
 pub mod learner_masters;
 pub mod learner_sync;
 mod membership;

@@ -2,6 +2,7 @@
 //! and malicious connections. There are no roles after the elections here: the elected server only
 //! answers notifications.
 
+mod empty_voters;
 mod hostile;
 mod java;
 mod moves;

@@ -147,6 +147,11 @@ impl Hosts {
         ip(&format!("-n n{id} rule del pref 0"));
     }
 
+    /// Undoes [`close_port`](Self::close_port).
+    pub fn open_port(&self, id: usize) {
+        ip(&format!("-n n{id} rule del pref 1"));
+    }
+
     /// Gives a host another address for other servers.
     pub fn add_address(&self, id: usize, address: Ipv4Addr) {
         ip(&format!("-n n{id} addr add {address}/24 dev eth0"));

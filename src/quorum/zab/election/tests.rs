@@ -65,6 +65,7 @@ fn replay(scenario: &str) -> String {
     let mut oracle = OracleSays::Nothing;
     let mut core = ElectionCore::new(ServerId(0), 200, 60_000);
     let mut history = core.history;
+    let mut awaited_history = None;
     for line in scenario.lines().filter(|line| !line.starts_with('>')) {
         output += &format!("{line}\n");
         let (first, rest) = line.split_once(' ').unwrap_or((line, ""));
@@ -91,6 +92,7 @@ fn replay(scenario: &str) -> String {
                     history.learner_type = LearnerType::Observer;
                 }
             }
+            "awaits" => awaited_history = Some(Zxid(rest.parse().unwrap())),
             "yields" => history.yields = true,
             "avoids" => history.avoids.note(ServerId(rest.parse().unwrap()), false),
             "<" => {
@@ -99,7 +101,8 @@ fn replay(scenario: &str) -> String {
                 if let Some(next) = &next {
                     membership = membership.with_last_seen(config(next, false));
                 }
-                let view = ElectionView { membership: Arc::new(membership), oracle };
+                let view =
+                    ElectionView { membership: Arc::new(membership), oracle, awaited_history };
                 let event = match rest {
                     "start" => ElectionEvent::Start(history),
                     "timeout" => ElectionEvent::Timeout { has_delivered: true },
@@ -181,6 +184,26 @@ fn a_server_that_yields_takes_an_equal_history_that_comes_after_a_shorter_one() 
 }
 
 #[test]
+fn a_server_that_yields_stands_at_once_against_a_quorum_with_less() {
+    for round in [0, 1] {
+        let votes = votes_when_yielding(&[&format!("2 LOOKING (1, 4, 1) round {round}")]);
+        assert_eq!(votes, ["(3, 5, 1) round 1"]);
+    }
+}
+
+#[test]
+fn an_empty_server_elects_nobody_with_less_than_it_has_heard_of() {
+    let decides = |inputs: &str| {
+        let start = "voters 1 2 3\nme 2 zxid 0 epoch 0\n< start";
+        replay(&format!("{start}\n{inputs}\n< timeout\n< timeout")).contains("> decided")
+    };
+    let vote = "< 1 LOOKING (1, 4, 0) round 1";
+    assert!(decides(&format!("awaits 4\n{vote}")));
+    assert!(!decides(&format!("awaits 5\n{vote}")));
+    assert!(!decides(&format!("{vote}\nawaits 5\n< 3 LEADING (3, 5, 0) round 0")));
+}
+
+#[test]
 fn a_server_that_yields_stands_after_two_timeouts() {
     let votes = votes_when_yielding(&["timeout", "timeout"]);
     assert!(!votes[0].contains("(3,") && votes[1].starts_with("(3, 5, 1) round 1"), "{votes:?}");
@@ -255,7 +278,7 @@ impl World {
         let ids: Vec<String> = (1..=histories.len()).map(|id| id.to_string()).collect();
         let committed = config(&servers(&ids.join(" "), "participant"), false);
         let membership = Arc::new(Membership::new(ServerId(1), committed));
-        let view = ElectionView { membership, oracle: OracleSays::Nothing };
+        let view = ElectionView { membership, oracle: OracleSays::Nothing, awaited_history: None };
         let nodes = histories.iter().enumerate().map(|(n, (_, _, clock))| {
             let id = ServerId(n as i64 + 1);
             let mut core = ElectionCore::new(id, 200, 60_000);

@@ -1,0 +1,150 @@
+//! Voter 1 lags, voter 2 has lost its disk, and only voter 3 has all acknowledged writes.
+
+use std::fs;
+use std::process::Command;
+
+use crate::harness::cluster::{Cluster, ClusterSetup};
+use crate::harness::netns::within;
+use crate::harness::scenarios::{create, read, start_with_leader_3};
+use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
+use crate::support::tracer::Tracer;
+
+const NODE: &str = "/acknowledged";
+
+/// Only voter 3 runs, and looks for a leader.
+fn lose_a_disk(setup: ClusterSetup) -> Option<Cluster> {
+    if !setup.is_possible() {
+        return None;
+    }
+    let mut cluster = Cluster::prepare(&setup.conf("initLimit=40"));
+    start_with_leader_3(&mut cluster);
+    create(&mut cluster.node(1).session(), "/everywhere", b"");
+    cluster.await_same_logs(&[1, 2, 3]);
+    cluster.node_mut(1).stop();
+    create(&mut cluster.node(3).session(), NODE, b"");
+    cluster.node_mut(2).kill();
+    fs::remove_dir_all(cluster.node(2).version_dir()).unwrap();
+    let elections = count(&cluster, 3, "New election");
+    cluster
+        .await_that("3 looks", || (count(&cluster, 3, "New election") > elections).then_some(()));
+    Some(cluster)
+}
+
+fn count(cluster: &Cluster, id: usize, text: &str) -> usize {
+    cluster.node(id).log().matches(text).count()
+}
+
+/// Starts a voter, and waits until it has the vote of voter 3.
+fn start_and_hear_of_3(cluster: &mut Cluster, id: usize) {
+    let before = count(cluster, id, "n.leader:3");
+    cluster.spawn(id);
+    cluster.await_that("the vote", || (count(cluster, id, "n.leader:3") > before).then_some(()));
+}
+
+fn assert_nothing_is_lost(cluster: &mut Cluster) {
+    cluster.await_serving(&[1, 2, 3]);
+    for id in 1..=3 {
+        let found = cluster.await_that("an answer", || {
+            cluster.node(id).try_client(20_000).ok()?.exists(NODE, false).ok()
+        });
+        assert!(found.is_some(), "server {id}\n{}", cluster.report());
+    }
+}
+
+fn check_slow_fsync(voters: [Target; 3]) {
+    if !Tracer::is_possible() {
+        return;
+    }
+    let Some(mut cluster) = lose_a_disk(ClusterSetup::new(&voters)) else { return };
+    let slow = Tracer::inject(cluster.node(3).pid().unwrap(), "fsync:delay_enter=5000000:when=1");
+    start_and_hear_of_3(&mut cluster, 2);
+    cluster.spawn(1);
+    cluster.await_leader(&[1, 2, 3]);
+    drop(slow);
+    assert_nothing_is_lost(&mut cluster);
+}
+
+#[test]
+fn a_winner_with_a_slow_fsync_is_not_passed_over() {
+    check_slow_fsync([Z, Z, Z]);
+}
+
+#[test]
+fn a_winner_with_a_slow_fsync_is_not_passed_over_by_javas_servers() {
+    check_slow_fsync([J, J, Z]);
+}
+
+#[test]
+fn a_winner_whose_port_drops_packets_is_not_passed_over() {
+    within(|| {
+        let mut cluster = lose_a_disk(ClusterSetup::new(&[Z; 3]).hosts()).unwrap();
+        cluster.hosts().close_port(3, cluster.node(3).quorum_port());
+        let before = count(&cluster, 2, "About to leave FLE");
+        start_and_hear_of_3(&mut cluster, 2);
+        cluster.spawn(1);
+        cluster.await_that("three elections, or a leader", || {
+            let elections = count(&cluster, 2, "About to leave FLE") - before;
+            (elections >= 3 || cluster.leader().is_some()).then_some(())
+        });
+        cluster.hosts().open_port(3);
+        assert_nothing_is_lost(&mut cluster);
+    });
+}
+
+#[test]
+fn a_voter_of_last_resort_is_not_passed_over() {
+    let mut cluster = lose_a_disk(ClusterSetup::new(&[Z; 3])).unwrap();
+    cluster.node_mut(3).stop();
+    cluster.node(3).set_conf("leader.priority", "last-resort");
+    // So it still yields when the others have started.
+    cluster.node_mut(3).add_property("zookeeper.fastleader.minNotificationInterval=5000");
+    let elections = count(&cluster, 3, "New election");
+    cluster.spawn(3);
+    cluster
+        .await_that("3 looks", || (count(&cluster, 3, "New election") > elections).then_some(()));
+    cluster.spawn(1);
+    cluster.spawn(2);
+    assert_nothing_is_lost(&mut cluster);
+}
+
+/// Voter 3 dies after `witness` has heard of it, and before anybody has its data.
+fn lose_the_winner(voters: [Target; 3], witness: usize) -> Option<Cluster> {
+    let mut cluster = lose_a_disk(ClusterSetup::new(&voters).hosts())?;
+    cluster.hosts().close_port(3, cluster.node(3).quorum_port());
+    start_and_hear_of_3(&mut cluster, witness);
+    cluster.node_mut(3).kill();
+    cluster.hosts().open_port(3);
+    cluster.spawn(3 - witness);
+    cluster.node(witness).await_log("If those data are lost for good");
+    assert_eq!(cluster.leader(), None);
+    Some(cluster)
+}
+
+#[test]
+fn a_lagging_winner_does_not_count_an_empty_server_of_javas() {
+    within(|| {
+        let Some(mut cluster) = lose_the_winner([Z, J, Z], 1) else { return };
+        cluster.spawn(3);
+        assert_nothing_is_lost(&mut cluster);
+    });
+}
+
+#[test]
+fn after_a_restart_the_others_go_on_and_the_cut_transactions_are_kept() {
+    within(|| {
+        let mut cluster = lose_the_winner([Z; 3], 2).unwrap();
+        cluster.stop_all();
+        cluster.spawn(1);
+        cluster.start_node(2);
+        create(&mut cluster.node(1).session(), "/later", b"");
+        cluster.start_node(3);
+        assert!(read(&mut cluster.node(3).session(), NODE).is_none());
+        let kept = fs::read_dir(cluster.node(3).version_dir().join("replaced")).unwrap();
+        let dumps = kept.map(|file| {
+            let mut toolkit = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
+            toolkit.arg("txn-log-toolkit").arg(file.unwrap().path()).output().unwrap().stdout
+        });
+        let dumps = String::from_utf8_lossy(&dumps.collect::<Vec<_>>().concat()).into_owned();
+        assert!(dumps.contains(NODE), "{dumps}");
+    });
+}
