@@ -3,7 +3,7 @@
 //! sent the snapshot, and nothing was written since.
 
 use super::contents::Contents;
-use super::server_directories::{Role, ServerDirectories};
+use super::server_directories::{Role, ServerDirectories, entries, name_of};
 use super::trial::Trial;
 use crate::persistence::REPLACED_DIR;
 use crate::proto::Zxid;
@@ -43,7 +43,10 @@ impl Unlogged {
         let mut unlogged: Vec<Zxid> = zxids.collect();
         let snapshot = unlogged.pop()?;
         let may_be_sent = place.role != Role::Standalone && unlogged.is_empty();
-        let is_sent = may_be_sent && place.log_dir().join(REPLACED_DIR).exists();
+        // A cut of the log makes the folder too, but seldom puts a snapshot into it.
+        let replaced = entries(&place.snap_dir().join(REPLACED_DIR));
+        let has_snapshot = replaced.iter().any(|path| name_of(path).starts_with("snapshot."));
+        let is_sent = may_be_sent && has_snapshot && place.log_dir().join(REPLACED_DIR).exists();
         Some(Unlogged { snapshot, may_be_sent, is_sent })
     }
 }

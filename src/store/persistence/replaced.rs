@@ -2,8 +2,9 @@
 //!
 //! Nothing is deleted. Old files move into the folder `replaced` beside them, where recovery does
 //! not look. (After a snapshot from the leader, Java leaves old files in place.) Logs are of no use
-//! without their snapshot, so the folder's content goes all together: when other files take its
-//! place, or when a purge finds all of it older than the snapshots that it keeps.
+//! without their snapshot, so the folder's content goes all together: when a snapshot from the
+//! leader brings other files, or when a purge finds all of it older than the snapshots that it keeps. A cut of the
+//! log only adds to the folder: it copies the transactions after the cut into logs of their own.
 //!
 //! A snapshot that replaces everything is first written into the folder `replacing`, where recovery
 //! does not look either. When it is complete, a plan beside it lists all files in place, with their
@@ -41,9 +42,10 @@ use std::sync::Arc;
 use super::disk::{Disk, read_full};
 use super::error::{AtPath, PersistenceError};
 use super::file_names::{
-    LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, ZxidFile, sort_data_dir, zxid_from_name,
+    LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, ZxidFile, make_log_name, sort_data_dir, zxid_from_name,
 };
 use super::file_snap::FileSnap;
+use super::file_txn_log::{FileTxnLog, TxnLogOptions};
 use super::file_txn_snap_log::FileTxnSnapLog;
 use crate::proto::Zxid;
 
@@ -60,7 +62,7 @@ const PLAN_MAX_BYTES: u64 = 64 << 20;
 const EPOCH_FILES: [&str; 2] = ["acceptedEpoch", "currentEpoch"];
 
 impl FileTxnSnapLog {
-    /// Removes everything after `zxid` durably: cuts the log, then sets newer snapshots aside.
+    /// Removes everything after `zxid` durably: keeps a copy, cuts the log, and sets newer snapshots aside.
     /// Restore the tree afterwards. Fails, and changes nothing, if snapshots and log do not lead up
     /// to `zxid`.
     ///
@@ -68,14 +70,41 @@ impl FileTxnSnapLog {
     pub fn truncate_history(&mut self, zxid: Zxid) -> Result<(), PersistenceError> {
         let _lock = self.disk().lock_dir(self.snap_dir()).at("lock", self.snap_dir())?;
         self.check_reaches(zxid)?;
+        self.keep_log_after(zxid)?;
         self.discard_log_after(zxid)?;
         let snapshots = sort_data_dir(self.disk().as_ref(), self.snap_dir(), SNAPSHOT_FILE_PREFIX)?;
-        let newer: Vec<ZxidFile> = snapshots.into_iter().filter(|file| file.zxid > zxid).collect();
-        if newer.is_empty() {
-            return Ok(());
-        }
-        self.remove_replaced()?;
+        let newer = snapshots.into_iter().filter(|file| file.zxid > zxid);
         set_aside(self.disk().as_ref(), self.snap_dir(), newer)
+    }
+
+    /// Copies the transactions after `zxid` into the folder, durably. After the loss of another server's
+    /// disk they may be the last copy of acknowledged writes.
+    ///
+    /// Each log gets a copy of its own. So if a crash interrupts the cut, the next attempt overwrites
+    /// only the copies of logs that are still there.
+    fn keep_log_after(&self, zxid: Zxid) -> Result<(), PersistenceError> {
+        let (disk, folder) = (self.disk(), self.data_log_dir().join(REPLACED_DIR));
+        let options = TxnLogOptions { pre_alloc_bytes: 0, ..TxnLogOptions::default() };
+        let mut copy = FileTxnLog::new(Arc::clone(disk), folder.clone(), options);
+        let mut entries = self.read_txn_log(zxid.next())?;
+        let (mut source, mut last) = (None, zxid);
+        while let Some(entry) = entries.next().transpose()? {
+            // Java's logs may repeat transactions.
+            if entry.zxid() <= last {
+                continue;
+            }
+            last = entry.zxid();
+            if source.as_deref() != entries.current_path() {
+                source = entries.current_path().map(Path::to_owned);
+                copy.close()?;
+                disk.create_dir_all(&folder).at("create", &folder)?;
+                let path = folder.join(make_log_name(last));
+                log::info!("Keeping the transactions that are cut off in {}", path.display());
+                unless_purged(disk.as_ref(), &path, disk.remove(&path)).at("remove", &path)?;
+            }
+            copy.append(&entry)?;
+        }
+        copy.close()
     }
 
     /// Removes the files that were set aside earlier, durably.
@@ -385,7 +414,7 @@ mod tests {
         let (disk, mut store) = database(&[3, 8]);
         store.truncate_history(Zxid(6)).unwrap();
         assert_eq!(recover(&disk).unwrap(), (1..=6).collect::<Vec<_>>());
-        assert_eq!(names(&disk, "/data/version-2/replaced"), ["snapshot.8"]);
+        assert_eq!(names(&disk, "/data/version-2/replaced"), ["log.7", "snapshot.8"]);
         assert_eq!(
             store.append(&entry(7)).and_then(|()| store.commit()).map(|_| ()).ok(),
             Some(())
@@ -434,10 +463,9 @@ mod tests {
         store.truncate_history(Zxid(24)).unwrap();
         store.begin_replacement().unwrap();
         store.finish_replacement().unwrap();
-        assert_eq!(aside(), ["log.1", "log.6", "snapshot.0", "snapshot.3"]);
-        save(&store, 24);
-        store.truncate_history(Zxid(22)).unwrap();
-        assert_eq!(aside(), ["snapshot.18"]);
+        assert_eq!(aside(), ["log.1", "log.19", "log.6", "snapshot.0", "snapshot.3"]);
+        replace(&mut store, 30).unwrap();
+        assert_eq!(aside(), ["log.15", "snapshot.14"]);
     }
 
     #[test]
@@ -525,7 +553,18 @@ mod tests {
             at_every_call(
                 || database(snapshots),
                 act,
-                |_, zxids| {
+                |disk, zxids| {
+                    if zxids.len() < 9 {
+                        let folder = "/data/version-2/replaced".into();
+                        let kept = FileTxnLog::new(
+                            Arc::new(disk.after_kill()),
+                            folder,
+                            Default::default(),
+                        );
+                        assert!(
+                            kept.read(Zxid(0)).unwrap().map(|it| it.unwrap().zxid().0).eq(5..=9)
+                        );
+                    }
                     assert!(zxids.len() >= 4, "{zxids:?}");
                     assert!(zxids.iter().copied().eq(1..=zxids.len() as i64), "{zxids:?}");
                 },

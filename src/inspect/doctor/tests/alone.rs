@@ -237,6 +237,7 @@ fn a_snapshot_without_its_log_is_doubtful() {
     let replaced = member(|dir| {
         dir.remove(&old);
         fs::create_dir(dir.path("replaced")).unwrap();
+        dir.put("replaced/snapshot.0", b"");
     });
     assert_eq!(codes(&diagnose(&replaced), 0), (vec![], vec!["start"]));
 }
