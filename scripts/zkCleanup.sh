@@ -16,6 +16,12 @@ for argument in "$@"; do
   esac
 done
 
+require_binary || exit 1
+# Both directories are named, or one is and there is no configuration to add the other.
+if [ "${3:-}" = -n ] || { [ "${2:-}" = -n ] && [ ! -e "$ZOOCFG" ]; }; then
+  exec "$ZABKEEPER_BIN" purge-txn-log "$@"
+fi
+
 if [ ! -f "$ZOOCFG" ] || [ ! -r "$ZOOCFG" ]; then
   echo "$ZOOCFG: no such file, or it cannot be read" >&2
   exit 1
@@ -27,5 +33,11 @@ if [ -z "$ZOO_DATADIR" ]; then
   exit 1
 fi
 
-require_binary || exit 1
+if [ "${2:-}" = -n ]; then
+  # The snapshots of one server must not decide about the logs of another.
+  if [ ! "$1" -ef "$ZOO_DATADIR" ] && [ ! "$1" -ef "$ZOO_DATALOGDIR" ]; then
+    exec "$ZABKEEPER_BIN" purge-txn-log "$@"
+  fi
+  shift
+fi
 exec "$ZABKEEPER_BIN" purge-txn-log "${ZOO_DATALOGDIR:-$ZOO_DATADIR}" "$ZOO_DATADIR" "$@"

@@ -22,11 +22,11 @@ use crate::persistence::{
 
 pub(super) const HELP: &str = "\
 Usage: zabkeeper purge-txn-log DATALOGDIR [DATADIR] -n COUNT
-       zkCleanup.sh [--config DIR] -n COUNT
+       zkCleanup.sh [--config DIR] [[DATALOGDIR] DATADIR] -n COUNT
 
 Keeps the newest COUNT snapshots (at least 3) and the logs that they need, and removes
 older ones. The server may be running. The directories are those that contain version-2;
-zkCleanup.sh takes them from zoo.cfg.
+zkCleanup.sh takes them from zoo.cfg unless they are named.
 
 Example:
   zabkeeper purge-txn-log /var/lib/zookeeper -n 5

@@ -124,6 +124,29 @@ fn cleanup_finds_the_directories_in_the_configuration() {
 }
 
 #[test]
+fn cleanup_takes_the_directories_that_cron_jobs_name() {
+    for (conf, line) in [
+        (Some("dataDir=data"), "data -n 3"),
+        (Some("dataDir=data"), "data data -n 3"),
+        (Some("dataDir=data\ndataLogDir=logs"), "data/ -n 3"),
+        (Some("dataDir=data\ndataLogDir=logs"), "logs -n 3"),
+        (Some("dataDir=elsewhere"), "data -n 3"),
+        (None, "logs data -n 3"),
+        (None, "data -n 3"),
+    ] {
+        let snapshot = stored("golden/storage/plain/snapshot.f");
+        let mut files: Vec<(String, Vec<u8>)> =
+            (1..=5).map(|n| (format!("data/version-2/snapshot.{n}"), snapshot.clone())).collect();
+        files.extend(conf.map(|text| ("conf/zoo.cfg".into(), text.into())));
+        let dir = directory(&files);
+        fs::create_dir_all(dir.path().join("logs/version-2")).unwrap();
+        let (code, _, stderr) = script(dir.path(), SCRIPTS[4], &Vec::from_iter(line.split(' ')));
+        assert_eq!((code, &*stderr), (0, ""), "{conf:?} {line}");
+        assert_eq!(fs::read_dir(dir.path().join("data/version-2")).unwrap().count(), 3, "{line}");
+    }
+}
+
+#[test]
 fn help_has_an_example_and_needs_no_configuration() {
     let dir = directory(&Vec::new());
     for option in ["--help", "-h"] {
