@@ -56,7 +56,8 @@ fn statistics_of_many_quotas_in_one_multi_are_counted_once() {
         client.multi(ops).unwrap();
     }
     let stats = "/zookeeper/quota/q/zookeeper_stats";
-    let again = [op_delete(stats, -1), op_create(stats, 0)];
+    let empty = crate::support::peer::create(stats, "", Acl::open_unsafe(), 0);
+    let again = [op_delete(stats, -1), MultiOp::Create(empty)];
     let ops: Vec<MultiOp> = again.iter().cloned().cycle().take(1000).collect();
     let cost = measure_cost(&server, || {
         client.multi(ops).unwrap();

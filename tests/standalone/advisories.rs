@@ -210,16 +210,20 @@ fn cve_2026_100252_nobody_chooses_an_id_with_digest_md5() {
 /// CVE-2026-100300: a quota node with a malformed text ended the server, and each start after that.
 #[test]
 fn cve_2026_100300_malformed_quotas_end_no_server() {
-    let texts: [&[u8]; 12] = [
+    let valid: [&[u8]; 4] = [
         b"",
-        b"count",
-        b"count=,bytes=",
-        b"count=x,bytes=y",
         b"count=1",
         b"count=1=2,bytes=3=4",
+        b"count=9223372036854775807,bytes=9223372036854775807",
+    ];
+    let malformed: [&[u8]; 10] = [
+        b"count",
+        b"count=,bytes=",
+        b"count=1000,bytes=10MB",
+        b"count=1,bytes=1\n",
+        b"=5",
         b"=,=;=",
         b"count=99999999999999999999,bytes=1",
-        b"count=9223372036854775807,bytes=9223372036854775807",
         b"count=-1,bytes=-1=;countHardLimit=x",
         b"\xff\0\xfe",
         &[b'1'; 100_000],
@@ -227,7 +231,7 @@ fn cve_2026_100300_malformed_quotas_end_no_server() {
     let mut server = start(&["enforceQuota=true"], &[]);
     let mut client = connect(&server);
     let mut tops = Vec::new();
-    for (number, data) in texts.into_iter().map(Some).chain([None]).enumerate() {
+    for (number, data) in valid.into_iter().chain(malformed).map(Some).chain([None]).enumerate() {
         for names in [&["limits"][..], &["stats"], &["limits", "stats"], &["stats", "limits"]] {
             let top = format!("/{number}-{}", names.join("-"));
             let quota = format!("/zookeeper/quota{top}");
@@ -235,7 +239,16 @@ fn cve_2026_100300_malformed_quotas_end_no_server() {
             make(&mut client, &quota, b"").unwrap();
             for name in names {
                 let path = format!("{quota}/zookeeper_{name}");
-                client.create(&path, data, &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
+                let created =
+                    client.create(&path, data, &Acl::open_unsafe(), CreateMode::Persistent);
+                assert_eq!(created.is_ok(), number < valid.len(), "{path}");
+                if created.is_err() {
+                    make(&mut client, &path, b"").unwrap();
+                    assert_eq!(
+                        client.set(&path, data, -1).unwrap_err().code(),
+                        Some(Code::BadArguments)
+                    );
+                }
             }
             tops.push(top);
         }
@@ -243,16 +256,15 @@ fn cve_2026_100300_malformed_quotas_end_no_server() {
     // A quota for the root, and a quota node with a child.
     for path in ["zookeeper_limits", "zookeeper_stats", "0-limits/zookeeper_limits/zookeeper_stats"]
     {
-        make(&mut client, &format!("/zookeeper/quota/{path}"), b"x").unwrap();
+        let made = make(&mut client, &format!("/zookeeper/quota/{path}"), b"count=1");
+        assert_eq!(made.is_ok(), path.contains('/'), "{path}");
     }
     let write_below_each = |server: &TestServer| {
         let mut client = connect(server);
         for top in &tops {
             let path = format!("{top}/n");
             let ops = vec![op_create(&path, 0), op_set(&path, "data", -1), op_delete(&path, -1)];
-            // It may be refused, but there is an answer.
-            let error = client.multi(ops).err();
-            assert!(error.as_ref().is_none_or(|error| error.code().is_some()), "{top}: {error:?}");
+            client.multi(ops).unwrap();
         }
         assert!(server.word("mntr").contains("zk_znode_count"));
         make(&mut client, &format!("/after-{}", server.pid().unwrap()), b"").unwrap();

@@ -2,6 +2,8 @@
 //!
 //! Compat: uses the usage in the applied tree and ignores outstanding changes. So a pipeline of
 //! creates may exceed a hard limit by its length.
+//!
+//! Malformed quota nodes are handled as in Java 3.9.7. In 3.9.4 they stop all writes below the quota.
 
 use log::Level;
 
@@ -10,7 +12,9 @@ use crate::common::log::client_lines::{LineLimit, Shown};
 use crate::common::path_utils::top_namespace;
 use crate::jute::Buffer;
 use crate::proto::Code;
-use crate::tree::quotas::{self, StatsTrack};
+use crate::tree::quotas::{
+    self, LIMIT_NODE, QUOTA_ZOOKEEPER, STAT_NODE, StatsTrack, TEXT_BYTES_MAX,
+};
 
 impl Preparation<'_, '_, '_> {
     /// Checks a change of a node from `old_len` bytes to `data`. `None` means a new node. A soft
@@ -21,6 +25,7 @@ impl Preparation<'_, '_, '_> {
         old_len: Option<usize>,
         data: &Buffer,
     ) -> Result<(), Code> {
+        self.validate_quota_data(path, data)?;
         if !self.context.state.options.enforce_quota {
             return Ok(());
         }
@@ -30,7 +35,7 @@ impl Preparation<'_, '_, '_> {
         let bytes_diff = new_len as i64 - old_len.unwrap_or(0) as i64;
         let count_diff = i64::from(old_len.is_none());
 
-        let limits = self.stats_track(&quotas::limit_path(prefix))?;
+        let limits = self.stats_track(&quotas::limit_path(prefix));
         let Some(limits) = limits else { return Ok(()) };
         let count_limit = Limit::of(limits.count_hard_limit(), limits.count());
         let bytes_limit = Limit::of(limits.byte_hard_limit(), limits.bytes());
@@ -39,7 +44,7 @@ impl Preparation<'_, '_, '_> {
         if count_limit.is_none() && bytes_limit.is_none() {
             return Ok(());
         }
-        let usage = self.stats_track(&quotas::stat_path(prefix))?;
+        let usage = self.stats_track(&quotas::stat_path(prefix));
         let Some(usage) = usage else { return Ok(()) };
         if let Some(limit) = count_limit {
             self.check_limit(path, prefix, "count", limit, usage.count(), count_diff)?;
@@ -50,18 +55,38 @@ impl Preparation<'_, '_, '_> {
         Ok(())
     }
 
-    /// The limits or the usage in a quota node. If its data is not valid quota text, every write
-    /// below fails with `MarshallingError`, as in Java.
-    fn stats_track(&mut self, path: &str) -> Result<Option<StatsTrack>, Code> {
+    /// Refuses to write a quota node that nobody could read, or one for the root.
+    fn validate_quota_data(&mut self, path: &str, data: &Buffer) -> Result<(), Code> {
+        let below = path.strip_prefix(QUOTA_ZOOKEEPER).filter(|below| below.starts_with('/'));
+        let Some((subtree, name @ (LIMIT_NODE | STAT_NODE))) =
+            below.and_then(|it| it.rsplit_once('/'))
+        else {
+            return Ok(());
+        };
+        // Longer limits would be ignored.
+        let fits = |text: &[u8]| name == STAT_NODE || text.len() <= TEXT_BYTES_MAX;
+        let is_valid =
+            data.as_deref().is_some_and(|text| fits(text) && StatsTrack::is_well_formed(text));
+        if is_valid && !subtree.is_empty() {
+            return Ok(());
+        }
+        let now_ms = self.context.elapsed_ms;
+        self.context.state.notes.add_of_client(&MALFORMED, now_ms, Level::Warn, || {
+            format!("Rejecting malformed quota data write to {}", Shown(path))
+        });
+        Err(Code::BadArguments)
+    }
+
+    /// The limits or the usage in a quota node.
+    fn stats_track(&mut self, path: &str) -> Option<StatsTrack> {
         let Some(node) = self.context.tree.node(path) else {
             let now_ms = self.context.elapsed_ms;
             self.context.state.notes.add_of_client(&MISSING, now_ms, Level::Error, || {
                 format!("Missing quota node {}", Shown(path))
             });
-            return Ok(None);
+            return None;
         };
-        let data = node.data().ok_or(Code::MarshallingError)?;
-        StatsTrack::parse(data).map(Some).map_err(|_| Code::MarshallingError)
+        node.data().map(StatsTrack::parse_valid_parts)
     }
 
     fn check_limit(
@@ -115,5 +140,6 @@ impl Limit {
     }
 }
 
+static MALFORMED: LineLimit = LineLimit::new();
 static MISSING: LineLimit = LineLimit::new();
 static EXCEEDED: LineLimit = LineLimit::new();

@@ -742,12 +742,12 @@ fn hard_quotas_refuse_and_soft_ones_do_not() {
         MultiOp::Create(create_request("/qq/8", 0)),
     ];
     assert_eq!(server.multi(ops), Ok(vec![-125, -2]));
-    expect(&mut server, vec![(set_bytes(limits, b"garbage"), 0), (create("/qq/z", 0), -5)]);
+    expect(&mut server, vec![(set_bytes(limits, b"garbage"), -8), (create("/qq/z", 0), -125)]);
     let ops = vec![
         MultiOp::Create(create_request("/mm", 0)),
         MultiOp::Create(create_request("/qq/z", 0)),
     ];
-    assert_eq!(server.multi(ops), Err(-5));
+    assert_eq!(server.multi(ops), Ok(vec![0, -125]));
     expect(
         &mut server,
         vec![

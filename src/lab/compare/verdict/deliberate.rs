@@ -17,7 +17,7 @@ use crate::compare::script::{Action, Call, Passwd, Request, Script, Step};
 use crate::jute::{Input, Jute};
 use crate::proto::messages::{GetAclResponse, GetDataResponse, SetAclRequest, SyncResponse};
 use crate::proto::{Acl, Code, OpCode, Zxid};
-use crate::tree::quotas::TEXT_BYTES_MAX;
+use crate::tree::quotas::{QUOTA_ZOOKEEPER, StatsTrack, TEXT_BYTES_MAX};
 
 /// A deliberate difference.
 #[derive(Debug)]
@@ -205,6 +205,16 @@ pub const TABLE: &[Deliberate] = &[
                  data and names (64 MiB).",
         scenario: "malformed/long_multi_read",
         matches: multi_read_beyond_limits,
+        ..SHOWN
+    },
+    Deliberate {
+        id: "malformed-quotas",
+        reason: "Java 3.9.4 stores any text in a quota node, and with enforceQuota a malformed one \
+                 stops all writes below the quota (CVE-2026-100300). Like Java 3.9.7, zabkeeper \
+                 answers BADARGUMENTS to such a write, and ignores the malformed parts of stored \
+                 texts. It also refuses limits of more than 256 bytes.",
+        scenario: "quotas/malformed_limits",
+        matches: malformed_quota,
         ..SHOWN
     },
     Deliberate {
@@ -658,6 +668,18 @@ fn is_java_repeating_events(case: &Case<'_>) -> bool {
     let mut java = masked(&case.java);
     java.dedup_by(|next, before| next.0 && next == before);
     java.len() < case.java.entries.len() && java == masked(&case.here)
+}
+
+fn malformed_quota(case: &Case<'_>) -> bool {
+    let (path, data) = match case.request() {
+        Some(Request::Create(request)) => (&request.path, &request.data),
+        Some(Request::SetData(request)) => (&request.path, &request.data),
+        _ => return false,
+    };
+    let code = |answers: &StepAnswers<'_>| answers.reply()?.code();
+    path.starts_with(QUOTA_ZOOKEEPER)
+        && !data.as_deref().is_some_and(StatsTrack::is_well_formed)
+        && (code(&case.java), code(&case.here)) == (Some(Code::Ok), Some(Code::BadArguments))
 }
 
 /// Java keeps the rest of the text.

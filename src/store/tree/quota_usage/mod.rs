@@ -82,7 +82,7 @@ impl DataTree {
         };
         let data = self.at(id).data().unwrap_or_default();
         // Java fails on a text that is not a usage. Any client with the permission can write one.
-        let mut track = StatsTrack::parse(data).unwrap_or_default();
+        let mut track = StatsTrack::parse_valid_parts(data);
         track.set_count(track.count().wrapping_add(count));
         track.set_bytes(track.bytes().wrapping_add(bytes));
         self.write_usage(id, &track);

@@ -43,24 +43,30 @@ impl StatsTrack {
         if data.len() > TEXT_BYTES_MAX {
             return Err(StatsTrackError::TooLong(data.len()));
         }
-        let text = String::from_utf8_lossy(data);
         let mut track = StatsTrack::default();
-        let pairs = text.trim_end_matches([',', ';']);
-        if pairs.is_empty() {
-            return Ok(track);
-        }
-        let mut separated = false;
-        for pair in pairs.split([',', ';']) {
-            // Several separators in a row count as one, except at the start.
-            if pair.is_empty() && separated {
-                continue;
-            }
-            separated = true;
+        for pair in pairs(&String::from_utf8_lossy(data)) {
             let (name, value) =
                 parse_pair(pair).ok_or_else(|| StatsTrackError::Unreadable(pair.to_owned()))?;
             track.set(name, value);
         }
         Ok(track)
+    }
+
+    /// Reads the parts that are valid, as Java 3.9.7 does. Older servers have stored any text.
+    pub fn parse_valid_parts(data: &[u8]) -> StatsTrack {
+        let mut track = StatsTrack::default();
+        if data.len() <= TEXT_BYTES_MAX {
+            for (name, value) in pairs(&String::from_utf8_lossy(data)).filter_map(parse_pair) {
+                track.set(name, value);
+            }
+        }
+        track
+    }
+
+    /// Whether Java 3.9.7 lets a client write this text (`isValidStatsData`).
+    pub fn is_well_formed(data: &[u8]) -> bool {
+        pairs(&String::from_utf8_lossy(data))
+            .all(|pair| parse_pair(pair).is_some_and(|(name, _)| !name.is_empty()))
     }
 
     /// The number of nodes, or its soft limit; -1 for none.
@@ -123,6 +129,12 @@ impl StatsTrack {
     }
 }
 
+/// The parts of a text. Several separators in a row count as one, except at the start.
+fn pairs(text: &str) -> impl Iterator<Item = &str> {
+    let parts = text.trim_end_matches([',', ';']).split_terminator([',', ';']).enumerate();
+    parts.filter(|(at, part)| *at == 0 || !part.is_empty()).map(|(_, part)| part)
+}
+
 /// Parses `name=number`, as leniently as `String.split("=")` and `Long.parseLong`.
 fn parse_pair(pair: &str) -> Option<(&str, i64)> {
     let (name, rest) = pair.trim_end_matches('=').split_once('=')?;
@@ -176,6 +188,12 @@ mod tests {
             check(text, None);
         }
         assert!(StatsTrack::parse(&[0xff]).is_err());
+    }
+
+    #[test]
+    fn the_valid_parts_of_a_stored_text_count() {
+        let track = StatsTrack::parse_valid_parts(b"count=1000,bytes=10MB;x;countHardLimit=7");
+        assert_eq!(track.to_string(), "count=1000,bytes=-1=;countHardLimit=7");
     }
 
     #[test]
