@@ -101,6 +101,9 @@ fn create_quota(
     put(&mut quota, limit, value);
     if is_new {
         create_node(zk, &limits, Some(quota.to_string().as_bytes()))?;
+    }
+    // An earlier command may have been interrupted between the two nodes.
+    if zk.exists(&usage, false)?.is_none() {
         create_node(zk, &usage, Some(b"count=0,bytes=0"))?;
     }
     warn(context, &quota, &read(zk, &usage)?);
@@ -135,8 +138,7 @@ fn create_node(zk: &ZooKeeper, path: &str, data: Option<&[u8]>) -> Result<(), Ca
 
 fn read(zk: &ZooKeeper, path: &str) -> Result<StatsTrack, Failure> {
     let (data, _) = zk.data(path, false)?;
-    let track = StatsTrack::parse(data.as_deref().unwrap_or_default());
-    track.map_err(|error| Failure::new(format!("{path}: {error}")))
+    Ok(StatsTrack::parse_valid_parts(data.as_deref().unwrap_or_default()))
 }
 
 fn warn(context: &mut Context<'_>, quota: &StatsTrack, usage: &StatsTrack) {

@@ -6,6 +6,7 @@ mod forms;
 mod jvm;
 mod members;
 mod misread;
+mod operators;
 mod units;
 
 use std::fs::{self, File};
