@@ -10,20 +10,25 @@ use std::net::IpAddr;
 use super::process_view::ProcessView;
 use crate::http::{Request, Response};
 
-/// Browsers send at least one of these, whatever a page wants: the last one with every request.
-const HEADERS_OF_BROWSERS: [&str; 4] = ["origin", "sec-fetch-site", "referer", "accept-language"];
+/// Browsers name a language with every request. Node's `fetch` sends `*`, and a page may do so too. But a
+/// page cannot make its browser send `Sec-Fetch-Mode` without `Sec-Fetch-Site`, as Node does.
+fn is_browser(request: &Request<'_>) -> bool {
+    let has = |name| request.header(name).is_some();
+    ["origin", "sec-fetch-site", "referer"].into_iter().any(has)
+        || (has("accept-language") && !has("sec-fetch-mode"))
+}
 
 /// Refuses a request that a browser sends to a name that is not this server's.
 pub(super) fn refuse_other_sites(process: &ProcessView, request: &Request<'_>) -> Option<Response> {
-    let is_browser = HEADERS_OF_BROWSERS.iter().any(|name| request.header(name).is_some());
-    if !is_browser || request.is_tls() {
+    if !is_browser(request) || request.is_tls() {
         return None;
     }
     let host = request.header("host").unwrap_or_default();
     if is_own(host, || own_names(process)) {
         return None;
     }
-    let text = "Browsers must use the IP address of this server, localhost, or its own name\n";
+    let text = "Browsers must use the IP address of this server, localhost, its own name, \
+                or one of admin.allowedHosts\n";
     Some(Response::new(403, "text/plain; charset=utf-8", text))
 }
 
@@ -43,6 +48,8 @@ fn own_names(process: &ProcessView) -> Vec<String> {
         rustix::system::uname().nodename().to_string_lossy().into_owned(),
         config.admin.server_address.clone(),
     ];
+    let allowed = config.admin.allowed_hosts.split([',', ' ']);
+    names.extend(allowed.map(|name| without_port(name.trim()).trim_end_matches('.').to_owned()));
     names.extend(config.listeners.client_port_host.clone());
     names.extend(config.listeners.secure_client_port_host.clone());
     let ensemble = process.member().map(|member| member.ensemble_report());

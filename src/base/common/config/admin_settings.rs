@@ -32,6 +32,9 @@ options! {
         /// serve a web page at / with the ensemble, charts, clients and the readable part of the
         /// tree. Not in Java
         page_enabled: bool = false => "admin.page.enabled";
+        /// further host names, separated by commas, by which browsers may reach the admin port, such as
+        /// that of a service or a proxy. Not in Java, which answers any name
+        allowed_hosts: String = String::new() => "admin.allowedHosts";
         /// the restore command (503 when off)
         restore_enabled: bool = true => "admin.restore.enabled";
         /// serve Java's JMX beans as JSON at /jolokia
