@@ -4,11 +4,19 @@ use super::error::ToolError;
 use crate::common::config::jvm_flags::{JvmFlags, TOOL_VARIABLES};
 use crate::common::config::{SystemProperties, client_settings, jvm_properties};
 use crate::common::text::properties::Entry;
+use crate::common::time_zone;
 
 /// The settings of an offline tool. Errors: a JVM would not start with this environment.
 pub(super) fn system_properties() -> Result<SystemProperties, ToolError> {
     let flags = JvmFlags::read(TOOL_VARIABLES, Vec::new());
     flags.map(|flags| flags.system).map_err(ToolError::unexpected)
+}
+
+/// Applies `-Duser.timezone`. A tool that needs other flags reports their errors itself.
+pub(super) fn install_time_zone() {
+    if let Ok(system) = system_properties() {
+        time_zone::install(system.get(time_zone::PROPERTY));
+    }
 }
 
 /// The settings of a client whose script passes these `variables`, and those of its file at `path`,

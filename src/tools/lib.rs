@@ -74,6 +74,7 @@ const TOOLS: [(&str, Option<&str>, Run); 9] = [
 pub fn run(name: &str, args: impl Iterator<Item = OsString>) -> Option<std::process::ExitCode> {
     let (_, help, run) = TOOLS.iter().find(|(tool, ..)| *tool == name)?;
     let args: Vec<String> = args.map(|arg| arg.to_string_lossy().into_owned()).collect();
+    java_flags::install_time_zone();
     let result = Output::stdout().map_err(ToolError::from).and_then(|mut out| {
         let result = match help.filter(|_| args.iter().any(|arg| arg == "--help" || arg == "-h")) {
             Some(help) => {

@@ -16,6 +16,7 @@ pub mod sync;
 pub mod text;
 pub mod thread;
 pub mod time;
+pub mod time_zone;
 pub mod verifier;
 #[cfg(any(test, feature = "testing"))]
 pub mod waiting;

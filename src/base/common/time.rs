@@ -5,6 +5,7 @@ use jiff::{SignedDuration, Timestamp};
 use rustix::time::{ClockId, clock_gettime};
 
 use super::millis::{ElapsedMs, WallMs};
+use super::time_zone;
 
 /// Milliseconds of the monotonic clock, counted from an unspecified start (on Linux: the boot), as
 /// Java's `System.nanoTime`. Session ids are made of it, so it must not start again with the process.
@@ -39,7 +40,7 @@ pub fn elapsed_to_wall_ms(elapsed: ElapsedMs) -> WallMs {
 /// (`BRT` where the system says `-03`).
 #[must_use]
 pub fn java_date(wall_ms: WallMs) -> String {
-    java_date_in(wall_ms, &TimeZone::system())
+    java_date_in(wall_ms, &time_zone::local())
 }
 
 fn java_date_in(wall_ms: WallMs, zone: &TimeZone) -> String {
@@ -51,7 +52,7 @@ fn java_date_in(wall_ms: WallMs, zone: &TimeZone) -> String {
 #[must_use]
 pub fn java_short_date_long_time(wall_ms: WallMs) -> String {
     timestamp(wall_ms)
-        .to_zoned(TimeZone::system())
+        .to_zoned(time_zone::local())
         .strftime("%-m/%-d/%y, %-I:%M:%S %p %Z")
         .to_string()
 }
@@ -60,13 +61,13 @@ pub fn java_short_date_long_time(wall_ms: WallMs) -> String {
 /// 3:51:25 AM`.
 #[must_use]
 pub fn java_medium_date_time(wall_ms: WallMs) -> String {
-    timestamp(wall_ms).to_zoned(TimeZone::system()).strftime("%b %-d, %Y, %-I:%M:%S %p").to_string()
+    timestamp(wall_ms).to_zoned(time_zone::local()).strftime("%b %-d, %Y, %-I:%M:%S %p").to_string()
 }
 
 /// A time as log4j's `%d{ISO8601}` prints it, in the local time zone: `2026-11-22 03:51:25,123`.
 #[must_use]
 pub fn iso8601(wall_ms: WallMs) -> String {
-    let zoned = timestamp(wall_ms).to_zoned(TimeZone::system());
+    let zoned = timestamp(wall_ms).to_zoned(time_zone::local());
     format!("{},{:03}", zoned.strftime("%Y-%m-%d %H:%M:%S"), zoned.millisecond())
 }
 

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
-use jiff::tz::TimeZone;
 use jiff::{Timestamp, civil};
 
 use super::manifest::parse_zxid;
+use crate::common::time_zone;
 use crate::proto::Zxid;
 
 const BACKUP_HELP: &str = "\
@@ -231,7 +231,7 @@ fn parse_time(text: &str) -> Result<i64, String> {
     if let Ok(time) = text.parse::<Timestamp>() {
         return Ok(time.as_millisecond());
     }
-    let local = text.parse::<civil::DateTime>().and_then(|time| time.to_zoned(TimeZone::system()));
+    let local = text.parse::<civil::DateTime>().and_then(|time| time.to_zoned(time_zone::local()));
     local
         .map(|time| time.timestamp().as_millisecond())
         .map_err(|_| "expected a time such as 2026-12-21T09:30:00Z".to_owned())

@@ -113,7 +113,7 @@ fn harmless_properties_get_a_warning_and_the_server_starts() {
         "java.security.properties=security",
         "sun.security.krb5.debug=true",
         "com.sun.management.jmxremote.port=9999",
-        "user.timezone=Asia/Tokyo",
+        "user.timezone=Asia/Atlantis",
         "file.encoding=ISO-8859-1",
     ];
     let silent = ["java.awt.headless=true", "sun.jnu.encoding=UTF-8", "java.security.egd=file:/x"];
@@ -168,5 +168,29 @@ fn files_of_flags_have_a_limit_together() {
     for (arg, part) in [("@many", "more than 10000 flags"), ("@repeated", "16 MiB together")] {
         let checked = home.run(&["check-config", "./zoo.cfg", arg]);
         assert!(checked.code == Some(2) && checked.out.contains(part), "{arg}: {checked:?}");
+    }
+}
+
+#[test]
+fn the_time_zone_is_that_of_the_flag() {
+    for (zone, midnight) in [
+        ("Asia/Shanghai", "08:00"),
+        ("GMT+08", "08:00"),
+        ("GMT-0330", "20:30"),
+        ("JST", "09:00"),
+        ("UTC", "00:00"),
+    ] {
+        let mut home = Home::new();
+        home.environment.push(("TZ", "EST5".to_owned()));
+        home.environment.push(("JVMFLAGS", format!("-Duser.timezone={zone}")));
+        home.configure("dataDir=./data");
+        let _serving = home.serve();
+        let shell = |command, path| home.run(&["cli", "-server", &home.server(), command, path]);
+        // The root was made at the beginning of 1970.
+        let stat = shell("stat", "/");
+        assert!(
+            stat.out.contains(&format!(" {midnight}:00 ")) && !stat.err.contains("timezone"),
+            "{stat:?}"
+        );
     }
 }

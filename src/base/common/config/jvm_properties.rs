@@ -10,6 +10,7 @@ use super::system_properties::SystemProperties;
 use crate::common::net::address_family::{AddressFamily, IPV4_STACK, IPV6_ADDRESSES};
 use crate::common::net::hosts_file;
 use crate::common::text::properties;
+use crate::common::time_zone;
 
 /// What a process does with a property.
 #[derive(Clone, Copy)]
@@ -19,12 +20,14 @@ enum Rule {
     Switch(&'static [&'static str]),
     /// With these values Java does what we always do. Others get this warning.
     Only(&'static [&'static str], &'static str),
+    /// It works if the test holds for the value. Other values get this warning.
+    Checked(fn(&str) -> bool, &'static str),
     Warn(&'static str),
     /// The start ends if the test holds for the value. Otherwise the text is a warning.
     Stop(fn(&Process<'_>, &str) -> bool, &'static str),
 }
 
-use Rule::{Only, Stop, Switch, Warn, Works};
+use Rule::{Checked, Only, Stop, Switch, Warn, Works};
 
 const SECURITY: &str = "a security setting of the JVM, without effect here";
 
@@ -72,7 +75,8 @@ const RULES: &[(&[&str], Rule)] = &[
      Warn("without effect: there is no JMX port. The admin server has the same values")),
     (&["logback.configurationFile", "log4j.configuration", "log4j.configurationFile", "log4j2.configurationFile"],
      Warn("without effect: the keys log.* set up the log")),
-    (&["user.timezone"], Warn("without effect: set the variable TZ")),
+    (&[time_zone::PROPERTY],
+     Checked(is_a_time_zone, "counts as UTC: expected a zone such as GMT+08:00, or one of the package tzdata")),
     (&["user.dir"], Warn("without effect: relative paths begin at the working directory")),
     (&["file.encoding", "sun.jnu.encoding", "stdout.encoding", "sun.stdout.encoding"],
      Only(&["UTF-8", "UTF8"], "without effect: text is always UTF-8")),
@@ -110,8 +114,9 @@ impl Process<'_> {
     }
 }
 
-/// Makes this process look up names and choose addresses as the properties say.
+/// Makes this process look up names, choose addresses and show times as the properties say.
 pub fn install(system: &SystemProperties) {
+    time_zone::install(system.get(time_zone::PROPERTY));
     hosts_file::install(system.get(hosts_file::PROPERTY));
     AddressFamily::of(system.get(IPV4_STACK), system.get(IPV6_ADDRESSES)).install();
 }
@@ -126,6 +131,7 @@ pub(super) fn warning(name: &str, value: &str) -> Option<String> {
     let is_among = |values: &[&str]| values.iter().any(|one| value.eq_ignore_ascii_case(one));
     match rule(name)? {
         Works => None,
+        Checked(works, text) => (!works(value)).then(|| text.to_owned()),
         Switch(values) | Only(values, _) if is_among(values) => None,
         Switch(values) => Some(format!("counts as false: expected {}", values.join(" or "))),
         Only(_, text) | Warn(text) | Stop(_, text) => Some(text.to_owned()),
@@ -143,6 +149,10 @@ fn rule(name: &str) -> Option<Rule> {
 /// Java's members open their connections through it. Its shell and its client ports do not.
 fn reroutes_a_member(process: &Process<'_>, value: &str) -> bool {
     process.is_member && !value.is_empty()
+}
+
+fn is_a_time_zone(value: &str) -> bool {
+    value.is_empty() || time_zone::find(value).is_some()
 }
 
 fn is_a_manager(_: &Process<'_>, value: &str) -> bool {
