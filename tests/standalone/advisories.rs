@@ -354,3 +354,25 @@ fn cve_2026_115448_a_deep_tree_is_written_and_read() {
     client.delete(&"/a".repeat(LEVELS), -1).unwrap();
     assert!(server.stop().success(), "{}", server.log_tail());
 }
+
+#[test]
+fn a_read_beyond_a_limit_is_logged_with_its_client_and_the_option() {
+    for (option, reads, what) in [
+        ("multiRead.maxOps", 101, "a multiRead of 101 operations"),
+        ("multiRead.maxResponseBytes", 2, "a multiRead of 2 operations with more than 100 bytes"),
+        ("replyMaxBytes", 0, "a listing of / with more than 400 bytes"),
+    ] {
+        let server = start(&[], &[&format!("zookeeper.{option}=100")]);
+        let mut client = connect(&server);
+        let path = make(&mut client, &format!("/{}", "n".repeat(500)), &[0; 60]).unwrap();
+        match reads {
+            0 => assert!(client.children("/", false).is_err()),
+            _ => assert!(client.multi_read(vec![op_get(&path); reads]).is_err()),
+        }
+        let session = client.session_id();
+        let line =
+            format!("{what}, of session {session} at 127.0.0.1. To allow it, raise {option}");
+        let logged = wait_until(TIMEOUT, || server.log().contains(&line).then_some(()));
+        assert!(logged.is_some(), "no {line} in {}", server.log());
+    }
+}

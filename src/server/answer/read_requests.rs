@@ -9,11 +9,13 @@
 //! Deliberate difference: replies that no client accepts are refused, see [`ReplyLimits`]. In Java
 //! 3.9.4 a request of a few kilobytes can ask for more than the server's memory.
 
+use std::fmt;
 use std::sync::Arc;
 
 use crate::auth::{self, AclPolicy};
 use crate::cnxn::outbox::Segment;
 use crate::cnxn::server_cnxn::Splice;
+use crate::common::log::client_lines::Shown;
 use crate::common::path_utils::top_namespace;
 use crate::jute::{Jute, OutputExt};
 use crate::metrics::ServerMetrics;
@@ -100,8 +102,29 @@ pub fn process_read(
         RequestBody::MultiRead(request) => {
             match multi_read(context, request, out, &mut splices) {
                 Ok(()) => Ok(()),
-                Err(MultiReadError::TooLong) => Err(Code::MarshallingError),
-                Err(MultiReadError::TooMuch) => Err(Code::BadArguments),
+                Err(MultiReadError::TooLong) => {
+                    let what = format_args!(
+                        "a multiRead of {} operations with more than {} bytes",
+                        request.ops.len(),
+                        context.limits.multi
+                    );
+                    warn_of_limit(context, what, "replyMaxBytes");
+                    Err(Code::MarshallingError)
+                }
+                Err(MultiReadError::TooManyOps) => {
+                    let what = format_args!("a multiRead of {} operations", request.ops.len());
+                    warn_of_limit(context, what, "multiRead.maxOps");
+                    Err(Code::BadArguments)
+                }
+                Err(MultiReadError::TooMuch) => {
+                    let what = format_args!(
+                        "a multiRead of {} operations with more than {} bytes",
+                        request.ops.len(),
+                        context.limits.multi_content
+                    );
+                    warn_of_limit(context, what, "multiRead.maxResponseBytes");
+                    Err(Code::BadArguments)
+                }
                 // Compat: Java sends the results so far together with the code.
                 Err(MultiReadError::NoRead) => {
                     return ReadReply { code: Code::MarshallingError, splices };
@@ -133,6 +156,9 @@ pub fn process_read(
     match result {
         Ok(()) => ReadReply { code: Code::Ok, splices },
         Err(code) => {
+            if code == Code::MarshallingError {
+                warn_of_long_listing(context, body);
+            }
             out.truncate(start);
             ReadReply { code, splices: Vec::new() }
         }
@@ -351,8 +377,32 @@ enum MultiReadError {
     NoRead,
     /// The results are too long for a reply.
     TooLong,
-    /// It exceeds `multiRead.maxOps` or `multiRead.maxResponseBytes`.
+    /// It exceeds `multiRead.maxOps`.
+    TooManyOps,
+    /// It exceeds `multiRead.maxResponseBytes`.
     TooMuch,
+}
+
+/// The client's library may have batched reads that are each valid, and its user sees only an error code.
+fn warn_of_limit(context: &ReadContext<'_>, what: fmt::Arguments<'_>, option: &str) {
+    let address = context.auth.iter().find(|id| &*id.scheme == "ip").map_or("?", |id| &*id.id);
+    let session = context.session;
+    crate::client_line!(
+        Warn,
+        "Refused {what}, of session {session} at {address}. To allow it, raise {option}"
+    );
+}
+
+fn warn_of_long_listing(context: &ReadContext<'_>, body: &RequestBody) {
+    let listed: &str = match body {
+        RequestBody::GetChildren(request) => &request.path,
+        RequestBody::GetChildren2(request) => &request.path,
+        RequestBody::GetEphemerals(_) => "ephemeral nodes",
+        _ => return,
+    };
+    let (listed, limit) = (Shown(listed), context.limits.listing);
+    let what = format_args!("a listing of {listed} with more than {limit} bytes");
+    warn_of_limit(context, what, "replyMaxBytes");
 }
 
 /// multiRead: a failed operation gives an error result and does not stop the others. Ignores watch
@@ -365,7 +415,7 @@ fn multi_read(
 ) -> Result<(), MultiReadError> {
     let limits = context.limits;
     if request.ops.len() > limits.multi_ops {
-        return Err(MultiReadError::TooMuch);
+        return Err(MultiReadError::TooManyOps);
     }
     let (start, mut spliced_bytes, mut content_bytes) = (out.len(), 0, 0);
     let mut outcome = Ok(());
