@@ -111,9 +111,10 @@ impl Directory {
     /// The cluster, if there is one. Errors: the files are not those of a cluster.
     pub(super) fn find(&self) -> Result<Option<Cluster>> {
         let Some(table) = self.read_if_there(TABLE)? else { return Ok(None) };
-        let cluster = match self.read_if_there(COMMON)? {
-            Some(_) => Cluster::parse(&table, self.read_if_there(DETAILS)?.as_deref()),
-            None => Err(format!("{COMMON} is missing")),
+        let cluster = if self.has_common_cfg() || self.node(1).join("zoo.cfg").exists() {
+            Cluster::parse(&table, self.read_if_there(DETAILS)?.as_deref())
+        } else {
+            Err(format!("{COMMON} is missing"))
         };
         cluster.map(Some).map_err(|why| refused(format!("{} is no cluster: {why}", self.path)))
     }
@@ -132,11 +133,19 @@ impl Directory {
         write(self.file(TABLE), &cluster.table())
     }
 
+    /// False for a cluster of the first release, whose members are fixed and start with node 1.
+    pub(super) fn has_common_cfg(&self) -> bool {
+        Path::new(&self.file(COMMON)).exists()
+    }
+
     pub(super) fn common_cfg(&self) -> Result<String> {
         fs::read_to_string(self.file(COMMON)).map_err(at(self.file(COMMON)))
     }
 
     pub(super) fn common_settings(&self) -> Result<Settings> {
+        if !self.has_common_cfg() {
+            return self.settings_of(1);
+        }
         conf::parse(self.common_cfg()?.as_bytes())
     }
 

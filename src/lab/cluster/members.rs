@@ -26,6 +26,11 @@ pub(super) struct Members<'a> {
 
 impl<'a> Members<'a> {
     pub(super) fn new(dir: &'a Directory, old: &'a Cluster, timeout: Duration) -> Result<Self> {
+        if !dir.has_common_cfg() {
+            return Err(refused(
+                "this cluster has no common.cfg, so its members are fixed: make a new one",
+            ));
+        }
         plan::check_reconfigurable(old, dir.has_groups(old))?;
         let ensemble = Ensemble::new(dir, old, timeout.max(CATCH_UP_TIMEOUT_MIN))?;
         Ok(Members { dir, old, ensemble, timeout })
