@@ -36,9 +36,28 @@ as_root() {
   fi
 }
 
+# Waits up to ten minutes while another apt runs, as it does after a boot. apt's own DPkg::Lock::Timeout
+# covers only one of its three locks.
+apt_get() { # ARGUMENT...
+  local deadline=$((SECONDS + 600)) errors status has_waited=''
+  while :; do
+    status=0
+    # sudo keeps our stderr, where it may ask for a password.
+    # shellcheck disable=SC2016 # For the inner shell.
+    errors="$(as_root env LC_ALL=C DEBIAN_FRONTEND=noninteractive \
+      sh -c 'apt-get "$@" 3>&1 >&2 2>&3 3>&-' - "$@" </dev/null)" || status=$?
+    [[ $status -ne 0 && $errors == *"Could not get lock"* && $SECONDS -lt $deadline ]] || break
+    [ -n "$has_waited" ] || note "waiting for another apt"
+    has_waited=1
+    sleep 1
+  done
+  [ -z "$errors" ] || printf '%s\n' "$errors" >&2
+  return "$status"
+}
+
 apt_update() {
   if [ -z "${setup_apt_updated:-}" ]; then
-    as_root env DEBIAN_FRONTEND=noninteractive apt-get update -qq </dev/null >&2 || true
+    apt_get update -qq || true
     setup_apt_updated=1
   fi
 }
@@ -51,8 +70,7 @@ apt_install() { # PACKAGE...
   fi
   note "installing $*"
   apt_update
-  as_root env DEBIAN_FRONTEND=noninteractive \
-    apt-get install -y -qq --no-install-recommends "$@" </dev/null >&2
+  apt_get install -y -qq --no-install-recommends "$@"
 }
 
 # A C compiler and make: rustc links with cc, and jemalloc is built from its source. OpenSSL 3 with

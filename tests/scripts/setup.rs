@@ -259,3 +259,18 @@ failed: two
     );
     assert_eq!(summary, expected);
 }
+
+#[test]
+fn the_lock_of_another_apt_is_awaited_and_other_errors_are_not() {
+    let dir = TempDir::with_prefix("zabkeeper-setup-").unwrap();
+    let apt = r#"#!/bin/sh
+        echo "$1" >>calls
+        if mkdir "$1" 2>/dev/null; then echo "E: Could not get lock /var/lib/dpkg/lock" >&2; exit 100; fi
+        case "$*" in *unknown) echo "E: Unable to locate package" >&2; exit 100 ;; esac"#;
+    fs::write(dir.path().join("script"), apt).unwrap();
+    let commands = r#"install script apt-get; PATH="$PWD:$PATH"; as_root() { "$@"; }
+                      apt_install known; apt_install unknown || cat calls"#;
+    let outcome = run(&dir, commands);
+    assert_eq!(outcome.stdout, "update\nupdate\ninstall\ninstall\ninstall\n", "{outcome:?}");
+    assert!(outcome.stderr.contains("Unable to locate"), "{outcome:?}");
+}
