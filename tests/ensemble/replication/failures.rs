@@ -24,11 +24,6 @@ pub fn check(setup: ClusterSetup, hurt: impl FnOnce(&mut Cluster, &Load)) {
     check_with(WRITERS, true, setup, hurt);
 }
 
-/// As [`check`], for what leaders do not notice at once.
-pub fn check_unnoticed(setup: ClusterSetup, hurt: impl FnOnce(&mut Cluster, &Load)) {
-    check_with(WRITERS, false, setup, hurt);
-}
-
 /// All servers restart one by one, once for each of `rounds`, with these lines in their `zoo.cfg`.
 /// Then comes `test`. Fewer clients write, because Java's servers have to start beside them.
 pub fn check_rounds(
@@ -179,7 +174,7 @@ fn killed_followers_catch_up_under_load() {
 
 #[test]
 fn paused_leader_acknowledges_nothing_when_it_wakes() {
-    check_unnoticed(ClusterSetup::new(&[Z, Z, Z]), |cluster, load| {
+    check(ClusterSetup::new(&[Z, Z, Z]), |cluster, load| {
         for _ in 0..2 {
             let leader = cluster.await_leader(&[1, 2, 3]);
             let others: Vec<usize> = [1, 2, 3].into_iter().filter(|id| *id != leader).collect();
@@ -225,7 +220,7 @@ fn a_leader_that_stood_still_for_a_moment_expires_no_session() {
 
 #[test]
 fn leader_in_a_minority_serves_nobody() {
-    check_unnoticed(ClusterSetup::new(&[Z, Z, Z]).links(), |cluster, load| {
+    check(ClusterSetup::new(&[Z, Z, Z]).links(), |cluster, load| {
         for is_silent in [true, false] {
             let leader = cluster.await_leader(&[1, 2, 3]);
             let others: Vec<usize> = [1, 2, 3].into_iter().filter(|id| *id != leader).collect();
@@ -329,7 +324,8 @@ fn chaos(voters: &[Target], observers: &[Target]) {
     let seed = number("ZABKEEPER_CHAOS_SEED").unwrap_or(20_251_122);
     let length = Duration::from_secs(number("ZABKEEPER_CHAOS_SECONDS").unwrap_or(20));
     let setup = ClusterSetup::new(voters).observers(observers).links();
-    check_unnoticed(setup, |cluster, load| {
+    // Java's leader answers a sync until it notices that it was replaced.
+    check_with(WRITERS, !voters.contains(&J), setup, |cluster, load| {
         let mut random = Random(seed);
         let ids: Vec<usize> = cluster.ids().collect();
         let is_mixed = voters.contains(&J) && voters.contains(&Z);

@@ -4,7 +4,7 @@
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::load::Load;
 use crate::harness::netns::within;
-use crate::replication::failures::{WRITES, check_unnoticed};
+use crate::replication::failures::{self, WRITES};
 use crate::support::server::Target::Zabkeeper as Z;
 
 const IDS: [usize; 3] = [1, 2, 3];
@@ -13,7 +13,7 @@ fn check(hurt: impl FnOnce(&mut Cluster, &Load)) {
     within(|| {
         // Sessions outlive everything here.
         let setup = ClusterSetup::new(&[Z, Z, Z]).tick(200).hosts();
-        check_unnoticed(setup, hurt);
+        failures::check(setup, hurt);
     });
 }
 
