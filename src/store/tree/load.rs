@@ -583,6 +583,22 @@ mod tests {
 
     #[test]
     fn flipped_bits_never_panic_and_claim_no_memory() {
+        // The peak is that of the process, so the test runs again in one of its own.
+        if std::env::var_os("ZABKEEPER_TEST_ALONE").is_none() {
+            let mut alone = std::process::Command::new(std::env::current_exe().unwrap());
+            alone.arg("flipped_bits_never_panic_and_claim_no_memory");
+            alone.envs([("ZABKEEPER_TEST_ALONE", "1"), ("MALLOC_ARENA_MAX", "1")]);
+            let said = String::from_utf8(alone.output().unwrap().stdout).unwrap();
+            return assert!(said.contains("ok. 1 passed"), "{said}");
+        }
+        // Of the address space, because memory that was claimed need not be touched.
+        let peak_kib = || {
+            let status = std::fs::read_to_string("/proc/self/status").unwrap();
+            let line = status.lines().find_map(|line| line.strip_prefix("VmPeak:")).unwrap();
+            line.trim_end_matches("kB").trim().parse::<u64>().unwrap()
+        };
+        load(&fresh()).unwrap();
+        let before = peak_kib();
         let bytes = fresh();
         for at in 0..bytes.len() {
             for bit in 0..8 {
@@ -591,6 +607,8 @@ mod tests {
                 let _ = load(&bytes); // An error or another tree.
             }
         }
+        let claimed_kib = peak_kib() - before;
+        assert!(claimed_kib < 16 << 10, "{claimed_kib} KiB");
     }
 
     #[test]
