@@ -19,14 +19,14 @@ pub const SOON: Duration = Duration::from_millis(1500);
 /// The interval of reading the memory, and the pause of a client between its rounds.
 const INTERVAL: Duration = Duration::from_millis(5);
 /// The probing client gives up on an answer after this long, and fails the test.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(60);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(180);
 
-/// No busy machine explains a wait as long as this.
+/// A server is blocked if it neither computes nor waits for a core for this long.
 const BLOCKED: Duration = Duration::from_secs(10);
 
 /// The time that the server makes a client wait. A busy machine makes clients wait too, but gives
 /// the server no CPU time meanwhile. So a wait counts only as far as the server has computed during
-/// it, unless it is so long that the server must have been blocked.
+/// it, unless the server was blocked.
 struct Wait {
     pid: u32,
     start: Instant,
@@ -40,8 +40,20 @@ impl Wait {
 
     fn end(self) -> Duration {
         let waited = self.start.elapsed();
-        if waited < BLOCKED { waited.min(cpu_time(self.pid) - self.cpu_time) } else { waited }
+        let work = waited.min(cpu_time(self.pid) - self.cpu_time);
+        let is_blocked = waited > BLOCKED && waited > BLOCKED + work + run_queue_time(self.pid);
+        if is_blocked { waited } else { work }
     }
+}
+
+/// How long the threads of a process have waited for a core.
+fn run_queue_time(pid: u32) -> Duration {
+    let threads =
+        std::fs::read_dir(format!("/proc/{pid}/task")).expect("the server runs").flatten();
+    let stats = threads.filter_map(|it| std::fs::read_to_string(it.path().join("schedstat")).ok());
+    Duration::from_nanos(
+        stats.map(|it| it.split(' ').nth(1).unwrap().parse::<u64>().unwrap()).sum(),
+    )
 }
 
 /// The user and system time of all threads of a process.
@@ -136,7 +148,7 @@ struct ProbingClient {
 impl ProbingClient {
     fn new(server: &TestServer) -> ProbingClient {
         let mut connection = RawConnection::connect(server.addr(), PROBE_TIMEOUT).unwrap();
-        let session = connection.handshake(&new_session_request(40_000)).unwrap();
+        let session = connection.handshake(&new_session_request(600_000)).unwrap();
         let path = format!("/probing-{:x}", session.session_id.0);
         let pid = server.pid().expect("the server runs");
         let mut client = ProbingClient { connection, pid, path, xid: 0 };

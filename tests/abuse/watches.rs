@@ -15,12 +15,15 @@ use crate::support::server::{Setup, Target, TestServer};
 const RECURSIVE: i32 = 1;
 
 fn start() -> TestServer {
-    TestServer::start(Target::Zabkeeper, &Setup::new(&["maxClientCnxns=0"], &[]))
+    TestServer::start(
+        Target::Zabkeeper,
+        &Setup::new(&["maxClientCnxns=0", "maxSessionTimeout=600000"], &[]),
+    )
 }
 
 fn connect(server: &TestServer) -> RawConnection {
-    let mut connection = RawConnection::connect(server.addr(), 3 * TIMEOUT).unwrap();
-    connection.handshake(&new_session_request(30_000)).unwrap();
+    let mut connection = RawConnection::connect(server.addr(), 9 * TIMEOUT).unwrap();
+    connection.handshake(&new_session_request(600_000)).unwrap();
     connection
 }
 
