@@ -23,8 +23,8 @@
 # of https://archive.apache.org/dist/zookeeper.
 # CARGO_TARGET_DIR as for cargo.
 # ZABKEEPER_COMMITS names the earlier releases to build and test beside this one:
-# 4b6048d4 by default, and with --all also 547e723; the first is 709183c. Each takes a minute or two,
-# once.
+# 4124d8ca by default, and with --all also 709183c, 547e723 and 4b6048d4. Each takes a minute or two,
+# once. The run fails if one cannot be built. A copy without the git history leaves them out, except in CI.
 # ZABKEEPER_FUZZ_ITERATIONS makes the fuzz run longer.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
@@ -87,9 +87,9 @@ if [ -z "$quick" ]; then
   ensure_java
   ensure_kazoo "$target"
   ensure_zookeeper "$target"
-  commits=4b6048d4
+  commits=4124d8ca
   if [ -n "$all" ]; then
-    commits="547e723 $commits"
+    commits="709183c 547e723 4b6048d4 $commits"
     if ensure_metrics_provider "$target"; then
       export ZABKEEPER_REQUIRE_PROMETHEUS=1
     else
@@ -103,7 +103,7 @@ if [ -z "$quick" ]; then
       leave_out "tests of the packages in a fresh Debian"
     fi
     # The oldest and the newest; scripts/test-java-releases.sh fetches those between them.
-    for version in 3.4.14 3.9.6; do
+    for version in 3.4.14 3.9.7; do
       ensure_java_release "$target" "$version" || leave_out "tests beside ZooKeeper $version"
     done
     if ensure_application "$target" kafka; then
@@ -125,7 +125,11 @@ if [ -z "$quick" ]; then
     leave_out "tests with system calls that fail, disks that are full, or networks that are cut"
   fi
   for commit in ${ZABKEEPER_COMMITS-$commits}; do
-    ensure_zabkeeper_release "$target" "$commit" || leave_out "tests beside zabkeeper $commit"
+    if [ -n "${CI:-}" ] || git cat-file -e "$commit^{commit}" 2>/dev/null; then
+      ensure_zabkeeper_release "$target" "$commit"
+    else
+      leave_out "tests beside zabkeeper $commit, which this copy's history lacks"
+    fi
   done
   export ZABKEEPER_REQUIRE_JAVA=1 ZABKEEPER_REQUIRE_INTEROP=1 ZABKEEPER_REQUIRE_BROWSER=1
   export ZABKEEPER_REQUIRE_ALERTS=1

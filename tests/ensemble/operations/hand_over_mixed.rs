@@ -37,6 +37,7 @@ fn two_of_ours_hand_over_beside_release_547e723() {
 
 /// That release knows hand-overs, but extends no session after one. So nobody holds a connection.
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn the_leadership_moves_to_release_4b6048d4_and_back() {
     let Some(release) = Release::zabkeeper("4b6048d4") else { return };
     let mut cluster = Administered::prepare(&patient(&[Z; 3]));

@@ -106,6 +106,7 @@ fn nothing_is_held_under_a_java_leader() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn nothing_is_held_under_a_leader_of_release_4b6048d4() {
     let Some(release) = Release::zabkeeper("4b6048d4") else { return };
     let mut cluster = Administered::prepare(&patient(&[Z; 3]).links());

@@ -105,6 +105,7 @@ fn sync_limit_decides_beside_java() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn sync_limit_decides_beside_release_4b6048d4() {
     let Some(release) = Release::zabkeeper("4b6048d4") else { return };
     let mut cluster = Cluster::prepare(&ClusterSetup::new(&[Z; 3]));

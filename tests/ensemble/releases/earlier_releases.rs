@@ -21,8 +21,14 @@ fn release_547e723_is_replaced_and_put_back_under_load() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn release_4b6048d4_is_replaced_and_put_back_under_load() {
     replace_and_put_back("4b6048d4");
+}
+
+#[test]
+fn release_4124d8ca_is_replaced_and_put_back_under_load() {
+    replace_and_put_back("4124d8ca");
 }
 
 fn replace_and_put_back(commit: &'static str) {
@@ -43,6 +49,12 @@ fn release_547e723_is_replaced_and_put_back_between_reconfigurations() {
 #[ignore = "a long story: scripts/test.sh --all"]
 fn release_4b6048d4_is_replaced_and_put_back_between_reconfigurations() {
     replace_between_reconfigurations("4b6048d4");
+}
+
+#[test]
+#[ignore = "a long story: scripts/test.sh --all"]
+fn release_4124d8ca_is_replaced_and_put_back_between_reconfigurations() {
+    replace_between_reconfigurations("4124d8ca");
 }
 
 /// At the second upgrade the data directories have files of both releases, and the earlier one has
@@ -79,8 +91,14 @@ fn data_of_release_547e723_open_whole() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn data_of_release_4b6048d4_open_whole() {
     open_data_of("4b6048d4");
+}
+
+#[test]
+fn data_of_release_4124d8ca_open_whole() {
+    open_data_of("4124d8ca");
 }
 
 /// Several snapshots and logs, of servers that were all killed: none can get its tree from another

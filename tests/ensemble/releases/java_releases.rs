@@ -53,9 +53,15 @@ fn java_3_9_5_is_replaced_and_put_back_under_load() {
 }
 
 #[test]
-#[ignore = "the newest release: scripts/test.sh --all"]
+#[ignore = "a release between the oldest and the newest: run scripts/test-java-releases.sh"]
 fn java_3_9_6_is_replaced_and_put_back_under_load() {
     replace_and_put_back("3.9.6", setup());
+}
+
+#[test]
+#[ignore = "the newest release: scripts/test.sh --all"]
+fn java_3_9_7_is_replaced_and_put_back_under_load() {
+    replace_and_put_back("3.9.7", setup());
 }
 
 /// A long tick, so that a starting JVM on a busy machine causes no election.
