@@ -4,7 +4,7 @@
 #
 #   scripts/check.sh [--quick] [--no-install]
 #
-# --quick leaves out the documentation.
+# --quick leaves out the documentation and the dependencies.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 # shellcheck source=scripts/setup.sh
@@ -40,19 +40,16 @@ if [ -z "$quick" ]; then
       --features zabkeeper/testing --locked
 fi
 
-# cargo-deny is used when it is there: building it takes longer than all other checks.
-# tests/tidy.rs checks the licences in any case.
-if type -P cargo-deny >/dev/null; then
+if [ -z "$quick" ]; then
   step "cargo deny"
-  cargo deny check licenses bans sources
+  ensure_cargo_deny "$(realpath -m "${CARGO_TARGET_DIR:-target}")"
+  cargo deny --locked check --hide-inclusion-graph licenses bans sources
   # The advisories come from the network: without it they cannot be known, with it they count.
   if cargo deny fetch db; then
-    cargo deny check advisories
+    cargo deny --locked check advisories
   else
     step "cargo deny: the advisories could not be fetched, left out"
   fi
-else
-  step "cargo deny: not installed, left out (cargo install cargo-deny)"
 fi
 
 step "shellcheck"

@@ -36,19 +36,6 @@ ensure_podman() { # TARGET_DIR
 }
 
 # Debian 12 has neither Helm nor Kubernetes, so they come from conda-forge.
-conda_packages() { # DIRECTORY PACKAGE...
-  [ ! -e "$1/complete" ] || return 0
-  installing_allowed "${*:2}" || return 1
-  if ! type -P micromamba >/dev/null; then
-    note "micromamba is needed to get ${*:2}: https://mamba.readthedocs.io"
-    return 1
-  fi
-  note "getting ${*:2} into $1"
-  rm -rf "$1"
-  micromamba create --quiet --yes --prefix "$1" --override-channels --channel conda-forge "${@:2}" \
-    </dev/null >&2 && touch "$1/complete"
-}
-
 ensure_helm() { # TARGET_DIR
   conda_packages "$1/containers/helm" kubernetes-helm
 }

@@ -81,6 +81,28 @@ ensure_compiler() {
     apt_install libssl-dev pkg-config
 }
 
+conda_packages() { # DIRECTORY PACKAGE...
+  [ ! -e "$1/complete" ] || return 0
+  installing_allowed "${*:2}" || return 1
+  if ! type -P micromamba >/dev/null; then
+    note "micromamba is needed to get ${*:2}: https://mamba.readthedocs.io"
+    return 1
+  fi
+  note "getting ${*:2} into $1"
+  rm -rf "$1"
+  micromamba create --quiet --yes --prefix "$1" --override-channels --channel conda-forge "${@:2}" \
+    </dev/null >&2 && touch "$1/complete"
+}
+
+# conda-forge's build saves some minutes of compiling.
+ensure_cargo_deny() { # TARGET_DIR
+  export PATH="$PATH:$1/cargo-deny/bin"
+  ! type -P cargo-deny >/dev/null || return 0
+  installing_allowed cargo-deny || return 1
+  { type -P micromamba >/dev/null && conda_packages "$1/cargo-deny" cargo-deny=0.19; } ||
+    cargo install --quiet --locked --debug --root "$1/cargo-deny" --version '~0.19' cargo-deny </dev/null >&2
+}
+
 rust_wanted() {
   sed -n -E 's/^rust-version *= *"([0-9.]+)"/\1/p' "$setup_top/Cargo.toml"
 }
