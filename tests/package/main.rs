@@ -19,6 +19,7 @@ mod image;
 mod interface;
 mod library;
 mod operator;
+mod release_build;
 #[path = "../support/skip.rs"]
 mod skip;
 mod source_build;

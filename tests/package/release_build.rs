@@ -1,0 +1,30 @@
+//! The release, built as the first stage of the Dockerfile builds it.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use crate::{output, source};
+
+/// The largest binary without debug information that people should have to download.
+const BINARY_BYTES_MAX: u64 = 25_000_000;
+
+#[test]
+#[ignore = "builds the release: scripts/test.sh --all"]
+fn the_first_stage_of_the_image_builds_a_binary_within_its_budget() {
+    let dockerfile = fs::read_to_string(source("packaging/docker/Dockerfile")).unwrap();
+    let dockerfile = dockerfile.replace("\\\n", " ");
+    let step = dockerfile.lines().find_map(|line| line.strip_prefix("RUN /source/")).unwrap();
+    let root = TempDir::new().unwrap();
+    let mut shell = Command::new("sh");
+    shell.arg("-ec").arg(format!(r#""$0"/{}"#, step.replace(" /", " ./"))).arg(source("."));
+    shell.env("CARGO_TARGET_DIR", Path::new(env!("CARGO_TARGET_TMPDIR")).join(".."));
+    output(shell.current_dir(root.path()));
+
+    let binary = root.path().join("zabkeeper/bin/zabkeeper");
+    assert!(output(Command::new(&binary).arg("version")).contains(env!("CARGO_PKG_VERSION")));
+    let bytes = binary.metadata().unwrap().len();
+    assert!(bytes <= BINARY_BYTES_MAX, "{bytes} bytes");
+}
