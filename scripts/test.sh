@@ -95,6 +95,7 @@ if [ -z "$quick" ]; then
     else
       leave_out "a running PrometheusMetricsProvider of Java's (its pages are compared as recorded)"
     fi
+    type -P jq >/dev/null || apt_install jq # For the benchmarks.
     ensure_lintian
     export ZABKEEPER_REQUIRE_LINTIAN=1
     if ensure_debian_tree "$target"; then

@@ -7,6 +7,7 @@
 
 mod anywhere;
 mod applications;
+mod benchmarks;
 mod cluster;
 mod compare_with_java;
 mod containers;

@@ -1,0 +1,82 @@
+//! Short runs of the scripts that measure. They check that there are figures, never how good these are.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use crate::Outcome;
+
+const BINARY: &str = env!("CARGO_BIN_EXE_zabkeeper");
+
+/// Runs a line of bash in which `$0` is the folder of the scripts.
+fn run(dir: &TempDir, line: &str) -> String {
+    let mut bash = Command::new("bash");
+    bash.args(["-ec", line]).arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts"));
+    bash.env("ZABKEEPER", BINARY).env("TMPDIR", dir.path()).current_dir(dir.path());
+    let outcome = Outcome::from(bash.output().unwrap());
+    assert_eq!(outcome.code, 0, "{outcome:?}");
+    outcome.stdout
+}
+
+fn has_figures(line: &str, row: &str) {
+    let dir = TempDir::with_prefix("zabkeeper-bench-").unwrap();
+    let report = run(&dir, &format!(r#""$0"/{line}"#));
+    let is_figure = |word: &str| word.replace(',', "").parse::<f64>().is_ok_and(|it| it > 0.0);
+    let mut rows = report.lines().filter_map(|line| Some(line.split_once(row)?.1));
+    assert!(rows.any(|rest| rest.split_whitespace().any(is_figure)), "no {row} in {report}");
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0, "files are left");
+}
+
+#[test]
+#[ignore = "keeps the machine busy: scripts/test.sh --all"]
+fn one_server_is_measured_beside_java() {
+    has_figures("bench-vs-java.sh --quick --duration 1 --rows set8 --markdown -", "set8");
+}
+
+#[test]
+#[ignore = "keeps the machine busy: scripts/test.sh --all"]
+fn an_ensemble_is_measured_beside_java() {
+    has_figures("bench-ensemble-vs-java.sh --quick --duration 1 --rows set1 --markdown -", "set1");
+}
+
+#[test]
+#[ignore = "keeps the machine busy: scripts/test.sh --all"]
+fn growth_is_measured() {
+    has_figures("bench-growth.sh --quick --duration 1", "sessions");
+}
+
+#[test]
+#[ignore = "keeps the machine busy: scripts/test.sh --all"]
+fn the_tools_for_incidents_are_measured() {
+    has_figures("bench-incidents.sh --quick --duration 1 --rows writes,du", "writes");
+}
+
+#[test]
+#[ignore = "keeps the machine busy: scripts/test.sh --all"]
+fn a_server_is_profiled() {
+    has_figures("profile.sh --duration 1 --rows set8", "SyncThread");
+}
+
+/// Two release builds take too long, so scripts stand in for the compiler. The servers and loads are real.
+#[test]
+#[ignore = "keeps the machine busy: scripts/test.sh --all"]
+fn the_optimized_build_gets_the_profile_of_its_loads() {
+    let dir = TempDir::with_prefix("zabkeeper-optimize-").unwrap();
+    let tools = r#"#!/bin/bash
+        case "${0##*/} $1" in
+        "rustc --version") echo rustc 9.0 ;;
+        "rustc -vV") echo host: here ;;
+        "rustc --print") dirname "$0" ;;
+        "llvm-profdata merge") touch "$3" ;;
+        "cargo build")
+            [[ $CARGO_ENCODED_RUSTFLAGS == *generate=* || -e ${CARGO_ENCODED_RUSTFLAGS##*use=} ]] &&
+                mkdir -p "${!#}/here/release" && ln -s "$ZABKEEPER" "${!#}/here/release/zabkeeper" ;;
+        *) exit 1 ;;
+        esac"#;
+    fs::write(dir.path().join("tools"), tools).unwrap();
+    let line = r#"for tool in rustc cargo llvm-profdata; do install -D tools bin/$tool; done
+        PATH="$PWD/bin:$PATH" CARGO_TARGET_DIR=target "$0"/optimize.sh --output fast; ./fast version"#;
+    assert!(run(&dir, line).contains("-zabkeeper-0"));
+}
