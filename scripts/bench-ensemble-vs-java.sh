@@ -29,13 +29,13 @@ rows_all=(start3 "${load_rows[@]}" kill3 kill5 lagging empty)
 
 root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 rows=${rows_all[*]}
-pairs=3 duration=10 warmup=5 kills=20 markdown='' json='' only='' parent=${TMPDIR:-/tmp}
+pairs=3 duration=10 warmup=5 first_load=60 kills=20 markdown='' json='' only='' parent=${TMPDIR:-/tmp}
 lag_txns=500000 million=1000000
 
 # shellcheck source=scripts/bench-common.sh
 . "$root/scripts/bench-common.sh"
 
-make_quick() { pairs=1 duration=3 warmup=2 kills=3 lag_txns=50000 million=100000; }
+make_quick() { pairs=1 duration=3 warmup=2 first_load=1 kills=3 lag_txns=50000 million=100000; }
 own_option() {
     [[ $1 == --kills ]] || return 1
     kills=${2:?--kills N}
@@ -101,8 +101,9 @@ measure_load() {
     local kind=$1 role
     wants "${load_rows[@]}" || return 0
     start_cluster "$kind" 3
-    # This warms Java's compiler up for all rows, also for those that come first.
-    [[ $kind != java ]] || ensemble mixed --read-percent 50 --warmup 0 --duration $((3 * warmup))
+    # Java's rate doubles in its first minute under load, while it compiles.
+    ensemble mixed --read-percent 50 --warmup 0 --duration $((3 * warmup))
+    ensemble set --window 1 --warmup 0 --duration "$first_load"
     if wants get8; then
         ensemble get "${timing[@]}"
         record_load get8 "$kind"
