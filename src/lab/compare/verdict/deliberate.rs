@@ -277,8 +277,7 @@ pub const TABLE: &[Deliberate] = &[
         id: "long-quota-statistics",
         reason: "Any client may write the statistics and the limits of a quota, and each write \
                  below it reads them. Java reads them whatever their length. zabkeeper ignores a \
-                 text of more than 256 bytes, which is twice the longest real one; with \
-                 enforceQuota, writes below such limits fail.",
+                 text of more than 256 bytes, which is twice the longest real one.",
         scenario: "quotas/a_text_longer_than_any_real_one_is_no_statistics",
         matches: long_quota_statistics,
         ..SHOWN
