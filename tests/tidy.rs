@@ -706,3 +706,13 @@ fn a_file_a_clock_and_a_log_line_are_found_in_code_that_decides() {
         check("#[cfg(test)]\nmod tests {\n    use std::fs;\n}", &[]);
     }
 }
+
+#[test]
+fn the_version_is_above_that_of_every_release() {
+    let parse =
+        |text: &str| text.split('.').map(|it| it.parse().ok()).collect::<Option<Vec<u32>>>();
+    let changelog = fs::read_to_string(root().join("CHANGELOG.md")).unwrap();
+    let names = changelog.lines().filter_map(|line| line.strip_prefix("| ")?.split(' ').next());
+    let last = names.filter_map(parse).max().expect("the changelog has a table of releases");
+    assert!(parse(env!("CARGO_PKG_VERSION")).unwrap() > last, "{last:?} is released");
+}
