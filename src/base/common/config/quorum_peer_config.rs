@@ -248,11 +248,15 @@ type Keys = BTreeMap<String, String>;
 const MIN_SNAP_RETAIN_COUNT: i32 = 3;
 const NEXT_DYNAMIC_CONFIG_SUFFIX: &str = ".dynamic.next";
 const MAX_EXTENDED_SERVER_ID: ServerId = ServerId(254);
-const METRICS_PROVIDERS: [&str; 3] = [
+const METRICS_PROVIDERS: [&str; 4] = [
     DEFAULT_METRICS_PROVIDER,
     "org.apache.zookeeper.metrics.impl.NullMetricsProvider",
     PROMETHEUS_METRICS_PROVIDER,
+    PULSAR_METRICS_PROVIDER,
 ];
+/// Pulsar's copy of the provider for Prometheus, which its `zookeeper.conf` names.
+const PULSAR_METRICS_PROVIDER: &str =
+    "org.apache.pulsar.metrics.prometheus.zookeeper.PrometheusMetricsProvider";
 const PROMETHEUS_METRICS_PROVIDER: &str =
     "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
 
@@ -408,7 +412,8 @@ impl<'a> Parser<'a> {
         &mut self,
         file: &BTreeMap<String, String>,
     ) -> Result<(), ConfigError> {
-        if self.server.metrics_provider_class_name == PROMETHEUS_METRICS_PROVIDER {
+        let class = self.server.metrics_provider_class_name.as_str();
+        if [PROMETHEUS_METRICS_PROVIDER, PULSAR_METRICS_PROVIDER].contains(&class) {
             let mut settings = PrometheusSettings::default();
             for (key, value) in file {
                 settings.read_key(&mut self.notes, key, value)?;
@@ -454,7 +459,9 @@ impl<'a> Parser<'a> {
         let class = &self.server.metrics_provider_class_name;
         if !METRICS_PROVIDERS.contains(&class.as_str()) {
             return Err(ConfigError::config(format!(
-                "metrics provider class was not found (metricsProvider.className={class})"
+                "metrics provider class was not found (metricsProvider.className={class}). These \
+                 work: {}",
+                METRICS_PROVIDERS.join(", ")
             )));
         }
         Ok(())
