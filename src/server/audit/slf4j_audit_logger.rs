@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-use log::Level;
+use log::{Level, Record};
 
 use crate::common::config::AuditSettings;
 use crate::common::log::log_writer::LogWriter;
@@ -52,7 +52,7 @@ impl Slf4jAuditLogger {
                     lines.iter().map(|(level, message)| line(&date, *level, message)).collect();
                 file.writer.put(text.as_bytes());
             }
-            None => lines.iter().for_each(|(level, message)| log::log!(*level, "{message}")),
+            None => lines.iter().for_each(|(level, message)| log_line(*level, message)),
         }
     }
 
@@ -70,6 +70,14 @@ impl Slf4jAuditLogger {
             file.writer.flush(FLUSH_TIMEOUT);
         }
     }
+}
+
+/// Passes a line to the server's log. The macros of `log` would drop it under a root level of WARN.
+fn log_line(level: Level, message: &str) {
+    let args = format_args!("{message}");
+    let mut record = Record::builder();
+    record.level(level).target(module_path!()).file(Some(file!())).line(Some(line!())).args(args);
+    log::logger().log(&record.build());
 }
 
 /// `%d{ISO8601} %p %c{2}: %m%n`.

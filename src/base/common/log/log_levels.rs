@@ -77,16 +77,22 @@ impl LogLevels {
     }
 
     /// The level of a module, `zabkeeper::quorum::election`. The most specific name counts.
+    ///
+    /// The audit log follows only a level that names it, so that a quieter log loses no audit lines.
     #[must_use]
     pub fn of(&self, module: &str) -> LevelFilter {
+        let is_audit = module.ends_with("::slf4j_audit_logger");
+        let root = if is_audit { LevelFilter::Info } else { self.root };
         if self.rules.is_empty() {
-            return self.root;
+            return root;
         }
         let module = public_path(module);
-        let fitting = self.rules.iter().filter_map(|(name, level)| {
-            specificity(name, &module).map(|specificity| (specificity, *level))
-        });
-        fitting.max_by_key(|(specificity, _)| *specificity).map_or(self.root, |(_, level)| level)
+        let counts = |name: &str| !is_audit || name.contains("audit") || name.contains("Audit");
+        let fitting =
+            self.rules.iter().filter(|(name, _)| counts(name)).filter_map(|(name, level)| {
+                specificity(name, &module).map(|specificity| (specificity, *level))
+            });
+        fitting.max_by_key(|(specificity, _)| *specificity).map_or(root, |(_, level)| level)
     }
 }
 
