@@ -273,7 +273,7 @@ impl GuardOutcome {
     fn check_switch(
         &mut self,
         given: &[GivenSetting<'_>],
-        (key, safe, default, _, action): Switch,
+        (key, safe, default, part, action): Switch,
     ) {
         let spelled = |value: bool| match (key, value) {
             ("skipACL", true) => "yes".to_owned(),
@@ -288,9 +288,14 @@ impl GuardOutcome {
             let Some(missed) = missed.filter(|_| default != safe) else { return };
             let (label, right) = (&missed.label, missed.right_spelling(key, &safe_text));
             if action == Action::Refuse {
+                // With the protection on, a member could not join the others, or clients this server.
+                let is_shared = matches!(part, Feature::Ensemble | Feature::QuorumTls);
+                let (who, scope) =
+                    if is_shared { ("members", " of all members") } else { ("servers", "") };
                 return self.refuse(format!(
-                    "{label} has no effect, so {key} would be {open_text}. Write {right}, or \
-                     remove it"
+                    "{label} has no effect, so {key} would be {open_text}. Java's {who} ignore it \
+                     and run without this protection, so remove it for a migration. Write {right} \
+                     only to turn on the protection{scope}"
                 ));
             }
             self.warnings.push(format!("{label} counts as {right}. Java would ignore it"));
@@ -467,8 +472,9 @@ mod tests {
         check(
             "dynamicConfigFile=d",
             &["-Dzookeeper.sslQuorum=true"],
-            "-Dzookeeper.sslQuorum has no effect, so sslQuorum would be false. Write \
-             sslQuorum=true in the configuration file, or remove it",
+            "-Dzookeeper.sslQuorum has no effect, so sslQuorum would be false. Java's members \
+             ignore it and run without this protection, so remove it for a migration. Write \
+             sslQuorum=true in the configuration file only to turn on the protection of all members",
         );
         check(
             "skipACL=no\nskipACL=yes",
