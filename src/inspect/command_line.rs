@@ -17,6 +17,8 @@ pub struct CommandLine {
     pub arguments: Vec<String>,
     /// The flags for a JVM, from all places.
     pub ignored: Vec<String>,
+    /// The flags that load agents, from all places.
+    pub agents: Vec<String>,
     /// Warnings about the variables.
     pub warnings: Vec<String>,
     /// Why the flags cannot be read. Then the properties are those of `args` alone, and a
@@ -40,9 +42,9 @@ impl CommandLine {
                 (flags, Some(error))
             }
         };
-        let JvmFlags { system, places, arguments, ignored, warnings, .. } = flags;
+        let JvmFlags { system, places, arguments, ignored, agents, warnings, .. } = flags;
         jvm_properties::install(&system);
-        CommandLine { system, places, arguments, ignored, warnings, refusal }
+        CommandLine { system, places, arguments, ignored, agents, warnings, refusal }
     }
 
     /// The line for clap: the name of the command, and its own arguments.

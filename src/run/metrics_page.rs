@@ -1,7 +1,7 @@
 //! The page `/metrics` for Prometheus (`PrometheusMetricsProvider.start`, `MetricsServlet`).
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use crate::common::config::PrometheusSettings;
@@ -10,6 +10,7 @@ use crate::common::net::wire::Wire;
 use crate::http::{HttpServer, HttpSettings, Request, Response, Service, refuse_method};
 use crate::metrics::ServerMetrics;
 use crate::metrics::prometheus::{CONTENT_TYPE, Exports, page};
+use crate::server::admin::JmxNames;
 use crate::tls::context::TlsContext;
 use crate::tls::detection::detect;
 use crate::tls::metrics_port::load_tls;
@@ -20,20 +21,27 @@ const THREAD_NAME: &str = "MetricsPage";
 const CONNECTIONS_MAX: usize = 16;
 const BACKLOG: i32 = 50;
 
-/// Serves the metrics until the servers are dropped: one for each port.
+/// Serves the metrics until the servers are dropped: one for each port. The page also shows `beans`
+/// once they are set.
 ///
 /// Errors: there is no port, an address is wrong or taken, or the files of TLS cannot be used.
 pub(super) fn start(
     settings: &PrometheusSettings,
     tick_time_ms: i32,
     metrics: &Arc<ServerMetrics>,
+    beans: &Arc<OnceLock<JmxNames>>,
 ) -> Result<Vec<HttpServer>, String> {
     let (jvm_info, jmx_names) = (settings.export_jvm_info, settings.has_jmx_names);
     metrics.use_prometheus(Exports { jvm_info, jmx_names, tick_time_ms });
     let (plain_port, secure_port) = (settings.plain_port(), settings.secure_port());
     let is_unified = plain_port == secure_port;
     let tls = load_tls(settings)?;
-    let page = |tls| MetricsPage { metrics: Arc::clone(metrics), tls, is_unified };
+    let page = |tls| MetricsPage {
+        metrics: Arc::clone(metrics),
+        beans: Arc::clone(beans),
+        tls,
+        is_unified,
+    };
     let mut servers = Vec::new();
     if let Some(port) = plain_port.filter(|_| !is_unified) {
         servers.push(serve(settings, port, page(None))?);
@@ -71,6 +79,7 @@ fn serve(
 
 struct MetricsPage {
     metrics: Arc<ServerMetrics>,
+    beans: Arc<OnceLock<JmxNames>>,
     tls: Option<TlsContext>,
     /// Whether a port with TLS takes plain HTTP too.
     is_unified: bool,
@@ -92,7 +101,10 @@ impl Service for MetricsPage {
             return refusal;
         }
         let names: Vec<&str> = request.parameters("name[]").collect();
-        let mut response = Response::new(200, CONTENT_TYPE, page(&self.metrics.families(), &names));
+        let families = self.metrics.families();
+        let mut text = page(&families, &names);
+        text.extend(self.beans.get().map(|beans| beans.page(request, &families, &names)));
+        let mut response = Response::new(200, CONTENT_TYPE, text);
         if self.is_unified && request.is_tls() {
             response.demand_https();
         }

@@ -5,6 +5,7 @@
 //! Clients can connect before the data is loaded. Until a role serves, the process only answers
 //! four letter words, and closes other connections, as in Java.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,6 +37,7 @@ use crate::quorum::quorum_peer::{QuorumPeer, QuorumPeerParts};
 use crate::quorum::quorum_peer_thread::{self, Roles};
 use crate::quorum::start_members::{MemberFiles, StartMembers, StartMembersError};
 use crate::quorum::verifier::QuorumVerifier;
+use crate::server::admin::Agent;
 use crate::server::cnxn::drain::drain;
 use crate::server::report::environment;
 use crate::server::server_cnxn_factory::ServerCnxnFactory;
@@ -60,7 +62,8 @@ Options:
   --temporary   For tests: free ports on 127.0.0.1, and a temporary directory. Prints one line of JSON
                 when it serves. Ends and removes its data when its standard input closes
   -h, --help    Print help
-Other flags count as flags for a JVM, and are ignored.
+With -javaagent for jmx_exporter or Jolokia, it serves that agent's port. Other flags count as
+flags for a JVM, and are ignored.
 
 Examples:
   zabkeeper server conf/zoo.cfg
@@ -133,6 +136,8 @@ fn initialize_and_run(args: impl IntoIterator<Item = String>) -> ExitCode {
     raise_open_files_limit();
     let config = Arc::new(configuration.server);
     let reloader = Reloader::new(&args, system, &config);
+    let conf = if let [file] = args.as_slice() { Some(Path::new(file)) } else { None };
+    let agents = line.agents.iter().map(|flag| Agent::read(flag, Path::new(""), conf)).collect();
     match configuration.quorum {
         Some(settings) => {
             let membership = match CurrentMembership::configured(&settings) {
@@ -140,9 +145,14 @@ fn initialize_and_run(args: impl IntoIterator<Item = String>) -> ExitCode {
                 Err(error) => return refuse(&error, &config.system_properties),
             };
             log::info!("Starting quorum peer, myid={}", settings.server_id);
-            serve(&config, reloader, None, is_lost_tail_fatal(&membership.load()), |process| {
-                start(process, settings, membership)
-            })
+            serve(
+                &config,
+                reloader,
+                agents,
+                None,
+                is_lost_tail_fatal(&membership.load()),
+                |process| start(process, settings, membership),
+            )
         }
         None => {
             if temporary.is_none() {
@@ -150,7 +160,7 @@ fn initialize_and_run(args: impl IntoIterator<Item = String>) -> ExitCode {
                     "Either no config or no quorum defined in config, running in standalone mode"
                 );
             }
-            zookeeper_server_main::run(&config, reloader, temporary)
+            zookeeper_server_main::run(&config, reloader, agents, temporary)
         }
     }
 }

@@ -9,7 +9,7 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use super::certificate_gauge;
 use super::data_dir::{cleanup_manager, open_data_dir};
@@ -22,7 +22,7 @@ use crate::common::config::ServerConfig;
 use crate::common::thread::ServerListener;
 use crate::metrics::ServerMetrics;
 use crate::persistence::FileTxnSnapLog;
-use crate::server::admin::{AdminServer, ProcessView};
+use crate::server::admin::{AdminServer, Agent, JmxNames, ProcessView};
 use crate::server::audit::ZkAuditProvider;
 use crate::server::cnxn::accept_thread::{ClientListener, bind_client_ports};
 use crate::server::cnxn::client_tls::ClientTls;
@@ -106,6 +106,7 @@ impl<S: Serving> ServerProcess<S> {
     /// [`SnapLogOptions`](crate::persistence::SnapLogOptions) with this name.
     pub(super) fn start(
         config: &Arc<ServerConfig>,
+        agents: Vec<Agent>,
         is_lost_tail_fatal: bool,
         listener: &Arc<dyn ServerListener>,
         audit: Option<&Arc<ZkAuditProvider>>,
@@ -113,12 +114,15 @@ impl<S: Serving> ServerProcess<S> {
     ) -> Result<ServerProcess<S>, StartFailure> {
         let metrics = Arc::new(ServerMetrics::default());
         let mut services: Vec<Service> = Vec::new();
+        let jmx_names = Arc::new(OnceLock::new());
         if let Some(settings) = &config.prometheus {
-            let page = metrics_page::start(settings, config.sessions.tick_time_ms, &metrics)
-                .map_err(|error| {
+            let tick_time_ms = config.sessions.tick_time_ms;
+            let page = metrics_page::start(settings, tick_time_ms, &metrics, &jmx_names).map_err(
+                |error| {
                     let class = &config.metrics_provider_class_name;
                     unexpected(format!("Cannot boot MetricsProvider {class}: {error}"))
-                })?;
+                },
+            )?;
             services.push(Box::new(page));
         }
         let snap_log = open_data_dir(config, is_lost_tail_fatal)?;
@@ -149,6 +153,11 @@ impl<S: Serving> ServerProcess<S> {
             metrics: Arc::clone(&metrics),
             server: None,
         };
+        if config.prometheus.as_ref().is_some_and(|settings| settings.has_jmx_names) {
+            jmx_names.get_or_init(|| JmxNames::new(&admin.process));
+        }
+        let agents = agents.into_iter().filter_map(|agent| agent.start(config, &admin.process));
+        services.push(Box::new(Vec::from_iter(agents)));
         let service_manager = ServiceManager::start(&admin.process).map_err(unexpected)?;
         let serving = serve(ProcessResources {
             config,

@@ -17,7 +17,7 @@ use crate::common::config::{AuditSettings, ServerConfig, SystemProperties};
 use crate::common::log::logging;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::thread::{self, ServerListener, StoppableThread};
-use crate::server::admin::Reloaded;
+use crate::server::admin::{Agent, Reloaded};
 use crate::server::audit::ZkAuditProvider;
 use crate::server::report;
 
@@ -97,6 +97,7 @@ fn attach_to_parent<S: Serving>(
 pub(super) fn serve<S: Serving>(
     config: &Arc<ServerConfig>,
     mut reloader: Reloader,
+    agents: Vec<Agent>,
     temporary: Option<Arc<Temporary>>,
     is_lost_tail_fatal: bool,
     start: impl FnOnce(ProcessResources<'_>) -> Result<S, StartFailure>,
@@ -145,65 +146,65 @@ pub(super) fn serve<S: Serving>(
         }
     });
     let listener: Arc<dyn ServerListener> = Arc::new(MainListener(stop.clone()));
-    let code =
-        match ServerProcess::start(config, is_lost_tail_fatal, &listener, audit.as_ref(), start) {
-            Err((code, error)) => {
-                if let Some(audit) = &audit {
-                    audit.server_started(false);
-                }
-                print_failure(&error);
-                code
+    let started =
+        ServerProcess::start(config, agents, is_lost_tail_fatal, &listener, audit.as_ref(), start);
+    let code = match started {
+        Err((code, error)) => {
+            if let Some(audit) = &audit {
+                audit.server_started(false);
             }
-            Ok(mut process) => {
-                match &audit {
-                    Some(audit) => {
-                        log::info!("ZooKeeper audit is enabled.");
-                        audit.server_started(true);
-                    }
-                    None => log::info!("ZooKeeper audit is disabled."),
+            print_failure(&error);
+            code
+        }
+        Ok(mut process) => {
+            match &audit {
+                Some(audit) => {
+                    log::info!("ZooKeeper audit is enabled.");
+                    audit.server_started(true);
                 }
-                serving.store(true, Ordering::SeqCst);
-                let _input =
-                    temporary.as_ref().and_then(|it| attach_to_parent(it, &process, &stop));
-                process.admin.process.set_reload(Box::new(move |outcome| {
-                    let _ = stop.send(Event::Reload(Some(outcome))); // The asker sees the end.
-                }));
-                let code = loop {
-                    let event = match process.admin.super_digest.poll_interval() {
-                        Some(interval) => stopped.recv_timeout(interval),
-                        None => stopped.recv().map_err(RecvTimeoutError::from),
-                    };
-                    match event {
-                        Ok(Event::Reload(asker)) => {
-                            let outcome = reloader.reload(&mut process.admin, asker.is_none());
-                            let _ = asker.map(|asker| asker.try_send(outcome)); // It may have gone.
-                        }
-                        Ok(Event::InputClosed) => {
-                            log::warn!("The temporary server stops: its standard input has closed");
-                            break ExitCode::ExecutionFinished;
-                        }
-                        Ok(Event::Failure(code)) => break code,
-                        Ok(Event::Signal(signal)) => {
-                            log::info!("Stopping on signal {signal}");
-                            process.prepare_stop();
-                            break ExitCode::ExecutionFinished;
-                        }
-                        Err(RecvTimeoutError::Timeout) => process.admin.super_digest.poll(),
-                        Err(RecvTimeoutError::Disconnected) => break ExitCode::UnexpectedError,
-                    }
+                None => log::info!("ZooKeeper audit is disabled."),
+            }
+            serving.store(true, Ordering::SeqCst);
+            let _input = temporary.as_ref().and_then(|it| attach_to_parent(it, &process, &stop));
+            process.admin.process.set_reload(Box::new(move |outcome| {
+                let _ = stop.send(Event::Reload(Some(outcome))); // The asker sees the end.
+            }));
+            let code = loop {
+                let event = match process.admin.super_digest.poll_interval() {
+                    Some(interval) => stopped.recv_timeout(interval),
+                    None => stopped.recv().map_err(RecvTimeoutError::from),
                 };
-                if let Some(audit) = &audit {
-                    audit.server_stops();
+                match event {
+                    Ok(Event::Reload(asker)) => {
+                        let outcome = reloader.reload(&mut process.admin, asker.is_none());
+                        let _ = asker.map(|asker| asker.try_send(outcome)); // It may have gone.
+                    }
+                    Ok(Event::InputClosed) => {
+                        log::warn!("The temporary server stops: its standard input has closed");
+                        break ExitCode::ExecutionFinished;
+                    }
+                    Ok(Event::Failure(code)) => break code,
+                    Ok(Event::Signal(signal)) => {
+                        log::info!("Stopping on signal {signal}");
+                        process.prepare_stop();
+                        break ExitCode::ExecutionFinished;
+                    }
+                    Err(RecvTimeoutError::Timeout) => process.admin.super_digest.poll(),
+                    Err(RecvTimeoutError::Disconnected) => break ExitCode::UnexpectedError,
                 }
-                process.shutdown();
-                // Failures during the shutdown count too.
-                let failure = stopped.try_iter().find_map(|stop| match stop {
-                    Event::Failure(code) => Some(code),
-                    Event::Signal(_) | Event::InputClosed | Event::Reload(_) => None,
-                });
-                failure.filter(|_| code == ExitCode::ExecutionFinished).unwrap_or(code)
+            };
+            if let Some(audit) = &audit {
+                audit.server_stops();
             }
-        };
+            process.shutdown();
+            // Failures during the shutdown count too.
+            let failure = stopped.try_iter().find_map(|stop| match stop {
+                Event::Failure(code) => Some(code),
+                Event::Signal(_) | Event::InputClosed | Event::Reload(_) => None,
+            });
+            failure.filter(|_| code == ExitCode::ExecutionFinished).unwrap_or(code)
+        }
+    };
     signals_handle.close();
     drop(signal_thread);
     if let Some(audit) = &audit {

@@ -9,6 +9,7 @@ use super::start_failure::{StartFailure, admin_failure, persistence_failure, une
 use super::temporary::Temporary;
 use crate::common::config::ServerConfig;
 use crate::common::os::exit_code::ExitCode;
+use crate::server::admin::Agent;
 use crate::server::server_cnxn_factory::ServerCnxnFactory;
 use crate::server::standalone::{self, StandaloneServer, StartError};
 
@@ -16,10 +17,11 @@ use crate::server::standalone::{self, StandaloneServer, StartError};
 pub(super) fn run(
     config: &Arc<ServerConfig>,
     reloader: Reloader,
+    agents: Vec<Agent>,
     temporary: Option<Arc<Temporary>>,
 ) -> ExitCode {
     log::info!("Starting server");
-    serve(config, reloader, temporary, true, start)
+    serve(config, reloader, agents, temporary, true, start)
 }
 
 impl Serving for StandaloneServer {

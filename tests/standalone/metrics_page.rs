@@ -165,6 +165,9 @@ fn dashboards_for_jmx_exporter_find_their_names() {
     check_shape("standalone", Target::Zabkeeper, &page);
     for (alias, name) in [
         ("zookeeper_nodecount", "znode_count"),
+        ("zookeeper_NodeCount", "znode_count"),
+        ("zookeeper_TickTime", "zookeeper_ticktime"),
+        ("zookeeper_MaxSessionTimeout", "zookeeper_maxsessiontimeout"),
         ("zookeeper_watchcount", "watch_count"),
         ("jvm_memory_used_bytes{area=\"heap\",}", "jvm_memory_bytes_used{area=\"heap\",}"),
         ("jvm_memory_max_bytes{area=\"heap\",}", "jvm_memory_bytes_max{area=\"heap\",}"),

@@ -191,20 +191,11 @@ impl Service for Commands {
 impl Commands {
     /// `None` if it is switched off, or the request is for something else.
     fn answer_jolokia(&self, request: &mut Request<'_>) -> Option<Response> {
-        let path = request.path().strip_prefix("/jolokia")?;
-        let is_inside = path.is_empty() || path.starts_with('/');
-        if !self.process.live_settings().jolokia_enabled.is_on() || !is_inside {
+        let Commands { process, authorizer, long_commands, .. } = self;
+        if !process.live_settings().jolokia_enabled.is_on() {
             return None;
         }
-        let path = path.to_owned();
-        let Some(body) = jolokia::read_body(request) else {
-            return Some(Response::status_page(400));
-        };
-        // Its beans grow with the number of clients.
-        let Some(_permit) = self.long_commands.acquire(request.end_signal()) else {
-            return Some(Response::status_page(503));
-        };
-        Some(jolokia::answer(&self.process, &self.authorizer, &path, request, &body))
+        jolokia::answer_below("/jolokia", process, authorizer, long_commands, request)
     }
 
     /// `None` while it is switched off.

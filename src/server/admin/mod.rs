@@ -4,6 +4,7 @@
 //! the facts of `server/report`.
 
 mod admin_server;
+mod agents;
 mod authorization;
 mod command;
 mod connections;
@@ -27,5 +28,6 @@ mod visible_paths;
 mod watches;
 
 pub use admin_server::AdminServer;
+pub use agents::{Agent, JmxNames};
 pub use health::Health;
 pub use process_view::{ProcessView, Reloaded};

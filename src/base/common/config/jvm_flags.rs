@@ -9,7 +9,8 @@
 //!
 //! `@file` in 2 to 4, and `-XX:VMOptionsFile=file` in all places, stand for the flags in the file.
 
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
 use super::error::ConfigError;
 use super::flag_syntax::{split_argument_file, split_jvm_variable, split_script_variable};
@@ -29,6 +30,7 @@ pub const TOOL_VARIABLES: &[&str] = &["JVMFLAGS"];
 const FLAGS_MAX: usize = 10_000;
 const FILE_BYTES_MAX: usize = 16 << 20;
 const OPTIONS_FILE: &str = "-XX:VMOptionsFile=";
+const AGENT_FLAGS: [&str; 3] = ["-javaagent:", "-agentlib:", "-agentpath:"];
 /// The launcher's options whose value is the next argument.
 #[rustfmt::skip]
 const OPTIONS_WITH_VALUE: [&str; 11] = [
@@ -57,8 +59,12 @@ pub struct JvmFlags {
     /// The flags that only a JVM understands. Their values may hold passwords; an argument that may
     /// be the rest of one is empty.
     pub ignored: Vec<String>,
+    /// The flags that load agents. Their options may hold passwords.
+    pub agents: Vec<String>,
     /// What is probably not meant as it counts.
     pub warnings: Vec<String>,
+    /// Where relative paths begin; empty for our working directory.
+    directory: PathBuf,
     flag_count: usize,
     file_bytes: usize,
 }
@@ -83,6 +89,34 @@ impl JvmFlags {
         Ok(flags)
     }
 
+    /// The flags of a JVM that runs in `directory`, and why some cannot be read: a file of flags may
+    /// have gone since its start.
+    #[must_use]
+    pub fn of_jvm(
+        arguments: &[String],
+        environment: &BTreeMap<String, String>,
+        directory: &Path,
+    ) -> (JvmFlags, Vec<ConfigError>) {
+        let variable = |name, reader| {
+            (name, reader, split_quoted(name, environment.get(name).map_or("", String::as_str)))
+        };
+        let mut flags = JvmFlags { directory: directory.to_owned(), ..JvmFlags::default() };
+        let mut errors = Vec::new();
+        for (place, reader, tokens) in [
+            variable("JAVA_TOOL_OPTIONS", FlagReader::Jvm),
+            variable("JDK_JAVA_OPTIONS", FlagReader::Launcher),
+            ("its arguments", FlagReader::Launcher, Ok(arguments.to_vec())),
+            variable("_JAVA_OPTIONS", FlagReader::Jvm),
+        ] {
+            // One at a time, so that an error hides no other flag.
+            for token in tokens.map_err(|error| errors.push(error)).unwrap_or_default() {
+                errors.extend(flags.add(place, reader, vec![token]).err());
+            }
+        }
+        errors.dedup();
+        (flags, errors)
+    }
+
     /// Messages name an argument by its number: after a blank it may be the rest of a password.
     fn add(
         &mut self,
@@ -99,7 +133,8 @@ impl JvmFlags {
         for (token, number) in tokens.into_iter().zip(1_usize..) {
             let read = |flags: &mut JvmFlags, path: &str| {
                 let hidden = format!("the file of argument {number}, which follows a password");
-                let text = read_file(place, path, if follows_secret { &hidden } else { path })?;
+                let shown = if follows_secret { &hidden } else { path };
+                let text = read_file(place, &flags.directory.join(path), shown)?;
                 flags.file_bytes += text.len();
                 if flags.file_bytes > FILE_BYTES_MAX {
                     let why = format!("{place}: the files of flags have more than 16 MiB together");
@@ -127,6 +162,12 @@ impl JvmFlags {
             } else if let Some(name) = property_name(&token) {
                 follows_secret = is_secret_key(name);
                 properties.take_flags([token.clone()]);
+            } else if AGENT_FLAGS.iter().any(|flag| token.starts_with(flag)) {
+                follows_secret |= is_secret_key(&token);
+                // A script may pass a variable on that we read too.
+                if !self.agents.contains(&token) {
+                    self.agents.push(token.clone());
+                }
             } else {
                 if reader == FlagReader::CommandLine {
                     self.arguments.push(token.clone());
@@ -208,9 +249,9 @@ fn split_quoted(place: &str, text: &str) -> Result<Vec<String>, ConfigError> {
     })
 }
 
-fn read_file(place: &str, path: &str, shown: &str) -> Result<String, ConfigError> {
+fn read_file(place: &str, path: &Path, shown: &str) -> Result<String, ConfigError> {
     let refuse = |why: String| ConfigError::unexpected(format!("{place}: {shown}: {why}"));
-    let bytes = text_file::read_bytes(Path::new(path), text_file::BYTES_MAX);
+    let bytes = text_file::read_bytes(path, text_file::BYTES_MAX);
     let bytes = bytes.map_err(|error| refuse(error.cause.to_string()))?;
     text_file::decode_lenient(&bytes).map_err(|error| refuse(error.to_string()))
 }

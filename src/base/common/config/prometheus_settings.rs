@@ -25,7 +25,7 @@ file_options! {
         /// also export process_* families, and stand-ins for jvm_*
         export_jvm_info: bool = true => "metricsProvider.exportJvmInfo", kind "lenient boolean",
             by lenient;
-        /// also show some gauges with the names that jmx_exporter gives to Java's beans
+        /// also show Java's beans under jmx_exporter's usual names, in mixed and in lower case
         has_jmx_names: bool = false => "metricsProvider.jmxNames", kind "lenient boolean",
             by lenient;
         /// HTTPS port of /metrics, as in Java 3.10. The number of httpPort gives one port for both

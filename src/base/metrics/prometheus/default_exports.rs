@@ -23,7 +23,7 @@ const STATES: [&str; 6] = ["RUNNABLE", "WAITING", "TIMED_WAITING", "BLOCKED", "N
 
 /// Facts about the process that the kernel does not keep.
 #[derive(Debug)]
-pub(super) struct DefaultExports {
+pub struct DefaultExports {
     started_s: f64,
     threads_peak: AtomicU64,
 }
@@ -46,7 +46,8 @@ impl DefaultExports {
         families
     }
 
-    fn process(&self) -> Vec<Family> {
+    /// The families `process_*`.
+    pub fn process(&self) -> Vec<Family> {
         let status = Process::own().status();
         let bytes = |key| (status.number(key).unwrap_or(0) * 1024) as f64;
         let cpu = clock_gettime(ClockId::ProcessCPUTime);

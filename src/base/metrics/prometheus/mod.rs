@@ -11,7 +11,7 @@ mod own_families;
 mod quantile_window;
 mod text_format;
 
-pub use default_exports::resident_bytes;
+pub use default_exports::{DefaultExports, resident_bytes};
 pub use families::{Exports, PrometheusMetricsProvider};
 pub use own_families::own_families;
-pub use text_format::{CONTENT_TYPE, Family, Kind, Sample, page};
+pub use text_format::{CONTENT_TYPE, Family, Kind, Sample, escape, number, page};

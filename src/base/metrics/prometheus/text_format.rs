@@ -127,7 +127,8 @@ pub fn page(families: &[Family], names: &[&str]) -> String {
     out
 }
 
-fn escape(text: &str, out: &mut String) {
+/// Appends the value of a label.
+pub fn escape(text: &str, out: &mut String) {
     for c in text.chars() {
         match c {
             '\\' => out.push_str("\\\\"),
@@ -139,7 +140,8 @@ fn escape(text: &str, out: &mut String) {
 }
 
 /// `Collector.doubleToGoString`.
-fn number(value: f64) -> String {
+#[must_use]
+pub fn number(value: f64) -> String {
     if value.is_infinite() {
         return if value > 0.0 { "+Inf" } else { "-Inf" }.to_owned();
     }

@@ -38,7 +38,7 @@ enum Bean {
 }
 
 /// The beans at one moment. Their attributes are read when they are asked for.
-pub(super) struct Beans<'a> {
+pub(crate) struct Beans<'a> {
     process: &'a ProcessView,
     server: Option<Arc<ZooKeeperServer>>,
     ensemble: Option<EnsembleReport>,
@@ -53,7 +53,7 @@ pub(super) struct Beans<'a> {
 
 impl<'a> Beans<'a> {
     /// The beans of `process`. `refusal` says why the client may not change anything, if so.
-    pub(super) fn new(
+    pub(crate) fn new(
         process: &'a ProcessView,
         refusal: Option<&'static str>,
         end: &StopSignal,

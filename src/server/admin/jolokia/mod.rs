@@ -13,9 +13,12 @@ mod writable;
 
 use std::io::Read as _;
 
-use beans::Beans;
+pub(super) use beans::Beans;
+pub(super) use object_name::ObjectName;
+pub(super) use protocol::BeanServer;
 
 use super::authorization::Authorizer;
+use super::long_commands::LongCommands;
 use super::process_view::ProcessView;
 use crate::common::time;
 use crate::http::{Request, Response};
@@ -23,15 +26,35 @@ use crate::http::{Request, Response};
 /// A longer body is not read.
 const BODY_BYTES_MAX: u64 = 64 << 10;
 
+/// Answers a request whose path is `context` or below it; `None` for any other.
+pub(super) fn answer_below(
+    context: &str,
+    process: &ProcessView,
+    authorizer: &Authorizer,
+    long_commands: &LongCommands,
+    request: &mut Request<'_>,
+) -> Option<Response> {
+    let path = request.path().strip_prefix(context);
+    let path = path.filter(|path| path.is_empty() || path.starts_with('/'))?.to_owned();
+    let Some(body) = read_body(request) else {
+        return Some(Response::status_page(400));
+    };
+    // The beans grow with the number of clients.
+    let Some(_permit) = long_commands.acquire(request.end_signal()) else {
+        return Some(Response::status_page(503));
+    };
+    Some(answer(process, authorizer, &path, request, &body))
+}
+
 /// Reads the body of a request. `None`: the client is too slow, or has gone.
-pub(super) fn read_body(request: &mut Request<'_>) -> Option<Vec<u8>> {
+fn read_body(request: &mut Request<'_>) -> Option<Vec<u8>> {
     let mut body = Vec::new();
     request.body().take(BODY_BYTES_MAX).read_to_end(&mut body).ok()?;
     Some(body)
 }
 
 /// Answers a request with this body. `path` is the part of its path after `/jolokia`.
-pub(super) fn answer(
+fn answer(
     process: &ProcessView,
     authorizer: &Authorizer,
     path: &str,

@@ -4,7 +4,7 @@ use std::fmt;
 
 /// `domain:key=value,key=value`. Values in quotes keep them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct ObjectName {
+pub(crate) struct ObjectName {
     domain: String,
     /// Sorted by key.
     properties: Vec<(String, String)>,
@@ -25,7 +25,7 @@ impl ObjectName {
     }
 
     /// Parses a name or a pattern, in which `*` and `?` stand for any letters. `None` if it is neither.
-    pub(super) fn parse(text: &str) -> Option<ObjectName> {
+    pub(crate) fn parse(text: &str) -> Option<ObjectName> {
         let (domain, list) = text.split_once(':')?;
         let (mut properties, mut accepts_more) = (Vec::new(), false);
         for property in split_properties(list) {
@@ -53,7 +53,7 @@ impl ObjectName {
     }
 
     /// Whether this name or pattern stands for `name`.
-    pub(super) fn matches(&self, name: &ObjectName) -> bool {
+    pub(crate) fn matches(&self, name: &ObjectName) -> bool {
         let find = |key: &str| name.properties.iter().find(|(other, _)| other == key);
         let is_long_enough = match self.accepts_more {
             true => name.properties.len() >= self.properties.len(),
@@ -67,8 +67,13 @@ impl ObjectName {
                 .all(|(key, value)| find(key).is_some_and(|(_, other)| fits(value, other)))
     }
 
-    pub(super) fn domain(&self) -> &str {
+    pub(crate) fn domain(&self) -> &str {
         &self.domain
+    }
+
+    /// The keys and their values.
+    pub(crate) fn pairs(&self) -> &[(String, String)] {
+        &self.properties
     }
 
     /// The part after the domain.

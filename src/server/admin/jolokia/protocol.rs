@@ -10,18 +10,18 @@ use crate::common::millis::WallMs;
 
 /// An attribute of a bean.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Attribute {
-    pub(super) name: &'static str,
+pub(crate) struct Attribute {
+    pub(crate) name: &'static str,
     /// Its type in Java.
     pub(super) kind: &'static str,
     /// Whether a request can change it.
     pub(super) is_writable: bool,
-    pub(super) value: Value,
+    pub(crate) value: Value,
 }
 
 /// An operation of a bean.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Operation {
+pub(crate) struct Operation {
     pub(super) name: &'static str,
     /// The types of its arguments in Java.
     pub(super) arguments: &'static [&'static str],
@@ -32,7 +32,7 @@ pub(super) struct Operation {
 }
 
 /// Gives the protocol access to the beans. A bean's place in [`names`](Self::names) identifies it.
-pub(super) trait BeanServer {
+pub(crate) trait BeanServer {
     /// The names of all beans.
     fn names(&self) -> &[ObjectName];
     /// The attributes of a bean; none if it has just gone.
@@ -60,7 +60,7 @@ pub(super) trait BeanServer {
 
 /// Why a request has no value.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Failure {
+pub(crate) struct Failure {
     pub(super) status: u16,
     /// The class of Java's exception.
     pub(super) class: &'static str,

@@ -1,0 +1,83 @@
+//! Patterns and replacements of `java.util.regex`, for the crate `regex`. Pure.
+
+use regex::{Captures, Regex};
+
+/// Compiles a pattern. Errors: it is wrong, or needs backtracking, as a lookahead does.
+pub(super) fn compile(pattern: &str) -> Result<Regex, String> {
+    let (mut translated, mut rest) = (String::new(), pattern);
+    while let Some((plain, escaped)) = rest.split_once('\\') {
+        translated.push_str(plain);
+        let mut chars = escaped.chars();
+        let letter = chars.next().ok_or("it ends with a backslash")?;
+        rest = chars.as_str();
+        match letter {
+            // Java's classes are ASCII, and so they also compile to far smaller automata.
+            'w' => translated.push_str("[[:word:]]"),
+            'd' => translated.push_str("[0-9]"),
+            // With the backslash, these would be word boundaries.
+            '<' | '>' => translated.push(letter),
+            'Q' => {
+                let (literal, after) = rest.split_once("\\E").unwrap_or((rest, ""));
+                translated.push_str(&regex::escape(literal));
+                rest = after;
+            }
+            _ => translated.extend(['\\', letter]),
+        }
+    }
+    Regex::new(&(translated + rest)).map_err(|error| {
+        let text = error.to_string();
+        text.rsplit("error: ").next().unwrap_or(&text).to_owned()
+    })
+}
+
+/// A text with references to groups: `$1`, `${name}` (`Matcher.appendReplacement`).
+pub(super) struct Replacement(Vec<Part>);
+
+enum Part {
+    Letter(char),
+    Group(usize),
+}
+
+impl Replacement {
+    /// Errors: it refers to a group that `pattern` lacks.
+    pub(super) fn parse(text: &str, pattern: &Regex) -> Result<Replacement, String> {
+        let (mut parts, mut chars) = (Vec::new(), text.chars());
+        while let Some(letter) = chars.next() {
+            match letter {
+                '\\' => parts.extend(chars.next().map(Part::Letter)),
+                '$' => {
+                    let (group, rest) = split_group(chars.as_str(), pattern)
+                        .ok_or_else(|| format!("`{text}` names a group that the pattern lacks"))?;
+                    parts.push(Part::Group(group));
+                    chars = rest.chars();
+                }
+                _ => parts.push(Part::Letter(letter)),
+            }
+        }
+        Ok(Replacement(parts))
+    }
+
+    pub(super) fn expand(&self, groups: &Captures<'_>) -> String {
+        let mut text = String::new();
+        for part in &self.0 {
+            match part {
+                Part::Letter(letter) => text.push(*letter),
+                Part::Group(group) => text.extend(groups.get(*group).map(|found| found.as_str())),
+            }
+        }
+        text
+    }
+}
+
+/// The group that the text after a `$` names, and the rest. A second digit counts only if there is
+/// such a group.
+fn split_group<'a>(text: &'a str, pattern: &Regex) -> Option<(usize, &'a str)> {
+    if let Some(named) = text.strip_prefix('{') {
+        let (name, rest) = named.split_once('}')?;
+        return Some((pattern.capture_names().position(|one| one == Some(name))?, rest));
+    }
+    [2, 1].into_iter().find_map(|digits| {
+        let (number, rest) = text.split_at_checked(digits)?;
+        Some((number.parse().ok().filter(|group| *group < pattern.captures_len())?, rest))
+    })
+}
