@@ -3,7 +3,7 @@
 /// The severity of a finding. The worst one decides the exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Severity {
-    /// The server does not start, or a part of it does not work.
+    /// The server does not start, a part of it does not work, or it lacks a protection of Java's.
     Error,
     /// It starts, but probably not as the operator wants it.
     Warning,

@@ -5,15 +5,20 @@
 //! their own as a start does. It writes no file, and takes each port for a moment only. So it may run
 //! beside the server, before a restart.
 
+mod agents;
 mod contradictions;
 mod files;
 mod finding;
+mod java_process;
+mod launcher_variables;
 mod limits;
+mod log_files;
 mod logins;
 mod member_certificate;
 mod names;
 mod parts;
 mod ports;
+mod replacement;
 mod report;
 
 use std::path::Path;
@@ -22,9 +27,11 @@ use clap::Parser;
 use log::Level;
 
 use self::finding::{Finding, Severity, error, warning};
+use self::java_process::JavaProcess;
 use self::names::{Addresses, HostWithDnsTimeout};
 pub(super) use self::ports::TakenPort;
 use self::ports::{Listener, OwnServer};
+use self::replacement::Replacement;
 use self::report::Report;
 use super::command_line::CommandLine;
 use super::user_process::Directories;
@@ -45,6 +52,7 @@ use crate::proto::ServerId;
 
 const AFTER_HELP: &str = "\
 -Dname=value and the variables of zkServer.sh count as they do for a server.
+While Java's server runs with this configuration, its settings, agents and log files are compared.
 
 Example:
   zabkeeper check-config conf/zoo.cfg
@@ -52,7 +60,8 @@ Example:
 Exit codes:
   0  all is well
   1  warnings
-  2  errors (the server would not start, or a part of it would not work), or wrong arguments";
+  2  errors (the server would not start, a part of it would not work, or a protection of the
+     running Java server would be lost), or wrong arguments";
 
 /// Shows a server's settings, where they come from, and what is wrong with them or with this machine.
 /// Changes nothing. Run it as the user of the server, with its environment.
@@ -122,7 +131,13 @@ fn examine(file: &str, line: &CommandLine) -> Report {
     findings.extend(member_certificate::check(&configuration, me, &addresses));
     let listeners = ports::listeners(&configuration, me, &addresses);
     findings.extend(ports::collisions(&listeners));
-    findings.extend(ports::taken(&listeners, &own_server(&configuration, Path::new(file))));
+    let own = own_server(&configuration, Path::new(file));
+    findings.extend(ports::taken(&listeners, &own));
+    findings.extend(agents::check(&line.agents, &listeners, &own));
+    if let Some(java) = &own.process(&listeners).and_then(JavaProcess::read) {
+        let (configuration, options) = (&configuration, &options);
+        findings.extend(Replacement { file: own.file, configuration, options, line, java }.check());
+    }
     findings.extend(parts::check(&configuration, time::wall_ms()));
     findings.sort_by_key(|finding| finding.severity);
     findings.dedup();
@@ -149,6 +164,8 @@ fn local_findings(
     findings.extend(contradictions::check(configuration, &members(configuration)));
     findings.extend(files::check(configuration, file.map(Path::new)));
     findings.extend(logins::check(configuration));
+    findings.extend(launcher_variables::check(&configuration.server.system_properties, line));
+    findings.extend(log_files::check(&configuration.server, file.map(Path::new)));
     findings.extend(limits::check(configuration.server.connections.max_cnxns));
     findings
 }

@@ -23,7 +23,7 @@ pub(super) struct Listener {
 }
 
 impl Listener {
-    fn new(setting: String, address: SocketAddr) -> Listener {
+    pub(super) fn new(setting: String, address: SocketAddr) -> Listener {
         Listener { setting, address, is_optional: false }
     }
 
@@ -138,6 +138,8 @@ enum PortHolder {
     Own(u32),
     /// Another process, described for readers.
     Other(String),
+    /// A process that the system hides from this user, described for readers.
+    Hidden(String),
     /// Nobody any more.
     EndedConnection,
 }
@@ -169,11 +171,24 @@ impl OwnServer<'_> {
             // The system hides the process that has the port, but not the user of the directories.
             Some(Owner::User(user)) => match self.directories.user() {
                 Some(User::Certain(id) | User::Possible(id)) => PortHolder::Own(id),
-                None => PortHolder::Other(format!("a process of user {user}")),
+                None => PortHolder::Hidden(format!("a process of user {user}")),
             },
             Some(Owner::EndedConnection) => PortHolder::EndedConnection,
-            None => PortHolder::Other("a process that this user cannot see".to_owned()),
+            None => PortHolder::Hidden("a process that this user cannot see".to_owned()),
         }
+    }
+
+    /// Its process, if it runs. The ports come first, because a wrapper has the same arguments.
+    pub(super) fn process(&self, listeners: &[Listener]) -> Option<u32> {
+        let mut taken = listeners.iter().filter(|listener| check_free(listener.address).is_err());
+        let holder = taken.find_map(|listener| match self.holder(listener.address) {
+            PortHolder::Own(id) => Some(id),
+            PortHolder::Other(_) | PortHolder::Hidden(_) | PortHolder::EndedConnection => None,
+        });
+        holder.or_else(|| match self.directories.user()? {
+            User::Certain(id) => Some(id),
+            User::Possible(_) => None,
+        })
     }
 
     /// The ports that this server cannot open now, unless it has them itself.
@@ -186,7 +201,9 @@ impl OwnServer<'_> {
             .filter_map(|Listener { setting, address, .. }| {
                 let (text, is_free_soon) = match self.holder(*address) {
                     PortHolder::Own(_) => return None,
-                    PortHolder::Other(who) => (format!("{setting}: {who} has this port"), false),
+                    PortHolder::Other(who) | PortHolder::Hidden(who) => {
+                        (format!("{setting}: {who} has this port"), false)
+                    }
                     PortHolder::EndedConnection => (format!("{setting}: {ENDED_CONNECTION}"), true),
                 };
                 Some(TakenPort { text, is_free_soon })
@@ -213,10 +230,16 @@ pub(super) fn taken(listeners: &[Listener], own: &OwnServer<'_>) -> Vec<Finding>
                     running = Some(id);
                     continue;
                 }
-                PortHolder::Other(who) if *is_optional => warning(format!(
-                    "{setting} (the default): {who} has this port, so there will be no admin server"
-                )),
+                PortHolder::Other(who) | PortHolder::Hidden(who) if *is_optional => {
+                    warning(format!(
+                        "{setting} (the default): {who} has this port, so there will be no admin server"
+                    ))
+                }
                 PortHolder::Other(who) => error(format!("{setting}: {who} has this port")),
+                PortHolder::Hidden(who) => error(format!(
+                    "{setting}: {who} has this port. If that is Java's server, its settings cannot \
+                     be compared: run this as its user, or as root"
+                )),
                 PortHolder::EndedConnection => warning(format!("{setting}: {ENDED_CONNECTION}")),
             },
             ErrorKind::AddrNotAvailable => {

@@ -196,6 +196,14 @@ pub(super) fn is_guarded(property: &str) -> bool {
     guarded_keys().any(|key| property.strip_prefix("zookeeper.") == Some(key))
 }
 
+/// Whether this value turns the protection on; `None` if the key is none of [`guarded_keys`].
+pub(super) fn is_protecting(key: &str, value: &str) -> Option<bool> {
+    match SWITCHES.into_iter().find(|switch| switch.0 == key) {
+        Some((_, safe, ..)) => Some(java_switch(key, value) == safe),
+        None => guarded_keys().any(|guarded| guarded == key).then_some(true),
+    }
+}
+
 fn is_file_only(key: &str) -> bool {
     find(key).is_some_and(|option| option.property.is_none())
 }

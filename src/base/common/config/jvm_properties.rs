@@ -126,6 +126,11 @@ pub(super) fn is_known(name: &str) -> bool {
     rule(name).is_some()
 }
 
+/// Whether this property changes what we do.
+pub(super) fn is_read(name: &str) -> bool {
+    matches!(rule(name), Some(Works | Switch(_) | Checked(..))) && name != "java.security.egd"
+}
+
 /// Why this property does not do what it does in Java. Never shows the value.
 pub(super) fn warning(name: &str, value: &str) -> Option<String> {
     let is_among = |values: &[&str]| values.iter().any(|one| value.eq_ignore_ascii_case(one));
