@@ -115,6 +115,12 @@ fetch_java_release() { # VERSION
   maven_jars all "org.apache.zookeeper:zookeeper:$1" && mkdir new/lib && mv all/zookeeper-*.jar new/lib
 }
 
+# The agent of jmx_exporter, whose page tests compare with ours.
+ensure_jmx_exporter() { # TARGET_DIR VERSION
+  ensure_directory "$1/releases/jmx_exporter-$2" "jmx_exporter $2" \
+    maven_jars new "io.prometheus.jmx:jmx_prometheus_javaagent:$2"
+}
+
 # An earlier release of zabkeeper, built from the history of this repository.
 ensure_zabkeeper_release() { # TARGET_DIR COMMIT
   if [ ! -d "$1/releases/zabkeeper-$2" ] &&

@@ -96,6 +96,11 @@ if [ -z "$quick" ]; then
       leave_out "a running PrometheusMetricsProvider of Java's (its pages are compared as recorded)"
     fi
     type -P jq >/dev/null || apt_install jq # For the benchmarks.
+    if ensure_jmx_exporter "$target" 0.20.0 && ensure_jmx_exporter "$target" 1.0.1; then
+      export ZABKEEPER_REQUIRE_JMX_EXPORTER=1
+    else
+      leave_out "a running jmx_exporter (its pages are compared as recorded)"
+    fi
     ensure_lintian
     export ZABKEEPER_REQUIRE_LINTIAN=1
     if ensure_debian_tree "$target"; then

@@ -9,6 +9,7 @@
 //! | `ZABKEEPER_SKIP_LOG` | the file in which skipped tests are noted: see [`skip`] |
 //! | `ZABKEEPER_REQUIRE_JAVA=1` | fail instead of skipping when there is no Java server |
 //! | `ZABKEEPER_REQUIRE_PROMETHEUS=1` | fail instead of skipping when the Java server lacks the jars of `PrometheusMetricsProvider` |
+//! | `ZABKEEPER_REQUIRE_JMX_EXPORTER=1` | fail when the jars of jmx_exporter are missing, instead of using only its recorded pages |
 //! | `ZABKEEPER_REQUIRE_INTEROP=1` | fail instead of skipping when kazoo or the KDC is missing |
 //! | `ZABKEEPER_REQUIRE_RELEASES=1` | fail instead of skipping when another release of either server is missing |
 //! | `ZABKEEPER_REQUIRE_KAFKA=1` | fail instead of skipping when the jars of Kafka are missing |

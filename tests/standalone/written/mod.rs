@@ -1,16 +1,18 @@
 //! Files and flags as people write them: in any encoding, with mistakes, and in every variable
 //! that a JVM reads.
 
+mod agents;
 mod flags;
 mod forms;
 mod jvm;
 mod members;
 mod misread;
 mod operators;
+mod replaced;
 mod units;
 
 use std::fs::{self, File};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
@@ -20,6 +22,7 @@ use zabkeeper::client::ZooKeeper;
 use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::compare::launch::process::Process;
 
+use crate::support::server::{four_letter_word, java_command};
 use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 /// The working directory of one server and its tools.
@@ -86,6 +89,24 @@ impl Home {
         serde_json::from_str(&self.run(&["check-config", "--json", "./zoo.cfg"]).out).unwrap()
     }
 
+    /// The findings of `check-config`, a line each, and its exit code.
+    fn findings(&self) -> (String, i32) {
+        let outcome = self.run(&["check-config", "./zoo.cfg"]);
+        (outcome.out.rsplit("\n\n").next().unwrap().to_owned(), outcome.code.unwrap())
+    }
+
+    /// Starts Java's server with these flags and our environment, and waits until it serves.
+    fn serve_java(&self, java: &Path, flags: &[&str], conf: &str) -> Process {
+        let log = File::create(self.path("log")).unwrap();
+        let mut command = java_command(java);
+        command.args(flags).args(["org.apache.zookeeper.server.quorum.QuorumPeerMain", conf]);
+        command.current_dir(self.path("")).envs(self.environment.iter().cloned());
+        let server = Process::spawn(command.stdout(log.try_clone().unwrap()).stderr(log), None);
+        let serves = || four_letter_word(self.port.addr(), "srvr").ok()?.find("Mode: ");
+        assert!(wait_until(3 * TIMEOUT, serves).is_some(), "{}", self.log());
+        server.unwrap()
+    }
+
     fn spawn(&self) -> Process {
         let log = File::create(self.path("log")).unwrap();
         let mut command = self.command(binary(), &["server", "./zoo.cfg"]);
@@ -123,6 +144,13 @@ impl Home {
     fn log(&self) -> String {
         String::from_utf8_lossy(&fs::read(self.path("log")).unwrap()).into_owned()
     }
+}
+
+/// Checks that one line of `text` has all `parts`.
+#[track_caller]
+fn check_line(text: &str, parts: &[&str]) {
+    let is_found = text.lines().any(|line| parts.iter().all(|part| line.contains(part)));
+    assert!(is_found, "no line with {parts:?} in\n{text}");
 }
 
 fn outcome(command: &mut Command) -> Outcome {
