@@ -28,9 +28,10 @@ const LAYERS: &[(&str, &str)] = &[
     ("store/auth", ""),
     ("lab/workload", ""),
     ("lab/cluster", ""),
-    ("lab/soak", "workload"),
+    ("lab/fault", ""),
+    ("lab/soak", "workload fault"),
     ("lab/bench", ""),
-    ("lab/compare", "bench"),
+    ("lab/compare", "bench cluster fault"),
 ];
 
 /// Longer than this, a file asks to be split.
@@ -40,22 +41,24 @@ const LINES_MAX: usize = 900;
 const TABLES: &[&str] = &[];
 
 /// The only files with unsafe code.
-const UNSAFE_ALLOWED: [&str; 6] = [
+const UNSAFE_ALLOWED: [&str; 7] = [
     "src/base/common/os/allocator.rs",
     "src/base/common/os/priority.rs",
     "src/store/persistence/mapped_file.rs",
     "src/base/sasl/gssapi/library.rs",
     "src/base/tls/library.rs",
     "src/base/tls/pkcs12.rs",
+    "src/lab/fault/kernel.rs",
 ];
 
 /// The files that may name a socket's type: the connection itself, a listener that reads first
 /// messages without waiting, and test tools, which measure or record TCP and do not need TLS.
-const SOCKETS_ALLOWED: [&str; 5] = [
+const SOCKETS_ALLOWED: [&str; 6] = [
     "src/base/common/net/wire.rs",
     "src/quorum/election/listener.rs",
     "src/lab/cluster/relay.rs",
     "src/lab/compare/recording/proxy.rs",
+    "src/lab/fault/proxy.rs",
     "src/lab/bench/",
 ];
 

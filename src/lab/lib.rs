@@ -4,6 +4,7 @@
 pub mod bench;
 pub mod cluster;
 pub mod compare;
+pub mod fault;
 pub mod soak;
 pub mod workload;
 

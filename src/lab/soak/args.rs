@@ -44,7 +44,7 @@ pub(super) struct Options {
     /// The number of nodes of 100 bytes that are in the tree for the whole run
     #[arg(long, value_name = "N", default_value_t = 10_000)]
     pub ballast: u32,
-    /// In every second pause only the syncs of the log hang. Needs strace, and the right to attach it
+    /// In every second pause only the syncs hang. Needs Linux 5.5
     #[arg(long)]
     pub stuck_disks: bool,
     /// tickTime, from which the lengths of faults and all timeouts follow

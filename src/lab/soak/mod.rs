@@ -12,7 +12,6 @@ mod report;
 mod run;
 mod schedule;
 mod servers;
-mod stuck_disk;
 
 use std::ffi::OsString;
 use std::process::ExitCode;

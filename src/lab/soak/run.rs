@@ -17,8 +17,8 @@ use super::load;
 use super::report::{Member, Report, Verdict};
 use super::schedule::{Fault, Kind, NodeId, RoundSchedule, Schedule};
 use super::servers::{Servers, Status, list};
-use super::stuck_disk::StuckDisk;
 use crate::common::os::procfs::Process;
+use crate::fault::Disks;
 use crate::workload::{Conditions, Counts, Plan, Round, check, delete_subtree, verify_final_state};
 
 const CLIENTS: usize = 6;
@@ -28,6 +28,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 struct Soak<'a> {
     options: &'a Options,
     servers: Servers,
+    /// Only with `--stuck-disks`.
+    disks: Option<Disks>,
     is_interrupted: Arc<AtomicBool>,
     /// The last status. It has a process id for each server that must be running.
     status: Status,
@@ -51,10 +53,13 @@ pub(super) fn soak(options: &Options) -> Result<u8> {
     let seed = options.seed.unwrap_or(u32::from_ne_bytes(random).into());
     let default_dir = || env::temp_dir().join(format!("zabkeeper-soak-{}", process::id()));
     let servers = Servers::new(&options.dir.clone().unwrap_or_else(default_dir))?;
+    let disks = options.stuck_disks.then(Disks::intercept).transpose();
+    let disks = disks.map_err(|error| setup(format!("--stuck-disks: {error:#}")))?;
     servers.create(options)?;
     let mut soak = Soak {
         options,
         servers,
+        disks,
         is_interrupted,
         status: Status::default(),
         kept: 0,
@@ -104,6 +109,14 @@ impl Soak<'_> {
             if start.elapsed() >= self.options.duration {
                 return Ok(());
             }
+        }
+    }
+
+    /// Each server of a cluster leads a process group.
+    fn delay_syncs(&self, ids: &[NodeId], delay: Duration) {
+        let Some(disks) = &self.disks else { return };
+        for pid in ids.iter().filter_map(|id| self.status.nodes.get(id)?.pid) {
+            disks.set_delay(pid, delay);
         }
     }
 
@@ -178,9 +191,10 @@ impl Soak<'_> {
                 Ok(())
             }
             Kind::Pause if hits_disk => {
-                let pids = victims.iter().filter_map(|id| self.status.nodes.get(id)?.pid);
-                let _stuck: Vec<_> = pids.map(StuckDisk::begin).collect::<Result<_>>()?;
-                self.wait(length)
+                self.delay_syncs(&victims, Disks::STUCK);
+                let waited = self.wait(length);
+                self.delay_syncs(&victims, Duration::ZERO);
+                waited
             }
             Kind::Pause => {
                 self.servers.run(&format!("pause {named}"))?;
