@@ -21,7 +21,7 @@ fn zabkeeper() -> SideSpec {
 /// `None` where there is no Java to compare with.
 fn java() -> Option<SideSpec> {
     match java_of_the_port()? {
-        Implementation::Java { home } => Some(ServerSpec::Java(Some(home.clone())).into()),
+        Implementation::Java(java) => Some(ServerSpec::Java(java.home().map(Into::into)).into()),
         Implementation::Zabkeeper { .. } => None,
     }
 }

@@ -16,7 +16,8 @@ fn operators_see_what_java_shows() {
     let left = if java_of_the_port().is_some() { "java" } else { "zabkeeper" };
     let mut command = Command::new(binary);
     let bare = tempfile::tempdir().unwrap();
-    if let Some(Implementation::Java { home }) = java_of_the_port() {
+    if let Some(Implementation::Java(java)) = java_of_the_port() {
+        let home = java.home().unwrap();
         for name in ["lib", "conf"] {
             symlink(home.canonicalize().unwrap().join(name), bare.path().join(name)).unwrap();
         }

@@ -38,7 +38,7 @@ fn zabkeeper() -> Implementation {
 fn reference() -> Implementation {
     match java_home() {
         Some(home) if both_targets().contains(&Target::Java) => {
-            Implementation::Java { home: home.to_owned() }
+            Implementation::java(Some(home)).unwrap()
         }
         _ => zabkeeper(),
     }

@@ -37,8 +37,8 @@ fn check_shells(realm: &Realm, server: &TestServer, login: &Path, more: &[&str],
     for target in targets() {
         let mut shell;
         match target.implementation() {
-            Implementation::Java { home } => {
-                shell = java_command(&home);
+            Implementation::Java(java) => {
+                shell = java_command(java.home().unwrap());
                 shell.args(&flags).arg("org.apache.zookeeper.ZooKeeperMain");
             }
             Implementation::Zabkeeper { binary } => {

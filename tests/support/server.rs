@@ -31,7 +31,8 @@ impl Target {
     pub fn implementation(self) -> Implementation {
         match self {
             Target::Java => {
-                Implementation::Java { home: java_home().expect("there is a Java server").into() }
+                let home = java_home().expect("there is a Java server");
+                Implementation::java(Some(home)).expect("it was found before")
             }
             Target::Zabkeeper => Implementation::Zabkeeper {
                 binary: std::env::var_os("ZABKEEPER_TEST_BINARY")
@@ -90,7 +91,7 @@ pub fn both_targets() -> &'static [Target] {
 
 /// The release of the Java server, from the name of its jar: "3.9.4".
 pub fn java_version() -> Option<String> {
-    Implementation::Java { home: find_java().ok()?.into() }.version()
+    Implementation::java(Some(find_java().ok()?)).ok()?.version()
 }
 
 /// The unpacked release to compare with. If there is none, the calling test counts as skipped.
@@ -112,8 +113,8 @@ pub fn find_java() -> Result<&'static Path, &'static str> {
         if version != REFERENCE_VERSION && !is_named {
             return Err(format!("needs Java's server {REFERENCE_VERSION}, not {version}"));
         }
-        let Implementation::Java { home } = java else { unreachable!("{java} is not Java") };
-        Ok(home)
+        let Implementation::Java(server) = java else { unreachable!("{java} is not Java") };
+        Ok(server.home().expect("ZOOKEEPER_HOME names it").to_owned())
     });
     home.as_deref().map_err(String::as_str)
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 /// The end of a command.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum ClusterError {
+pub(crate) enum ClusterError {
     /// The command makes no sense for this cluster, or the ensemble declines it.
     #[error("{0}")]
     Refused(String),

@@ -15,17 +15,19 @@ const DEBIAN_JARS: &str = "/usr/share/java";
 const DEBIAN_ENVIRONMENT: &str = "/etc/zookeeper/conf/environment";
 
 /// A way to start Java's server.
-#[derive(Debug, Clone)]
-pub(super) enum JavaServer {
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum JavaServer {
     /// The program that `ZK_JAVA` names. Nothing is known of its release.
     Script(PathBuf),
     Jars(Jars),
 }
 
 /// A release, and the JVM for it.
-#[derive(Debug, Clone)]
-pub(super) struct Jars {
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Jars {
     java: PathBuf,
+    /// `None` for Debian's package.
+    home: Option<PathBuf>,
     class_path: String,
     options: Vec<String>,
     /// The names of the jar files.
@@ -34,7 +36,7 @@ pub(super) struct Jars {
 
 impl JavaServer {
     /// The release in `home`, or else the one that the environment names.
-    pub(super) fn find(home: Option<&str>) -> Result<JavaServer> {
+    pub(crate) fn find(home: Option<&str>) -> Result<JavaServer> {
         if let (None, Some(script)) = (home, variable("ZK_JAVA")) {
             let found = find_program(&script).map(JavaServer::Script);
             return found.ok_or_else(|| refused(format!("ZK_JAVA: cannot run {script}")));
@@ -50,7 +52,20 @@ impl JavaServer {
         jars.map(JavaServer::Jars)
     }
 
-    pub(super) fn release(&self) -> Option<Release> {
+    /// The directory of an unpacked release.
+    pub fn home(&self) -> Option<&Path> {
+        let JavaServer::Jars(jars) = self else { return None };
+        jars.home.as_deref()
+    }
+
+    /// Whether it is known to load a jar whose name begins like this.
+    pub(crate) fn has_jar(&self, prefix: &str) -> bool {
+        let JavaServer::Jars(jars) = self else { return false };
+        let is_loaded = jars.class_path.contains('*') || jars.class_path.contains(prefix);
+        is_loaded && jars.names.iter().any(|name| name.starts_with(prefix))
+    }
+
+    pub(crate) fn release(&self) -> Option<Release> {
         let JavaServer::Jars(jars) = self else { return None };
         jars.names.iter().find_map(|name| Release::parse(name.strip_prefix("zookeeper-")?))
     }
@@ -80,6 +95,11 @@ impl JavaServer {
     pub(super) fn command(&self, conf: &Path, flags: &[String]) -> Command {
         let options = variable("JAVA_OPTS").unwrap_or_else(|| "-Xmx512m".to_owned());
         let options = format!("{options} {}", variable("SERVER_JVMFLAGS").unwrap_or_default());
+        self.command_with(&options, conf, flags)
+    }
+
+    /// The same with these options of the JVM in place of the environment's.
+    pub(crate) fn command_with(&self, options: &str, conf: &Path, flags: &[String]) -> Command {
         match self {
             JavaServer::Script(script) => {
                 let mut command = Command::new(script);
@@ -108,12 +128,16 @@ impl Jars {
         if !names.iter().any(|name| name.contains("zookeeper")) {
             return Err(refused(format!("no jars of ZooKeeper in {home}/lib")));
         }
+        // The server may run in another directory.
+        let path = std::path::absolute(home).map_err(at(home))?;
+        let home = path.display();
         let logging = format!("{home}/log4j2.properties");
         let logging = Path::new(&logging).is_file().then_some(&logging);
         let options =
             Vec::from_iter(logging.map(|file| format!("-Dlog4j2.configurationFile={file}")));
-        let class_path = format!("{home}/conf:{home}/lib/*:{home}/*");
-        Ok(Jars { java: find_java()?, class_path, options, names })
+        // An archive of classes fits only a path that begins with its jars.
+        let class_path = format!("{home}/lib/*:{home}/conf:{home}/*");
+        Ok(Jars { java: find_java()?, home: Some(path), class_path, options, names })
     }
 
     fn of_debian() -> Result<Jars> {
@@ -125,7 +149,7 @@ impl Jars {
         let all = || format!("{DEBIAN_JARS}/slf4j-simple.jar:{DEBIAN_JARS}/*");
         let class_path = class_path.unwrap_or_else(all);
         let names = jar_names(DEBIAN_JARS);
-        Ok(Jars { java: find_java()?, class_path, options: Vec::new(), names })
+        Ok(Jars { java: find_java()?, home: None, class_path, options: Vec::new(), names })
     }
 }
 
@@ -135,13 +159,13 @@ pub(super) fn variable(name: &str) -> Option<String> {
 }
 
 /// The executable file that a shell would run for this name.
-pub(super) fn find_program(name: &str) -> Option<PathBuf> {
+pub(crate) fn find_program(name: &str) -> Option<PathBuf> {
     let is_executable = |path: &PathBuf| {
         fs::metadata(path)
             .is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
     };
     if name.contains('/') {
-        return Some(PathBuf::from(name)).filter(is_executable);
+        return std::path::absolute(name).ok().filter(is_executable);
     }
     env::split_paths(&env::var_os("PATH")?).map(|folder| folder.join(name)).find(is_executable)
 }

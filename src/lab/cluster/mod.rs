@@ -34,6 +34,9 @@ use std::process::ExitCode;
 
 use args::CommandLine;
 use directory::Directory;
+pub use java::JavaServer;
+pub(crate) use java::find_program;
+pub(crate) use process::log_tail;
 
 /// The syntax, for completions.
 #[must_use]

@@ -64,7 +64,7 @@ pub(super) enum Kind {
 
 /// A version of Apache ZooKeeper.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Release(pub u16, pub u16, pub u16);
+pub(crate) struct Release(pub u16, pub u16, pub u16);
 
 impl Cluster {
     /// Reads the two files. Errors: what is wrong with them.

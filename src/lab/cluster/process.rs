@@ -107,7 +107,7 @@ pub(super) fn end(folder: &Path, how: Signal, timeout: Duration) -> Result {
 }
 
 /// The last lines of the log in this folder, for a message.
-pub(super) fn log_tail(folder: &Path) -> String {
+pub(crate) fn log_tail(folder: &Path) -> String {
     let path = folder.join("log");
     let mut bytes = Vec::new();
     let read = File::open(&path).and_then(|mut log| {

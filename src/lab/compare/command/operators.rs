@@ -35,7 +35,7 @@ pub(super) fn run(args: &OperatorsArgs) -> anyhow::Result<bool> {
     let begun = Instant::now();
     let mut report = Report::begin(SideInfo::started(&left), SideInfo::started(&right));
     let with_metrics = has_metrics(&left) && has_metrics(&right);
-    let is_java = [&left, &right].map(|side| matches!(side, Implementation::Java { .. }));
+    let is_java = [&left, &right].map(|side| matches!(side, Implementation::Java(_)));
     let (left, right) = std::thread::scope(|scope| {
         let left = scope.spawn(|| facts(&left, with_metrics));
         let right = facts(&right, with_metrics);

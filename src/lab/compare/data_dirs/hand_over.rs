@@ -160,7 +160,7 @@ impl<'a> ServerRun<'a> {
             before: "serves".into(),
             after: format!("{why}\n{log}"),
         };
-        let is_java = matches!(self.server.implementation(), Implementation::Java { .. });
+        let is_java = matches!(self.server.implementation(), Implementation::Java(_));
         match self.case.refusal {
             Refusal::Everybody => {}
             Refusal::Java(id) if is_java => {
@@ -238,7 +238,7 @@ impl<'a> ServerRun<'a> {
     fn compare_digests(&mut self, from_java: bool, findings: &mut Findings) -> anyhow::Result<()> {
         self.mismatches = mismatching_digests(self.addr())?;
         let what = "mismatching digests";
-        let is_java = matches!(self.server.implementation(), Implementation::Java { .. });
+        let is_java = matches!(self.server.implementation(), Implementation::Java(_));
         if from_java && is_java && matches!(self.mismatches.as_str(), "1" | "2") {
             findings.compared += 1;
             let (before, after) = ("0".to_owned(), self.mismatches.clone());
@@ -303,7 +303,7 @@ impl<'a> ServerRun<'a> {
         }
         let lasting = lasting.connect_response().clone();
         let lost = forgotten.connect_response().clone();
-        let is_from_java = matches!(self.server.implementation(), Implementation::Java { .. });
+        let is_from_java = matches!(self.server.implementation(), Implementation::Java(_));
         Ok(ExpectedState { dump, lasting, ephemerals, zxid, lost, lost_path, is_from_java })
     }
 
@@ -357,7 +357,7 @@ pub(super) fn stream(
     findings: &mut Findings,
 ) -> anyhow::Result<()> {
     let mut acknowledged = write_until_killed(home, seed)?;
-    let mut wrote_java = matches!(home.implementation(), Implementation::Java { .. });
+    let mut wrote_java = matches!(home.implementation(), Implementation::Java(_));
     let dir = home.dir().to_owned();
     for (n, implementation) in (1..).zip(later) {
         let mut successor = Server::on_dir(&dir, implementation, &case.setup());
@@ -375,7 +375,7 @@ pub(super) fn stream(
         let lost = acknowledged.saturating_sub(count);
         findings.check(&label, "acknowledged writes that are lost", "0", &lost.to_string());
         let from_java = wrote_java;
-        wrote_java = matches!(server_run.server.implementation(), Implementation::Java { .. });
+        wrote_java = matches!(server_run.server.implementation(), Implementation::Java(_));
         server_run.compare_digests(from_java, findings)?;
         acknowledged = count + write_until_killed(&mut successor, seed.wrapping_add(n as u64))?;
     }

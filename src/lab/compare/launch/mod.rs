@@ -20,6 +20,7 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 
 use crate::client::{Endpoint, Security, four_letter_word};
+use crate::cluster::JavaServer;
 use crate::common::net::reserved_port::Port;
 use crate::status::verdict::srvr_field;
 pub use error::LaunchError;
@@ -43,11 +44,8 @@ const STOP_MAX: Duration = Duration::from_secs(20);
 /// The kind of server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Implementation {
-    /// Apache ZooKeeper, from an unpacked release: `lib/*.jar`.
-    Java {
-        /// The release's directory.
-        home: PathBuf,
-    },
+    /// Apache ZooKeeper.
+    Java(JavaServer),
     /// The binary of this package.
     Zabkeeper { binary: PathBuf },
 }
@@ -55,7 +53,7 @@ pub enum Implementation {
 impl fmt::Display for Implementation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Implementation::Java { .. } => "java",
+            Implementation::Java(_) => "java",
             Implementation::Zabkeeper { .. } => "zabkeeper",
         })
     }
@@ -63,38 +61,25 @@ impl fmt::Display for Implementation {
 
 impl Implementation {
     /// Java's release in `ZOOKEEPER_HOME`.
+    #[cfg(any(test, feature = "testing"))]
     pub fn java_from_environment() -> Result<Implementation, LaunchError> {
         let home = std::env::var_os("ZOOKEEPER_HOME")
             .ok_or_else(|| LaunchError::Missing("ZOOKEEPER_HOME is not set".into()))?;
-        Implementation::java(PathBuf::from(home))
+        Implementation::java(Some(Path::new(&home)))
     }
 
-    /// Java's release in `home`.
-    pub fn java(home: PathBuf) -> Result<Implementation, LaunchError> {
-        let lib = home.join("lib");
-        let jars = fs::read_dir(&lib).map_err(|e| LaunchError::Io(lib.display().to_string(), e))?;
-        let has_server =
-            jars.flatten().any(|jar| jar.file_name().to_string_lossy().starts_with("zookeeper-3"));
-        if !has_server {
-            let why = format!("there is no zookeeper-3*.jar in {}", lib.display());
-            return Err(LaunchError::Missing(why));
-        }
-        match Command::new("java").arg("-version").stderr(Stdio::null()).status() {
-            Ok(status) if status.success() => Ok(Implementation::Java { home }),
-            _ => Err(LaunchError::Missing("`java` does not run".into())),
-        }
+    /// Java's release in `home`, or else the one that `zabkeeper cluster` would find.
+    pub fn java(home: Option<&Path>) -> Result<Implementation, LaunchError> {
+        let found = JavaServer::find(home.map(Path::to_string_lossy).as_deref());
+        // The option that names a release differs between the commands.
+        let missing = |why: String| LaunchError::Missing(why.replace("--java IDS=", "java:"));
+        found.map(Implementation::Java).map_err(|error| missing(error.to_string()))
     }
 
     /// The release: Java's from the name of the server's jar, zabkeeper's from its binary.
     pub fn version(&self) -> Option<String> {
         match self {
-            Implementation::Java { home } => {
-                fs::read_dir(home.join("lib")).ok()?.flatten().find_map(|jar| {
-                    let name = jar.file_name().into_string().ok()?;
-                    let version = name.strip_prefix("zookeeper-")?.strip_suffix(".jar")?;
-                    version.starts_with('3').then(|| version.to_owned())
-                })
-            }
+            Implementation::Java(java) => java.release().map(|release| release.to_string()),
             Implementation::Zabkeeper { binary } => {
                 let output = Command::new(binary).arg("version").output().ok()?;
                 Some(release_of(str::from_utf8(&output.stdout).ok()?.split_once("version ")?.1))
@@ -114,11 +99,9 @@ impl Implementation {
     pub fn command(&self, conf: &Path, setup: &Setup) -> Command {
         let defines = setup.properties.iter().map(|property| format!("-D{property}"));
         match self {
-            Implementation::Java { home } => {
-                let mut java = java_command(home);
-                java.args(&setup.jvm).args(defines);
-                java.arg("org.apache.zookeeper.server.quorum.QuorumPeerMain").arg(conf);
-                java
+            Implementation::Java(java) => {
+                let flags = archive_flag().into_iter().chain(setup.jvm.clone()).chain(defines);
+                java.command_with(JVM_OPTIONS, conf, &Vec::from_iter(flags))
             }
             Implementation::Zabkeeper { binary } => {
                 let mut zabkeeper = Command::new(binary);
@@ -149,17 +132,21 @@ rootLogger.level = info
 rootLogger.appenderRef.console.ref = console
 ";
 
-/// `java` with ZooKeeper's class path, and options for a fast start.
+/// For a fast start. No comparison runs for so long that a better compiler would pay.
+const JVM_OPTIONS: &str = "-Xmx512m -Xshare:auto -XX:+UseSerialGC -XX:TieredStopAtLevel=1";
+
+/// The archive of the server's classes that `scripts/test.sh` makes.
+fn archive_flag() -> Option<String> {
+    let archive = std::env::var("ZABKEEPER_JAVA_ARCHIVE").ok()?;
+    Some(format!("-XX:SharedArchiveFile={archive}"))
+}
+
+/// `java` with ZooKeeper's class path, for its clients and tools.
+#[cfg(any(test, feature = "testing"))]
 pub fn java_command(home: &Path) -> Command {
     let mut java = Command::new("java");
     // Java's digests use the encoding of the locale for paths; ours use UTF-8.
-    java.arg("-Dfile.encoding=UTF-8");
-    // No script runs for so long that a better compiler would pay.
-    java.args(["-Xmx512m", "-Xshare:auto", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]);
-    // Of the server's classes; `scripts/test.sh` makes it.
-    if let Ok(archive) = std::env::var("ZABKEEPER_JAVA_ARCHIVE") {
-        java.arg(format!("-XX:SharedArchiveFile={archive}"));
-    }
+    java.arg("-Dfile.encoding=UTF-8").args(JVM_OPTIONS.split(' ')).args(archive_flag());
     let logging = home.join(LOG4J_FILE);
     if logging.exists() {
         java.arg(format!("-Dlog4j2.configurationFile={}", logging.display()));
@@ -169,6 +156,7 @@ pub fn java_command(home: &Path) -> Command {
 }
 
 /// The class path of an unpacked release.
+#[cfg(any(test, feature = "testing"))]
 pub fn class_path(home: &Path) -> String {
     format!("{0}/lib/*:{0}/conf", home.display())
 }
@@ -359,8 +347,8 @@ impl Server {
             fs::write(&my_id, "1\n").map_err(io(&my_id))?;
         }
         // Without a configuration Log4j logs only errors. Apache's releases bring one for Logback.
-        if let Implementation::Java { home } = &self.implementation
-            && !home.join(LOG4J_FILE).exists()
+        if let Implementation::Java(java) = &self.implementation
+            && java.home().is_some_and(|home| !home.join(LOG4J_FILE).exists())
         {
             let file = self.dir.join(LOG4J_FILE);
             fs::write(&file, LOG4J_SETTINGS).map_err(io(&file))?;

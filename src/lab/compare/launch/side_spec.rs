@@ -11,6 +11,7 @@ use super::protection::Protection;
 use super::side::{Side, SideInfo};
 use super::{Implementation, LaunchError, Server, Setup, release_of};
 use crate::client::four_letter_word;
+use crate::cluster::find_program;
 use crate::status::verdict::srvr_field;
 
 /// A server to compare, with the settings for connecting to it.
@@ -26,7 +27,7 @@ pub struct SideSpec {
 pub enum ServerSpec {
     /// A running server.
     At(SocketAddr),
-    /// Java's server, from this release or from the one in `ZOOKEEPER_HOME`.
+    /// Java's server, from this release or the one that the environment names.
     Java(Option<PathBuf>),
     /// This program, or another build of it.
     Zabkeeper(Option<PathBuf>),
@@ -99,11 +100,12 @@ impl ServerSpec {
     pub fn implementation(&self) -> Result<Option<Implementation>, LaunchError> {
         Ok(Some(match self {
             ServerSpec::At(_) => return Ok(None),
-            ServerSpec::Java(None) => Implementation::java_from_environment()?,
-            ServerSpec::Java(Some(home)) => Implementation::java(home.clone())?,
+            ServerSpec::Java(home) => Implementation::java(home.as_deref())?,
             ServerSpec::Zabkeeper(None) => Implementation::this_binary()?,
             ServerSpec::Zabkeeper(Some(binary)) => {
-                Implementation::Zabkeeper { binary: binary.clone() }
+                let name = binary.to_string_lossy();
+                let missing = || LaunchError::Missing(format!("cannot run {name}"));
+                Implementation::Zabkeeper { binary: find_program(&name).ok_or_else(missing)? }
             }
         }))
     }

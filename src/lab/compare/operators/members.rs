@@ -32,10 +32,8 @@ pub(super) struct Member {
 
 /// Whether a server has metrics for Prometheus. The jars are not in every installation of Java's.
 pub fn has_metrics(implementation: &Implementation) -> bool {
-    let Implementation::Java { home } = implementation else { return true };
-    let jars = fs::read_dir(home.join("lib")).into_iter().flatten().flatten();
-    let mut names = jars.map(|jar| jar.file_name().to_string_lossy().into_owned());
-    names.any(|name| name.starts_with("zookeeper-prometheus-metrics"))
+    let Implementation::Java(java) = implementation else { return true };
+    java.has_jar("zookeeper-prometheus-metrics")
 }
 
 impl Member {
