@@ -8,6 +8,8 @@ mod data_dirs;
 mod document;
 mod engine;
 mod fault_proxy;
+mod fault_verdicts;
+mod faults;
 mod mutants;
 mod operators;
 mod replay;

@@ -32,7 +32,7 @@ const COMPARE_FLOORS: &[&[&str]] = &[
     &["drive"],
     &["verdict"],
     &["data_dirs"],
-    &["operators"],
+    &["operators", "faults"],
     &["report"],
     &["recording"],
     &["command"],

@@ -11,6 +11,7 @@
 //! | [`verdict`] | compares the answers of two servers, and knows the deliberate differences |
 //! | [`data_dirs`] | hands data directories from server to server |
 //! | [`operators`] | compares admin commands, metrics and audit logs |
+//! | [`faults`] | runs the same fault on ensembles of both, and compares what clients notice |
 //! | [`report`] | prints the result as table, JSON or page |
 //! | [`recording`] | records clients' traffic, and converts it into a script |
 //! | [`command`] | the command line |
@@ -18,6 +19,7 @@
 pub mod command;
 pub mod data_dirs;
 pub mod drive;
+pub mod faults;
 pub mod launch;
 pub mod operators;
 pub mod recording;

@@ -1,6 +1,7 @@
 //! The command line of `zabkeeper compare`.
 
 mod data_dirs;
+mod faults;
 mod operators;
 mod output;
 mod record;
@@ -15,7 +16,9 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
+use crate::compare::faults::trial::{self, TrialArgs};
 use data_dirs::DataDirsArgs;
+use faults::FaultsArgs;
 use operators::OperatorsArgs;
 use record::RecordArgs;
 use replay::ReplayArgs;
@@ -44,6 +47,12 @@ pub enum Command {
     /// Compare admin commands, metrics for Prometheus and audit logs, in each role.
     #[command(after_help = after_help("operators --left java --right zabkeeper", SAME, DIFFERENT))]
     Operators(OperatorsArgs),
+    /// Run the same faults on ensembles of both and on a mixed one, and compare what clients notice.
+    #[command(after_help = faults::case_help() + &after_help("faults --case pause:leader:3s,fsync=5ms --html faults.html", "no case is worse, except on purpose", "a case is worse or could not run, or the command failed"))]
+    Faults(FaultsArgs),
+    /// One run of `faults`, inside its namespaces.
+    #[command(hide = true)]
+    FaultTrial(TrialArgs),
     /// Record the traffic between clients and a server, as a proxy.
     #[command(after_help = after_help("record --listen 127.0.0.1:2182 --to zk1:2181 --out app.zkrec", "recorded", "failed"))]
     Record(RecordArgs),
@@ -80,6 +89,8 @@ pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
         None => scripts::run(&args.run),
         Some(Command::DataDirs(args)) => data_dirs::run(args),
         Some(Command::Operators(args)) => operators::run(args),
+        Some(Command::Faults(args)) => faults::run(args),
+        Some(Command::FaultTrial(args)) => trial::run(args).map(|()| true),
         Some(Command::Record(args)) => record::run(args).map(|()| true),
         Some(Command::Replay(args)) => replay::run(args),
         Some(Command::Report(args)) => report::run(args),

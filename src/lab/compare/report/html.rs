@@ -20,18 +20,7 @@ const DIFFERENCES_MAX: usize = 500;
 /// The whole page. `bench` is the JSON of `scripts/bench-vs-java.sh`, if there is one.
 pub fn page(report: &Report, bench: Option<&Value>) -> String {
     let (left, right) = (&report.left.name, &report.right.name);
-    let mut out = format!(
-        "<!DOCTYPE html>\n<html lang=\"en\" xmlns=\"http://www.w3.org/1999/xhtml\">\n<head>\n\
-         <meta charset=\"utf-8\"/>\n\
-         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\"/>\n\
-         <meta http-equiv=\"Content-Security-Policy\" \
-         content=\"default-src 'none'; style-src 'unsafe-inline'\"/>\n\
-         <title>{0} and {1}, side by side</title>\n<style>\n{2}</style>\n</head>\n<body>\n<main>\n\
-         <h1>{0} and {1}, side by side</h1>\n",
-        escape(left),
-        escape(right),
-        escape_style(STYLE),
-    );
+    let mut out = opening(&format!("{left} and {right}, side by side"));
     out.push_str(&head(report));
     out.push_str(&unexplained(report));
     out.push_str("<h2 id=\"compared\">What was compared</h2>\n");
@@ -47,6 +36,21 @@ pub fn page(report: &Report, bench: Option<&Value>) -> String {
          </main>\n</body>\n</html>\n",
     );
     out
+}
+
+/// A page up to its first heading.
+pub(super) fn opening(title: &str) -> String {
+    format!(
+        "<!DOCTYPE html>\n<html lang=\"en\" xmlns=\"http://www.w3.org/1999/xhtml\">\n<head>\n\
+         <meta charset=\"utf-8\"/>\n\
+         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\"/>\n\
+         <meta http-equiv=\"Content-Security-Policy\" \
+         content=\"default-src 'none'; style-src 'unsafe-inline'\"/>\n\
+         <title>{0}</title>\n<style>\n{1}</style>\n</head>\n<body>\n<main>\n\
+         <h1>{0}</h1>\n",
+        escape(title),
+        escape_style(STYLE),
+    )
 }
 
 /// The two servers and the verdict.

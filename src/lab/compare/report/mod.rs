@@ -7,10 +7,14 @@
 
 mod charts;
 mod escape;
+mod fault_page;
+mod faults;
 mod html;
 mod json;
 mod table;
 
+pub use fault_page::fault_page;
+pub use faults::FaultReport;
 pub use html::page;
 pub use table::table;
 

@@ -1,0 +1,113 @@
+//! What the clients noticed in one trial. Times are milliseconds from the start of the first round.
+
+use std::collections::BTreeMap;
+
+use clap::ValueEnum;
+use serde_json::{Value, from_value, json};
+
+use super::case::name;
+
+/// A figure of a run. Less is better.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+#[value(rename_all = "snake_case")]
+pub enum Measure {
+    LostWrites,
+    WriteGapMs,
+    ReadGapMs,
+    ReaderWaitMs,
+    Closed,
+    WritesInDoubt,
+    Away,
+    Expired,
+    TwoOwnersMs,
+    DeadLockMs,
+    Errors,
+    MissedEvents,
+    Crashes,
+    // The rest are parts of those above, which the verdict needs.
+    ClosedAtOthersWithWrite,
+    ClosedAtOthersWithoutWrite,
+    ReaderWaitAtOthersMs,
+    /// Away for a second more than the timeout.
+    ClearlyAway,
+    LeaderChanges,
+    WriteGapBeforeMs,
+}
+
+/// The measures that are compared, with their headings.
+pub const COMPARED: [(Measure, &str); 13] = [
+    (Measure::LostWrites, "writes lost"),
+    (Measure::WriteGapMs, "no writes"),
+    (Measure::ReadGapMs, "no reads"),
+    (Measure::ReaderWaitMs, "one reader waits"),
+    (Measure::Closed, "connections closed"),
+    (Measure::WritesInDoubt, "writes in doubt"),
+    (Measure::Away, "away too long"),
+    (Measure::Expired, "sessions expired"),
+    (Measure::TwoOwnersMs, "two owners"),
+    (Measure::DeadLockMs, "dead client's lock"),
+    (Measure::Errors, "errors"),
+    (Measure::MissedEvents, "missed events"),
+    (Measure::Crashes, "crashes"),
+];
+
+/// A state (`fault`, `served`, `waiting`, `away` or `lock`), with its start and end.
+pub type Span = (String, u64, u64);
+
+/// The result of one trial.
+#[derive(Debug, Clone, Default)]
+pub struct Run {
+    /// Invariant: it has every measure.
+    pub measures: BTreeMap<Measure, u64>,
+    /// Named rows. A later span covers an earlier one.
+    pub timeline: Vec<(String, Vec<Span>)>,
+    pub length_ms: u64,
+    /// False if the trial ended at its time limit, so that the times are lower bounds.
+    pub has_settled: bool,
+}
+
+impl Measure {
+    /// A value with its unit.
+    pub fn show(self, value: u64) -> String {
+        match name(&self).ends_with("_ms") {
+            true => format!("{:.1} s", value as f64 / 1000.0),
+            false => value.to_string(),
+        }
+    }
+}
+
+impl Run {
+    /// The value of a measure.
+    #[expect(clippy::expect_used, reason = "`from_json` checks it")]
+    pub fn get(&self, measure: Measure) -> u64 {
+        *self.measures.get(&measure).expect("a run has every measure")
+    }
+
+    /// The form in which a trial prints it, and the report has it.
+    pub fn to_json(&self) -> Value {
+        json!({
+            "measures": BTreeMap::from_iter(self.measures.iter().map(|(key, it)| (name(key), it))),
+            "timeline": self.timeline,
+            "length_ms": self.length_ms,
+            "settled": self.has_settled,
+        })
+    }
+
+    /// The reverse of [`Run::to_json`].
+    pub fn from_json(run: &Value) -> Option<Run> {
+        let entry = |key: &Measure| Some((*key, run.get("measures")?.get(name(key))?.as_u64()?));
+        Some(Run {
+            measures: Measure::value_variants().iter().map(entry).collect::<Option<_>>()?,
+            timeline: from_value(run.get("timeline")?.clone()).ok()?,
+            length_ms: run.get("length_ms")?.as_u64()?,
+            has_settled: run.get("settled")?.as_bool()?,
+        })
+    }
+}
+
+/// The run with the middle value of a measure; of two, that with the higher one.
+pub fn median(runs: &[Run], measure: Measure) -> Option<&Run> {
+    let mut sorted = Vec::from_iter(runs);
+    sorted.sort_by_key(|run| run.get(measure));
+    sorted.get(runs.len() / 2).copied()
+}

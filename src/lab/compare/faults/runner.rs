@@ -1,0 +1,222 @@
+//! Runs cases side by side, each trial as a process in namespaces of its own.
+//!
+//! A trial is the first process of its PID namespace, and ends when its input closes. So however
+//! this process ends, the kernel removes the servers, their network and their data.
+
+use std::collections::BTreeMap;
+use std::io::{BufRead, BufReader, Write};
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::thread;
+
+use anyhow::{Context, anyhow};
+use clap::ValueEnum;
+use parking_lot::{FairMutex, Mutex};
+use serde_json::json;
+
+use super::case::{Case, Mix, name};
+use super::run::Run;
+use super::settings::Settings;
+use super::trial::STARTED;
+use super::verdict::{Finding, Verdict, judge};
+use crate::compare::launch::fresh_dir;
+use crate::compare::launch::side_spec::ServerSpec;
+
+/// The servers of a trial. The left ones are the control.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub enum Ensemble {
+    Left,
+    Right,
+    Mixed,
+}
+
+/// How to run cases.
+pub struct Runner {
+    pub left: ServerSpec,
+    pub right: ServerSpec,
+    pub ensembles: Vec<Ensemble>,
+    pub settings: Settings,
+    pub runs_min: usize,
+    pub jobs: usize,
+    pub extra_writers: u16,
+    pub logs: Option<PathBuf>,
+}
+
+/// The result of a case.
+pub struct Outcome {
+    pub case: Case,
+    pub ensembles: BTreeMap<Ensemble, Series>,
+}
+
+/// The runs of one case on one ensemble.
+#[derive(Default)]
+pub struct Series {
+    pub runs: Vec<Run>,
+    /// Why a run of it or of the control is missing.
+    pub error: Option<String>,
+    pub findings: Vec<Finding>,
+}
+
+/// What the trials share.
+struct Shared {
+    /// An empty directory, on which each trial mounts its own file system.
+    mount_point: PathBuf,
+    /// Removes the directory when its input closes.
+    remover: Child,
+    /// Held while a trial starts its JVMs. Many at once would delay those that are measured.
+    start: FairMutex<()>,
+}
+
+impl Series {
+    /// `None` for the control, and without one.
+    pub fn verdict(&self) -> Option<Verdict> {
+        let not_run = self.error.as_ref().map(|_| Verdict::NotRun);
+        self.findings.iter().map(|finding| finding.verdict).chain(not_run).max()
+    }
+
+    fn is_open(&self) -> bool {
+        self.verdict() < Some(Verdict::NotRun) && self.findings.iter().any(|it| it.is_open)
+    }
+}
+
+impl Runner {
+    /// Runs all cases, and reports the progress on standard error.
+    pub fn run(&self, cases: &[Case]) -> anyhow::Result<Vec<Outcome>> {
+        let shared = Shared::new()?;
+        let (queue, done) = (Mutex::new(cases.iter().enumerate()), Mutex::new(BTreeMap::new()));
+        let next = || queue.lock().next();
+        let work = || {
+            while let Some((index, case)) = next() {
+                let outcome = self.run_case(&shared, case);
+                let verdicts = outcome.ensembles.iter().filter_map(|(ensemble, series)| {
+                    Some(format!("; {} {}", name(ensemble), series.verdict()?.text()))
+                });
+                let verdicts: String = verdicts.collect();
+                let mut done = done.lock();
+                done.insert(index, outcome);
+                eprintln!("[{}/{}] {case}: done{verdicts}", done.len(), cases.len());
+            }
+        };
+        thread::scope(|scope| {
+            (0..self.jobs).try_for_each(|_| {
+                thread::Builder::new().name("Case".to_owned()).spawn_scoped(scope, work).map(drop)
+            })
+        })?;
+        Ok(done.into_inner().into_values().collect())
+    }
+
+    fn run_case(&self, shared: &Shared, case: &Case) -> Outcome {
+        let mut ensembles = BTreeMap::<Ensemble, Series>::new();
+        let mut due = self.ensembles.clone();
+        for number in 1.. {
+            for ensemble in &due {
+                let series = ensembles.entry(*ensemble).or_default();
+                match self.run_trial(shared, case, *ensemble, number) {
+                    Ok(run) => series.runs.push(run),
+                    Err(error) => series.error = Some(format!("{error:#}")),
+                }
+            }
+            let mut all = ensembles.iter_mut();
+            if let Some((Ensemble::Left, control)) = all.next() {
+                for (_, series) in all {
+                    series.findings = judge(case, self.settings.tick, &control.runs, &series.runs);
+                    if control.error.is_some() {
+                        series.error.get_or_insert_with(|| "the control did not run".to_owned());
+                    }
+                }
+            }
+            let is_due =
+                |it: &Series| it.is_open() || (it.error.is_none() && number < self.runs_min);
+            let needs_control = ensembles.values().any(Series::is_open);
+            due.clone_from(&self.ensembles);
+            due.retain(|it| {
+                ensembles.get(it).is_some_and(is_due) || (*it == Ensemble::Left && needs_control)
+            });
+            if due.is_empty() {
+                break;
+            }
+        }
+        Outcome { case: case.clone(), ensembles }
+    }
+
+    fn run_trial(
+        &self,
+        shared: &Shared,
+        case: &Case,
+        ensemble: Ensemble,
+        number: usize,
+    ) -> anyhow::Result<Run> {
+        let mut command = self.command(&shared.mount_point, case, ensemble)?;
+        if let Some(logs) = &self.logs {
+            command.arg("--logs").arg(logs.join(format!("{case}/{}-{number}", name(&ensemble))));
+        }
+        let has_java = [(&self.left, Ensemble::Right), (&self.right, Ensemble::Left)].iter().any(
+            |(server, absent_from)| {
+                matches!(server, ServerSpec::Java(_)) && ensemble != *absent_from
+            },
+        );
+        let mut attempt = || {
+            let starting = has_java.then(|| shared.start.lock());
+            eprintln!("  {case}: {}, run {number}", name(&ensemble));
+            let mut trial =
+                command.spawn().context("cannot run unshare, which comes with util-linux")?;
+            let (mut input, output) =
+                trial.stdin.take().zip(trial.stdout.take()).context("no pipes")?;
+            let _ = writeln!(input, "{}", json!(self.settings.taken)); // If it has ended, it says why.
+            let mut lines = BufReader::new(output).lines().map_while(Result::ok);
+            lines.find(|line| line == STARTED);
+            drop(starting);
+            let run = lines.next().and_then(|line| Run::from_json(&line.parse().ok()?));
+            let end = trial.wait_with_output()?;
+            let why = String::from_utf8_lossy(&end.stderr);
+            let why = why.trim().trim_start_matches("zabkeeper compare: ");
+            run.ok_or_else(|| anyhow!("{why} ({})", end.status))
+        };
+        // On a busy machine the wrong member may win the first election.
+        attempt().or_else(|error| {
+            eprintln!("  {case}: {}: {error:#}; trying once more", name(&ensemble));
+            attempt()
+        })
+    }
+
+    fn command(&self, dir: &Path, case: &Case, ensemble: Ensemble) -> anyhow::Result<Command> {
+        let (leader, followers) = match (ensemble, case.mix) {
+            (Ensemble::Left, _) => (&self.left, &self.left),
+            (Ensemble::Right, _) => (&self.right, &self.right),
+            (Ensemble::Mixed, Mix::Leader) => (&self.right, &self.left),
+            (Ensemble::Mixed, Mix::Followers) => (&self.left, &self.right),
+        };
+        let mut command = Command::new("unshare");
+        if !rustix::process::geteuid().is_root() {
+            command.args(["--user", "--map-root-user"]);
+        }
+        command.args(["--net", "--pid", "--kill-child", "--mount-proc"]);
+        command.arg(std::env::current_exe()?).args(["compare", "fault-trial"]);
+        command.args([case.to_string(), leader.to_string(), followers.to_string()]);
+        command.arg(self.extra_writers.to_string()).arg(dir);
+        // They may name the files of a real server.
+        for variable in ["JVMFLAGS", "SERVER_JVMFLAGS", "ZOO_LOG_DIR", "NOTIFY_SOCKET"] {
+            command.env_remove(variable);
+        }
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        Ok(command)
+    }
+}
+
+impl Shared {
+    fn new() -> anyhow::Result<Shared> {
+        let mount_point = std::path::absolute(fresh_dir()?)?;
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-c", r#"read -r _; command -p rmdir "$0""#]).arg(&mount_point);
+        // In a group of its own it survives Ctrl-C.
+        let remover = shell.process_group(0).stdin(Stdio::piped()).spawn().context("/bin/sh")?;
+        Ok(Shared { mount_point, remover, start: FairMutex::new(()) })
+    }
+}
+
+impl Drop for Shared {
+    fn drop(&mut self) {
+        let _ = self.remover.wait(); // This closes its input first. It reports its own errors.
+    }
+}

@@ -1,0 +1,312 @@
+//! The servers of a trial, and what each fault does to them.
+
+use std::fs::{self, File};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Stdio};
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use rustix::process::{Pid, Signal, kill_process_group};
+
+use crate::client::four_letter_word;
+use crate::cluster::log_tail;
+use crate::compare::faults::case::{Case, Kind};
+use crate::compare::faults::settings::Settings;
+use crate::compare::launch::{Implementation, Setup};
+use crate::fault::{CLIENTS, Disks, Host, Loss, Network, Proxy};
+use crate::status::verdict::srvr_field;
+
+const CLIENT_PORT: u16 = 2181;
+const QUORUM_PORT: u16 = 2888;
+const ELECTION_PORT: u16 = 3888;
+const PROXY_CLOSE_DELAY: Duration = Duration::from_secs(3);
+const ASK_TIMEOUT: Duration = Duration::from_secs(1);
+
+pub(super) struct Members {
+    pub all: Vec<Member>,
+    network: Network,
+    disks: Disks,
+    has_proxies: bool,
+}
+
+pub(super) struct Member {
+    pub host: Host,
+    /// Whether it is kept from starting, apart from the faults.
+    pub is_down: bool,
+    pub fsync: Duration,
+    /// The faults that it has now.
+    pub faults: Vec<Kind>,
+    /// Whether it has ended by itself. It is not started again.
+    pub has_crashed: bool,
+    implementation: Implementation,
+    dir: PathBuf,
+    log_dir: PathBuf,
+    process: Option<Child>,
+    /// Whether the process was told to end.
+    is_ending: bool,
+    /// What its name resolves to for the others.
+    published: Ipv4Addr,
+    proxy: Proxy,
+}
+
+impl Members {
+    /// Makes the hosts and the directories. All members are down. The last one is to lead.
+    pub(super) fn new(
+        case: &Case,
+        settings: &Settings,
+        [leader, follower]: [Implementation; 2],
+        dir: &Path,
+        logs: Option<&Path>,
+    ) -> anyhow::Result<Members> {
+        let (network, hosts) = Network::new(case.voters, case.round_trip)?;
+        let has_proxies = case.has(Kind::Proxy);
+        // Java 8 reads no hosts file. With addresses it can run all other cases.
+        let has_names = has_proxies || case.has(Kind::StaleDns) || case.has(Kind::NoDns);
+        let mut conf = format!("{}dataDir=./data\nclientPort={CLIENT_PORT}\n", settings.text());
+        for host in &hosts {
+            let name = if has_names { host_name(host) } else { host.member_address().to_string() };
+            conf += &format!("server.{}={name}:{QUORUM_PORT}:{ELECTION_PORT}\n", host.id);
+        }
+        let mut all = Vec::new();
+        for host in hosts {
+            let id = host.id.to_string();
+            let member = Member {
+                is_down: true,
+                fsync: Duration::ZERO,
+                faults: Vec::new(),
+                has_crashed: false,
+                implementation: if host.id == case.voters { &leader } else { &follower }.clone(),
+                dir: dir.join(&id),
+                log_dir: logs.unwrap_or(dir).join(&id),
+                process: None,
+                is_ending: false,
+                published: host.member_address(),
+                proxy: Proxy::default(),
+                host,
+            };
+            member.create_data()?;
+            // With `db.autocreate=false` only this file lets a new member vote.
+            fs::write(member.dir.join("data/initialize"), "")?;
+            fs::write(member.dir.join("zoo.cfg"), &conf)?;
+            fs::create_dir_all(&member.log_dir).context("--logs")?;
+            if has_proxies {
+                member.start_proxy()?;
+            }
+            all.push(member);
+        }
+        Ok(Members { all, network, disks: Disks::intercept()?, has_proxies })
+    }
+
+    /// Begins a fault at these members.
+    pub(super) fn begin(&mut self, kind: Kind, ids: &[u8]) -> anyhow::Result<()> {
+        for member in self.all.iter_mut().filter(|member| ids.contains(&member.host.id)) {
+            member.faults.push(kind);
+            match kind {
+                Kind::Kill => member.kill()?,
+                Kind::Term => {
+                    member.is_ending = true;
+                    member.signal(Signal::TERM)?;
+                }
+                Kind::EmptyDisk => {
+                    member.kill()?;
+                    fs::remove_dir_all(member.dir.join("data"))?;
+                    member.create_data()?;
+                }
+                Kind::StaleDns => {
+                    member.kill()?;
+                    member.host.change_address()?;
+                    if self.has_proxies {
+                        member.start_proxy()?;
+                    }
+                }
+                _ => {}
+            }
+        }
+        self.apply()
+    }
+
+    /// Ends a fault at these members.
+    pub(super) fn end(&mut self, kind: Kind, ids: &[u8]) -> anyhow::Result<()> {
+        for member in &mut self.all {
+            let place = member.faults.iter().position(|fault| *fault == kind);
+            if let Some(place) = place.filter(|_| ids.contains(&member.host.id)) {
+                member.faults.remove(place);
+            }
+            // An empty member and one with old data are a quorum that lacks the latest writes.
+            member.is_down &= kind != Kind::EmptyDisk;
+        }
+        self.apply()
+    }
+
+    /// Makes the network, the names, the processes and the disks what the members' fields say.
+    pub(super) fn apply(&mut self) -> anyhow::Result<()> {
+        self.network.set_losses(self.losses());
+        for member in self.all.iter_mut().filter(|member| !member.has(Kind::StaleDns)) {
+            member.published = member.host.member_address();
+        }
+        for member in &self.all {
+            fs::write(member.dir.join("hosts.new"), self.hosts_file(member))?;
+            fs::rename(member.dir.join("hosts.new"), member.dir.join("hosts"))?;
+            let is_late = member.has(Kind::Proxy);
+            member.proxy.set_close_delay(if is_late { PROXY_CLOSE_DELAY } else { Duration::ZERO });
+            member.apply_to_process(&self.disks)?;
+        }
+        self.supervise()
+    }
+
+    /// Notices processes that have ended, and starts those that should run.
+    pub(super) fn supervise(&mut self) -> anyhow::Result<()> {
+        for member in &mut self.all {
+            if member.process.as_mut().map(Child::try_wait).transpose()?.flatten().is_some() {
+                (member.process, member.has_crashed) = (None, !member.is_ending);
+            }
+            if member.process.is_none() && member.should_run() {
+                member.start()?;
+                member.apply_to_process(&self.disks)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The leader with the latest epoch. A replaced one may not know of its successor.
+    pub(super) fn leader(&self) -> Option<u8> {
+        let claims = self.all.iter().filter_map(|member| {
+            let (_, zxid) = member.mode().filter(|(mode, _)| mode == "leader")?;
+            Some((zxid, member.host.id))
+        });
+        claims.max().map(|(_, id)| id)
+    }
+
+    /// Whether all members serve that are not down. Errors: one has ended.
+    pub(super) fn are_serving(&mut self) -> anyhow::Result<bool> {
+        self.supervise()?;
+        if let Some(member) = self.all.iter().find(|member| member.has_crashed) {
+            bail!("member {} has ended; {}", member.host.id, log_tail(&member.log_dir));
+        }
+        Ok(self.all.iter().all(|member| member.is_down || member.mode().is_some()))
+    }
+
+    fn losses(&self) -> Vec<Loss> {
+        let mut losses = Vec::new();
+        for (id, kind) in
+            self.all.iter().flat_map(|it| it.faults.iter().map(|kind| (it.host.id, kind)))
+        {
+            let members = self.all.iter().map(|member| member.host.id);
+            for other in members.chain((*kind == Kind::Unplug).then_some(CLIENTS)) {
+                let inward = Loss { from: other, to: id, port: None };
+                let outward = Loss { from: id, to: other, port: None };
+                match kind {
+                    Kind::Unplug | Kind::Cut => losses.extend([inward, outward]),
+                    Kind::CutIn => losses.push(inward),
+                    Kind::CutOut => losses.push(outward),
+                    Kind::CutQuorumPort => losses.push(Loss { port: Some(QUORUM_PORT), ..inward }),
+                    Kind::CutElectionPort => {
+                        losses.push(Loss { port: Some(ELECTION_PORT), ..inward })
+                    }
+                    _ => {}
+                }
+            }
+        }
+        losses
+    }
+
+    /// The names as `viewer` resolves them. A JVM also looks up the name of its machine.
+    fn hosts_file(&self, viewer: &Member) -> String {
+        let machine = rustix::system::uname();
+        let mut text = String::new();
+        for member in self.all.iter().filter(|_| !viewer.has(Kind::NoDns)) {
+            let address = match member.host.id == viewer.host.id {
+                true if self.has_proxies => Ipv4Addr::LOCALHOST,
+                true => member.host.member_address(),
+                false => member.published,
+            };
+            text += &format!("{address} {}\n", host_name(&member.host));
+        }
+        text + &format!("127.0.0.1 localhost {}\n", machine.nodename().to_string_lossy())
+    }
+}
+
+impl Member {
+    pub(super) fn address(&self) -> SocketAddr {
+        (self.host.client_address(), CLIENT_PORT).into()
+    }
+
+    pub(super) fn should_run(&self) -> bool {
+        let is_stopped = self.has(Kind::Kill) || self.has(Kind::Term) || self.has(Kind::EmptyDisk);
+        !(is_stopped || self.is_down || self.has_crashed)
+    }
+
+    pub(super) fn kill(&mut self) -> anyhow::Result<()> {
+        self.signal(Signal::KILL)?;
+        self.process.take().map(|mut process| process.wait()).transpose()?;
+        Ok(())
+    }
+
+    /// Its role and its last zxid, if it leads or follows.
+    pub(super) fn mode(&self) -> Option<(String, u64)> {
+        if self.has(Kind::Pause) || self.has(Kind::Unplug) {
+            return None;
+        }
+        let answer = four_letter_word(self.address(), "srvr", ASK_TIMEOUT).ok()?;
+        let zxid =
+            u64::from_str_radix(srvr_field(&answer, "Zxid")?.strip_prefix("0x")?, 16).ok()?;
+        let mode = srvr_field(&answer, "Mode").filter(|mode| *mode != "read-only")?;
+        Some((mode.to_owned(), zxid))
+    }
+
+    fn has(&self, kind: Kind) -> bool {
+        self.faults.contains(&kind)
+    }
+
+    fn create_data(&self) -> std::io::Result<()> {
+        fs::create_dir_all(self.dir.join("data/version-2"))?;
+        fs::write(self.dir.join("data/myid"), format!("{}\n", self.host.id))
+    }
+
+    fn start_proxy(&self) -> anyhow::Result<()> {
+        let listen = |port| self.proxy.listen(self.host.member_address(), port);
+        self.host.enter(|| Ok([QUORUM_PORT, ELECTION_PORT].into_iter().try_for_each(listen)?))
+    }
+
+    fn start(&mut self) -> anyhow::Result<()> {
+        let mut setup = Setup::new(&[], &["jdk.net.hosts.file=hosts"]);
+        // The first two keep the JVM's files out of /tmp. The others save time at its start.
+        let jvm = [
+            "-XX:-UsePerfData",
+            "-Djava.io.tmpdir=.",
+            "-XX:+UnlockDiagnosticVMOptions",
+            "-XX:-BytecodeVerificationRemote",
+            "-Dlog4j2.disableJmx=true",
+        ];
+        setup.jvm.extend(jvm.map(str::to_owned));
+        let log = File::options().create(true).append(true).open(self.log_dir.join("log"))?;
+        let mut command = self.implementation.command(&self.dir.join("zoo.cfg"), &setup);
+        // Signals and delays go to the group, since `ZK_JAVA` may be a script that forks.
+        command.current_dir(&self.dir).process_group(0);
+        command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+        let program = command.get_program().display().to_string();
+        self.process = Some(self.host.enter(|| command.spawn().context(program))?);
+        self.is_ending = false;
+        Ok(())
+    }
+
+    fn apply_to_process(&self, disks: &Disks) -> anyhow::Result<()> {
+        let Some(process) = &self.process else { return Ok(()) };
+        disks.set_delay(
+            process.id(),
+            if self.has(Kind::StuckDisk) { Disks::STUCK } else { self.fsync },
+        );
+        self.signal(if self.has(Kind::Pause) { Signal::STOP } else { Signal::CONT })
+    }
+
+    fn signal(&self, signal: Signal) -> anyhow::Result<()> {
+        let Some(process) = &self.process else { return Ok(()) };
+        Ok(kill_process_group(Pid::from_child(process), signal)?)
+    }
+}
+
+fn host_name(host: &Host) -> String {
+    format!("zk{}.test", host.id)
+}

@@ -1,0 +1,148 @@
+//! Decides whether the runs of an ensemble are better or worse than those of the control.
+//!
+//! A run is worse in a measure if it exceeds every run of the control by more than a margin. An
+//! ensemble is worse if that happens [`WORSE_RUNS`] times in the same measure.
+
+use std::time::Duration;
+
+use super::case::{Case, Target};
+use super::run::{COMPARED, Measure, Run};
+
+/// With two, chance alone would often do: elections and TCP's backoff have several usual outcomes.
+pub const WORSE_RUNS: usize = 3;
+/// A suspicion ends after so many runs without it.
+const CLEARING_RUNS: usize = 2;
+/// The default of `leaderChange.silenceTime`. A shorter fault must move no leader.
+const SILENCE_TIME: Duration = Duration::from_secs(1);
+/// The part of the manual that lists what is worse on purpose.
+pub const ON_PURPOSE_PAGE: &str = "docs/reference/differences.md#worse-on-purpose";
+
+/// Of the verdicts of the measures, the last in this order is that of the ensemble.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Verdict {
+    Same,
+    Better,
+    WorseOnPurpose,
+    NotRun,
+    Worse,
+}
+
+/// The comparison of one measure.
+#[derive(Debug, Clone, Copy)]
+pub struct Finding {
+    pub measure: Measure,
+    pub heading: &'static str,
+    pub verdict: Verdict,
+    /// Why it is worse on purpose.
+    pub reason: Option<&'static str>,
+    /// The runs that were worse without such a reason.
+    pub worse_runs: usize,
+    /// Whether further runs must decide.
+    pub is_open: bool,
+}
+
+impl Verdict {
+    /// Its words in reports.
+    pub fn text(self) -> &'static str {
+        match self {
+            Verdict::Same => "same",
+            Verdict::Better => "better",
+            Verdict::WorseOnPurpose => "worse on purpose",
+            Verdict::NotRun => "not run",
+            Verdict::Worse => "worse",
+        }
+    }
+}
+
+/// Compares each measure. Empty if one side has no run.
+pub fn judge(case: &Case, tick: Duration, control: &[Run], runs: &[Run]) -> Vec<Finding> {
+    let finding = |(measure, heading)| {
+        runs.first()?;
+        let limit = |value| with_margin(measure, value, tick);
+        // A client that is back just after its timeout does not differ from one just before it.
+        let clear = if measure == Measure::Away { Measure::ClearlyAway } else { measure };
+        let best = control.iter().map(|run| run.get(clear)).min()?;
+        let worst = control.iter().map(|run| run.get(measure)).max()?;
+        let above = runs.iter().filter(|run| run.get(clear) > limit(worst));
+        let reasons =
+            Vec::from_iter(above.map(|it| purpose(case, measure, it, worst, limit(worst))));
+        let worse_runs = reasons.iter().filter(|reason| reason.is_none()).count();
+        let reason = reasons.iter().find_map(|reason| *reason);
+        let verdict = if worse_runs >= WORSE_RUNS {
+            Verdict::Worse
+        } else if reason.is_some() {
+            Verdict::WorseOnPurpose
+        } else if runs.iter().all(|run| limit(run.get(measure)) < best) {
+            Verdict::Better
+        } else {
+            Verdict::Same
+        };
+        let reason = reason.filter(|_| verdict == Verdict::WorseOnPurpose);
+        let is_open =
+            (1..WORSE_RUNS).contains(&worse_runs) && runs.len() - worse_runs < CLEARING_RUNS;
+        Some(Finding { measure, heading, verdict, reason, worse_runs, is_open })
+    };
+    COMPARED.into_iter().filter_map(finding).collect()
+}
+
+/// The highest value that counts as the same as `value`.
+fn with_margin(measure: Measure, value: u64, tick: Duration) -> u64 {
+    match measure {
+        Measure::WriteGapMs | Measure::ReadGapMs | Measure::ReaderWaitMs | Measure::TwoOwnersMs => {
+            value + value / 10 + 1000
+        }
+        // Servers round an expiry up to their next tick.
+        Measure::DeadLockMs => value + tick.as_millis() as u64 + 500,
+        // Whether a write is in flight at one moment is chance.
+        Measure::Closed | Measure::WritesInDoubt => value + value / 3 + 1,
+        // If both lose data, the amount says only how fast they wrote before.
+        Measure::LostWrites => value * 3,
+        _ => value + value / 3,
+    }
+}
+
+/// The documented reason for which a run may exceed `limit`, which is `control` with its margin.
+fn purpose(
+    case: &Case,
+    measure: Measure,
+    run: &Run,
+    control: u64,
+    limit: u64,
+) -> Option<&'static str> {
+    let lasting = case.faults.iter().filter(|fault| {
+        fault.kind.ends_process() || fault.length.is_none_or(|length| length > SILENCE_TIME)
+    });
+    let at_leader = Vec::from_iter(lasting.filter(|fault| fault.target != Target::Follower));
+    // Where all members are equally sick, none can do better than the leader.
+    let has_failed_over = run.get(Measure::LeaderChanges) > 0
+        && at_leader.iter().any(|it| it.target == Target::Leader || it.kind.ends_process());
+    let is_cut_off = at_leader.iter().any(|fault| fault.kind.loses_packets());
+    let closing =
+        "a failover closes connections at the sick member, and those with a write in flight";
+    match measure {
+        Measure::Closed
+            if has_failed_over && run.get(Measure::ClosedAtOthersWithoutWrite) <= limit =>
+        {
+            Some(closing)
+        }
+        Measure::WritesInDoubt if has_failed_over => Some(closing),
+        Measure::ReaderWaitMs if is_cut_off && run.get(Measure::ReaderWaitAtOthersMs) <= limit => {
+            Some("reads wait at a leader that is cut off")
+        }
+        Measure::WriteGapMs | Measure::ReadGapMs | Measure::ReaderWaitMs
+            if has_failed_over && run.get(measure) <= with_syncs(case, control) =>
+        {
+            Some("a failover has the fsyncs that durability needs")
+        }
+        Measure::DeadLockMs if run.get(measure) <= limit + 3000 => {
+            Some("a dead client's lock may stay up to 3 s longer")
+        }
+        _ => None,
+    }
+}
+
+/// The longest failover that further syncs explain. They are those of the directory after three
+/// epoch files and after the new log, and that of the log's header.
+fn with_syncs(case: &Case, control_ms: u64) -> u64 {
+    control_ms + (control_ms * 3 / 10).min(5 * case.fsync.as_millis() as u64) + 500
+}

@@ -1,0 +1,75 @@
+//! The decisions of `zabkeeper compare faults`, without servers.
+
+use std::time::Duration;
+
+use clap::ValueEnum;
+use zabkeeper::compare::faults::case::{Case, Kind};
+use zabkeeper::compare::faults::catalog::{DEFAULT, draw};
+use zabkeeper::compare::faults::run::{Measure, Run};
+use zabkeeper::compare::faults::verdict::{Verdict, judge};
+
+/// The verdict of one measure, or `None` if it takes further runs. `also` is set in the judged runs.
+fn verdict(
+    case: &str,
+    measure: Measure,
+    control: &[u64],
+    values: &[u64],
+    also: &[(Measure, u64)],
+) -> Option<Verdict> {
+    let runs = |values: &[u64], also: &[(Measure, u64)]| {
+        Vec::from_iter(values.iter().map(|value| {
+            let zeros = Measure::value_variants().iter().map(|measure| (*measure, 0));
+            let measures = zeros.chain([(measure, *value)]).chain(also.iter().copied()).collect();
+            Run { measures, ..Run::default() }
+        }))
+    };
+    let (case, tick) = (case.parse().unwrap(), Duration::from_secs(2));
+    let findings = judge(&case, tick, &runs(control, &[]), &runs(values, also));
+    findings.iter().find(|it| it.measure == measure && !it.is_open).map(|it| it.verdict)
+}
+
+#[test]
+fn worse_must_repeat_against_every_run_of_the_control() {
+    let gap =
+        |control, values| verdict("pause:leader:3s", Measure::WriteGapMs, control, values, &[]);
+    assert_eq!(gap(&[3000], &[3900]), Some(Verdict::Same));
+    assert_eq!(gap(&[3000], &[1400]), Some(Verdict::Better));
+    assert_eq!(gap(&[3000; 2], &[9000; 2]), None);
+    assert_eq!(gap(&[3000; 2], &[9000, 3000]), None);
+    assert_eq!(gap(&[3000; 3], &[9000, 3000, 3000]), Some(Verdict::Same));
+    assert_eq!(gap(&[3000; 4], &[9000, 3000, 9000, 9000]), Some(Verdict::Worse));
+    assert_eq!(gap(&[3000, 3000, 8500], &[9000; 3]), Some(Verdict::Same));
+}
+
+#[test]
+fn worse_on_purpose_has_bounds() {
+    let (worse, on_purpose) = (Some(Verdict::Worse), Some(Verdict::WorseOnPurpose));
+    let moved = [(Measure::LeaderChanges, 1)];
+    let with_idle = [moved[0], (Measure::ClosedAtOthersWithoutWrite, 6)];
+    let closed = |case, also| verdict(case, Measure::Closed, &[0; 3], &[9; 3], also);
+    assert_eq!(closed("cut:leader:3s", &moved), on_purpose);
+    assert_eq!(closed("cut:leader:3s", &[]), worse);
+    assert_eq!(closed("cut:leader:3s", &with_idle), worse);
+    assert_eq!(closed("cut:leader:0.7s", &moved), worse);
+    assert_eq!(closed("cut:follower:3s", &moved), worse);
+
+    let lock = |ms| verdict("pause:leader:3s", Measure::DeadLockMs, &[7000; 3], &[ms; 3], &[]);
+    assert_eq!((lock(10_000), lock(17_000)), (on_purpose, worse));
+    let gap = |case, ms| verdict(case, Measure::WriteGapMs, &[7500; 3], &[ms; 3], &moved);
+    assert_eq!(gap("kill:leader:forever,fsync=1200ms", 9700), on_purpose);
+    assert_eq!(gap("kill:leader:forever,fsync=1200ms", 12_000), worse);
+    assert_eq!(gap("kill:leader:forever", 9700), worse);
+}
+
+#[test]
+fn each_case_can_be_repeated_by_its_name() {
+    let defaults = Vec::from_iter(DEFAULT.iter().map(|text| text.parse::<Case>().unwrap()));
+    for cases in [defaults, draw(1, 1000)] {
+        assert!(Kind::value_variants().iter().all(|kind| cases.iter().any(|it| it.has(*kind))));
+        for case in cases {
+            assert_eq!(case.to_string().parse(), Ok(case));
+        }
+    }
+    assert!(draw(1, 20).starts_with(&draw(1, 5)));
+    assert_ne!(draw(1, 5), draw(2, 5));
+}

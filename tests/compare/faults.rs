@@ -1,0 +1,168 @@
+//! `zabkeeper compare faults`, with real servers in its namespaces.
+
+use std::fs;
+use std::os::unix::process::CommandExt;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use rustix::process::{Pid, Signal, kill_process, kill_process_group};
+use serde_json::{Value, json};
+use zabkeeper::common::os::procfs;
+
+use crate::servers::java_of_the_port;
+use crate::skip::skip;
+
+fn faults(line: &str) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
+    command.args(["compare", "faults"]).args(line.split(' '));
+    command
+}
+
+#[track_caller]
+fn report(command: &mut Command, code: i32) -> Value {
+    let output = command.args(["--json", "-"]).output().unwrap();
+    assert_eq!(output.status.code(), Some(code), "{output:?}");
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+/// If this machine allows none, the calling test counts as skipped.
+fn has_namespaces() -> bool {
+    let probe = Command::new("unshare")
+        .args(["-Urnpf", "--mount-proc", "test", "-w", "/dev/net/tun"])
+        .status();
+    let works = probe.is_ok_and(|status| status.success());
+    if !works {
+        skip("needs namespaces and /dev/net/tun");
+    }
+    works
+}
+
+#[test]
+fn wrong_arguments_are_named() {
+    for (line, code, text) in [
+        ("--case pause:leader", 2, "FAULT:WHERE:LENGTH"),
+        ("--case freeze:leader:3s", 2, "none of kill, term"),
+        ("--case pause:leader:-3s", 2, "no time"),
+        ("--case pause:leader:3s,voters=2", 2, "expected 3 to 9"),
+        ("--case pause:leader:forever,rounds=2", 2, "must end within 15s"),
+        ("--count 3", 2, "--seed"),
+        ("--left 127.0.0.1:1", 2, "starts its own servers"),
+        ("--only right --right zabkeeper:no/such", 1, "cannot run no/such"),
+        ("--only right --html no/such/page.html", 1, "no/such/page.html"),
+        ("--set tickTime=0", 1, "tickTime must be"),
+    ] {
+        let output = faults(line).output().unwrap();
+        assert_eq!(output.status.code(), Some(code), "{line}");
+        assert!(String::from_utf8_lossy(&output.stderr).contains(text), "{output:?}");
+    }
+}
+
+#[test]
+fn a_case_that_cannot_run_does_not_pass() {
+    let dir = tempfile::tempdir().unwrap();
+    let conf =
+        "\u{feff}tickTime = 500 \r\ndataLogDir=logs\r\nserver.1=localhost:1:2\r\nnote=<b>\r\n";
+    fs::write(dir.path().join("zoo.cfg"), conf).unwrap();
+    let mut command = faults("--left zabkeeper --case kill:leader:3s --conf zoo.cfg --html page");
+    let report = report(command.current_dir(&dir).env("PATH", dir.path()), 1);
+    assert_eq!(report["cases"][0]["right"]["verdict"], "not run");
+    assert_eq!(report["settings"], json!({"tickTime": "500", "note": "<b>"}));
+    assert_eq!(report["settings_left_out"], json!(["dataLogDir", "server.1"]));
+    let page = fs::read_to_string(dir.path().join("page")).unwrap();
+    assert!(page.contains("cannot run unshare") && page.contains("note=&lt;b&gt;"), "{page}");
+}
+
+#[test]
+fn java_is_found_as_the_cluster_finds_it() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("zookeeper-3.9.4.jar"), "").unwrap();
+    for (variable, text) in
+        [("ZK_JAVA", "ZK_JAVA: cannot run no/such"), ("JAVA_HOME", "no/such/bin/java")]
+    {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
+        command.args(["compare", "operators"]).env_clear().env("ZOOKEEPER_HOME", dir.path());
+        let output = command.env(variable, "no/such").output().unwrap();
+        assert!(String::from_utf8_lossy(&output.stderr).contains(text), "{output:?}");
+    }
+}
+
+#[test]
+fn nothing_stays_after_ctrl_c_or_a_kill() {
+    if !has_namespaces() {
+        return;
+    }
+    for (send, signal) in
+        [(kill_process_group as fn(_, _) -> _, Signal::INT), (kill_process, Signal::KILL)]
+    {
+        let dir = tempfile::tempdir().unwrap();
+        let mut command = faults("--only right --case pause:all:30s");
+        command.env("TMPDIR", dir.path()).process_group(0).stderr(Stdio::null());
+        let mut child = command.spawn().unwrap();
+        let processes = || {
+            let lines = procfs::processes().map(|(_, one)| one.text("cmdline"));
+            lines.filter(|line| line.contains(dir.path().to_str().unwrap()))
+        };
+        wait_for(|| processes().any(|line| line.contains("zoo.cfg")));
+        send(Pid::from_child(&child), signal).unwrap();
+        child.wait().unwrap();
+        wait_for(|| processes().count() + fs::read_dir(&dir).unwrap().count() == 0);
+    }
+}
+
+#[track_caller]
+fn wait_for(is_done: impl Fn() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(25);
+    while !is_done() {
+        assert!(Instant::now() < deadline);
+        std::thread::sleep(Duration::from_millis(50));
+    }
+}
+
+/// No server can do better than these figures, however fast the machine is.
+#[test]
+#[ignore = "takes a minute: scripts/test.sh --all"]
+fn the_faults_take_effect_and_the_measures_see_them() {
+    if !has_namespaces() {
+        return;
+    }
+    let least = [
+        ("empty-disk:all:0s", "lost_writes", 1),
+        ("stale-dns:all:3s", "write_gap_ms", 2500),
+        ("stuck-disk:all:3s", "write_gap_ms", 2500),
+        ("cut-quorum-port:leader:3s,before=down", "write_gap_ms", 2500),
+        ("unplug:all:3s", "read_gap_ms", 2500),
+        ("kill:all:8s", "away", 15),
+        ("kill:follower:forever", "dead_lock_ms", 5000),
+        ("cut-in:follower:3s", "two_owners_ms", 300),
+    ];
+    let mut command = faults("--only right --set syncLimit=3");
+    let report = report(command.args(least.iter().flat_map(|(case, ..)| ["--case", case])), 0);
+    for (index, (case, measure, value)) in least.into_iter().enumerate() {
+        let measures = &report["cases"][index]["right"]["runs"][0]["measures"];
+        assert!(measures[measure].as_u64().unwrap() >= value, "{case}: {measures}");
+        assert_eq!(measures["lost_writes"] == 0, measure != "lost_writes", "{case}: {measures}");
+    }
+}
+
+#[test]
+#[ignore = "takes two minutes: scripts/test.sh --all"]
+fn a_killed_or_frozen_leader_costs_less_than_with_java() {
+    if java_of_the_port().is_none() || !has_namespaces() {
+        return;
+    }
+    let report = report(&mut faults("--case kill:leader:forever --case pause:leader:forever"), 0);
+    assert_eq!(report["cases"][0]["right"]["measures"]["closed"]["verdict"], "better", "{report}");
+    assert_eq!(report["cases"][1]["right"]["measures"]["write_gap_ms"]["verdict"], "better");
+}
+
+#[test]
+#[ignore = "takes three minutes: scripts/test.sh --all"]
+fn a_worse_server_fails_the_command_after_three_runs() {
+    if java_of_the_port().is_none() || !has_namespaces() {
+        return;
+    }
+    let line = "--left zabkeeper --right java --only left,right --case kill:leader:forever";
+    let right = &report(&mut faults(line), 1)["cases"][0]["right"];
+    assert_eq!(right["verdict"], "worse", "{right}");
+    assert!(right["runs"].as_array().unwrap().len() >= 3);
+}
