@@ -30,7 +30,7 @@ root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 rows_usual=(planned rolling killed stale latency)
 rows_sick=(frozen cut disk firewall dns proxies busy)
 rows_all=("${rows_usual[@]}" "${rows_sick[@]}")
-arguments=("$@") minutes=30
+minutes=30
 rows=${rows_usual[*]} sizes='3 5' kinds='java ours' clients=1000 json=/dev/null parent=${TMPDIR:-/tmp}
 # Java needs seconds for each run.
 declare -A changes=([java]=2 [ours]=100) kills=([java]=2 [ours]=5) pauses=([java]=2 [ours]=10)
@@ -62,7 +62,6 @@ done
 [[ $minutes =~ ^[1-9][0-9]*$ ]] || die "--minutes: not a number: $minutes"
 # shellcheck source=scripts/bench-sick-members.sh
 . "$root/scripts/bench-sick-members.sh"
-enter_namespaces "${arguments[@]}"
 command -v jq >/dev/null || die "jq is needed to read the reports"
 : >"$json"
 
@@ -129,6 +128,11 @@ keep_report() { jq -c --arg row "$1" --arg column "$column" '{$row, $column} + .
 endure() {
     run_bench maintenance --servers "$servers" --sessions "$clients" --rate "$(((clients + 1) / 2))" \
         --runs "$2" --pause 0.25 --command "$3"
+    tabulate "$1"
+}
+
+# tabulate ROW: the cells of what the clients noticed.
+tabulate() {
     keep_report "$1"
     cell "$1" runs '"\(.runs | length)\(if .trouble then " (\(.trouble))" else "" end)"'
     cell "$1" 'connections closed at the server that stops' '.total.closed_at_stopped | all'
