@@ -10,13 +10,13 @@ fi
 
 # endure_cases ROW CASE...: as endure, for cases of `zabkeeper compare faults`, which share the runs.
 endure_cases() {
-    local row=$1 side=right one options=()
+    local row=$1 side=right runs=${faults[$kind]} one options=()
     shift
     [[ $kind == ours ]] || side=left
     for one in "$@"; do options+=(--case "$one,voters=$size"); done
     remove_cluster
     report=$("$bin" compare faults "${options[@]}" --only "$side" --writers "$clients" --jobs 1 \
-        --runs "$(((faults[$kind] + $# - 1) / $#))" --json -) ||
+        --runs "$(((runs + $# - 1) / $#))" --json -) ||
         die "$row: $(figure ".cases[].$side.error // empty")"
     report=$(jq --arg side "$side" 'def tally: {
             closed_at_stopped: {
