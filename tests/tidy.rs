@@ -646,8 +646,18 @@ const PURE: &[(&str, &[&str])] = &[
 ];
 
 /// The parts of the standard library that such code may use.
-const PURE_STD: &[&str] =
-    &["cell::Cell", "cmp", "collections", "fmt", "hash", "iter", "mem", "ops", "sync::Arc"];
+const PURE_STD: &[&str] = &[
+    "cell::Cell",
+    "cmp",
+    "collections",
+    "fmt",
+    "hash",
+    "iter",
+    "mem",
+    "net::SocketAddr",
+    "ops",
+    "sync::Arc",
+];
 
 /// The paths in code that is to decide, and nothing else, that the tables above do not allow.
 fn impure_uses(sources: &[Source]) -> Vec<String> {

@@ -27,10 +27,4 @@ pub mod report;
 pub mod script;
 pub mod verdict;
 
-pub use command::run;
-
-/// The syntax, for completions.
-#[must_use]
-pub fn syntax() -> clap::Command {
-    <command::CompareArgs as clap::CommandFactory>::command().name("compare")
-}
+pub use command::{run, syntax};

@@ -74,6 +74,12 @@ fn after_help(example: &str, success: &str, failure: &str) -> String {
     )
 }
 
+/// The syntax, for completions.
+#[must_use]
+pub fn syntax() -> clap::Command {
+    <CompareArgs as clap::CommandFactory>::command().name("compare")
+}
+
 /// Runs `zabkeeper compare` with these arguments.
 pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
     let name = OsString::from("zabkeeper compare");
