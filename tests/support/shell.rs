@@ -3,6 +3,7 @@
 use std::io::{Read as _, Write as _};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
+use std::time::Instant;
 
 use super::{TIMEOUT, wait_until};
 
@@ -68,7 +69,7 @@ impl Shell {
 
     /// Waits until it has printed this text, after what was waited for before.
     pub fn wait_for(&mut self, text: &str) {
-        let mut from = self.at;
+        let (mut from, deadline) = (self.at, Instant::now() + TIMEOUT);
         loop {
             if let Some(start) = self.seen[from..].find(text) {
                 self.at = from + start + text.len();
@@ -77,7 +78,7 @@ impl Shell {
             // The next piece may bring the rest of it.
             let searched = self.seen.len().saturating_sub(text.len()).max(from);
             from = self.seen.floor_char_boundary(searched);
-            match self.output.recv_timeout(TIMEOUT) {
+            match self.output.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
                 Ok(piece) => self.seen.push_str(&piece),
                 Err(_) => panic!("no {text:?} after {:?}", self.seen.split_at(self.at)),
             }
