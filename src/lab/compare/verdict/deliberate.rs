@@ -247,8 +247,9 @@ pub const TABLE: &[Deliberate] = &[
     Deliberate {
         id: "own-families",
         reason: "The page for Prometheus has families that Java lacks: write_stage_seconds, where the \
-                 time of writes goes, round_trip_seconds, memory_bytes, rate_limits and \
-                 top_address_per_second. mntr leaves them out.",
+                 time of writes goes, round_trip_seconds, memory_bytes, rate_limits, \
+                 top_address_per_second and certificate_expiry_timestamp_seconds. \
+                 mntr leaves them out.",
         ..UNSHOWN
     },
     Deliberate {
