@@ -34,6 +34,9 @@ const COMMANDS: &[(&str, &[Row])] = &[
     ]),
     ("Read and move data", &[
         ("cli", "The ZooKeeper shell (zkCli.sh)", |_, args| tools::cli::run(args, &version::full())),
+        ("export", "Print a subtree of any ZooKeeper as JSON Lines", tool),
+        ("import", "Write an export into any ZooKeeper", tool),
+        ("diff", "Compare two subtrees, of ensembles or exports", tool),
         ("backup", "Copy a server's data while it runs", tool),
         ("restore", "Bring back an earlier state from a backup", tool),
     ]),

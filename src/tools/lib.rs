@@ -7,6 +7,7 @@
 //! with a length that it claims, and nothing recurses.
 
 mod admin_client;
+mod arguments;
 mod backup;
 pub mod cli;
 mod client_login;
@@ -31,6 +32,7 @@ mod snapshot_file;
 mod snapshot_formatter;
 mod snapshot_recursive_summary;
 pub mod status;
+mod transfer;
 mod txn_log_toolkit;
 mod txn_log_verifier;
 mod txn_records;
@@ -43,6 +45,7 @@ use std::ffi::OsString;
 
 use clap::{Arg, ArgAction, CommandFactory};
 
+use self::arguments::run_parsed;
 use self::connection::ConnectionArgs;
 pub use self::error::ToolError;
 use self::output::Output;
@@ -53,7 +56,7 @@ type Run = fn(&[String], &mut Output) -> Result<ExitCode, ToolError>;
 
 /// The subcommands: Java's class names, in kebab case. Each has the text for `--help` and `-h`,
 /// unless its own parser knows these options.
-const TOOLS: [(&str, Option<&str>, Run); 9] = [
+const TOOLS: [(&str, Option<&str>, Run); 12] = [
     ("txn-log-toolkit", None, txn_log_toolkit::run),
     ("snapshot-formatter", Some(snapshot_formatter::HELP), snapshot_formatter::run),
     ("snapshot-comparer", Some(snapshot_comparer::HELP), snapshot_comparer::run),
@@ -65,8 +68,11 @@ const TOOLS: [(&str, Option<&str>, Run); 9] = [
     ("purge-txn-log", Some(purge_txn_log::HELP), purge_txn_log::run),
     ("four-letter-word", Some(four_letter_word_main::HELP), four_letter_word_main::run),
     ("reconfig", Some(reconfig::USAGE), reconfig::run),
-    ("backup", None, backup::backup),
-    ("restore", None, backup::restore),
+    ("backup", None, |line, out| run_parsed(line, out, backup::backup)),
+    ("restore", None, |line, out| run_parsed(line, out, backup::restore)),
+    ("export", None, |line, out| run_parsed(line, out, transfer::export::run)),
+    ("import", None, |line, out| run_parsed(line, out, transfer::import::run)),
+    ("diff", None, |line, out| run_parsed(line, out, transfer::diff::run)),
 ];
 
 /// Runs the tool with this name; `None` if there is none. Hides the log lines of shared parts,
@@ -107,5 +113,12 @@ pub fn syntax() -> Vec<clap::Command> {
         ["cli", "reconfig", "four-letter-word"]
             .map(|name| ConnectionArgs::command(name).arg(&json)),
     );
+    all.extend([
+        backup::BackupArgs::command().name("backup"),
+        backup::RestoreArgs::command().name("restore"),
+        transfer::export::ExportArgs::command().name("export"),
+        transfer::import::ImportArgs::command().name("import"),
+        transfer::diff::DiffArgs::command().name("diff"),
+    ]);
     all
 }

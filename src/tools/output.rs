@@ -114,7 +114,7 @@ impl Output {
     }
 
     /// Writes the rest. Reports errors, except for a closed pipe.
-    pub(super) fn finish(mut self) -> io::Result<()> {
+    pub(super) fn finish(&mut self) -> io::Result<()> {
         self.flush();
         match self.error.take() {
             Some(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error),

@@ -11,7 +11,7 @@ use super::connection::{ConnectionArgs, Servers};
 use super::default_parser::{self, CliOption, CommandLine};
 use super::output::Output;
 use super::reconfig_options::{self, OptionError};
-use crate::client::{ClientError, ZooKeeper};
+use crate::client::ClientError;
 use crate::common::os::exit_code::ExitCode;
 use crate::proto::Code;
 use crate::proto::messages::ReconfigRequest;
@@ -91,20 +91,6 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
         out.println(format_args!("{text}"));
     }
     Ok(ExitCode::ExecutionFinished)
-}
-
-/// A session with one of these servers: `HOST:PORT,...`. The settings for TLS and SASL are those of
-/// Java's clients; `auth_file` has a scheme and its credentials.
-pub(super) fn open_session(
-    servers: &str,
-    is_secure: bool,
-    auth_file: Option<&str>,
-    _: &mut Output,
-) -> Result<ZooKeeper, ToolError> {
-    let mut connection =
-        ConnectionArgs { auth_file: auth_file.map(Into::into), ..Default::default() };
-    connection.tls.secure = is_secure.then_some(true);
-    connection.load()?.session(&servers.parse::<Servers>().map_err(ToolError::usage)?)
 }
 
 fn wrong(why: &str) -> ToolError {

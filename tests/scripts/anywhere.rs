@@ -132,6 +132,7 @@ fn scripts_for_developers_print_their_usage_from_anywhere() {
         ("bench-vs-java.sh", "Usage: "),
         ("bench-ensemble-vs-java.sh", "Usage: "),
         ("bench-growth.sh", "Usage: "),
+        ("bench-transfer.sh", "Usage: "),
         ("bench-incidents.sh", "Usage: "),
         ("bench-maintenance.sh", "Usage: "),
         ("compare-mutants.sh", "compare-mutants.sh [--left SIDE]"),

@@ -28,3 +28,4 @@ mod support;
 mod temporary;
 mod terminal;
 mod tls;
+mod transfer;

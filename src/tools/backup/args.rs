@@ -7,7 +7,9 @@ use clap::{Args, Parser, Subcommand};
 use jiff::{Timestamp, civil};
 
 use super::manifest::parse_zxid;
+use crate::common::config;
 use crate::common::time_zone;
+use crate::connection::{ConnectionArgs, Servers};
 use crate::proto::Zxid;
 
 const BACKUP_HELP: &str = "\
@@ -50,7 +52,7 @@ Exit codes: 0 restored, or the dry run found no obstacle; 1 not restored, or onl
 /// ensemble, and keep the backup on another disk or machine.
 #[derive(Debug, Parser)]
 #[command(name = "zabkeeper backup", args_conflicts_with_subcommands = true, after_help = BACKUP_HELP)]
-pub(super) struct BackupArgs {
+pub(crate) struct BackupArgs {
     #[command(subcommand)]
     pub(super) command: Option<BackupCommand>,
     #[command(flatten)]
@@ -165,12 +167,13 @@ pub(super) struct ShipArgs {
 /// on each.
 #[derive(Debug, Parser)]
 #[command(name = "zabkeeper restore", after_help = RESTORE_HELP)]
-pub(super) struct RestoreArgs {
+pub(crate) struct RestoreArgs {
     /// The folder of the backup.
     #[arg(long, value_name = "DIR")]
     pub(super) from: PathBuf,
     /// The server's dataDir. Its folder version-2 must be empty or missing.
-    #[arg(long, value_name = "DIR", required_unless_present = "to_server")]
+    #[arg(long, value_name = "DIR", required_unless_present_any = ["to_server", "servers"])]
+    #[arg(conflicts_with_all = ["servers", "secure", "ca", "cert", "key", "auth_file", "sasl", "timeout"])]
     pub(super) to_data_dir: Option<PathBuf>,
     /// The server's dataLogDir, if it is another directory.
     #[arg(long, value_name = "DIR", requires = "to_data_dir")]
@@ -190,24 +193,24 @@ pub(super) struct RestoreArgs {
     /// Restore only this node and all below it, without ephemeral nodes.
     #[arg(long, value_name = "PATH")]
     pub(super) subtree: Option<String>,
-    /// Write the subtree into a running ensemble: create and change nodes, delete none.
+    /// Write the subtree into a running ensemble: create and change nodes, delete none. --servers
+    /// does the same; its variable does not, so that a forgotten target changes no ensemble.
     #[arg(
         long,
         value_name = "HOST:PORT,...",
         requires = "subtree",
         conflicts_with = "to_data_dir"
     )]
-    pub(super) to_server: Option<String>,
-    /// For --to-server: a file with a scheme and its credentials, such as "digest super:PASSWORD".
-    #[arg(long, value_name = "FILE", requires = "to_server")]
-    pub(super) auth_file: Option<String>,
-    /// For --to-server: over TLS, with the settings zookeeper.ssl.* in CLIENT_JVMFLAGS.
-    #[arg(long, requires = "to_server")]
-    pub(super) secure: bool,
+    pub(super) to_server: Option<Servers>,
     /// Write nothing. Check the backup and the target, and print what would be done; with
     /// --to-server node by node.
     #[arg(long)]
     pub(super) dry_run: bool,
+    /// Print one JSON object, for scripts.
+    #[arg(long)]
+    pub(super) json: bool,
+    #[command(flatten)]
+    pub(super) connection: ConnectionArgs,
 }
 
 fn zxid(text: &str) -> Result<Zxid, String> {
@@ -216,14 +219,11 @@ fn zxid(text: &str) -> Result<Zxid, String> {
 
 /// A number with its unit.
 fn parse_duration(text: &str) -> Result<Duration, String> {
-    // `ms` comes before `s`.
-    let units = [("ms", 1), ("s", 1000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
-    units
-        .iter()
-        .find_map(|(unit, millis)| Some((text.strip_suffix(unit)?, millis)))
-        .and_then(|(number, millis)| Some((number.parse::<u32>().ok()?, millis)))
-        .map(|(number, millis)| Duration::from_millis(u64::from(number) * millis))
-        .ok_or_else(|| "expected a number and ms, s, m, h or d, such as 12h".to_owned())
+    // Whoever means months by `--keep 6M` would lose all but six minutes.
+    if text.trim_end().ends_with('M') {
+        return Err("write m for minutes, and months as days, such as 180d".to_owned());
+    }
+    config::parse_duration(text)
 }
 
 /// Milliseconds since 1970.
@@ -250,7 +250,7 @@ mod tests {
         assert_eq!(parse_duration("90m"), Ok(Duration::from_secs(5400)));
         assert_eq!(parse_duration("50ms"), Ok(Duration::from_millis(50)));
         assert_eq!(parse_duration("30d"), Ok(Duration::from_secs(30 * 86400)));
-        for wrong in ["", "d", "5", "-1d", "1 d", "5dd5", "1é"] {
+        for wrong in ["", "d", "5", "-1d", "6M", "5dd5", "1é"] {
             assert!(parse_duration(wrong).is_err(), "{wrong}");
         }
         assert_eq!(parse_time("1970-01-01T01:00:00Z"), Ok(3_600_000));

@@ -48,9 +48,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use clap::Parser;
-
-use self::args::{BackupArgs, BackupCommand, RestoreArgs, ShipArgs};
+pub(super) use self::args::{BackupArgs, RestoreArgs};
+use self::args::{BackupCommand, ShipArgs};
 use self::error::{BackupError, at};
 use self::restore_point::Range;
 use self::shipper::Shipper;
@@ -79,35 +78,18 @@ const STALE_POLLS_MAX: u32 = 5;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs `zabkeeper backup`.
-pub(super) fn backup(arguments: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
-    let args: BackupArgs = match parse("zabkeeper backup", arguments) {
-        Ok(args) => args,
-        Err(code) => return Ok(code),
-    };
-    let is_sound = match args.command {
+pub(super) fn backup(args: &BackupArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
+    let is_sound = match &args.command {
         None => return ship(&args.ship, out),
         Some(BackupCommand::List { folder, json }) => {
-            inspection::list(&open(folder.path()), json, out)?
+            inspection::list(&open(folder.path()), *json, out)?
         }
         Some(BackupCommand::Verify { folder, tree }) => {
-            inspection::verify(&open(folder.path()), tree, out)?
+            inspection::verify(&open(folder.path()), *tree, out)?
         }
-        Some(BackupCommand::Log(args)) => log_command::run(&open(args.folder.path()), &args, out)?,
+        Some(BackupCommand::Log(args)) => log_command::run(&open(args.folder.path()), args, out)?,
     };
     Ok(if is_sound { ExitCode::ExecutionFinished } else { ExitCode::UnexpectedError })
-}
-
-/// Parses a command line. For a mistake, or a request for help, prints the text and returns the
-/// exit code.
-fn parse<A: Parser>(name: &str, arguments: &[String]) -> Result<A, ExitCode> {
-    let arguments = std::iter::once(name).chain(arguments.iter().map(String::as_str));
-    A::try_parse_from(arguments).map_err(|error| {
-        let _ = error.print(); // There is no other place to report it.
-        match error.use_stderr() {
-            true => ExitCode::InvalidInvocation,
-            false => ExitCode::ExecutionFinished,
-        }
-    })
 }
 
 fn open(dir: PathBuf) -> Store {
@@ -245,11 +227,7 @@ fn remove_empty_folders(dir: &Path) {
 }
 
 /// Runs `zabkeeper restore`.
-pub(super) fn restore(arguments: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
-    let args: RestoreArgs = match parse("zabkeeper restore", arguments) {
-        Ok(args) => args,
-        Err(code) => return Ok(code),
-    };
-    restore_command::run(open(args.from.clone()), &args, out)?;
+pub(super) fn restore(args: &RestoreArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
+    restore_command::run(open(args.from.clone()), args, out)?;
     Ok(ExitCode::ExecutionFinished)
 }

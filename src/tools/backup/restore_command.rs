@@ -4,6 +4,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use serde_json::{Value, json};
+
 use super::args::RestoreArgs;
 use super::error::{BackupError, at};
 use super::manifest::first_of;
@@ -11,8 +13,8 @@ use super::restore::{self, RestoreDirectories};
 use super::restore_point::{RestorePoint, RestoreSelector};
 use super::restored_epochs::RestoreRecord;
 use super::store::Store;
-use super::to_server::{self, NodeCounts};
-use super::{restored_tree, subtree};
+use super::{restored_tree, subtree, to_server};
+use crate::ToolError;
 use crate::common::millis::WallMs;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::path_utils::validate_path;
@@ -20,8 +22,12 @@ use crate::common::progress::Progress;
 use crate::common::time;
 use crate::output::Output;
 use crate::persistence::real_disk::RealDisk;
+use crate::transfer::pipeline::Pipeline;
+use crate::transfer::report::Report;
 use crate::tree::DataTree;
-use crate::{ToolError, reconfig};
+
+/// The line about a target, and its fields for JSON.
+type Summary = (String, Vec<(&'static str, Value)>);
 
 /// A restore whose state was found.
 struct Restore<'a> {
@@ -33,6 +39,17 @@ struct Restore<'a> {
 }
 
 pub(super) fn run(store: Store, args: &RestoreArgs, out: &mut Output) -> Result<(), ToolError> {
+    let mut report = Report::new(out, args.json);
+    let summary = restore(store, args, &mut report);
+    report.finish(summary)
+}
+
+/// Returns the summary, as text and as JSON.
+fn restore(
+    store: Store,
+    args: &RestoreArgs,
+    report: &mut Report<'_>,
+) -> Result<(String, Value), ToolError> {
     let wanted = match (args.to_zxid, args.before_zxid, args.to_time) {
         (Some(zxid), ..) => RestoreSelector::Zxid(zxid),
         (_, Some(zxid), _) => RestoreSelector::Before(zxid),
@@ -48,7 +65,7 @@ pub(super) fn run(store: Store, args: &RestoreArgs, out: &mut Output) -> Result<
     let (number, last) = (point.history, point.last);
     let newest = store.numbers()?.last().copied();
     if wanted == RestoreSelector::Newest && args.history.is_none() && newest != Some(number) {
-        out.note("The newest history has no state to restore yet, so this is an older one");
+        report.out.note("The newest history has no state to restore yet, so this is an older one");
     }
     let detail = match (args.before_zxid, point.time_ms) {
         (Some(zxid), _) => format!(", right before {zxid}"),
@@ -59,49 +76,55 @@ pub(super) fn run(store: Store, args: &RestoreArgs, out: &mut Output) -> Result<
     };
     let state = format!("after {last} of history {number}{detail}");
     let restore = Restore { args, store, point, state };
-    match (&args.to_server, &args.subtree, &args.to_data_dir) {
-        (Some(servers), Some(path), _) => restore.write_to_server(servers, path, out),
-        (.., Some(data_dir)) => {
+    let (text, target) = match (&args.to_data_dir, &args.subtree) {
+        (Some(data_dir), _) => {
             let log_dir = args.to_log_dir.as_ref().unwrap_or(data_dir);
-            Ok(match args.dry_run {
-                true => restore.preview_directories(data_dir, log_dir, out),
-                false => restore.write_directories(data_dir, log_dir, out),
-            }?)
+            match args.dry_run {
+                true => (restore.preview_directories(data_dir, log_dir)?, Vec::new()),
+                false => restore.write_directories(data_dir, log_dir, report.out)?,
+            }
         }
-        _ => Err(ToolError::new(ExitCode::InvalidInvocation, "--to-data-dir is missing")),
-    }
+        (None, Some(path)) => restore.write_to_server(path, report)?,
+        (None, None) => return Err(ToolError::usage("--servers needs --subtree")),
+    };
+    let state = [
+        ("history", json!(number)),
+        ("zxid", json!(last.to_string())),
+        ("dry_run", json!(args.dry_run)),
+    ];
+    Ok((text, Value::from_iter(state.into_iter().chain(target))))
 }
 
 impl Restore<'_> {
-    fn write_to_server(
-        &self,
-        servers: &str,
-        path: &str,
-        out: &mut Output,
-    ) -> Result<(), ToolError> {
+    fn write_to_server(&self, path: &str, report: &mut Report<'_>) -> Result<Summary, ToolError> {
         let Restore { args, state, .. } = self;
+        let servers = args.connection.servers(args.to_server.as_ref())?;
+        if !servers.chroot.is_empty() {
+            return Err(ToolError::usage(format!(
+                "{servers}: a backup has whole paths. Leave out the chroot, and begin --subtree with it"
+            )));
+        }
+        let connector = args.connection.load()?;
         let (tree, _) = restored_tree::load(&self.store, &self.point)?;
         if tree.node(path).is_none() {
             return Err(ToolError::unexpected(format!("{path} did not exist at that time")));
         }
-        let mut zk = reconfig::open_session(servers, args.secure, args.auth_file.as_deref(), out)?;
-        let counts = match args.dry_run {
-            true => to_server::preview(&tree, path, &mut zk, out),
-            false => to_server::write(&tree, path, &mut zk),
+        let pipeline = Pipeline::open(connector, &servers)?;
+        let (counts, kept) = match args.dry_run {
+            true => to_server::preview(&tree, path, pipeline, report)?,
+            false => (to_server::write(&tree, path, pipeline)?, 0),
         };
-        let _ = zk.close(); // The session owns nothing.
-        let NodeCounts { created, changed, same, ephemerals, kept } = counts?;
-        let counts = format!(
-            "{created} nodes created, {changed} changed, {same} the same, {ephemerals} ephemeral ones left out"
-        );
-        match args.dry_run {
-            true => out.println(format_args!(
+        let (counts, nodes) = counts.summary()?;
+        let ephemerals = to_server::ephemerals(&tree, path);
+        let counts = format!("{counts}, {ephemerals} ephemeral ones left out");
+        let text = match args.dry_run {
+            true => format!(
                 "Dry run, nothing was written. {path} would be as it was {state}: {counts}. None would be \
                  deleted: {kept} that only the server has would stay, with all below them"
-            )),
-            false => out.println(format_args!("{path} is as it was {state}: {counts}")),
-        }
-        Ok(())
+            ),
+            false => format!("{path} is as it was {state}: {counts}"),
+        };
+        Ok((text, vec![("path", json!(path)), ("nodes", nodes), ("ephemerals", json!(ephemerals))]))
     }
 
     /// The tree with only the wanted part; `None` if all is wanted.
@@ -117,7 +140,7 @@ impl Restore<'_> {
         data_dir: &Path,
         log_dir: &Path,
         out: &mut Output,
-    ) -> Result<(), BackupError> {
+    ) -> Result<Summary, BackupError> {
         let Restore { args, store, point, state } = self;
         let part = self.load_part()?;
         // From here on nothing should fail, because the directories count as unfinished.
@@ -135,11 +158,6 @@ impl Restore<'_> {
                  sure that no member keeps the data of this one then"
             ));
         }
-        out.println(format_args!(
-            "{} has the state {state}. New transactions begin after {}",
-            data_dir.display(),
-            first_of(epoch)
-        ));
         if point.is_member {
             out.note(
                 "To take an ensemble back to this state, restore all of its members before any of them \
@@ -147,15 +165,12 @@ impl Restore<'_> {
                  directory, and it gets everything from its leader",
             );
         }
-        Ok(())
+        let (dir, first) = (data_dir.display(), first_of(epoch));
+        let text = format!("{dir} has the state {state}. New transactions begin after {first}");
+        Ok((text, vec![("begins_after", json!(first.to_string()))]))
     }
 
-    fn preview_directories(
-        &self,
-        data_dir: &Path,
-        log_dir: &Path,
-        out: &mut Output,
-    ) -> Result<(), BackupError> {
+    fn preview_directories(&self, data_dir: &Path, log_dir: &Path) -> Result<String, BackupError> {
         let Restore { store, point, state, .. } = self;
         let target = RestoreDirectories::find_empty(Arc::new(RealDisk), data_dir, log_dir)?;
         for dir in [&target.snap_dir, &target.log_dir] {
@@ -179,11 +194,10 @@ impl Restore<'_> {
                 format!("{} and {logs} logs, up to {mib} MiB", point.snapshot.name)
             }
         };
-        out.println(format_args!(
+        Ok(format!(
             "Dry run, nothing was written. {} would get the state {state}: {content}",
             data_dir.display()
-        ));
-        Ok(())
+        ))
     }
 }
 

@@ -1,0 +1,99 @@
+#!/usr/bin/env bash
+# Measures export, import, diff and a partial restore with three nodes of zabkeeper, at two sizes, and
+# the start of a temporary server.
+set -euo pipefail
+
+usage() {
+    cat <<'EOF'
+Usage: scripts/bench-transfer.sh [OPTION]...
+
+  --nodes N         znodes of 100 bytes in the larger tree (default 1000000); the smaller has a tenth
+  --children N      children of each parent (default 1000)
+  --quick           2,000 znodes: a check, not a measurement
+  --dir DIR         directory for data, removed afterwards (default: below TMPDIR)
+
+It prints a table in Markdown, and needs GNU time.
+ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built when missing.
+EOF
+}
+
+root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
+nodes=1000000 children=1000 parent=${TMPDIR:-/tmp}
+
+# shellcheck source=scripts/bench-common.sh
+. "$root/scripts/bench-common.sh"
+
+while (($#)); do
+    case $1 in
+    --nodes) nodes=${2:?--nodes N} && shift ;;
+    --children) children=${2:?--children N} && shift ;;
+    --dir) parent=${2:?--dir DIR} && shift ;;
+    --quick) nodes=2000 ;;
+    *) other_option "$1" ;;
+    esac
+    shift
+done
+[[ $nodes =~ ^[1-9][0-9]+$ ]] || die "--nodes: not a number from 10 on: $nodes"
+[[ $children =~ ^[1-9][0-9]*$ ]] || die "--children: not a number: $children"
+type -P time >/dev/null || die "GNU time is needed to measure memory"
+
+# shellcheck source=scripts/bench-cluster.sh
+. "$root/scripts/bench-cluster.sh"
+
+print_tree() {
+    awk -v size="$size" -v children="$children" '
+        function node(path) {
+            printf "{\"path\":\"%s\",\"data\":\"%0100d\",\"acl\":[\"world:anyone:cdrwa\"]}\n", path, n
+        }
+        BEGIN {
+            print "{\"format\":\"zabkeeper-export\",\"version\":1,\"root\":\"/app\"}"
+            node("/app")
+            for (n = 0; n < size - 1; n++) {
+                if (n % (children + 1) == 0) node(folder = sprintf("/app/%010d", n))
+                else node(sprintf("%s/%010d", folder, n))
+            }
+            print "{\"end\":true}"
+        }'
+}
+
+# measure ROW ARG...: runs the binary, and leaves its output in $work/out.
+measure() {
+    command time -a -o "$results" -f "$1\t$size\t%e\t%M" "$bin" "${@:2}" >"$work/out" 2>"$work/err" ||
+        die "$1 has failed: $(<"$work/err")"
+}
+
+# Microseconds from the start of a temporary server until a shell has created a znode there.
+first_write_us() {
+    local start=${EPOCHREALTIME//[.,]/} line
+    coproc server { exec "$bin" server --temporary 2>/dev/null; }
+    local pid=$!
+    read -r line <&"${server[0]}"
+    [[ $line =~ 127\.0\.0\.1:[0-9]+ ]] || die "the temporary server does not start"
+    "$bin" cli -server "${BASH_REMATCH[0]}" create /first >/dev/null 2>&1 || die "the first write has failed"
+    echo $((${EPOCHREALTIME//[.,]/} - start))
+    kill "$pid"
+    wait "$pid"
+}
+
+for _ in {1..11}; do first_write_us; done >"$work/starts"
+
+for size in $((nodes / 10)) "$nodes"; do
+    say "$size znodes"
+    print_tree >"$work/tree"
+    start_cluster ours 3
+    measure import import "$work/tree" --servers "$servers"
+    measure export export /app --servers "$servers"
+    cmp "$work/tree" "$work/out" || die "the export differs from what was imported"
+    "$bin" backup --conf "$cluster/$(with_role leader)/zoo.cfg" --to "$work/backup-$size" >&2
+    start_cluster ours 3
+    measure 'restore --to-server' restore --from "$work/backup-$size" --subtree /app --to-server "$servers"
+    measure diff diff "$work/tree" --servers "$servers"
+done
+
+printf '%s; commit %s; %s children of each parent\n\n' "$(machine)" "$(commit)" "$children"
+echo '| command | znodes | seconds | µs per znode | peak memory, MiB |'
+echo '| --- | ---: | ---: | ---: | ---: |'
+sort -s -k 1,1 "$results" |
+    awk -F '\t' '{ printf "| %s | %d | %.2f | %.1f | %.0f |\n", $1, $2, $3, $3 * 1e6 / $2, $4 / 1024 }'
+sort -n "$work/starts" |
+    awk 'NR == 6 { printf "\nserver --temporary, to the first write: %.0f ms (median of 11)\n", $1 / 1000 }'

@@ -1,0 +1,159 @@
+//! `zabkeeper diff`: compares two subtrees, each of an ensemble or an export.
+
+use std::cmp::Ordering;
+use std::io::Read;
+use std::path::Path;
+
+use clap::Parser;
+use serde_json::json;
+
+use super::export_file::{self, ExportReader, WithProgress};
+use super::node::{Node, compare_paths, is_same_acl, moved};
+use super::pipeline::Pipeline;
+use super::report::Report;
+use super::walk::Walk;
+use crate::ToolError;
+use crate::common::os::exit_code::ExitCode;
+use crate::connection::{ConnectionArgs, Servers};
+use crate::output::Output;
+
+const HELP: &str = "\
+Examples:
+  zabkeeper diff app.jsonl --servers zk1:2181
+  zabkeeper diff old:2181/app new:2181/app
+  zabkeeper diff monday.jsonl tuesday.jsonl
+
+Exit codes: 0 no difference; 1 differences; 2 trouble, or wrong arguments.";
+
+/// Compare the data and ACLs of two subtrees, each of an ensemble or an export.
+///
+/// Prints only-first, only-second, data, acl or data,acl for each node that differs. Ephemeral nodes,
+/// versions, times, sequence counters and node kinds do not count. An ensemble is read while it
+/// changes, not as a snapshot.
+#[derive(Debug, Parser)]
+#[command(name = "zabkeeper diff", after_help = HELP)]
+pub(crate) struct DiffArgs {
+    /// An export, - for standard input, or HOST:PORT,.../PATH. Without a path, that of the other side.
+    first: String,
+    /// The same. By default the ensemble of --servers.
+    #[arg(conflicts_with = "servers")]
+    second: Option<String>,
+    /// Print one JSON object, for scripts.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    connection: ConnectionArgs,
+}
+
+pub(crate) fn run(args: &DiffArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
+    let mut report = Report::new(out, args.json);
+    let compared = diff(args, &mut report);
+    let differences = report.changes;
+    let summary = compared.map(|()| (String::new(), json!({"differences": differences})));
+    // As for diff(1), 1 is no failure.
+    report.finish(summary).map_err(ToolError::usage)?;
+    out.finish().map_err(|error| ToolError::usage(format!("standard output: {error}")))?;
+    Ok(if differences == 0 { ExitCode::ExecutionFinished } else { ExitCode::UnexpectedError })
+}
+
+fn diff(args: &DiffArgs, report: &mut Report<'_>) -> Result<(), ToolError> {
+    if args.first == "-" && args.second.as_deref() == Some("-") {
+        return Err(ToolError::usage("Only one side can be standard input"));
+    }
+    let first = Operand::open(&args.first, true)?;
+    let second = match &args.second {
+        Some(second) => Operand::open(second, false)?,
+        None => {
+            let servers = args.connection.servers(None)?;
+            let top = servers.path(first.top().unwrap_or("/"));
+            Operand::Ensemble(servers, Some(top))
+        }
+    };
+    let first_top = first.top().or(second.top()).unwrap_or("/").to_owned();
+    let second_top = second.top().unwrap_or(&first_top).to_owned();
+    let mut first = first.nodes(&first_top, &args.connection, true)?;
+    let mut second = second.nodes(&second_top, &args.connection, false)?;
+    let (mut left, mut right) = (first.next().transpose()?, second.next().transpose()?);
+    while !report.out.is_closed() {
+        let order = match (&left, &right) {
+            (Some(a), Some(b)) => compare_paths(&a.path, &moved(&b.path, &second_top, &first_top)),
+            (Some(_), None) => Ordering::Less,
+            (None, _) => Ordering::Greater,
+        };
+        match (left.take_if(|_| order.is_le()), right.take_if(|_| order.is_ge())) {
+            (None, None) => break,
+            (Some(a), None) => report.change("only-first", &a.path),
+            (None, Some(b)) => report.change("only-second", &b.path),
+            (Some(a), Some(b)) => match (a.data == b.data, is_same_acl(&a.acl, &b.acl)) {
+                (true, true) => {}
+                (false, true) => report.change("data", &a.path),
+                (true, false) => report.change("acl", &a.path),
+                (false, false) => report.change("data,acl", &a.path),
+            },
+        }
+        if order.is_le() {
+            left = first.next().transpose()?;
+        }
+        if order.is_ge() {
+            right = second.next().transpose()?;
+        }
+    }
+    Ok(())
+}
+
+type Nodes = Box<dyn Iterator<Item = Result<Node, ToolError>>>;
+
+enum Operand {
+    Export(Nodes, String),
+    /// With the top of the subtree, if it is named.
+    Ensemble(Servers, Option<String>),
+}
+
+impl Operand {
+    fn open(text: &str, shows_progress: bool) -> Result<Operand, ToolError> {
+        let (hosts, has_path) =
+            text.split_once('/').map_or((text, false), |(hosts, _)| (hosts, true));
+        if hosts.contains(':') && !Path::new(text).exists() {
+            let servers = text.parse::<Servers>().map_err(|error| {
+                ToolError::usage(format!("{text} is neither a file nor an ensemble: {error}"))
+            })?;
+            let top = has_path.then(|| servers.path("/"));
+            return Ok(Operand::Ensemble(servers, top));
+        }
+        let file = export_file::open(text)?;
+        let input: Box<dyn Read> =
+            if shows_progress { Box::new(WithProgress::new(file)?) } else { Box::new(file) };
+        let reader = ExportReader::new(text, input)?;
+        let root = reader.root.clone();
+        Ok(Operand::Export(Box::new(reader), root))
+    }
+
+    fn top(&self) -> Option<&str> {
+        match self {
+            Operand::Export(_, root) => Some(root),
+            Operand::Ensemble(_, top) => top.as_deref(),
+        }
+    }
+
+    fn nodes(
+        self,
+        top: &str,
+        connection: &ConnectionArgs,
+        shows_progress: bool,
+    ) -> Result<Nodes, ToolError> {
+        let servers = match self {
+            Operand::Export(nodes, _) => return Ok(nodes),
+            Operand::Ensemble(servers, _) => servers,
+        };
+        let pipeline = Pipeline::open(connection.load()?, &servers)?;
+        let named = move |error: ToolError| ToolError::unexpected(format!("{servers}: {error}"));
+        let mut walk = Walk::start(pipeline, top).map_err(&named)?;
+        let mut progress = shows_progress.then(|| walk.progress());
+        Ok(Box::new(walk.map(move |node| {
+            if let Some(progress) = &mut progress {
+                progress.add(1);
+            }
+            node.map_err(&named)
+        })))
+    }
+}

@@ -1,0 +1,67 @@
+//! `zabkeeper export`: prints a subtree.
+
+use std::io::{self, IsTerminal};
+
+use clap::Parser;
+
+use super::export_file::{LAST_LINE, first_line, node_line};
+use super::node::{Node, moved, parse_path};
+use super::pipeline::Pipeline;
+use super::walk::Walk;
+use crate::ToolError;
+use crate::common::os::exit_code::ExitCode;
+use crate::connection::ConnectionArgs;
+use crate::output::Output;
+
+const HELP: &str = "\
+Examples:
+  zabkeeper export /app --servers zk1:2181 > app.jsonl
+  zabkeeper export /app --servers old:2181 | zabkeeper import - --servers new:2181
+
+Exit codes: 0 exported; 1 not exported, or only in part, which import refuses; 2 wrong arguments.";
+
+/// Print a subtree of any ZooKeeper ensemble as sorted JSON Lines, with data and ACLs.
+///
+/// Ephemeral nodes, versions, times, sequence counters and the kinds of nodes (container, TTL) are
+/// not carried. An export of / leaves out /zookeeper. It is no snapshot: stop the writers of the
+/// subtree if its nodes must fit together.
+#[derive(Debug, Parser)]
+#[command(name = "zabkeeper export", after_help = HELP)]
+pub(crate) struct ExportArgs {
+    /// The top of the subtree.
+    #[arg(default_value = "/", value_parser = parse_path)]
+    path: String,
+    #[command(flatten)]
+    connection: ConnectionArgs,
+}
+
+pub(crate) fn run(args: &ExportArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
+    let servers = args.connection.servers(None)?;
+    let top = servers.path(&args.path);
+    let mut walk = Walk::start(Pipeline::open(args.connection.load()?, &servers)?, &top)?;
+    let mut progress = (!io::stdout().is_terminal()).then(|| walk.progress());
+    let mut count = 0;
+    out.println(format_args!("{}", first_line(&args.path)));
+    while !out.is_closed()
+        && let Some(node) = walk.next().transpose()?
+    {
+        let node = Node { path: moved(&node.path, &top, &args.path), ..node };
+        out.println(format_args!("{}", node_line(&node)));
+        count += 1;
+        if let Some(progress) = &mut progress {
+            progress.advance(count);
+        }
+    }
+    drop(progress);
+    out.println(format_args!("{LAST_LINE}"));
+    out.flush();
+    if !out.is_closed() {
+        out.note(&format!(
+            "{count} nodes exported, {} ephemeral ones left out. Versions, times, sequence counters \
+             and node kinds (container, TTL) are not carried. This is no snapshot: it may have only \
+             a part of what was written meanwhile",
+            walk.ephemerals
+        ));
+    }
+    Ok(ExitCode::ExecutionFinished)
+}

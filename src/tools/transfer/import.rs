@@ -1,0 +1,137 @@
+//! `zabkeeper import`: writes an export into an ensemble.
+
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom, Write};
+
+use clap::Parser;
+use serde_json::{Value, json};
+
+use super::export_file::{self, ExportReader, WithProgress};
+use super::node::{Kind, Node, ancestors, below, moved, parse_path};
+use super::pipeline::Pipeline;
+use super::plan::Plan;
+use super::report::Report;
+use super::writer::Writer;
+use crate::ToolError;
+use crate::common::os::exit_code::ExitCode;
+use crate::connection::ConnectionArgs;
+use crate::output::Output;
+use crate::proto::Acl;
+use crate::tree::quotas::PROC_ZOOKEEPER;
+
+const HELP: &str = "\
+Examples:
+  zabkeeper import app.jsonl --servers zk1:2181 --dry-run
+  zabkeeper export /app | zabkeeper import - --to /app-copy
+
+Exit codes: 0 imported, or the dry run found no obstacle; 1 not imported, or only in part;
+2 wrong arguments.";
+
+/// Write an export into any ZooKeeper ensemble.
+///
+/// Checks the whole file and the existing nodes before the first write. Deletes nothing, and can be
+/// run again after an interruption. New nodes are persistent, with new versions, times and sequence
+/// counters. Missing nodes above the subtree are created with an open ACL.
+#[derive(Debug, Parser)]
+#[command(name = "zabkeeper import", after_help = HELP)]
+pub(crate) struct ImportArgs {
+    /// The export, or - for standard input. What comes from a pipe is kept in TMPDIR meanwhile.
+    #[arg(default_value = "-")]
+    file: String,
+    /// The new path of the subtree. By default the one that was exported.
+    #[arg(long, value_name = "PATH", value_parser = parse_path)]
+    to: Option<String>,
+    /// Replace the data and ACLs of existing nodes that differ.
+    #[arg(long)]
+    overwrite: bool,
+    /// Write nothing, and print what would be done, node by node.
+    #[arg(long)]
+    dry_run: bool,
+    /// Print one JSON object, for scripts.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    connection: ConnectionArgs,
+}
+
+pub(crate) fn run(args: &ImportArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
+    let mut report = Report::new(out, args.json);
+    let summary = import(args, &mut report);
+    report.finish(summary).map(|()| ExitCode::ExecutionFinished)
+}
+
+fn import(args: &ImportArgs, report: &mut Report<'_>) -> Result<(String, Value), ToolError> {
+    let (servers, connector) = (args.connection.servers(None)?, args.connection.load()?);
+    let mut file = export_file::open(&args.file)?;
+    let (copy, start) = match file.metadata()?.is_file() {
+        true => (None, file.stream_position()?),
+        false => ((!args.dry_run).then(tempfile::tempfile).transpose().map_err(no_copy)?, 0),
+    };
+    let input = Copying { input: WithProgress::new(file.try_clone()?)?, copy: copy.as_ref() };
+    let reader = ExportReader::new(&args.file, input)?;
+    let top = servers.path(args.to.as_ref().unwrap_or(&reader.root));
+    let pipeline = Pipeline::open(connector, &servers)?;
+    let writer = Writer::check(pipeline, plan(reader, &top), args.overwrite, |step, _| {
+        if let Some(action) = step.action().filter(|_| args.dry_run) {
+            report.change(action, &step.node.path);
+        }
+        Ok(())
+    });
+    let writer =
+        writer.map_err(|error| ToolError::unexpected(format!("{error}. Nothing was written")))?;
+    let (outcome, counts) = if args.dry_run {
+        ("Dry run, nothing was written to", writer.planned)
+    } else {
+        let mut file = copy.unwrap_or(file);
+        file.seek(SeekFrom::Start(start))?;
+        ("Imported", writer.write(plan(ExportReader::new(&args.file, file)?, &top))?)
+    };
+    let (text, nodes) = counts.summary()?;
+    report.out.note(
+        "An export has no ephemeral nodes. New nodes are persistent, with new versions, times and \
+         sequence counters",
+    );
+    Ok((
+        format!("{outcome} {top}: {text}"),
+        json!({"path": top, "dry_run": args.dry_run, "nodes": nodes}),
+    ))
+}
+
+fn plan<'a>(reader: ExportReader<impl Read + 'a>, top: &'a str) -> Plan<'a> {
+    let above = ancestors(top).map(|path| {
+        let (data, acl) = (Some([].into()), Acl::open_unsafe());
+        Ok(Node { path: path.to_owned(), data, acl, kind: Kind::Persistent })
+    });
+    let root = reader.root.clone();
+    let nodes = reader.map(move |node| {
+        let node = node?;
+        let path = moved(&node.path, &root, top);
+        if below(PROC_ZOOKEEPER, &path).is_some() {
+            let text = format!("{path} belongs to the server. Choose another path with --to");
+            return Err(ToolError::unexpected(text));
+        }
+        Ok(Node { path, ..node })
+    });
+    Plan::new(top, above.chain(nodes))
+}
+
+/// Keeps what is read from a pipe, for the second pass.
+struct Copying<'a> {
+    input: WithProgress,
+    copy: Option<&'a File>,
+}
+
+impl Read for Copying<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.input.read(buffer)?;
+        if let Some(mut copy) = self.copy {
+            copy.write_all(buffer.split_at(count).0).map_err(no_copy)?;
+        }
+        Ok(count)
+    }
+}
+
+fn no_copy(error: io::Error) -> io::Error {
+    let dir = std::env::temp_dir();
+    io::Error::other(format!("Cannot keep the input in {} (TMPDIR): {error}", dir.display()))
+}

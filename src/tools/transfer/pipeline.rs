@@ -1,0 +1,177 @@
+//! A session with many requests in flight, on one thread.
+
+use crate::ToolError;
+use crate::client::{ClientError, Reply, ZooKeeper, request_frame};
+use crate::connection::{Connector, Servers};
+use crate::jute::{Input, Jute};
+use crate::proto::messages::{GetAclRequest, GetChildrenRequest, GetDataRequest, ReplyHeader};
+use crate::proto::{Code, OpCode};
+
+/// The most weight in flight. It fits the buffers of the sockets, so this thread never waits to send
+/// while the server waits for it to receive.
+const WINDOW_BYTES: usize = 64 << 10;
+/// The xid and the operation, which count for `jute.maxbuffer`.
+pub(super) const HEADER_BYTES: usize = 8;
+
+pub(super) const LOGIN_ADVICE: &str =
+    "Log in as a user with that permission or as the super user, with --auth-file or --sasl";
+
+/// An encoded request.
+pub(crate) struct Request {
+    pub(super) op: OpCode,
+    pub(super) body: Vec<u8>,
+    /// The bytes of a read, or of the reply to a write.
+    pub(super) weight: usize,
+}
+
+impl Request {
+    pub(super) fn new(op: OpCode, record: &impl Jute) -> Request {
+        let body = record.to_bytes();
+        Request { op, weight: size_of::<i32>() + HEADER_BYTES + body.len(), body }
+    }
+
+    pub(super) fn get_acl(path: &str) -> Request {
+        Request::new(OpCode::GetAcl, &GetAclRequest { path: path.to_owned() })
+    }
+
+    pub(super) fn get_data(path: &str) -> Request {
+        Request::new(OpCode::GetData, &GetDataRequest { path: path.to_owned(), watch: false })
+    }
+
+    pub(crate) fn get_children(path: &str) -> Request {
+        let request = GetChildrenRequest { path: path.to_owned(), watch: false };
+        Request::new(OpCode::GetChildren, &request)
+    }
+}
+
+/// The replies to some requests, in their order.
+pub(crate) struct Replies(std::vec::IntoIter<Reply>);
+
+impl Replies {
+    #[expect(clippy::expect_used, reason = "callers take one for each of their requests")]
+    pub(crate) fn take(&mut self) -> Reply {
+        self.0.next().expect("each request has a reply")
+    }
+}
+
+/// Paths are the server's own, with the chroot.
+pub(crate) struct Pipeline {
+    connector: Connector,
+    servers: Servers,
+    /// `None` after a failure.
+    zk: Option<ZooKeeper>,
+    last_xid: i32,
+}
+
+impl Pipeline {
+    pub(crate) fn open(connector: Connector, servers: &Servers) -> Result<Pipeline, ToolError> {
+        let mut pipeline = Pipeline { connector, servers: servers.clone(), zk: None, last_xid: 1 };
+        pipeline.connect()?;
+        Ok(pipeline)
+    }
+
+    fn connect(&mut self) -> Result<(), ToolError> {
+        let mut zk = self.connector.session(&self.servers)?;
+        // This member may lack what the previous command has written through another one.
+        zk.sync("/").map_err(|error| self.lost(&error))?;
+        self.zk = Some(zk);
+        Ok(())
+    }
+
+    /// For requests that change nothing. Repeats them once in a new session, because a session
+    /// expires while the other end of a pipe is slow.
+    pub(crate) fn read(&mut self, requests: &[Request]) -> Result<Replies, ToolError> {
+        self.exchange(requests).or_else(|_| {
+            self.connect()?;
+            self.write(requests)
+        })
+    }
+
+    /// For requests that must not be repeated.
+    pub(super) fn write(&mut self, requests: &[Request]) -> Result<Replies, ToolError> {
+        self.exchange(requests).map_err(|error| self.lost(&error))
+    }
+
+    /// Whether the server's `jute.maxbuffer` admits a request of this length. It tells only by closing
+    /// the connection, so this sends a read with padding, which servers ignore.
+    pub(super) fn accepts(&mut self, bytes: usize) -> Result<bool, ToolError> {
+        self.read(&[Request::get_acl("/")])?;
+        let mut padded = Request::get_acl("/");
+        padded.body.resize(bytes.saturating_sub(HEADER_BYTES).max(padded.body.len()), 0);
+        match self.exchange(&[padded]) {
+            Ok(_) => Ok(true),
+            Err(ClientError::Closed) => self.connect().map(|()| false),
+            Err(error) => Err(self.lost(&error)),
+        }
+    }
+
+    /// The address of this end of the connection.
+    pub(super) fn local_ip(&mut self) -> Option<std::net::IpAddr> {
+        Some(self.zk.as_mut()?.raw().wire().local_addr().ok()?.ip())
+    }
+
+    fn exchange(&mut self, requests: &[Request]) -> Result<Replies, ClientError> {
+        let mut zk = self.zk.take().ok_or(ClientError::Closed)?;
+        let next = |xid: i32| xid.wrapping_add(1).max(1);
+        let mut replies = Vec::with_capacity(requests.len());
+        let (mut unsent, mut sent_xid, mut in_flight) =
+            (requests.iter().peekable(), self.last_xid, 0);
+        for request in requests {
+            if in_flight <= WINDOW_BYTES / 2 {
+                let mut frames = Vec::new();
+                while let Some(Request { op, body, weight }) =
+                    unsent.next_if(|it| in_flight == 0 || in_flight + it.weight <= WINDOW_BYTES)
+                {
+                    sent_xid = next(sent_xid);
+                    in_flight += weight;
+                    frames.append(&mut request_frame(sent_xid, op.as_i32(), body));
+                }
+                zk.raw().send_bytes(&frames)?;
+            }
+            // `read_reply` would make one more copy of a long list of children.
+            let mut body = zk.raw().read_frame()?;
+            let mut input = Input::unbounded(&body);
+            let header = ReplyHeader::decode(&mut input)?;
+            let header_bytes = body.len() - input.rest().len();
+            body.drain(..header_bytes);
+            self.last_xid = next(self.last_xid);
+            if header.xid != self.last_xid {
+                return Err(ClientError::BadReply(format!("xid {} is out of order", header.xid)));
+            }
+            in_flight -= request.weight;
+            replies.push(Reply { header, body });
+        }
+        self.zk = Some(zk);
+        Ok(Replies(replies.into_iter()))
+    }
+
+    fn lost(&self, error: &ClientError) -> ToolError {
+        ToolError::unexpected(format!("{}: {error}", self.servers))
+    }
+}
+
+impl Drop for Pipeline {
+    fn drop(&mut self) {
+        let _ = self.zk.take().map(ZooKeeper::close); // The session owns nothing.
+    }
+}
+
+/// The record in the reply to a read of this node; `None` if there is no such node.
+pub(crate) fn found<T: Jute>(reply: &Reply, path: &str) -> Result<Option<T>, ToolError> {
+    match reply.decode() {
+        Err(ClientError::Code(Code::NoNode)) => Ok(None),
+        other => other.map(Some).map_err(|error| refusal("read", path, &error)),
+    }
+}
+
+/// Names the node that a server has refused, and the remedy.
+pub(super) fn refusal(action: &str, path: &str, error: &ClientError) -> ToolError {
+    let advice = match error.code() {
+        Some(Code::NoAuth) => LOGIN_ADVICE,
+        Some(Code::InvalidAcl) => "An id of its ACL is malformed, or the server lacks its scheme",
+        Some(Code::Unimplemented) => "A TTL node needs extendedTypesEnabled",
+        Some(Code::MarshallingError) => "A long list of children needs a higher replyMaxBytes",
+        _ => return ToolError::unexpected(format!("Cannot {action} {path}: {error}")),
+    };
+    ToolError::unexpected(format!("Cannot {action} {path}: {error}. {advice}"))
+}

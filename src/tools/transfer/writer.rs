@@ -1,0 +1,273 @@
+//! Writes nodes into a server in two passes: the first finds what stands in the way, the second sends
+//! multis. Deletes nothing, and can be repeated after an interruption.
+
+use super::interim_acl::{ADDED_BYTES, Identity};
+use super::node::{Kind, Node, allows_anyone, below};
+use super::pipeline::{HEADER_BYTES, Pipeline, Request, refusal};
+use super::plan::{Counts, Plan, Step};
+use crate::ToolError;
+use crate::client::ClientError;
+use crate::common::progress::Progress;
+use crate::jute::Buffer;
+use crate::proto::messages::{CreateRequest, CreateTtlRequest, SetAclRequest, SetDataRequest};
+use crate::proto::multi::{MultiOp, MultiOperationRecord, MultiResponse, MultiResult};
+use crate::proto::{Acl, Code, CreateMode, OpCode, perms};
+use crate::tree::quotas::CONFIG_NODE;
+
+/// A multi delays the other clients, and its transaction has to fit `jute.maxbuffer` too.
+const MULTI_BYTES: usize = 64 << 10;
+/// Before each operation of a multi, and after the last.
+const MULTI_HEADER_BYTES: usize = 9;
+const STAT_BYTES: usize = 68;
+
+/// A write whose first pass has found no obstacle.
+pub(crate) struct Writer {
+    pipeline: Pipeline,
+    may_overwrite: bool,
+    /// What the first pass has found.
+    pub(crate) planned: Counts,
+    /// The server accepts requests of this length.
+    request_bytes_max: usize,
+    identity: Option<Identity>,
+    /// The ancestors of the next node that have an interim ACL, each with its own.
+    unfinished: Vec<SetAclRequest>,
+}
+
+impl Writer {
+    /// The first pass, which shows each step to `visit`.
+    pub(crate) fn check(
+        mut pipeline: Pipeline,
+        mut plan: Plan<'_>,
+        may_overwrite: bool,
+        mut visit: impl FnMut(&Step, &mut Pipeline) -> Result<(), ToolError>,
+    ) -> Result<Writer, ToolError> {
+        let (mut conflicts, mut first_conflict) = (0, None);
+        let (mut wanted_bytes, mut needed_bytes, mut largest) = (0, 0, String::new());
+        while let Some(steps) = plan.next_batch(&mut pipeline)? {
+            for step in steps {
+                visit(&step, &mut pipeline)?;
+                let node = &step.node;
+                if step.overwrites() && !may_overwrite {
+                    conflicts += 1;
+                    first_conflict.get_or_insert_with(|| node.path.clone());
+                }
+                if step.action().is_some() {
+                    wanted_bytes = wanted_bytes.max(create_bytes(node)).max(MULTI_BYTES);
+                    let bytes = set_data_bytes(node).max(create_bytes(node) - node.data_len());
+                    if bytes > needed_bytes {
+                        (needed_bytes, largest) = (bytes, step.node.path);
+                    }
+                }
+            }
+        }
+        if let Some(path) = first_conflict {
+            return Err(ToolError::unexpected(format!(
+                "{conflicts} existing nodes have other data or another ACL. The first is {path}. \
+                 --dry-run lists them, and --overwrite replaces them"
+            )));
+        }
+        let request_bytes_max = if pipeline.accepts(wanted_bytes)? {
+            wanted_bytes
+        } else if pipeline.accepts(needed_bytes)? {
+            needed_bytes
+        } else {
+            return Err(ToolError::unexpected(format!(
+                "{largest} is too large for the server: it needs a jute.maxbuffer of {needed_bytes}"
+            )));
+        };
+        let (planned, identity, unfinished) = (plan.counts, None, Vec::new());
+        Ok(Writer { pipeline, may_overwrite, planned, request_bytes_max, identity, unfinished })
+    }
+
+    /// The second pass, over the same nodes.
+    pub(crate) fn write(mut self, mut plan: Plan<'_>) -> Result<Counts, ToolError> {
+        let mut progress = Progress::of_nodes(self.planned.total());
+        let mut write_all = || {
+            while let Some(steps) = plan.next_batch(&mut self.pipeline)? {
+                self.write_batch(steps)?;
+                progress.advance(plan.counts.total());
+            }
+            let last = std::mem::take(&mut self.unfinished);
+            self.set_acls(&last)
+        };
+        write_all().map_err(|error| {
+            ToolError::unexpected(format!("{error}. A part may be written; run the command again"))
+        })?;
+        Ok(plan.counts)
+    }
+
+    /// Each kind of request waits for the success of the one before, because a new ACL may forbid
+    /// the repetition of what has failed.
+    fn write_batch(&mut self, steps: Vec<Step>) -> Result<(), ToolError> {
+        let (mut new_data, mut new_acls) = (Vec::new(), Vec::new());
+        let (mut creates, mut finished) = (Vec::new(), Vec::new());
+        for step in steps {
+            let node = &step.node;
+            if step.overwrites() && !self.may_overwrite {
+                return Err(ToolError::unexpected(format!("{} was changed meanwhile", node.path)));
+            }
+            while let Some(left) =
+                self.unfinished.pop_if(|it| below(&it.path, &node.path).is_none())
+            {
+                finished.push(left);
+            }
+            match step.present {
+                // setData has no ACL, so it carries more data than any create.
+                None if create_bytes(node) > self.request_bytes_max => {
+                    let acl = self.interim_acl(node)?;
+                    creates.extend([create(node, None, acl), set_data(node)]);
+                }
+                None => creates.push(create(node, node.data.clone(), self.first_acl(&step)?)),
+                Some(present) => {
+                    if present.has_other_data {
+                        new_data.push(set_data(node));
+                    }
+                    if present.has_other_acl {
+                        new_acls.push(set_acl(node, self.first_acl(&step)?));
+                    }
+                }
+            }
+        }
+        self.send_multis(new_data)?;
+        self.set_acls(&new_acls)?;
+        self.send_multis(creates)?;
+        self.set_acls(&finished)
+    }
+
+    fn first_acl(&mut self, Step { node, has_children, .. }: &Step) -> Result<Vec<Acl>, ToolError> {
+        let is_final = !has_children
+            || allows_anyone(&node.acl, perms::CREATE)
+            || self.identity()?.may_create(&node.acl);
+        if is_final { Ok(node.acl.clone()) } else { self.interim_acl(node) }
+    }
+
+    fn interim_acl(&mut self, node: &Node) -> Result<Vec<Acl>, ToolError> {
+        self.unfinished.push(set_acl(node, node.acl.clone()));
+        Ok(self.identity()?.interim_acl(&node.acl))
+    }
+
+    /// Java before 3.7 has no whoAmI. So this asks with a setACL that has to fail, for a version that
+    /// no node has. Servers first check the login for the scheme `auth`, and then the permission.
+    fn identity(&mut self) -> Result<Identity, ToolError> {
+        if let Some(identity) = self.identity {
+            return Ok(identity);
+        }
+        let acl = Identity::LoggedIn.interim_acl(&[]);
+        let probe = SetAclRequest { path: CONFIG_NODE.into(), acl, version: -2 };
+        let requests = [Request::get_acl(CONFIG_NODE), Request::new(OpCode::SetAcl, &probe)];
+        let mut replies = self.pipeline.read(&requests)?;
+        let has_no_admin = replies.take().decode::<Vec<Acl>>().is_ok_and(|acl| {
+            !acl.is_empty() && acl.iter().all(|entry| entry.perms & perms::ADMIN == 0)
+        });
+        Ok(*self.identity.insert(match replies.take().code() {
+            Some(Code::BadVersion) if has_no_admin => Identity::Super,
+            Some(Code::InvalidAcl) => Identity::Anonymous(self.pipeline.local_ip()),
+            _ => Identity::LoggedIn,
+        }))
+    }
+
+    fn set_acls(&mut self, changes: &[SetAclRequest]) -> Result<(), ToolError> {
+        let requests = changes.iter().map(|change| Request::new(OpCode::SetAcl, change));
+        let mut replies = self.pipeline.write(&Vec::from_iter(requests))?;
+        changes.iter().try_for_each(|change| {
+            replies.take().decode().map_err(|error| refusal("set the ACL of", &change.path, &error))
+        })
+    }
+
+    fn send_multis(&mut self, ops: Vec<MultiOp>) -> Result<(), ToolError> {
+        let multis = pack(ops, self.request_bytes_max.min(MULTI_BYTES));
+        let mut replies = self.pipeline.write(&Vec::from_iter(multis.iter().map(request_of)))?;
+        for multi in &multis {
+            let reply = replies.take();
+            let refused = |op: &MultiOp, error: ClientError| {
+                let is_set = op.op_code() == OpCode::SetData;
+                refusal(if is_set { "set the data of" } else { "create" }, op.path(), &error)
+            };
+            let results = match multi.ops.as_slice() {
+                [] => continue,
+                [only] => {
+                    reply.decode().map(|()| Vec::new()).map_err(|error| refused(only, error))?
+                }
+                [first, ..] => {
+                    reply.decode::<MultiResponse>().map_err(|error| refused(first, error))?.results
+                }
+            };
+            for (op, result) in multi.ops.iter().zip(results) {
+                if let MultiResult::Error(code) = result {
+                    ClientError::check(code.as_i32()).map_err(|error| refused(op, error))?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn pack(ops: Vec<MultiOp>, bytes_max: usize) -> Vec<MultiOperationRecord> {
+    let mut multis: Vec<MultiOperationRecord> = Vec::new();
+    let (mut bytes, mut encoded) = (0, Vec::new());
+    for op in ops {
+        encoded.clear();
+        op.encode(&mut encoded);
+        match multis.last_mut().filter(|_| bytes + MULTI_HEADER_BYTES + encoded.len() <= bytes_max)
+        {
+            Some(multi) => multi.ops.push(op),
+            None => {
+                multis.push(MultiOperationRecord { ops: vec![op] });
+                bytes = HEADER_BYTES + MULTI_HEADER_BYTES;
+            }
+        }
+        bytes += MULTI_HEADER_BYTES + encoded.len();
+    }
+    multis
+}
+
+fn request_of(multi: &MultiOperationRecord) -> Request {
+    let reply_bytes = |op: &MultiOp| {
+        let stat_bytes = if op.op_code() == OpCode::Create { 0 } else { STAT_BYTES };
+        MULTI_HEADER_BYTES + op.path().len() + stat_bytes
+    };
+    let weight = multi.ops.iter().map(reply_bytes).sum();
+    let [only] = multi.ops.as_slice() else {
+        return Request { weight, ..Request::new(OpCode::Multi, multi) };
+    };
+    // It may be too long for the headers of a multi.
+    let mut body = Vec::new();
+    only.encode(&mut body);
+    Request { op: only.op_code(), body, weight }
+}
+
+/// The length of the request: two lengths and the version, beside path and data.
+fn set_data_bytes(node: &Node) -> usize {
+    HEADER_BYTES + 3 * size_of::<i32>() + node.path.len() + node.data_len()
+}
+
+/// The most that the request takes: with an interim ACL and a time to live.
+fn create_bytes(node: &Node) -> usize {
+    set_data_bytes(node) + node.acl_len() + ADDED_BYTES + size_of::<i64>()
+}
+
+fn create(node: &Node, data: Buffer, acl: Vec<Acl>) -> MultiOp {
+    let path = node.path.as_str().into();
+    match node.kind {
+        Kind::Persistent => {
+            MultiOp::Create(CreateRequest { path, data, acl, flags: CreateMode::Persistent as i32 })
+        }
+        Kind::Container => {
+            let flags = CreateMode::Container as i32;
+            MultiOp::CreateContainer(CreateRequest { path, data, acl, flags })
+        }
+        Kind::Ttl { ttl_ms } => {
+            let flags = CreateMode::PersistentWithTtl as i32;
+            MultiOp::CreateTtl(CreateTtlRequest { path, data, acl, flags, ttl: ttl_ms })
+        }
+    }
+}
+
+fn set_data(node: &Node) -> MultiOp {
+    let (path, data) = (node.path.as_str().into(), node.data.clone());
+    MultiOp::SetData(SetDataRequest { path, data, version: -1 })
+}
+
+fn set_acl(node: &Node, acl: Vec<Acl>) -> SetAclRequest {
+    SetAclRequest { path: node.path.as_str().into(), acl, version: -1 }
+}
