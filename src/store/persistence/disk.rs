@@ -8,7 +8,7 @@ use std::fmt;
 use std::fs::File;
 use std::io::{self, IoSlice};
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// A directory tree on one disk.
 pub trait Disk: Send + Sync + fmt::Debug {
@@ -40,6 +40,12 @@ pub trait Disk: Send + Sync + fmt::Debug {
 
     /// Cuts a log to `bytes`, writes `end` after them if there is space, and makes both durable.
     fn cut_log(&self, path: &Path, bytes: u64, end: &[u8]) -> io::Result<()>;
+
+    /// Gives back the space that is reserved after the records of these logs, oldest first. Nobody
+    /// may be writing them. Their bytes and times stay the same.
+    fn release_padding(&self, logs: &[PathBuf]) {
+        let _ = logs; // Not every disk reserves space.
+    }
 
     /// Makes a file durable that another process has written.
     fn sync_file(&self, path: &Path) -> io::Result<()>;

@@ -230,7 +230,10 @@ impl FileTxnSnapLog {
         let is_empty_trusted = self.take_initialize_file()? || self.options.db_autocreate;
 
         let Some(loaded) = loaded else {
-            return self.restore_without_snapshot(target, sessions, listener, is_empty_trusted);
+            let report =
+                self.restore_without_snapshot(target, sessions, listener, is_empty_trusted)?;
+            self.release_padding()?;
+            return Ok(report);
         };
         let snapshot_zxid = loaded.info.zxid;
         target.snapshot_loaded(snapshot_zxid, loaded.trailer.digest);
@@ -242,8 +245,16 @@ impl FileTxnSnapLog {
         };
         self.replay(target, sessions, listener, &mut report)?;
         self.check_reached(report.highest_zxid)?;
+        self.release_padding()?;
         self.since_snapshot.replayed(report.txns_loaded, report.log_bytes_loaded);
         Ok(report)
+    }
+
+    /// Call this only after a recovery has succeeded, so that refused files stay as they are.
+    fn release_padding(&self) -> Result<(), PersistenceError> {
+        let logs = sort_data_dir(self.disk.as_ref(), &self.log_dir, LOG_FILE_PREFIX)?;
+        self.disk.release_padding(&logs.into_iter().map(|log| log.path).collect::<Vec<_>>());
+        Ok(())
     }
 
     /// Every snapshot is named after a committed transaction, so recovery must reach all of them. A

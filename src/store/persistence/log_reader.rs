@@ -218,7 +218,7 @@ impl LogReader {
 
 /// The place of the last byte that is not 0. A log ends with up to 64 MiB of zeros, and every start
 /// scans them, so this compares whole pages.
-fn last_nonzero(bytes: &[u8]) -> Option<usize> {
+pub(super) fn last_nonzero(bytes: &[u8]) -> Option<usize> {
     const ZEROS: &[u8] = &[0; 4096];
     let mut end = bytes.len();
     for page in bytes.rchunks(ZEROS.len()) {

@@ -362,7 +362,7 @@ fn size_and_name(file: &File) -> io::Result<(u64, bool)> {
 }
 
 /// Whether a write to a reserved block never needs a new block on this file system.
-fn writes_in_place(file: &File) -> bool {
+pub(super) fn writes_in_place(file: &File) -> bool {
     /// `f_type` of ext2 to ext4, XFS and tmpfs.
     const IN_PLACE: [u64; 3] = [0xef53, 0x5846_5342, 0x0102_1994];
     retry_on_intr(|| fstatfs(file))

@@ -26,6 +26,7 @@ mod log_survey;
 mod log_tail;
 mod mapped_file;
 mod options;
+mod padding;
 mod purge_txn_log;
 mod read_ahead;
 pub mod real_disk;

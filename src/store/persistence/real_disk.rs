@@ -8,7 +8,7 @@ use std::io::{self, ErrorKind};
 use std::num::NonZeroU64;
 use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rustix::fs::{Access, Advice, OFlags, SeekFrom, access, fadvise, seek};
@@ -16,6 +16,7 @@ use rustix::io::{Errno, pread, retry_on_intr};
 
 use super::disk::{Disk, InputFile, LogFile, OutputFile};
 use super::mapped_file::MappedFile;
+use super::padding;
 use crate::common::os::atomic_file::sync_dir;
 
 /// The wait for the lock of a directory ends after a minute, because its holder may have been
@@ -120,6 +121,7 @@ impl Disk for RealDisk {
 
     fn cut_log(&self, path: &Path, bytes: u64, end: &[u8]) -> io::Result<()> {
         let file = OpenOptions::new().write(true).open(path)?;
+        let modified = file.metadata()?.modified()?;
         file.set_len(bytes)?;
         match file.write_all_at(end, bytes) {
             // Recovery must not need space. An incomplete end is harmless.
@@ -127,7 +129,13 @@ impl Disk for RealDisk {
                 if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {}
             other => other?,
         }
+        // Cleanup jobs sort by time, and would take an old log for the newest.
+        let _ = file.set_modified(modified); // Only its owner may.
         file.sync_all()
+    }
+
+    fn release_padding(&self, logs: &[PathBuf]) {
+        padding::release(logs);
     }
 
     fn sync_file(&self, path: &Path) -> io::Result<()> {

@@ -98,6 +98,12 @@ replace! {
     });
     fn ftruncate64(fd: Fd, length: usize) -> c_int => change(|kernel| kernel.resize_file(fd, length)).map(|()| 0);
     fn fallocate64(fd: Fd, mode: c_int, offset: usize, length: usize) -> c_int => change(|kernel| {
+        if mode & libc::FALLOC_FL_PUNCH_HOLE != 0 {
+            let inode = kernel.file(fd)?.inode;
+            let hole = &kernel.disk().inode(inode).bytes(View::Live)[offset..offset + length];
+            assert!(*hole == *vec![0; length], "a hole takes the place of data");
+            return Ok(0);
+        }
         let length = kernel.length(fd)?.max(offset + length);
         kernel.resize_file(fd, length).map(|()| 0)
     });
@@ -116,6 +122,8 @@ replace! {
     fn posix_fadvise64(fd: Fd, offset: i64, length: i64, advice: c_int) -> c_int => Ok(0);
     fn fchmod(fd: Fd, mode: c_uint) -> c_int => Ok(0);
     fn fchown(fd: Fd, user: c_uint, group: c_uint) -> c_int => Ok(0);
+    // No server decides by the time of a log or snapshot.
+    fn futimens(fd: Fd, times: *const libc::timespec) -> c_int => Ok(0);
     // `std` then copies by reading and writing.
     fn copy_file_range(from: Fd, from_offset: *mut i64, to: Fd, to_offset: *mut i64, length: usize, flags: c_uint) -> isize => Err(ENOSYS);
     fn sendfile64(to: Fd, from: Fd, offset: *mut i64, length: usize) -> isize => Err(ENOSYS);
