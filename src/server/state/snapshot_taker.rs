@@ -22,7 +22,8 @@ use crate::common::thread::{self, OwnedThread, ServerListener};
 use crate::common::time;
 use crate::metrics::ServerMetrics;
 use crate::persistence::{
-    FileSnap, PersistenceError, SnapshotInfo, SnapshotSource, SnapshotTrailer, TreeSnapshot, purge,
+    FileSnap, Pace, PersistenceError, SnapshotInfo, SnapshotSource, SnapshotTrailer, TreeSnapshot,
+    purge,
 };
 use crate::tree::DataTree;
 
@@ -320,8 +321,8 @@ impl<S: SnapshotSource> SnapshotSource for Cancellable<'_, S> {
         self.source.trailer()
     }
 
-    fn is_urgent(&self) -> bool {
-        self.is_awaited.load(Ordering::Relaxed)
+    fn pace(&self) -> Pace {
+        if self.is_awaited.load(Ordering::Relaxed) { Pace::Urgent } else { Pace::Polite }
     }
 }
 

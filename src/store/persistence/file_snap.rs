@@ -32,6 +32,7 @@ use super::snap_stream::{
     SEAL_BYTES, SnapReader, SnapWriter, is_valid_snapshot, seal, verify_last_seal,
 };
 use super::stream_mode::StreamMode;
+use super::sync_pace::Pace;
 use crate::common::sync::{Mutex, Rank};
 use crate::jute::{Input, Jute, OutputExt};
 use crate::proto::file::{FILE_VERSION, FileHeader, SNAP_MAGIC};
@@ -64,9 +65,9 @@ pub trait SnapshotSource {
     fn next_chunk(&mut self, out: &mut Vec<u8>) -> io::Result<bool>;
     /// Called once, after the last piece: the digest and zxid of the tree at that moment.
     fn trailer(&mut self) -> SnapshotTrailer;
-    /// Whether somebody waits for the snapshot. If not, it leaves time for others on the disk.
-    fn is_urgent(&self) -> bool {
-        true
+    /// How much of the disk's time the next piece may take.
+    fn pace(&self) -> Pace {
+        Pace::Urgent
     }
 }
 
@@ -212,7 +213,7 @@ impl FileSnap {
         stream.write(&chunk)?;
         loop {
             chunk.clear();
-            stream.set_polite(!source.is_urgent());
+            stream.set_pace(source.pace());
             let is_last = source.next_chunk(&mut chunk)?;
             stream.write(&chunk)?;
             if is_last {

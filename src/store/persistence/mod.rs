@@ -38,6 +38,7 @@ pub mod snap_stream;
 mod snapshot_check;
 mod stream_mode;
 mod sync_mark;
+mod sync_pace;
 #[cfg(test)]
 mod testing;
 mod tree_snapshot;
@@ -70,6 +71,7 @@ pub use restore_marks::{begin_restore, check_restored, end_restore, restored_at}
 pub use snap_stream::SnapReader;
 pub use snapshot_check::SnapshotCheck;
 pub use stream_mode::StreamMode;
+pub use sync_pace::Pace;
 pub use tree_snapshot::TreeSnapshot;
 pub use trial_disk::{TrialChange, TrialDisk};
 pub use txn_log_iterator::{TornTail, TxnLogIterator};

@@ -13,7 +13,7 @@
 use std::io::{self, BufRead, Read, Write};
 use std::num::NonZeroUsize;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use flate2::Compression;
 use flate2::bufread::MultiGzDecoder;
@@ -25,6 +25,7 @@ use super::error::{AtPath, PersistenceError};
 use super::file_names::{SNAPSHOT_FILE_PREFIX, zxid_from_name};
 use super::read_ahead::{self, ReadAhead};
 use super::stream_mode::StreamMode;
+use super::sync_pace::{Pace, SyncSteps};
 use crate::jute::OutputExt;
 
 /// The number of bytes to write at once.
@@ -32,14 +33,6 @@ const BUFFER_BYTES: usize = 512 << 10;
 /// The number of bytes to read at once. They are still in the processor's cache when they are
 /// decoded.
 const READ_BYTES: usize = 128 << 10;
-/// A snapshot is synced in pieces of this size while it is written. One large sync at the end would
-/// fill the disk's queue, and delay the syncs of the log.
-const SYNC_STEP_BYTES: u64 = 2 << 20;
-/// The same while clients write. A sync of the log that meets one of these waits for about a
-/// millisecond.
-const POLITE_STEP_BYTES: u64 = 512 << 10;
-/// The longest rest between two such syncs.
-const REST_MAX: Duration = Duration::from_millis(50);
 /// The beginning of a new snapshot that stays in the system's cache, for a quick restart. The rest
 /// of a large one would push out what the machine needs now.
 const CACHED_BYTES_MAX: u64 = 256 << 20;
@@ -130,7 +123,8 @@ impl SnapWriter {
     /// Begins a stream.
     pub fn new(file: Box<dyn OutputFile>, mode: StreamMode) -> SnapWriter {
         let buffer = Vec::with_capacity(BUFFER_BYTES);
-        let file = IncrementalSyncFile { file, buffer, written: 0, synced: 0, is_polite: false };
+        let file =
+            IncrementalSyncFile { file, buffer, written: 0, synced: 0, steps: SyncSteps::new() };
         let encoder = match mode {
             StreamMode::Checked => Encoder::Checked(file),
             // Java's default level is also zlib's 6.
@@ -151,14 +145,14 @@ impl SnapWriter {
         }
     }
 
-    /// Whether to leave half of the disk's time to others, for example the log.
-    pub fn set_polite(&mut self, is_polite: bool) {
+    /// Sets how much of the disk's time to leave to others, for example the log.
+    pub fn set_pace(&mut self, pace: Pace) {
         let file = match &mut self.encoder {
             Encoder::Checked(file) => file,
             Encoder::Gzip(encoder) => encoder.get_mut(),
             Encoder::Snappy(encoder) => &mut encoder.file,
         };
-        file.is_polite = is_polite;
+        file.steps.pace = pace;
     }
 
     /// Appends a seal over all bytes so far (`SnapStream.sealStream`).
@@ -186,7 +180,7 @@ struct IncrementalSyncFile {
     buffer: Vec<u8>,
     written: u64,
     synced: u64,
-    is_polite: bool,
+    steps: SyncSteps,
 }
 
 impl IncrementalSyncFile {
@@ -195,15 +189,13 @@ impl IncrementalSyncFile {
         self.file.write(&self.buffer)?;
         self.written = end;
         self.buffer.clear();
-        let step = if self.is_polite { POLITE_STEP_BYTES } else { SYNC_STEP_BYTES };
-        if self.written - self.synced < step {
+        let unsynced = self.written - self.synced;
+        if unsynced < self.steps.step_bytes() {
             return Ok(());
         }
         let started = Instant::now();
         self.sync()?;
-        if self.is_polite {
-            std::thread::sleep(rest_after(started.elapsed()));
-        }
+        std::thread::sleep(self.steps.synced(unsynced, started.elapsed()));
         Ok(())
     }
 
@@ -216,12 +208,6 @@ impl IncrementalSyncFile {
         self.synced = self.written;
         Ok(())
     }
-}
-
-/// How long to leave the disk to others after a sync that took this long: half of the time is
-/// theirs.
-fn rest_after(sync: Duration) -> Duration {
-    sync.min(REST_MAX)
 }
 
 impl Write for IncrementalSyncFile {
@@ -630,23 +616,21 @@ mod tests {
     }
 
     #[test]
-    fn a_polite_writer_syncs_often_and_rests_as_long_as_that_took() {
+    fn a_polite_writer_syncs_often() {
         let disk = SimDisk::default();
-        let bytes = content(4 * SYNC_STEP_BYTES as usize);
+        let bytes = content(4 * BUFFER_BYTES);
         let mut syncs = Vec::new();
-        for is_polite in [false, true] {
+        for pace in [Pace::Urgent, Pace::Polite] {
             let calls = disk.calls();
             let file = disk.create(&path(StreamMode::Checked)).unwrap();
             let mut writer = SnapWriter::new(file, StreamMode::Checked);
-            writer.set_polite(is_polite);
+            writer.set_pace(pace);
             writer.write(&bytes).unwrap();
             assert_eq!(writer.finish().unwrap(), bytes.len() as u64);
             assert!(disk.read(&path(StreamMode::Checked)).unwrap() == bytes);
             syncs.push(disk.calls() - calls);
         }
         assert!(syncs[1] > syncs[0], "{syncs:?}");
-        let rest_ms = |sync_ms| rest_after(Duration::from_millis(sync_ms)).as_millis();
-        assert_eq!([0, 3, 9000].map(rest_ms), [0, 3, 50]);
     }
 
     #[test]
