@@ -243,9 +243,9 @@ fn first_damage(error: &PersistenceError) -> Option<(&Path, u64)> {
         | PersistenceError::OlderThanRest { path, offset, .. }
         | PersistenceError::HiddenGap { path, offset, .. }
         | PersistenceError::Record { path, offset, .. } => Some((path, *offset)),
-        PersistenceError::Gap { path, .. } | PersistenceError::LogHeader { path, .. } => {
-            Some((path, 0))
-        }
+        PersistenceError::Gap { path, .. }
+        | PersistenceError::MissingLogs { path, .. }
+        | PersistenceError::LogHeader { path, .. } => Some((path, 0)),
         _ => None,
     }
 }

@@ -48,7 +48,10 @@ impl Failure<'_> {
             PersistenceError::HiddenGap { path, offset, last_zxid, .. } => {
                 (Kind::MissingTransactions, self.help_or_cut((path, *offset, *last_zxid)))
             }
-            PersistenceError::Gap { path, after, found } => self.judge_gap(path, *after, *found),
+            PersistenceError::Gap { path, after, found }
+            | PersistenceError::MissingLogs { path, after, found } => {
+                self.judge_gap(path, *after, *found)
+            }
             PersistenceError::Record { path, offset, .. } => {
                 (Kind::DamagedLog, self.help_or_cut((path, *offset, self.trial.reached)))
             }

@@ -107,6 +107,10 @@ impl RestoreTarget for CountedTree<'_> {
         self.tree.fits_digest(digest).filter(|_| !self.has_left_out)
     }
 
+    fn tree(&self) -> Option<&DataTree> {
+        Some(self.tree)
+    }
+
     fn last_processed_zxid(&self) -> Zxid {
         self.tree.last_processed_zxid()
     }

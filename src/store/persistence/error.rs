@@ -82,6 +82,20 @@ pub enum PersistenceError {
         /// The first transaction after the gap.
         found: Zxid,
     },
+    /// A log begins an epoch, and its transactions do not fit the tree that the files before it give.
+    #[error(
+        "{path}: transactions are missing: {}, whose digest does not match the tree. Logs between \
+         log.{:x} and log.{:x} were removed, perhaps by a cleanup job, or the leader had another tree",
+        followed(*after, *found), after.0.max(0), found.0, path = path.display()
+    )]
+    MissingLogs {
+        /// The log after the gap.
+        path: PathBuf,
+        /// The last transaction before the gap; 0 if there is none.
+        after: Zxid,
+        /// The first transaction after it.
+        found: Zxid,
+    },
     /// The file does not begin with a log header.
     #[error(
         "{path}: invalid magic number {magic:#x} of a transaction log{}", what_begins_so(*magic),

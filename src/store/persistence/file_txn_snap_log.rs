@@ -20,10 +20,14 @@ use std::time::{Duration, Instant};
 use super::disk::Disk;
 use super::error::{AtPath, PersistenceError, describe_position};
 use super::file_names::{
-    LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, is_log_file_name, is_snapshot_file_name, sort_data_dir,
+    LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, find_logs, is_log_file_name, is_snapshot_file_name,
+    sort_data_dir,
 };
-use super::file_snap::{FileSnap, Sessions, SnapshotInfo, SnapshotSink, SnapshotSource};
+use super::file_snap::{
+    FileSnap, Sessions, SnapshotInfo, SnapshotSink, SnapshotSource, SnapshotTrailer,
+};
 use super::file_txn_log::{CommitReport, FileTxnLog, TxnLogOptions};
+use super::hidden_gap::GapCheck;
 use super::log_feed::LogFeed;
 use super::log_index::LogIndex;
 use super::log_reader::{FILE_HEADER_BYTES, LogReader, RECORD_HEAD_BYTES};
@@ -32,9 +36,9 @@ use super::log_since_snapshot::LogSinceSnapshot;
 use super::restore_marks::check_restored;
 use super::stream_mode::StreamMode;
 use super::sync_mark;
-use super::txn_log_iterator::{TornTail, TxnLogIterator};
+use super::txn_log_iterator::TxnLogIterator;
 use crate::proto::{TxnDigest, TxnLogEntry, Zxid};
-use crate::tree::ZxidDigest;
+use crate::tree::{DataTree, ZxidDigest};
 
 /// The subdirectory of the configured directories that holds logs and snapshots.
 pub const VERSION_DIR: &str = "version-2";
@@ -87,6 +91,10 @@ pub trait RestoreTarget: SnapshotSink {
     /// Whether the tree has this digest of the transaction just applied; `None` if it cannot be
     /// compared.
     fn fits_digest(&self, digest: &TxnDigest) -> Option<bool>;
+    /// The tree, if the target builds one.
+    fn tree(&self) -> Option<&DataTree> {
+        None
+    }
     /// The last transaction that is in the tree.
     fn last_processed_zxid(&self) -> Zxid;
     /// The zxid of the snapshot's digest, until the tree reaches it. Until then the tree is fuzzy.
@@ -243,7 +251,8 @@ impl FileTxnSnapLog {
             snap_load_time,
             ..RestoreReport::default()
         };
-        self.replay(target, sessions, listener, &mut report)?;
+        let gaps = self.gap_check(target, loaded.trailer)?;
+        self.replay(target, sessions, listener, gaps, &mut report)?;
         self.check_reached(report.highest_zxid)?;
         self.release_padding()?;
         self.since_snapshot.replayed(report.txns_loaded, report.log_bytes_loaded);
@@ -289,7 +298,8 @@ impl FileTxnSnapLog {
                  upgrading."
             );
             target.snapshot_loaded(Zxid(0), None);
-            self.replay(target, sessions, listener, &mut report)?;
+            let gaps = self.gap_check(target, SnapshotTrailer::default())?;
+            self.replay(target, sessions, listener, gaps, &mut report)?;
             return Ok(report);
         }
         let snapshots = sort_data_dir(self.disk.as_ref(), &self.snap_dir, SNAPSHOT_FILE_PREFIX)?;
@@ -320,8 +330,24 @@ impl FileTxnSnapLog {
         listener: &mut dyn FnMut(ReplayedTxn<'_>),
     ) -> Result<RestoreReport, PersistenceError> {
         let mut report = RestoreReport::default();
-        self.replay(target, sessions, listener, &mut report)?;
+        self.replay(target, sessions, listener, GapCheck::default(), &mut report)?;
         Ok(report)
+    }
+
+    /// The check of a replay onto the snapshot with this trailer.
+    fn gap_check(
+        &self,
+        target: &dyn RestoreTarget,
+        trailer: SnapshotTrailer,
+    ) -> Result<GapCheck, PersistenceError> {
+        let snapshots = sort_data_dir(self.disk.as_ref(), &self.snap_dir, SNAPSHOT_FILE_PREFIX)?;
+        let names = snapshots.iter().map(|file| file.zxid);
+        let committed = names.chain(target.fuzzy_until()).chain(trailer.last_processed_zxid);
+        // Before ZooKeeper had digests, the trees of members could differ in details unnoticed.
+        let has_fitted =
+            trailer.digest.is_some() && !target.tree().is_some_and(DataTree::has_wrong_digest);
+        let logs = find_logs(self.disk.as_ref(), &self.log_dir)?;
+        Ok(GapCheck::new(logs, committed.collect(), has_fitted))
     }
 
     fn replay(
@@ -329,43 +355,29 @@ impl FileTxnSnapLog {
         target: &mut dyn RestoreTarget,
         sessions: &mut Sessions,
         listener: &mut dyn FnMut(ReplayedTxn<'_>),
+        mut gaps: GapCheck,
         report: &mut RestoreReport,
     ) -> Result<(), PersistenceError> {
         let start = Instant::now();
         let mut highest = target.last_processed_zxid();
         let mut entries = self.txn_log.read(highest.next())?;
-        // A torn tail in an older file. It may hide missing transactions.
-        let mut doubt: Option<HiddenGap> = None;
-        // Whether the last digest matched.
-        let mut has_fitted = false;
         LogFeed::new(&mut entries, &self.log_dir, highest).deliver(&mut |entry, tail| {
             let (zxid, payload) = (entry.zxid(), entry.bytes());
+            gaps.follow(highest, zxid, tail);
             highest = highest.max(zxid);
             target.process_txn(entry, sessions);
-            if let Some(tail) = tail {
-                doubt.get_or_insert(HiddenGap {
-                    tail,
-                    found: zxid,
-                    has_fitted,
-                    has_differed: false,
+            if let Some(fits) = entry.digest.as_ref().and_then(|digest| target.fits_digest(digest))
+            {
+                gaps.compared(fits, || {
+                    target.tree().is_some_and(|tree| tree.may_java_predict(entry))
                 });
-            }
-            let fits = entry.digest.as_ref().and_then(|digest| target.fits_digest(digest));
-            has_fitted = fits.unwrap_or(has_fitted);
-            match fits {
-                // The digest covers the whole tree, so nothing is missing.
-                Some(true) => doubt = None,
-                Some(false) => doubt.iter_mut().for_each(|doubt| doubt.has_differed = true),
-                None => {}
             }
             report.txns_loaded += 1;
             report.log_bytes_loaded += record_bytes(payload);
             listener(ReplayedTxn { zxid, payload });
         })?;
         target.end_replay();
-        if let Some(doubt) = doubt {
-            doubt.resolve()?;
-        }
+        gaps.finish()?;
         if self.options.log.force_sync {
             self.rewrite_unsynced(&entries)?;
         }
@@ -543,37 +555,6 @@ impl FileTxnSnapLog {
     /// Writes out and closes the log; it opens again with the next append.
     pub fn close(&mut self) -> Result<(), PersistenceError> {
         self.txn_log.close()
-    }
-}
-
-/// A torn tail in an older file, followed by another epoch, so that zxids cannot show whether
-/// transactions are missing between the two. Java leaves such tails when it crashes.
-struct HiddenGap {
-    tail: TornTail,
-    /// The first transaction after it.
-    found: Zxid,
-    /// Whether the last digest before it matched the tree. If not, the digests are wrong for
-    /// another reason, for example because Java encoded paths with another `file.encoding`, and
-    /// prove nothing here.
-    has_fitted: bool,
-    /// Whether the digests of all transactions after it have differed from the tree's.
-    has_differed: bool,
-}
-
-impl HiddenGap {
-    /// Called at the end of the log, if no digest has shown that nothing is missing.
-    fn resolve(self) -> Result<(), PersistenceError> {
-        let HiddenGap { tail, found, has_fitted, has_differed } = self;
-        let TornTail { path, offset, last_zxid, .. } = tail;
-        if has_fitted && has_differed {
-            return Err(PersistenceError::HiddenGap { path, offset, last_zxid, found });
-        }
-        log::warn!(
-            "{}: cut short at offset {offset}, {}; the log continues with {found}. No digest can show whether transactions are missing in between",
-            path.display(),
-            describe_position(last_zxid)
-        );
-        Ok(())
     }
 }
 

@@ -14,6 +14,7 @@ pub mod file_names;
 mod file_snap;
 mod file_txn_log;
 mod file_txn_snap_log;
+mod hidden_gap;
 mod log_end;
 mod log_feed;
 mod log_index;

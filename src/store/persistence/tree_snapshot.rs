@@ -89,6 +89,10 @@ impl RestoreTarget for DataTree {
         DataTree::fits_digest(self, digest)
     }
 
+    fn tree(&self) -> Option<&DataTree> {
+        Some(self)
+    }
+
     fn last_processed_zxid(&self) -> Zxid {
         DataTree::last_processed_zxid(self)
     }

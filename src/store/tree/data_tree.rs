@@ -400,6 +400,11 @@ impl DataTree {
         self.mismatches_in_a_row
     }
 
+    /// Whether the last digest, of a transaction or of the snapshot, was wrong.
+    pub fn has_wrong_digest(&self) -> bool {
+        self.mismatches_in_a_row > 0 || self.unconfirmed_mismatch.is_some()
+    }
+
     /// Says whether the tree may hold parts of later transactions, as after a leader's snapshot, which
     /// does not name the last of them. The digests of transactions are not compared meanwhile.
     pub fn set_fuzzy(&mut self, is_fuzzy: bool) {

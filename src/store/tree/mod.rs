@@ -18,6 +18,7 @@ mod ephemerals;
 mod error;
 #[cfg(test)]
 mod fuzzy_tests;
+mod java_digests;
 mod load;
 mod node_ref;
 mod node_store;

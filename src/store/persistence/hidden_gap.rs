@@ -1,0 +1,121 @@
+//! Finds missing transactions where zxids cannot show them: the counter begins at 1 in each epoch,
+//! so any epoch may follow any transaction. Java replays what is there, and serves the result.
+//!
+//! Such a gap can lie after a torn tail, and before a log that begins an epoch. A snapshot proves it
+//! if it names a transaction in between. Otherwise the digests decide; the manual's page on storage
+//! has the table.
+
+use std::path::PathBuf;
+
+use super::error::{PersistenceError, describe_position};
+use super::file_names::ZxidFile;
+use super::txn_log_iterator::TornTail;
+use crate::proto::{Epoch, Zxid};
+
+/// Follows a replay. The default knows no files, and so checks only torn tails.
+#[derive(Default)]
+pub(super) struct GapCheck {
+    logs: Vec<ZxidFile>,
+    /// The transactions that snapshots name.
+    committed: Vec<Zxid>,
+    /// Whether the last digest matched the tree.
+    has_fitted: bool,
+    doubt: Option<Doubt>,
+}
+
+/// A place where transactions may be missing.
+struct Doubt {
+    place: Place,
+    /// The first transaction after it.
+    found: Zxid,
+    evidence: Evidence,
+}
+
+enum Place {
+    Tail(TornTail),
+    Border { path: PathBuf, after: Zxid },
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Evidence {
+    /// No digest was compared since.
+    None,
+    /// The digests differ, but they did so before, or Java may have written wrong ones.
+    Unreliable,
+    /// They matched before, and all differ since.
+    Digests,
+    /// A snapshot names a transaction that is missing.
+    Snapshot,
+}
+
+impl GapCheck {
+    /// For a replay of `logs` onto a snapshot. `has_fitted`: its tree is not known to be wrong.
+    pub(super) fn new(logs: Vec<ZxidFile>, mut committed: Vec<Zxid>, has_fitted: bool) -> GapCheck {
+        // These are beginnings of epochs, which no log has.
+        committed.retain(|zxid| zxid.counter() != 0);
+        GapCheck { logs, committed, has_fitted, doubt: None }
+    }
+
+    /// Call this for each transaction, with the one before it and the torn tail between them.
+    pub(super) fn follow(&mut self, after: Zxid, found: Zxid, tail: Option<TornTail>) {
+        let place = match tail {
+            Some(tail) => Place::Tail(tail),
+            None if found <= after.next() => return,
+            None if after == Zxid(0) && found.epoch() == Epoch(1) => return, // A new ensemble.
+            None => match self.logs.iter().find(|log| log.zxid == found) {
+                Some(log) => Place::Border { path: log.path.clone(), after },
+                None => return, // Nothing is missing within a file.
+            },
+        };
+        if self.committed.iter().any(|zxid| after < *zxid && *zxid < found) {
+            self.doubt = Some(Doubt { place, found, evidence: Evidence::Snapshot });
+        } else {
+            self.doubt.get_or_insert(Doubt { place, found, evidence: Evidence::None });
+        }
+    }
+
+    /// Call this when its digest was compared. `may_be_wrong` tells whether Java is known to write
+    /// such a digest for the same tree. Only the first mismatch counts, because Java's digests build
+    /// on each other.
+    pub(super) fn compared(&mut self, fits: bool, may_be_wrong: impl FnOnce() -> bool) {
+        match &mut self.doubt {
+            // The digest covers the whole tree, so nothing of that is missing.
+            Some(doubt) if fits && doubt.evidence != Evidence::Snapshot => self.doubt = None,
+            Some(doubt) if doubt.evidence == Evidence::None => {
+                let is_proof = self.has_fitted && !may_be_wrong();
+                doubt.evidence = if is_proof { Evidence::Digests } else { Evidence::Unreliable };
+            }
+            Some(_) | None => {}
+        }
+        self.has_fitted = fits;
+    }
+
+    /// Call this at the end of the log.
+    pub(super) fn finish(self) -> Result<(), PersistenceError> {
+        let Some(Doubt { place, found, evidence }) = self.doubt else { return Ok(()) };
+        match (place, evidence) {
+            (
+                Place::Tail(TornTail { path, offset, last_zxid, .. }),
+                Evidence::Digests | Evidence::Snapshot,
+            ) => return Err(PersistenceError::HiddenGap { path, offset, last_zxid, found }),
+            (Place::Border { path, after }, Evidence::Digests) => {
+                return Err(PersistenceError::MissingLogs { path, after, found });
+            }
+            (Place::Border { path, after }, Evidence::Snapshot) => {
+                return Err(PersistenceError::Gap { path, after, found });
+            }
+            (Place::Tail(tail), Evidence::None | Evidence::Unreliable) => log::warn!(
+                "{}: cut short at offset {}, {}; the log continues with {found}. No digest can show whether transactions are missing in between",
+                tail.path.display(),
+                tail.offset,
+                describe_position(tail.last_zxid)
+            ),
+            (Place::Border { path, after }, Evidence::Unreliable) => log::warn!(
+                "{}: its digests do not match the tree. They cannot show whether logs are missing between {after} and {found}",
+                path.display()
+            ),
+            (Place::Border { .. }, Evidence::None) => {}
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,43 @@
+//! The wrong digests that a Java leader is known to write for a correct tree.
+//!
+//! It hashes paths in the encoding of its locale. And it predicts the owner of a new node from the
+//! request's flags, while the tree takes it from the operation: they differ, for example, for a
+//! container that `create2` makes.
+
+use super::DataTree;
+use crate::proto::{EphemeralType, StatPersisted, Txn, TxnLogEntry};
+
+/// With more possible digests for a multi, any counts as possible.
+const DIGESTS_MAX: usize = 1 << 16;
+
+impl DataTree {
+    /// Whether Java may have written the digest of `entry`, which was just applied, for this tree.
+    /// Holds for a transaction that followed no wrong prediction. Visits all nodes.
+    pub fn may_java_predict(&self, entry: &TxnLogEntry) -> bool {
+        let txns = match &entry.txn {
+            Txn::Multi(txns) => txns.as_slice(),
+            txn => std::slice::from_ref(txn),
+        };
+        let mut digests = vec![self.tree_digest()];
+        for path in txns.iter().filter_map(Txn::created_path) {
+            let Some(node) = self.nodes.find(path).map(|id| self.nodes.node(id)) else { continue };
+            let changes =
+                [0, EphemeralType::CONTAINER_OWNER, entry.header.client_id.0].map(|owner| {
+                    let stat =
+                        StatPersisted { ephemeral_owner: owner, ..self.nodes.stat_persisted(node) };
+                    let digest =
+                        self.digest_calculator().calculate_of(path, self.nodes.data(node), &stat);
+                    u64::from(digest).wrapping_sub(node.digest.into())
+                });
+            let before = digests.clone();
+            for change in changes.into_iter().filter(|change| *change != 0) {
+                digests.extend(before.iter().map(|digest| digest.wrapping_add(change)));
+            }
+            if digests.len() > DIGESTS_MAX {
+                return true;
+            }
+        }
+        entry.digest.as_ref().is_some_and(|digest| digests.contains(&(digest.tree_digest as u64)))
+            || !self.has_only_ascii_paths()
+    }
+}
