@@ -16,6 +16,18 @@ pub trait Disk: Send + Sync + fmt::Debug {
     /// space is reserved ahead; 0 or less reserves nothing.
     fn create_log(&self, path: &Path, pre_alloc_bytes: i64) -> io::Result<Box<dyn LogFile>>;
 
+    /// Opens a log for appending after its records, which end at `end` and are followed by a sync
+    /// mark. After an error the records are unchanged.
+    fn reopen_log(
+        &self,
+        path: &Path,
+        end: u64,
+        pre_alloc_bytes: i64,
+    ) -> io::Result<Box<dyn LogFile>> {
+        let _ = (path, end, pre_alloc_bytes); // The caller then begins a new log.
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
     /// Creates or empties a file that is written once, front to back.
     fn create(&self, path: &Path) -> io::Result<Box<dyn OutputFile>>;
 

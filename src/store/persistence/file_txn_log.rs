@@ -28,7 +28,7 @@ use std::time::{Duration, Instant};
 
 use super::disk::{Disk, LogFile};
 use super::error::{AtPath, PersistenceError};
-use super::file_names::{find_logs, make_log_name};
+use super::file_names::{ZxidFile, find_logs, make_log_name};
 use super::log_end::BATCH_RECORDS_MAX;
 use super::log_index::{LogIndex, LogPosition, SPACING_BYTES};
 use super::log_reader::{FILE_HEADER_BYTES, RECORD_HEAD_BYTES};
@@ -97,6 +97,8 @@ pub struct FileTxnLog {
     options: TxnLogOptions,
     /// The file that is being written; none before the first append and after a roll.
     current: Option<OpenLog>,
+    /// See [`continue_in`](FileTxnLog::continue_in).
+    to_continue: Option<(ZxidFile, u64)>,
     /// Records that have not gone to the file yet.
     buffer: GatherBuffer<Arc<TxnLogEntry>>,
     /// Invariant: zxids in the log strictly increase up to this one.
@@ -115,6 +117,7 @@ impl FileTxnLog {
             log_dir,
             options,
             current: None,
+            to_continue: None,
             buffer: GatherBuffer::default(),
             last_zxid_seen: Zxid::NONE,
             unsynced_txns: 0,
@@ -135,6 +138,12 @@ impl FileTxnLog {
 
     pub(super) fn last_zxid_seen(&self) -> Zxid {
         self.last_zxid_seen
+    }
+
+    /// Lets the next append continue the newest log if it can, unless a roll comes first. The records
+    /// of that log end at `end`, and are durable.
+    pub(super) fn continue_in(&mut self, newest: ZxidFile, end: u64) {
+        self.to_continue = Some((newest, end));
     }
 
     /// Appends a record. It is durable, and may be acknowledged, after the next [`commit`].
@@ -185,7 +194,7 @@ impl FileTxnLog {
         let log = match &mut self.current {
             Some(log) => log,
             None => {
-                let opened = self.open_log(first);
+                let opened = self.reopen_log().map_or_else(|| self.open_log(first), Ok);
                 let opened = self.note_failure(opened)?;
                 self.current.insert(opened)
             }
@@ -222,6 +231,7 @@ impl FileTxnLog {
     /// Different from Java, it first makes earlier appends durable. Otherwise a crash could keep
     /// the beginning of the new file and lose the end of the old one, which leaves a gap.
     pub fn roll_log(&mut self) -> Result<CommitReport, PersistenceError> {
+        self.to_continue = None;
         let report = self.make_durable()?;
         if let Some(log) = &self.current {
             let checked = log.file.check().at("close", &log.path);
@@ -299,6 +309,20 @@ impl FileTxnLog {
         self.roll_log().map(|_| ())
     }
 
+    fn reopen_log(&mut self) -> Option<OpenLog> {
+        let (ZxidFile { zxid, path }, end) = self.to_continue.take()?;
+        match self.disk.reopen_log(&path, end, self.options.pre_alloc_bytes) {
+            Ok(file) => {
+                log::info!("Continuing log file: {}", path.display());
+                Some(OpenLog { file, path, synced: end, first_zxid: zxid, indexed_offset: end })
+            }
+            Err(error) => {
+                log::debug!("{} is not continued: {error}", path.display());
+                None
+            }
+        }
+    }
+
     /// Creates the file whose first transaction is `zxid`.
     fn open_log(&mut self, zxid: Zxid) -> Result<OpenLog, PersistenceError> {
         let name = make_log_name(zxid);
@@ -308,7 +332,7 @@ impl FileTxnLog {
         if self.disk.exists(&path) {
             // A crash left this file before its first commit. If it had readable records,
             // `last_zxid_seen` would be at least `zxid`, so this check is a second line of defence.
-            let there = [super::file_names::ZxidFile { zxid, path: path.clone() }].into();
+            let there = [ZxidFile { zxid, path: path.clone() }].into();
             if let Some(entry) = TxnLogIterator::over(&self.disk, there, Zxid::NONE).next() {
                 return Err(PersistenceError::ZxidOrder { zxid, last: entry?.zxid() });
             }

@@ -11,6 +11,7 @@
 //! - If there are snapshots but none is readable, that is an error, even if all fail the quick
 //!   check, where Java takes the directory for empty. Only a lone broken `snapshot.0` without logs
 //!   counts as nothing: a server was killed during its first start.
+//! - A start continues the newest log if earlier starts have ended before their snapshot did.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -44,6 +45,8 @@ use crate::tree::{DataTree, ZxidDigest};
 pub const VERSION_DIR: &str = "version-2";
 /// Lets an empty database vote. Removed when it is read.
 const INITIALIZE_FILE: &str = "initialize";
+/// Cleanup jobs keep three logs or more, and the log before these may reach beyond the snapshot too.
+const LOGS_AFTER_SNAPSHOT_MAX: usize = 2;
 
 /// The settings of a data directory.
 #[derive(Debug, Clone, Copy)]
@@ -398,6 +401,21 @@ impl FileTxnSnapLog {
             report.txns_load_time.as_millis()
         );
         self.txn_log.set_last_zxid_seen(highest);
+        self.limit_logs(highest, entries.records_end)
+    }
+
+    /// Cleanup jobs that keep the newest few logs rely on Java's snapshot before it serves. Ours
+    /// comes later, so a server that ends too soon again and again must not add a log each time.
+    fn limit_logs(&mut self, highest: Zxid, records_end: u64) -> Result<(), PersistenceError> {
+        let snapshot = self.last_snapshot_info().map_or(Zxid::NONE, |info| info.zxid);
+        let mut logs = find_logs(self.disk.as_ref(), &self.log_dir)?;
+        logs.retain(|log| log.zxid > snapshot);
+        if logs.len() >= LOGS_AFTER_SNAPSHOT_MAX
+            && records_end > FILE_HEADER_BYTES
+            && let Some(newest) = logs.pop().filter(|newest| newest.zxid <= highest)
+        {
+            self.txn_log.continue_in(newest, records_end);
+        }
         Ok(())
     }
 

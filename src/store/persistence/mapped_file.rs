@@ -22,7 +22,7 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, IoSlice, Seek, SeekFrom};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::sync::atomic::{Ordering, compiler_fence};
 
@@ -34,6 +34,7 @@ use rustix::fs::{
 use rustix::io::{Errno, pwritev, retry_on_intr};
 
 use super::disk::LogFile;
+use super::sync_mark::{self, MARK_BYTES};
 use crate::common::gather_buffer::write_all;
 
 /// The space kept free after the position (`FilePadding`: "within 4KB of the known end").
@@ -94,6 +95,28 @@ impl MappedFile {
     /// reserved from the second append on.
     pub(super) fn create(path: &Path, pre_alloc_bytes: i64) -> io::Result<MappedFile> {
         let file = OpenOptions::new().read(true).write(true).create_new(true).open(path)?;
+        MappedFile::new(file, pre_alloc_bytes)
+    }
+
+    /// Opens a log of ours whose records end at `end`. Refuses Java's, which has no sync mark, and
+    /// one with a second name, which may belong to a backup.
+    pub(super) fn reopen(path: &Path, end: u64, pre_alloc_bytes: i64) -> io::Result<MappedFile> {
+        let file = OpenOptions::new().read(true).write(true).open(path)?;
+        let mut mark = [0; MARK_BYTES];
+        file.read_exact_at(&mut mark, end)?;
+        if sync_mark::decode(&mark, end).is_none() {
+            return Err(io::Error::other("it has no sync mark"));
+        }
+        if file.metadata()?.nlink() > 1 || path.is_symlink() {
+            return Err(io::Error::other("it has another name"));
+        }
+        // The padding may be a hole, and the map needs reserved blocks.
+        let allocated = end + MARK_BYTES as u64;
+        file.set_len(allocated)?;
+        Ok(MappedFile { position: end, allocated, ..MappedFile::new(file, pre_alloc_bytes)? })
+    }
+
+    fn new(file: File, pre_alloc_bytes: i64) -> io::Result<MappedFile> {
         let pre_alloc = u64::try_from(pre_alloc_bytes).unwrap_or(0);
         let method =
             if pre_alloc > 0 && writes_in_place(&file) { Method::Map } else { Method::Write };

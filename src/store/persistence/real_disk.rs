@@ -86,6 +86,15 @@ impl Disk for RealDisk {
         Ok(Box::new(MappedFile::create(path, pre_alloc_bytes)?))
     }
 
+    fn reopen_log(
+        &self,
+        path: &Path,
+        end: u64,
+        pre_alloc_bytes: i64,
+    ) -> io::Result<Box<dyn LogFile>> {
+        Ok(Box::new(MappedFile::reopen(path, end, pre_alloc_bytes)?))
+    }
+
     fn create(&self, path: &Path) -> io::Result<Box<dyn OutputFile>> {
         Ok(Box::new(RealOutput(File::create(path)?)))
     }
