@@ -198,6 +198,7 @@ fn run(
         }
     }
     database.snap_log.close()?;
+    database.db.abandon_snapshot();
     log::warn!("QuorumPeer main thread exited");
     Ok(())
 }

@@ -15,8 +15,8 @@
 //! 2. The services, because they send requests.
 //! 3. The intake, then the chain, first stage first. Each stage finishes its requests before the
 //!    next one ends. So all proposals are logged, and all commits are applied.
-//! 4. The current snapshot. The next role's tree will include transactions that were logged but
-//!    perhaps never committed, and a snapshot must not hold those.
+//! 4. The current snapshot is paused. Until the next role serves, the tree includes transactions that
+//!    were logged but perhaps never committed, and a snapshot must not hold those.
 //! 5. The gauges. The log is returned.
 //!
 //! A failed start ends in the same order, and returns the log as well.
@@ -96,7 +96,10 @@ impl<C: Chain> RunningServer<C> {
         let chain = match start_chain(&server, &log) {
             Ok(chain) => chain,
             // The stages that were started have been dropped, which ends them.
-            Err(error) => return Err(NotStarted { error, log: log.take().map(Box::new) }),
+            Err(error) => {
+                server.snapshots().cancel();
+                return Err(NotStarted { error, log: log.take().map(Box::new) });
+            }
         };
         let mut running = RunningServer {
             server,

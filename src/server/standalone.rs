@@ -7,13 +7,12 @@ use super::chain::final_request_processor::FinalRequestProcessor;
 use super::chain::log_stage;
 use super::chain::prep_request_processor;
 use super::chain::request_processor::RequestProcessor;
-use super::chain::snapshot_policy::SnapshotPolicy;
 use super::chain::stage::Stage;
 use super::cnxn::server_slot::ServerSlot;
 use super::prep::{PrepOptions, PrepState};
 use super::running_server::{Chain, RunningServer};
 use super::state::intake::FirstStage;
-use super::state::restore::{self, AfterSnapshot, Restored};
+use super::state::restore::{self, Restored};
 use super::state::server_role::ServerRole;
 use super::state::snapshot_taker::take_snapshot;
 use super::state::zk_database::ZkDatabase;
@@ -53,7 +52,7 @@ pub fn start(
     listener: &Arc<dyn ServerListener>,
 ) -> Result<StandaloneServer, StartError> {
     let (config, metrics) = (slot.config(), slot.metrics_arc());
-    let Restored { tree, sessions, after_snapshot, has_removed_ephemerals } =
+    let Restored { tree, sessions, has_whole_snapshot, has_removed_ephemerals } =
         restore::restore(&mut snap_log, &config.data, &metrics)?;
     let tracker = Arc::new(SessionTrackerImpl::new(
         SessionTrackerSettings {
@@ -71,13 +70,8 @@ pub fn start(
         take_snapshot(&db, snap_log.snap_log(), &config.storage, &metrics)?;
         snap_log.begin_snapshot();
     }
-    let needs_snapshot = match after_snapshot {
-        _ if has_removed_ephemerals || last_zxid.0 < 0 => false,
-        AfterSnapshot::Nothing => false,
-        AfterSnapshot::Logs => SnapshotPolicy::new(&config.storage, 0)
-            .should_snapshot_at_start(&snap_log.log_since_snapshot()),
-        AfterSnapshot::Unknown => true,
-    };
+    // The SyncThread starts one as well, but only for transactions that the newest one lacks.
+    let needs_snapshot = !has_whole_snapshot && !has_removed_ephemerals && last_zxid.0 >= 0;
     if needs_snapshot {
         snap_log.begin_snapshot();
     }

@@ -284,6 +284,7 @@ impl LearnerChain {
         log: &LogHolder,
     ) -> io::Result<LearnerChain> {
         let logger = if kind == (LearnerKind::Observer { has_log: false }) {
+            server.db().abandon_snapshot(); // No log would complete it.
             None
         } else {
             let (link, metrics) = (Arc::clone(queries.link()), server.metrics_arc());

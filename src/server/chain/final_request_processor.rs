@@ -132,6 +132,7 @@ impl Batch<'_> {
         server.slow_requests().write();
         if mismatches > 0 {
             metrics.digest_mismatches_count.add(mismatches as i64);
+            server.snapshots().digest_has_differed();
         }
         if let Some(committed) = self.committed.as_mut().filter(|entries| !entries.is_empty()) {
             server.db().add_committed(committed.drain(..));

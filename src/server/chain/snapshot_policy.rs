@@ -13,8 +13,7 @@ use crate::common::config::StorageSettings;
 use crate::common::millis::ElapsedMs;
 use crate::persistence::LogSinceSnapshot;
 
-/// A snapshot of up to this size takes a moment, so it is never put off. If the last one was as small,
-/// a start writes a new one, as Java does, and the next start has nothing to replay.
+/// A snapshot of up to this size takes a moment, so it is never put off.
 const SMALL_SNAPSHOT_BYTES: u64 = 16 << 20;
 /// A tree grows fast if it gains so many bytes within [`GROWTH_MS`]: 20,000 nodes of 100 bytes.
 const GROWTH_BYTES: u64 = 4 << 20;
@@ -157,14 +156,6 @@ impl SnapshotPolicy {
     fn is_at_limit(&self, log: &LogSinceSnapshot) -> bool {
         log.txns() > self.txns_max.found_max || log.bytes() > self.snap_size_bytes.found_max
     }
-
-    /// Whether a standalone server that has replayed this log at its start writes a snapshot at
-    /// once. Java always does.
-    pub fn should_snapshot_at_start(&self, log: &LogSinceSnapshot) -> bool {
-        !self.is_proportional()
-            || log.snapshot_bytes <= SMALL_SNAPSHOT_BYTES
-            || self.should_snapshot(log)
-    }
 }
 
 #[cfg(test)]
@@ -205,7 +196,7 @@ mod tests {
         // The start has put the replayed transactions into the snapshot that it writes.
         let replayed = LogSinceSnapshot { replayed_txns: 1000, ..Default::default() };
         let policy = SnapshotPolicy::new(&by_java(100, -1), 0);
-        assert!(!policy.should_snapshot(&replayed) && policy.should_snapshot_at_start(&replayed));
+        assert!(!policy.should_snapshot(&replayed));
     }
 
     #[test]
@@ -271,10 +262,9 @@ mod tests {
             snapshot_bytes,
             ..Default::default()
         };
-        let (small, large) = (SMALL_SNAPSHOT_BYTES, 100 * SMALL_SNAPSHOT_BYTES);
-        assert!(policy.should_snapshot_at_start(&replayed(1, small)));
-        assert!(!policy.should_snapshot_at_start(&replayed(large, large)));
-        assert!(policy.should_snapshot_at_start(&replayed(2 * large, large)));
+        let large = 100 * SMALL_SNAPSHOT_BYTES;
+        assert!(!policy.should_snapshot(&replayed(large, large)));
+        assert!(policy.should_snapshot(&replayed(2 * large, large)));
         let with_more = LogSinceSnapshot { appended_bytes: large, ..replayed(large, large) };
         assert!(policy.should_snapshot(&with_more));
     }

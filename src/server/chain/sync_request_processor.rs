@@ -163,6 +163,9 @@ struct SyncThread<T, N> {
 impl<T, N: FnMut(&mut Vec<LogBatch<T>>)> SyncThread<T, N> {
     /// Runs until all senders are gone. Returns the closed log.
     fn run(mut self) -> Result<FileTxnSnapLog, CriticalError> {
+        if self.server.snapshots().catch_up() {
+            self.log.begin_snapshot();
+        }
         while let Some(request) = self.next_request()? {
             self.process(request)?;
         }
@@ -271,13 +274,12 @@ impl<T, N: FnMut(&mut Vec<LogBatch<T>>)> SyncThread<T, N> {
     fn roll_and_snapshot(&mut self) -> Result<(), CriticalError> {
         self.snapshot_policy.reset(random());
         self.log.begin_snapshot();
-        if self.server.snapshots().is_waiting() {
-            return Ok(());
+        if !self.server.snapshots().is_waiting() {
+            let busy = self.server.stages().log.begin(time::elapsed_ms());
+            let report = self.log.roll_log()?;
+            drop(busy);
+            self.count_sync(&report);
         }
-        let busy = self.server.stages().log.begin(time::elapsed_ms());
-        let report = self.log.roll_log()?;
-        drop(busy);
-        self.count_sync(&report);
         if !self.server.snapshots().start() {
             log::warn!("Too busy to snap, skipping");
         }

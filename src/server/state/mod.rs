@@ -7,6 +7,7 @@ pub mod current;
 pub mod gauges;
 pub mod intake;
 pub mod listings;
+pub mod open_snapshot;
 pub mod restore;
 pub mod server_role;
 pub mod server_stats;

@@ -23,21 +23,10 @@ pub struct Restored {
     pub tree: DataTree,
     /// The sessions' timeouts, ms.
     pub sessions: Sessions,
-    /// The part of the tree that the newest snapshot lacks.
-    pub after_snapshot: AfterSnapshot,
+    /// Whether the newest snapshot was readable, and the logs have completed it.
+    pub has_whole_snapshot: bool,
     /// Whether ephemerals of unknown sessions were removed. The files do not show that yet.
     pub has_removed_ephemerals: bool,
-}
-
-/// The part of a restored tree that the newest snapshot lacks.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AfterSnapshot {
-    /// Nothing.
-    Nothing,
-    /// The transactions that the logs hold.
-    Logs,
-    /// More than that, or unreadable snapshots are newer than the one that was used.
-    Unknown,
 }
 
 /// The options of a tree.
@@ -132,16 +121,10 @@ pub fn restore(
 ) -> Result<Restored, PersistenceError> {
     let (mut tree, sessions, report) = load(snap_log, settings, metrics, &mut |_| {})?;
     let has_removed_ephemerals = kill_dead_sessions(&mut tree, &sessions);
-    let is_plain = !has_removed_ephemerals
+    let has_whole_snapshot = report.snapshot.is_some()
         && report.broken_snapshots.is_empty()
         && report.uncovered_snapshot_zxid.is_none();
-    let last_zxid = tree.last_processed_zxid();
-    let after_snapshot = match &report.snapshot {
-        Some(_) if is_plain && report.txns_loaded > 0 => AfterSnapshot::Logs,
-        Some(snapshot) if is_plain && snapshot.zxid == last_zxid => AfterSnapshot::Nothing,
-        _ => AfterSnapshot::Unknown,
-    };
-    Ok(Restored { tree, sessions, after_snapshot, has_removed_ephemerals })
+    Ok(Restored { tree, sessions, has_whole_snapshot, has_removed_ephemerals })
 }
 
 /// Restores the content of the files (Java: `loadDataBase`). Calls `listener` with each logged

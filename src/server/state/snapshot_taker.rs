@@ -6,6 +6,9 @@
 //! Different from Java, where a server ends if it cannot write a snapshot. The logs hold the same
 //! data, so this server logs the failure, counts it and tries again. The thread lives as long as
 //! its role, because the kernel may refuse a new thread just when a snapshot is due.
+//!
+//! Java writes a snapshot before it serves, and operators' scripts rely on that. Here a role
+//! [catches up](SnapshotTaker::catch_up) while it serves, and leaves the rest to the next one.
 
 use std::io;
 use std::path::PathBuf;
@@ -14,19 +17,22 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded, unbounded};
+use rustix::fs::statvfs;
 
+use super::open_snapshot::{NamedAfter, OpenSnapshot};
 use super::zk_database::ZkDatabase;
 use crate::common::config::{ServerConfig, StorageSettings};
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread, ServerListener};
-use crate::common::time;
 use crate::metrics::ServerMetrics;
-use crate::persistence::{
-    FileSnap, Pace, PersistenceError, SnapshotInfo, SnapshotSource, SnapshotTrailer, TreeSnapshot,
-    purge,
-};
-use crate::tree::DataTree;
+use crate::persistence::{FileSnap, Pace, PersistenceError, SnapshotInfo, purge};
 
+/// The time that learners and clients get to connect before a new role writes its snapshot,
+const CATCH_UP_DELAY: Duration = Duration::from_secs(1);
+/// unless the tree is so small that nobody notices.
+const UNDELAYED_BYTES_MAX: u64 = 1 << 20;
+/// A snapshot that is not due leaves as much space to the log as it takes, up to this.
+const LOG_SPACE_BYTES_MAX: u64 = 64 << 20;
 /// The wait after the first failure. Each further wait is twice as long.
 const FIRST_RETRY: Duration = Duration::from_secs(1);
 /// The longest wait between two attempts.
@@ -38,6 +44,8 @@ pub struct SnapshotTaker {
     job: Arc<Job>,
     listener: Arc<dyn ServerListener>,
     worker: Mutex<Option<Worker>>,
+    /// Whether the next wrong digest starts a snapshot. It orders no other memory.
+    awaits_mismatch: AtomicBool,
 }
 
 /// The parts that snapshots need.
@@ -63,6 +71,8 @@ struct Worker {
 enum SnapshotTask {
     /// Write a snapshot, and try again until it is written.
     Due,
+    /// The same at the start of a role, after the one that the last role has left.
+    CatchUp,
     /// Write one at once, and send the result to somebody who waits for it.
     Wanted(Sender<Result<SnapshotInfo, PersistenceError>>),
 }
@@ -71,10 +81,12 @@ enum SnapshotTask {
 struct Job {
     parts: SnapshotParts,
     phase: Mutex<Phase>,
-    /// Whether to abandon the current snapshot.
+    /// Whether the role has ended.
     is_cancelled: AtomicBool,
     /// Whether the end of the server waits for the current snapshot.
     is_awaited: AtomicBool,
+    /// Whether a snapshot has been due in this role. From then on one may take all free space.
+    is_due: AtomicBool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -95,9 +107,11 @@ impl SnapshotTaker {
                 phase,
                 is_cancelled: false.into(),
                 is_awaited: false.into(),
+                is_due: false.into(),
             }),
             listener,
             worker: Mutex::new(Rank::Leaf, None),
+            awaits_mismatch: false.into(),
         };
         // Start the thread now, because the kernel may refuse it later. If it refuses now, try
         // again later.
@@ -130,6 +144,7 @@ impl SnapshotTaker {
     /// Starts a snapshot of the current state, or of a slightly later one. Returns false if one is
     /// in progress. If writing it fails, it is tried again until it succeeds.
     pub fn start(&self) -> bool {
+        self.job.is_due.store(true, Ordering::Relaxed);
         {
             let mut phase = self.job.phase.lock();
             match *phase {
@@ -138,9 +153,42 @@ impl SnapshotTaker {
                 Phase::Waiting => return true,
             }
         }
+        self.order(SnapshotTask::Due);
+        true
+    }
+
+    /// Starts a snapshot if the newest one lacks transactions, and returns whether it has. Call it
+    /// when a role with a log begins to serve: all transactions in its tree are committed.
+    pub fn catch_up(&self) -> bool {
+        self.awaits_mismatch.store(true, Ordering::Relaxed);
+        if *self.job.phase.lock() != Phase::Idle {
+            return false;
+        }
+        if !self.job.is_behind() {
+            // Java writes the same one again, and scripts remove or report old files.
+            if let Err(error) = self.job.parts.snap.touch_last() {
+                log::debug!("The snapshot keeps its time: {error}");
+            }
+            self.job.parts.db.abandon_snapshot();
+            return false;
+        }
+        *self.job.phase.lock() = Phase::Writing;
+        self.order(SnapshotTask::CatchUp);
+        true
+    }
+
+    /// Call this when a transaction had a wrong digest. If the leader has another tree, a start that
+    /// replays the beginning of its epoch would take that for missing logs. A snapshot prevents it.
+    pub fn digest_has_differed(&self) {
+        if self.awaits_mismatch.swap(false, Ordering::Relaxed) {
+            self.order(SnapshotTask::Due);
+        }
+    }
+
+    fn order(&self, task: SnapshotTask) {
         match self.orders() {
             Ok(orders) => {
-                let _ = orders.send(SnapshotTask::Due); // It has panicked: the server is stopping.
+                let _ = orders.send(task); // It has panicked: the server is stopping.
             }
             Err(error) => {
                 *self.job.phase.lock() = Phase::Idle;
@@ -151,7 +199,6 @@ impl SnapshotTaker {
                 );
             }
         }
-        true
     }
 
     /// Takes a snapshot of the current state and waits for it. Errors: it cannot be written, or the
@@ -196,8 +243,8 @@ impl SnapshotTaker {
         drop(worker);
     }
 
-    /// Abandons the current snapshot, removes its file and waits for that. Call this at the end of
-    /// a role, before the tree takes in transactions that were logged but perhaps never committed:
+    /// Leaves the current snapshot to the next role, and waits for the thread. Call this at the end
+    /// of a role, before the tree takes in transactions that were logged but perhaps never committed:
     /// a snapshot must not hold transactions that may be truncated later.
     pub fn cancel(&self) {
         self.job.is_cancelled.store(true, Ordering::Relaxed);
@@ -213,12 +260,14 @@ impl Job {
                 self.answer(&reply);
                 continue;
             }
+            *self.phase.lock() = Phase::Writing;
+            let mut is_catching_up = matches!(order, SnapshotTask::CatchUp);
+            let mut attempt = || match std::mem::take(&mut is_catching_up) {
+                true => self.catch_up(orders),
+                false => self.write_due(),
+            };
             let mut failures = 0;
-            while let Err(error) = self.write_snapshot() {
-                if self.is_cancelled.load(Ordering::Relaxed) {
-                    log::info!("Snapshot abandoned");
-                    return;
-                }
+            while let Err(error) = attempt() {
                 self.parts.metrics.snapshot_error_count.increment();
                 if failures == 0 && is_full(&error) && self.purge_old_files() {
                     log::warn!(
@@ -238,7 +287,8 @@ impl Job {
                 match orders.recv_timeout(wait) {
                     Err(RecvTimeoutError::Disconnected) => return,
                     Ok(SnapshotTask::Wanted(reply)) => self.answer(&reply),
-                    Ok(SnapshotTask::Due) | Err(RecvTimeoutError::Timeout) => {}
+                    Ok(SnapshotTask::Due | SnapshotTask::CatchUp)
+                    | Err(RecvTimeoutError::Timeout) => {}
                 }
                 *self.phase.lock() = Phase::Writing;
             }
@@ -251,16 +301,93 @@ impl Job {
         if self.is_awaited.load(Ordering::Relaxed) {
             return;
         }
-        let result = self.write_snapshot();
+        let db = &self.parts.db;
+        let zxid = db.last_processed_zxid();
+        let pace = || if db.last_processed_zxid() == zxid { Pace::Quick } else { Pace::Polite };
+        let result = self.begin(NamedAfter::LastZxid).and_then(|open| self.write(open, pace));
         if result.is_err() {
             self.parts.metrics.snapshot_error_count.increment();
         }
-        let _ = reply.send(result); // The thread that waited may have gone.
+        match result.transpose() {
+            Some(result) => drop(reply.send(result)), // The thread that waited may have gone.
+            None => db.abandon_snapshot(),
+        }
     }
 
-    fn write_snapshot(&self) -> Result<SnapshotInfo, PersistenceError> {
+    fn catch_up(&self, orders: &Receiver<SnapshotTask>) -> Result<(), PersistenceError> {
+        let db = &self.parts.db;
+        // No delay here, or elections in a row could keep it from ever being finished.
+        if let Some(paused) = db.swap_paused_snapshot(None) {
+            log::info!("Continuing the snapshot of the last role");
+            self.write(paused, || Pace::Polite)?;
+            return if self.is_behind() { self.write_due() } else { Ok(()) };
+        }
+        self.check_space()?;
+        let open = self.begin(NamedAfter::LastTxn)?;
+        if db.snapshot_bytes() > UNDELAYED_BYTES_MAX
+            && let Ok(order) = orders.recv_timeout(CATCH_UP_DELAY)
+        {
+            // A newer snapshot does as well.
+            drop(open);
+            let before = self.parts.snap.last_snapshot_info();
+            if let SnapshotTask::Wanted(reply) = order {
+                self.answer(&reply);
+            }
+            let is_written = self.parts.snap.last_snapshot_info() != before;
+            return if is_written { Ok(()) } else { self.write_due() };
+        }
+        self.write(open, || Pace::Polite).map(drop)
+    }
+
+    fn write_due(&self) -> Result<(), PersistenceError> {
+        if self.is_cancelled.load(Ordering::Relaxed) {
+            return Ok(()); // A new one would take the place of the paused one.
+        }
+        self.check_space()?;
+        self.write(self.begin(NamedAfter::LastTxn)?, || Pace::Polite).map(drop)
+    }
+
+    fn begin(&self, named_after: NamedAfter) -> Result<OpenSnapshot, PersistenceError> {
+        begin(&self.parts.db, &self.parts.snap, named_after)
+    }
+
+    /// Writes the rest of a snapshot. `None` if the role ends first: the database then keeps it.
+    fn write(
+        &self,
+        mut open: OpenSnapshot,
+        pace: impl Fn() -> Pace,
+    ) -> Result<Option<SnapshotInfo>, PersistenceError> {
         let SnapshotParts { snap, db, config, metrics, .. } = &self.parts;
-        write_snapshot(db, snap, &config.storage, metrics, &self.is_cancelled, &self.is_awaited)
+        while !self.is_cancelled.load(Ordering::Relaxed) {
+            let pace = if self.is_awaited.load(Ordering::Relaxed) { Pace::Urgent } else { pace() };
+            if open.write_piece(db.tree(), snap, pace)? {
+                return open.finish(db.tree(), snap, &config.storage, metrics).map(Some);
+            }
+        }
+        db.swap_paused_snapshot(Some(open));
+        Ok(None)
+    }
+
+    /// Whether the tree has transactions after the newest snapshot.
+    fn is_behind(&self) -> bool {
+        let snapshot = self.parts.snap.last_snapshot_info().map(|info| info.zxid);
+        self.parts.db.tree().last_txn_zxid() > snapshot
+    }
+
+    /// All members write a snapshot after an election, and must not fill their disks with it: they
+    /// would all end at the next write.
+    fn check_space(&self) -> Result<(), PersistenceError> {
+        let (dir, bytes) = (self.parts.snap.snap_dir(), self.parts.db.snapshot_bytes());
+        let needed = bytes + bytes.min(LOG_SPACE_BYTES_MAX);
+        let free =
+            statvfs(dir).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
+        if free >= needed || self.is_due.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let text =
+            format!("No space left on device: {free} bytes are free, and {needed} are needed");
+        let source = io::Error::new(io::ErrorKind::StorageFull, text);
+        Err(PersistenceError::Io { action: "write", path: dir.to_owned(), source })
     }
 
     /// Removes the files that the purge task would remove later, if there is such a task. Returns
@@ -299,56 +426,19 @@ pub fn take_snapshot(
     settings: &StorageSettings,
     metrics: &ServerMetrics,
 ) -> Result<SnapshotInfo, PersistenceError> {
-    write_snapshot(db, snap, settings, metrics, &AtomicBool::new(false), &AtomicBool::new(true))
+    let mut open = begin(db, snap, NamedAfter::LastZxid)?;
+    while !open.write_piece(db.tree(), snap, Pace::Urgent)? {}
+    open.finish(db.tree(), snap, settings, metrics)
 }
 
-/// A source that fails as soon as the snapshot is abandoned.
-struct Cancellable<'a, S> {
-    source: S,
-    is_cancelled: &'a AtomicBool,
-    is_awaited: &'a AtomicBool,
-}
-
-impl<S: SnapshotSource> SnapshotSource for Cancellable<'_, S> {
-    fn next_chunk(&mut self, out: &mut Vec<u8>) -> std::io::Result<bool> {
-        if self.is_cancelled.load(Ordering::Relaxed) {
-            return Err(std::io::Error::other("the snapshot is not wanted any more"));
-        }
-        self.source.next_chunk(out)
-    }
-
-    fn trailer(&mut self) -> SnapshotTrailer {
-        self.source.trailer()
-    }
-
-    fn pace(&self) -> Pace {
-        if self.is_awaited.load(Ordering::Relaxed) { Pace::Urgent } else { Pace::Polite }
-    }
-}
-
-fn write_snapshot(
+/// Begins a snapshot, which takes the place of a paused one.
+fn begin(
     db: &ZkDatabase,
     snap: &FileSnap,
-    settings: &StorageSettings,
-    metrics: &ServerMetrics,
-    is_cancelled: &AtomicBool,
-    is_awaited: &AtomicBool,
-) -> Result<SnapshotInfo, PersistenceError> {
-    let started_ms = time::elapsed_ms();
-    let with_tree = |act: &mut dyn FnMut(&DataTree)| act(&db.tree());
-    let has_last_zxid_section = settings.serialize_last_processed_zxid_enabled;
-    // First the zxid, then the sessions, then the nodes. Replaying from the zxid repairs later
-    // parts.
-    let source = TreeSnapshot::begin(with_tree, has_last_zxid_section).map_err(|source| {
-        PersistenceError::Io { action: "walk", path: snap.snap_dir().to_owned(), source }
-    })?;
-    let (sessions, zxid) = (db.sessions(), source.zxid());
-    let info =
-        snap.serialize(zxid, &sessions, &mut Cancellable { source, is_cancelled, is_awaited })?;
-    let elapsed_ms = time::elapsed_ms() - started_ms;
-    log::info!("Snapshot taken in {elapsed_ms} ms: {}", info.path.display());
-    metrics.snapshottime.add(elapsed_ms);
-    Ok(info)
+    named_after: NamedAfter,
+) -> Result<OpenSnapshot, PersistenceError> {
+    db.abandon_snapshot();
+    OpenSnapshot::begin(db.tree(), || db.sessions(), snap, named_after)
 }
 
 #[cfg(test)]
@@ -360,7 +450,7 @@ mod tests {
     use crate::common::os::exit_code::ExitCode;
     use crate::persistence::StreamMode;
     use crate::persistence::sim_disk::SimDisk;
-    use crate::tree::TreeOptions;
+    use crate::tree::{DataTree, TreeOptions};
 
     #[test]
     fn waits_between_tries_grow_up_to_a_limit() {
@@ -369,14 +459,17 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_that_is_given_up_leaves_nothing() {
+    fn a_paused_snapshot_ends_with_its_tree() {
         let disk = SimDisk::default();
         let snap = FileSnap::new(Arc::new(disk.clone()), "/snap".into(), StreamMode::Checked);
         let db = ZkDatabase::new(DataTree::new(TreeOptions::default()), HashMap::new());
         let (settings, metrics) = (StorageSettings::default(), ServerMetrics::default());
         let path = Path::new("/snap/snapshot.0");
-        let yes = AtomicBool::new(true);
-        assert!(write_snapshot(&db, &snap, &settings, &metrics, &yes, &yes).is_err());
+        let temporary = Path::new("/snap/tmp-snapshot.0.snapshot.0");
+        db.swap_paused_snapshot(Some(begin(&db, &snap, NamedAfter::LastTxn).unwrap()));
+        assert!(disk.read(temporary).is_ok());
+        db.replace(DataTree::new(TreeOptions::default()), HashMap::new());
+        assert!(disk.read(temporary).is_err());
         assert!(disk.read(path).is_err());
         take_snapshot(&db, &snap, &settings, &metrics).unwrap();
         assert!(disk.read(path).is_ok());

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 use super::committed_log::CommittedLog;
+use super::open_snapshot::OpenSnapshot;
 use crate::auth::AuthServer;
 use crate::common::log::notes::Notes;
 use crate::common::sync::{Mutex, Rank, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -30,6 +31,8 @@ pub struct ZkDatabase {
     keeps_committed_log: bool,
     /// While the tree is [taken](Self::take) out: the connections that have ended meanwhile.
     ended_watchers: Mutex<Option<Vec<WatcherId>>>,
+    /// The snapshot of this tree that the last role has not finished.
+    paused_snapshot: Mutex<Option<OpenSnapshot>>,
 }
 
 impl ZkDatabase {
@@ -43,6 +46,7 @@ impl ZkDatabase {
             committed_log: RwLock::new(Rank::CommittedLog, CommittedLog::new(0)),
             keeps_committed_log: false,
             ended_watchers: Mutex::new(Rank::Leaf, None),
+            paused_snapshot: Mutex::new(Rank::Leaf, None),
         }
     }
 
@@ -78,6 +82,7 @@ impl ZkDatabase {
     /// Replaces the tree and the sessions, and clears the committed log (`clear`, then
     /// `loadDataBase` or `deserializeSnapshot`). Call it only while no server uses the database.
     pub fn replace(&self, tree: DataTree, sessions: Sessions) {
+        self.abandon_snapshot();
         self.committed_log.write().clear();
         let mut guard = self.tree.write();
         let old = std::mem::replace(&mut *guard, tree);
@@ -109,6 +114,18 @@ impl ZkDatabase {
         *self.sessions.lock() = sessions;
         drop(empty);
         ended.into_iter().flatten().for_each(|watcher| self.remove_watcher(watcher));
+    }
+
+    /// Keeps an unfinished snapshot for the next role, or takes it. Returns the one that was kept.
+    pub fn swap_paused_snapshot(&self, snapshot: Option<OpenSnapshot>) -> Option<OpenSnapshot> {
+        std::mem::replace(&mut *self.paused_snapshot.lock(), snapshot)
+    }
+
+    /// Removes an unfinished snapshot that no role will finish.
+    pub fn abandon_snapshot(&self) {
+        if self.swap_paused_snapshot(None).is_some() {
+            log::info!("Snapshot abandoned");
+        }
     }
 
     /// Removes all watches of a connection that has ended. There may be millions.

@@ -94,6 +94,12 @@ pub trait Disk: Send + Sync + fmt::Debug {
     /// When a file was last modified, in seconds since 1970.
     fn modified_s(&self, path: &Path) -> io::Result<i64>;
 
+    /// Sets that time to now.
+    fn touch(&self, path: &Path) -> io::Result<()> {
+        let _ = path; // Not every disk has a clock.
+        Ok(())
+    }
+
     /// A hint that the file will hardly be read again, so the operating system may drop it from its
     /// cache.
     fn uncache(&self, path: &Path) {

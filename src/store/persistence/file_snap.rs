@@ -65,10 +65,6 @@ pub trait SnapshotSource {
     fn next_chunk(&mut self, out: &mut Vec<u8>) -> io::Result<bool>;
     /// Called once, after the last piece: the digest and zxid of the tree at that moment.
     fn trailer(&mut self) -> SnapshotTrailer;
-    /// How much of the disk's time the next piece may take.
-    fn pace(&self) -> Pace {
-        Pace::Urgent
-    }
 }
 
 /// The target of the tree's part of a snapshot.
@@ -99,6 +95,35 @@ pub struct LoadedSnapshot {
     pub trailer: SnapshotTrailer,
     /// Newer snapshots that were unreadable.
     pub broken: Vec<PathBuf>,
+}
+
+/// A snapshot that is being written. Dropping it removes its file.
+pub struct PartialSnapshot {
+    zxid: Zxid,
+    stream: SnapWriter,
+    file: TemporaryFile,
+}
+
+impl PartialSnapshot {
+    /// Appends a piece of the tree.
+    pub fn write(&mut self, piece: &[u8], pace: Pace) -> Result<(), PersistenceError> {
+        self.stream.set_pace(pace);
+        self.stream.write(piece).at("write", &self.file.path)
+    }
+}
+
+struct TemporaryFile {
+    disk: Arc<dyn Disk>,
+    path: PathBuf,
+    is_renamed: bool,
+}
+
+impl Drop for TemporaryFile {
+    fn drop(&mut self) {
+        if !self.is_renamed {
+            let _ = self.disk.remove(&self.path); // Best effort: all readers ignore the name.
+        }
+    }
 }
 
 /// The snapshots of one directory. Threads share it. Writes may overlap, because each has its own
@@ -171,17 +196,53 @@ impl FileSnap {
         sessions: &Sessions,
         source: &mut dyn SnapshotSource,
     ) -> Result<SnapshotInfo, PersistenceError> {
+        let (mut partial, mut piece) = (self.begin(zxid, sessions)?, Vec::new());
+        loop {
+            piece.clear();
+            let is_last = source.next_chunk(&mut piece).at("write", &partial.file.path)?;
+            partial.write(&piece, Pace::Urgent)?;
+            if is_last {
+                return self.finish(partial, source.trailer());
+            }
+        }
+    }
+
+    /// The first step of [`serialize`](Self::serialize), for callers that write the tree themselves.
+    pub fn begin(
+        &self,
+        zxid: Zxid,
+        sessions: &Sessions,
+    ) -> Result<PartialSnapshot, PersistenceError> {
         let name = make_snapshot_name(zxid, self.mode);
         log::info!("Snapshotting: {zxid} to {}", self.snap_dir.join(&name).display());
-        let path = self.snap_dir.join(&name);
         let write = self.writes.fetch_add(1, Ordering::Relaxed);
-        let temporary = self.snap_dir.join(format!("{TEMPORARY_PREFIX}{write}.{name}"));
-        let written = self.write(&temporary, sessions, source).at("write", &temporary);
-        let bytes = written.inspect_err(|_| {
-            // Best effort: all readers ignore the name.
-            let _ = self.disk.remove(&temporary);
-        })?;
-        self.disk.rename(&temporary, &path).at("rename", &path)?;
+        let path = self.snap_dir.join(format!("{TEMPORARY_PREFIX}{write}.{name}"));
+        let file = TemporaryFile { disk: Arc::clone(&self.disk), path, is_renamed: false };
+        let output = self.disk.create(&file.path).at("write", &file.path)?;
+        let mut partial =
+            PartialSnapshot { zxid, stream: SnapWriter::new(output, self.mode), file };
+        let mut head = Vec::new();
+        FileHeader { magic: SNAP_MAGIC, version: FILE_VERSION, dbid: DB_ID }.encode(&mut head);
+        head.put_count(sessions.len());
+        for (id, timeout_ms) in sessions {
+            head.put_i64(id.0);
+            head.put_i32(*timeout_ms);
+        }
+        partial.write(&head, Pace::Polite)?;
+        Ok(partial)
+    }
+
+    /// The last step, after the whole tree: makes the snapshot durable under its name.
+    pub fn finish(
+        &self,
+        partial: PartialSnapshot,
+        trailer: SnapshotTrailer,
+    ) -> Result<SnapshotInfo, PersistenceError> {
+        let PartialSnapshot { zxid, stream, mut file } = partial;
+        let bytes = write_trailer(stream, trailer).at("write", &file.path)?;
+        let path = self.snap_dir.join(make_snapshot_name(zxid, self.mode));
+        self.disk.rename(&file.path, &path).at("rename", &path)?;
+        file.is_renamed = true;
         self.disk.sync_dir(&self.snap_dir).at("sync", &self.snap_dir)?;
         let timestamp_s = self.disk.modified_s(&path).at("stat", &path)?;
         let info = SnapshotInfo { zxid, timestamp_s, path };
@@ -195,44 +256,15 @@ impl FileSnap {
         Ok(info)
     }
 
-    /// Returns the length before compression.
-    fn write(
-        &self,
-        path: &Path,
-        sessions: &Sessions,
-        source: &mut dyn SnapshotSource,
-    ) -> io::Result<u64> {
-        let mut stream = SnapWriter::new(self.disk.create(path)?, self.mode);
-        let mut chunk = Vec::new();
-        FileHeader { magic: SNAP_MAGIC, version: FILE_VERSION, dbid: DB_ID }.encode(&mut chunk);
-        chunk.put_count(sessions.len());
-        for (id, timeout_ms) in sessions {
-            chunk.put_i64(id.0);
-            chunk.put_i32(*timeout_ms);
+    /// Gives the last snapshot the current time, in place of writing the same one again.
+    pub fn touch_last(&self) -> Result<(), PersistenceError> {
+        let Some(SnapshotInfo { path, .. }) = self.last_snapshot_info() else { return Ok(()) };
+        self.disk.touch(&path).at("touch", &path)?;
+        let timestamp_s = self.disk.modified_s(&path).at("stat", &path)?;
+        if let Some(last) = &mut *self.last_snapshot_info.lock() {
+            last.timestamp_s = timestamp_s;
         }
-        stream.write(&chunk)?;
-        loop {
-            chunk.clear();
-            stream.set_pace(source.pace());
-            let is_last = source.next_chunk(&mut chunk)?;
-            stream.write(&chunk)?;
-            if is_last {
-                break;
-            }
-        }
-        stream.seal()?;
-        let trailer = source.trailer();
-        if let Some(digest) = trailer.digest {
-            chunk.clear();
-            digest.encode(&mut chunk);
-            stream.write(&chunk)?;
-            stream.seal()?;
-        }
-        if let Some(zxid) = trailer.last_processed_zxid {
-            stream.write(&zxid.to_bytes())?;
-            stream.seal()?;
-        }
-        stream.finish()
+        Ok(())
     }
 
     /// Loads the newest readable snapshot. Returns `None` if no file even looks like a snapshot.
@@ -326,6 +358,22 @@ impl FileSnap {
         }
         Ok(())
     }
+}
+
+/// Ends a stream after the tree. Returns its length before compression.
+fn write_trailer(mut stream: SnapWriter, trailer: SnapshotTrailer) -> io::Result<u64> {
+    stream.seal()?;
+    if let Some(digest) = trailer.digest {
+        let mut section = Vec::new();
+        digest.encode(&mut section);
+        stream.write(&section)?;
+        stream.seal()?;
+    }
+    if let Some(zxid) = trailer.last_processed_zxid {
+        stream.write(&zxid.to_bytes())?;
+        stream.seal()?;
+    }
+    stream.finish()
 }
 
 /// Reads a whole snapshot from a stream, which may come from the network, and verifies the seals.

@@ -50,8 +50,8 @@ pub use apply_txn::{apply_txn, change_sessions};
 pub use error::{PersistenceError, describe_position, packed_with};
 pub use file_content::FileContent;
 pub use file_snap::{
-    FileSnap, LoadedSnapshot, Sessions, SnapshotInfo, SnapshotSink, SnapshotSource,
-    SnapshotTrailer, TEMPORARY_PREFIX, read_snapshot,
+    FileSnap, LoadedSnapshot, PartialSnapshot, Sessions, SnapshotInfo, SnapshotSink,
+    SnapshotSource, SnapshotTrailer, TEMPORARY_PREFIX, read_snapshot,
 };
 pub use file_txn_log::{CommitReport, FileTxnLog, TxnLogOptions};
 pub use file_txn_snap_log::{

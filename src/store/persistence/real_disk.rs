@@ -222,6 +222,10 @@ impl Disk for RealDisk {
         })
     }
 
+    fn touch(&self, path: &Path) -> io::Result<()> {
+        File::open(path)?.set_modified(std::time::SystemTime::now())
+    }
+
     fn uncache(&self, path: &Path) {
         // The kernel drops only pages that are on the disk. If it ignores the hint, nothing is
         // lost.

@@ -57,6 +57,7 @@ pub struct DataTree {
     pub(super) watches: TreeWatches,
     pub(super) session_moves: SessionMoves,
     pub(super) last_processed_zxid: Zxid,
+    pub(super) last_txn_zxid: Option<Zxid>,
     pub(super) digest_log: DigestLog,
     digest_from_loaded_snapshot: Option<ZxidDigest>,
     digest_mismatches: u64,
@@ -104,6 +105,7 @@ impl DataTree {
             watches: TreeWatches::default(),
             session_moves: SessionMoves::default(),
             last_processed_zxid: Zxid(0),
+            last_txn_zxid: None,
             digest_log: DigestLog::default(),
             digest_from_loaded_snapshot: None,
             digest_mismatches: 0,
@@ -242,6 +244,11 @@ impl DataTree {
     /// The last transaction applied.
     pub fn last_processed_zxid(&self) -> Zxid {
         self.last_processed_zxid
+    }
+
+    /// The same, but never the start of a later epoch; `None` if nothing was applied since the load.
+    pub fn last_txn_zxid(&self) -> Option<Zxid> {
+        self.last_txn_zxid
     }
 
     /// Sets the zxid of a snapshot or a new epoch.

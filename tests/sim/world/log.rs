@@ -15,6 +15,8 @@ const COUNTED: &[(&str, &str)] = &[
     ("Truncating log", "synchronisations by TRUNC"),
     ("Getting a snapshot", "synchronisations by SNAP"),
     ("Snapshotting", "snapshots"),
+    ("Continuing the snapshot", "snapshots that a later role continued"),
+    ("Continuing log file", "continued logs"),
     ("Removing file", "purged files"),
 ];
 

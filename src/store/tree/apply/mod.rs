@@ -83,6 +83,7 @@ impl DataTree {
     fn finish_txn(&mut self, zxid: Zxid) {
         // Not before: a snapshot that begins in the middle of a multi must not claim all of it.
         self.last_processed_zxid = self.last_processed_zxid.max(zxid);
+        self.last_txn_zxid = Some(self.last_processed_zxid);
         self.pass_unconfirmed_mismatch();
         if self.digest_from_loaded_snapshot().is_some() {
             self.compare_snapshot_digests(zxid);
