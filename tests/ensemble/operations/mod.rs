@@ -4,6 +4,7 @@ pub mod admin;
 mod alerts;
 pub mod audit;
 pub mod bench;
+mod data_files;
 pub mod doctor;
 pub mod drain;
 pub mod hand_over;
