@@ -135,6 +135,7 @@ fn scripts_for_developers_print_their_usage_from_anywhere() {
         ("bench-transfer.sh", "Usage: "),
         ("bench-incidents.sh", "Usage: "),
         ("bench-maintenance.sh", "Usage: "),
+        ("bench-storage.sh", "Usage: "),
         ("compare-mutants.sh", "compare-mutants.sh [--left SIDE]"),
         ("package.sh", "scripts/package.sh [--binary FILE]"),
     ] {
