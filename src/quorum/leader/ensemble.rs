@@ -29,7 +29,9 @@ impl Ensemble for Leader {
 
     #[cfg(feature = "testing")]
     fn mispredicts(&self, zxid: Zxid) -> bool {
-        let run = self.peer().settings().like_java;
+        // Recovery recognises the ways in which Java's first digest of an epoch can be wrong, and a
+        // flipped bit is none of them. The first few transactions may have no digest.
+        let run = self.peer().settings().like_java.filter(|_| zxid.counter() > 8);
         run.and_then(|run| zxid.0.checked_div(run)).is_some_and(|runs| runs % 2 == 1)
     }
 

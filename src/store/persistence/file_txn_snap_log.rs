@@ -369,9 +369,8 @@ impl FileTxnSnapLog {
             gaps.follow(highest, zxid, tail);
             highest = highest.max(zxid);
             target.process_txn(entry, sessions);
-            if let Some(fits) = entry.digest.as_ref().and_then(|digest| target.fits_digest(digest))
-            {
-                gaps.compared(fits, || {
+            if let Some(digest) = &entry.digest {
+                gaps.compared(target.fits_digest(digest), || {
                     target.tree().is_some_and(|tree| tree.may_java_predict(entry))
                 });
             }

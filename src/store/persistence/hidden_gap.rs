@@ -74,10 +74,15 @@ impl GapCheck {
         }
     }
 
-    /// Call this when its digest was compared. `may_be_wrong` tells whether Java is known to write
+    /// Call this for each digest of the log. `may_be_wrong` tells whether Java is known to write
     /// such a digest for the same tree. Only the first mismatch counts, because Java's digests build
     /// on each other.
-    pub(super) fn compared(&mut self, fits: bool, may_be_wrong: impl FnOnce() -> bool) {
+    pub(super) fn compared(&mut self, fits: Option<bool>, may_be_wrong: impl FnOnce() -> bool) {
+        let Some(fits) = fits else {
+            // The tree is fuzzy, so the first mismatch may pass unseen.
+            self.has_fitted &= self.doubt.is_none();
+            return;
+        };
         match &mut self.doubt {
             // The digest covers the whole tree, so nothing of that is missing.
             Some(doubt) if fits && doubt.evidence != Evidence::Snapshot => self.doubt = None,

@@ -2,7 +2,8 @@
 //!
 //! It hashes paths in the encoding of its locale. And it predicts the owner of a new node from the
 //! request's flags, while the tree takes it from the operation: they differ, for example, for a
-//! container that `create2` makes.
+//! container that `create2` makes. Within a multi it keeps two records of the root, and after a
+//! failure it forgets to take back sequential nodes.
 
 use super::DataTree;
 use crate::proto::{EphemeralType, StatPersisted, Txn, TxnLogEntry};
@@ -18,6 +19,12 @@ impl DataTree {
             Txn::Multi(txns) => txns.as_slice(),
             txn => std::slice::from_ref(txn),
         };
+        let is_unpredictable = |txn: &Txn| {
+            matches!(txn, Txn::Error(_)) || matches!(txn, Txn::SetData(set) if *set.path == *"/")
+        };
+        if txns.len() > 1 && txns.iter().any(is_unpredictable) {
+            return true;
+        }
         let mut digests = vec![self.tree_digest()];
         for path in txns.iter().filter_map(Txn::created_path) {
             let Some(node) = self.nodes.find(path).map(|id| self.nodes.node(id)) else { continue };
