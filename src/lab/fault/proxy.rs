@@ -8,10 +8,13 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+
 /// The proxy of one host. It lasts as long as this process.
 #[derive(Clone, Default)]
 pub struct Proxy {
-    close_delay: Arc<Mutex<Duration>>,
+    /// Until it is set, the proxy waits for its member to listen.
+    close_delay: Arc<Mutex<Option<Duration>>>,
 }
 
 impl Proxy {
@@ -28,14 +31,19 @@ impl Proxy {
 
     /// Sets how long a connection stays open for which nobody listens.
     pub fn set_close_delay(&self, delay: Duration) {
-        *self.close_delay.lock() = delay;
+        *self.close_delay.lock() = Some(delay);
     }
 
     fn forward(&self, caller: TcpStream, port: u16) -> io::Result<()> {
-        let Ok(member) = TcpStream::connect((Ipv4Addr::LOCALHOST, port)) else {
-            let delay = *self.close_delay.lock();
-            thread::sleep(delay);
-            return Ok(());
+        let member = loop {
+            if let Ok(member) = TcpStream::connect((Ipv4Addr::LOCALHOST, port)) {
+                break member;
+            }
+            let close_delay = *self.close_delay.lock();
+            thread::sleep(close_delay.unwrap_or(RETRY_PAUSE));
+            if close_delay.is_some() {
+                return Ok(());
+            }
         };
         let (from, to) = (member.try_clone()?, caller.try_clone()?);
         spawn(move || copy(from, to))?;

@@ -22,7 +22,7 @@ pub const DEFAULT: &[&str] = &[
     "pause:leader:forever",
     "stuck-disk:all:8s",
     "stuck-disk:leader:8s",
-    "proxy:all:forever+term:leader:forever",
+    "proxy:all:forever+term:leader:forever,mixed=followers",
     "no-dns:all:forever+kill:leader:forever@1s,mixed=followers",
     "term:leader:forever,rtt=250ms",
     "unplug:leader:0.3s,fsync=5ms,rtt=70ms,voters=5",

@@ -29,6 +29,7 @@ pub(super) struct Members {
     network: Network,
     disks: Disks,
     has_proxies: bool,
+    has_had_fault: bool,
 }
 
 pub(super) struct Member {
@@ -96,11 +97,12 @@ impl Members {
             }
             all.push(member);
         }
-        Ok(Members { all, network, disks: Disks::intercept()?, has_proxies })
+        Ok(Members { all, network, disks: Disks::intercept()?, has_proxies, has_had_fault: false })
     }
 
     /// Begins a fault at these members.
     pub(super) fn begin(&mut self, kind: Kind, ids: &[u8]) -> anyhow::Result<()> {
+        self.has_had_fault = true;
         for member in self.all.iter_mut().filter(|member| ids.contains(&member.host.id)) {
             member.faults.push(kind);
             match kind {
@@ -149,8 +151,15 @@ impl Members {
         for member in &self.all {
             fs::write(member.dir.join("hosts.new"), self.hosts_file(member))?;
             fs::rename(member.dir.join("hosts.new"), member.dir.join("hosts"))?;
-            let is_late = member.has(Kind::Proxy);
-            member.proxy.set_close_delay(if is_late { PROXY_CLOSE_DELAY } else { Duration::ZERO });
+            // A proxy that closes can cost Java `initLimit` in each election, also in the first.
+            if self.has_had_fault {
+                let is_late = member.has(Kind::Proxy);
+                member.proxy.set_close_delay(if is_late {
+                    PROXY_CLOSE_DELAY
+                } else {
+                    Duration::ZERO
+                });
+            }
             member.apply_to_process(&self.disks)?;
         }
         self.supervise()
