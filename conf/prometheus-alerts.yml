@@ -19,7 +19,10 @@ groups:
           summary: "{{ $labels.instance }} has had a rate limit for a day"
           runbook_url: docs/RUNBOOK.md#limit-left
       - alert: ZooKeeperSlowDisk
-        expr: histogram_quantile(0.5, rate(write_stage_seconds_bucket{key="sync"}[1m])) >= 0.1
+        # With one scrape a minute the first rate is empty.
+        expr: >-
+          histogram_quantile(0.5, rate(write_stage_seconds_bucket{key="sync"}[1m])
+          or irate(write_stage_seconds_bucket{key="sync"}[5m])) >= 0.1
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -82,6 +85,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} runs out of file descriptors"
           runbook_url: docs/RUNBOOK.md#many-open-files
+      - alert: ZooKeeperCertificateExpires
+        expr: certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.key }} certificate of {{ $labels.instance }} expires within 14 days"
+          runbook_url: docs/RUNBOOK.md#certificate-expires
       - alert: ZooKeeperBackupOld
         expr: >-
           time() - zabkeeper_backup_last_success_timestamp_seconds > 3600

@@ -23,6 +23,8 @@ use crate::support::{TIMEOUT, http, wait_until};
 const RULES: &str = "conf/prometheus-alerts.yml";
 /// Only the node exporter has it.
 const BACKUP_METRIC: &str = "zabkeeper_backup_last_success_timestamp_seconds";
+/// Only a server with TLS has it.
+const CERTIFICATE_METRIC: &str = "certificate_expiry_timestamp_seconds";
 
 fn file(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
@@ -54,6 +56,12 @@ fn each_alert_has_a_test_and_an_entry_in_the_runbook() {
         assert!(headings.contains(&format!("\n## {}\n", anchor.replace('-', " "))), "{name}");
         assert!(tests.contains(&format!("alertname=\"{name}\"")), "{name}");
     }
+}
+
+/// A link would break in a copy of the chart's folder.
+#[test]
+fn the_chart_has_a_copy_of_the_rules() {
+    assert_eq!(read("packaging/helm/zabkeeper/files/prometheus-alerts.yml"), read(RULES));
 }
 
 #[test]
@@ -151,7 +159,8 @@ fn prometheus_sees_incidents_and_answers_each_query_of_the_dashboard() {
     let words = expressions.flat_map(|it| it.split(|c: char| !(c.is_alphanumeric() || c == '_')));
     let is_metric =
         |word: &&str| word.contains('_') && !["histogram_quantile", "min_over_time"].contains(word);
-    for query in queries.chain(words.filter(is_metric)).filter(|it| !it.contains(BACKUP_METRIC)) {
+    let is_here = |it: &&str| !it.contains(BACKUP_METRIC) && !it.contains(CERTIFICATE_METRIC);
+    for query in queries.chain(words.filter(is_metric)).filter(is_here) {
         let query = query.replace("$job", "zookeeper").replace("$__rate_interval", "1m");
         cluster.await_that(&query, || prometheus.query(&query).pop());
     }

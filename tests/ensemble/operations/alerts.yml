@@ -46,6 +46,27 @@ tests:
         eval_time: 5m
         exp_samples:
           - {labels: '{alertname="ZooKeeperSlowDisk", instance="a"}', value: 1}
+  - name: a slow disk at one scrape a minute, which falls between the evaluations
+    interval: 61s
+    input_series:
+      - {series: 'write_stage_seconds_bucket{instance="a", key="sync", le="0.1"}', values: 0x9}
+      - {series: 'write_stage_seconds_bucket{instance="a", key="sync", le="0.5"}', values: 0+30x9}
+      - {series: 'write_stage_seconds_bucket{instance="a", key="sync", le="+Inf"}', values: 0+30x9}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing", alertname!="ZooKeeperBackupOld"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="ZooKeeperSlowDisk", instance="a"}', value: 1}
+  - name: certificates with 13 days left, and with 15
+    interval: 1m
+    input_series:
+      - {series: 'certificate_expiry_timestamp_seconds{instance="a", key="client"}', values: 1123200x10}
+      - {series: 'certificate_expiry_timestamp_seconds{instance="b", key="quorum"}', values: 1296000x10}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing", alertname!="ZooKeeperBackupOld"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="ZooKeeperCertificateExpires", instance="a"}', value: 1}
   - name: a slow link
     interval: 15s
     input_series:

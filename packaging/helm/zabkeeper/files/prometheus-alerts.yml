@@ -1,1 +1,103 @@
-../../../../conf/prometheus-alerts.yml
+# Alert rules for Prometheus. Add this file to `rule_files`, and give the members' scrape job a name that
+# begins with "zookeeper". Replace "docs/" in the links with the address of your copy of the manual.
+# The thresholds suit a usual ensemble: raise that of ZooKeeperFlood above your heaviest normal client.
+groups:
+  - name: zookeeper
+    rules:
+      - alert: ZooKeeperFlood
+        expr: top_address_per_second{key="load"} > 10000
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "One address floods {{ $labels.instance }}"
+          runbook_url: docs/RUNBOOK.md#flood
+      - alert: ZooKeeperLimitLeft
+        expr: rate_limits > 0
+        for: 1d
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.instance }} has had a rate limit for a day"
+          runbook_url: docs/RUNBOOK.md#limit-left
+      - alert: ZooKeeperSlowDisk
+        # With one scrape a minute the first rate is empty.
+        expr: >-
+          histogram_quantile(0.5, rate(write_stage_seconds_bucket{key="sync"}[1m])
+          or irate(write_stage_seconds_bucket{key="sync"}[5m])) >= 0.1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is slow"
+          runbook_url: docs/RUNBOOK.md#slow-disk
+      - alert: ZooKeeperSlowLink
+        expr: round_trip_seconds >= 0.1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The link from the leader to server {{ $labels.key }} is slow"
+          runbook_url: docs/RUNBOOK.md#slow-link
+      - alert: ZooKeeperTreeGrows
+        expr: >-
+          znode_count > 1e5 and znode_count > 2 * min_over_time(znode_count[1d])
+          or approximate_data_size > 1e8
+          and approximate_data_size > 2 * min_over_time(approximate_data_size[1d])
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The tree of {{ $labels.instance }} has doubled within a day"
+          runbook_url: docs/RUNBOOK.md#tree-grows
+      - alert: ZooKeeperTreeNearlyFull
+        expr: tree_size_bytes / tree_size_limit_bytes >= 0.8
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The tree of {{ $labels.instance }} is near treeMaxBytes"
+          runbook_url: docs/RUNBOOK.md#tree-nearly-full
+      - alert: ZooKeeperMemberDown
+        expr: up{job=~"zookeeper.*"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          runbook_url: docs/RUNBOOK.md#member-down
+      - alert: ZooKeeperNotServing
+        expr: up{job=~"zookeeper.*"} == 1 unless on (job, instance) znode_count
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no leader"
+          runbook_url: docs/RUNBOOK.md#not-serving
+      - alert: ZooKeeperFrequentElections
+        expr: increase(looking_count[15m]) > 3.5
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} loses its leader again and again"
+          runbook_url: docs/RUNBOOK.md#frequent-elections
+      - alert: ZooKeeperDigestMismatch
+        expr: increase(digest_mismatches_count[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The tree of {{ $labels.instance }} differs from the leader's"
+          runbook_url: docs/RUNBOOK.md#digest-mismatch
+      - alert: ZooKeeperManyOpenFiles
+        expr: open_file_descriptor_count / max_file_descriptor_count >= 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} runs out of file descriptors"
+          runbook_url: docs/RUNBOOK.md#many-open-files
+      - alert: ZooKeeperCertificateExpires
+        expr: certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.key }} certificate of {{ $labels.instance }} expires within 14 days"
+          runbook_url: docs/RUNBOOK.md#certificate-expires
+      - alert: ZooKeeperBackupOld
+        expr: >-
+          time() - zabkeeper_backup_last_success_timestamp_seconds > 3600
+          or absent(zabkeeper_backup_last_success_timestamp_seconds)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup is more than an hour old, or does not report"
+          runbook_url: docs/RUNBOOK.md#backup-old
