@@ -8,12 +8,30 @@ observers: 0
 image:
   repository: zabkeeper
   tag: "" # The chart's appVersion.
+  digest: "" # As in sha256:…; it wins over the tag.
   pullPolicy: IfNotPresent
   pullSecrets: []
 
 # The name of the StatefulSet and its Service. By default RELEASE-zabkeeper.
 fullnameOverride: ""
+# Replaces "zabkeeper" in names and selectors, for a second ensemble in one release. Never change it later.
+nameOverride: ""
 clusterDomain: cluster.local
+
+# How long the cluster's DNS may give out an old address. A new pod waits that long before it is ready.
+dnsCacheSeconds: 30
+
+# The jobs that check an upgrade and change the members.
+jobs:
+  enabled: true
+
+# Whether an upgrade is refused if its settings are wrong, or if the quorum would not survive its restarts.
+checks:
+  settings: true
+  quorum: true
+
+# The clients' Service: annotations, type, externalTrafficPolicy, loadBalancerClass, loadBalancerSourceRanges.
+service: {}
 
 # treeMaxBytes is a third of the memory limit, which is also the request.
 resources:
@@ -40,15 +58,18 @@ config: {}
 superUser:
   secretName: ""
 
-# Secrets with tls.key, tls.crt and ca.crt, as cert-manager writes them. Use two CAs.
+# Secrets with tls.key, tls.crt and ca.crt, as cert-manager writes them. Use two CAs. `ca` takes the trusted
+# certificates from elsewhere: {secretName: NAME} or {configMapName: NAME}, and `key` if that is not ca.crt.
 tls:
   clients:
     secretName: ""
+    ca: {}
     clientAuth: need
     # Whether other pods may still use the port without TLS.
     allowPlain: false
   members:
     secretName: ""
+    ca: {}
 
 # A secret whose key jaas.conf has the section Server.
 sasl:
@@ -65,12 +86,22 @@ networkPolicy:
   clients: [{podSelector: {}}]
   scrapers: []
 
+# On OpenShift, set this to null.
 securityContext:
   runAsUser: 1000
   runAsGroup: 1000
   fsGroup: 1000
+# An existing one. The pods get no token.
+serviceAccountName: ""
+commonLabels: {}
+podLabels: {}
 podAnnotations: {}
 priorityClassName: ""
 nodeSelector: {}
 tolerations: []
 affinity: {}
+
+# For the servers and the jobs, as in a pod's spec.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Gives the ensemble at SERVICE the members in WANTED. "pre" runs before Helm changes anything, so /chart
-# has the old files; it removes members. "post" adds them when their pods run.
+# has the old files; it removes members. "post" adds them when their pods run. The job puts common.sh and
+# checks.sh before this file.
 set -euo pipefail
 
 phase=$1 port=2181 options=() CLIENT_JVMFLAGS=
@@ -21,26 +22,32 @@ retry() {
 }
 
 # shellcheck disable=SC2120 # Through retry.
-reconfig() { zabkeeper reconfig "$SERVICE:$port" "${options[@]}" -authFile /tmp/super "$@"; }
+reconfig() { convert_secrets && zabkeeper reconfig "$SERVICE:$port" "${options[@]}" -authFile /tmp/super "$@"; }
 read_active() { active=$(reconfig | grep '^server\.' | sort -V); }
-change_to() { retry 60 reconfig -members "${1//$'\n'/,}" || refuse "the ensemble has refused these members"; }
 voters() { grep -c ':participant$' <<<"$1" || true; }
-# shellcheck disable=SC2016 # Expanded by the inner shell.
-listens() { timeout 2 bash -c ': </dev/tcp/$0/$1' "$1" "$port" 2>/dev/null; }
 
-# An upgrade that repairs an ensemble must not need it.
-if [[ $phase == pre && (! -e /chart/servers || $WANTED == "$(sort -V /chart/servers)") ]]; then exit 0; fi
+change_to() {
+  # The kubelet may take a minute and a half to give the servers a new password.
+  retry 120 reconfig -members "${1//$'\n'/,}" ||
+    refuse "the ensemble has refused these members. NOAUTH means that its pods have another password of the" \
+      "super user: upgrade with the old number of members first, and then with the new one"
+}
 
-umask 077
-echo "digest super:$(tr -d '\r\n' </secrets/super)" >/tmp/super
-if grep -q '^clientPortAddress=127' /chart/zoo.cfg; then
+convert_secrets
+if grep -qs '^clientPortAddress=127' /chart/zoo.cfg; then
   port=2281 options=(-secure)
-  { cat /secrets/clients/tls.key && echo && cat /secrets/clients/tls.crt; } >/tmp/key.pem
-  cp /secrets/clients/ca.crt /tmp/ca.pem
-  CLIENT_JVMFLAGS='-Dzookeeper.ssl.keyStore.location=/tmp/key.pem -Dzookeeper.ssl.trustStore.location=/tmp/ca.pem'
+  CLIENT_JVMFLAGS='-Dzookeeper.ssl.keyStore.location=/tmp/clients.pem -Dzookeeper.ssl.trustStore.location=/tmp/clients-ca.pem'
+  [[ -s /secrets/clients/ca.crt ]] || CLIENT_JVMFLAGS+=' -Dzookeeper.ssl.hostnameVerification=false'
 fi
 if grep -qsw Client /secrets/jaas.conf; then
   CLIENT_JVMFLAGS+=' -Djava.security.auth.login.config=/secrets/jaas.conf'
+fi
+
+if [[ $phase == pre ]]; then
+  [[ $CHECK_SETTINGS == false ]] || refuse_wrong_settings
+  [[ $CHECK_QUORUM == false ]] || refuse_unsafe_rollout "$port"
+  # An upgrade that repairs an ensemble must not need it.
+  if [[ ! -e /chart/servers || $WANTED == "$(sort -V /chart/servers)" ]]; then exit 0; fi
 fi
 retry 120 read_active || refuse "cannot read the members at $SERVICE:$port. If no pod is ready, delete all of" \
   "them: Kubernetes replaces the next pod only when the last one serves"
@@ -54,7 +61,7 @@ if [[ $phase == pre ]]; then
   change_to "$(head -n "$(wc -l <<<"$active")" <<<"$WANTED")"
 elif [[ $active != "$WANTED" ]]; then
   while IFS='=:' read -r _ host _; do
-    retry 180 listens "$host" || refuse "$host does not run. When it does, repeat the upgrade"
+    retry 180 listens "$host" "$port" || refuse "$host does not run. When it does, repeat the upgrade"
   done <<<"$WANTED"
   change_to "$WANTED"
 fi

@@ -2,6 +2,15 @@
 {{- $name := include "zabkeeper.name" . }}
 {{- $count := include "zabkeeper.count" . | int }}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $app := include "zabkeeper.app" . }}
+{{- /* All subcharts of a release share .Release, so each copy of this chart can leave its names there. */}}
+{{- range $taken := list (print "name " $name) (print "label " $app) }}
+{{- $other := get $.Release (print "zabkeeper " $taken) }}
+{{- if and $other (or (not $set) (not $other.exists) (hasPrefix "name" $taken)) }}
+{{- fail (printf "The ensembles %s and %s would share the %s. Give the new one a nameOverride of its own, as in %s.nameOverride=%s." $other.alias $.Chart.Name $taken $.Chart.Name (lower $.Chart.Name)) }}
+{{- end }}
+{{- $_ := set $.Release (print "zabkeeper " $taken) (dict "alias" $.Chart.Name "exists" (not (empty $set))) }}
+{{- end }}
 {{- if not $set }}
 {{- $found := list }}
 {{- $voters := 0 }}
@@ -24,8 +33,8 @@
 {{- end }}
 {{- end }}
 {{- with $set }}
-{{- if ne (dig "metadata" "labels" "app.kubernetes.io/name" "" .) "zabkeeper" }}
-{{- fail (printf "The StatefulSet %s is another chart's. Uninstall that release, which keeps its volumes, and install this chart." $name) }}
+{{- if ne (dig "metadata" "labels" "app.kubernetes.io/name" "" .) $app }}
+{{- fail (printf "The StatefulSet %s is another chart's, or has another nameOverride. Uninstall that release, which keeps its volumes, and install this chart." $name) }}
 {{- end }}
 {{- $old := list }}
 {{- range .spec.volumeClaimTemplates }}{{ $old = append $old .metadata.name }}{{ end }}
@@ -34,5 +43,18 @@
 {{- end }}
 {{- if ne (has "backup" $old) (not (empty $.Values.backup.size)) }}
 {{- fail (printf "Kubernetes cannot change the volumes of a StatefulSet. Run 'kubectl delete statefulset %s --cascade=orphan', which leaves its pods running, and upgrade again." $name) }}
+{{- end }}
+{{- $claims := include "zabkeeper.claims" $ | fromJson }}
+{{- range .spec.volumeClaimTemplates }}
+{{- $size := (get $claims .metadata.name).size }}
+{{- if ne (include "zabkeeper.bytes" $size) (include "zabkeeper.bytes" .spec.resources.requests.storage) }}
+{{- fail (printf `Kubernetes cannot change the volumes of a StatefulSet. For each pod N, run: kubectl patch pvc %s-%s-N -p '{"spec":{"resources":{"requests":{"storage":"%s"}}}}'. Then run 'kubectl delete statefulset %s --cascade=orphan', which leaves its pods running, and upgrade again.` .metadata.name $name $size $name) }}
+{{- end }}
+{{- end }}
+{{- if eq (include "zabkeeper.isOn" ($.Values.jobs).enabled) "false" }}
+{{- $wanted := include "zabkeeper.servers" $ }}
+{{- if ne $wanted (lookup "v1" "ConfigMap" $.Release.Namespace (print $name "-chart") | dig "data" "servers" $wanted) }}
+{{- fail "Only the jobs can change the members. Set jobs.enabled=true for this upgrade." }}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -7,7 +7,11 @@ metadata:
 data:
   zoo.cfg: {{ include "zabkeeper.config" . | quote }}
   servers: {{ include "zabkeeper.servers" . | quote }}
-  start.sh: {{ .Files.Get "files/start.sh" | quote }}
+  pod-checksum: {{ include "zabkeeper.serverPod" . | sha256sum | quote }}
+  {{- if eq (include "zabkeeper.isOn" (.Values.checks).settings) "true" }}
+  check-settings: ""
+  {{- end }}
+  {{- (.Files.Glob "files/{common,start,backup,zabkeeper}.sh").AsConfig | nindent 2 }}
 {{- if not .Values.superUser.secretName }}
 {{- $old := lookup "v1" "Secret" .Release.Namespace (printf "%s-super" $name) }}
 ---

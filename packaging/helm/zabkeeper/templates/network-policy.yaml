@@ -1,4 +1,4 @@
-{{- /* Always there: whoever reaches the ports between the members can read and change all data. */}}
+{{- /* Always there: whoever reaches the admin port or those between the members can read and change all data. */}}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -11,9 +11,9 @@ spec:
   ingress:
     - from:
         - podSelector:
-            matchLabels: {app.kubernetes.io/name: zabkeeper, app.kubernetes.io/instance: {{ .Release.Name | quote }}}
+            matchLabels: {app.kubernetes.io/name: {{ include "zabkeeper.app" . | quote }}, app.kubernetes.io/instance: {{ .Release.Name | quote }}}
     {{- if not .Values.networkPolicy.enabled }}
-    - ports: [{port: 2181}, {port: 2281}, {port: 7000}]
+    - ports: [{port: 2181}, {port: 2281}, {port: 7000}, {port: 7001}]
     {{- else }}
     {{- with .Values.networkPolicy.clients }}
     - from: {{ toJson . }}
@@ -21,6 +21,6 @@ spec:
     {{- end }}
     {{- with .Values.networkPolicy.scrapers }}
     - from: {{ toJson . }}
-      ports: [{port: 7000}]
+      ports: [{port: 7000}, {port: 7001}]
     {{- end }}
     {{- end }}

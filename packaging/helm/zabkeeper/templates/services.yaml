@@ -5,7 +5,13 @@ kind: Service
 metadata:
   name: {{ $name }}
   {{- include "zabkeeper.metadata" . | nindent 2 }}
+  {{- with (.Values.service).annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
+  {{- with omit (.Values.service | default dict) "annotations" }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
   selector: {{ include "zabkeeper.selector" . }}
   ports:
     {{- if or $tls.allowPlain (not $tls.secretName) }}
@@ -29,3 +35,6 @@ spec:
     - {name: tcp-quorum, port: 2888}
     - {name: tcp-election, port: 3888}
     - {name: http-metrics, port: 7000}
+    {{- if .Values.backup.size }}
+    - {name: http-backup, port: 7001}
+    {{- end }}
