@@ -35,7 +35,7 @@ ensure_podman() { # TARGET_DIR
   ensure_directory "$1/containers/debian" "a Debian for images" bootstrap_debian new/base.tar --variant=minbase
 }
 
-# Debian 12 has neither Helm nor Kubernetes, so they come from conda-forge.
+# Debian 12 has no Helm, Kubernetes or CoreDNS, so they come from conda-forge.
 ensure_helm() { # TARGET_DIR
   conda_packages "$1/containers/helm" kubernetes-helm
 }
@@ -44,7 +44,8 @@ ensure_kubernetes() { # TARGET_DIR
   # Unpacked, because the package would start a service.
   [ -x "$1/containers/containerd/usr/bin/containerd" ] ||
     apt_unpack containerd "$1/containers/containerd" containerd || return 1
-  conda_packages "$1/containers/kubernetes" kubernetes-{server,node,client}=1.34 etcd
+  conda_packages "$1/containers/kubernetes" kubernetes-{server,node,client}=1.34 etcd &&
+    conda_packages "$1/containers/coredns" coredns
 }
 
 # Sets the variables with which cargo builds for arm64, and qemu-user runs the result.

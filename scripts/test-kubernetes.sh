@@ -4,7 +4,8 @@
 #
 #   scripts/test-kubernetes.sh [STEP...]
 #
-# STEP  lint, images, systemd, chart, secured, migration or memory; all of them by default
+# STEP  lint, images, systemd, chart, secured, upgrades, rendered, rollouts, migration or memory;
+#       all of them by default
 #
 # Example: scripts/test-kubernetes.sh lint images
 #
@@ -29,7 +30,7 @@ die() {
   exit 2
 }
 
-all=(lint images systemd chart secured migration memory)
+all=(lint images systemd chart secured upgrades rendered rollouts migration memory)
 for step in "$@"; do
   if [[ $step =~ ^(-h|--help)$ ]]; then
     sed -n -E '2,/^set /{/^#/s/^# ?//p}' scripts/test-kubernetes.sh
@@ -42,8 +43,10 @@ done
 target="${CARGO_TARGET_DIR:-$PWD/target}"
 mkdir -p "$target"
 target="$(cd "$target" && pwd)"
-if [[ $* =~ lint|chart|secured|migration|memory ]]; then ensure_helm "$target" || die "no Helm"; fi
-if [[ $* =~ chart|secured|migration|memory ]]; then ensure_kubernetes "$target" || die "no Kubernetes"; fi
+in_cluster='chart|secured|upgrades|rendered|rollouts|migration|memory'
+if [[ $* =~ lint|$in_cluster ]]; then ensure_helm "$target" || die "no Helm"; fi
+if [[ $* =~ lint ]]; then ensure_prometheus "$target" || die "no promtool"; fi
+if [[ $* =~ $in_cluster ]]; then ensure_kubernetes "$target" || die "no Kubernetes"; fi
 if [ "$*" != lint ]; then
   ensure_podman "$target" || die "no podman"
   { ensure_java && ensure_zookeeper "$target"; } || die "no Java ZooKeeper"
@@ -53,5 +56,5 @@ if [ "$*" != lint ]; then
   fi
 fi
 export ZABKEEPER TOOLS="$target/containers"
-export PATH="$TOOLS/helm/bin:$TOOLS/kubernetes/bin:$TOOLS/containerd/usr/bin:$PATH:/usr/sbin"
+export PATH="$TOOLS/helm/bin:$TOOLS/kubernetes/bin:$TOOLS/coredns/bin:$TOOLS/containerd/usr/bin:$PATH:/usr/sbin:$target/prometheus/usr/bin"
 exec tests/containers/run.sh "$@"

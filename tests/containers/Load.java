@@ -5,6 +5,7 @@ import java.io.PrintStream;
 import java.util.Arrays;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicIntegerArray;
+import java.util.concurrent.atomic.AtomicLong;
 import org.apache.zookeeper.CreateMode;
 import org.apache.zookeeper.KeeperException;
 import org.apache.zookeeper.ZooDefs;
@@ -14,7 +15,8 @@ import org.apache.zookeeper.data.Stat;
 /**
  * Sessions of Java's client that each count up the version of a node, and check their history: the version
  * must always be the last acknowledged one, or the next if that write got no answer. Each line of input is
- * answered, once all sessions have written again, by the counts since the last line.
+ * answered, once all sessions have written again, by the counts since the last line, and the longest time
+ * in which no session has written.
  */
 final class Load {
     private static final int SESSIONS = 12;
@@ -22,6 +24,9 @@ final class Load {
     private enum Count { ACKNOWLEDGED, NOT_EXECUTED, IN_DOUBT, LOST, EXPIRED }
 
     private static final AtomicIntegerArray COUNTS = new AtomicIntegerArray(Count.values().length);
+
+    private static final AtomicLong GAP_MS = new AtomicLong();
+    private static Long lastWriteNanos;
 
     /** Standard output, on which the client's logger must not write. */
     private static final PrintStream ANSWERS = System.out;
@@ -52,7 +57,7 @@ final class Load {
             for (Count count : Count.values()) {
                 line.append(count.name().toLowerCase() + "=" + COUNTS.getAndSet(count.ordinal(), 0) + " ");
             }
-            ANSWERS.println(line.toString().trim());
+            ANSWERS.println(line + "gap_ms=" + GAP_MS.getAndSet(0));
         }
     }
 
@@ -81,6 +86,7 @@ final class Load {
                 isUnanswered = false;
                 version.incrementAndGet();
                 count(Count.ACKNOWLEDGED);
+                recordGap();
                 Thread.sleep(20);
             } catch (KeeperException.NodeExistsException e) {
                 exists = true;
@@ -95,6 +101,14 @@ final class Load {
                 return;
             }
         }
+    }
+
+    private static synchronized void recordGap() {
+        long now = System.nanoTime();
+        if (lastWriteNanos != null) {
+            GAP_MS.accumulateAndGet((now - lastWriteNanos) / 1_000_000, Math::max);
+        }
+        lastWriteNanos = now;
     }
 
     private static void count(Count count) {

@@ -1,5 +1,4 @@
-# A Kubernetes of one node in the sandbox. It has no kube-proxy, so the name of a service resolves to its
-# ready pods, and nothing enforces network policies.
+# A Kubernetes of one node in the sandbox, with kube-proxy and CoreDNS. Nothing enforces network policies.
 # shellcheck shell=bash
 
 node_address=10.244.0.1
@@ -15,16 +14,22 @@ ensure_cluster() {
   start_runtime
   start_control_plane
   start_kubelet
-  serve_names >"$WORK/names.log" 2>&1 &
+  start_proxy
   add_volumes
   await 120 kubectl wait node/node --for=condition=Ready --timeout=1s
   await 60 kubectl get serviceaccount default
 }
 
-start_runtime() {
+import_images() {
   local image
+  for image in "$@"; do
+    podman save --quiet "localhost/$image" | ctr --namespace k8s.io images import - >/dev/null
+  done
+}
+
+start_runtime() {
   mkdir /run/cni
-  jq -n '{cniVersion: "1.0.0", name: "pods", plugins: [{type: "bridge", bridge: "cni0", isGateway: true,
+  jq -n '{cniVersion: "1.0.0", name: "pods", plugins: [{type: "bridge", bridge: "cni0", isDefaultGateway: true, hairpinMode: true,
     ipam: {type: "host-local", subnet: "10.244.0.0/24"}}]}' >/run/cni/pods.conflist
   cat >/run/containerd.toml <<END
 version = 2
@@ -39,9 +44,7 @@ sandbox_image = "localhost/pause:latest"
 END
   daemon containerd --config /run/containerd.toml
   await 60 ctr version
-  for image in pause zabkeeper bitnami java-bitnami; do
-    podman save --quiet "localhost/$image" | ctr --namespace k8s.io images import - >/dev/null
-  done
+  import_images pause zabkeeper
   # The name that the chart has by default, and another image to upgrade to.
   ctr --namespace k8s.io images tag localhost/zabkeeper:latest \
     "docker.io/library/zabkeeper:$(sed -n 's/^appVersion: //p' packaging/helm/zabkeeper/Chart.yaml)" >/dev/null
@@ -103,28 +106,38 @@ END
     --root-dir="$WORK/kubelet" --cert-dir=/run/kubelet-keys --volume-plugin-dir=/run/flex
 }
 
-# In place of CoreDNS.
+start_proxy() {
+  ip route add 10.245.0.0/24 dev cni0
+  # The zeros keep it from changing the kernel's connection tracking.
+  daemon kube-proxy --kubeconfig="$KUBECONFIG" --proxy-mode=iptables --oom-score-adj="$(</proc/self/oom_score_adj)" \
+    --conntrack-{max-per-core,tcp-timeout-established,tcp-timeout-close-wait}=0
+}
+
+# serve_names SECONDS: starts CoreDNS with an empty cache, which keeps answers and denials that long.
 serve_names() {
-  : >/run/names
-  dnsmasq --conf-file=/dev/null --no-resolv --no-hosts --addn-hosts=/run/names --local=/#/ \
-    --listen-address="$node_address" --bind-interfaces --pid-file=/run/dnsmasq.pid --user=root
-  kubectl get endpointslices --watch --output-watch-events --output=json |
-    jq -nc --unbuffered 'foreach inputs as {$type, $object} ({};
-      .[$object.metadata.name] = if $type == "DELETED" then [] else
-        "\($object.metadata.labels["kubernetes.io/service-name"]).default.svc.cluster.local" as $service
-        | [$object.endpoints[]? | select(.conditions.ready) | "\(.addresses[0]) \(.hostname // "any").\($service) \($service)"]
-      end; [.[][]])' |
-    while read -r lines; do
-      jq -r '.[]' <<<"$lines" >/run/names.new
-      mv /run/names.new /run/names
-      kill -HUP "$(</run/dnsmasq.pid)"
-    done
+  if [[ -e /run/coredns.pid ]]; then
+    kill "$(</run/coredns.pid)"
+    await 60 test ! -e /run/coredns.pid
+  fi
+  cat >/run/Corefile <<END
+. {
+  bind $node_address
+  errors
+  kubernetes cluster.local in-addr.arpa {
+    kubeconfig $KUBECONFIG tests
+    ttl $1
+  }
+  $( (($1 == 0)) || echo "cache $1")
+}
+END
+  daemon coredns -conf /run/Corefile -pidfile /run/coredns.pid
+  await 60 getent hosts kubernetes.default.svc.cluster.local
 }
 
 # Local volumes, because the kubelet applies fsGroup to them.
 add_volumes() {
-  mkdir -p "$WORK"/volumes/{1..30}
-  jq -n --arg top "$WORK/volumes" 'range(1; 31) | {apiVersion: "v1", kind: "PersistentVolume", metadata: {name: "v\(.)"},
+  mkdir -p "$WORK"/volumes/{1..60}
+  jq -n --arg top "$WORK/volumes" 'range(1; 61) | {apiVersion: "v1", kind: "PersistentVolume", metadata: {name: "v\(.)"},
     spec: {capacity: {storage: "8Gi"}, accessModes: ["ReadWriteOnce"], local: {path: "\($top)/\(.)"}, nodeAffinity:
     {required: {nodeSelectorTerms: [{matchExpressions: [{key: "kubernetes.io/hostname", operator: "Exists"}]}]}}}}' |
     kubectl create --filename=- >/dev/null

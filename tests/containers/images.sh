@@ -24,7 +24,10 @@ END
 build() { buildah build --layers --pull-never --isolation chroot "$@"; }
 
 build_images() { # STEP...
-  local stage context=$WORK/context
+  local stage context=$WORK/context products=(zabkeeper) helpers=(pause)
+  if [[ $* =~ images|systemd|migration ]]; then
+    products+=(bitnami confluent pravega) helpers+=(jre java java-bitnami java-confluent systemd)
+  fi
   mount -t tmpfs tmpfs /run
   # Podman keeps a cache there.
   mount -t tmpfs tmpfs /var/lib
@@ -35,13 +38,13 @@ build_images() { # STEP...
   tar -xf "$WORK"/packages/zabkeeper-*.tar -C "$context/zabkeeper" --strip-components=1
   # In place of the image from which the stage "pravega" takes the operator's scripts.
   install /dev/null "$context/usr/local/bin/zookeeperStart.sh"
-  for stage in zabkeeper bitnami confluent pravega; do
+  for stage in "${products[@]}"; do
     build --build-context "build=$context" --build-context "operator=$context" \
       --file packaging/docker/Dockerfile --target "$stage" --tag "$stage" .
   done
   cp -rL "$ZOOKEEPER_HOME"/lib/*.jar "$context/java"
   cp /usr/bin/catatonit "$WORK"/packages/*.deb tests/containers/java-server.sh "$context"
-  for stage in pause jre java java-bitnami java-confluent systemd; do
+  for stage in "${helpers[@]}"; do
     build --file tests/containers/Dockerfile --target "$stage" --tag "$stage" "$context"
   done
   podman image prune --force

@@ -13,6 +13,12 @@ here=tests/containers
 . "$here/cluster.sh"
 # shellcheck source=tests/containers/chart.sh
 . "$here/chart.sh"
+# shellcheck source=tests/containers/templates.sh
+. "$here/templates.sh"
+# shellcheck source=tests/containers/secured.sh
+. "$here/secured.sh"
+# shellcheck source=tests/containers/upgrades.sh
+. "$here/upgrades.sh"
 
 # Each step is a process of its own, so that `set -e` ends it and no other.
 run_steps() {

@@ -1,0 +1,81 @@
+# What Helm and promtool can tell of the chart without a cluster.
+# shellcheck shell=bash disable=SC2154 # The variables of chart.sh.
+
+test_lint() {
+  local wrong all=monitoring.enabled=true,networkPolicy.enabled=true,backup.size=1Gi,persistence.logSize=1Gi,observers=1
+  all+=,tls.clients.secretName=a,tls.members.secretName=b,sasl.secretName=c,config.snapCount=2000000
+  helm lint --strict --quiet "$chart"
+  helm lint --strict --quiet "$chart" --set "$all"
+  says 'snapCount=2000000\n' helm template "$chart" --set "$all"
+  says '"alert":"ZooKeeperFlood"' helm template "$chart" --set "$all"
+  says '"zabkeeper:20261229"' helm template "$chart" --set image.tag=20261229,securityContext=null,podAnnotations=null
+  for wrong in replicaCount=5 config.dataDir=/tmp members=null persistence.size=null; do
+    says "don't meet the specifications" helm template "$chart" --set "$wrong"
+  done
+  says "appVersion: $(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -n 1)" cat "$chart/Chart.yaml"
+  check_values
+  check_subchart
+  check_reused_values "$all"
+  check_rules
+}
+
+renders() { says "$1" helm template zk "$chart" --set "$2"; } # TEXT VALUES
+pod_checksum() { helm template zk "$chart" --set "$1" | grep ' pod-checksum: '; }
+
+check_values() {
+  local digest values
+  digest=sha256:$(printf %064d 1)
+  renders "zabkeeper:1@$digest" "image.tag=1,image.digest=$digest"
+  renders 'type: LoadBalancer' service.type=LoadBalancer
+  renders 'serviceAccountName: "own"' serviceAccountName=own
+  renders '"team":"a","tier":"b"}' commonLabels.team=a,podLabels.tier=b
+  renders 'values: [zk-zabkeeper-0, zk-zabkeeper-1, zk-zabkeeper-2, ]' observers=2
+  renders 'key: "all.pem", path: members/ca.crt' tls.members.secretName=a,tls.members.ca.secretName=b,tls.members.ca.key=all.pem
+  renders admin.serverAddress=127.0.0.1 tls.members.secretName=a
+  renders admin.serverAddress=0.0.0.0 tls.members.secretName=a,networkPolicy.enabled=true
+  values=$(helm template zk "$chart" --set jobs.enabled=false,securityContext=null)
+  [[ $values != *'kind: Job'* && $values != *runAsUser* ]]
+  for values in members=5 config.treeMaxBytes=500MB,config.maxClientCnxns=10 checks.quorum=false; do
+    [[ $(pod_checksum "$values") == "$(pod_checksum members=3)" ]]
+  done
+  for values in config.tickTime=1000 config.treeMaxBytes=much podAnnotations.a=b; do
+    [[ $(pod_checksum "$values") != "$(pod_checksum members=3)" ]]
+  done
+}
+
+check_subchart() {
+  local parent=$WORK/parent both
+  mkdir -p "$parent/charts"
+  cp -a "$chart" "$parent/charts"
+  cat >"$parent/Chart.yaml" <<END
+apiVersion: v2
+name: parent
+version: 1.0.0
+dependencies:
+  - {name: zabkeeper, version: "*", alias: one, condition: one.enabled}
+  - {name: zabkeeper, version: "*", alias: two, condition: two.enabled}
+END
+  # The name that a release under an alias has always had.
+  says 'serviceName: zk-zabkeeper-headless' helm template zk "$parent" --set one.enabled=true,two.enabled=false
+  says 'would share the name' helm template zk "$parent"
+  says 'would share the label' helm template zk "$parent" --set one.fullnameOverride=a,two.fullnameOverride=b
+  both=$(helm template zk "$parent" --set two.nameOverride=two,two.monitoring.enabled=true)
+  [[ $both == *'serviceName: zk-two-headless'* && $both == *ZooKeeperFlood* ]]
+  [[ $(grep '^  selector: {' <<<"$both" | sort -u | wc -l) == 2 ]]
+}
+
+# With --reuse-values the last release's defaults take the place of this one's.
+check_reused_values() {
+  local options=(--is-upgrade --set "$1,superUser.secretName=a")
+  cp -a "$chart" "$WORK/reused"
+  cp "$(old_chart)/values.yaml" "$WORK/reused"
+  helm template "$chart" "${options[@]}" >"$WORK/rendered.yaml"
+  helm template "$WORK/reused" "${options[@]}" | diff "$WORK/rendered.yaml" -
+}
+
+check_rules() {
+  helm template zk "$chart" --namespace a --set fullnameOverride=zk,monitoring.enabled=true,backup.size=1Gi \
+    --show-only templates/monitoring.yaml | sed -n '/^  groups:/,/^---/s/^  //p' >"$WORK/rules.yml"
+  cp tests/containers/alerts.yml "$WORK"
+  promtool test rules "$WORK/alerts.yml"
+}
