@@ -394,7 +394,11 @@ impl QuorumPeer {
 
     /// What votes have shown of the other voters' data.
     pub fn known_histories(&self) -> KnownHistories {
-        self.known_histories.lock().clone()
+        let mut known = self.known_histories.lock().clone();
+        // By then Java's followers would have left such a leader.
+        let limit_ms = i64::try_from(self.sync_timeout_ms()).unwrap_or(i32::MAX.into());
+        known.forget_silent_leaders(time::elapsed_ms() + -limit_ms);
+        known
     }
 
     /// Sets the callback for voters that look for a leader while this server does not. A leader
@@ -542,8 +546,12 @@ impl ElectionPeer for QuorumPeer {
         self.voter_reports.lock().insert(sid, report);
         if self.abilities().elects_quickly {
             let membership = QuorumPeer::membership(self);
-            self.known_histories.lock().hear(&membership, sid, &report.vote);
+            self.known_histories.lock().hear(&membership, sid, &report.vote, report.at_ms);
         }
+    }
+
+    fn report_stopped(&self, sid: ServerId) {
+        self.known_histories.lock().stopped(sid);
     }
 
     fn awaited_history(&self) -> Option<(Zxid, ServerId)> {

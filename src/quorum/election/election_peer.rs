@@ -119,6 +119,8 @@ pub trait ElectionPeer: Send + Sync {
     }
     /// Called with each notification of a voter.
     fn report_voter(&self, _sid: ServerId, _report: VoterReport) {}
+    /// Called when a server that was connected refuses connections.
+    fn report_stopped(&self, _sid: ServerId) {}
     /// For a server that has never had a leader: the longest history that it has heard of, and whose it is.
     fn awaited_history(&self) -> Option<(Zxid, ServerId)> {
         None

@@ -119,8 +119,11 @@ impl FastLeaderElection {
         #[cfg(feature = "testing")]
         let core = if peer.abilities().elects_quickly { core } else { core.like_java() };
         let inbox = Arc::new(CircularBlockingQueue::new(INBOX_CAPACITY));
-        let absent = Arc::clone(&inbox);
-        let on_lost = Box::new(move |sid| absent.offer(Inbox::Lost(sid)));
+        let (absent, told) = (Arc::clone(&inbox), Arc::clone(&peer));
+        let on_lost = Box::new(move |sid| {
+            told.report_stopped(sid);
+            absent.offer(Inbox::Lost(sid));
+        });
         let manager = Arc::new(QuorumCnxManager::new(Arc::clone(&peer), on_lost)?);
         let published = (core.clock(), core.proposal());
         let gossip = ConfigGossip::new(peer.are_peers_authenticated());
@@ -231,7 +234,7 @@ impl Shared {
         ElectionView {
             membership: self.peer.membership(),
             oracle: self.peer.oracle_says(),
-            awaited_history: self.peer.awaited_history().map(|(end, _)| end),
+            awaited_history: self.peer.awaited_history(),
         }
     }
 

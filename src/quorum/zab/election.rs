@@ -68,8 +68,8 @@ pub struct ElectionView {
     pub membership: Arc<Membership>,
     /// The oracle's answer, which can let one of two voters go on alone.
     pub oracle: OracleSays,
-    /// For a server that has never had a leader: the end of the longest history that it has heard of.
-    pub awaited_history: Option<Zxid>,
+    /// For a server that has never had a leader: the longest history that it has heard of, and whose it is.
+    pub awaited_history: Option<(Zxid, ServerId)>,
 }
 
 impl ElectionView {
@@ -427,7 +427,9 @@ impl ElectionCore {
     fn lacks_awaited_history(&self, view: &ElectionView, candidate: &Candidate) -> bool {
         self.own_zxid() == Zxid(0)
             && view.membership.is_voter(candidate.id)
-            && view.awaited_history > Some(history_end(candidate.peer_epoch, candidate.zxid))
+            && view.awaited_history.is_some_and(|(end, owner)| {
+                owner != candidate.id && end > history_end(candidate.peer_epoch, candidate.zxid)
+            })
     }
 
     /// News of a longer history may come without a vote that could replace ours. Then only a new round

@@ -11,8 +11,8 @@ use crate::support::tracer::Tracer;
 
 const NODE: &str = "/acknowledged";
 
-/// Only voter 3 runs, and looks for a leader.
-fn lose_a_disk(setup: ClusterSetup) -> Option<Cluster> {
+/// Only voter 3 runs. It leads until its next tick.
+fn lose_a_disk_unnoticed(setup: ClusterSetup) -> Option<Cluster> {
     if !setup.is_possible() {
         return None;
     }
@@ -24,9 +24,16 @@ fn lose_a_disk(setup: ClusterSetup) -> Option<Cluster> {
     create(&mut cluster.node(3).session(), NODE, b"");
     cluster.node_mut(2).kill();
     fs::remove_dir_all(cluster.node(2).version_dir()).unwrap();
-    let elections = count(&cluster, 3, "New election");
-    cluster
-        .await_that("3 looks", || (count(&cluster, 3, "New election") > elections).then_some(()));
+    Some(cluster)
+}
+
+/// Only voter 3 runs, and looks for a leader.
+fn lose_a_disk(setup: ClusterSetup) -> Option<Cluster> {
+    let cluster = lose_a_disk_unnoticed(setup)?;
+    cluster.await_that("3 looks", || {
+        let log = cluster.node(3).log();
+        (log.rfind("New election") > log.rfind("leading - broadcast")).then_some(())
+    });
     Some(cluster)
 }
 
@@ -49,6 +56,36 @@ fn assert_nothing_is_lost(cluster: &mut Cluster) {
         });
         assert!(found.is_some(), "server {id}\n{}", cluster.report());
     }
+}
+
+#[test]
+fn a_leader_that_has_not_yet_missed_its_quorum_is_not_passed_over() {
+    let mut cluster = lose_a_disk_unnoticed(ClusterSetup::new(&[Z; 3]).tick(6000)).unwrap();
+    cluster.spawn(1);
+    cluster.spawn(2);
+    assert_nothing_is_lost(&mut cluster);
+}
+
+#[test]
+fn a_leader_that_dies_while_an_empty_voter_joins_is_replaced_at_once() {
+    within(|| {
+        let mut cluster =
+            Cluster::prepare(&ClusterSetup::new(&[Z; 3]).conf("syncLimit=1200").hosts());
+        start_with_leader_3(&mut cluster);
+        cluster.node_mut(2).kill();
+        fs::remove_dir_all(cluster.node(2).version_dir()).unwrap();
+        create(&mut cluster.node(1).session(), NODE, b"");
+        cluster.hosts().close_port(3, cluster.node(3).quorum_port());
+        let before = count(&cluster, 2, "n.state:LEADING");
+        cluster.spawn(2);
+        cluster.await_that("the vote", || {
+            (count(&cluster, 2, "n.state:LEADING") > before).then_some(())
+        });
+        cluster.node_mut(3).kill();
+        cluster.hosts().open_port(3);
+        cluster.await_leader(&[1]);
+        assert!(read(&mut cluster.node(2).session(), NODE).is_some());
+    });
 }
 
 fn check_slow_fsync(voters: [Target; 3]) {

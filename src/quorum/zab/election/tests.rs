@@ -92,7 +92,7 @@ fn replay(scenario: &str) -> String {
                     history.learner_type = LearnerType::Observer;
                 }
             }
-            "awaits" => awaited_history = Some(Zxid(rest.parse().unwrap())),
+            "awaits" => awaited_history = Some((Zxid(rest.parse().unwrap()), ServerId(3))),
             "yields" => history.yields = true,
             "avoids" => history.avoids.note(ServerId(rest.parse().unwrap()), false),
             "<" => {
