@@ -9,6 +9,7 @@ mod backup;
 mod copied_data;
 mod damage;
 mod duplicate_id;
+mod empty_voter;
 mod generated_config;
 mod lost_quorum;
 mod moved_host;
@@ -41,6 +42,7 @@ const PROCEDURES: &[Procedure] = &[
     lost_quorum::FORGET_PENDING,
     damage::DAMAGED_LOG,
     damage::DAMAGED_SNAPSHOT_OR_LOST_DISK,
+    empty_voter::SICK_WINNER,
     wrong_tree::MINORITY,
     wrong_tree::COPIED,
     duplicate_id::SECOND_PROCESS,
