@@ -57,12 +57,32 @@ impl DigestCalculator {
         if !self.counts(path) {
             return 0;
         }
-        let path = if path == "/" { "" } else { path };
+        Self::checksum(if path == "/" { b"" } else { path.as_bytes() }, data, stat)
+    }
+
+    /// The same as Java computes it in a locale that has only the characters up to `last`.
+    pub(super) fn calculate_in_locale(
+        self,
+        path: &str,
+        last: u8,
+        data: Data<'_>,
+        stat: &StatPersisted,
+    ) -> u32 {
+        if path.is_ascii() || !self.counts(path) {
+            return self.calculate_of(path, data, stat);
+        }
+        let encode =
+            |letter| u8::try_from(letter).ok().filter(|byte| *byte <= last).unwrap_or(b'?');
+        Self::checksum(&Vec::from_iter(path.chars().map(encode)), data, stat)
+    }
+
+    #[inline]
+    fn checksum(path: &[u8], data: Data<'_>, stat: &StatPersisted) -> u32 {
         let stat = stat_bytes(stat);
         let mut crc = crc32fast::Hasher::new();
         let data = data.bytes().unwrap_or_default();
         let mut buffer = [0u8; STACK_BYTES + STAT_BYTES];
-        let parts = [path.as_bytes(), data, &stat];
+        let parts = [path, data, &stat];
         // Hashing one long piece is several times faster than three short ones.
         match gather(&mut buffer, &parts) {
             Some(whole) => crc.update(whole),

@@ -6,6 +6,7 @@
 //! failure it forgets to take back sequential nodes.
 
 use super::DataTree;
+use super::data_node::NodeId;
 use crate::proto::{EphemeralType, StatPersisted, Txn, TxnLogEntry};
 
 /// With more possible digests for a multi, any counts as possible.
@@ -25,7 +26,15 @@ impl DataTree {
         if txns.len() > 1 && txns.iter().any(is_unpredictable) {
             return true;
         }
+        // It may be the first such path, so earlier digests say nothing about the locale.
+        if txns.iter().filter_map(Txn::created_path).any(|path| !path.is_ascii()) {
+            return true;
+        }
         let mut digests = vec![self.tree_digest()];
+        if !self.has_only_ascii_paths() {
+            // The last leader has used UTF-8. This one may run with ASCII or Latin-1.
+            digests.extend([0x7f, 0xff].map(|last| self.digest_in_locale(last)));
+        }
         for path in txns.iter().filter_map(Txn::created_path) {
             let Some(node) = self.nodes.find(path).map(|id| self.nodes.node(id)) else { continue };
             let changes =
@@ -45,6 +54,17 @@ impl DataTree {
             }
         }
         entry.digest.as_ref().is_some_and(|digest| digests.contains(&(digest.tree_digest as u64)))
-            || !self.has_only_ascii_paths()
+    }
+
+    fn digest_in_locale(&self, last: u8) -> u64 {
+        self.nodes.subtree(NodeId::ROOT).fold(self.tree_digest(), |sum, id| {
+            let (node, path) = (self.nodes.node(id), self.nodes.path(id));
+            if path.is_ascii() {
+                return sum;
+            }
+            let (data, stat) = (self.nodes.data(node), self.nodes.stat_persisted(node));
+            let digest = self.digest_calculator().calculate_in_locale(&path, last, data, &stat);
+            sum.wrapping_sub(node.digest.into()).wrapping_add(digest.into())
+        })
     }
 }

@@ -160,6 +160,7 @@ fn a_paused_snapshot_does_not_bring_back_what_a_leader_cuts_off() {
 /// Server 1 has stopped with a log for each of three epochs.
 fn three_epochs(conf: &str) -> (Administered, PathBuf) {
     let mut cluster = Administered::start(&patient(&[Z; 3]).conf(conf), 3);
+    create(&mut cluster.client(1), "/café", b"");
     (0..3).for_each(|day| end_day(&mut cluster, day));
     cluster.node_mut(1).stop();
     let dir = cluster.node(1).version_dir();
@@ -264,24 +265,40 @@ fn a_snapshot_from_the_leader_needs_few_syncs() {
 /// Java predicts a container's digest for `create2`, and makes an ordinary node.
 #[test]
 fn a_wrong_digest_of_java_at_the_start_of_an_epoch_is_no_gap() {
+    check_wrong_digest("UTF-8", CreateMode::Container);
+}
+
+#[test]
+fn a_java_server_with_another_locale_at_the_start_of_an_epoch_is_no_gap() {
+    check_wrong_digest("US-ASCII", CreateMode::Persistent);
+}
+
+fn check_wrong_digest(encoding: &str, mode: CreateMode) {
     if java_home().is_none() {
         return;
     }
     let mut java = TestServer::start(Java, &Setup::new(&[], &[]));
     let mut client = connect(&java);
     create(&mut client, "/day0", b"");
+    create(&mut client, "/café配置", b"");
     java.kill();
     java.restart();
     java.kill();
-    // A standalone server goes on after the name of its snapshot.
+    let first = java;
+    let mut java =
+        TestServer::start(Java, &Setup::new(&[], &[&format!("file.encoding={encoding}")]));
+    java.kill();
     let dir = java.version_dir();
+    fs::remove_dir_all(&dir).unwrap();
+    fs::rename(first.version_dir(), &dir).unwrap();
+    // A standalone server goes on after the name of its snapshot.
     let (snapshot, epoch) =
         (files(&dir, "snapshot").pop().unwrap(), dir.join("snapshot.500000000"));
     fs::copy(&snapshot.path, &epoch).unwrap();
     java.restart();
     let session = client.credentials();
     client = ZooKeeper::reattach(java.addr(), LONG_SESSION_MS, &session, Zxid(0), TIMEOUT).unwrap();
-    client.create2("/day1", None, &Acl::open_unsafe(), CreateMode::Container).unwrap();
+    client.create2("/day1", None, &Acl::open_unsafe(), mode).unwrap();
     java.kill();
     fs::remove_file(epoch).unwrap();
 
