@@ -85,7 +85,8 @@ pub enum PersistenceError {
     /// A log begins an epoch, and its transactions do not fit the tree that the files before it give.
     #[error(
         "{path}: transactions are missing: {}, whose digest does not match the tree. Logs between \
-         log.{:x} and log.{:x} were removed, perhaps by a cleanup job, or the leader had another tree",
+         log.{:x} and log.{:x} were removed, perhaps by a cleanup job, or the leader had another tree. \
+         If you know that no log was removed, start once with digest.enabled=false",
         followed(*after, *found), after.0.max(0), found.0, path = path.display()
     )]
     MissingLogs {
