@@ -7,7 +7,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use crate::common::config::jvm_flags::JvmFlags;
-use crate::common::os::procfs::Process;
+use crate::common::os::procfs::{self, Process};
 use crate::common::text::properties;
 
 /// A real configuration is shorter.
@@ -22,6 +22,8 @@ pub(super) struct JavaProcess {
     pub(super) directory: PathBuf,
     /// The keys of the configuration file that its arguments name.
     pub(super) keys: BTreeMap<String, String>,
+    /// Whether that file was written after its start, so that it may have read other keys.
+    pub(super) has_file_changed: bool,
     /// The files that it writes, but for standard output and standard error.
     pub(super) written_files: BTreeSet<PathBuf>,
     /// What could not be read, and why.
@@ -51,13 +53,33 @@ impl JavaProcess {
         unread.extend(errors.iter().map(ToString::to_string));
         let keys = arguments.last().and_then(|file| keys_of(&directory.join(file)));
         let (keys, written_files) = (keys.unwrap_or_default(), written_files(&process));
-        Some(JavaProcess { id, flags, environment, directory, keys, written_files, unread })
+        let has_file_changed =
+            arguments.last().and_then(|file| is_newer(&directory.join(file), &process))
+                == Some(true);
+        Some(JavaProcess {
+            id,
+            flags,
+            environment,
+            directory,
+            keys,
+            has_file_changed,
+            written_files,
+            unread,
+        })
     }
 }
 
 /// Only the same user and root may read these.
 fn private_parts(process: &Process) -> io::Result<(Vec<String>, PathBuf)> {
     Ok((split(&fs::read(process.path("environ"))?), fs::read_link(process.path("cwd"))?))
+}
+
+fn is_newer(file: &Path, process: &Process) -> Option<bool> {
+    // Both times are rounded to ticks of 10 ms. A JVM takes longer than this to reach its file.
+    const MARGIN_S: f64 = 0.05;
+    let uptime_s: f64 = procfs::text(&procfs::path("uptime")).split(' ').next()?.parse().ok()?;
+    let age = fs::metadata(file).ok()?.modified().ok()?.elapsed().ok()?;
+    Some(uptime_s - age.as_secs_f64() > process.stat()?.started as f64 / 100.0 + MARGIN_S)
 }
 
 fn split(bytes: &[u8]) -> Vec<String> {

@@ -48,6 +48,7 @@ use crate::common::text::java_number::{parse_long, trim};
 use crate::common::text::krb5_conf;
 use crate::common::text::properties::{self, Entry};
 use crate::common::time;
+use crate::persistence::VERSION_DIR;
 use crate::proto::ServerId;
 
 const AFTER_HELP: &str = "\
@@ -134,9 +135,14 @@ fn examine(file: &str, line: &CommandLine) -> Report {
     let own = own_server(&configuration, Path::new(file));
     findings.extend(ports::taken(&listeners, &own));
     findings.extend(agents::check(&line.agents, &listeners, &own));
-    if let Some(java) = &own.process(&listeners).and_then(JavaProcess::read) {
+    let running = own.process(&listeners);
+    if let Some(java) = &running.and_then(JavaProcess::read) {
         let (configuration, options) = (&configuration, &options);
         findings.extend(Replacement { file: own.file, configuration, options, line, java }.check());
+    } else if running.is_none() && configuration.server.data_dir.join(VERSION_DIR).exists() {
+        let text = "no server was found on these data. Before you replace a Java server, run this check \
+                    while it runs, so that its flags are compared";
+        findings.push(finding::note(text));
     }
     findings.extend(parts::check(&configuration, time::wall_ms()));
     findings.sort_by_key(|finding| finding.severity);

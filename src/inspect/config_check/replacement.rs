@@ -47,6 +47,11 @@ impl Replacement<'_> {
                 findings.push(warning(lost(&format!("the variable {name}"), &keep)));
             }
         }
+        if java.has_file_changed {
+            let text = "Java's configuration file has changed since its start. Lines that were \
+                        removed cannot be compared";
+            findings.push(note(text));
+        }
         findings.push(note(format!("compared with the running Java server: process {id}")));
         findings
     }
@@ -75,7 +80,7 @@ impl Replacement<'_> {
     /// `keys` are those of our file.
     fn flag(&self, name: &str, value: &str, keys: &BTreeMap<String, String>) -> Option<Finding> {
         let key = name.strip_prefix("zookeeper.");
-        if key.is_some_and(|key| self.java.keys.contains_key(key)) {
+        if !self.java.has_file_changed && key.is_some_and(|key| self.java.keys.contains_key(key)) {
             return None; // The line wins in Java too.
         }
         let ours = key.and_then(|key| Some(keys.get(key)?.trim())).or(self.line.system.get(name));

@@ -143,6 +143,22 @@ fn check_config_names_the_agents_of_the_running_server() {
 }
 
 #[test]
+fn a_line_that_java_has_not_read_does_not_hide_its_flag() {
+    let home = Home::new();
+    let configure = || home.configure("dataDir=./data\naudit.enable=false");
+    configure();
+    fs::create_dir_all(home.path("data/version-2")).unwrap();
+    check_line(&home.findings().0, &["no server was found on these data"]);
+    let _server = stand_in(&home, &["-Dzookeeper.audit.enable=true"]);
+    assert_ne!(home.findings().1, 2);
+    let findings = wait_until(TIMEOUT, || {
+        configure();
+        Some(home.findings().0).filter(|it| it.contains("has changed since its start"))
+    });
+    check_line(&findings.unwrap(), &["error: ", "audit.enable=true"]);
+}
+
+#[test]
 fn check_config_says_if_it_may_not_read_the_process() {
     let home = Home::new();
     // From a user namespace, the process looks like that of another user.
