@@ -21,7 +21,7 @@ use crate::common::config::{SystemProperties, TlsSettings, parse_duration};
 use crate::common::net::host_and_port::client_address;
 use crate::common::net::net_utils::HostPort;
 use crate::common::path_utils::validate_path;
-use crate::common::text::{krb5_conf, text_file};
+use crate::common::text::krb5_conf;
 
 /// The default of `--timeout` for questions about a server's state.
 pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -152,21 +152,8 @@ impl ConnectionArgs {
 
     /// Reads the auth file.
     pub(crate) fn auth(&self) -> Result<Option<(String, String)>, ToolError> {
-        let Some(file) = options::file(self.auth_file.as_deref(), options::AUTH_FILE) else {
-            return Ok(None);
-        };
-        let text = text_file::read(&file).map_err(ToolError::usage)?;
-        let text = text.trim();
-        let (scheme, credentials) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
-        // The scheme of a provider that Java has loaded may have capitals.
-        let known = ["digest", "ip", "x509"].into_iter().find(|it| it.eq_ignore_ascii_case(scheme));
-        if credentials.is_empty() && !matches!(known, Some("ip" | "x509")) {
-            return Err(ToolError::usage(format!(
-                "{}: expected a scheme and credentials, such as `digest user:PASSWORD`",
-                file.display()
-            )));
-        }
-        Ok(Some((known.unwrap_or(scheme).to_owned(), credentials.trim_start().to_owned())))
+        let file = options::file(self.auth_file.as_deref(), options::AUTH_FILE);
+        file.as_deref().map(options::read_auth_file).transpose().map_err(ToolError::usage)
     }
 
     /// That of the flag or its variable.

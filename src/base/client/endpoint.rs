@@ -14,6 +14,7 @@ use crate::common::config::{SaslSettings, SystemProperties, TlsSettings};
 use crate::common::net::inet_address::host_name;
 use crate::common::net::net_utils::HostPort;
 use crate::common::net::wire::Wire;
+use crate::proto::messages::AuthPacket;
 use crate::sasl::digest_md5::CLIENT_DOMAIN;
 use crate::sasl::{ClientLogin, SaslError, login};
 use crate::tls::context::TlsContext;
@@ -34,6 +35,8 @@ pub struct Endpoint {
 pub struct Security {
     tls: Option<Arc<TlsContext>>,
     sasl: Option<Arc<Sasl>>,
+    /// A scheme and its credentials.
+    auth: Option<Arc<(String, String)>>,
 }
 
 /// Java's settings of a client for SASL. The default is for the section `Client`, and for servers
@@ -164,6 +167,12 @@ impl Endpoint {
         tls.client_session(self.address()?.ip(), &self.host).map(Some)
     }
 
+    /// What each session sends after SASL.
+    pub(super) fn auth_packet(&self) -> Option<AuthPacket> {
+        let (scheme, credentials) = self.security.auth.as_deref()?;
+        Some(super::raw::auth_packet(scheme, credentials.as_bytes()))
+    }
+
     /// The credentials for SASL, and the Kerberos name of the service. May query DNS.
     pub(super) fn login(&self) -> Option<(Arc<dyn ClientLogin>, String)> {
         let sasl = self.security.sasl.as_ref()?;
@@ -189,7 +198,14 @@ impl Security {
     /// certificate. Reads the files.
     pub fn tls(settings: &TlsSettings) -> Result<Security, TlsError> {
         let context = TlsContext::load_for_client(settings)?;
-        Ok(Security { tls: Some(Arc::new(context)), sasl: None })
+        Ok(Security { tls: Some(Arc::new(context)), ..Security::default() })
+    }
+
+    /// Adds these credentials to each session, as `addauth` does.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_auth(self, scheme: String, credentials: String) -> Security {
+        Security { auth: Some(Arc::new((scheme, credentials))), ..self }
     }
 
     /// Authenticates each new session as well, with the login in the section `Client` of this file

@@ -32,6 +32,7 @@ pub struct RawConnection {
     received: Vec<u8>,
     /// The credentials for SASL, and the name of the service.
     login: Option<(Arc<dyn ClientLogin>, String)>,
+    auth: Option<AuthPacket>,
 }
 
 /// A reply, or a watch event: a header and the bytes after it.
@@ -48,8 +49,8 @@ impl RawConnection {
     pub fn connect(server: impl ToEndpoint, timeout: Duration) -> Result<Self, ClientError> {
         let server = server.to_endpoint().map_err(ClientError::Io)?;
         let wire = server.connect(timeout).map_err(ClientError::Io)?;
-        let login = server.login();
-        let mut connection = RawConnection { wire, timeout, received: Vec::new(), login };
+        let (login, auth) = (server.login(), server.auth_packet());
+        let mut connection = RawConnection { wire, timeout, received: Vec::new(), login, auth };
         connection.set_timeout(timeout)?;
         Ok(connection)
     }
@@ -134,8 +135,7 @@ impl RawConnection {
 
     /// Sends an auth packet; its reply has the xid [`AUTH_XID`].
     pub fn send_auth(&mut self, scheme: &str, auth: &[u8]) -> Result<(), ClientError> {
-        let packet = AuthPacket { op: 0, scheme: Some(scheme.to_owned()), auth: Some(auth.into()) };
-        self.send_request(AUTH_XID, OpCode::Auth.as_i32(), &packet)
+        self.send_request(AUTH_XID, OpCode::Auth.as_i32(), &auth_packet(scheme, auth))
     }
 
     /// Sends closeSession; its reply is the last frame before the server closes.
@@ -151,6 +151,9 @@ impl RawConnection {
         let response = self.read_connect_response()?;
         if response.session_id != NO_SESSION {
             self.authenticate()?;
+            if let Some(packet) = self.auth.clone() {
+                ClientError::check(self.call(AUTH_XID, OpCode::Auth, &packet)?.header.err)?;
+            }
         }
         Ok(response)
     }
@@ -342,6 +345,10 @@ pub fn four_letter_word(
     connection.send_bytes(word.as_bytes())?;
     let answer = connection.read_to_end()?;
     Ok(String::from_utf8_lossy(&answer).into_owned())
+}
+
+pub(super) fn auth_packet(scheme: &str, auth: &[u8]) -> AuthPacket {
+    AuthPacket { op: 0, scheme: Some(scheme.to_owned()), auth: Some(auth.into()) }
 }
 
 #[cfg(test)]

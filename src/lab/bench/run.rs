@@ -343,8 +343,8 @@ fn watch_all(
 fn reconnect(load: &LoadArgs) -> anyhow::Result<Report> {
     ensure!(load.rate.is_none(), ArgumentError("--rate does not go with sessions that come back"));
     ensure!(
-        load.security.login().is_none(),
-        ArgumentError("--sasl does not go with sessions that come back")
+        load.security.login().is_none() && load.security.auth_file.is_none(),
+        ArgumentError("--auth-file or --sasl does not go with sessions that come back")
     );
     let servers = load.security.servers(&load.servers)?;
     let sessions = open_sessions(&servers, load.sessions as usize, load.session_timeout)?;
@@ -382,8 +382,13 @@ fn echo(args: &EchoArgs) -> anyhow::Result<Report> {
             return echo(&EchoArgs { load, ..args.clone() });
         }
     }
-    if load.security.has_tls() || load.security.login().is_some() {
-        eprintln!("zabkeeper bench: echo knows neither TLS nor SASL, and measures without them");
+    if load.security.has_tls()
+        || load.security.login().is_some()
+        || load.security.auth_file.is_some()
+    {
+        eprintln!(
+            "zabkeeper bench: echo knows neither TLS nor SASL nor auth files, and measures without them"
+        );
     }
     let files = (0..members).filter(|_| args.fdatasync);
     let files =

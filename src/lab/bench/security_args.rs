@@ -36,6 +36,10 @@ pub struct SecurityArgs {
     /// The first part of the servers' Kerberos names; the second is the host as given here.
     #[arg(long, value_name = "NAME", default_value = "zookeeper", requires = "sasl_login")]
     pub sasl_service: String,
+    /// A file with the login of each session, such as: digest user:PASSWORD
+    /// [env: ZABKEEPER_AUTH_FILE].
+    #[arg(long, value_name = "FILE")]
+    pub auth_file: Option<PathBuf>,
 }
 
 impl SecurityArgs {
@@ -78,6 +82,16 @@ impl SecurityArgs {
         let mut security = Security::default();
         if self.has_tls() {
             security = Security::tls(&self.settings()?).context("TLS")?;
+        }
+        if let Some(file) =
+            client_options::file(self.auth_file.as_deref(), client_options::AUTH_FILE)
+        {
+            let (scheme, credentials) = client_options::read_auth_file(&file).map_err(|why| {
+                anyhow::Error::new(ArgumentError("no usable auth file")).context(why)
+            })?;
+            if !credentials.is_empty() {
+                security = security.with_auth(scheme, credentials);
+            }
         }
         let Some(file) = &self.login() else { return Ok(security) };
         let options = SaslOptions { service: self.sasl_service.clone(), ..SaslOptions::default() };

@@ -8,6 +8,7 @@ use clap::Args;
 
 use super::jvm_flags::{CLIENT_VARIABLES, JvmFlags};
 use super::tls_settings::TlsSettings;
+use crate::common::text::text_file;
 
 pub const SERVERS: &str = "ZABKEEPER_SERVERS";
 pub const SECURE: &str = "ZABKEEPER_SECURE";
@@ -110,6 +111,22 @@ pub fn parsed_variable<T>(
 #[must_use]
 pub fn file(flag: Option<&Path>, name: &str) -> Option<PathBuf> {
     flag.map(PathBuf::from).or_else(|| variable(name).map(PathBuf::from))
+}
+
+/// The scheme and the credentials in an auth file. `ip` and `x509` have none.
+pub fn read_auth_file(file: &Path) -> Result<(String, String), String> {
+    let text = text_file::read(file).map_err(|error| error.to_string())?;
+    let text = text.trim();
+    let (scheme, credentials) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
+    // The scheme of a provider that Java has loaded may have capitals.
+    let known = ["digest", "ip", "x509"].into_iter().find(|it| it.eq_ignore_ascii_case(scheme));
+    if credentials.is_empty() && !matches!(known, Some("ip" | "x509")) {
+        return Err(format!(
+            "{}: expected a scheme and credentials, such as `digest user:PASSWORD`",
+            file.display()
+        ));
+    }
+    Ok((known.unwrap_or(scheme).to_owned(), credentials.trim_start().to_owned()))
 }
 
 /// Files in PEM have many extensions. Those of Java's stores name their type.
