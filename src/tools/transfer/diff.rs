@@ -14,7 +14,7 @@ use super::report::Report;
 use super::walk::Walk;
 use crate::ToolError;
 use crate::common::os::exit_code::ExitCode;
-use crate::connection::{ConnectionArgs, Servers};
+use crate::connection::{ConnectionArgs, Connector, Servers};
 use crate::output::Output;
 
 const HELP: &str = "\
@@ -60,6 +60,9 @@ fn diff(args: &DiffArgs, report: &mut Report<'_>) -> Result<(), ToolError> {
     if args.first == "-" && args.second.as_deref() == Some("-") {
         return Err(ToolError::usage("Only one side can be standard input"));
     }
+    // Kerberos may restart the process, which would lose what was read from a pipe.
+    let connects = is_ensemble(&args.first) || args.second.as_deref().is_none_or(is_ensemble);
+    let connector = connects.then(|| args.connection.load()).transpose()?;
     let first = Operand::open(&args.first, true)?;
     let second = match &args.second {
         Some(second) => Operand::open(second, false)?,
@@ -71,8 +74,8 @@ fn diff(args: &DiffArgs, report: &mut Report<'_>) -> Result<(), ToolError> {
     };
     let first_top = first.top().or(second.top()).unwrap_or("/").to_owned();
     let second_top = second.top().unwrap_or(&first_top).to_owned();
-    let mut first = first.nodes(&first_top, &args.connection, true)?;
-    let mut second = second.nodes(&second_top, &args.connection, false)?;
+    let mut first = first.nodes(&first_top, connector.clone(), true)?;
+    let mut second = second.nodes(&second_top, connector, false)?;
     let (mut left, mut right) = (first.next().transpose()?, second.next().transpose()?);
     while !report.out.is_closed() {
         let order = match (&left, &right) {
@@ -101,6 +104,11 @@ fn diff(args: &DiffArgs, report: &mut Report<'_>) -> Result<(), ToolError> {
     Ok(())
 }
 
+fn is_ensemble(text: &str) -> bool {
+    let hosts = text.split_once('/').map_or(text, |(hosts, _)| hosts);
+    hosts.contains(':') && !Path::new(text).exists()
+}
+
 type Nodes = Box<dyn Iterator<Item = Result<Node, ToolError>>>;
 
 enum Operand {
@@ -111,13 +119,11 @@ enum Operand {
 
 impl Operand {
     fn open(text: &str, shows_progress: bool) -> Result<Operand, ToolError> {
-        let (hosts, has_path) =
-            text.split_once('/').map_or((text, false), |(hosts, _)| (hosts, true));
-        if hosts.contains(':') && !Path::new(text).exists() {
+        if is_ensemble(text) {
             let servers = text.parse::<Servers>().map_err(|error| {
                 ToolError::usage(format!("{text} is neither a file nor an ensemble: {error}"))
             })?;
-            let top = has_path.then(|| servers.path("/"));
+            let top = text.contains('/').then(|| servers.path("/"));
             return Ok(Operand::Ensemble(servers, top));
         }
         let file = export_file::open(text)?;
@@ -138,14 +144,15 @@ impl Operand {
     fn nodes(
         self,
         top: &str,
-        connection: &ConnectionArgs,
+        connector: Option<Connector>,
         shows_progress: bool,
     ) -> Result<Nodes, ToolError> {
         let servers = match self {
             Operand::Export(nodes, _) => return Ok(nodes),
             Operand::Ensemble(servers, _) => servers,
         };
-        let pipeline = Pipeline::open(connection.load()?, &servers)?;
+        let gone = || ToolError::unexpected(format!("{servers}: the file was removed"));
+        let pipeline = Pipeline::open(connector.ok_or_else(gone)?, &servers)?;
         let named = move |error: ToolError| ToolError::unexpected(format!("{servers}: {error}"));
         let mut walk = Walk::start(pipeline, top).map_err(&named)?;
         let mut progress = shows_progress.then(|| walk.progress());
