@@ -45,6 +45,7 @@ impl Site {
         let mut shell = guide::shell(&format!("zabkeeper {line}"));
         shell.env("PATH", format!("{bin}:{}", std::env::var("PATH").unwrap()));
         shell.env("ZABKEEPER_SERVERS", self.server.connect_string());
+        shell.env("XDG_STATE_HOME", self.server.dir());
         Outcome::of(shell.env("ZABKEEPER_AUTH_FILE", auth_file).current_dir(self.server.dir()))
     }
 
@@ -192,6 +193,36 @@ fn an_interrupted_import_of_a_read_only_tree_can_be_repeated() {
     site.zk.set("/app", None, -1).expect_err("only the importer may write meanwhile");
     site.run("import whole").done();
     assert!(site.run("export /app").done() == whole);
+}
+
+#[test]
+fn an_import_without_a_login_admits_nobody_else_meanwhile() {
+    for &target in both_targets() {
+        let mut site = Site::start(target, &[]);
+        // The large child fills a request, so the parent is written before the failure.
+        let children = [("/app/a".to_owned(), 100_000), ("/app/b".to_owned(), 1)];
+        let whole = export_of(children, OPEN).replacen(OPEN, "ip:192.0.2.1:r", 1);
+        site.save(
+            "failing",
+            whole.replace("world:anyone:cdrwa\"]}\n{\"end", "none:x:r\"]}\n{\"end"),
+        );
+        site.save("whole", &whole);
+        site.run_as("", "import failing").assert_refused("Cannot create /app/b");
+        assert!(site.has("/app/a"));
+        site.zk.get("/app", false).expect_err("its data stay secret");
+        site.zk.delete("/app/a", -1).expect_err("its children stay");
+        site.run_as("", "import whole").done();
+        assert!(site.has("/app/b"));
+        site.run_as("zabkeeper/import-login", "export /app").assert_refused("Cannot read /app");
+    }
+}
+
+#[test]
+fn diff_reads_a_pipe_after_the_restart_for_kerberos() {
+    let site = Site::start(Target::Zabkeeper, &[]);
+    let flags = "-Djava.security.auth.login.config=/dev/null -Djava.security.krb5.conf=/dev/null";
+    site.run(&format!("import sample && CLIENT_JVMFLAGS='{flags}' zabkeeper diff - <sample"))
+        .done();
 }
 
 #[test]

@@ -7,11 +7,13 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 
-use super::node::is_same_acl;
+use super::node::{allows_anyone, is_same_acl};
 use crate::proto::{Acl, perms};
 
 /// At least the length of the two added entries.
 pub(super) const ADDED_BYTES: usize = 80;
+/// To create children, write large data, compare after an interruption, and set the final ACL.
+const NEEDED: [i32; 4] = [perms::CREATE, perms::WRITE, perms::READ, perms::ADMIN];
 const MARK: &str = "zabkeeper-import:unfinished";
 
 /// Who writes.
@@ -21,7 +23,7 @@ pub(super) enum Identity {
     Super,
     /// The scheme `auth` stands for it.
     LoggedIn,
-    /// Only `world` is sure to admit it, also from behind a NAT.
+    /// The server takes no digest, so no entry would admit only the writer.
     Anonymous(Option<IpAddr>),
 }
 
@@ -36,14 +38,25 @@ impl Identity {
         granting.any(|entry| &*entry.id.scheme == "ip" && is_own(&entry.id.id))
     }
 
-    pub(super) fn interim_acl(self, acl: &[Acl]) -> Vec<Acl> {
+    /// `None` if it would have to admit others too.
+    pub(super) fn interim_acl(self, acl: &[Acl]) -> Option<Vec<Acl>> {
         let writer = match self {
+            _ if is_open(acl) => None,
             Identity::Super => None,
-            Identity::LoggedIn => Some(Acl::new(perms::ALL, "auth", "")),
-            Identity::Anonymous(_) => Some(Acl::new(perms::ALL, "world", "anyone")),
+            Identity::LoggedIn => Some(writer_entry()),
+            Identity::Anonymous(_) => return None,
         };
-        [acl, &[Acl::new(0, "digest", MARK)], writer.as_slice()].concat()
+        Some([acl, &[Acl::new(0, "digest", MARK)], writer.as_slice()].concat())
     }
+}
+
+pub(super) fn writer_entry() -> Acl {
+    Acl::new(NEEDED.iter().sum(), "auth", "")
+}
+
+/// Whether everybody may do what the writer has to.
+pub(super) fn is_open(acl: &[Acl]) -> bool {
+    NEEDED.iter().all(|permission| allows_anyone(acl, *permission))
 }
 
 /// Whether `acl` is an interim ACL that stands for `own`.

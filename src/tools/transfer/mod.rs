@@ -19,6 +19,7 @@ mod export_file;
 pub(crate) mod import;
 mod interim_acl;
 pub(crate) mod node;
+mod own_login;
 pub(crate) mod pipeline;
 pub(crate) mod plan;
 pub(crate) mod report;

@@ -1,5 +1,6 @@
 //! A session with many requests in flight, on one thread.
 
+use super::own_login;
 use crate::ToolError;
 use crate::client::{ClientError, Reply, ZooKeeper, request_frame};
 use crate::connection::{Connector, Servers};
@@ -61,11 +62,15 @@ pub(crate) struct Pipeline {
     /// `None` after a failure.
     zk: Option<ZooKeeper>,
     last_xid: i32,
+    /// The user has given no login, and the command's own has not been tried.
+    needs_login: bool,
 }
 
 impl Pipeline {
     pub(crate) fn open(connector: Connector, servers: &Servers) -> Result<Pipeline, ToolError> {
-        let mut pipeline = Pipeline { connector, servers: servers.clone(), zk: None, last_xid: 1 };
+        let needs_login = !connector.has_sasl && connector.session_auth().is_none();
+        let mut pipeline =
+            Pipeline { connector, servers: servers.clone(), zk: None, last_xid: 1, needs_login };
         pipeline.connect()?;
         Ok(pipeline)
     }
@@ -76,6 +81,19 @@ impl Pipeline {
         zk.sync("/").map_err(|error| self.lost(&error))?;
         self.zk = Some(zk);
         Ok(())
+    }
+
+    /// Gives a session without a login the command's own, if the server takes digests.
+    pub(super) fn ensure_login(&mut self) -> Result<(), ToolError> {
+        if !std::mem::take(&mut self.needs_login) {
+            return Ok(());
+        }
+        let given = self.connector.auth.replace(own_login::load()?);
+        let _ = self.zk.take().map(ZooKeeper::close); // The session owns nothing.
+        self.connect().or_else(|_| {
+            self.connector.auth = given;
+            self.connect()
+        })
     }
 
     /// For requests that change nothing. Repeats them once in a new session, because a session

@@ -4,7 +4,7 @@ use std::iter::Peekable;
 
 use serde_json::{Value, json};
 
-use super::interim_acl::is_interim_of;
+use super::interim_acl::{is_interim_of, is_open};
 use super::node::{Node, below, is_masked, is_same_acl};
 use super::pipeline::{LOGIN_ADVICE, Pipeline, Request, found};
 use crate::ToolError;
@@ -167,6 +167,9 @@ impl<'a> Plan<'a> {
         pipeline: &mut Pipeline,
     ) -> Result<Option<Vec<Step>>, ToolError> {
         let mut steps = self.read_nodes()?;
+        if steps.iter().any(|step| !is_open(&step.node.acl)) {
+            pipeline.ensure_login()?;
+        }
         let unknown = Vec::from_iter(steps.iter_mut().filter(|step| !self.is_missing(&step.node)));
         let requests = unknown.iter().map(|step| Request::get_acl(&step.node.path));
         let mut replies = pipeline.read(&Vec::from_iter(requests))?;

@@ -1,7 +1,7 @@
 //! Writes nodes into a server in two passes: the first finds what stands in the way, the second sends
 //! multis. Deletes nothing, and can be repeated after an interruption.
 
-use super::interim_acl::{ADDED_BYTES, Identity};
+use super::interim_acl::{ADDED_BYTES, Identity, writer_entry};
 use super::node::{Kind, Node, allows_anyone, below};
 use super::pipeline::{HEADER_BYTES, Pipeline, Request, refusal};
 use super::plan::{Counts, Plan, Step};
@@ -143,7 +143,8 @@ impl Writer {
 
     fn interim_acl(&mut self, node: &Node) -> Result<Vec<Acl>, ToolError> {
         self.unfinished.push(set_acl(node, node.acl.clone()));
-        Ok(self.identity()?.interim_acl(&node.acl))
+        let refused = || refusal("write below", &node.path, &ClientError::Code(Code::NoAuth));
+        self.identity()?.interim_acl(&node.acl).ok_or_else(refused)
     }
 
     /// Java before 3.7 has no whoAmI. So this asks with a setACL that has to fail, for a version that
@@ -152,7 +153,7 @@ impl Writer {
         if let Some(identity) = self.identity {
             return Ok(identity);
         }
-        let acl = Identity::LoggedIn.interim_acl(&[]);
+        let acl = vec![writer_entry()];
         let probe = SetAclRequest { path: CONFIG_NODE.into(), acl, version: -2 };
         let requests = [Request::get_acl(CONFIG_NODE), Request::new(OpCode::SetAcl, &probe)];
         let mut replies = self.pipeline.read(&requests)?;
