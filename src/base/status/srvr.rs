@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use super::verdict::{Server, Timings};
 use crate::common::net::wire::Wire;
 
-/// A real answer has about 300 bytes. The rest of a longer one is not read.
-const ANSWER_BYTES_MAX: u64 = 4096;
+/// A real answer has about 300 bytes, and may have a line for each member. More is not read.
+const ANSWER_BYTES_MAX: u64 = 16 << 10;
 
 /// The argument that asks a server of this version for its timings.
 #[must_use]

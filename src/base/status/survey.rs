@@ -125,6 +125,11 @@ impl Survey {
         if visit.server.role == Role::Standalone {
             visit.server.is_confirmed = true;
         } else if visit.server.role.serves() {
+            let argument = srvr::timings_argument(visit.server.version.as_deref());
+            if self.security.has_tls() && !argument.is_empty() {
+                visit.server.admin =
+                    self.srvr(&self.endpoint(&visit.place, address), argument).admin;
+            }
             match self.read_in_session(&mut visit, address) {
                 Ok(()) => visit.server.is_confirmed = true,
                 Err(error) => {
@@ -198,7 +203,7 @@ impl Survey {
     /// The addresses of the members that have not answered yet, and whether each is only a try.
     fn further_places(&self, visits: &[Visit], hosts: &[HostPort]) -> Vec<(HostPort, bool)> {
         let mut asked: Vec<SocketAddr> = visits.iter().flat_map(|v| v.resolved.clone()).collect();
-        let mut members = members(visits.iter().filter_map(|visit| visit.config.as_ref()));
+        let mut members = members(visits);
         let found: Vec<ServerId> = visits.iter().filter_map(|one| id_of(one, &members)).collect();
         members.retain(|id, _| !found.contains(id));
         let known = members.values().filter_map(|member| self.client_address(member));
@@ -245,7 +250,7 @@ impl Survey {
                 ensemble.configs.push(Arc::clone(config));
             }
         }
-        let members = members(visits.iter().filter_map(|visit| visit.config.as_ref()));
+        let members = members(&visits);
         let mut found: BTreeMap<ServerId, Server> = BTreeMap::new();
         let mut taken: Vec<SocketAddr> = Vec::new();
         for visit in visits.extract_if(.., |visit| id_of(visit, &members).is_some()) {
@@ -353,14 +358,20 @@ pub fn own_host(member: &QuorumServer) -> Option<&str> {
     member.addr.one().filter(|address| !address.is_wildcard()).map(|address| &*address.host)
 }
 
-/// The members of all these configurations, each by its first line with a host.
-fn members<'a>(
-    configs: impl Iterator<Item = &'a Arc<QuorumVerifier>>,
-) -> BTreeMap<ServerId, QuorumServer> {
+/// The members of all configurations, each by its first line with a host, and with the address for
+/// TLS that a server has told.
+fn members(visits: &[Visit]) -> BTreeMap<ServerId, QuorumServer> {
+    let configs = visits.iter().filter_map(|visit| visit.config.as_ref());
     let mut members: BTreeMap<ServerId, QuorumServer> = BTreeMap::new();
     for member in configs.flat_map(|config| config.all_members().values()) {
         if members.get(&member.id).is_none_or(|known| own_host(known).is_none()) {
             members.insert(member.id, member.clone());
+        }
+    }
+    let told = visits.iter().filter_map(|visit| visit.server.admin.as_ref());
+    for (id, address) in told.flat_map(|facts| &facts.tls_addresses) {
+        if let Some(member) = members.get_mut(id) {
+            member.secure_client_addr.get_or_insert_with(|| address.clone());
         }
     }
     members

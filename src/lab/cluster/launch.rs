@@ -127,6 +127,11 @@ fn spawn(dir: &Directory, cluster: &Cluster, Launch { node, server }: &Launch) -
         let logins = dir.file(credentials::SERVER_LOGINS);
         flags.push(format!("-Djava.security.auth.login.config={logins}"));
     }
+    if cluster.has_tls {
+        write_tls_addresses(dir, cluster)?;
+        let file = folder.join(TLS_ADDRESSES);
+        flags.push(format!("-Dzookeeper.admin.tlsAddressFile={}", file.display()));
+    }
     if node.lacks_reconfig() {
         make_static(dir, cluster, node)?;
     }
@@ -137,6 +142,16 @@ fn spawn(dir: &Directory, cluster: &Cluster, Launch { node, server }: &Launch) -
             process::spawn(&folder, Command::new(binary).arg("server").arg(conf).args(flags))
         }
     }
+}
+
+const TLS_ADDRESSES: &str = "tls-addresses";
+
+/// For the running nodes too, which so learn of a new one.
+fn write_tls_addresses(dir: &Directory, cluster: &Cluster) -> Result {
+    let line = |node: &Node| format!("{}=127.0.0.1:{}\n", node.id, node.client_port);
+    let text = String::from_iter(cluster.nodes.iter().map(line));
+    let mut folders = cluster.nodes.iter().map(|node| dir.node(node.id)).filter(|it| it.is_dir());
+    folders.try_for_each(|folder| directory::write(folder.join(TLS_ADDRESSES), &text))
 }
 
 /// Brings the members back into `zoo.cfg`, if a later release has moved them to a dynamic file.

@@ -21,7 +21,7 @@ pub mod top_report;
 mod view_report;
 mod watches_report;
 
-pub use admin_report::admin_facts;
+pub use admin_report::{admin_facts, tls_addresses};
 pub use cnxn_report::{CnxnExpiryReport, CnxnReport, CnxnSessionReport};
 pub use conf_report::{ConfReport, DirectorySizes};
 pub use ensemble_report::{EnsembleMemberReport, EnsembleReport};

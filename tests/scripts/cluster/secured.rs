@@ -29,6 +29,11 @@ fn one_command_makes_a_secured_mixed_cluster() {
 
     // A later node gets a certificate and the login.
     assert_eq!(cell(&cluster.run("add observer"), "4", "role"), "observer");
+    // One address finds all members, although their lines have no ports for clients.
+    let top =
+        cluster.expect("env", 0) + r#""$0" top --timeout 1m --servers "${ZABKEEPER_SERVERS%%,*}""#;
+    let top = expect(Command::new("sh").args(["-c", &top, BINARY]), 0);
+    assert!(top.matches(" follower ").count() == 2 && top.contains(" observer "), "{top}");
     assert!(cluster.expect("cli 4 get /a", 0).contains("secured"));
     assert_eq!(cell(&cluster.run("partition 4"), "4", "role"), "looking");
 }

@@ -35,6 +35,9 @@ options! {
         /// further host names, separated by commas, by which browsers may reach the admin port, such as
         /// that of a service or a proxy. Not in Java, which answers any name
         allowed_hosts: String = String::new() => "admin.allowedHosts";
+        /// a file with a line ID=HOST:PORT for each member's secureClientPort, by which the page and
+        /// the commands find members whose ports differ. Not in Java
+        tls_address_file: String = String::new() => "admin.tlsAddressFile";
         /// the restore command (503 when off)
         restore_enabled: bool = true => "admin.restore.enabled";
         /// serve Java's JMX beans as JSON at /jolokia

@@ -1,9 +1,12 @@
 //! Where a server's admin port is and how many rate limits it has, and how `srvr` tells that with its
 //! timings. So tools need only an address for clients.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::SocketAddr;
 
+use crate::common::net::host_and_port::client_address;
+use crate::common::net::net_utils::HostPort;
 use crate::proto::ServerId;
 
 /// What a zabkeeper tells from version 0.3.0 on.
@@ -13,6 +16,8 @@ pub struct AdminFacts {
     /// `None` if the admin server is off.
     pub listener: Option<AdminListener>,
     pub rate_limits: usize,
+    /// The members' addresses for clients with TLS, which Java 3.9 refuses in their lines.
+    pub tls_addresses: BTreeMap<ServerId, HostPort>,
 }
 
 /// A running admin server.
@@ -34,7 +39,18 @@ impl AdminFacts {
             id: ServerId(field("Server id: ")?.parse().ok()?),
             listener: AdminListener::parse(field("Admin server: ")?),
             rate_limits: field("Rate limits: ")?.parse().ok()?,
+            tls_addresses: answer
+                .lines()
+                .filter_map(|line| Self::parse_tls_address(line.strip_prefix("TLS address: ")?))
+                .collect(),
         })
+    }
+
+    /// Reads `ID=HOST:PORT`.
+    #[must_use]
+    pub fn parse_tls_address(line: &str) -> Option<(ServerId, HostPort)> {
+        let (id, address) = line.split_once('=')?;
+        Some((ServerId(id.trim().parse().ok()?), client_address(address.trim()).ok()?))
     }
 }
 
@@ -53,6 +69,9 @@ impl AdminListener {
 impl fmt::Display for AdminFacts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "Server id: {}\nRate limits: {}", self.id, self.rate_limits)?;
+        for (id, address) in &self.tls_addresses {
+            writeln!(f, "TLS address: {id}={address}")?;
+        }
         let Some(listener) = &self.listener else { return writeln!(f, "Admin server: off") };
         let protocols = match (listener.takes_plain, listener.takes_tls) {
             (true, true) => "http,https",

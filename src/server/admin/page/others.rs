@@ -21,7 +21,7 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 use crate::common::time;
 use crate::proto::ServerId;
-use crate::report::{ServerReport, admin_facts, reach, timings};
+use crate::report::{ServerReport, admin_facts, reach, timings, tls_addresses};
 use crate::status::srvr;
 use crate::status::survey::{client_address, own_host};
 use crate::status::verdict::{Ensemble, Reach, Role, Server, short_version};
@@ -133,13 +133,18 @@ fn ask_all(
     let listeners = &process.config().listeners;
     let plain = listeners.client_port.map(|port| (port, false));
     let own_port = plain.or(listeners.secure_client_port.map(|port| (port, true)));
+    let listed = tls_addresses(&process.config().admin.tls_address_file);
+    let place_of = |member: &QuorumServer| match listed.get(&member.id) {
+        Some(address) => Some(Place { address: address.clone(), has_tls: true, is_certain: true }),
+        None => place(member, &members, own_port),
+    };
     for member in &members {
         if asked.try_recv() == Err(TryRecvError::Disconnected) {
             break;
         }
         if member.id == view.id {
             answers.insert(member.id, describe_self(process));
-        } else if let Some(place) = place(member, &members, own_port) {
+        } else if let Some(place) = place_of(member) {
             let version = versions.get(&member.id).map(String::as_str);
             let server = ask(&place, srvr::timings_argument(version), TIMEOUT, tls).unwrap_or_else(
                 |(role, error)| {
@@ -154,7 +159,7 @@ fn ask_all(
     let servers = answers.iter().map(|(id, server)| Server { id: Some(*id), ..server.clone() });
     let followers = Ensemble::our_followers(&Vec::from_iter(servers));
     for member in members.iter().filter(|member| followers.contains(&member.id)) {
-        let reach = match place(member, &members, own_port) {
+        let reach = match place_of(member) {
             _ if asked.try_recv() == Err(TryRecvError::Disconnected) => break,
             _ if member.id == view.id => {
                 process.current_server.get().map(|it| reach(&it, &followers))
