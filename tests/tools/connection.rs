@@ -88,6 +88,36 @@ fn the_shell_skips_no_option_about_its_connection() {
 }
 
 #[test]
+fn the_shell_skips_no_request_for_a_dry_run() {
+    let closed = Port::claim().unwrap();
+    for option in ["--dry-run", "--dryRun=true", "-dry-run", "-n", "--no-op", "--read-only"] {
+        let line = format!("cli -server {} -timeout 500 {option} deleteall /x", closed.addr());
+        zabkeeper(&line).assert_wrong_usage("Unknown option");
+    }
+}
+
+#[test]
+fn the_password_of_the_variable_is_not_sent_in_plain_text_beside_javas_flag_for_tls() {
+    let (closed, file) = (Port::claim().unwrap(), tempfile::NamedTempFile::new().unwrap());
+    fs::write(&file, "digest bob:secret").unwrap();
+    let variables = [
+        ("CLIENT_JVMFLAGS", "-Dzookeeper.client.secure=true"),
+        ("ZABKEEPER_AUTH_FILE", file.path().to_str().unwrap()),
+    ];
+    Outcome::of(&mut command(&format!("reload {}", closed.addr()), &variables))
+        .assert_wrong_usage("was not sent");
+}
+
+#[test]
+fn the_sessions_of_bench_log_in_with_the_auth_file() {
+    let (server, _, bob) = start(&["enforce.auth.enabled=true", "enforce.auth.schemes=digest"]);
+    let line =
+        format!("bench set --servers {} --sessions 2 --warmup 0 --duration 1", server.addr());
+    zabkeeper(&format!("{line} --auth-file {bob}")).done();
+    zabkeeper(&format!("{line} --auth-file /no/auth")).assert_wrong_usage("/no/auth");
+}
+
+#[test]
 fn wrong_options_and_variables_exit_with_2_in_every_command() {
     let closed = Port::claim().unwrap();
     let servers = closed.addr().to_string();

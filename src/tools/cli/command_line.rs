@@ -80,7 +80,8 @@ pub(super) struct MyCommandOptions {
 
 impl MyCommandOptions {
     /// Reads the arguments of the process. As in Java an unknown option is skipped,
-    /// unless [`MyCommandOptions::is_strict`] or [`is_about_connection`]. The error is a message.
+    /// unless [`MyCommandOptions::is_strict`], [`is_about_connection`] or [`asks_not_to_write`].
+    /// The error is a message.
     pub(super) fn parse(args: &[String]) -> Result<MyCommandOptions, String> {
         let mut options = MyCommandOptions {
             server: variable(SERVERS).unwrap_or_else(|| "localhost:2181".to_owned()),
@@ -135,7 +136,7 @@ impl MyCommandOptions {
                         tokens.next_if(|_| name != "secure" && attached.is_none()).cloned(),
                     );
                 }
-                _ if is_about_connection(option) => {
+                _ if is_about_connection(option) || asks_not_to_write(option) => {
                     return Err(format!("Unknown option: {option}"));
                 }
                 // Without the value, which may be a password.
@@ -209,6 +210,29 @@ fn is_about_connection(option: &str) -> bool {
     let is_misspelt = |known| strsim::damerau_levenshtein(&name, known) <= 2;
     OF_TLS.iter().chain(&OTHERS).any(|part| name.contains(part))
         || ["servers", "secure", "client-configuration"].into_iter().any(is_misspelt)
+}
+
+/// Whether an unknown option seems to ask for a trial or a question. Without it the command would
+/// change the data at once.
+fn asks_not_to_write(option: &str) -> bool {
+    const WORDS: [&str; 12] = [
+        "dry",
+        "noop",
+        "noact",
+        "nowrite",
+        "simul",
+        "pretend",
+        "preview",
+        "whatif",
+        "check",
+        "test",
+        "confirm",
+        "interactive",
+    ];
+    let name = option.replace(['-', '_'], "").to_ascii_lowercase();
+    WORDS.iter().any(|word| name.starts_with(word))
+        || name == "n"
+        || (name == "readonly" && option.starts_with("--"))
 }
 
 /// Whether it separates tokens.

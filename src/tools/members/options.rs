@@ -102,6 +102,11 @@ impl AdminOptions {
         if choice.is_none() && !security.has_tls() && client_options::java_flags_ask_for_tls() {
             let text = "zookeeper.client.secure is for client ports, so these admin ports are asked \
                         in plain text. Add --secure, or --secure=false";
+            // Scripts from before the variable name both the ports and the file on purpose.
+            if self.connection.auth_file.is_none() && identity.starts_with("digest") {
+                let refusal = format!("The password of ZABKEEPER_AUTH_FILE was not sent: {text}");
+                return Err(ToolError::usage(refusal));
+            }
             warnings.push(text.to_owned());
         }
         if self.connection.sasl.is_some() {
