@@ -137,6 +137,15 @@ install_scripts() { # DIRECTORY
   chmod 644 "$1/zkEnv.sh"
 }
 
+install_completions() { # SHARE_DIRECTORY
+  local place
+  for place in bash-completion/completions/zabkeeper zsh/vendor-completions/_zabkeeper \
+    fish/vendor_completions.d/zabkeeper.fish; do
+    ${emulator:+"$emulator"} "$binary" completions "${place%%[-/]*}" >"$stage/completions"
+    install -D -m 644 "$stage/completions" "$1/$place"
+  done
+}
+
 # Installs the manual: the pages of the top directory, and docs/ in DOCS, which is "docs" or ".". Its links
 # and the paths of the scripts become those of the package, so the files that it links to must be there.
 install_docs() { # DIRECTORY DOCS PATH_OF_THE_SCRIPTS
@@ -186,6 +195,7 @@ make_archive() {
   mkdir "$tree/conf"
   install -m 644 "$top"/conf/* "$tree/conf"
   install -m 644 "$top"/{LICENSE,NOTICE} "$stage/LICENSE-THIRD-PARTY" "$tree"
+  install_completions "$tree/share"
   install_docs "$tree" docs bin
   if [ -n "$quick" ]; then compress=() suffix=.tar; fi
   tar --create "${compress[@]}" --file "$output/$name$suffix" --directory "$stage" --sort=name \
@@ -260,6 +270,7 @@ make_debian_packages() {
   [ -z "$triple" ] || deb_architecture=arm64
 
   install -D -m 755 "$stage/zabkeeper" "$tree/usr/bin/zabkeeper"
+  install_completions "$tree/usr/share"
   # The places where the scripts look for the binary, the configuration and the logs.
   install_scripts "$tree/usr/share/zookeeper/bin"
   ln -s ../../../bin/zabkeeper "$tree/usr/share/zookeeper/bin/zabkeeper"
