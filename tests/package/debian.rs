@@ -17,7 +17,7 @@ const SYSTEMCTL: &str = "#!/bin/sh
 case \"$*\" in
   --root=*) exec /usr/bin/systemctl \"$@\" ;;
   *is-enabled*) echo enabled ;;
-  *is-active*) ;;
+  *is-active* | *MainPID*) ;;
   *) echo \"$*\" >>/asked ;;
 esac
 ";
@@ -46,6 +46,11 @@ fn rotate_log(tree: &Tree, server: &Server) {
     output(Command::new("kill").args(["-HUP", &server.process.id().to_string()]));
     let is_open = "grep -q 'again on SIGHUP' /var/log/zookeeper/zookeeper.log";
     tree.run(&format!("timeout 20 sh -c \"until {is_open}; do sleep 0.05; done\""));
+    // A return to Java's package removes the script, and leaves the rule.
+    tree.run("mv /usr/libexec/zookeeper/start-service.sh /");
+    tree.run("sed '1,/postrotate/d; /endscript/,$d' /etc/logrotate.d/zookeeper | sh");
+    assert!(asked_of_systemd(tree).is_empty());
+    tree.run("mv /start-service.sh /usr/libexec/zookeeper/");
 }
 
 /// Installs files that are in the root directory. Prompts get no answer.
@@ -166,6 +171,7 @@ fn package_has_the_manual_and_the_version_of_the_binary() {
     tree.run(&format!("dpkg --compare-versions {version} gt 1:3.9.4+zabkeeper0.1.0"));
 
     // Each command that the binary lists has a paragraph.
+    tree.run("cd /usr/share && test -s bash-completion/*/zabkeeper -a -s zsh/*/_zabkeeper");
     let page = tree.run("zcat /usr/share/man/man1/zabkeeper.1.gz").replace("\\-", "-");
     let help = tree.run("zabkeeper --help");
     let lines = help.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
