@@ -609,7 +609,15 @@ const PURE: &[(&str, &[&str])] = &[
             "proto",
         ],
     ),
-    ("src/base/status/verdict/", &["common::verifier", "proto"]),
+    (
+        "src/base/status/verdict/",
+        &[
+            "common::net::host_and_port::client_address",
+            "common::net::net_utils::HostPort",
+            "common::verifier",
+            "proto",
+        ],
+    ),
     (
         "src/quorum/zab/",
         &[
