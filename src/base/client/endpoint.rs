@@ -170,7 +170,7 @@ impl Endpoint {
     /// What each session sends after SASL.
     pub(super) fn auth_packet(&self) -> Option<AuthPacket> {
         let (scheme, credentials) = self.security.auth.as_deref()?;
-        Some(super::raw::auth_packet(scheme, credentials.as_bytes()))
+        Some(auth_packet(scheme, credentials.as_bytes()))
     }
 
     /// The credentials for SASL, and the Kerberos name of the service. May query DNS.
@@ -250,6 +250,10 @@ impl fmt::Debug for Security {
         let (tls, sasl) = (self.tls.is_some(), self.sasl.is_some());
         f.debug_struct("Security").field("tls", &tls).field("sasl", &sasl).finish()
     }
+}
+
+pub(super) fn auth_packet(scheme: &str, auth: &[u8]) -> AuthPacket {
+    AuthPacket { op: 0, scheme: Some(scheme.to_owned()), auth: Some(auth.into()) }
 }
 
 fn no_address() -> io::Error {

@@ -5,6 +5,7 @@ use std::io::{self, Read, Write};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::endpoint::auth_packet;
 use super::{ClientError, ToEndpoint, sasl};
 use crate::common::net::wire::Wire;
 use crate::jute::{Input, Jute, OutputExt};
@@ -345,10 +346,6 @@ pub fn four_letter_word(
     connection.send_bytes(word.as_bytes())?;
     let answer = connection.read_to_end()?;
     Ok(String::from_utf8_lossy(&answer).into_owned())
-}
-
-pub(super) fn auth_packet(scheme: &str, auth: &[u8]) -> AuthPacket {
-    AuthPacket { op: 0, scheme: Some(scheme.to_owned()), auth: Some(auth.into()) }
 }
 
 #[cfg(test)]
