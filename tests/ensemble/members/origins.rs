@@ -373,6 +373,9 @@ fn empty_members_follow_a_restored_one_only_if_nobody_has_other_data() {
     cluster.node(1).await_log("and server 2 was not");
     cluster.spawn(3);
     await_refusal(&mut cluster, 1, 3);
+    // The empty voter has heard of a later epoch. It waits until server 1 returns as the refusal says.
+    fs::remove_dir_all(cluster.node(1).version_dir()).unwrap();
+    cluster.start_all();
     assert!(has(&cluster, 2, "/later"));
 
     cluster.stop_all();
