@@ -1,5 +1,6 @@
 # A local ensemble for the benchmarks, in a directory below $parent that is removed at the end; not to
 # be run by itself. It needs bench-common.sh. With needs_admin set, our nodes have an admin server.
+# With needs_relay set, the members reach each other through proxies.
 #
 # Example: root=$PWD parent=/tmp; . scripts/bench-common.sh; . scripts/bench-cluster.sh; start_cluster ours 3
 # shellcheck shell=bash disable=SC2034,SC2154 # The caller sets those, and reads these.
@@ -48,7 +49,7 @@ start_cluster() {
     # One connection of a generator may open hundreds of sessions.
     local options=(-n "$count" --conf maxClientCnxns=0 --wait 60 "$@")
     # Nothing but the servers' own work is measured.
-    options+=(--no-relay)
+    [[ -n ${needs_relay:-} ]] || options+=(--no-relay)
     [[ $kind == ours && -n ${needs_admin:-} ]] || options+=(--conf admin.enableServer=false)
     [[ $kind == ours ]] || options+=(--java all)
     zk_cluster start "${options[@]}" >"$work/start.log" 2>&1 || {

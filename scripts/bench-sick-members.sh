@@ -8,15 +8,49 @@ if ! (return 0 2>/dev/null); then # Run, not sourced.
     exit 0
 fi
 
-# endure_cases ROW CASE...: as endure, for cases of `zabkeeper compare faults`, which share the runs.
-endure_cases() {
-    local row=$1 side=right runs=${faults[$kind]} one options=()
-    shift
+# await_write ID: waits for a write at a node other than this one.
+await_write() {
+    local others
+    others=$(others "$1")
+    "$bin" bench first-read --write --server "${others%%,*}" >/dev/null
+}
+
+await_all() { zk_cluster status --wait 120 >/dev/null; }
+
+# silence_leader pause|partition
+silence_leader() {
+    local id
+    id=$(leader)
+    echo "stopped 127.0.0.1:$(port_of "$id")"
+    if [[ $1 == pause ]]; then zk_cluster pause "$id"; else zk_cluster partition "$id" --wait 0; fi >/dev/null
+    await_write "$id"
+    if [[ $1 == pause ]]; then zk_cluster resume "$id"; else zk_cluster heal --wait 0; fi >/dev/null
+    sleep 1
+    await_all
+}
+
+# The disk of the leader hangs in odd runs, and that of a follower in even ones. `status` must name it.
+hang_disk() {
+    local id tracer text
+    if ((RUN % 2)); then id=$(leader); else id=$(with_role follower); fi
+    echo "stopped 127.0.0.1:$(port_of "$id")"
+    timeout 8 strace -qq -f -o /dev/null -e inject=fdatasync:delay_enter=600s -p "$(pid_of "$id")" &
+    tracer=$!
+    sleep 1.5
+    text=$("$bin" status "$(others 0)" --timeout 2) || true
+    wait "$tracer" || true
+    await_all
+    [[ $(ask "$id" srvr) != *zabkeeper* || $text == *"disk of server $id is stuck"* ]]
+}
+
+# endure_case ROW CASE: as endure, by `zabkeeper compare faults`, for rows that need their own network.
+endure_case() {
+    local row=$1 side=right
     [[ $kind == ours ]] || side=left
-    for one in "$@"; do options+=(--case "$one,voters=$size"); done
     remove_cluster
-    report=$("$bin" compare faults "${options[@]}" --only "$side" --writers "$clients" --jobs 1 \
-        --runs "$(((runs + $# - 1) / $#))" --json -) ||
+    say "  $row: the data is in memory, not below $parent"
+    report=$("$bin" compare faults --case "$2,voters=$size" --only "$side" --writers "$clients" \
+        --runs "${faults[$kind]}" --json -) ||
         die "$row: $(figure ".cases[].$side.error // empty")"
     report=$(jq --arg side "$side" 'def tally: {
             closed_at_stopped: {
@@ -34,15 +68,31 @@ endure_cases() {
     tabulate "$row"
 }
 
-measure_frozen() { endure_cases 'leader frozen' pause:leader:forever; }
-measure_cut() { endure_cases 'leader cut off' cut:leader:forever; }
-measure_disk() { endure_cases 'a disk hangs' stuck-disk:{leader,follower}:8s; }
-measure_dns() { endure_cases 'no DNS, leader killed' no-dns:all:forever+kill:leader:forever@0.5s; }
-# After their fault the proxies close at once.
-measure_proxies() { endure_cases 'proxies, leader killed' proxy:all:0s+kill:leader:forever; }
+measure_frozen() {
+    start_cluster "$kind" "$size"
+    endure 'leader frozen' "${faults[$kind]}" "$(as_command silence_leader pause)"
+}
+
+measure_cut() {
+    needs_relay=yes start_cluster "$kind" "$size"
+    endure 'leader cut off' "${faults[$kind]}" "$(as_command silence_leader partition)"
+}
+
+measure_disk() {
+    command -v strace >/dev/null || die "strace is needed to let a disk hang"
+    start_cluster "$kind" "$size"
+    endure 'a disk hangs' "${faults[$kind]}" "$(as_command hang_disk)"
+}
+
+measure_proxies() {
+    needs_relay=yes start_cluster "$kind" "$size"
+    endure 'proxies, leader killed' "${faults[$kind]}" "$(as_command cycle_leader kill)"
+}
+
+measure_dns() { endure_case 'no DNS, leader killed' no-dns:all:forever+kill:leader:forever@0.5s; }
 
 measure_firewall() {
-    endure_cases 'firewall, leader killed' \
+    endure_case 'firewall, leader killed' \
         cut-quorum-port:follower:forever+cut-election-port:follower:forever+kill:leader:0s
 }
 
