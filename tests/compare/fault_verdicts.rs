@@ -42,6 +42,14 @@ fn worse_must_repeat_against_every_run_of_the_control() {
 }
 
 #[test]
+fn lost_writes_are_never_taken_for_noise() {
+    let lost = |values| verdict("kill:leader:3s", Measure::LostWrites, &[0], values, &[]);
+    assert_eq!(lost(&[47, 0, 0]), None);
+    assert_eq!(lost(&[47, 0, 0, 1]), Some(Verdict::Worse));
+    assert_eq!(lost(&[47, 0, 0, 0, 0]), Some(Verdict::WorseOnce));
+}
+
+#[test]
 fn worse_on_purpose_has_bounds() {
     let (worse, on_purpose) = (Some(Verdict::Worse), Some(Verdict::WorseOnPurpose));
     let moved = [(Measure::LeaderChanges, 1)];
@@ -52,6 +60,7 @@ fn worse_on_purpose_has_bounds() {
     assert_eq!(closed("cut:leader:3s", &with_idle), worse);
     assert_eq!(closed("cut:leader:0.7s", &moved), worse);
     assert_eq!(closed("cut:follower:3s", &moved), worse);
+    assert_eq!(verdict("cut:leader:3s", Measure::Closed, &[7], &[15; 3], &with_idle), worse);
 
     let lock = |ms| verdict("pause:leader:3s", Measure::DeadLockMs, &[7000; 3], &[ms; 3], &[]);
     assert_eq!((lock(10_000), lock(17_000)), (on_purpose, worse));

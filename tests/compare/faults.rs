@@ -49,6 +49,7 @@ fn wrong_arguments_are_named() {
         ("--left 127.0.0.1:1", 2, "starts its own servers"),
         ("--only right --right zabkeeper:no/such", 1, "cannot run no/such"),
         ("--only right --html no/such/page.html", 1, "no/such/page.html"),
+        ("--set dataDir=data", 1, "cannot take it"),
         ("--set tickTime=0", 1, "tickTime must be"),
     ] {
         let output = faults(line).output().unwrap();
@@ -161,7 +162,7 @@ fn a_worse_server_fails_the_command_after_three_runs() {
     if java_of_the_port().is_none() || !has_namespaces() {
         return;
     }
-    let line = "--left zabkeeper --right java --only left,right --case kill:leader:forever";
+    let line = "--left zabkeeper --right java --only left,right --case pause:leader:forever";
     let right = &report(&mut faults(line), 1)["cases"][0]["right"];
     assert_eq!(right["verdict"], "worse", "{right}");
     assert!(right["runs"].as_array().unwrap().len() >= 3);

@@ -102,8 +102,11 @@ pub(super) fn run(args: &FaultsArgs) -> anyhow::Result<bool> {
         args.json.iter().chain(&args.html).partition(|it| *it == Path::new("-"));
     // A typing error must not cost the result of a long run.
     for file in files {
-        let has_folder = std::path::absolute(file)?.parent().is_some_and(Path::is_dir);
-        ensure!(has_folder && !file.is_dir(), "{}: no place for a file", file.display());
+        let opened = fs::File::options().create(true).append(true).open(file);
+        opened.with_context(|| file.display().to_string())?;
+    }
+    if let Some(logs) = &args.logs {
+        fs::create_dir_all(logs).with_context(|| logs.display().to_string())?;
     }
 
     let began = Instant::now();
@@ -130,6 +133,9 @@ fn runner(args: &FaultsArgs) -> anyhow::Result<Runner> {
     }
     given.extend(args.set.clone());
     let settings = Settings::new(given)?;
+    for (key, _) in &args.set {
+        ensure!(settings.taken.contains_key(key), "--set {key}: the ensembles cannot take it");
+    }
     if !settings.left_out.is_empty() {
         eprintln!("These settings are left out: {}", settings.left_out.join(", ").escape_debug());
     }

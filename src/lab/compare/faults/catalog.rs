@@ -48,7 +48,9 @@ pub fn draw(seed: u64, count: usize) -> Vec<Case> {
     let (mut random, mut cases) = (SplitMix64::new(seed), Vec::new());
     while cases.len() < count {
         let case = draw_one(&mut random);
-        if !is_hopeless(&case) && !cases.contains(&case) {
+        // A leader that is killed asks for no name.
+        let is_idle = |it: &Fault| it.kind == Kind::NoDns && it.target == Target::Leader;
+        if !is_hopeless(&case) && !case.faults.iter().any(is_idle) && !cases.contains(&case) {
             cases.push(case);
         }
     }

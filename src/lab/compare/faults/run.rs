@@ -13,6 +13,7 @@ use super::case::name;
 pub enum Measure {
     LostWrites,
     WriteGapMs,
+    WriteStallsMs,
     ReadGapMs,
     ReaderWaitMs,
     Closed,
@@ -24,6 +25,7 @@ pub enum Measure {
     Errors,
     MissedEvents,
     Crashes,
+    NotRecovered,
     // The rest are parts of those above, which the verdict needs.
     ClosedAtOthersWithWrite,
     ClosedAtOthersWithoutWrite,
@@ -31,13 +33,15 @@ pub enum Measure {
     /// Away for a second more than the timeout.
     ClearlyAway,
     LeaderChanges,
+    Writers,
     WriteGapBeforeMs,
 }
 
 /// The measures that are compared, with their headings.
-pub const COMPARED: [(Measure, &str); 13] = [
+pub const COMPARED: [(Measure, &str); 15] = [
     (Measure::LostWrites, "writes lost"),
     (Measure::WriteGapMs, "no writes"),
+    (Measure::WriteStallsMs, "all stalls"),
     (Measure::ReadGapMs, "no reads"),
     (Measure::ReaderWaitMs, "one reader waits"),
     (Measure::Closed, "connections closed"),
@@ -49,6 +53,7 @@ pub const COMPARED: [(Measure, &str); 13] = [
     (Measure::Errors, "errors"),
     (Measure::MissedEvents, "missed events"),
     (Measure::Crashes, "crashes"),
+    (Measure::NotRecovered, "not back"),
 ];
 
 /// A state (`fault`, `served`, `waiting`, `away` or `lock`), with its start and end.
@@ -67,6 +72,11 @@ pub struct Run {
 }
 
 impl Measure {
+    /// Whether it counts what must never happen, so that noise is no explanation.
+    pub fn is_violation(self) -> bool {
+        matches!(self, Measure::LostWrites | Measure::MissedEvents | Measure::Crashes)
+    }
+
     /// A value with its unit.
     pub fn show(self, value: u64) -> String {
         match name(&self).ends_with("_ms") {
@@ -105,9 +115,9 @@ impl Run {
     }
 }
 
-/// The run with the middle value of a measure; of two, that with the higher one.
-pub fn median(runs: &[Run], measure: Measure) -> Option<&Run> {
+/// The run that reports show for a measure: the worst for a violation, else the upper median.
+pub fn shown(runs: &[Run], measure: Measure) -> Option<&Run> {
     let mut sorted = Vec::from_iter(runs);
     sorted.sort_by_key(|run| run.get(measure));
-    sorted.get(runs.len() / 2).copied()
+    if measure.is_violation() { sorted.pop() } else { sorted.get(runs.len() / 2).copied() }
 }

@@ -55,6 +55,8 @@ pub struct Series {
     pub runs: Vec<Run>,
     /// Why a run of it or of the control is missing.
     pub error: Option<String>,
+    /// Why runs failed before their fault, and were started again.
+    pub retried: Vec<String>,
     pub findings: Vec<Finding>,
 }
 
@@ -112,7 +114,13 @@ impl Runner {
         for number in 1.. {
             for ensemble in &due {
                 let series = ensembles.entry(*ensemble).or_default();
-                match self.run_trial(shared, case, *ensemble, number) {
+                let attempt = || self.run_trial(shared, case, *ensemble, number);
+                // On a busy machine the wrong member may win the first election.
+                let run = attempt().or_else(|error| {
+                    series.retried.push(format!("{error:#}"));
+                    attempt()
+                });
+                match run {
                     Ok(run) => series.runs.push(run),
                     Err(error) => series.error = Some(format!("{error:#}")),
                 }
@@ -156,28 +164,21 @@ impl Runner {
                 matches!(server, ServerSpec::Java(_)) && ensemble != *absent_from
             },
         );
-        let mut attempt = || {
-            let starting = has_java.then(|| shared.start.lock());
-            eprintln!("  {case}: {}, run {number}", name(&ensemble));
-            let mut trial =
-                command.spawn().context("cannot run unshare, which comes with util-linux")?;
-            let (mut input, output) =
-                trial.stdin.take().zip(trial.stdout.take()).context("no pipes")?;
-            let _ = writeln!(input, "{}", json!(self.settings.taken)); // If it has ended, it says why.
-            let mut lines = BufReader::new(output).lines().map_while(Result::ok);
-            lines.find(|line| line == STARTED);
-            drop(starting);
-            let run = lines.next().and_then(|line| Run::from_json(&line.parse().ok()?));
-            let end = trial.wait_with_output()?;
-            let why = String::from_utf8_lossy(&end.stderr);
-            let why = why.trim().trim_start_matches("zabkeeper compare: ");
-            run.ok_or_else(|| anyhow!("{why} ({})", end.status))
-        };
-        // On a busy machine the wrong member may win the first election.
-        attempt().or_else(|error| {
-            eprintln!("  {case}: {}: {error:#}; trying once more", name(&ensemble));
-            attempt()
-        })
+        let starting = has_java.then(|| shared.start.lock());
+        eprintln!("  {case}: {}, run {number}", name(&ensemble));
+        let mut trial =
+            command.spawn().context("cannot run unshare, which comes with util-linux")?;
+        let (mut input, output) =
+            trial.stdin.take().zip(trial.stdout.take()).context("no pipes")?;
+        let _ = writeln!(input, "{}", json!(self.settings.taken)); // If it has ended, it says why.
+        let mut lines = BufReader::new(output).lines().map_while(Result::ok);
+        lines.find(|line| line == STARTED);
+        drop(starting);
+        let run = lines.next().and_then(|line| Run::from_json(&line.parse().ok()?));
+        let end = trial.wait_with_output()?;
+        let why = String::from_utf8_lossy(&end.stderr);
+        let why = why.trim().trim_start_matches("zabkeeper compare: ");
+        run.ok_or_else(|| anyhow!("{why} ({})", end.status))
     }
 
     fn command(&self, dir: &Path, case: &Case, ensemble: Ensemble) -> anyhow::Result<Command> {

@@ -12,6 +12,8 @@ use super::run::{COMPARED, Measure, Run};
 pub const WORSE_RUNS: usize = 3;
 /// A suspicion ends after so many runs without it.
 const CLEARING_RUNS: usize = 2;
+/// The same two numbers for a violation, which is often a race.
+const VIOLATION_RUNS: (usize, usize) = (2, 4);
 /// The default of `leaderChange.silenceTime`. A shorter fault must move no leader.
 const SILENCE_TIME: Duration = Duration::from_secs(1);
 /// The part of the manual that lists what is worse on purpose.
@@ -23,6 +25,8 @@ pub enum Verdict {
     Same,
     Better,
     WorseOnPurpose,
+    /// A violation that did not repeat.
+    WorseOnce,
     NotRun,
     Worse,
 }
@@ -48,6 +52,7 @@ impl Verdict {
             Verdict::Same => "same",
             Verdict::Better => "better",
             Verdict::WorseOnPurpose => "worse on purpose",
+            Verdict::WorseOnce => "worse once",
             Verdict::NotRun => "not run",
             Verdict::Worse => "worse",
         }
@@ -64,12 +69,15 @@ pub fn judge(case: &Case, tick: Duration, control: &[Run], runs: &[Run]) -> Vec<
         let best = control.iter().map(|run| run.get(clear)).min()?;
         let worst = control.iter().map(|run| run.get(measure)).max()?;
         let above = runs.iter().filter(|run| run.get(clear) > limit(worst));
-        let reasons =
-            Vec::from_iter(above.map(|it| purpose(case, measure, it, worst, limit(worst))));
+        let reasons = Vec::from_iter(above.map(|it| purpose(case, tick, control, it, measure)));
         let worse_runs = reasons.iter().filter(|reason| reason.is_none()).count();
         let reason = reasons.iter().find_map(|reason| *reason);
-        let verdict = if worse_runs >= WORSE_RUNS {
+        let (needed, clearing) =
+            if measure.is_violation() { VIOLATION_RUNS } else { (WORSE_RUNS, CLEARING_RUNS) };
+        let verdict = if worse_runs >= needed {
             Verdict::Worse
+        } else if worse_runs > 0 && measure.is_violation() {
+            Verdict::WorseOnce
         } else if reason.is_some() {
             Verdict::WorseOnPurpose
         } else if runs.iter().all(|run| limit(run.get(measure)) < best) {
@@ -78,8 +86,7 @@ pub fn judge(case: &Case, tick: Duration, control: &[Run], runs: &[Run]) -> Vec<
             Verdict::Same
         };
         let reason = reason.filter(|_| verdict == Verdict::WorseOnPurpose);
-        let is_open =
-            (1..WORSE_RUNS).contains(&worse_runs) && runs.len() - worse_runs < CLEARING_RUNS;
+        let is_open = (1..needed).contains(&worse_runs) && runs.len() - worse_runs < clearing;
         Some(Finding { measure, heading, verdict, reason, worse_runs, is_open })
     };
     COMPARED.into_iter().filter_map(finding).collect()
@@ -88,27 +95,36 @@ pub fn judge(case: &Case, tick: Duration, control: &[Run], runs: &[Run]) -> Vec<
 /// The highest value that counts as the same as `value`.
 fn with_margin(measure: Measure, value: u64, tick: Duration) -> u64 {
     match measure {
-        Measure::WriteGapMs | Measure::ReadGapMs | Measure::ReaderWaitMs | Measure::TwoOwnersMs => {
-            value + value / 10 + 1000
-        }
+        Measure::WriteGapMs
+        | Measure::ReadGapMs
+        | Measure::ReaderWaitMs
+        | Measure::ReaderWaitAtOthersMs
+        | Measure::TwoOwnersMs => value + value / 10 + 1000,
+        Measure::WriteStallsMs => value + value / 2 + 2000,
         // Servers round an expiry up to their next tick.
         Measure::DeadLockMs => value + tick.as_millis() as u64 + 500,
         // Whether a write is in flight at one moment is chance.
-        Measure::Closed | Measure::WritesInDoubt => value + value / 3 + 1,
+        Measure::Closed | Measure::ClosedAtOthersWithoutWrite | Measure::WritesInDoubt => {
+            value + value / 3 + 1
+        }
         // If both lose data, the amount says only how fast they wrote before.
         Measure::LostWrites => value * 3,
         _ => value + value / 3,
     }
 }
 
-/// The documented reason for which a run may exceed `limit`, which is `control` with its margin.
+/// The documented reason for which a run may exceed the control in this measure.
 fn purpose(
     case: &Case,
-    measure: Measure,
+    tick: Duration,
+    control: &[Run],
     run: &Run,
-    control: u64,
-    limit: u64,
+    measure: Measure,
 ) -> Option<&'static str> {
+    let worst = |measure| control.iter().map(|run| run.get(measure)).fold(0, u64::max);
+    let is_within =
+        |measure, more: u64| run.get(measure) <= with_margin(measure, worst(measure), tick) + more;
+    let one_write_each = run.get(Measure::Writers) * u64::from(case.rounds);
     let lasting = case.faults.iter().filter(|fault| {
         fault.kind.ends_process() || fault.length.is_none_or(|length| length > SILENCE_TIME)
     });
@@ -120,21 +136,21 @@ fn purpose(
     let closing =
         "a failover closes connections at the sick member, and those with a write in flight";
     match measure {
-        Measure::Closed
-            if has_failed_over && run.get(Measure::ClosedAtOthersWithoutWrite) <= limit =>
-        {
+        Measure::Closed if has_failed_over && is_within(Measure::ClosedAtOthersWithoutWrite, 0) => {
             Some(closing)
         }
-        Measure::WritesInDoubt if has_failed_over => Some(closing),
-        Measure::ReaderWaitMs if is_cut_off && run.get(Measure::ReaderWaitAtOthersMs) <= limit => {
+        Measure::WritesInDoubt if has_failed_over && is_within(measure, one_write_each) => {
+            Some(closing)
+        }
+        Measure::ReaderWaitMs if is_cut_off && is_within(Measure::ReaderWaitAtOthersMs, 0) => {
             Some("reads wait at a leader that is cut off")
         }
         Measure::WriteGapMs | Measure::ReadGapMs | Measure::ReaderWaitMs
-            if has_failed_over && run.get(measure) <= with_syncs(case, control) =>
+            if has_failed_over && run.get(measure) <= with_syncs(case, worst(measure)) =>
         {
             Some("a failover has the fsyncs that durability needs")
         }
-        Measure::DeadLockMs if run.get(measure) <= limit + 3000 => {
+        Measure::DeadLockMs if is_within(measure, 3000) => {
             Some("a dead client's lock may stay up to 3 s longer")
         }
         _ => None,

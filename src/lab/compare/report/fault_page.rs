@@ -3,7 +3,7 @@
 use super::escape::escape;
 use super::faults::{FaultReport, figure, remarks};
 use super::html::opening;
-use crate::compare::faults::run::{COMPARED, Measure, Run, median};
+use crate::compare::faults::run::{COMPARED, Measure, Run, shown};
 use crate::compare::faults::runner::Outcome;
 use crate::compare::faults::verdict::{ON_PURPOSE_PAGE, Verdict, WORSE_RUNS};
 
@@ -29,7 +29,8 @@ pub fn fault_page(report: &FaultReport) -> String {
     out += &format!(
         "<p class=\"verdict {class}\">{}</p>\n<p class=\"soft\">Each figure is the median of its \
          runs, and less is better. Worse means that {WORSE_RUNS} runs clearly exceeded every run of \
-         the control. A case's name leads to its timelines; <code>--case</code> runs it again.</p>\n",
+         the control. For lost writes, missed events and crashes two suffice, and the highest figure \
+         is shown. A case's name leads to its timelines; <code>--case</code> runs it again.</p>\n",
         report.summary()
     );
     out += &matrix(report);
@@ -70,19 +71,19 @@ fn matrix(report: &FaultReport) -> String {
     out + "</tbody></table></div>\n"
 }
 
-/// The ensembles side by side. Each shows its median run in the measure that decided the case.
+/// The ensembles side by side. Each shows its run for the measure that decided the case.
 fn panels(report: &FaultReport, outcome: &Outcome) -> String {
     let findings = outcome.ensembles.values().flat_map(|series| &series.findings);
     let measure =
         findings.rev().max_by_key(|it| it.verdict).map_or(Measure::WriteGapMs, |it| it.measure);
-    let shown = outcome.ensembles.values().filter_map(|series| median(&series.runs, measure));
-    let length_ms = shown.map(|run| run.length_ms).fold(1, u64::max);
+    let runs = outcome.ensembles.values().filter_map(|series| shown(&series.runs, measure));
+    let length_ms = runs.map(|run| run.length_ms).fold(1, u64::max);
     let link = format!("<a href=\"{ON_PURPOSE_PAGE}\">{ON_PURPOSE_PAGE}</a>");
     let mut out = String::from("<div class=\"pair\">\n");
     for (ensemble, series) in &outcome.ensembles {
         let (label, badge) = (report.label(*ensemble), badge(series.verdict()));
         out += &format!("<div class=\"panel timeline\"><h3>{label} {badge}</h3>\n");
-        out.extend(median(&series.runs, measure).map(|run| timeline(run, length_ms)));
+        out.extend(shown(&series.runs, measure).map(|run| timeline(run, length_ms)));
         for remark in remarks(outcome, series) {
             out += &format!("<p>{}</p>\n", escape(&remark).replace(ON_PURPOSE_PAGE, &link));
         }
@@ -134,6 +135,6 @@ fn class(verdict: Verdict) -> &'static str {
         Verdict::Same => "same",
         Verdict::Better => "better",
         Verdict::WorseOnPurpose => "purpose",
-        Verdict::NotRun | Verdict::Worse => "worse",
+        Verdict::WorseOnce | Verdict::NotRun | Verdict::Worse => "worse",
     }
 }

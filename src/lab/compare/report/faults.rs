@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Map, Value, json};
 
 use crate::compare::faults::case::name;
-use crate::compare::faults::run::{COMPARED, Measure, Run, median};
+use crate::compare::faults::run::{COMPARED, Measure, Run, shown};
 use crate::compare::faults::runner::{Ensemble, Outcome, Series};
 use crate::compare::faults::settings::Settings;
 use crate::compare::faults::verdict::{Finding, ON_PURPOSE_PAGE, Verdict};
@@ -94,9 +94,9 @@ impl FaultReport {
     }
 }
 
-/// The median of a measure, with its unit.
+/// The figure of a measure, with its unit.
 pub(super) fn figure(series: &Series, measure: Measure) -> String {
-    median(&series.runs, measure).map_or("–".to_owned(), |run| measure.show(run.get(measure)))
+    shown(&series.runs, measure).map_or("–".to_owned(), |run| measure.show(run.get(measure)))
 }
 
 /// A line for each measure that differs from the control's, with the values of all runs.
@@ -117,7 +117,15 @@ pub(super) fn remarks(outcome: &Outcome, series: &Series) -> Vec<String> {
     let is_cut_short = series.runs.iter().any(|run| !run.has_settled);
     let limit =
         is_cut_short.then(|| "a run ended at the time limit, before full recovery".to_owned());
-    series.findings.iter().filter_map(remark).chain(limit).chain(series.error.clone()).collect()
+    let retried = series.retried.iter().map(|why| format!("a run was started again: {why}"));
+    series
+        .findings
+        .iter()
+        .filter_map(remark)
+        .chain(limit)
+        .chain(retried)
+        .chain(series.error.clone())
+        .collect()
 }
 
 fn series_json(series: &Series) -> Value {
@@ -133,6 +141,7 @@ fn series_json(series: &Series) -> Value {
     json!({
         "verdict": series.verdict().map(Verdict::text),
         "error": series.error,
+        "retried": series.retried,
         "measures": Map::from_iter(series.findings.iter().map(finding)),
         "runs": Vec::from_iter(series.runs.iter().map(Run::to_json)),
     })

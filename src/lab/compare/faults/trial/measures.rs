@@ -35,8 +35,9 @@ struct Absence {
 }
 
 impl Observation {
-    /// The run, without the measures for which the servers must be asked.
-    pub(super) fn to_run(&self) -> Run {
+    /// The run, without the measures for which the servers must be asked. A time without writes
+    /// is a stall as far as it exceeds `usual_gap_ms`.
+    pub(super) fn to_run(&self, usual_gap_ms: u64) -> Run {
         let of = |roles: &'static [Role]| self.logs.iter().filter(|log| roles.contains(&log.role));
         let (writers, readers) = (of(&[Role::Writer, Role::ExtraWriter]), of(&[Role::Reader]));
         let count = |is_counted: &dyn Fn(&Entry) -> bool| {
@@ -57,7 +58,10 @@ impl Observation {
         });
         let before = (self.start_ms.saturating_sub(1500), self.start_ms);
         let overlaps = of(&[Role::Holder]).filter_map(|log| self.lock_overlap(log));
+        let stall = |(from, to): (u64, u64)| (to - from).saturating_sub(usual_gap_ms);
         let measures = [
+            (Measure::Writers, writers.clone().count() as u64),
+            (Measure::WriteStallsMs, gaps(writers.clone(), window).into_iter().map(stall).sum()),
             (Measure::WriteGapMs, longest(gaps(writers.clone(), window))),
             (Measure::WriteGapBeforeMs, longest(gaps(writers, before))),
             (Measure::ReadGapMs, longest(gaps(readers, window))),

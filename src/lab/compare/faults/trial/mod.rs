@@ -8,7 +8,7 @@ mod history;
 mod measures;
 mod members;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -24,7 +24,7 @@ use self::clients::{Clients, LOCKS, OWNER, WRITES};
 use self::history::{Event, Role};
 use self::measures::{Hit, Observation};
 use self::members::Members;
-use super::case::{Before, Case, Fault, PERIOD, Target};
+use super::case::{Before, Case, Fault, Kind, PERIOD, Target};
 use super::run::Measure;
 use super::settings::Settings;
 use crate::bench::sessions::lift_file_limit;
@@ -85,6 +85,11 @@ pub fn run(args: &TrialArgs) -> anyhow::Result<()> {
         std::process::exit(1)
     })?;
     lift_file_limit();
+    let needs_syncs = args.case.has(Kind::StuckDisk)
+        || args.case.before == Before::Lagging
+        || !args.case.fsync.is_zero();
+    let skips_syncs = settings.taken.get("forceSync").is_some_and(|value| value == "no");
+    ensure!(!(needs_syncs && skips_syncs), "with forceSync=no, no write waits for a slow fsync");
     // In memory a sync takes only the time that the case gives it.
     let mount =
         Command::new("mount").args(["-n", "-t", "tmpfs", "trial"]).arg(&args.mount_point).status();
@@ -99,10 +104,10 @@ pub fn run(args: &TrialArgs) -> anyhow::Result<()> {
     console::print(&format!("{STARTED}\n"))?;
     trial.start_clients(args.extra_writers)?;
     let observation = trial.observe()?;
-    let mut run = observation.to_run();
-    let crashes = trial.members.all.iter().filter(|member| member.has_crashed).count();
-    run.measures.insert(Measure::Crashes, crashes as u64);
-    run.measures.insert(Measure::LostWrites, trial.count_lost(&observation)?);
+    // A write waits for the sync in flight, and then for its own.
+    let fsync = trial.members.all.iter().map(|it| it.fsync).fold(Duration::ZERO, Duration::max);
+    let mut run = observation.to_run(1000 + 2 * fsync.as_millis() as u64);
+    run.measures.extend(trial.heal_and_inspect(&observation)?);
     Ok(console::print(&format!("{}\n", run.to_json()))?)
 }
 
@@ -236,9 +241,14 @@ impl Trial<'_> {
         })
     }
 
-    /// Heals the ensemble, and counts the acknowledged writes that a serving member lacks. If no
-    /// quorum serves even then, all count.
-    fn count_lost(&mut self, observation: &Observation) -> anyhow::Result<u64> {
+    /// Ends the faults, and asks each member that runs for the acknowledged writes. Those that were
+    /// stopped for good start only if the quorum needs them.
+    fn heal_and_inspect(
+        &mut self,
+        observation: &Observation,
+    ) -> anyhow::Result<[(Measure, u64); 3]> {
+        let crashed = |members: &Members| members.all.iter().filter(|it| it.has_crashed).count();
+        let crashed_before = crashed(&self.members);
         let quorum = self.members.all.len() / 2 + 1;
         let needs_all = self.members.all.iter().filter(|it| it.should_run()).count() < quorum;
         for member in &mut self.members.all {
@@ -246,20 +256,29 @@ impl Trial<'_> {
             (member.faults, member.fsync, member.has_crashed) = (Vec::new(), Duration::ZERO, false);
         }
         self.members.apply()?;
-        let mut stored = Vec::new();
+        let (mut stored, mut missing) = (BTreeMap::new(), 0);
         wait(STEP_TIMEOUT, || {
             self.members.supervise()?;
-            let serving = Vec::from_iter(self.members.all.iter().filter(|it| it.mode().is_some()));
-            stored.extend(serving.iter().filter_map(|it| stored_writes(it.address()).ok()));
-            Ok(!stored.is_empty())
+            missing = 0;
+            for member in self.members.all.iter().filter(|member| member.should_run()) {
+                let ask = || member.mode().and_then(|_| stored_writes(member.address()).ok());
+                let nodes = stored.remove(&member.host.id).or_else(ask);
+                missing += u64::from(nodes.is_none());
+                stored.extend(nodes.map(|nodes| (member.host.id, nodes)));
+            }
+            Ok(missing == 0)
         })?;
         let lost = observation.entries().filter(|entry| match &entry.event {
             Event::Wrote { node, .. } => {
-                stored.is_empty() || stored.iter().any(|it| !it.contains(node))
+                stored.is_empty() || stored.values().any(|it| !it.contains(node))
             }
             _ => false,
         });
-        Ok(lost.count() as u64)
+        Ok([
+            (Measure::LostWrites, lost.count() as u64),
+            (Measure::Crashes, (crashed_before + crashed(&self.members)) as u64),
+            (Measure::NotRecovered, missing + u64::from(!observation.has_settled)),
+        ])
     }
 }
 
