@@ -241,7 +241,7 @@ impl Client {
                 if self.is_setting_watch {
                     self.watched = Some(zxid);
                 } else if self.watched.take_if(|watched| *watched < zxid).is_some() {
-                    self.record(Event::MissedEvent);
+                    self.record(Event::MissedNotification);
                 }
                 Event::Read { sent_ms, zxid }
             }

@@ -44,7 +44,7 @@ pub(super) enum Event {
     },
     Pinged,
     Error,
-    MissedEvent,
+    MissedNotification,
 }
 
 #[derive(Debug, Clone)]

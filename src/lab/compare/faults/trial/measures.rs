@@ -77,7 +77,7 @@ impl Observation {
             (Measure::TwoOwnersMs, longest(overlaps.chain(self.stale_reads()))),
             (Measure::DeadLockMs, longest(of(&[Role::Dead]).filter_map(|log| self.lock(log)))),
             (Measure::Errors, count_of(Event::Error)),
-            (Measure::MissedEvents, count_of(Event::MissedEvent)),
+            (Measure::MissedEvents, count_of(Event::MissedNotification)),
             (Measure::LeaderChanges, self.leader_changes),
         ];
         Run {
