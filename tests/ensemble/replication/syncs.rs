@@ -126,9 +126,11 @@ fn a_follower_that_comes_later_confirms_a_waiting_sync() {
 #[test]
 fn the_oracle_confirms_for_a_lost_follower() {
     let mut cluster = Cluster::prepare(&patient(&[Z; 2]));
-    let oracle = cluster.node(2).conf_path().with_file_name("oracle");
-    fs::write(&oracle, "1").unwrap();
-    cluster.node(2).set_conf("oraclePath", oracle.to_str().unwrap());
+    for (id, answer) in [(1, "0"), (2, "1")] {
+        let oracle = cluster.node(id).conf_path().with_file_name("oracle");
+        fs::write(&oracle, answer).unwrap();
+        cluster.node(id).set_conf("oraclePath", oracle.to_str().unwrap());
+    }
     cluster.start_all();
     let mut client = cluster.node(cluster.await_leader(&[2])).client(SESSION_MS);
     cluster.node(1).pause();
