@@ -70,11 +70,14 @@ write_config() {
 
 # Passes on to the server what the kubelet changes in /secrets and /chart.
 follow_changes() {
-  local wanted
+  local wanted version done_version=
   while sleep 5; do
+    version=$(readlink /secrets/..data /chart/..data) || continue
+    [[ $version != "$done_version" ]] || continue
     convert_secrets || continue
     wanted=$(reloadable_lines "$(</chart/zoo.cfg)") || continue
-    if [[ $wanted != "$applied" ]] && write_config "$wanted" "$config" && kill -HUP $$; then applied=$wanted; fi
+    [[ $wanted == "$applied" ]] || { write_config "$wanted" "$config" && kill -HUP $$; } || continue
+    applied=$wanted done_version=$version
   done
 }
 

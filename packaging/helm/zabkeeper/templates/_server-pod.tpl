@@ -47,9 +47,8 @@ spec:
       resources: {{ toJson .Values.resources }}
       # Until the Service has dropped this pod, it would send the reconnecting clients back here.
       lifecycle: {preStop: {exec: {command: [sleep, "3"]}}}
-      # The admin port may listen only within the pod.
       startupProbe:
-        exec: {command: [wget, -qO-, --no-proxy, "http://127.0.0.1:8080/startupz"]}
+        {{ include "zabkeeper.probe" (list . "/startupz") }}
         periodSeconds: 2
         timeoutSeconds: 5
         failureThreshold: 1800
@@ -64,7 +63,7 @@ spec:
         periodSeconds: 3
         timeoutSeconds: 5
       livenessProbe:
-        exec: {command: [wget, -qO-, --no-proxy, "http://127.0.0.1:8080/livez"]}
+        {{ include "zabkeeper.probe" (list . "/livez") }}
         timeoutSeconds: 5
     {{- if .Values.backup.size }}
     - name: backup
@@ -78,4 +77,14 @@ spec:
       env: [{name: METRICS_ADDRESS, valueFrom: {fieldRef: {fieldPath: status.podIP}}}]
       resources: {requests: {cpu: 10m, memory: 64Mi}, limits: {memory: {{ .Values.resources.limits.memory | quote }}}}
     {{- end }}
+{{- end }}
+
+{{/* Takes the context and a path. On a busy node the start of a command can outlast a probe's timeout, so
+the kubelet asks by itself if it reaches the admin port. */}}
+{{- define "zabkeeper.probe" -}}
+{{- if contains "admin.serverAddress=0.0.0.0" (include "zabkeeper.config" (first .)) -}}
+httpGet: {path: {{ last . }}, port: 8080}
+{{- else -}}
+exec: {command: [wget, -qO-, --no-proxy, "http://127.0.0.1:8080{{ last . }}"]}
+{{- end }}
 {{- end }}
