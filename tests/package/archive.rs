@@ -41,7 +41,10 @@ fn archive_is_unpacked_and_used() {
     };
     let mut others = names(".");
     others.retain(|name| !name.ends_with(".md"));
-    assert_eq!(others, ["LICENSE", "LICENSE-THIRD-PARTY", "NOTICE", "bin", "conf", "docs", "share"]);
+    assert_eq!(
+        others,
+        ["LICENSE", "LICENSE-THIRD-PARTY", "NOTICE", "bin", "conf", "docs", "share"]
+    );
     check_manual(&home, "docs");
     // docs/start/install.md says what became of Java's other two files.
     assert_eq!(
