@@ -4,13 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use zabkeeper::client::ZooKeeper;
 use zabkeeper::common::net::reserved_port::Port;
+use zabkeeper::proto::Acl;
+use zabkeeper::proto::multi::MultiOp;
 
 use crate::support::certificates::Certificates;
 use crate::support::http::{request_over_tls, tls_client, try_request};
 use crate::support::metrics_page::{
     PROMETHEUS, check_own_families, check_shape, java_has_provider, request, shape, value,
 };
-use crate::support::peer::{ScenarioRun, op_check, op_create, op_set};
+use crate::support::peer::{ScenarioRun, create, op_check, op_create};
 use crate::support::server::{Setup, Target, TestServer, targets};
 use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
@@ -190,9 +192,8 @@ fn clients_cannot_make_a_family_long() {
             [
                 op_create(&top, 0),
                 op_create(&format!("/zookeeper/quota{top}"), 0),
-                op_create(&limits, 0),
-                op_set(&limits, "count=2,bytes=-1", -1),
-                op_create(&stats, 0),
+                MultiOp::Create(create(&limits, "count=2,bytes=-1", Acl::open_unsafe(), 0)),
+                MultiOp::Create(create(&stats, "", Acl::open_unsafe(), 0)),
             ]
         });
         client.multi(ops.collect()).unwrap();
