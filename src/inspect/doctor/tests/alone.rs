@@ -642,7 +642,7 @@ fn the_leader_sends_a_member_everything() {
     check(member(|_| {}), "", "start", ALL_OF_MEMBER);
     check(member(|dir| dir.damage("log.200000001", 1)), "wrong-checksum", "resync", 0);
     // Zxids do not show a hole between two epochs, but the digests do.
-    check(member(|dir| dir.remove(&["log.100000001"])), "wrong-tree", "resync", 0);
+    check(member(|dir| dir.remove(&["log.100000001"])), "missing-transactions", "resync", 0);
     // The end of an epoch is lost. Only the digests show it.
     let hidden = |log: &mut Vec<u8>| {
         let end = records(log)[5];

@@ -122,7 +122,12 @@ fn members_that_were_just_sent_a_snapshot_need_no_logs() {
     check(&late, &["start"; 3], &found);
     assert_eq!(severity(&late), Severity::Note);
     // Our server has set its old logs aside for the snapshot.
-    let replaced = |id| with_log_disk(sent(id, 2, |_| {}), "version-2/replaced");
+    let replaced = |id| {
+        let dir = sent(id, 2, |_| {});
+        std::fs::create_dir(dir.path("replaced")).unwrap();
+        dir.put("replaced/snapshot.0", b"");
+        with_log_disk(dir, "version-2/replaced")
+    };
     let sound = [replaced(1), replaced(2), Directory::member(3)];
     check(&sound, &["start"; 3], &found);
     assert_eq!(severity(&sound), Severity::Note);
