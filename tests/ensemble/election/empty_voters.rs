@@ -93,7 +93,7 @@ fn check_slow_fsync(voters: [Target; 3]) {
         return;
     }
     let Some(mut cluster) = lose_a_disk(ClusterSetup::new(&voters)) else { return };
-    let slow = Tracer::inject(cluster.node(3).pid().unwrap(), "fsync:delay_enter=5000000:when=1");
+    let slow = Tracer::inject(cluster.node(3).pid().unwrap(), "fsync:delay_enter=10000000:when=1");
     start_and_hear_of_3(&mut cluster, 2);
     cluster.spawn(1);
     cluster.await_leader(&[1, 2, 3]);
