@@ -357,7 +357,8 @@ mod tests {
         assert_eq!(after(Ok("10.0.0.5:0")).unwrap(), "10.0.0.5:1");
         assert_eq!(after(Err(io::Error::other("SERVFAIL"))).unwrap(), "10.0.0.5:1");
         assert_eq!(resolve().unwrap(), "10.0.0.5:1", "no answer at all");
-        after(Ok("10.0.0.6:0"));
+        answers.send(Ok(vec![address("10.0.0.6:0")])).unwrap();
+        wait_until(|| resolver.0.state.lock().in_flight.is_empty());
         drop(answers);
         assert_eq!(resolve().unwrap(), "10.0.0.6:1", "a late answer still wins");
     }
