@@ -72,7 +72,8 @@ impl EpochFiles {
             ),
             None => log_default(ACCEPTED_EPOCH_FILE, accepted.at_start),
         }
-        if accepted.is_changed() {
+        // The last process may have ended while it synced this promise.
+        if accepted.is_changed() || accepted.at_start > current.at_start {
             write(snap_dir, ACCEPTED_EPOCH_FILE, accepted.at_start.0)?;
         }
         Ok(EpochFiles {
@@ -237,7 +238,7 @@ fn read(dir: &Path, name: &str) -> io::Result<Option<i64>> {
 }
 
 fn write(dir: &Path, name: &str, number: i64) -> io::Result<()> {
-    number_file::write(dir, name, number, "")
+    number_file::overwrite(dir, name, number)
 }
 
 #[cfg(test)]

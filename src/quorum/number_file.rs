@@ -3,6 +3,7 @@
 
 use std::fs;
 use std::io::{self, ErrorKind};
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 
 use crate::common::os::atomic_file::write_atomically;
@@ -37,6 +38,21 @@ pub(super) fn write(dir: &Path, name: &str, number: i64, rest: &str) -> io::Resu
     let path = dir.join(name);
     let text = if rest.is_empty() { number.to_string() } else { format!("{number}\n{rest}\n") };
     write_atomically(&path, |out| out.write_all(text.as_bytes())).map_err(|error| at(&path, &error))
+}
+
+/// Makes `number` the whole content, durably. Digits of the same length are overwritten, which takes one
+/// fsync instead of two. They lie in one sector, so a power failure leaves the old ones or the new ones.
+pub(super) fn overwrite(dir: &Path, name: &str, number: i64) -> io::Result<()> {
+    let (path, text) = (dir.join(name), number.to_string());
+    // A backup may have linked the file.
+    let fits = |it: fs::Metadata| it.is_file() && it.nlink() == 1 && it.len() == text.len() as u64;
+    if fs::symlink_metadata(&path).is_ok_and(fits)
+        && let Ok(file) = fs::File::options().write(true).open(&path)
+    {
+        let written = file.write_all_at(text.as_bytes(), 0).and_then(|()| file.sync_all());
+        return written.map_err(|error| at(&path, &error));
+    }
+    write(dir, name, number, "")
 }
 
 /// Fails if the file cannot be replaced, because a directory has its temporary name.

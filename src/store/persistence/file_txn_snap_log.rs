@@ -146,6 +146,8 @@ pub struct FileTxnSnapLog {
     txn_log: FileTxnLog,
     snap_log: Arc<FileSnap>,
     since_snapshot: LogSinceSnapshot,
+    /// Whether the files of the last process are durable. This one syncs what it writes.
+    is_recovered: bool,
 }
 
 impl FileTxnSnapLog {
@@ -178,7 +180,7 @@ impl FileTxnSnapLog {
         let snap_log = FileSnap::new(Arc::clone(&disk), snap_dir.clone(), options.compression);
         let snap_log = Arc::new(snap_log);
         let since_snapshot = LogSinceSnapshot::default();
-        Ok(FileTxnSnapLog { disk, log_dir, snap_dir, options, txn_log, snap_log, since_snapshot })
+        Ok(FileTxnSnapLog { is_recovered: false, disk, log_dir, snap_dir, options, txn_log, snap_log, since_snapshot })
     }
 
     /// The disk of the directories.
@@ -320,6 +322,7 @@ impl FileTxnSnapLog {
             target.snapshot_loaded(Zxid::NONE, None);
             report.highest_zxid = Zxid::NONE;
         }
+        self.is_recovered = true;
         self.txn_log.set_last_zxid_seen(report.highest_zxid);
         Ok(report)
     }
@@ -384,7 +387,10 @@ impl FileTxnSnapLog {
             self.rewrite_unsynced(&entries)?;
         }
         self.repair(&entries)?;
-        self.make_durable()?;
+        if !self.is_recovered {
+            self.make_durable()?;
+            self.is_recovered = true;
+        }
         report.txns_load_time = start.elapsed();
         report.highest_zxid = highest;
         report.uncovered_snapshot_zxid = target.fuzzy_until();
@@ -470,7 +476,9 @@ impl FileTxnSnapLog {
         if let Some(newest) = logs.last() {
             self.disk.sync_file(&newest.path).at("sync", &newest.path)?;
         }
-        self.disk.sync_dir(&self.log_dir).at("sync", &self.log_dir)?;
+        if self.log_dir != self.snap_dir {
+            self.disk.sync_dir(&self.log_dir).at("sync", &self.log_dir)?;
+        }
         self.disk.sync_dir(&self.snap_dir).at("sync", &self.snap_dir)
     }
 
