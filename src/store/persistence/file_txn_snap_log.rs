@@ -180,7 +180,16 @@ impl FileTxnSnapLog {
         let snap_log = FileSnap::new(Arc::clone(&disk), snap_dir.clone(), options.compression);
         let snap_log = Arc::new(snap_log);
         let since_snapshot = LogSinceSnapshot::default();
-        Ok(FileTxnSnapLog { is_recovered: false, disk, log_dir, snap_dir, options, txn_log, snap_log, since_snapshot })
+        Ok(FileTxnSnapLog {
+            is_recovered: false,
+            disk,
+            log_dir,
+            snap_dir,
+            options,
+            txn_log,
+            snap_log,
+            since_snapshot,
+        })
     }
 
     /// The disk of the directories.

@@ -142,13 +142,6 @@ impl Session {
         self.deadline_ms.store(deadline_ms.0, Ordering::Relaxed);
     }
 
-    /// Delays the expiry by `by_ms`, even if the session is touched meanwhile. Only trackers call
-    /// this.
-    pub fn put_off(&self, by_ms: i64) {
-        let later = |deadline_ms: i64| deadline_ms.saturating_add(by_ms);
-        self.deadline_ms.update(Ordering::Relaxed, Ordering::Relaxed, later);
-    }
-
     /// Makes the server drop all further requests of the session. Only trackers call this.
     pub fn set_closing(&self) {
         self.is_closing.store(true, Ordering::Release);

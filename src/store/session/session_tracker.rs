@@ -37,6 +37,12 @@ pub trait SessionExpirer: Send + Sync {
         true
     }
 
+    /// Whether clients get time to be heard after a stall, or after [`may_expire`](Self::may_expire)
+    /// was false.
+    fn listens_after_stalls(&self) -> bool {
+        true
+    }
+
     /// How long the session outlives its timeout, as things stand. Called under the tracker's lock.
     fn grace_ms(&self, _session: &Session) -> i64 {
         0
@@ -189,30 +195,30 @@ impl SessionTrackerImpl {
     }
 
     /// Marks the due sessions as closing and passes them to `expirer`. Returns the time until the
-    /// next call has work, in ms. If that call comes much later, it extends all sessions.
+    /// next call has work, in ms. If that call comes much later, nothing expires for a while.
     pub fn expire_due(&self, expirer: &dyn SessionExpirer) -> i64 {
         loop {
             let now_ms = (self.clock)();
+            let (may_expire, listens) = (expirer.may_expire(), expirer.listens_after_stalls());
             let mut state = self.state.lock();
-            let put_off_ms = state.stalls.on_check(now_ms);
-            if let Some(by_ms) = put_off_ms {
-                state.by_id.values().for_each(|session| session.put_off(by_ms));
+            let stall_ms = state.stalls.on_check(now_ms).filter(|_| listens);
+            let deaf_ms = (listens && !may_expire).then_some(MAY_NOT_EXPIRE_WAIT_MS);
+            if let Some(stall_ms) = stall_ms.or(deaf_ms) {
+                state.stalls.note_stall(now_ms, stall_ms);
             }
-            let wait_ms = state.queue.wait_time_ms(now_ms);
+            let wait_ms = match state.stalls.listen_ms(now_ms) {
+                _ if !may_expire => MAY_NOT_EXPIRE_WAIT_MS,
+                0 => state.queue.wait_time_ms(now_ms),
+                listen_ms => listen_ms.min(MAY_NOT_EXPIRE_WAIT_MS),
+            };
             state.stalls.sleep_until(now_ms + wait_ms);
-            drop(state);
-            if let Some(by_ms) = put_off_ms {
-                warn!("This server stood still for a while: its sessions expire {by_ms} ms later");
-            }
             if wait_ms > 0 {
+                drop(state);
+                if let Some(stall_ms) = stall_ms {
+                    warn!("This server stood still for {stall_ms} ms: its sessions expire later");
+                }
                 return wait_ms;
             }
-            if !expirer.may_expire() {
-                let next_check_ms = now_ms + MAY_NOT_EXPIRE_WAIT_MS;
-                self.state.lock().stalls.sleep_until(next_check_ms);
-                return MAY_NOT_EXPIRE_WAIT_MS;
-            }
-            let mut state = self.state.lock();
             let expired = state.poll(now_ms, expirer);
             drop(state);
             for session in &expired {
@@ -523,22 +529,29 @@ mod tests {
     }
 
     #[test]
-    fn sessions_expire_later_by_a_stall_of_the_server() {
+    fn nothing_expires_for_three_seconds_after_a_stall() {
         let fixture = fixture(&[(5, 4000), (6, 4000), (7, 30_000)]);
         assert_eq!(fixture.expired_at(1500), NONE);
-        // The call was due at 2000 and comes 7 seconds late, so all sessions are extended by that
-        // and a tick.
         assert_eq!(fixture.expired_after_stall(9000), NONE);
         assert!(fixture.tracker.session(SessionId(6)).unwrap().touch(ElapsedMs(9100)));
-        assert_eq!(fixture.expired_at(12_999), NONE);
-        assert_eq!(fixture.expired_at(13_000), [5]);
+        assert_eq!(fixture.expired_at(11_999), NONE);
+        assert_eq!(fixture.expired_at(12_000), [5]);
         assert_eq!(fixture.expired_at(14_000), [6]);
-        assert_eq!(fixture.expired_at(38_999), NONE);
-        assert_eq!(fixture.expired_at(39_000), [7]);
+        assert_eq!(fixture.expired_at(31_000), [7]);
     }
 
     #[test]
-    fn a_leader_that_may_not_expire_for_a_while_did_not_stand_still() {
+    fn repeated_stalls_do_not_keep_a_session_for_ever() {
+        let fixture = fixture(&[(5, 4000)]);
+        let run_and_stall = |round| {
+            let expired = fixture.expired_at(round * 3000 + 1000);
+            [expired, fixture.expired_after_stall((round + 1) * 3000)].concat()
+        };
+        assert_eq!(Vec::from_iter((0..6).flat_map(run_and_stall)), [5]);
+    }
+
+    #[test]
+    fn a_leader_that_may_expire_again_listens_for_a_tick() {
         struct Never;
         impl SessionExpirer for Never {
             fn expire(&self, session: &Arc<Session>) {
@@ -553,7 +566,8 @@ mod tests {
             fixture.clock.store(now_ms, Ordering::Relaxed);
             fixture.tracker.expire_due(&Never);
         }
-        assert_eq!(fixture.expired_at(20_000), [5]);
+        assert_eq!(fixture.expired_at(20_999), NONE);
+        assert_eq!(fixture.expired_at(21_000), [5]);
     }
 
     #[test]
