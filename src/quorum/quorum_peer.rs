@@ -544,7 +544,7 @@ impl ElectionPeer for QuorumPeer {
 
     fn report_voter(&self, sid: ServerId, report: VoterReport) {
         self.voter_reports.lock().insert(sid, report);
-        if self.abilities().elects_quickly {
+        if self.abilities().remembers_histories {
             let membership = QuorumPeer::membership(self);
             self.known_histories.lock().hear(&membership, sid, &report.vote, report.at_ms);
         }

@@ -116,7 +116,6 @@ impl FastLeaderElection {
             settings.min_notification_interval_ms,
             settings.max_notification_interval_ms,
         );
-        #[cfg(feature = "testing")]
         let core = if peer.abilities().elects_quickly { core } else { core.like_java() };
         let inbox = Arc::new(CircularBlockingQueue::new(INBOX_CAPACITY));
         let (absent, told) = (Arc::clone(&inbox), Arc::clone(&peer));

@@ -230,6 +230,10 @@ impl SessionExpirer for LeaderExpirer {
         self.leader.has_live_quorum() && !self.leader.peer().server_slot().is_holding()
     }
 
+    fn listens_after_stalls(&self) -> bool {
+        self.leader.peer().abilities().hands_over
+    }
+
     fn grace_ms(&self, session: &Session) -> i64 {
         let peer = self.leader.peer();
         // A learner answers a PING every half tick.

@@ -228,7 +228,7 @@ pub struct ElectionCore {
     /// While it yields: the voters that have less history.
     lagging: BTreeSet<ServerId>,
     avoided: Option<Avoided>,
-    /// Whether all differences from Java are off. Only simulations set this.
+    /// Whether it elects with Java's timing.
     is_java: bool,
 }
 
@@ -268,8 +268,7 @@ impl ElectionCore {
         }
     }
 
-    /// Switches off all differences from Java, so that tests can simulate Java's servers.
-    #[cfg(any(test, feature = "testing"))]
+    /// Switches off the differences from Java that only make elections faster.
     #[must_use]
     pub const fn like_java(mut self) -> Self {
         self.is_java = true;

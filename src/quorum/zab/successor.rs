@@ -86,8 +86,8 @@ pub enum Refusal {
     Absent(ServerId),
     /// Only an election can move the leadership.
     #[error(
-        "Server {0} cannot be named: it and a quorum must be zabkeeper 0.2.0 or later. Without a name, \
-         an election chooses another leader"
+        "Server {0} cannot be named: it and a quorum must be zabkeeper 0.2.0 or later, without \
+         failover=java. Without a name, an election chooses another leader"
     )]
     CannotBeNamed(ServerId),
     /// Nobody can or should take over.

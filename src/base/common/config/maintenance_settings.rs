@@ -15,6 +15,9 @@ options! {
         /// a preferred follower takes over when it has been healthy for this long; twice as long
         /// after each leadership that it has lost
         settle_time_ms: i32 = 120_000 => "leader.priority.settleTime", kind "duration", note "ms", by milliseconds;
+        /// fast or java. With java, elections, reconnections, expiry and shutdown have Java's timing,
+        /// whatever leader.priority and the next three options say
+        failover: Failover = Failover::Fast => "failover", shown "fast";
         /// how long a member without a leader keeps its clients' connections; the lowest
         /// value among the voters counts. 0 = close them at
         /// once, as Java does
@@ -25,6 +28,56 @@ options! {
         /// on SIGTERM a member closes its clients' connections gradually, within this time; 0 = all
         /// at once, as Java does
         drain_time_ms: i32 = 2000 => "shutdown.drainTime", kind "duration", note "ms", by milliseconds;
+    }
+}
+
+/// The values of `failover`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Failover {
+    /// A leader is replaced as soon as a quorum can do better without it.
+    Fast,
+    /// Java's timing.
+    Java,
+}
+
+impl Failover {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Failover::Fast => "fast",
+            Failover::Java => "java",
+        }
+    }
+}
+
+impl MaintenanceSettings {
+    /// Applies `failover=java`. It overrides the other options, so that one line suffices in an incident.
+    pub(super) fn apply_failover(&mut self, reader: &mut Reader<'_>) {
+        if self.failover == Failover::Fast {
+            return;
+        }
+        let priority = std::mem::replace(&mut self.leader_priority, LeaderPriority::Normal);
+        for (key, was_on) in [
+            ("leader.priority", priority != LeaderPriority::Normal),
+            ("leaderChange.holdTime", std::mem::take(&mut self.hold_time_ms) > 0),
+            ("leaderChange.silenceTime", std::mem::take(&mut self.silence_time_ms) > 0),
+            ("shutdown.drainTime", std::mem::take(&mut self.drain_time_ms) > 0),
+        ] {
+            if was_on && reader.system.get(&format!("zookeeper.{key}")).is_some() {
+                reader.warn(format!("{key} has no effect with failover=java"));
+            }
+        }
+    }
+}
+
+impl Setting for Failover {
+    const KIND: &'static str = "text";
+
+    fn read(reader: &mut Reader<'_>, property: &str, default: Self) -> Checked<Self> {
+        let Some(text) = reader.system.get(property) else { return Ok(default) };
+        let is_named = |it: &Failover| it.name().eq_ignore_ascii_case(text.trim());
+        [Failover::Fast, Failover::Java].into_iter().find(is_named).ok_or_else(|| {
+            ConfigError::arguments(format!("{property}={text}: it must be fast or java"))
+        })
     }
 }
 

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use super::error::ConfigError;
-use super::maintenance_settings::MaintenanceSettings;
+use super::maintenance_settings::{Failover, MaintenanceSettings};
 use super::quorum_server::LearnerType;
 use super::sasl_settings::QuorumAuthSettings;
 use super::settings::{
@@ -216,9 +216,9 @@ impl QuorumSettings {
             self.like_java = reader.system.get("likeJava").and_then(|run| run.parse().ok());
         }
         if self.is_like_java() {
-            (self.maintenance.hold_time_ms, self.maintenance.drain_time_ms) = (0, 0);
-            self.maintenance.silence_time_ms = 0;
+            self.maintenance.failover = Failover::Java;
         }
+        self.maintenance.apply_failover(reader);
         Ok(())
     }
 }
