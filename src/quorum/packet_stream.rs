@@ -73,21 +73,16 @@ pub enum PacketType {
     /// Our own type, an answer to `TreeDigest`: the learner's tree is a copy of a leader's, and
     /// proves nothing.
     TreeCopied = 103,
-    /// Our own type, only for learners that have named a priority: the leader hands over, so hold
-    /// the clients.
+    /// From here on, see [`extensions`](crate::extensions).
     Pause = 104,
-    /// Our own type, the answer to `Pause`: nothing is in flight, | bool the learner is stopping |.
     Paused = 105,
-    /// Our own type, the last packet of a hand-over: | long id of the next leader |.
     NextLeader = 106,
-    /// Our own type, from a leader that logs the moves of sessions: how long the learner may hold its
-    /// clients, | int ms after a failure | int ms in a hand-over |.
     HoldTimes = 107,
-    /// Our own type, from a learner: the connections that it has kept from its last role, each as
-    /// | long session | long zxid of the session's move to it |.
     KeptSessions = 108,
-    /// Our own type, from a leader, ten times in its `leaderChange.silenceTime`: | int that time in ms |.
     Heartbeat = 109,
+    HeartbeatAck = 110,
+    TryPorts = 111,
+    Reached = 112,
 }
 
 impl PacketType {
@@ -126,6 +121,9 @@ impl PacketType {
             PacketType::HoldTimes,
             PacketType::KeptSessions,
             PacketType::Heartbeat,
+            PacketType::HeartbeatAck,
+            PacketType::TryPorts,
+            PacketType::Reached,
         ];
         if let Some(found) = of_our_own.into_iter().find(|kind| kind.as_i32() == value) {
             return Some(found);

@@ -21,22 +21,25 @@ use super::oracle::Oracle;
 use super::peer_history::PeerHistory;
 use super::peer_state::{PeerState, ZabState};
 use super::quorum_database::QuorumDatabase;
+use super::quorum_port::EarlyListeners;
 use super::reconfiguration::{Activated, Reconfiguration};
 use super::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
 use super::zab::divergence::DivergenceState;
 use super::zab::election_replies::LookingVoter;
-use super::zab::hold_times::HoldTimes;
 use super::zab::known_histories::KnownHistories;
 use super::zab::learner_masters::LearnerMasters;
+use super::zab::role_history::{Outcome, RoleHistory};
 use super::zab::silence::{VoterReport, VoterReports};
+use super::zab::times::Times;
 use super::zab::{Membership, ServerState, Vote};
 use crate::common::config::{
     ClientAuth, LeaderPriority, LearnerType, QuorumSettings, ServerConfig,
 };
+use crate::common::net::net_utils::{HostPort, MultipleAddresses};
 use crate::common::net::resolver::{Origin, Resolver};
 use crate::common::sync::change_signal::ChangeSignal;
 use crate::common::sync::stop_signal::StopSignal;
-use crate::common::sync::{Mutex, Rank};
+use crate::common::sync::{Mutex, MutexGuard, Rank};
 use crate::common::thread::ServerListener;
 use crate::common::time;
 use crate::metrics::ServerMetrics;
@@ -54,18 +57,6 @@ use zabkeeper_store::session::SessionTracker;
 
 /// Called when a voter looks for a leader.
 pub type OnLookingVoter = Arc<dyn Fn(LookingVoter) + Send + Sync>;
-
-/// What follows a role.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[must_use]
-pub enum Next {
-    /// An election.
-    Elect,
-    /// An election in which any server with the same history wins against this one.
-    Yield,
-    /// A role under this leader, which may be this server. There is no election.
-    Join(ServerId),
-}
 
 /// The parts of a [`QuorumPeer`].
 pub struct QuorumPeerParts {
@@ -118,7 +109,8 @@ pub struct QuorumPeer {
     on_looking_voter: Mutex<Option<OnLookingVoter>>,
     voter_reports: Mutex<VoterReports>,
     known_histories: Mutex<KnownHistories>,
-    last_served: Mutex<(Epoch, HoldTimes)>,
+    roles: Mutex<RoleHistory>,
+    early_listeners: EarlyListeners,
     metrics: Arc<ServerMetrics>,
     listener: Arc<dyn ServerListener>,
     server_slot: Arc<ServerSlot>,
@@ -165,7 +157,8 @@ impl QuorumPeer {
             on_looking_voter: Mutex::new(Rank::Leaf, None),
             voter_reports: Mutex::new(Rank::Leaf, VoterReports::new()),
             known_histories: Mutex::new(Rank::Leaf, KnownHistories::default()),
-            last_served: Mutex::new(Rank::Leaf, (Epoch(-1), HoldTimes::default())),
+            roles: Mutex::new(Rank::Leaf, RoleHistory::default()),
+            early_listeners: EarlyListeners::new(),
             metrics: parts.metrics,
             listener: parts.listener,
             server_slot: parts.server_slot,
@@ -285,7 +278,7 @@ impl QuorumPeer {
         activated: &Activated,
         leader: ServerId,
         zxid: Zxid,
-    ) -> Option<Next> {
+    ) -> Option<Outcome> {
         // Not the type before: a promoted observer has that of a voter from the proposal on.
         let plays = match self.server_state() {
             ServerState::Observing => LearnerType::Observer,
@@ -296,16 +289,16 @@ impl QuorumPeer {
         let has_new_type = activated.after.learner_type() != plays;
         if leader != self.state.current_vote().id {
             log::warn!("Suggested leader: {leader}");
-            return Some(self.designate_leader(leader, zxid));
+            return Some(self.designate_leader(leader, zxid, false));
         }
-        has_new_type.then_some(Next::Join(leader))
+        has_new_type.then_some(Outcome::Designated { leader, by_operator: false })
     }
 
     /// Votes for this leader, who has all up to `zxid`. That cannot wait for the end of the role:
     /// servers that ask meanwhile would follow the old one.
-    pub fn designate_leader(&self, leader: ServerId, zxid: Zxid) -> Next {
+    pub fn designate_leader(&self, leader: ServerId, zxid: Zxid, by_operator: bool) -> Outcome {
         self.state.set_current_vote(Vote::designated(leader, zxid));
-        Next::Join(leader)
+        Outcome::Designated { leader, by_operator }
     }
 
     /// `leader.priority`, or the lowest while this server is stopping or does not stand for election.
@@ -423,9 +416,48 @@ impl QuorumPeer {
         &self.server_slot
     }
 
-    /// The epoch in which this server served last, and how long it could hold its clients then.
-    pub(crate) fn last_served(&self) -> &Mutex<(Epoch, HoldTimes)> {
-        &self.last_served
+    /// What passes from role to role. Take no other lock while you have it.
+    pub(crate) fn roles(&self) -> MutexGuard<'_, RoleHistory> {
+        self.roles.lock()
+    }
+
+    /// The times of a change of leader, by the latest measurements. The silence time is 0 if
+    /// `syncLimit` is shorter.
+    pub(crate) fn times(&self) -> Times {
+        let (settings, roles) = (&self.settings.maintenance, self.roles());
+        let silence_ms = i64::from(settings.silence_time_ms);
+        Times {
+            silence_ms: if silence_ms.unsigned_abs() < self.sync_timeout_ms() {
+                silence_ms
+            } else {
+                0
+            },
+            hold_ms: settings.hold_time_ms.into(),
+            delays: roles.delays,
+            given_up: roles.given_up(),
+        }
+    }
+
+    /// Measures this server's disk. Returns the time of an fsync, and the age of the one in flight.
+    pub(crate) fn measure_disk(&self) -> (i64, i64) {
+        let server = self.current_server.get();
+        let fsync_ms = server.as_ref().and_then(|it| it.stats().expected_sync_ms());
+        let unfinished_ms = server.map_or(0, |it| it.stages().log.busy_ms(time::elapsed_ms()));
+        let delays = &mut self.roles().delays;
+        delays.fsync_ms = fsync_ms.unwrap_or(delays.fsync_ms);
+        (delays.fsync_ms, unfinished_ms)
+    }
+
+    /// Where this server listens for these addresses of its own.
+    pub(crate) fn local_addresses(&self, own: &MultipleAddresses) -> Vec<HostPort> {
+        match self.settings.quorum_listen_on_all_ips {
+            true => own.wildcard_addresses(),
+            false => own.all_addresses().to_vec(),
+        }
+    }
+
+    pub(crate) fn early_listeners(&self) -> &EarlyListeners {
+        &self.early_listeners
     }
 
     /// The server of the present role, if that serves.
@@ -559,6 +591,13 @@ impl ElectionPeer for QuorumPeer {
         longest.filter(|(end, _)| *end > Zxid(0) && self.epochs.current_epoch() == Epoch(0))
     }
 
+    fn expect_followers(&self, may_lead: bool) {
+        match QuorumPeer::membership(self).me().filter(|_| may_lead) {
+            Some(me) => self.early_listeners.open(self.local_addresses(&me.addr)),
+            None => self.early_listeners.close(),
+        }
+    }
+
     fn report_isolated(&self) {
         self.server_slot.close_held();
     }
@@ -576,7 +615,7 @@ impl ElectionPeer for QuorumPeer {
 
     fn report_looking_voter(&self, voter: LookingVoter) {
         let hook = self.on_looking_voter.lock().clone();
-        if let Some(hook) = hook.filter(|_| self.abilities().elects_quickly) {
+        if let Some(hook) = hook {
             hook(voter);
         }
     }

@@ -17,16 +17,17 @@ use std::time::Duration;
 
 use crossbeam_channel::bounded;
 
-use super::client_hold;
 use super::peer_state::ZabState;
 use super::quorum_database::QuorumDatabase;
-use super::quorum_peer::{Next, QuorumPeer};
+use super::quorum_peer::QuorumPeer;
 use super::zab::election::OwnHistory;
+use super::zab::role_history::{Next, Outcome};
 use super::zab::{ServerState, Vote};
 use crate::common::config::{LeaderPriority, LearnerType};
 use crate::common::os::exit_code::ExitCode;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::thread::{self, CriticalError, OwnedThread, StoppableThread};
+use crate::common::time;
 use crate::persistence::{FileSnap, VERSION_DIR};
 use crate::proto::{Epoch, Zxid};
 use crate::server::running_server::Service;
@@ -37,12 +38,6 @@ use crate::server::state::zk_database::ZkDatabase;
 const READ_ONLY_GRACE: Duration = Duration::from_secs(2);
 /// The pause between two elections if the first ended at once, without a result.
 const ELECTION_PAUSE: Duration = Duration::from_millis(10);
-/// If up to this many roles in a row end before they have served, the next election follows at
-/// once: after the loss of a leader it may take a few attempts.
-const IMMEDIATE_RETRIES: u32 = 4;
-/// The pause after one more attempt. It doubles up to [`RETRY_PAUSE_MAX`].
-const RETRY_PAUSE_MIN: Duration = Duration::from_millis(10);
-const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// The roles, as the thread runs them.
 pub trait Roles: Send + Sync {
@@ -66,8 +61,8 @@ pub trait Roles: Send + Sync {
     ) -> std::io::Result<Service>;
 }
 
-/// The returned database and what follows, or an error that ends the process, for example of the disk.
-pub type RoleResult = Result<(QuorumDatabase, Next), CriticalError>;
+/// The returned database and how the role has ended, or an error that ends the process, for example of the disk.
+pub type RoleResult = Result<(QuorumDatabase, Outcome), CriticalError>;
 
 /// Ends a member that was restored from a backup while the others were not. If it stayed, it would win
 /// the next election by its epoch.
@@ -125,11 +120,9 @@ fn run(
     roles: &Arc<dyn Roles>,
 ) -> Result<(), CriticalError> {
     log::debug!("Starting quorum peer");
-    let mut retries = Retries::default();
     let mut has_log = peer.is_sync_enabled();
     // The last transaction that this process has served. After a start nothing tells what is committed.
     let mut committed = None;
-    let mut next = Next::Elect;
     while peer.is_running() {
         let state = peer.server_state();
         let had_log = std::mem::replace(&mut has_log, peer.is_sync_enabled());
@@ -139,11 +132,11 @@ fn run(
             database.reload()?;
         }
         log::info!("{state}");
-        (database, next) = match state {
+        let leader = peer.state().current_vote().id;
+        let outcome;
+        (database, outcome) = match state {
             ServerState::Looking => {
-                database =
-                    run_election(peer, database, next, committed.filter(|_| has_log), roles)?;
-                next = Next::Elect;
+                database = run_election(peer, database, committed.filter(|_| has_log), roles)?;
                 continue;
             }
             ServerState::Following => roles.follow(peer, database)?,
@@ -158,8 +151,7 @@ fn run(
             peer.reconfiguration().rewrite_files();
             break;
         }
-        let has_served = peer.state().zab_state() == ZabState::Broadcast;
-        if has_served {
+        if peer.state().zab_state() == ZabState::Broadcast {
             committed = Some(database.db.last_processed_zxid());
         }
         if !has_log && peer.is_sync_enabled() {
@@ -175,26 +167,30 @@ fn run(
             // The start of an empty epoch of its own would put it ahead of each other leader.
             database.set_last_processed_zxid(database.last_txn_zxid());
         }
+        let next = peer.roles().after(leader, outcome, time::elapsed_ms());
         let next_state = state_for(peer, next);
         peer.state().set_server_state(next_state);
         peer.state().log();
-        if next_state != ServerState::Looking {
+        if next_state != ServerState::Leading {
+            peer.early_listeners().close();
+        }
+        let Next::Elect { pause_ms, may_hold } = next else {
             log::info!("This server goes on as {next_state} without an election");
             roles.skip_election();
             continue;
-        }
+        };
         log::warn!("PeerState set to LOOKING");
-        peer.state().note_loss(peer.state().current_vote().id);
-        client_hold::election_begins(peer);
+        if !may_hold {
+            peer.server_slot().close_held();
+        }
         if state == ServerState::Observing {
             // A random delay, because observers lose their leader all at once.
             let bound_ms = peer.live_settings().observer_election_delay_ms.get();
             peer.wait_at_random(bound_ms, "election");
         }
-        let pause = retries.pause_after_role(has_served);
-        if !pause.is_zero() {
-            log::info!("Waiting for {} ms before the next election", pause.as_millis());
-            peer.shutdown().wait_for(pause);
+        if pause_ms > 0 {
+            log::info!("Waiting for {pause_ms} ms before the next election");
+            peer.shutdown().wait_for(Duration::from_millis(pause_ms));
         }
     }
     database.snap_log.close()?;
@@ -206,38 +202,23 @@ fn run(
 /// Java: `updateServerState`.
 fn state_for(peer: &QuorumPeer, next: Next) -> ServerState {
     match (next, peer.membership().learner_type()) {
-        (Next::Elect | Next::Yield, _) => ServerState::Looking,
+        (Next::Elect { .. }, _) => ServerState::Looking,
         (Next::Join(leader), _) if leader == peer.my_id() => ServerState::Leading,
         (Next::Join(_), LearnerType::Participant) => ServerState::Following,
         (Next::Join(_), LearnerType::Observer) => ServerState::Observing,
     }
 }
 
-/// The number of roles in a row that ended before they served.
-#[derive(Default)]
-struct Retries(u32);
-
-impl Retries {
-    fn pause_after_role(&mut self, has_served: bool) -> Duration {
-        self.0 = if has_served { 0 } else { self.0.saturating_add(1) };
-        let Some(doublings) = self.0.checked_sub(IMMEDIATE_RETRIES + 1) else {
-            return Duration::ZERO;
-        };
-        RETRY_PAUSE_MIN.saturating_mul(1 << doublings.min(16)).min(RETRY_PAUSE_MAX)
-    }
-}
-
 fn run_election(
     peer: &Arc<QuorumPeer>,
     database: QuorumDatabase,
-    next: Next,
     committed: Option<Zxid>,
     roles: &Arc<dyn Roles>,
 ) -> Result<QuorumDatabase, CriticalError> {
     peer.metrics().looking_count.increment();
     // The last election may have brought a new configuration.
     peer.reconfiguration().apply_config();
-    let history = own_history(peer, &database, next);
+    let history = own_history(peer, &database);
     if !peer.config().connections.readonlymode_enabled {
         look_for_leader(peer, &**roles, history);
         return Ok(database);
@@ -262,25 +243,24 @@ fn run_election(
 
 /// A server that does not stand for election offers no history, so that any other wins. It still
 /// reports its true history to a leader.
-fn own_history(peer: &QuorumPeer, database: &QuorumDatabase, next: Next) -> OwnHistory {
+fn own_history(peer: &QuorumPeer, database: &QuorumDatabase) -> OwnHistory {
     let is_candidate = peer.divergence().lock().stands_for_election();
     let (last_logged_zxid, current_epoch) = match is_candidate {
         true => (database.last_logged_zxid(), peer.epochs().current_epoch()),
         false => (Zxid(0), Epoch(0)),
     };
     let is_last_resort = peer.settings().maintenance.leader_priority == LeaderPriority::LastResort;
+    let mut roles = peer.roles();
+    let (yields, silent) = roles.elects();
     OwnHistory {
+        silent,
         learner_type: peer.membership().learner_type(),
         last_logged_zxid,
         current_epoch,
-        has_served: peer.state().has_served(),
-        yields: next == Next::Yield || is_last_resort || peer.server_slot().is_stopping(),
+        has_served: roles.has_served(),
+        yields: yields || is_last_resort || peer.server_slot().is_stopping(),
         // Members without data must not displace the only one that has some.
-        avoids: if current_epoch > Epoch(0) {
-            peer.state().unreached()
-        } else {
-            Default::default()
-        },
+        avoids: if current_epoch > Epoch(0) { roles.unreached() } else { Default::default() },
     }
 }
 
@@ -380,7 +360,7 @@ mod tests {
                 database.set_last_processed_zxid(zxid.next());
             }
             self.trace.lock().unwrap().push(format!("{name} at {zxid}"));
-            Ok((database, Next::Elect))
+            Ok((database, Outcome::Lost))
         }
     }
 
@@ -470,18 +450,6 @@ mod tests {
             config,
         });
         (peer, database)
-    }
-
-    #[test]
-    fn roles_that_never_serve_are_tried_again_after_growing_pauses() {
-        let mut retries = Retries::default();
-        let mut pauses = |count| -> Vec<u128> {
-            (0..count).map(|_| retries.pause_after_role(false).as_millis()).collect()
-        };
-        assert_eq!(pauses(13), [0, 0, 0, 0, 10, 20, 40, 80, 160, 320, 640, 1000, 1000]);
-        assert!(pauses(100).iter().all(|pause| *pause == 1000));
-        assert_eq!(retries.pause_after_role(true), Duration::ZERO);
-        assert_eq!(retries.pause_after_role(false), Duration::ZERO);
     }
 
     #[test]

@@ -58,7 +58,7 @@ impl Roles for QuorumRoles {
     }
 
     fn lead(&self, peer: &Arc<QuorumPeer>, database: QuorumDatabase) -> RoleResult {
-        leader::lead(peer, database)
+        leader::lead(peer, &|| self.election.report_silence(), database)
     }
 
     fn serve_read_only(

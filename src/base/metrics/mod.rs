@@ -5,6 +5,7 @@
 
 mod avg_min_max;
 mod counter;
+mod current_delay;
 mod histogram;
 mod metric_ref;
 mod op_counts;
@@ -22,6 +23,7 @@ mod write_times;
 
 pub use avg_min_max::{AvgMinMax, Totals};
 pub use counter::Counter;
+pub use current_delay::CurrentDelay;
 pub use metric_ref::MetricRef;
 pub use op_counts::OpCounts;
 pub use percentile::Percentile;

@@ -125,8 +125,11 @@ pub trait ElectionPeer: Send + Sync {
     fn awaited_history(&self) -> Option<(Zxid, ServerId)> {
         None
     }
+    /// Opens the quorum port because this server may lead in a moment, or closes it again.
+    fn expect_followers(&self, _may_lead: bool) {}
+
     /// Called once in an election if no quorum has answered within
-    /// [`ISOLATED_AFTER_MS`](crate::zab::hold_times::ISOLATED_AFTER_MS).
+    /// [`ISOLATED_AFTER_MS`](crate::zab::times::ISOLATED_AFTER_MS).
     fn report_isolated(&self) {}
     /// Called at the beginning and at the end of each connection with another server.
     fn report_link(&self, _sid: ServerId, _is_open: bool) {}

@@ -27,8 +27,8 @@ use crate::zab::election::{
     ElectionAction, ElectionCore, ElectionEvent, ElectionView, Notification, OwnHistory,
 };
 use crate::zab::election_replies::{OwnElectionState, react};
-use crate::zab::hold_times::ISOLATED_AFTER_MS;
 use crate::zab::silence::{self, VoterReport};
+use crate::zab::times::ISOLATED_AFTER_MS;
 use crate::zab::{Candidate, Membership, ServerState, Vote};
 
 /// The number of notifications that may wait for the electing thread. The oldest are dropped.
@@ -183,13 +183,13 @@ impl FastLeaderElection {
         drop(published);
     }
 
-    /// Tells the voters that this learner hears nothing from its leader. Those with news answer.
+    /// Tells the voters that this server hears nothing from its leader, or as a leader from its quorum.
+    /// Those with news answer.
     pub fn report_silence(&self) {
         let Shared { peer, manager, published, .. } = &*self.shared;
         let published = published.lock();
         let vote = Vote { state: peer.server_state(), ..peer.current_vote() };
-        let mut voters = self.shared.others();
-        voters.retain(|sid| *sid != vote.id);
+        let voters = self.shared.others();
         let unconnected = manager.queue(&voters, &self.shared.encode_with(&vote, true));
         drop(published);
         manager.connect_to(&unconnected);
@@ -255,6 +255,10 @@ impl Shared {
         let mut watch = Watch::begin(self.peer.my_id());
         while self.peer.is_running() && self.peer.server_state() == ServerState::Looking {
             let actions = core.on_event(&self.view(), event);
+            let leads = |action: &ElectionAction| {
+                matches!(action, ElectionAction::Decided { state: ServerState::Leading, .. })
+            };
+            self.peer.expect_followers(core.is_about_to_lead() || actions.iter().any(leads));
             let timer = actions.iter().rev().find_map(|action| match action {
                 ElectionAction::SetTimer { after_ms } => Some(*after_ms),
                 _ => None,

@@ -45,6 +45,8 @@ pub enum LeaderEvent {
     },
     /// The role has to end, for this reason.
     End(String),
+    /// The lease has ended, so this leader may have been replaced.
+    Suspended,
     /// Another thread asks for a hand-over, and hears whether it has begun.
     HandOver(Cause, Sender<Result<(), Refusal>>),
 }

@@ -15,20 +15,18 @@ use crate::common::time;
 use crate::proto::{Epoch, ServerId, Zxid};
 use crate::quorum_peer::QuorumPeer;
 use crate::zab::election_replies::LookingVoter;
-use crate::zab::epoch::{
-    EpochError, EpochNegotiation, EpochProgress, QUORUM_TIMEOUT_MS, StateSummary,
-    followers_timeout_ms,
-};
+use crate::zab::epoch::{EpochError, EpochNegotiation, EpochProgress, StateSummary};
+use crate::zab::times::LATE_FOLLOWER_MS;
 
 /// The state that the threads wait for.
 struct GateState {
     core: EpochNegotiation,
     /// The new epoch, for the leader's own thread to write.
     to_write: Option<Epoch>,
-    /// Set after news of a better leader: a quorum has to connect by then.
-    quorum_deadline: Option<Instant>,
-    /// Set while too few voters are connected and others have gone: enough have to connect by then.
-    followers_deadline: Option<Instant>,
+    /// When the followers that have elected this server should have connected.
+    followers_due: Instant,
+    /// Set while there is [evidence](EpochNegotiation::cannot_reach_quorum) against this winner.
+    give_up_at: Option<Instant>,
     /// Somebody has connected to the quorum port.
     was_reached: bool,
     /// A voter looked for another leader, or the role has ended.
@@ -42,7 +40,6 @@ pub struct EpochGate {
     peer: Arc<QuorumPeer>,
     beginning: Mutex<GateState>,
     has_changed: Condvar,
-    followers_timeout: Duration,
     /// When the wait for the epoch began; -1 before and after the wait.
     waiting_since_ms: AtomicI64,
 }
@@ -59,15 +56,14 @@ impl EpochGate {
                     core: EpochNegotiation::new(peer.my_id(), summary, quorum)
                         .with_restored(peer.epochs().is_just_restored()),
                     to_write: None,
-                    quorum_deadline: None,
-                    followers_deadline: None,
+                    followers_due: followers_due(peer),
+                    give_up_at: None,
                     was_reached: false,
                     is_over: false,
                     is_serving: false,
                 },
             ),
             has_changed: Condvar::new(),
-            followers_timeout: Duration::from_millis(followers_timeout_ms(peer.state().given_up())),
             waiting_since_ms: AtomicI64::new(-1),
             peer: Arc::clone(peer),
         }
@@ -85,35 +81,16 @@ impl EpochGate {
         let deadline = self.deadline();
         self.waiting_since_ms.store(time::elapsed_ms().0, Ordering::Relaxed);
         let accepted = self.peer.epochs().accepted_epoch();
-        let accepted = self.peer.state().promised_epoch().map_or(accepted, |it| it.max(accepted));
+        let accepted = self.peer.roles().promised_epoch().map_or(accepted, |it| it.max(accepted));
         let mut beginning = self.follower_info(self.peer.my_id(), accepted)?;
         // Binding the port may have taken long, and nobody could connect before.
-        beginning.followers_deadline = None;
+        (beginning.followers_due, beginning.give_up_at) = (followers_due(&self.peer), None);
         self.count_followers(&mut beginning);
-        // In a fail-over those that have elected this server are on their way.
-        let (peer, state) = (&self.peer, self.peer.state());
-        let is_fail_over = state.has_served() && !state.current_vote().is_designated();
-        // With an empty voter, Java's servers could elect one that lacks this server's data.
-        let may_give_up =
-            is_fail_over && !peer.known_histories().has_empty_voter(&peer.membership());
-        let first_follower = Instant::now()
-            .checked_add(self.followers_timeout)
-            .filter(|soon| *soon < deadline && may_give_up && peer.abilities().elects_quickly);
         let epoch = loop {
             if let Some(epoch) = beginning.to_write.take() {
                 break epoch;
             }
-            let (deadline, what) = match (beginning.quorum_deadline, first_follower) {
-                (Some(soon), _) if soon < deadline => {
-                    (soon, "a quorum while a better leader is known")
-                }
-                (_, Some(soon)) if !beginning.was_reached => (
-                    soon,
-                    "the first follower. Can the others connect to this server's quorum port?",
-                ),
-                _ => (deadline, "epoch from quorum"),
-            };
-            self.wait(&mut beginning, deadline, what)?;
+            self.wait(&mut beginning, deadline, "epoch from quorum")?;
         };
         drop(beginning);
         self.waiting_since_ms.store(-1, Ordering::Relaxed);
@@ -123,10 +100,7 @@ impl EpochGate {
 
     /// Called when the epoch is durable. Tells the learners, and returns the zxid of NEWLEADER.
     pub fn epoch_begins(&self) -> Zxid {
-        let mut beginning = self.beginning.lock();
-        let epoch = beginning.core.accepted_epoch_written();
-        beginning.quorum_deadline = None;
-        drop(beginning);
+        let epoch = self.beginning.lock().core.accepted_epoch_written();
         self.has_changed.notify_all();
         Zxid::new(epoch, 0)
     }
@@ -153,14 +127,9 @@ impl EpochGate {
     }
 
     /// Called when a voter looks for another leader. If the epoch has taken too long, this leader
-    /// gives up (`reportLookingSid`). Java would otherwise wait `initLimit` for followers that do
-    /// not come. So this leader, while it does not serve yet, starts a new election earlier:
-    /// - If so many voters have left for a later round that the others are no quorum. Those voters
-    ///   return only to a leader with a quorum.
-    /// - If the voter knows a better leader, and no quorum connects soon.
-    /// - If those that are connected are no quorum, and none connects within a second or more.
-    pub fn report_looking_voter(&self, voter: LookingVoter) {
-        let LookingVoter { sid, has_left, knows_better } = voter;
+    /// gives up (`reportLookingSid`).
+    pub fn report_looking_voter(&self, LookingVoter { sid, has_left }: LookingVoter) {
+        let has_left = has_left && self.peer.abilities().elects_quickly;
         if has_left && !self.beginning.lock().core.voter_left(sid) {
             crate::client_line!(Info, "Quit leading: too many voters look for another leader");
             self.stop_waiting();
@@ -171,14 +140,7 @@ impl EpochGate {
         let cannot_reach_quorum = self.count_followers(&mut beginning);
         drop(beginning);
         if cannot_reach_quorum {
-            self.log_lost_voter(sid, "looks for a leader");
-        }
-        if knows_better && self.needs_quorum_soon() {
-            crate::client_line!(
-                Info,
-                "Server {sid} knows a better leader: looking again unless a quorum connects within \
-                 {QUORUM_TIMEOUT_MS} ms"
-            );
+            Self::log_lost_voter(sid, "looks for a leader");
         }
         let limit = i64::from(self.peer.settings().leader.max_time_to_wait_for_epoch_ms);
         let since_ms = self.waiting_since_ms.load(Ordering::Relaxed);
@@ -199,7 +161,7 @@ impl EpochGate {
         let cannot_reach_quorum = self.count_followers(&mut beginning);
         drop(beginning);
         if cannot_reach_quorum {
-            self.log_lost_voter(sid, "has gone");
+            Self::log_lost_voter(sid, "has gone");
         }
     }
 
@@ -207,36 +169,24 @@ impl EpochGate {
     fn count_followers(&self, beginning: &mut GateState) -> bool {
         let waits = !self.peer.abilities().elects_quickly;
         if waits || beginning.is_over || !beginning.core.cannot_reach_quorum() {
-            beginning.followers_deadline = None;
+            beginning.give_up_at = None;
             return false;
         }
-        if beginning.followers_deadline.is_some() {
+        if beginning.give_up_at.is_some() {
             return false;
         }
-        beginning.followers_deadline = Instant::now().checked_add(self.followers_timeout);
+        let soon = Instant::now() + Duration::from_millis(LATE_FOLLOWER_MS);
+        beginning.give_up_at = Some(soon.max(beginning.followers_due));
         self.has_changed.notify_all();
         true
     }
 
-    fn log_lost_voter(&self, sid: ServerId, what: &str) {
+    fn log_lost_voter(sid: ServerId, what: &str) {
         crate::client_line!(
             Info,
             "Server {sid} {what}, and too few others are connected: looking again unless enough \
-             connect within {} ms",
-            self.followers_timeout.as_millis()
+             connect soon"
         );
-    }
-
-    /// Sets the deadline for a quorum. Returns true if there was none.
-    fn needs_quorum_soon(&self) -> bool {
-        let mut beginning = self.beginning.lock();
-        if !beginning.core.voter_knows_better() {
-            return false;
-        }
-        beginning.quorum_deadline = soon();
-        drop(beginning);
-        self.has_changed.notify_all();
-        true
     }
 
     /// Notes that `sid` has accepted this epoch last, and whether a new one has to be written.
@@ -264,7 +214,7 @@ impl EpochGate {
         if beginning.is_over {
             return Err(LearnerError::Stopped);
         }
-        let (deadline, what) = match beginning.followers_deadline {
+        let (deadline, what) = match beginning.give_up_at {
             Some(soon) if soon < deadline => (soon, "followers, because some have gone"),
             _ => (deadline, what),
         };
@@ -280,9 +230,8 @@ impl EpochGate {
     }
 }
 
-/// The deadline for a quorum after news of a better leader.
-fn soon() -> Option<Instant> {
-    Instant::now().checked_add(Duration::from_millis(QUORUM_TIMEOUT_MS))
+fn followers_due(peer: &QuorumPeer) -> Instant {
+    Instant::now() + Duration::from_millis(peer.times().connect_ms().unsigned_abs())
 }
 
 impl EpochMaster for EpochGate {
@@ -317,10 +266,7 @@ impl EpochMaster for EpochGate {
         let mut beginning = self.beginning.lock();
         beginning.core.set_longest_known_history(longest.map(|(end, _)| end));
         let acked = beginning.core.epoch_ack(sid, summary, oracle);
-        if acked.is_err() {
-            // That voter takes part in the next election, which must not wait for `initLimit`.
-            beginning.quorum_deadline = soon();
-        }
+        self.count_followers(&mut beginning);
         self.has_changed.notify_all();
         acked?;
         if let Some((end, owner)) = longest.filter(|_| beginning.core.is_left_out_as_empty(sid)) {
@@ -344,7 +290,6 @@ impl EpochMaster for EpochGate {
             if beginning.core.is_restored_alone() {
                 return Err(EpochError::RestoredAlone.into());
             }
-            let deadline = beginning.quorum_deadline.map_or(deadline, |soon| soon.min(deadline));
             self.wait(&mut beginning, deadline, "epoch to be acked by quorum")?;
         }
         Ok(())

@@ -1,21 +1,44 @@
-//! What a leader, or a follower with observers, knows of a learner's part in a hand-over.
+//! What a leader, or a follower with observers, knows of a learner's part in a change of leader.
 
-use crate::common::config::LeaderPriority;
+use std::collections::BTreeSet;
+
 use crate::common::millis::ElapsedMs;
+use crate::extensions::{HeartbeatAck, LearnerTraits};
+use crate::proto::ServerId;
 
-/// A learner's part in a hand-over.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct HandOverState {
-    /// Set from UPTODATE on, if the learner knows hand-overs.
-    pub priority: Option<LeaderPriority>,
+#[derive(Debug, Clone, Default)]
+pub struct FailoverState {
+    /// What it has said of itself.
+    pub traits: LearnerTraits,
+    /// Set from UPTODATE on.
+    pub is_serving: bool,
     /// Whether it is told how long it may hold its clients.
     pub gets_hold_times: bool,
-    /// Set from UPTODATE on, if the learner knows heartbeats.
-    pub gets_heartbeats: bool,
+    /// Once it has answered this probe, it knows that it may not hold them after a failure.
+    pub may_hold_until_probe: u64,
+    pub last_ack: Option<HeartbeatAck>,
     /// Since when it has answered pings and acknowledged proposals within a tick.
     pub healthy_since_ms: ElapsedMs,
+    /// The voters that it has connected to in this hand-over, and whether the leader has to it.
+    pub reached: BTreeSet<ServerId>,
+    pub is_reached_by_leader: bool,
     /// Whether it has answered PAUSE.
     pub is_paused: bool,
-    /// Whether it has said that it is about to stop.
-    pub is_stopping: bool,
+}
+
+impl FailoverState {
+    /// Whether it takes part in a hand-over now.
+    pub fn hands_over(&self) -> bool {
+        self.is_serving && self.traits.priority.is_some()
+    }
+
+    pub fn gets_heartbeats(&self) -> bool {
+        self.is_serving && self.traits.answers_heartbeats
+    }
+
+    /// Whether it would stop answering clients together with its leader, or answers none yet.
+    pub fn can_suspend(&self) -> bool {
+        !self.is_serving
+            || (self.traits.answers_heartbeats && self.last_ack.is_none_or(|it| it.can_suspend))
+    }
 }

@@ -1,12 +1,13 @@
 //! Carries out a leader's [hand-over](crate::zab::hand_over).
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 
 use super::broadcast::LeaderEvent;
 use super::hand_over_steps::{FLUSH_TIMEOUT, Pause, STOP_TIMEOUT_MIN, stop_timeout};
+use super::heartbeat;
 use super::leader::Leader;
 use super::learner_link::LearnerLink;
 use super::learner_master::LearnerMaster;
@@ -14,27 +15,25 @@ use crate::client_hold;
 use crate::common::config::LeaderPriority;
 use crate::common::millis::ElapsedMs;
 use crate::common::sync::change_signal::Subscription;
+use crate::common::thread::StoppableThread;
 use crate::common::time;
+use crate::extensions::Extension;
 use crate::peer_state::ZabState;
 use crate::proto::ServerId;
-use crate::quorum_peer::Next;
+use crate::quorum_port::try_ports;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::server::timers::container_manager::ContainerServer;
+use crate::verifier::OracleSays;
 use crate::zab::hand_over::{HandOver, HandOverAction, Progress};
+use crate::zab::role_history::Outcome;
 use crate::zab::successor::{Cause, Follower, Refusal, Succession, Successor, settle_time_ms};
-
-const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+use crate::zab::times::Times;
 
 /// Asks the leading thread to hand over, and waits until this server serves again. Returns the leader.
 pub(super) fn request(leader: &Leader, cause: Cause) -> Result<ServerId, String> {
     let peer = leader.peer();
     if cause == Cause::Operator(Some(peer.my_id())) {
         return Ok(peer.my_id());
-    }
-    if let Cause::Operator(Some(sid)) = cause
-        && hangs(leader, sid)
-    {
-        return Err(format!("Server {sid} does not answer"));
     }
     let timeout = match cause {
         Cause::Stop => stop_timeout(peer),
@@ -43,7 +42,11 @@ pub(super) fn request(leader: &Leader, cause: Cause) -> Result<ServerId, String>
     let epoch = leader.broadcast.last_proposed().epoch();
     let (answer, answers) = bounded(1);
     leader.broadcast.tell(LeaderEvent::HandOver(cause, answer));
-    let begun = answers.recv_timeout(timeout).map_err(|_| "This server no longer leads")?;
+    let times = times(leader);
+    let steps_ms = times.connect_ms() + 2 * times.step_ms(cause == Cause::Stop);
+    let begun = answers
+        .recv_timeout(timeout + Duration::from_millis(steps_ms.unsigned_abs()))
+        .map_err(|_| "This server no longer leads")?;
     begun.map_err(|refusal| refusal.to_string())?;
     let serves =
         || peer.epochs().current_epoch() > epoch && peer.state().zab_state() == ZabState::Broadcast;
@@ -53,25 +56,13 @@ pub(super) fn request(leader: &Leader, cause: Cause) -> Result<ServerId, String>
     Ok(peer.state().current_vote().id)
 }
 
-/// Whether this server is connected, and answers no probe. After PAUSE it would be too late to refuse.
-fn hangs(leader: &Leader, sid: ServerId) -> bool {
-    let followers = leader.broadcast.forwarding_followers();
-    let follows = |link: &&Arc<LearnerLink>| link.has_history() && !link.sid_probe().is_extra();
-    let Some(link) = followers.iter().filter(follows).find(|link| link.sid() == sid) else {
-        return false;
-    };
-    let probe = leader.learners.next_link_id();
-    link.ask(probe, leader.peer().metrics());
-    !leader
-        .peer()
-        .progress()
-        .wait_until(PROBE_TIMEOUT, || link.is_closed() || link.sid_probe().answered() >= probe)
-}
-
 /// A hand-over that has begun. The leading thread advances it between its other work.
 pub(super) struct RunningHandOver {
     core: HandOver,
     pub(super) cause: Cause,
+    /// The successor has to answer this probe.
+    probe: u64,
+    port_checks: Vec<StoppableThread>,
     pause: Option<Pause>,
     changes: Subscription,
     /// They hear when the next leader is known.
@@ -80,16 +71,29 @@ pub(super) struct RunningHandOver {
 
 impl RunningHandOver {
     pub(super) fn begin(leader: &Leader, cause: Cause) -> Result<RunningHandOver, Refusal> {
-        let core = with_progress(leader, false, |progress| HandOver::begin(cause, progress))?;
+        let probe = leader.learners.next_link_id();
+        let core =
+            with_progress(leader, probe, false, |progress| HandOver::begin(cause, progress))?;
         log::info!("Handing over the leadership: {}", describe(cause));
+        if cause == Cause::Priority {
+            leader.peer().roles().hands_over_by_priority(time::elapsed_ms());
+        }
         let changes = leader.peer().progress().subscribe();
-        Ok(RunningHandOver { core, cause, pause: None, changes, requesters: Vec::new() })
+        Ok(RunningHandOver {
+            core,
+            cause,
+            probe,
+            port_checks: Vec::new(),
+            pause: None,
+            changes,
+            requesters: Vec::new(),
+        })
     }
 
-    /// Called when the role ends, and the next leader is known.
-    pub(super) fn answer_requesters(self) {
+    /// Called when the role ends, and the next leader is known, or when this server goes on.
+    pub(super) fn answer_requesters(self, answer: Result<(), Refusal>) {
         // Perhaps nobody waits any more.
-        self.requesters.iter().for_each(|requester| _ = requester.send(Ok(())));
+        self.requesters.iter().for_each(|requester| _ = requester.send(answer));
     }
 
     /// When to call [`advance`](Self::advance) again: after a message, or at that time.
@@ -103,23 +107,61 @@ impl RunningHandOver {
         &mut self,
         leader: &Leader,
         server: &ZooKeeperServer,
-    ) -> Option<Successor> {
+    ) -> Option<Result<Successor, Refusal>> {
         let peer = leader.peer();
         loop {
             let is_paused = self.pause.as_ref().is_some_and(|pause| pause.is_done(peer, server));
-            match with_progress(leader, is_paused, |progress| self.core.advance(progress))? {
+            match with_progress(leader, self.probe, is_paused, |progress| {
+                self.core.advance(progress)
+            })? {
+                HandOverAction::TryPorts => self.port_checks = self.try_ports(leader),
+                HandOverAction::Refuse(refusal) => return Some(Err(refusal)),
                 // The root cannot be deleted, so the result is an error transaction.
                 HandOverAction::MakeTransaction => server.post_delete_request("/"),
                 HandOverAction::Pause => {
                     let hold_ms = leader.learners.hold_times().hand_over_ms;
-                    let learners = leader.learners.pause(peer.metrics());
+                    let timeout_ms = times(leader).pause_ms(self.cause == Cause::Stop);
+                    let learners = leader.learners.pause(timeout_ms, peer.metrics());
                     let is_holding = client_hold::pause(peer, hold_ms, leader.quorum_heard_ms());
                     self.pause = Some(Pause { learners, is_holding });
                 }
                 HandOverAction::StopProposing => leader.broadcast.stop_proposing(),
-                HandOverAction::Finish(successor) => return Some(successor),
+                HandOverAction::Finish(successor) => return Some(Ok(successor)),
             }
         }
+    }
+
+    /// Lets this server and its followers connect to the possible successors.
+    fn try_ports(&self, leader: &Leader) -> Vec<StoppableThread> {
+        let (peer, mut links) = (leader.peer(), heartbeat::followers(leader));
+        links.retain(|link| link.failover().lock().is_serving);
+        let mut candidates = links.clone();
+        candidates.retain(|link| link.failover().lock().hands_over());
+        if let Cause::Operator(Some(sid)) = self.cause {
+            candidates.retain(|link| link.sid() == sid);
+        }
+        let sids = Vec::from_iter(candidates.iter().map(|link| link.sid()));
+        for link in &links {
+            let mut state = link.failover().lock();
+            (state.reached, state.is_reached_by_leader) = Default::default();
+            let tries_ports = state.traits.vouches_for_moves.is_some();
+            drop(state);
+            link.ask(self.probe, peer.metrics());
+            if tries_ports {
+                link.tell(&Extension::TryPorts(sids.clone()), peer.metrics());
+            }
+        }
+        if matches!(self.cause, Cause::Stop | Cause::StuckLog) {
+            return Vec::new(); // The next quorum has to do without this server.
+        }
+        let (progress, membership) = (peer.progress().clone(), peer.membership());
+        let timeout = Duration::from_millis(peer.times().connect_ms().unsigned_abs());
+        try_ports(sids.iter().filter_map(|sid| membership.server(*sid)), timeout, move |sid| {
+            for link in candidates.iter().filter(|link| link.sid() == sid) {
+                link.failover().lock().is_reached_by_leader = true;
+            }
+            progress.notify();
+        })
     }
 }
 
@@ -129,20 +171,16 @@ pub(super) fn finish(
     leader: &Leader,
     server: &ZooKeeperServer,
     (cause, successor): (Cause, Successor),
-) -> (String, Next) {
+) -> (String, Outcome) {
     let (peer, last) = (leader.peer(), leader.broadcast.last_proposed());
     let end = match successor {
         Successor::Named(sid) => {
-            let next = peer.designate_leader(sid, last);
             let by_operator = matches!(cause, Cause::Operator(_));
-            // A new epoch of the same leader keeps the choice.
-            if sid != peer.my_id() {
-                peer.state().set_operators_choice(by_operator);
-            }
+            let next = peer.designate_leader(sid, last, by_operator);
             leader.learners.name_leader((sid, by_operator), last, peer);
             (format!("server {sid} takes over"), next)
         }
-        Successor::Elected => ("an election finds the next leader".to_owned(), Next::Yield),
+        Successor::Elected => ("an election finds the next leader".to_owned(), Outcome::Yielded),
     };
     release_learners(leader, FLUSH_TIMEOUT);
     if !peer.server_slot().is_holding() {
@@ -162,6 +200,7 @@ pub(super) fn release_learners(leader: &Leader, timeout: Duration) {
 
 fn with_progress<T>(
     leader: &Leader,
+    probe: u64,
     is_paused: bool,
     decide: impl FnOnce(&Progress<'_>) -> T,
 ) -> T {
@@ -170,12 +209,14 @@ fn with_progress<T>(
     let (peer, membership) = (leader.peer(), leader.peer().membership());
     decide(&Progress {
         now_ms: time::elapsed_ms(),
+        times: times(leader),
         succession: Succession {
             my_id: peer.my_id(),
             my_priority: peer.settings().maintenance.leader_priority,
             quorum: membership.quorum(),
-            followers: &followers(leader),
+            followers: &followers(leader, probe),
             may_wait: true,
+            needs_reach: false,
         },
         has_transaction: leader.broadcast.last_proposed().counter() > 0,
         is_paused,
@@ -183,12 +224,38 @@ fn with_progress<T>(
     })
 }
 
-fn followers(leader: &Leader) -> Vec<Follower> {
+/// A write in flight waits for the disks of a quorum, for which the fastest follower stands here.
+fn times(leader: &Leader) -> Times {
+    let mut times = leader.peer().times();
+    let links = heartbeat::followers(leader);
+    let fastest_ms = links.iter().map(|link| heartbeat::delays(leader, link).fsync_ms).min();
+    times.delays.fsync_ms = fastest_ms.into_iter().fold(times.delays.fsync_ms, i64::max);
+    times
+}
+
+/// Whether `candidate` has answered the probe, and a quorum has connected to it. A server that cannot be
+/// asked to try counts if it answers.
+fn is_reached(leader: &Leader, candidate: &LearnerLink, probe: u64) -> bool {
+    let (peer, sid, state) = (leader.peer(), candidate.sid(), candidate.failover().lock().clone());
+    let mut links = heartbeat::followers(leader);
+    links.retain(|link| {
+        let state = link.failover().lock();
+        let was_asked = link.sid() != sid && state.traits.vouches_for_moves.is_some();
+        link.sid_probe().answered() >= probe && (!was_asked || state.reached.contains(&sid))
+    });
+    let own = state.is_reached_by_leader.then(|| peer.my_id());
+    let sids: BTreeSet<_> = links.iter().map(|link| link.sid()).chain(own).collect();
+    // One that cannot be named takes over by an election, which has its own rule.
+    let has_quorum = peer.membership().quorum().has_quorum(&sids, OracleSays::Nothing);
+    candidate.sid_probe().answered() >= probe && (has_quorum || !state.hands_over())
+}
+
+fn followers(leader: &Leader, probe: u64) -> Vec<Follower> {
     let (tick, last) = (leader.current_tick(), leader.broadcast.last_proposed());
     let has_paused = leader.broadcast.has_stopped_proposing();
     let (peer, now_ms) = (leader.peer(), time::elapsed_ms());
     let settled = |priority: LeaderPriority, sid, healthy_since_ms: ElapsedMs| {
-        let losses = peer.state().losses(sid);
+        let losses = peer.roles().losses(sid);
         let needed_ms = settle_time_ms(peer.settings().maintenance.settle_time_ms, losses);
         match losses {
             _ if now_ms - healthy_since_ms >= needed_ms => priority,
@@ -199,14 +266,18 @@ fn followers(leader: &Leader) -> Vec<Follower> {
     };
     let links = leader.broadcast.forwarding_followers();
     let following = links.iter().filter_map(|link| {
-        let state = *link.hand_over().lock();
+        let state = link.failover().lock().clone();
         // A leader that was replaced without noticing gets no answers, and so names nobody.
-        let is_silent = has_paused && state.priority.is_some() && !state.is_paused;
-        let follows = link.has_history() && link.is_synced(tick) && !link.sid_probe().is_extra();
+        let is_silent = has_paused && state.hands_over() && !state.is_paused;
+        let follows = state.is_serving && link.is_synced(tick) && !link.sid_probe().is_extra();
         (follows && !is_silent).then(|| Follower {
             sid: link.sid(),
-            priority: state.priority.map(|it| settled(it, link.sid(), state.healthy_since_ms)),
-            is_stopping: state.is_stopping,
+            priority: state
+                .traits
+                .priority
+                .map(|it| settled(it, link.sid(), state.healthy_since_ms)),
+            is_stopping: state.traits.is_stopping,
+            is_reached: is_reached(leader, link, probe),
             has_all: link.has_acknowledged_all(last),
         })
     });

@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use super::learner_link::LearnerLink;
 use super::learners::Learners;
-use super::out_packet::OutPacket;
+use crate::extensions::Extension;
 use crate::metrics::ServerMetrics;
-use crate::packet_stream::PacketType;
 use crate::proto::{ServerId, Zxid};
 use crate::quorum_peer::QuorumPeer;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
@@ -31,7 +30,7 @@ pub(crate) struct PausingLearners(Vec<Arc<LearnerLink>>);
 impl PausingLearners {
     /// Whether all have answered PAUSED, or are gone.
     pub(crate) fn are_paused(&self) -> bool {
-        self.0.iter().all(|link| link.is_closed() || link.hand_over().lock().is_paused)
+        self.0.iter().all(|link| link.is_closed() || link.failover().lock().is_paused)
     }
 }
 
@@ -56,8 +55,10 @@ impl Pause {
 
 impl Learners {
     /// Asks those learners to hold their clients that know how.
-    pub(crate) fn pause(&self, metrics: &ServerMetrics) -> PausingLearners {
-        PausingLearners(self.send_to_ours(PacketType::Pause, Zxid::NONE, None, metrics))
+    pub(crate) fn pause(&self, timeout_ms: i64, metrics: &ServerMetrics) -> PausingLearners {
+        PausingLearners(
+            self.send_to_ours(&Extension::Pause { timeout_ms: Some(timeout_ms) }, metrics),
+        )
     }
 
     /// Tells them who leads next, and waits until they have left. `last` is the last proposal.
@@ -67,25 +68,19 @@ impl Learners {
         last: Zxid,
         peer: &QuorumPeer,
     ) {
-        let next = [&next.0.to_be_bytes()[..], &[by_operator.into()]].concat();
-        let mut told = self.send_to_ours(PacketType::NextLeader, last, Some(&next), peer.metrics());
-        told.retain(|link| link.hand_over().lock().is_paused);
+        let mut told =
+            self.send_to_ours(&Extension::NextLeader { next, last, by_operator }, peer.metrics());
+        told.retain(|link| link.failover().lock().is_paused);
         // Closing a socket with a late ACK in it resets the connection, and may drop this packet.
-        peer.progress().wait_until(FLUSH_TIMEOUT, || told.iter().all(|link| link.is_closed()));
+        let round_trip = Duration::from_millis(peer.times().delays.round_trip_ms.unsigned_abs());
+        peer.progress()
+            .wait_until(FLUSH_TIMEOUT + round_trip, || told.iter().all(|link| link.is_closed()));
     }
 
-    fn send_to_ours(
-        &self,
-        kind: PacketType,
-        zxid: Zxid,
-        data: Option<&[u8]>,
-        metrics: &ServerMetrics,
-    ) -> Vec<Arc<LearnerLink>> {
+    fn send_to_ours(&self, packet: &Extension, metrics: &ServerMetrics) -> Vec<Arc<LearnerLink>> {
         let mut links = self.all();
-        links.retain(|link| link.hand_over().lock().priority.is_some());
-        for link in &links {
-            link.send(OutPacket::Other(kind.packet(zxid, data.map(Into::into))), metrics);
-        }
+        links.retain(|link| link.failover().lock().hands_over());
+        links.iter().for_each(|link| link.tell(packet, metrics));
         links
     }
 }

@@ -1,42 +1,128 @@
-//! The thread that lets learners tell a silent leader from an idle one
-//! ([`silence`](crate::zab::silence)). It waits for neither the disk nor the tree.
+//! A leader's heartbeats and its [lease](crate::zab::lease). Their thread waits for neither the disk nor
+//! the tree.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::broadcast::LeaderEvent;
 use super::leader::Leader;
-use super::out_packet::OutPacket;
+use super::learner_link::LearnerLink;
+use crate::common::millis::ElapsedMs;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::thread::{self, StoppableThread};
 use crate::common::time;
-use crate::packet_stream::PacketType;
-use crate::proto::Zxid;
-
-const BEATS_PER_SILENCE_TIME: u32 = 10;
+use crate::extensions::{Extension, Heartbeat};
+use crate::verifier::OracleSays;
+use crate::zab::lease::Confirmed;
+use crate::zab::times::Delays;
 
 /// `None` if `syncLimit` is the only limit, or the shorter one.
 pub(super) fn start(leader: &Arc<Leader>) -> io::Result<Option<StoppableThread>> {
-    let silence_ms = leader.peer().settings().maintenance.silence_time_ms.unsigned_abs();
-    if silence_ms == 0 || u64::from(silence_ms) >= leader.peer().sync_timeout_ms() {
+    let interval = Duration::from_millis(leader.peer().times().heartbeat_ms().unsigned_abs());
+    if interval.is_zero() {
         return Ok(None);
     }
-    let interval = Duration::from_millis(silence_ms.into()) / BEATS_PER_SILENCE_TIME;
-    let packet = PacketType::Heartbeat.packet(Zxid::NONE, Some(silence_ms.to_be_bytes().into()));
     let leader = Arc::clone(leader);
     let body = move |stop: &StopSignal| {
         while !stop.wait_for(interval) {
             // A leader whose main loop hangs has to fall silent, as Java's does.
             let idle_ms = time::elapsed_ms() - leader.quorum_noted_ms();
-            if idle_ms.unsigned_abs() > leader.peer().sync_timeout_ms() {
-                continue;
-            }
-            for link in leader.learners.all() {
-                if link.hand_over().lock().gets_heartbeats {
-                    link.send(OutPacket::Other(packet.clone()), leader.peer().metrics());
-                }
+            if idle_ms.unsigned_abs() <= leader.peer().sync_timeout_ms() {
+                beat(&leader);
             }
         }
     };
     StoppableThread::spawn("LeaderHeartbeat", thread::STACK_BYTES, body).map(Some)
+}
+
+fn beat(leader: &Leader) {
+    let (peer, sent_ms) = (leader.peer(), time::elapsed_ms());
+    let silence_ms = peer.times().silence_ms;
+    let answers = |link: &LearnerLink| {
+        confirmed(link, sent_ms).is_some_and(|it| sent_ms - it.heard_ms < silence_ms)
+    };
+    let may_replace = can_be_replaced_quickly(leader, answers)
+        && leader.learners.can_all_suspend()
+        && !leader.sessions.has_overdue_lock();
+    if may_replace {
+        leader.lease.lock().permit(sent_ms);
+    }
+    renew_lease(leader);
+    let is_suspended = leader.is_suspended();
+    if is_suspended {
+        leader.broadcast.tell(LeaderEvent::Suspended);
+    }
+    let mut links = leader.learners.all();
+    links.retain(|link| link.failover().lock().gets_heartbeats());
+    for link in &links {
+        let both = BTreeSet::from([peer.my_id(), link.sid()]);
+        let beat = Heartbeat {
+            silence_ms,
+            sent_ms,
+            round_trip_ms: delays(leader, link).round_trip_ms,
+            learners: links.len(),
+            may_replace,
+            // A follower that completes a quorum knows better.
+            suspends: is_suspended
+                && !peer.membership().quorum().has_quorum(&both, OracleSays::Nothing),
+        };
+        link.tell(&Extension::Heartbeat(Some(beat)), peer.metrics());
+    }
+}
+
+/// Counts the answers to heartbeats, and sets the time from which clients get no answers.
+pub(super) fn renew_lease(leader: &Leader) {
+    let (peer, now_ms) = (leader.peer(), time::elapsed_ms());
+    let links = followers(leader);
+    let voters = links.iter().filter_map(|link| Some((link.sid(), confirmed(link, now_ms)?)));
+    let own = (peer.my_id(), Confirmed { heartbeat_ms: now_ms, heard_ms: now_ms });
+    let mut lease = leader.lease.lock();
+    lease.renew(&Vec::from_iter(voters.chain([own])), peer.membership().quorum());
+    peer.server_slot().suspend_at(lease.end_ms(peer.times().lease_ms()));
+}
+
+/// Whether the followers that count, and for which a failover would be quick, are a quorum.
+pub(super) fn can_be_replaced_quickly(
+    leader: &Leader,
+    counts: impl Fn(&LearnerLink) -> bool,
+) -> bool {
+    let limit_ms = leader.peer().times().quick_failover_ms();
+    let mut links = followers(leader);
+    links.retain(|link| {
+        let unfinished_ms = link.failover().lock().last_ack.map_or(0, |it| it.unfinished_ms);
+        counts(link) && delays(leader, link).failover_ms().max(unfinished_ms) <= limit_ms
+    });
+    let sids: BTreeSet<_> = links.iter().map(|link| link.sid()).collect();
+    leader.peer().membership().quorum().has_quorum(&sids, OracleSays::Nothing)
+}
+
+/// The delays of a learner. Until they are measured, those of this server stand for them.
+pub(super) fn delays(leader: &Leader, link: &LearnerLink) -> Delays {
+    let own = leader.peer().times().delays;
+    Delays {
+        round_trip_ms: link.round_trips().current.get_ms().unwrap_or(own.round_trip_ms),
+        fsync_ms: link.failover().lock().last_ack.map_or(own.fsync_ms, |it| it.fsync_ms),
+    }
+}
+
+/// The followers that are connected, also those that do not have the history yet.
+pub(super) fn followers(leader: &Leader) -> Vec<Arc<LearnerLink>> {
+    let mut links = leader.learners.all();
+    links.retain(|it| it.is_participant() && !it.is_closed() && !it.sid_probe().is_extra());
+    links
+}
+
+fn confirmed(link: &LearnerLink, now_ms: ElapsedMs) -> Option<Confirmed> {
+    let state = link.failover().lock();
+    if state.is_serving && !state.traits.answers_heartbeats {
+        // It never leaves early.
+        return Some(Confirmed { heartbeat_ms: now_ms, heard_ms: now_ms });
+    }
+    let ack = state.last_ack?;
+    Some(Confirmed {
+        heartbeat_ms: ack.sent_ms,
+        heard_ms: now_ms.min(ack.sent_ms + ack.heard_after_ms),
+    })
 }

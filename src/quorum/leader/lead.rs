@@ -24,13 +24,20 @@ use crate::peer_state::ZabState;
 use crate::persistence::PersistenceError;
 use crate::proto::Zxid;
 use crate::quorum_database::QuorumDatabase;
-use crate::quorum_peer::{Next, QuorumPeer};
+use crate::quorum_peer::QuorumPeer;
 use crate::quorum_peer_thread::{RoleResult, restored_alone};
 use crate::server::running_server::NotStarted;
 use crate::zab::epoch::{EpochError, StateSummary};
+use crate::zab::hold_times::HoldTimes;
+use crate::zab::role_history::Outcome;
 
 /// Leads until the role ends. Returns the database with all threads joined and the log closed.
-pub fn lead(peer: &Arc<QuorumPeer>, mut database: QuorumDatabase) -> RoleResult {
+/// `ask_voters` asks at the election ports whether there is a later leader.
+pub fn lead(
+    peer: &Arc<QuorumPeer>,
+    ask_voters: &dyn Fn(),
+    mut database: QuorumDatabase,
+) -> RoleResult {
     let taken_ms = peer.state().end_election(peer.metrics());
     log::info!("LEADING - LEADER ELECTION TOOK - {taken_ms} MS");
     peer.set_zab_state(ZabState::Discovery);
@@ -50,7 +57,7 @@ pub fn lead(peer: &Arc<QuorumPeer>, mut database: QuorumDatabase) -> RoleResult 
     peer.set_on_looking_voter(Some(Arc::new(move |voter| {
         listening.epoch.report_looking_voter(voter)
     })));
-    let result = lead_with(&leader, database, summary, &events);
+    let result = lead_with(&leader, database, summary, &events, ask_voters);
     peer.set_on_looking_voter(None);
     result
 }
@@ -60,6 +67,7 @@ fn lead_with(
     mut database: QuorumDatabase,
     summary: StateSummary,
     events: &Receiver<LeaderEvent>,
+    ask_voters: &dyn Fn(),
 ) -> RoleResult {
     let acceptor = learner_cnx_acceptor::bind(leader.peer())
         .and_then(|sockets| LearnerCnxAcceptor::start(Arc::clone(leader) as _, sockets));
@@ -67,7 +75,7 @@ fn lead_with(
         Ok(acceptor) => acceptor,
         Err(error) => {
             log::warn!("Unexpected exception: {error}");
-            return Ok((database, Next::Elect));
+            return Ok((database, Outcome::Lost));
         }
     };
     let start = match begin_epoch(leader, summary) {
@@ -81,13 +89,16 @@ fn lead_with(
             return Err(restored_alone(leader.peer()));
         }
         Err(error) => {
-            if matches!(error, LearnerError::Timeout(_)) {
-                leader.peer().state().give_up();
-            }
             shut_down(leader, &mut acceptor, &error.to_string());
-            // Perhaps nobody can connect to this server, while it can connect to others.
-            let yields = leader.peer().abilities().elects_quickly && !leader.epoch.was_reached();
-            return Ok((database, if yields { Next::Yield } else { Next::Elect }));
+            let is_unreached =
+                leader.peer().abilities().elects_quickly && !leader.epoch.was_reached();
+            if is_unreached && leader.peer().is_running() {
+                log::warn!(
+                    "No follower has come. Can the others connect to this server's quorum port?"
+                );
+            }
+            let has_timed_out = matches!(error, LearnerError::Timeout(_));
+            return Ok((database, Outcome::NoQuorum { has_timed_out, is_unreached }));
         }
     };
     let start = initial_zxid(leader, start);
@@ -100,7 +111,8 @@ fn lead_with(
         shut_down(leader, &mut acceptor, &error.to_string());
         return Err(error.into());
     }
-    client_hold::role_begins(leader.peer(), start.epoch(), leader.sessions.logs_moves());
+    let times = leader.sessions.logs_moves().then(|| leader.learners.hold_times());
+    client_hold::role_begins(leader.peer(), start.epoch(), times);
     let (log, next) = match leader_zookeeper_server::start(leader, start, database.snap_log) {
         Ok(mut server) => {
             leader.peer().state().update_election_vote(start.epoch());
@@ -108,9 +120,10 @@ fn lead_with(
             let writer = ConfigWriter::start(leader.peer());
             let (why, next) = match (&writer, &heartbeat::start(leader)) {
                 (Ok(writer), Ok(_)) => {
-                    LeadLoop::new(leader, &mut acceptor, server.server(), start, writer).run(events)
+                    LeadLoop::new(leader, &mut acceptor, server.server(), start, writer, ask_voters)
+                        .run(events)
                 }
-                (Err(error), _) | (_, Err(error)) => (error.to_string(), Next::Elect),
+                (Err(error), _) | (_, Err(error)) => (error.to_string(), Outcome::Lost),
             };
             let (times, heard_ms) = (leader.learners.hold_times(), leader.quorum_heard_ms());
             server.hold_clients(client_hold::role_ends(leader.peer(), times, heard_ms));
@@ -119,7 +132,7 @@ fn lead_with(
         }
         Err(NotStarted { error, log }) => {
             shut_down(leader, &mut acceptor, &error.to_string());
-            (log.map(|log| *log), Next::Elect)
+            (log.map(|log| *log), Outcome::Lost)
         }
     };
     database.snap_log = log.ok_or_else(log_lost)?;
@@ -134,6 +147,7 @@ fn begin_epoch(leader: &Leader, summary: StateSummary) -> Result<Zxid, LearnerEr
     leader.broadcast.begin(Zxid::new(epoch, 0));
     let start = leader.epoch.epoch_begins();
     leader.epoch.wait_for_epoch_ack(peer.my_id(), summary)?;
+    allow_holds(leader);
     peer.epochs().set_current_epoch(epoch)?;
     let addresses = peer.membership().me().map(|server| server.addr.to_string());
     peer.state().set_leader(peer.my_id(), addresses.unwrap_or_default());
@@ -159,6 +173,20 @@ fn begin_epoch(leader: &Leader, summary: StateSummary) -> Result<Zxid, LearnerEr
     let _ = peer.activate_committed(&pending); // `None` if nothing was pending.
     peer.epochs().activated_config().sync()?;
     Ok(start)
+}
+
+/// Called when a quorum has promised the epoch. None of its members has more history than this server.
+fn allow_holds(leader: &Leader) {
+    let peer = leader.peer();
+    let vouches = peer.roles().vouches_for_moves();
+    // A designated leader has all proposals of the last one.
+    let has_all_moves = peer.state().current_vote().is_designated()
+        || (vouches && leader.learners.do_all_voters_vouch());
+    if leader.sessions.logs_moves() {
+        let hold_ms = peer.settings().maintenance.hold_time_ms;
+        let times = HoldTimes { failure_ms: hold_ms, hand_over_ms: hold_ms, has_all_moves };
+        leader.learners.allow_hold(times, peer.metrics());
+    }
 }
 
 /// For tests with a nearly exhausted counter: starts the epoch with a higher one.

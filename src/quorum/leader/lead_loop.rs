@@ -9,18 +9,21 @@ use crossbeam_channel::{Receiver, never, select_biased};
 
 use super::broadcast::LeaderEvent;
 use super::hand_over::{self, RunningHandOver};
+use super::heartbeat;
 use super::leader::Leader;
 use super::learner_cnx_acceptor::LearnerCnxAcceptor;
+use super::learner_link::LearnerLink;
 use super::learner_master::LearnerMaster;
 use crate::common::time;
 use crate::config_writer::ConfigWriter;
 use crate::proto::{ServerId, Zxid};
-use crate::quorum_peer::Next;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::txn_logger::LogLag;
 use crate::verifier::OracleSays;
 use crate::zab::divergence::MISMATCHES_IN_A_ROW;
-use crate::zab::successor::{Cause, Refusal, Successor, is_epoch_ending};
+use crate::zab::role_history::Outcome;
+use crate::zab::silence::with_later_leader;
+use crate::zab::successor::{Cause, Refusal, is_epoch_ending};
 
 /// The time for the last replies and packets to leave after a reconfiguration has ended the role.
 const LAST_REPLIES_TIMEOUT: Duration = Duration::from_secs(1);
@@ -29,10 +32,10 @@ const LAST_REPLIES_TIMEOUT: Duration = Duration::from_secs(1);
 const PENDING_REPORT: Duration = Duration::from_secs(1);
 
 /// Why the role ends, and what follows.
-type End = (String, Next);
+type End = (String, Outcome);
 
 fn elect(why: impl Into<String>) -> ControlFlow<End> {
-    Break((why.into(), Next::Elect))
+    Break((why.into(), Outcome::Lost))
 }
 
 pub(super) struct LeadLoop<'a> {
@@ -42,6 +45,7 @@ pub(super) struct LeadLoop<'a> {
     /// The zxid before the first one of the epoch.
     start: Zxid,
     writer: &'a ConfigWriter,
+    ask_voters: &'a dyn Fn(),
     next_half_tick: Instant,
     is_full_tick: bool,
     /// The ticks in a row in which a proposal has waited for removed members.
@@ -58,6 +62,7 @@ impl<'a> LeadLoop<'a> {
         server: &'a ZooKeeperServer,
         start: Zxid,
         writer: &'a ConfigWriter,
+        ask_voters: &'a dyn Fn(),
     ) -> LeadLoop<'a> {
         LeadLoop {
             leader,
@@ -65,6 +70,7 @@ impl<'a> LeadLoop<'a> {
             server,
             start,
             writer,
+            ask_voters,
             next_half_tick: in_half_a_tick(leader),
             is_full_tick: false,
             stuck_ticks: 0,
@@ -78,8 +84,8 @@ impl<'a> LeadLoop<'a> {
         apply_config(self.leader, self.acceptor, self.writer);
         loop {
             if let Break(end) = self.step(events) {
-                if let Some(hand_over) = self.hand_over.filter(|_| end.1 != Next::Elect) {
-                    hand_over.answer_requesters();
+                if let Some(hand_over) = self.hand_over.filter(|_| end.1 != Outcome::Lost) {
+                    hand_over.answer_requesters(Ok(()));
                 }
                 return end;
             }
@@ -87,13 +93,19 @@ impl<'a> LeadLoop<'a> {
     }
 
     fn step(&mut self, events: &Receiver<LeaderEvent>) -> ControlFlow<End> {
-        if let Some(hand_over) = &mut self.hand_over
-            && let Some(successor) = hand_over.advance(self.leader, self.server)
-        {
-            let cause = hand_over.cause;
-            // A reconfiguration that was in flight may have named another leader.
-            events.try_iter().try_for_each(|event| self.on_event(event))?;
-            return Break(self.finish_hand_over(cause, successor));
+        let advance =
+            |it: &mut RunningHandOver| Some((it.cause, it.advance(self.leader, self.server)?));
+        match self.hand_over.as_mut().and_then(advance) {
+            Some((cause, Ok(successor))) => {
+                // A reconfiguration that was in flight may have named another leader.
+                events.try_iter().try_for_each(|event| self.on_event(event))?;
+                return Break(hand_over::finish(self.leader, self.server, (cause, successor)));
+            }
+            Some((_, Err(refusal))) => {
+                crate::client_line!(Warn, "This server goes on leading: {refusal}");
+                self.hand_over.take().into_iter().for_each(|it| it.answer_requesters(Err(refusal)));
+            }
+            None => {}
         }
         self.pending.poll(self.leader);
         match self.await_event(events) {
@@ -119,6 +131,7 @@ impl<'a> LeadLoop<'a> {
         let leader = self.leader;
         match event {
             LeaderEvent::End(why) => return elect(why),
+            LeaderEvent::Suspended => return self.on_suspended(),
             LeaderEvent::HandOver(cause, requester) => match self.hand_over_for(cause) {
                 Ok(hand_over) => hand_over.requesters.push(requester),
                 Err(refusal) => _ = requester.send(Err(refusal)), // Perhaps nobody waits any more.
@@ -136,6 +149,18 @@ impl<'a> LeadLoop<'a> {
             }
         }
         Continue(())
+    }
+
+    /// Its clients wait, so it looks for evidence that it was replaced.
+    fn on_suspended(&self) -> ControlFlow<End> {
+        let peer = self.leader.peer();
+        let since_ms = time::elapsed_ms() + -peer.times().lease_ms();
+        let own = peer.state().current_vote();
+        if let Some(sid) = with_later_leader(&own, &peer.voter_reports(), since_ms) {
+            return elect(format!("server {sid} has a later leader"));
+        }
+        (self.ask_voters)();
+        require_quorum(self.leader)
     }
 
     /// A server that stops waits for a hand-over that is running, whatever its cause.
@@ -163,14 +188,17 @@ impl<'a> LeadLoop<'a> {
         self.is_full_tick = !self.is_full_tick;
         leader.ping_learners();
         leader.note_quorum_heard();
+        if leader.is_suspended() {
+            log::warn!(
+                "No quorum answers, and this leader may have been replaced: its clients wait"
+            );
+        }
         if self.hand_over.is_none() && leader.peer().abilities().hands_over {
+            prepare_failover(leader);
             let synced = self.server.stats().last_synced_zxid().max(self.start);
             let log_lag_ms = self.log_lag.measure(leader.broadcast.last_proposed(), synced);
             let mut causes = self.due_causes(log_lag_ms);
             self.hand_over = causes.find_map(|it| RunningHandOver::begin(leader, it).ok());
-            if self.hand_over.is_none() && keeps_others_waiting(leader, log_lag_ms) {
-                return Break((format!("its log lags by {log_lag_ms} ms"), Next::Yield));
-            }
         }
         Continue(())
     }
@@ -185,53 +213,52 @@ impl<'a> LeadLoop<'a> {
         if self.stuck_ticks > leader.peer().live_settings().sync_limit.int() {
             return elect("proposals wait for servers that a reconfiguration has removed");
         }
-        if let Err(synced) = check_quorum(leader) {
-            return elect(format!(
-                "Not sufficient followers synced, only synced with sids: [ {synced} ]"
-            ));
-        }
-        Continue(())
+        require_quorum(leader)
     }
 
     /// Why the leader should try to hand over by itself, the most urgent cause first.
     fn due_causes(&self, log_lag_ms: u64) -> impl Iterator<Item = Cause> + use<> {
         let (peer, now_ms) = (self.leader.peer(), time::elapsed_ms());
         let sync_timeout_ms = i64::try_from(peer.sync_timeout_ms()).unwrap_or(i64::MAX);
-        // If all disks are stuck, no successor would do better.
-        let others_log = || {
-            let followers = self.leader.broadcast.forwarding_followers();
-            let healthy = followers.iter().filter(|it| it.is_healthy(now_ms, sync_timeout_ms / 4));
-            let healthy = BTreeSet::from_iter(healthy.map(|link| link.sid()));
-            peer.membership().quorum().has_quorum(&healthy, OracleSays::Nothing)
-        };
-        let is_stuck = log_lag_ms > peer.sync_timeout_ms() / 2;
-        let keeps_one_out = peer.state().promised_epoch() > Some(self.start.epoch())
+        // Its clients notice nothing while the followers commit, but the log's queue grows.
+        let is_healthy = |link: &LearnerLink| link.is_healthy(now_ms, sync_timeout_ms / 4);
+        let is_stuck = log_lag_ms > peer.sync_timeout_ms()
+            && heartbeat::can_be_replaced_quickly(self.leader, is_healthy)
+            && self.leader.learners.all().iter().all(|it| it.failover().lock().hands_over());
+        let promised = peer.roles().promised_epoch();
+        let keeps_one_out = promised > Some(self.start.epoch())
             && self.leader.sessions.uptime_ms() > sync_timeout_ms;
         let causes = [
-            (Cause::StuckLog, is_stuck && others_log()),
+            (Cause::StuckLog, is_stuck),
             (Cause::EpochEnds, is_epoch_ending(self.start, self.leader.broadcast.last_proposed())),
             (Cause::LaterEpoch, keeps_one_out),
-            (Cause::Priority, peer.state().may_hand_over_by_priority()),
+            (Cause::Priority, peer.roles().may_hand_over_by_priority(now_ms)),
         ];
         causes.into_iter().filter_map(|(cause, is_due)| is_due.then_some(cause))
     }
+}
 
-    fn finish_hand_over(&self, cause: Cause, successor: Successor) -> End {
-        if cause == Cause::Priority {
-            self.leader.peer().state().hands_over_by_priority(successor);
-        }
-        hand_over::finish(self.leader, self.server, (cause, successor))
+/// Takes the measurements that a failover and the expiry after one depend on.
+fn prepare_failover(leader: &Leader) {
+    let (peer, mut links) = (leader.peer(), leader.learners.all());
+    links.retain(|link| link.failover().lock().is_serving);
+    peer.measure_disk();
+    let followers = links.iter().filter(|link| link.is_participant());
+    if let Some(ms) = followers.filter_map(|link| link.round_trips().current.get_ms()).max() {
+        peer.roles().delays.round_trip_ms = ms;
+    }
+    leader.sessions.check_locks(peer.tick_time_ms());
+    let is_needed = || !heartbeat::can_be_replaced_quickly(leader, |_| true);
+    leader.learners.check_leader_needed(is_needed, peer.metrics());
+    if let Some(replaced) = leader.replaced.lock().as_mut().filter(|it| links.len() >= it.learners)
+    {
+        replaced.all_joined_ms.get_or_insert_with(time::elapsed_ms);
     }
 }
 
-/// Whether this server's log is later than a follower's may be, and the other voters could do without it.
-/// Those that are not connected may be healthy.
-fn keeps_others_waiting(leader: &Leader, log_lag_ms: u64) -> bool {
-    let (peer, membership) = (leader.peer(), leader.peer().membership());
-    let mut others = BTreeSet::from_iter(membership.committed().voting_members().keys().copied());
-    others.remove(&peer.my_id());
-    log_lag_ms > peer.sync_timeout_ms()
-        && membership.quorum().has_quorum(&others, OracleSays::Nothing)
+fn require_quorum(leader: &Leader) -> ControlFlow<End> {
+    let Err(synced) = check_quorum(leader) else { return Continue(()) };
+    elect(format!("Not sufficient followers synced, only synced with sids: [ {synced} ]"))
 }
 
 fn in_half_a_tick(leader: &Leader) -> Instant {

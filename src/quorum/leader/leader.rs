@@ -13,6 +13,7 @@ use crossbeam_channel::Sender;
 use super::broadcast::{Broadcast, LeaderEvent, SyncFrom};
 use super::duplicate_sids;
 use super::epoch_gate::EpochGate;
+use super::heartbeat;
 use super::learner_link::{LAG_BYTES_MAX, LearnerLink};
 use super::learner_master::{
     EpochMaster, LearnerError, LearnerMaster, SessionMaster, SyncBegin, SyncMaster,
@@ -22,7 +23,6 @@ use super::learner_sync_throttler::{LearnerSyncThrottler, SyncType};
 use super::learners::Learners;
 use super::tree_poll::TreePoll;
 use super::txn_log_source::TxnLogSource;
-use crate::client_hold;
 use crate::client_line;
 use crate::commit_processor::CommitProcessor;
 use crate::common::millis::ElapsedMs;
@@ -39,9 +39,11 @@ use crate::tree::SnapshotWalk;
 use crate::zab::ack_connections::AckStatus;
 use crate::zab::divergence::{TreeDigest, TreeVote};
 use crate::zab::epoch::StateSummary;
-use crate::zab::hold_times::HoldTimes;
+use crate::zab::expiry::ReplacedLeader;
+use crate::zab::lease::Lease;
 use crate::zab::sync_plan::{SyncOptions, SyncPacket};
 use crate::zab::unconfirmed_syncs::NumberedSync;
+use zabkeeper_store::session::Owner;
 
 /// The reason to leave a learner that acknowledges what it cannot have. Nothing that it says is worth
 /// more, and its server may be waiting for another connection to take over.
@@ -61,6 +63,9 @@ pub struct Leader {
     pub learners: Learners,
     /// The sessions of the learners' clients.
     pub sessions: LearnerSessions,
+    pub(super) lease: Mutex<Lease>,
+    /// The last leader, if it was replaced for its silence.
+    pub(super) replaced: Mutex<Option<ReplacedLeader>>,
     tree_poll: TreePoll,
     txn_log_source: TxnLogSource,
     /// Servers that must be synchronised with a snapshot next time.
@@ -87,15 +92,15 @@ impl Leader {
     ) -> Arc<Leader> {
         let (db, live) = (&database.db, peer.live_settings());
         let throttler = LearnerSyncThrottler::new;
-        let (hold_ms, learners) = (client_hold::own_hold_ms(peer), Learners::default());
-        if hold_ms > 0 {
-            learners.allow_hold(HoldTimes::both(hold_ms), peer.metrics());
-        }
+        let replaced = peer.roles().replaced_leader();
         Arc::new(Leader {
             epoch: EpochGate::new(peer, summary),
             broadcast: Broadcast::new(peer, db, database.last_txn_zxid(), events),
-            learners,
-            sessions: LearnerSessions::new(peer.metrics(), hold_ms > 0),
+            learners: Learners::default(),
+            // The slot is told under this lock, so that an older end cannot replace a newer one.
+            lease: Mutex::new(Rank::Inbox, Lease::default()),
+            replaced: Mutex::new(Rank::Leaf, replaced),
+            sessions: LearnerSessions::new(peer.metrics(), peer.times().hold_ms > 0),
             tree_poll: TreePoll::new(peer, db, has_changed_tree),
             txn_log_source,
             snapshot_required: Mutex::new(Rank::Leaf, BTreeSet::new()),
@@ -141,7 +146,7 @@ impl Leader {
             let missing = oldest.as_ref().filter(|(_, acks)| !acks.contains(&link.sid()));
             link.misses(missing.filter(|_| has_to_ack).map(|(zxid, _)| *zxid), now_ms);
             if !link.is_healthy(now_ms, self.peer.tick_time_ms().into()) {
-                link.hand_over().lock().healthy_since_ms = now_ms;
+                link.failover().lock().healthy_since_ms = now_ms;
             }
             if link.lags_too_much() {
                 client_line!(
@@ -198,7 +203,47 @@ impl Leader {
     pub fn has_live_quorum(&self) -> bool {
         let within_ms = i64::try_from(self.peer.sync_timeout_ms() / 2).unwrap_or(i64::MAX);
         let followers = self.broadcast.forwarding_followers();
-        self.has_heard_quorum(&followers, time::elapsed_ms() + -within_ms)
+        !self.is_suspended() && self.has_heard_quorum(&followers, time::elapsed_ms() + -within_ms)
+    }
+
+    /// Whether its lease has ended.
+    pub fn is_suspended(&self) -> bool {
+        let length_ms = self.peer.times().lease_ms();
+        self.lease.lock().end_ms(length_ms).is_some_and(|end_ms| time::elapsed_ms() >= end_ms)
+    }
+
+    /// Called when moves of sessions have been proposed. Answers them, or asks the followers first.
+    pub fn moves_proposed(&self) {
+        let Some(tracker) = self.sessions.tracker() else { return };
+        let probe = self.learners.next_link_id();
+        tracker.moves_sent(self.broadcast.last_proposed(), probe);
+        self.answer_moves();
+        if tracker.has_unanswered_moves() {
+            let mut links = heartbeat::followers(self);
+            links.retain(|link| link.failover().lock().is_serving);
+            links.iter().for_each(|link| link.ask(probe, self.peer.metrics()));
+        }
+    }
+
+    /// Answers the moves that no later leader can miss unnoticed: each member of a quorum has received
+    /// them, or knows that it may not hold clients.
+    fn answer_moves(&self) {
+        let Some(tracker) = self.sessions.tracker().filter(|it| it.has_unanswered_moves()) else {
+            return;
+        };
+        let followers = Vec::from_iter(heartbeat::followers(self).iter().filter_map(|link| {
+            let (state, answered) = (link.failover().lock(), link.sid_probe().answered());
+            let covered = if answered >= state.may_hold_until_probe { u64::MAX } else { answered };
+            state.is_serving.then(|| (link.sid(), Owner::Learner(link.id()), covered))
+        }));
+        let (membership, oracle) = (self.peer.membership(), self.peer.oracle().says());
+        tracker.deliver_moves(|owner, probe| {
+            // The client's own member gets the answer after the proposal.
+            let have =
+                followers.iter().filter(|(_, link, covered)| *link == owner || *covered >= probe);
+            let sids: BTreeSet<_> = have.map(|(sid, ..)| *sid).chain([self.peer.my_id()]).collect();
+            membership.quorum().has_quorum(&sids, oracle)
+        });
     }
 
     /// When a quorum was last heard.
@@ -235,7 +280,7 @@ impl LearnerMaster for Leader {
 
     fn has_staying_quorum(&self) -> bool {
         let stays = |link: &&Arc<LearnerLink>| {
-            link.has_history() && !link.is_closed() && !link.hand_over().lock().is_stopping
+            link.has_history() && !link.is_closed() && !link.failover().lock().traits.is_stopping
         };
         let followers = self.broadcast.forwarding_followers();
         let mut staying: BTreeSet<ServerId> =
@@ -312,6 +357,11 @@ impl LearnerMaster for Leader {
 
     fn answered(&self, link: &LearnerLink) {
         self.broadcast.answered(link);
+        self.answer_moves();
+    }
+
+    fn heartbeat_answered(&self) {
+        heartbeat::renew_lease(self);
     }
 
     fn remove_learner_handler(&self, link: &LearnerLink) {

@@ -20,7 +20,6 @@ use super::leader::Leader;
 use super::learner_link::LearnerLink;
 use super::proposal_request_processor::ProposalRequestProcessor;
 use super::to_be_applied_request_processor::ToBeAppliedRequestProcessor;
-use crate::client_hold;
 use crate::commit_processor::CommitProcessor;
 use crate::common::thread::ServerListener;
 use crate::common::time;
@@ -45,7 +44,7 @@ use crate::server::state::server_stats::BufferSizes;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::session::leader_session_tracker::LeaderSessionTracker;
 use crate::txn_logger::TxnLogger;
-use crate::zab::hold_times::{self, SessionHome};
+use crate::zab::expiry::{SessionHome, expires_at_ms};
 use crate::zab::successor::Cause;
 use zabkeeper_store::session::{
     Owner, Session, SessionExpirer, SessionTracker, SessionTrackerSettings, SessionTrackerThread,
@@ -130,7 +129,7 @@ impl ServerRole for LeaderRole {
             // The session has just ended, so answer as if it had ended before.
             return tracker.session(id).map_or(Revalidation::Invalid, Revalidation::Valid);
         }
-        // Answer the client when a quorum has committed its move or its session's end, or has
+        // Answer the client when a quorum has its move, has committed its session's end, or has
         // confirmed that nobody else leads.
         let (server, cnxn) = (self.server.get().cloned().unwrap_or_default(), Arc::clone(cnxn));
         let answer = move |moved_at: Option<Zxid>| {
@@ -241,18 +240,16 @@ impl SessionExpirer for LeaderExpirer {
         let home = match session.owner() {
             _ if !peer.abilities().hands_over => SessionHome::Serving,
             Owner::Me => SessionHome::Serving,
-            Owner::Unclaimed => SessionHome::Unknown,
+            Owner::Unclaimed => SessionHome::Unknown(*self.leader.replaced.lock()),
             owner @ Owner::Learner(_) => match self.leader.learners.owner(owner) {
                 Some(link) if link.last_heard_ms() >= since_ms => SessionHome::Serving,
                 _ => SessionHome::Lost,
             },
         };
-        let (hold_ms, timeout_ms) = (client_hold::own_hold_ms(peer), session.timeout_ms());
-        let grace_ms = hold_times::grace_ms(home, hold_ms, timeout_ms);
-        peer.state().old_leader_until_ms().map_or(grace_ms, |until_ms| {
-            let end_ms = until_ms + hold_times::life_after_silence_ms(hold_ms, timeout_ms);
-            grace_ms.max(end_ms - session.deadline_ms())
-        })
+        let deadline_ms = session.deadline_ms();
+        let end_ms = expires_at_ms(home, deadline_ms, session.timeout_ms(), peer.times().hold_ms);
+        // The tracker has to ask again at its next tick, because the end may come closer.
+        (end_ms.min(time::elapsed_ms() + 1) - deadline_ms).max(0)
     }
 }
 

@@ -65,14 +65,14 @@ struct Shared {
 /// Errors: none can be bound.
 pub(crate) fn bind(peer: &QuorumPeer) -> io::Result<Vec<TcpListener>> {
     let own = peer.membership().me().map(|server| server.addr.clone()).unwrap_or_default();
-    bind_at(peer, &own)
+    peer.early_listeners().take(&peer.local_addresses(&own)).map_or_else(|| bind_at(peer, &own), Ok)
 }
 
 /// Binds these addresses of `peer`; those that cannot be bound are left out.
 ///
 /// Errors: none can be bound.
 pub(crate) fn bind_at(peer: &QuorumPeer, own: &MultipleAddresses) -> io::Result<Vec<TcpListener>> {
-    let addresses = local_addresses(peer, own);
+    let addresses = peer.local_addresses(own);
     let mut listeners = Vec::new();
     for address in &addresses {
         match bind_one(peer, address) {
@@ -87,14 +87,6 @@ pub(crate) fn bind_at(peer: &QuorumPeer, own: &MultipleAddresses) -> io::Result<
         ));
     }
     Ok(listeners)
-}
-
-fn local_addresses(peer: &QuorumPeer, own: &MultipleAddresses) -> Vec<HostPort> {
-    if peer.settings().quorum_listen_on_all_ips {
-        own.wildcard_addresses()
-    } else {
-        own.all_addresses().to_vec()
-    }
 }
 
 fn bind_one(peer: &QuorumPeer, address: &HostPort) -> io::Result<TcpListener> {
@@ -160,7 +152,7 @@ impl LearnerCnxAcceptor {
         }
         let peer = Arc::clone(self.shared.master.peer());
         let (mut wanted, mut is_done) = (Vec::new(), true);
-        for address in local_addresses(&peer, own) {
+        for address in peer.local_addresses(own) {
             // The learners wait for the leader's next ping.
             match Resolver::system().resolve(&address, MOVES_WITHIN) {
                 Ok(resolved) => wanted.push(resolved),

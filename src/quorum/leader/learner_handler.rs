@@ -32,10 +32,11 @@ use super::learner_master::{LearnerError, LearnerMaster, malformed};
 use super::learner_sync_throttler::SyncSlot;
 use super::out_packet::OutPacket;
 use super::sync_follower::{SyncKind, sync_follower};
-use crate::common::config::{LeaderPriority, LearnerType};
+use crate::common::config::LearnerType;
 use crate::common::net::wire::Wire;
 use crate::common::thread::{self, OwnedThread};
 use crate::common::time;
+use crate::extensions::{Extension, LearnerTraits};
 use crate::jute::{Input, Limits};
 use crate::link_security::after;
 use crate::packet_stream::{PacketReader, PacketRef, PacketType, PacketWriter, link_limits};
@@ -43,12 +44,11 @@ use crate::peer_state::ZabState;
 use crate::proto::{Epoch, ServerId, SessionId, Zxid};
 use crate::zab::divergence::TreeVote;
 use crate::zab::epoch::StateSummary;
-use crate::zab::hold_times::HoldTimes;
 use crate::zab::proposals::LearnerAcks;
 
 /// From this version on learners receive the epoch before they report their state.
 const PROTOCOL_VERSION: i32 = 0x10000;
-/// The limit on packets before the introduction. No more than 38 bytes are useful.
+/// The limit on packets before the introduction. No more than 40 bytes are useful.
 const INTRODUCTION_LIMITS: Limits = Limits { buffer_bytes_max: 1024 };
 /// Each failed election adds one. No learner may use up the epochs.
 const EPOCHS_AHEAD_MAX: i64 = 1000;
@@ -85,12 +85,7 @@ struct Introduction {
     version: i32,
     accepted: Zxid,
     config_version: Zxid,
-    /// Only a learner that knows hand-overs names one.
-    priority: Option<LeaderPriority>,
-    /// Its `leaderChange.holdTime`, if it logs moves and extends sessions when it leads.
-    hold_ms: Option<i32>,
-    /// Only a learner that knows heartbeats tells it.
-    current_epoch: Option<Epoch>,
+    traits: LearnerTraits,
 }
 
 impl LearnerHandler {
@@ -156,15 +151,14 @@ impl LearnerHandler {
         self.synced(kind, slot)?;
         self.master.epochs().wait_for_startup()?;
         self.keep_stopping_learner();
-        if learner.hold_ms.is_some() {
+        if learner.traits.hold_ms.is_some() {
             self.master.learners().tell_hold_times(&self.link);
         }
         log::debug!("Sending UPTODATE message to {}", learner.sid);
         let packet = PacketType::UpToDate.packet(Zxid::NONE, None);
         self.link.send(OutPacket::Other(packet), self.master.peer().metrics());
-        let mut state = self.link.hand_over().lock();
-        (state.priority, state.gets_heartbeats) =
-            (learner.priority, learner.current_epoch.is_some());
+        let mut state = self.link.failover().lock();
+        state.is_serving = true;
         state.healthy_since_ms = time::elapsed_ms();
         drop(state);
         self.read_packets(acks.new_leader_acked(), &mut reader)
@@ -173,7 +167,7 @@ impl LearnerHandler {
     /// A leader that has handed over on its way out ends once it has UPTODATE. That waits for the other
     /// followers: without it they are no quorum yet, and Java's join only a leader that a quorum follows.
     fn keep_stopping_learner(&self) {
-        let is_stopping = self.link.hand_over().lock().is_stopping;
+        let is_stopping = self.link.failover().lock().traits.is_stopping;
         if is_stopping {
             let may_go = || self.link.is_closed() || self.master.has_staying_quorum();
             self.master.peer().progress().wait_until(stop_timeout(self.master.peer()), may_go);
@@ -224,14 +218,12 @@ impl LearnerHandler {
             version: 1,
             accepted: packet.zxid,
             config_version: Zxid(0),
-            priority: None,
-            hold_ms: None,
-            current_epoch: None,
+            traits: LearnerTraits::default(),
         };
         match &packet.data {
             None => learner.sid = self.master.learners().next_follower_counter(),
             Some(data) => {
-                // 8, 12 or 20 bytes, depending on the learner's version. Ours add up to 18.
+                // 8, 12 or 20 bytes, depending on the learner's version. Ours add up to 20.
                 let mut input = Input::unbounded(data);
                 if let Ok(sid) = input.read_i64() {
                     learner.sid = ServerId(sid);
@@ -251,7 +243,7 @@ impl LearnerHandler {
                             }
                             learner.config_version = config_version;
                             if self.master.peer().abilities().hands_over {
-                                self.read_extensions(&mut learner, input);
+                                learner.traits = LearnerTraits::decode(input.rest());
                             }
                         }
                     }
@@ -274,30 +266,17 @@ impl LearnerHandler {
                 membership.committed().version()
             ),
         }
+        self.link.failover().lock().traits = learner.traits;
         self.master.epochs().learner(learner.sid, learner_type, learner.config_version);
         self.link.set_learner(learner.sid, learner_type);
         if learner_type == LearnerType::Participant && membership.is_voter(learner.sid) {
-            let allows = HoldTimes::of_voter(learner.hold_ms, learner.priority.is_some());
-            self.master.learners().note_voter(learner.sid, allows, self.master.peer().metrics());
+            self.master.learners().note_voter(
+                learner.sid,
+                learner.traits,
+                self.master.peer().metrics(),
+            );
         }
         Ok(learner)
-    }
-
-    /// Reads what our learners add to their introduction. Earlier releases end sooner.
-    fn read_extensions(&self, learner: &mut Introduction, mut input: Input<'_>) {
-        learner.priority = input.take(1).ok().and_then(|it| LeaderPriority::from_u8(*it.first()?));
-        self.link.hand_over().lock().is_stopping = input.read_bool().is_ok_and(|it| it);
-        learner.hold_ms = input.read_i32().ok();
-        let peer = self.master.peer();
-        if let Ok(left_ms @ 1..) = input.read_i32()
-            && peer.membership().is_voter(learner.sid)
-        {
-            // No session expires meanwhile, so a wrong syncLimit at one member must not count for days.
-            let longest_ms = peer.sync_timeout_ms().max(peer.init_timeout_ms());
-            let left_ms = left_ms.min(longest_ms.try_into().unwrap_or(i32::MAX));
-            peer.state().note_old_leader(time::elapsed_ms() + i64::from(left_ms));
-        }
-        learner.current_epoch = input.read_i64().ok().map(Epoch);
     }
 
     /// Called for a voter with newer members in effect. With `reconfigEnabled=false` this server
@@ -334,10 +313,11 @@ impl LearnerHandler {
             let last_zxid = learner.accepted;
             StateSummary { current_epoch: last_zxid.epoch(), last_zxid }
         } else {
-            let mut data = PROTOCOL_VERSION.to_be_bytes().to_vec();
-            // Says that this leader has read how long the old one may answer its clients.
-            data.extend(learner.current_epoch.map(|_| 1));
-            writer.write(PacketType::LeaderInfo, new_leader, Some(&data))?;
+            writer.write(
+                PacketType::LeaderInfo,
+                new_leader,
+                Some(&PROTOCOL_VERSION.to_be_bytes()),
+            )?;
             writer.flush()?;
             let timeout = Duration::from_millis(self.master.peer().init_timeout_ms().max(1));
             let packet = reader.read_packet_until(after(timeout))?;
@@ -360,12 +340,12 @@ impl LearnerHandler {
     fn note_later_epoch(&self, learner: &Introduction, epoch: Epoch) {
         let (sid, promised) = (learner.sid, learner.accepted.epoch());
         let peer = self.master.peer();
-        let never_began = learner.current_epoch.is_some_and(|current| current <= epoch);
+        let never_began = learner.traits.current_epoch.is_some_and(|current| current <= epoch);
         if never_began
             && promised.0 - epoch.0 <= EPOCHS_AHEAD_MAX
             && peer.membership().is_member(sid)
         {
-            peer.state().note_promised_epoch(promised);
+            peer.roles().note_promised_epoch(promised);
         }
         crate::client_line!(
             Warn,
@@ -540,19 +520,36 @@ impl LearnerHandler {
                 let timeout_ms = input.read_i32().map_err(malformed)?;
                 self.master.sessions().revalidate_session(&self.link, session, timeout_ms);
             }
-            Some(PacketType::KeptSessions) => {
-                self.master.sessions().claim_sessions(&self.link, data)?
-            }
             Some(PacketType::Request) => taken.request_count += 1,
-            Some(PacketType::Paused) => {
-                let is_stopping = Input::unbounded(data).read_bool().map_err(malformed)?;
-                let mut state = self.link.hand_over().lock();
-                (state.is_paused, state.is_stopping) = (true, is_stopping);
-            }
             // The leader's tree may have gone wrong, so hear the other voters before anything is
             // replaced.
             Some(PacketType::TreeDiffers) => {
                 self.master.histories().tree_compared(&self.link, TreeVote::Differs);
+            }
+            _ => self.take_extension(&packet)?,
+        }
+        Ok(())
+    }
+
+    fn take_extension(&self, packet: &PacketRef<'_>) -> Result<(), LearnerError> {
+        let (data, now_ms) = (packet.data.unwrap_or_default(), time::elapsed_ms());
+        match Extension::decode(packet.packet_type, packet.zxid, data).map_err(malformed)? {
+            Some(Extension::KeptSessions(claims)) => {
+                self.master.sessions().claim_sessions(&self.link, claims);
+            }
+            Some(Extension::Paused { is_stopping }) => {
+                let mut state = self.link.failover().lock();
+                (state.is_paused, state.traits.is_stopping) = (true, is_stopping);
+            }
+            Some(Extension::Reached(sid)) if self.master.peer().membership().is_voter(sid) => {
+                self.link.failover().lock().reached.insert(sid);
+            }
+            Some(Extension::HeartbeatAck(ack)) if (0..=now_ms.0).contains(&ack.sent_ms.0) => {
+                if ack.heard_after_ms == 0 {
+                    self.link.round_trips().current.add(now_ms - ack.sent_ms);
+                }
+                self.link.failover().lock().last_ack = Some(ack);
+                self.master.heartbeat_answered();
             }
             _ => {
                 crate::client_line!(Warn, "unexpected quorum packet, type: {}", packet.packet_type)

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 
 use super::duplicate_sid_probe::DuplicateSidProbe;
-use super::hand_over_state::HandOverState;
+use super::failover_state::FailoverState;
 use super::out_packet::OutPacket;
 use super::round_trips::RoundTrips;
 use crate::client_line;
@@ -30,6 +30,7 @@ use crate::common::net::send_queue::{Outgoing, SendQueue, Sent};
 use crate::common::net::wire::Wire;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
+use crate::extensions::Extension;
 use crate::message_tracker::MessageTracker;
 use crate::metrics::ServerMetrics;
 use crate::packet_stream::PacketType;
@@ -156,7 +157,7 @@ pub struct LearnerLink {
     least_unsent: AtomicUsize,
     sid_probe: DuplicateSidProbe,
     round_trips: RoundTrips,
-    hand_over: Mutex<HandOverState>,
+    failover: Mutex<FailoverState>,
     /// What it has said of its master's tree, until it hears that a quorum has that tree.
     tree_vote: Mutex<Option<TreeVote>>,
     established_ms: WallMs,
@@ -197,7 +198,7 @@ impl LearnerLink {
             least_unsent: AtomicUsize::new(usize::MAX),
             sid_probe: DuplicateSidProbe::default(),
             round_trips: RoundTrips::new(),
-            hand_over: Mutex::new(Rank::Leaf, HandOverState::default()),
+            failover: Mutex::new(Rank::Leaf, FailoverState::default()),
             tree_vote: Mutex::new(Rank::Leaf, None),
             established_ms: time::wall_ms(),
             counts: Counts::default(),
@@ -246,9 +247,9 @@ impl LearnerLink {
         &self.round_trips
     }
 
-    /// Its part in a hand-over.
-    pub fn hand_over(&self) -> &Mutex<HandOverState> {
-        &self.hand_over
+    /// Its part in a change of leader.
+    pub fn failover(&self) -> &Mutex<FailoverState> {
+        &self.failover
     }
 
     /// Notes the result of its comparison of trees.
@@ -313,6 +314,11 @@ impl LearnerLink {
     pub fn send(&self, packet: OutPacket, metrics: &ServerMetrics) {
         self.queue([packet]);
         self.flush(metrics);
+    }
+
+    /// Sends a packet of our own.
+    pub fn tell(&self, extension: &Extension, metrics: &ServerMetrics) {
+        self.send(OutPacket::Other(extension.packet()), metrics);
     }
 
     /// Notes a request about a session, and returns its number for [`Self::answer`].

@@ -11,7 +11,7 @@ use super::learner_sync_throttler::{LearnerSyncThrottler, SyncThrottleError};
 use super::learners::Learners;
 use super::txn_log_source::TxnLogSource;
 use crate::common::config::LearnerType;
-use crate::jute::{Input, JuteError, Limits};
+use crate::jute::{JuteError, Limits};
 use crate::metrics::ServerMetrics;
 use crate::proto::{Epoch, ServerId, SessionId, Zxid};
 use crate::quorum_peer::QuorumPeer;
@@ -111,6 +111,9 @@ pub(crate) trait LearnerMaster: Send + Sync {
     /// Called when a learner has answered a probe of [`LearnerLink::ask`].
     fn answered(&self, _link: &LearnerLink) {}
 
+    /// Called when a learner has answered a heartbeat.
+    fn heartbeat_answered(&self) {}
+
     /// Called when a handler ends.
     fn remove_learner_handler(&self, link: &LearnerLink);
 
@@ -194,9 +197,7 @@ pub(crate) trait SessionMaster {
     fn revalidate_session(&self, link: &Arc<LearnerLink>, session: SessionId, timeout_ms: i32);
 
     /// Gives a learner the sessions in the data of its KeptSessions, unless they have moved since.
-    ///
-    /// Errors: the data are malformed.
-    fn claim_sessions(&self, link: &LearnerLink, claims: &[u8]) -> Result<(), LearnerError>;
+    fn claim_sessions(&self, link: &LearnerLink, claims: Vec<(SessionId, Zxid)>);
 
     /// Submits the REQUEST packets among the whole packets of a learner in `requests`. `limits` are
     /// those of strings and buffers.
@@ -208,14 +209,4 @@ pub(crate) trait SessionMaster {
         requests: &[u8],
         limits: Limits,
     ) -> Result<(), LearnerError>;
-}
-
-/// The sessions in the data of a KeptSessions, each with the zxid of its move to the learner.
-pub(crate) fn session_claims(data: &[u8]) -> Result<Vec<(SessionId, Zxid)>, LearnerError> {
-    let (mut input, mut claims) = (Input::unbounded(data), Vec::new());
-    while !input.is_empty() {
-        let session = SessionId(input.read_i64().map_err(malformed)?);
-        claims.push((session, Zxid(input.read_i64().map_err(malformed)?)));
-    }
-    Ok(claims)
 }

@@ -6,10 +6,11 @@
 //! transaction, so that members that hold connections learn of it.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::broadcast::Confirmed;
 use super::learner_link::LearnerLink;
-use super::learner_master::{LearnerError, SessionMaster, malformed, session_claims};
+use super::learner_master::{LearnerError, SessionMaster, malformed};
 use super::out_packet::OutPacket;
 use crate::common::millis::ElapsedMs;
 use crate::common::sync::{Mutex, Rank};
@@ -17,12 +18,13 @@ use crate::common::time;
 use crate::jute::Limits;
 use crate::metrics::ServerMetrics;
 use crate::packet_stream::request_packets;
-use crate::proto::{Id, SessionId};
+use crate::proto::{Id, SessionId, Zxid};
 use crate::server::request::Request;
 use crate::server::request_body::RequestBody;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::session::leader_session_tracker::{LeaderSessionTracker, RevalidationAnswer};
 use crate::tree::SESSION_MOVE_CXID;
+use crate::zab::expiry::is_overdue;
 use zabkeeper_store::session::{Owner, SessionTracker};
 
 /// Asks a quorum whether this server still leads.
@@ -41,6 +43,7 @@ pub struct LearnerSessions {
     metrics: Arc<ServerMetrics>,
     /// False with `leaderChange.holdTime=0`, with which no member holds connections.
     logs_moves: bool,
+    has_overdue_lock: AtomicBool,
     serving: Mutex<Option<Arc<Serving>>>,
 }
 
@@ -50,6 +53,7 @@ impl LearnerSessions {
         LearnerSessions {
             metrics: Arc::clone(metrics),
             logs_moves,
+            has_overdue_lock: AtomicBool::new(false),
             serving: Mutex::new(Rank::Leaf, None),
         }
     }
@@ -107,6 +111,30 @@ impl LearnerSessions {
         self.serving().map_or(0, |serving| time::elapsed_ms() - serving.since_ms)
     }
 
+    /// Looks for a session with an ephemeral znode whose client seems dead. A failover would restart its
+    /// timeout, where Java's servers might only wait and then expire it.
+    pub fn check_locks(&self, tick_ms: i32) {
+        let Some(serving) = self.serving() else { return };
+        let (ids, now_ms) =
+            (serving.server.db().tree().sessions_with_ephemerals(), time::elapsed_ms());
+        let is_so = ids.into_iter().filter_map(|id| serving.tracker.session(id)).any(|session| {
+            let silent_ms = now_ms - session.deadline_ms() + i64::from(session.timeout_ms());
+            session.owner() == Owner::Unclaimed
+                || is_overdue(silent_ms, session.timeout_ms(), tick_ms)
+        });
+        self.has_overdue_lock.store(is_so, Ordering::Relaxed);
+    }
+
+    /// The result of the last [`check_locks`](Self::check_locks).
+    pub fn has_overdue_lock(&self) -> bool {
+        self.has_overdue_lock.load(Ordering::Relaxed)
+    }
+
+    /// The sessions, while the leader serves.
+    pub fn tracker(&self) -> Option<Arc<LeaderSessionTracker>> {
+        self.serving().map(|serving| Arc::clone(&serving.tracker))
+    }
+
     fn serving(&self) -> Option<Arc<Serving>> {
         self.serving.lock().clone()
     }
@@ -129,12 +157,11 @@ impl SessionMaster for LearnerSessions {
         self.revalidate(session, timeout_ms, owner, Box::new(answer));
     }
 
-    fn claim_sessions(&self, link: &LearnerLink, claims: &[u8]) -> Result<(), LearnerError> {
-        let Some(serving) = self.serving().filter(|_| self.logs_moves) else { return Ok(()) };
-        for (id, moved_at) in session_claims(claims)? {
+    fn claim_sessions(&self, link: &LearnerLink, claims: Vec<(SessionId, Zxid)>) {
+        let Some(serving) = self.serving().filter(|_| self.logs_moves) else { return };
+        for (id, moved_at) in claims {
             serving.tracker.claim(id, Owner::Learner(link.id()), moved_at);
         }
-        Ok(())
     }
 
     fn submit_learner_requests(

@@ -9,9 +9,10 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use super::learner_link::LearnerLink;
 use super::out_packet::OutPacket;
 use crate::common::sync::{Mutex, Rank};
+use crate::extensions::{Extension, LearnerTraits};
 use crate::metrics::ServerMetrics;
 use crate::packet_stream::PacketType;
-use crate::proto::{ServerId, Zxid};
+use crate::proto::ServerId;
 use crate::zab::hold_times::HoldTimes;
 use zabkeeper_store::session::Owner;
 
@@ -33,21 +34,20 @@ pub struct Learners {
 struct Holds {
     /// What this server allows. `None` if its leader logs no moves of sessions.
     own: Option<HoldTimes>,
-    /// What the voters allow that have joined this epoch, even if they have left. No other voter can
+    /// The voters that have joined this epoch, even if they have left. No other voter can
     /// win the next election.
-    voters: BTreeMap<ServerId, HoldTimes>,
+    voters: BTreeMap<ServerId, LearnerTraits>,
+    /// Set while the followers could not replace their leader quickly.
+    is_leader_needed: bool,
 }
 
 impl Holds {
     fn times(&self) -> Option<HoldTimes> {
-        self.own.map(|own| self.voters.values().copied().fold(own, HoldTimes::min))
-    }
-
-    fn packet(&self) -> Option<OutPacket> {
-        let times = self.times()?;
-        let data = [times.failure_ms.to_be_bytes(), times.hand_over_ms.to_be_bytes()];
-        let data = Some(data.as_flattened().into());
-        Some(OutPacket::Other(PacketType::HoldTimes.packet(Zxid::NONE, data)))
+        let allows = |it: &LearnerTraits| {
+            (it.priority.map(|_| it.hold_ms.unwrap_or(0)), it.vouches_for_moves.is_some())
+        };
+        let times = self.voters.values().map(allows).fold(self.own?, HoldTimes::beside);
+        Some(if self.is_leader_needed { HoldTimes { failure_ms: 0, ..times } } else { times })
     }
 }
 
@@ -106,8 +106,28 @@ impl Learners {
     }
 
     /// Called when a voter has introduced itself.
-    pub fn note_voter(&self, sid: ServerId, allows: HoldTimes, metrics: &ServerMetrics) {
-        self.change_holds(metrics, |holds| _ = holds.voters.insert(sid, allows));
+    pub fn note_voter(&self, sid: ServerId, traits: LearnerTraits, metrics: &ServerMetrics) {
+        self.change_holds(metrics, |holds| {
+            holds.voters.insert(sid, traits);
+            holds.is_leader_needed = false;
+        });
+    }
+
+    /// Forbids holds after a failure while `is_needed`. That is asked under a lock, so that it cannot miss
+    /// a voter that joins.
+    pub fn check_leader_needed(&self, is_needed: impl FnOnce() -> bool, metrics: &ServerMetrics) {
+        self.change_holds(metrics, |holds| holds.is_leader_needed = is_needed());
+    }
+
+    /// Whether each voter of this epoch so far vouches for the moves of the last one.
+    pub fn do_all_voters_vouch(&self) -> bool {
+        self.holds.lock().voters.values().all(|it| it.vouches_for_moves == Some(true))
+    }
+
+    /// Whether all learners stop answering together with this server, also voters that are away.
+    pub fn can_all_suspend(&self) -> bool {
+        self.holds.lock().voters.values().all(|it| it.answers_heartbeats)
+            && self.all().iter().all(|link| link.failover().lock().can_suspend())
     }
 
     /// Forgets the voters that a reconfiguration has removed.
@@ -118,8 +138,28 @@ impl Learners {
     /// Queues the present times for a learner, which from now on gets each change too.
     pub fn tell_hold_times(&self, link: &LearnerLink) {
         let holds = self.holds.lock();
-        link.hand_over().lock().gets_hold_times = true;
-        link.queue(holds.packet());
+        link.failover().lock().gets_hold_times = true;
+        self.queue_hold_times(&holds, link);
+    }
+
+    fn queue_hold_times(&self, holds: &Holds, link: &LearnerLink) {
+        let Some(mut times) = holds.times() else { return };
+        let mut state = link.failover().lock();
+        if state.traits.vouches_for_moves.is_none() {
+            times.failure_ms = 0; // 0.2.1 would keep connections under a leader that lacks moves.
+        }
+        let is_withdrawn = times.failure_ms == 0 && state.may_hold_until_probe == u64::MAX;
+        if is_withdrawn {
+            state.may_hold_until_probe = self.next_link_id();
+        } else if times.failure_ms > 0 {
+            state.may_hold_until_probe = u64::MAX;
+        }
+        let probe = (is_withdrawn && state.is_serving).then(|| {
+            PacketType::Ping.packet(link.sid_probe().ask(state.may_hold_until_probe), None)
+        });
+        drop(state);
+        let packets = [Extension::HoldTimes(times).packet()].into_iter().chain(probe);
+        link.queue(packets.map(OutPacket::Other));
     }
 
     fn change_holds(&self, metrics: &ServerMetrics, change: impl FnOnce(&mut Holds)) {
@@ -130,8 +170,8 @@ impl Learners {
             return;
         }
         let mut links = self.all();
-        links.retain(|link| link.hand_over().lock().gets_hold_times);
-        links.iter().for_each(|link| link.queue(holds.packet()));
+        links.retain(|link| link.failover().lock().gets_hold_times);
+        links.iter().for_each(|link| self.queue_hold_times(&holds, link));
         drop(holds);
         links.iter().for_each(|link| link.flush(metrics));
     }

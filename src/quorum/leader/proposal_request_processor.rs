@@ -19,6 +19,7 @@ use crate::commit_processor::CommitProcessor;
 use crate::proto::{OpCode, TxnLogEntry};
 use crate::server::chain::request_processor::RequestProcessor;
 use crate::server::request::Request;
+use crate::server::request_body::RequestBody;
 use crate::txn_logger::TxnLogger;
 
 /// The stage after the preparing one.
@@ -54,7 +55,7 @@ impl RequestProcessor for ProposalRequestProcessor {
         let metrics = self.leader.peer().metrics();
         let mut own = Vec::new();
         let (mut entries, mut of_learners) = (Vec::new(), 0);
-        let mut has_syncs = false;
+        let (mut has_syncs, mut has_moves) = (false, false);
         for mut request in requests.drain(..) {
             if request.body.op_code() == Some(OpCode::Sync) {
                 let from = if request.is_of_learner() {
@@ -77,6 +78,10 @@ impl RequestProcessor for ProposalRequestProcessor {
             if request.is_of_learner() {
                 of_learners += 1;
                 entries.extend(request.outcome.entry.take());
+            } else if matches!(request.body, RequestBody::MoveSession) {
+                // The reads of its session must not wait for its commit.
+                has_moves = true;
+                entries.extend(request.outcome.entry.take());
             } else {
                 // It keeps its transaction, by which it will know its commit.
                 entries.extend(request.outcome.entry.clone());
@@ -87,6 +92,9 @@ impl RequestProcessor for ProposalRequestProcessor {
         // Queue the requests first, so that each precedes its commit.
         self.commit_processor.process_requests(&mut own);
         self.propose(&mut entries);
+        if has_moves {
+            self.leader.moves_proposed();
+        }
         if has_syncs {
             self.leader.probe_for_syncs();
         }

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use crate::common::millis::ElapsedMs;
 use crate::common::sync::{Mutex, Rank};
-use crate::metrics::RecentTimes;
+use crate::metrics::{CurrentDelay, RecentTimes};
 
 /// A learner with so many unanswered pings is long beyond any `syncLimit`.
 const UNANSWERED_MAX: usize = 1000;
@@ -16,11 +16,17 @@ pub(super) struct RoundTrips {
     /// pings while it is synchronised.
     sent_ns: Mutex<Option<VecDeque<i64>>>,
     times: RecentTimes,
+    /// Heartbeats count here too.
+    pub(super) current: CurrentDelay,
 }
 
 impl RoundTrips {
     pub(super) fn new() -> RoundTrips {
-        RoundTrips { sent_ns: Mutex::new(Rank::Leaf, None), times: RecentTimes::default() }
+        RoundTrips {
+            sent_ns: Mutex::new(Rank::Leaf, None),
+            times: RecentTimes::default(),
+            current: CurrentDelay::default(),
+        }
     }
 
     pub(super) fn sent(&self, now_ns: i64) {
@@ -33,6 +39,7 @@ impl RoundTrips {
         let sent_ns = self.sent_ns.lock().get_or_insert_default().pop_front();
         if let Some(sent_ns) = sent_ns {
             self.times.add(ElapsedMs::from_ns(now_ns), (now_ns - sent_ns) / 1000);
+            self.current.add((now_ns - sent_ns) / 1_000_000);
         }
     }
 

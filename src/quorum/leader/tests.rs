@@ -111,7 +111,7 @@ impl Leading {
             link_security: LinkSecurity::default(),
         });
         let leading = Arc::clone(&peer);
-        let thread = std::thread::spawn(move || lead(&leading, database));
+        let thread = std::thread::spawn(move || lead(&leading, &|| {}, database));
         Leading { peer, thread: Some(thread), port, factory, _dir: dir }
     }
 

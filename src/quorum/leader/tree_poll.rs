@@ -8,7 +8,7 @@ use super::learners::Learners;
 use super::out_packet::OutPacket;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
-use crate::jute::OutputExt;
+use crate::extensions::encode_tree_digest;
 use crate::metrics::ServerMetrics;
 use crate::packet_stream::PacketType;
 use crate::proto::quorum::QuorumPacket;
@@ -130,13 +130,4 @@ fn confirmation() -> QuorumPacket {
         is_confirmed: true,
     };
     PacketType::TreeDigest.packet(Zxid(0), Some(encode_tree_digest(&tree).into()))
-}
-
-/// Encodes the data of the packet `TreeDigest`.
-pub(super) fn encode_tree_digest(tree: &TreeDigest) -> Vec<u8> {
-    let mut data = Vec::with_capacity(13);
-    data.put_i32(tree.version);
-    data.put_i64(tree.digest as i64);
-    data.put_bool(tree.is_confirmed);
-    data
 }

@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
+use crate::extensions::decode_tree_digest;
 use crate::jute::{Buffer, Input, JuteError};
 use crate::packet_stream::PacketType;
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{ServerId, SessionId, TxnLogEntry};
-use crate::zab::divergence::TreeDigest;
 use crate::zab::learner_sync::LeaderPacket;
 
 /// Decodes a packet. An error must end the connection. A type that leaders do not send becomes
@@ -40,12 +40,7 @@ pub fn decode(packet: QuorumPacket) -> Result<LeaderPacket, JuteError> {
             // Compat: a single byte is not a configuration either (`syncWithLeader`).
             config: packet.data.filter(|text| text.len() > 1),
         },
-        PacketType::TreeDigest => LeaderPacket::TreeDigest(TreeDigest {
-            zxid,
-            version: input.read_i32()?,
-            digest: input.read_i64()? as u64,
-            is_confirmed: input.read_bool()?,
-        }),
+        PacketType::TreeDigest => LeaderPacket::TreeDigest(decode_tree_digest(zxid, input.rest())?),
         PacketType::UpToDate => LeaderPacket::UpToDate,
         PacketType::Ping => LeaderPacket::Ping(zxid),
         PacketType::Revalidate => LeaderPacket::Revalidate {
@@ -53,20 +48,7 @@ pub fn decode(packet: QuorumPacket) -> Result<LeaderPacket, JuteError> {
             moved_at: input.read_bool()?.then_some(zxid),
         },
         PacketType::Sync => LeaderPacket::Sync,
-        PacketType::Request
-        | PacketType::Ack
-        | PacketType::FollowerInfo
-        | PacketType::ObserverInfo
-        | PacketType::AckEpoch
-        | PacketType::TreeDiffers
-        | PacketType::TreeAgrees
-        | PacketType::TreeCopied
-        | PacketType::Pause
-        | PacketType::Paused
-        | PacketType::NextLeader
-        | PacketType::HoldTimes
-        | PacketType::Heartbeat
-        | PacketType::KeptSessions => unknown,
+        _ => unknown,
     })
 }
 

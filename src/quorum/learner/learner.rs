@@ -8,12 +8,12 @@
 //! An error of the leader ends only the connection, also if the log cannot be cut as it asks.
 
 mod dial;
+mod failover;
 
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::hand_over::HandOverPacket;
 use super::leader_link::{LeaderLink, LearnerSender};
 use super::leader_packet;
 use super::leader_queries::LeaderStep;
@@ -31,6 +31,7 @@ use crate::common::thread::StoppableThread;
 use crate::common::time;
 use crate::config_writer::ConfigWriter;
 use crate::election::FastLeaderElection;
+use crate::extensions::Extension;
 use crate::jute::{Jute, JuteError};
 use crate::leader::duplicate_sid_probe::is_probe;
 use crate::packet_stream::{PacketReader, PacketType};
@@ -39,7 +40,7 @@ use crate::persistence::PersistenceError;
 use crate::proto::quorum::{LearnerInfo, QuorumPacket};
 use crate::proto::{Epoch, ServerId, TxnLogEntry, Zxid};
 use crate::quorum_database::{DatabaseError, QuorumDatabase};
-use crate::quorum_peer::{Next, QuorumPeer};
+use crate::quorum_peer::QuorumPeer;
 use crate::quorum_peer_thread::{RoleResult, restored_alone};
 use crate::server::answer::audit_helper::add_deleted_ephemerals;
 use crate::server::audit::AuditLines;
@@ -53,6 +54,7 @@ use crate::zab::learner_sync::{
     LeaderPacket, LearnerAction, LearnerKind, LearnerStart, LearnerSync, LearnerSyncError,
     PROTOCOL_VERSION,
 };
+use crate::zab::role_history::Outcome;
 
 /// The number of packets to handle together.
 const BATCH_MAX: usize = 1000;
@@ -148,7 +150,9 @@ pub(super) fn learn(
         log_lag: LogLag::default(),
         hold_times: None,
         new_role_at: None,
-        next: Next::Elect,
+        outcome: Outcome::Abandoned,
+        port_checks: Vec::new(),
+        pausing: None,
         notes: RateLogger::default(),
     };
     let outcome = learner.run(master);
@@ -156,7 +160,11 @@ pub(super) fn learn(
         let what = if kind == LearnerKind::Follower { "following" } else { "observing" };
         log::warn!("Exception when {what} the leader: {error}");
     }
-    let (next, ended) = (learner.next, learner.end());
+    if let Some(replaced) = learner.silence.replaced {
+        // That leader can expire no session any more, so the hold counts from now.
+        (learner.outcome, learner.heard_ms) = (Outcome::LeaderSilent(replaced), time::elapsed_ms());
+    }
+    let (next, ended) = (learner.outcome, learner.end());
     match outcome {
         Err(FollowError::Disk(error)) => Err(error.into()),
         // A quorum has connected to this leader, and none of its members was restored.
@@ -190,7 +198,10 @@ struct Learner<'a> {
     /// The reconfiguration that ends this role.
     new_role_at: Option<Zxid>,
     /// It stays decided if the role then ends with an error.
-    next: Next,
+    outcome: Outcome,
+    /// The threads of a hand-over.
+    port_checks: Vec<StoppableThread>,
+    pausing: Option<StoppableThread>,
     /// Limits log lines about ignored packets, which may be many.
     notes: RateLogger,
 }
@@ -233,14 +244,15 @@ impl Learner<'_> {
         let started = Instant::now();
         let (mut reader, mut core, first) =
             self.reach(&master.unwrap_or(leader), &mut quorum_watch)?;
-        self.outwait_old_leader(&first, &quorum_watch);
         let (mut quorum_watch, mut first) = (Some(quorum_watch), Some(first));
         let mut actions = Vec::new();
-        let mut pausing: Option<StoppableThread> = None;
         while self.peer.is_running() {
             let was_acknowledged = core.has_acknowledged();
             let packet = first.take().map_or_else(|| self.next_packet(&mut reader), Ok)?;
-            self.heard_ms = time::elapsed_ms();
+            let now_ms = time::elapsed_ms();
+            if packet.packet_type != PacketType::Heartbeat.as_i32() {
+                self.heard_ms = now_ms;
+            }
             let outcome = read_batch(packet, &mut reader, &mut core, &mut actions);
             if core.has_leader_quorum() {
                 drop(quorum_watch.take());
@@ -268,29 +280,12 @@ impl Learner<'_> {
                     writer.confirm_copied_tree();
                 }
             }
-            match outcome? {
-                Some(HandOverPacket::Pause) if pausing.is_none() => {
-                    pausing =
-                        Some(self.server().pause(self.peer, self.hold_times.unwrap_or_default())?);
-                }
-                Some(HandOverPacket::NextLeader { next, last, by_operator }) => {
-                    log::info!("The leader hands over to server {next}");
-                    if !self.peer.membership().is_voter(next) {
-                        return Err(FollowError::NoLeader);
-                    }
-                    self.server().name_leader(next, last);
-                    self.peer.state().set_operators_choice(by_operator);
-                    self.next = self.peer.designate_leader(next, last);
-                    return Ok(());
-                }
-                Some(HandOverPacket::HoldTimes(times)) => {
-                    self.hold_times = Some(times);
-                    if let Some(server) = self.serving() {
-                        server.pass_on_hold_times(times);
-                    }
-                }
-                Some(HandOverPacket::Pause) | None => {}
+            if let Some(extension) = outcome?
+                && self.on_extension(extension, reader.get_ref(), now_ms)?.is_break()
+            {
+                return Ok(());
             }
+            self.acknowledge_heartbeat(now_ms);
             // The history, and what an observer gets from a follower, may be from a Java leader.
             if self.kind == LearnerKind::Follower && self.is_serving() {
                 let leader = self.connected.as_ref().ok_or(FollowError::NoLeader)?.to_leader();
@@ -315,18 +310,13 @@ impl Learner<'_> {
         Ok(())
     }
 
-    /// Waits for a packet that is no heartbeat.
+    /// Waits for a packet, as long as the leader may be silent.
     fn next_packet(
         &mut self,
         reader: &mut PacketReader<Wire>,
     ) -> Result<QuorumPacket, FollowError> {
         loop {
             match reader.read_packet() {
-                Ok(packet) if is_heartbeat(&packet) => {
-                    if self.is_serving() {
-                        self.silence.on_heartbeat(&packet, reader.get_ref())?;
-                    }
-                }
                 Ok(packet) => return Ok(packet),
                 Err(error) => self.silence.outlast(reader, error)?,
             }
@@ -598,7 +588,7 @@ impl Learner<'_> {
         if let (Some(leader), Some(zxid)) = (designated_leader, zxid)
             && let Some(next) = self.peer.after_reconfig(&activated, leader, zxid)
         {
-            (self.new_role_at, self.next) = (Some(zxid), next);
+            (self.new_role_at, self.outcome) = (Some(zxid), next);
         } else if self.is_serving() {
             // A client that asked for another port finds it when it has its answer.
             reconfiguration.rebind_ports();
@@ -643,14 +633,7 @@ impl Learner<'_> {
             LearnerKind::Observer { .. } => PacketType::ObserverInfo,
         };
         let mut data = info.to_bytes();
-        if self.peer.abilities().hands_over {
-            // Java's leaders read no further.
-            data.push(self.peer.leader_priority() as u8);
-            data.push(self.peer.server_slot().is_stopping().into());
-            data.extend(client_hold::own_hold_ms(self.peer).to_be_bytes());
-            data.extend(self.peer.state().old_leader_left_ms().to_be_bytes());
-            data.extend(self.peer.epochs().current_epoch().0.to_be_bytes());
-        }
+        self.traits().encode(&mut data);
         self.connected().link.send(&[kind.packet(zxid, Some(data.into()))]);
     }
 
@@ -695,7 +678,7 @@ impl Learner<'_> {
         database.show_config();
         database.db.tree_mut().begin_comparing();
         let times = self.hold_times;
-        client_hold::role_begins(self.peer, epoch, times.is_some());
+        client_hold::role_begins(self.peer, epoch, times);
         match LearnerZooKeeperServer::start(self.peer, self.kind, leader, &link, times, *database) {
             Ok(server) => {
                 if self.tree_check.is_confirmed() {
@@ -785,6 +768,7 @@ impl Learner<'_> {
 
     /// Close the socket first, so that no later step waits for the leader.
     fn end(mut self) -> Result<QuorumDatabase, PersistenceError> {
+        (self.port_checks, self.pausing) = Default::default();
         if let Some(connected) = &self.connected {
             let started = Instant::now();
             connected.link.close();
@@ -830,21 +814,18 @@ fn age_ms(entry: &TxnLogEntry, now_ms: WallMs) -> i64 {
     now_ms.saturating_sub(entry.header.time).max(0)
 }
 
-fn is_heartbeat(packet: &QuorumPacket) -> bool {
-    packet.packet_type == PacketType::Heartbeat.as_i32()
-}
-
 /// Handles a packet and all that have arrived after it. A snapshot ends the batch, because its data
-/// follows on the stream. So does a packet of a hand-over, which is returned.
+/// follows on the stream. So does a packet about a change of leader, which is returned.
 fn read_batch(
     mut packet: QuorumPacket,
     reader: &mut PacketReader<Wire>,
     core: &mut LearnerSync,
     actions: &mut Vec<LearnerAction>,
-) -> Result<Option<HandOverPacket>, FollowError> {
+) -> Result<Option<Extension>, FollowError> {
     let mut count = 1;
     loop {
-        if let Some(step) = HandOverPacket::decode(&packet, core.is_serving())? {
+        let data = packet.data.as_deref().unwrap_or_default();
+        if let Some(step) = Extension::decode(packet.packet_type, packet.zxid, data)? {
             return Ok(Some(step));
         }
         let decoded = leader_packet::decode(packet)?;
@@ -859,8 +840,7 @@ fn read_batch(
         if ends_batch || count == BATCH_MAX {
             return Ok(None);
         }
-        // A heartbeat says nothing after other packets.
-        let Some(next) = reader.next_buffered()?.filter(|it| !is_heartbeat(it)) else {
+        let Some(next) = reader.next_buffered()? else {
             return Ok(None);
         };
         (packet, count) = (next, count + 1);

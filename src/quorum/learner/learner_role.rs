@@ -3,8 +3,8 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
-use super::hand_over::PAUSE_TIMEOUT;
 use super::leader_queries::LeaderQueries;
 use super::master_name::master_named;
 use super::observer_master::ObserverMaster;
@@ -163,9 +163,15 @@ impl ServerRole for LearnerRole {
 
     fn prepare_stop(&self) {
         if let Some(master) = &self.observer_master {
-            let observers = master.learners.pause(self.peer.metrics());
-            self.peer.progress().wait_until(PAUSE_TIMEOUT, || observers.are_paused());
+            let timeout_ms = self.peer.times().pause_ms(true);
+            let timeout = Duration::from_millis(timeout_ms.unsigned_abs());
+            let observers = master.learners.pause(timeout_ms, self.peer.metrics());
+            self.peer.progress().wait_until(timeout, || observers.are_paused());
         }
+    }
+
+    fn hears_quorum(&self) -> bool {
+        !self.peer.server_slot().is_suspended()
     }
 
     fn pending_revalidations(&self) -> i32 {

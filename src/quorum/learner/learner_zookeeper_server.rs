@@ -19,9 +19,10 @@ use super::learner_role::LearnerRole;
 use super::observer_master::{self, ObserverMaster, RunningObserverMaster};
 use super::send_ack_request_processor;
 use crate::commit_processor::{Commit, CommitProcessor};
+use crate::common::millis::ElapsedMs;
 use crate::common::thread::StoppableThread;
+use crate::extensions::{Extension, Heartbeat};
 use crate::jute::OutputExt;
-use crate::packet_stream::PacketType;
 use crate::persistence::PersistenceError;
 use crate::proto::{ServerId, SessionId, TxnLogEntry, Zxid};
 use crate::quorum_database::{LentDatabase, QuorumDatabase};
@@ -210,9 +211,17 @@ impl LearnerZooKeeperServer {
         &self,
         peer: &Arc<QuorumPeer>,
         times: HoldTimes,
+        timeout_ms: i64,
     ) -> io::Result<StoppableThread> {
         let observers = self.observer_master.as_ref().map(RunningObserverMaster::master);
-        hand_over::pause(peer, self.running.server(), observers, self.queries.link(), times)
+        hand_over::pause(
+            peer,
+            self.running.server(),
+            observers,
+            self.queries.link(),
+            times,
+            timeout_ms,
+        )
     }
 
     /// Called when the leader allows other holds than before.
@@ -220,6 +229,21 @@ impl LearnerZooKeeperServer {
         if let Some(running) = &self.observer_master {
             running.master().allow_hold_in_hand_overs(times);
         }
+    }
+
+    /// Passes a heartbeat on to the observers, so that they stop answering when this server does.
+    pub(super) fn pass_on_heartbeat(&self, beat: Heartbeat, sent_ms: ElapsedMs) {
+        let beat = Extension::Heartbeat(Some(Heartbeat { sent_ms, may_replace: false, ..beat }));
+        for link in self.observer_master.iter().flat_map(|it| it.master().learners.all()) {
+            if link.failover().lock().gets_heartbeats() {
+                link.tell(&beat, self.running.server().metrics());
+            }
+        }
+    }
+
+    /// Whether all of them would.
+    pub(super) fn can_observers_suspend(&self) -> bool {
+        self.observer_master.iter().all(|it| it.master().learners.can_all_suspend())
     }
 
     /// Tells the observers who leads next.
@@ -313,16 +337,12 @@ impl Chain for LearnerChain {
     fn opened(&self, server: &Arc<ZooKeeperServer>) {
         let cnxns = server.cnxns().all();
         let sessions = cnxns.iter().filter(|cnxn| !cnxn.is_stale()).filter_map(|it| it.session());
-        let claims: Vec<[[u8; 8]; 2]> = sessions
+        let claims: Vec<_> = sessions
             .filter(|session| server.tracker().is_global_session(session.id()))
-            .map(|session| [session.id().0.to_be_bytes(), session.moved_at().0.to_be_bytes()])
+            .map(|session| (session.id(), session.moved_at()))
             .collect();
         for claims in claims.chunks(CLAIMS_PER_PACKET) {
-            let data = claims.as_flattened().as_flattened();
-            self.first
-                .queries
-                .link()
-                .send(&[PacketType::KeptSessions.packet(Zxid::NONE, Some(data.into()))]);
+            self.first.queries.link().send(&[Extension::KeptSessions(claims.to_vec()).packet()]);
         }
     }
 

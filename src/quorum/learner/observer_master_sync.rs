@@ -9,12 +9,12 @@ use super::follower_request_processor::is_for_leader;
 use super::observer_master::{ObserverMaster, State};
 use crate::client_line;
 use crate::common::config::LearnerType;
+use crate::extensions::Extension;
 use crate::jute::{Input, Limits};
 use crate::leader::forwarding::{Forwarding, Receivers};
 use crate::leader::learner_link::LearnerLink;
 use crate::leader::learner_master::{
     EpochMaster, LearnerError, LearnerMaster, SessionMaster, SyncBegin, SyncMaster, malformed,
-    session_claims,
 };
 use crate::leader::learner_sync_throttler::LearnerSyncThrottler;
 use crate::leader::learners::Learners;
@@ -211,12 +211,8 @@ impl SessionMaster for ObserverMaster {
         self.queries.ask_session(session, timeout_ms, Requester::Observer(Arc::clone(link)));
     }
 
-    /// The leader knows them as this follower's.
-    fn claim_sessions(&self, _link: &LearnerLink, claims: &[u8]) -> Result<(), LearnerError> {
-        let packet = PacketType::KeptSessions.packet(Zxid::NONE, Some(claims.into()));
-        session_claims(claims)?;
-        self.queries.link().send(&[packet]);
-        Ok(())
+    fn claim_sessions(&self, _link: &LearnerLink, claims: Vec<(SessionId, Zxid)>) {
+        self.queries.link().send(&[Extension::KeptSessions(claims).packet()]);
     }
 
     /// Passes the packets on as they are. They were checked by the observer, and the leader will

@@ -29,9 +29,10 @@ impl QuorumLossWatch {
         let left = Mutex::new(Rank::Leaf, BTreeSet::<ServerId>::new());
         let vote = peer.state().current_vote();
         let winner = (!vote.is_designated()).then_some(vote.id);
+        let is_quick = peer.abilities().elects_quickly;
         peer.set_on_looking_voter(Some(Arc::new(move |voter| {
             // With an oracle's permission one follower is enough.
-            if !voter.has_left || quorum.committed().has_oracle() {
+            if !is_quick || !voter.has_left || quorum.committed().has_oracle() {
                 return;
             }
             let mut left = left.lock();

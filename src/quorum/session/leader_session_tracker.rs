@@ -33,8 +33,17 @@ struct Waiting {
     due: Vec<RevalidationAnswer>,
     /// Moves whose requests have not reached Prep, the oldest first.
     queued_moves: HashMap<SessionId, VecDeque<(Owner, RevalidationAnswer)>>,
-    /// Moves that are not applied yet. Invariant: their zxids rise.
-    proposed_moves: VecDeque<(Zxid, SessionId, RevalidationAnswer)>,
+    /// Moves that are not answered yet. Invariant: their zxids rise.
+    proposed_moves: Vec<Move>,
+}
+
+struct Move {
+    zxid: Zxid,
+    id: SessionId,
+    owner: Owner,
+    /// The first probe after its proposal; `None` until that was sent.
+    probe: Option<u64>,
+    answer: RevalidationAnswer,
 }
 
 /// The sessions of a leader.
@@ -108,7 +117,7 @@ impl LeaderSessionTracker {
     }
 
     /// Like [`revalidate`](Self::revalidate), but the session moves by a transaction, and the answer
-    /// waits for its commit. Returns true if the caller has to submit a `MoveSession` for that.
+    /// waits until a quorum has that. Returns true if the caller has to submit a `MoveSession` for that.
     pub fn queue_move(
         &self,
         id: SessionId,
@@ -147,13 +156,35 @@ impl LeaderSessionTracker {
     pub fn deliver(&self, applied: Zxid) {
         let mut waiting = self.waiting.lock();
         let due = std::mem::take(&mut waiting.due);
-        let count = waiting.proposed_moves.partition_point(|(zxid, ..)| *zxid <= applied);
+        let count = waiting.proposed_moves.partition_point(|it| it.zxid <= applied);
         let moves: Vec<_> = waiting.proposed_moves.drain(..count).collect();
         drop(waiting);
         for answer in due {
             answer(None);
         }
-        for (zxid, id, answer) in moves {
+        self.answer_moves(moves);
+    }
+
+    /// Notes that the proposals up to `last` have left before this probe.
+    pub fn moves_sent(&self, last: Zxid, probe: u64) {
+        let moves = &mut self.waiting.lock().proposed_moves;
+        let new = moves.iter_mut().rev().take_while(|it| it.probe.is_none());
+        new.filter(|it| it.zxid <= last).for_each(|it| it.probe = Some(probe));
+    }
+
+    pub fn has_unanswered_moves(&self) -> bool {
+        !self.waiting.lock().proposed_moves.is_empty()
+    }
+
+    /// Answers moves before their commit. `is_due` gets the new owner and the probe, and may take no lock.
+    pub fn deliver_moves(&self, is_due: impl Fn(Owner, u64) -> bool) {
+        let is_due = |it: &mut Move| it.probe.is_some_and(|probe| is_due(it.owner, probe));
+        let moves = self.waiting.lock().proposed_moves.extract_if(.., is_due).collect();
+        self.answer_moves(moves);
+    }
+
+    fn answer_moves(&self, moves: Vec<Move>) {
+        for Move { zxid, id, answer, .. } in moves {
             match self.global.session(id) {
                 Some(session) if !session.is_closing() => answer(Some(zxid)),
                 _ => self.wait_for_end(id, answer),
@@ -261,8 +292,8 @@ impl SessionTracker for LeaderSessionTracker {
         if !queued.is_empty() {
             waiting.queued_moves.insert(id, queued);
         }
-        assert!(waiting.proposed_moves.back().is_none_or(|(last, ..)| *last <= zxid));
-        waiting.proposed_moves.push_back((zxid, id, answer));
+        assert!(waiting.proposed_moves.last().is_none_or(|last| last.zxid <= zxid));
+        waiting.proposed_moves.push(Move { zxid, id, owner, probe: None, answer });
         drop(waiting);
         self.global.claim(id, owner, zxid)
     }

@@ -50,13 +50,11 @@ pub use self::avoided::Unreached;
 use super::joint::JointQuorum;
 use super::known_histories::history_end;
 use super::membership::Membership;
+use super::times::FINALIZE_WAIT_MS;
 use super::vote::{Candidate, ServerState, Vote, supersedes};
 use crate::common::config::LearnerType;
 use crate::proto::{Epoch, ServerId, Zxid};
 use crate::verifier::OracleSays;
-
-/// How long a quorum waits for a better vote (Java: `finalizeWait`).
-pub const FINALIZE_WAIT_MS: u64 = 200;
 
 /// The number of timeouts after which a server that yields stands for election.
 const YIELD_TIMEOUTS: u8 = 2;
@@ -104,6 +102,8 @@ pub struct OwnHistory {
     pub yields: bool,
     /// The winners that this server could not reach since it last served.
     pub avoids: Unreached,
+    /// A leader that a quorum has just found silent. Nobody waits for its vote.
+    pub silent: Option<ServerId>,
 }
 
 /// Another server's vote, with its state at that time.
@@ -252,6 +252,7 @@ impl ElectionCore {
                 has_served: false,
                 yields: false,
                 avoids: Unreached::default(),
+                silent: None,
             },
             clock: 0,
             proposal: NO_CANDIDATE,
@@ -293,6 +294,12 @@ impl ElectionCore {
         &self.agreeing
     }
 
+    /// Whether a quorum has voted for this server, which only waits for a better vote.
+    #[must_use]
+    pub fn is_about_to_lead(&self) -> bool {
+        matches!(self.phase, Phase::Finalizing { .. }) && self.proposal.id == self.my_id
+    }
+
     /// Handles an event. Carry out the actions in order. After [`ElectionAction::Decided`] only
     /// [`ElectionEvent::Start`] has an effect.
     pub fn on_event(&mut self, view: &ElectionView, event: ElectionEvent) -> Vec<ElectionAction> {
@@ -301,8 +308,9 @@ impl ElectionCore {
             ElectionEvent::Start(history) => self.start(view, history, &mut actions),
             _ if self.phase == Phase::Idle => {}
             ElectionEvent::Timeout { has_delivered } => {
+                let waited_ms = self.interval_ms;
                 self.timeout(view, has_delivered, &mut actions);
-                self.end_avoidance_if_due(view, &mut actions);
+                self.end_avoidance_if_due(view, waited_ms, &mut actions);
             }
             ElectionEvent::Lost(sid) => {
                 if self.history.has_served {
@@ -347,7 +355,7 @@ impl ElectionCore {
         self.received.clear();
         self.out_of_election.clear();
         self.agreeing.clear();
-        self.lost.clear();
+        self.lost = history.silent.into_iter().collect();
         self.lagging.clear();
         self.avoided = Avoided::new(history.avoids, self.my_id);
         let may_be_alone = view.has_quorum(&BTreeSet::from([self.my_id]));
@@ -468,9 +476,14 @@ impl ElectionCore {
     }
 
     /// Called after a timeout. Counts the votes for the avoided server if no other leader is in sight.
-    fn end_avoidance_if_due(&mut self, view: &ElectionView, actions: &mut Vec<ElectionAction>) {
+    fn end_avoidance_if_due(
+        &mut self,
+        view: &ElectionView,
+        waited_ms: u64,
+        actions: &mut Vec<ElectionAction>,
+    ) {
         let Some(avoided) = &mut self.avoided else { return };
-        for (sid, vote) in avoided.admit_at_timeout(|heard| view.has_quorum(heard)) {
+        for (sid, vote) in avoided.admit_at_timeout(waited_ms, |heard| view.has_quorum(heard)) {
             if self.phase != Phase::Idle {
                 self.notification(view, sid, &vote, actions);
             }
@@ -730,6 +743,7 @@ impl ElectionCore {
     }
 
     fn decide(&mut self, view: &ElectionView, vote: Vote, actions: &mut Vec<ElectionAction>) {
+        assert_ne!(self.phase, Phase::Idle, "an election is decided once");
         let state = match self.history.learner_type {
             _ if vote.id == self.my_id => ServerState::Leading,
             LearnerType::Participant => ServerState::Following,

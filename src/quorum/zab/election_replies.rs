@@ -3,7 +3,7 @@
 
 use super::election::Notification;
 use super::membership::Membership;
-use super::vote::{Candidate, ServerState, Vote, supersedes};
+use super::vote::{Candidate, ServerState, Vote};
 use crate::proto::{ServerId, Zxid};
 use crate::verifier::QuorumVerifier;
 
@@ -28,9 +28,6 @@ pub struct LookingVoter {
     /// It looks in a later round than the one that elected our leader. It returns to this leader
     /// only if a quorum follows it.
     pub has_left: bool,
-    /// It votes for a better leader than ours, in the same round or a later one. Voters that still
-    /// wait for a better vote, as Java's do, will change over to that one.
-    pub knows_better: bool,
 }
 
 /// The reaction to a notification. Send the answer before any other message of ours.
@@ -87,24 +84,12 @@ pub fn react(
         };
     }
     let round = own.current_vote.election_epoch;
-    let report = LookingVoter {
-        sid,
-        has_left: vote.election_epoch > round,
-        knows_better: vote.election_epoch >= round
-            && membership.is_voter(vote.id)
-            && vote.zxid != Zxid::NONE
-            && !own.current_vote.is_designated()
-            && supersedes(
-                membership.weighing(vote.id),
-                &vote.candidate(),
-                &own.current_vote.candidate(),
-            ),
-    };
+    let report = LookingVoter { sid, has_left: vote.election_epoch > round };
     // It will not connect, no more than one that looks.
     let has_other_leader = own.state == ServerState::Leading
         && matches!(state, ServerState::Following | ServerState::Leading)
         && vote.id != own.current_vote.id;
-    let astray = LookingVoter { sid, has_left: false, knows_better: false };
+    let astray = LookingVoter { sid, has_left: false };
     Reaction {
         report_looking: is_sender_looking.then_some(report).or(has_other_leader.then_some(astray)),
         deliver: None,
@@ -150,9 +135,6 @@ mod tests {
         if let Some(voter) = reaction.report_looking {
             assert_eq!(voter.sid, ServerId(sid));
             actual.push(if voter.has_left { "has left" } else { "report" }.to_owned());
-            if voter.knows_better {
-                actual.push("knows better".to_owned());
-            }
         }
         if let Some(notification) = reaction.deliver {
             actual.push(format!("deliver {} {}", notification.vote, notification.vote.state));
@@ -178,23 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_hears_of_a_better_one_of_its_round_or_a_later_one() {
-        let check = |id, zxid, round, peer_epoch, expected: &str| {
-            let vote = Vote::looking(ServerId(id), Zxid(zxid), round, Epoch(peer_epoch));
-            let expected = format!("{expected}, answer (1, 5, 2) round 3 LEADING");
-            check_vote(ServerState::Leading, 2, vote, Some(ServerState::Looking), &expected);
-        };
-        check(3, 5, 3, 2, "report, knows better");
-        check(2, 6, 4, 2, "has left, knows better");
-        check(1, 5, 3, 2, "report");
-        check(3, 4, 3, 2, "report");
-        check(3, 5, 2, 2, "report"); // It does not know our round yet.
-        check(4, 9, 3, 9, "report"); // An observer cannot lead.
-        check(3, -1, 3, 9, "report"); // Nor can a server without data.
-    }
-
-    #[test]
-    fn a_leader_that_a_reconfiguration_has_chosen_knows_no_better_one() {
+    fn a_leader_that_a_reconfiguration_has_chosen_answers_with_that_vote() {
         let designated = Vote::designated(ServerId(1), Zxid(5));
         let own = OwnElectionState { current_vote: designated, ..own_state(ServerState::Leading) };
         let membership = Membership::new(ServerId(1), config(0));
@@ -202,7 +168,7 @@ mod tests {
         let reaction =
             react(&membership, &own, ServerId(2), Some(ServerState::Looking), vote, None);
         let sid = ServerId(2);
-        let report = LookingVoter { sid, has_left: true, knows_better: false };
+        let report = LookingVoter { sid, has_left: true };
         assert_eq!(reaction.report_looking, Some(report));
         assert_eq!(reaction.answer, Some(Vote { state: ServerState::Leading, ..designated }));
     }

@@ -29,7 +29,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::election::FINALIZE_WAIT_MS;
 use super::joint::JointQuorum;
 use super::known_histories::history_end;
 use crate::common::config::LearnerType;
@@ -38,18 +37,6 @@ use crate::verifier::OracleSays;
 
 /// The last epoch that may be proposed. Zxids stay positive, and one more election is possible.
 pub const EPOCH_MAX: Epoch = Epoch(0x7fff_fffe);
-
-/// How long a leader that hears of a better one waits for a quorum. Java's servers may have just
-/// started their wait for a better vote. If they hear of none, they come after it.
-pub const QUORUM_TIMEOUT_MS: u64 = 2 * FINALIZE_WAIT_MS;
-
-/// How long a leader that [cannot reach a quorum](EpochNegotiation::cannot_reach_quorum) waits for
-/// followers, if it has given up `given_up` times in a row. It may have heard a voter's last
-/// notification before the election ended there, so a follower may be on its way. The time doubles,
-/// so that slow servers find together too.
-pub fn followers_timeout_ms(given_up: u32) -> u64 {
-    1000 << given_up.min(16)
-}
 
 /// The end of a server's history (`StateSummary`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -149,7 +136,7 @@ pub struct EpochNegotiation {
     empty: BTreeSet<ServerId>,
     /// Whether a voter is known to have more history than the leader. Empty voters do not count then.
     knows_longer_history: bool,
-    /// Whether a voter has named a better leader.
+    /// Whether a voter was refused because it has more history.
     has_better_candidate: bool,
     is_election_finished: bool,
     /// The servers that have the leader's history (`newLeaderProposal`).
@@ -285,6 +272,7 @@ impl EpochNegotiation {
 
     /// Called when `acceptedEpoch` is durable. Returns the new epoch, which may now be told to all.
     pub fn accepted_epoch_written(&mut self) -> Epoch {
+        assert_eq!(self.choice, Choice::BeingWritten, "a quorum has chosen the epoch");
         self.choice = Choice::Decided;
         self.epoch
     }
@@ -313,6 +301,7 @@ impl EpochNegotiation {
         }
         if summary.current_epoch != Epoch(-1) {
             if summary.is_more_recent_than(&self.summary) && !self.may_cut(sid, summary) {
+                self.has_better_candidate = true;
                 return Err(EpochError::AheadOfLeader { leader: self.summary });
             }
             if summary.last_zxid != Zxid::NONE && self.counts(sid) {
@@ -358,11 +347,12 @@ impl EpochNegotiation {
         }
     }
 
-    /// Whether the epoch will probably not begin: a voter has gone or still looks for a leader, and
-    /// those that are connected are no quorum. The others may be down, and Java would wait for them for
-    /// `initLimit`. Give them [`followers_timeout_ms`] to connect, and then look for a leader again:
-    /// nothing was acknowledged yet, so that only costs an election.
+    /// Whether there is evidence that an election would do better than waiting for `initLimit`: a voter
+    /// has more history, or one is elsewhere and those that are connected are no quorum.
     pub fn cannot_reach_quorum(&self) -> bool {
+        if self.has_better_candidate && !self.is_election_finished {
+            return true;
+        }
         // With an oracle's permission one follower is enough, or none.
         let has_oracle = self.quorum.committed().has_oracle();
         if self.has_quorum_formed || self.astray.is_empty() || has_oracle {
@@ -372,16 +362,6 @@ impl EpochNegotiation {
         let connected = self.connections.keys().filter(is_here).copied();
         let here: BTreeSet<ServerId> = connected.chain([self.my_id]).collect();
         !self.quorum.has_quorum(&here, OracleSays::Nothing)
-    }
-
-    /// Called when a voter looks for a leader and names a better one than this. Returns true if a
-    /// quorum now has to connect within [`QUORUM_TIMEOUT_MS`], or this leader starts an election.
-    /// Its expected followers may have changed over to the other one, and Java would wait for them
-    /// for `initLimit`. The leader does not give up at once, because otherwise a server that only
-    /// this one can hear could keep it from leading for ever.
-    #[must_use]
-    pub fn voter_knows_better(&mut self) -> bool {
-        self.choice == Choice::Open && !std::mem::replace(&mut self.has_better_candidate, true)
     }
 
     /// Whether a quorum has promised the epoch.
@@ -658,24 +638,6 @@ mod tests {
         assert!(core.cannot_reach_quorum());
         follower(&mut core, 5);
         assert!(!core.cannot_reach_quorum());
-    }
-
-    #[test]
-    fn the_timeout_for_followers_grows_each_time() {
-        let timeouts = [0, 1, 4, 16, u32::MAX].map(followers_timeout_ms);
-        assert_eq!(timeouts, [1000, 2000, 16_000, 65_536_000, 65_536_000]);
-    }
-
-    #[test]
-    fn a_leader_that_hears_of_a_better_one_needs_its_quorum_soon() {
-        let mut core = negotiation();
-        core.follower_info(ME, Epoch(5), Nothing).unwrap();
-        assert!(core.voter_knows_better());
-        assert!(!core.voter_knows_better(), "the time runs already");
-        let mut core = negotiation();
-        core.follower_info(ME, Epoch(5), Nothing).unwrap();
-        core.follower_info(ServerId(1), Epoch(5), Nothing).unwrap();
-        assert!(!core.voter_knows_better(), "a quorum has connected");
     }
 
     #[test]

@@ -2,6 +2,8 @@
 //!
 //! ```text
 //! leader                                   learner
+//!                        TRYPORTS     →    connects to the possible successors
+//!                        ←      REACHED    for each that answers
 //! holds its clients      PAUSE        →    holds its clients
 //!                        ←       PAUSED    when all that they had in flight is answered
 //! stops proposing, and waits for the commits, and for the successor's last ACK
@@ -12,14 +14,13 @@
 //! itself. Java's learners get none of these packets. They lose their leader, and find the next one.
 
 use super::successor::{Cause, Follower, Refusal, Succession, Successor};
+use super::times::Times;
 use crate::common::millis::ElapsedMs;
-
-/// The longest wait of each step. After it, the clients of a slow member lose their connections.
-const STEP_TIMEOUT_MS: i64 = 500;
 
 /// The state of the leader and its learners at one moment.
 pub struct Progress<'a> {
     pub now_ms: ElapsedMs,
+    pub times: Times,
     pub succession: Succession<'a>,
     /// Whether the epoch has a proposal.
     pub has_transaction: bool,
@@ -31,6 +32,10 @@ pub struct Progress<'a> {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HandOverAction {
+    /// Ask the followers whom they can connect to.
+    TryPorts,
+    /// Go on leading.
+    Refuse(Refusal),
     /// Propose a transaction that changes nothing. Without one the leader's last zxid is the epoch's
     /// start, and that of its followers an earlier one, so it would count as ahead of any successor.
     MakeTransaction,
@@ -44,6 +49,7 @@ pub enum HandOverAction {
 #[derive(Debug, Clone, Copy)]
 enum Step {
     Begun,
+    AwaitsReach,
     AwaitsTransaction,
     AwaitsPaused,
     AwaitsCommits,
@@ -71,40 +77,62 @@ impl HandOver {
     /// The next action; `None` to wait for a change or the deadline. Call it again after an action.
     pub fn advance(&mut self, progress: &Progress<'_>) -> Option<HandOverAction> {
         let is_late = progress.now_ms >= self.deadline_ms;
+        let reached = Succession { needs_reach: true, ..progress.succession };
+        if let Step::AwaitsReach = self.step {
+            let choice = reached.choose(self.cause);
+            if !is_late && choice != progress.succession.choose(self.cause) {
+                return None;
+            }
+            if let Err(refusal) = choice {
+                return Some(HandOverAction::Refuse(refusal));
+            }
+        }
         let (step, action) = match self.step {
-            Step::Begun if !progress.has_transaction => {
+            Step::Begun => (Step::AwaitsReach, HandOverAction::TryPorts),
+            Step::AwaitsReach if !progress.has_transaction => {
                 (Step::AwaitsTransaction, HandOverAction::MakeTransaction)
             }
-            Step::Begun | Step::AwaitsTransaction if progress.has_transaction || is_late => {
+            Step::AwaitsReach | Step::AwaitsTransaction if progress.has_transaction || is_late => {
                 (Step::AwaitsPaused, HandOverAction::Pause)
             }
             Step::AwaitsPaused if progress.is_paused || is_late => {
                 (Step::AwaitsCommits, HandOverAction::StopProposing)
             }
-            Step::AwaitsCommits if self.is_caught_up(progress) || is_late => {
-                let without_wait = Succession { may_wait: false, ..progress.succession };
-                return Some(HandOverAction::Finish(self.choose(&without_wait)));
+            Step::AwaitsCommits
+                if is_late || (!progress.has_outstanding && self.is_caught_up(&reached)) =>
+            {
+                return Some(HandOverAction::Finish(self.choose(&reached)));
             }
             _ => return None,
         };
-        (self.step, self.deadline_ms) = (step, progress.now_ms + STEP_TIMEOUT_MS);
+        // After a timeout from PAUSE on, the clients of a slow member lose their connections.
+        let timeout_ms = match step {
+            Step::AwaitsReach => progress.times.connect_ms(),
+            _ => progress.times.step_ms(self.cause == Cause::Stop),
+        };
+        (self.step, self.deadline_ms) = (step, progress.now_ms + timeout_ms);
         Some(action)
     }
 
-    fn is_caught_up(&self, progress: &Progress<'_>) -> bool {
-        let successor = self.choose(&progress.succession);
-        let lags = |it: &Follower| successor == Successor::Named(it.sid) && !it.has_all;
-        !progress.has_outstanding && !progress.succession.followers.iter().any(lags)
+    fn is_caught_up(&self, succession: &Succession<'_>) -> bool {
+        let successor = succession.choose(self.cause);
+        let lags = |it: &Follower| successor == Ok(Successor::Named(it.sid)) && !it.has_all;
+        !succession.followers.iter().any(lags)
     }
 
     fn choose(&self, succession: &Succession<'_>) -> Successor {
-        succession.choose(self.cause).unwrap_or(succession.without_choice())
+        let fallback = match self.cause {
+            // This server cannot go on. An election finds the follower whose disk is ready first.
+            Cause::Stop | Cause::StuckLog => Successor::Elected,
+            _ => succession.without_choice(),
+        };
+        Succession { may_wait: false, ..*succession }.choose(self.cause).unwrap_or(fallback)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::HandOverAction::{Finish, MakeTransaction, Pause, StopProposing};
+    use super::HandOverAction::{Finish, MakeTransaction, Pause, Refuse, StopProposing, TryPorts};
     use super::*;
     use crate::common::config::LeaderPriority;
     use crate::proto::ServerId;
@@ -120,15 +148,18 @@ mod tests {
                 priority: Some(LeaderPriority::Normal),
                 is_stopping: false,
                 has_all: sid == 3 || !facts.contains("lags"),
+                is_reached: !facts.contains("hidden"),
             });
             let progress = Progress {
                 now_ms: ElapsedMs(*now_ms),
+                times: Times::default(),
                 succession: Succession {
                     my_id: ServerId(1),
                     my_priority: LeaderPriority::Normal,
                     quorum: &quorum,
                     followers: &followers,
                     may_wait: true,
+                    needs_reach: false,
                 },
                 has_transaction: !facts.contains("empty"),
                 is_paused: !facts.contains("busy"),
@@ -143,6 +174,7 @@ mod tests {
     #[test]
     fn each_step_waits_for_its_condition() {
         check(&[
+            (0, "hidden", Some(TryPorts)),
             (0, "empty", Some(MakeTransaction)),
             (1, "empty", None),
             (2, "lags", Some(Pause)),
@@ -155,8 +187,19 @@ mod tests {
     }
 
     #[test]
+    fn a_successor_that_no_quorum_reaches_is_refused_before_the_pause() {
+        let refusal = Refuse(Refusal::Unreached(ServerId(2)));
+        check(&[
+            (0, "hidden", Some(TryPorts)),
+            (1199, "hidden", None),
+            (1200, "hidden", Some(refusal)),
+        ]);
+    }
+
+    #[test]
     fn a_successor_that_lacks_a_proposal_after_the_timeouts_is_not_named() {
         check(&[
+            (0, "hidden", Some(TryPorts)),
             (0, "busy lags", Some(Pause)),
             (499, "busy lags", None),
             (500, "busy lags", Some(StopProposing)),

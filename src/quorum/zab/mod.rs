@@ -11,6 +11,7 @@ pub mod divergence;
 pub mod election;
 pub mod election_replies;
 pub mod epoch;
+pub mod expiry;
 pub mod hand_over;
 pub mod history_cut;
 pub mod hold_times;
@@ -18,17 +19,20 @@ mod joint;
 pub mod known_histories;
 pub mod learner_masters;
 pub mod learner_sync;
+pub mod lease;
 mod membership;
 pub mod pending_queries;
 pub mod proposals;
 pub mod reconfig_request;
 pub mod retained_informs;
+pub mod role_history;
 pub mod silence;
 pub mod successor;
 pub mod sync_limit_check;
 pub mod sync_plan;
 #[cfg(test)]
 pub(crate) mod testing;
+pub mod times;
 pub mod unconfirmed_syncs;
 mod vote;
 

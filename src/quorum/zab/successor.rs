@@ -53,6 +53,8 @@ pub struct Follower {
     pub is_stopping: bool,
     /// Whether it has acknowledged all proposals.
     pub has_all: bool,
+    /// Whether it has answered in this hand-over, and a quorum has connected to it.
+    pub is_reached: bool,
 }
 
 impl Follower {
@@ -84,6 +86,9 @@ pub enum Refusal {
     /// It is down, still being synchronised, or about to stop.
     #[error("Server {0} does not follow this leader, or is stopping")]
     Absent(ServerId),
+    /// It hangs, or a firewall or stale DNS hides it.
+    #[error("Server {0} does not answer, or a quorum cannot connect to it")]
+    Unreached(ServerId),
     /// Only an election can move the leadership.
     #[error(
         "Server {0} cannot be named: it and a quorum must be zabkeeper 0.2.0 or later, without \
@@ -106,6 +111,8 @@ pub struct Succession<'a> {
     pub followers: &'a [Follower],
     /// Whether a follower that has yet to acknowledge a proposal may be chosen.
     pub may_wait: bool,
+    /// Whether only a follower that is reached may be chosen.
+    pub needs_reach: bool,
 }
 
 impl Succession<'_> {
@@ -117,7 +124,8 @@ impl Succession<'_> {
         let leader_stays = !matches!(cause, Cause::Stop | Cause::StuckLog);
         // Of equals the best is one that can be named, and need not catch up first.
         let order = |it: &&Follower| (it.rank(), it.priority.is_some(), it.has_all, it.sid);
-        let best = self.candidates().max_by_key(order);
+        let best =
+            self.candidates().filter(|it| it.is_reached || !self.needs_reach).max_by_key(order);
         let successor = best.map(|best| match best.priority {
             Some(_) if self.can_name(leader_stays) => Successor::Named(best.sid),
             _ => Successor::Elected,
@@ -128,7 +136,9 @@ impl Succession<'_> {
         let is_wanted = match cause {
             Cause::Operator(Some(sid)) => return self.name(sid),
             Cause::Operator(None) => true,
-            Cause::Stop | Cause::StuckLog => self.is_quorum(self.staying().map(|it| it.sid)),
+            Cause::Stop => self.is_quorum(self.staying().map(|it| it.sid)),
+            // The followers commit without it, and an election would disconnect all clients.
+            Cause::StuckLog => is_named,
             // Only this server knows the promise.
             Cause::LaterEpoch if self.can_name(true) => return Ok(Successor::Named(self.my_id)),
             Cause::LaterEpoch => false,
@@ -154,6 +164,9 @@ impl Succession<'_> {
         let named = self.candidates().find(|it| it.sid == sid).ok_or(Refusal::Absent(sid))?;
         if named.priority.is_none() || !self.can_name(true) {
             return Err(Refusal::CannotBeNamed(sid));
+        }
+        if self.needs_reach && !named.is_reached {
+            return Err(Refusal::Unreached(sid));
         }
         Ok(Successor::Named(sid))
     }
@@ -190,7 +203,7 @@ mod tests {
     use crate::zab::testing::{joint, voters};
 
     /// Server 1 leads. A letter for each server: `l`, `n` and `p` are the priorities, `j` is Java's,
-    /// `s` stops, `b` has to catch up, `x` has not done so in time, and `-` is down.
+    /// `s` stops, `b` has to catch up, `x` has not done so in time, `h` is hidden, and `-` is down.
     fn choose(servers: &str, cause: Cause) -> Result<Successor, Refusal> {
         let priority = |letter| match letter {
             'l' => Some(LeaderPriority::LastResort),
@@ -203,6 +216,7 @@ mod tests {
             priority: priority(letter),
             is_stopping: letter == 's',
             has_all: !matches!(letter, 'b' | 'x'),
+            is_reached: letter != 'h',
         };
         let others = (1..).zip(servers.chars()).skip(1).filter(|(_, letter)| *letter != '-');
         let followers: Vec<_> = others.map(follower).collect();
@@ -215,6 +229,7 @@ mod tests {
             quorum: &quorum,
             followers: &followers,
             may_wait,
+            needs_reach: true,
         }
         .choose(cause)
     }
@@ -254,7 +269,10 @@ mod tests {
             ("ljj", Priority, Ok(Elected)),
             ("ll-", Priority, Err(Refusal::Nobody)),
             ("pnn", Cause::StuckLog, named(3)),
-            ("njj", Cause::StuckLog, Ok(Elected)),
+            ("njj", Cause::StuckLog, Err(Refusal::Nobody)),
+            ("nnh", Stop, named(2)),
+            ("nhh", Stop, Err(Refusal::Nobody)),
+            ("nnh", to(3), Err(Refusal::Unreached(ServerId(3)))),
             ("nn-", Cause::StuckLog, Err(Refusal::Nobody)),
             ("nn-", Cause::LaterEpoch, named(1)),
             ("nj-", Cause::LaterEpoch, Err(Refusal::Nobody)),
@@ -278,6 +296,7 @@ mod tests {
             quorum: &quorum,
             followers: &[],
             may_wait: true,
+            needs_reach: true,
         };
         assert_eq!(succession.choose(EpochEnds), Err(Refusal::Reconfiguring));
     }

@@ -213,8 +213,7 @@ impl ProcessFacts {
         Check { name: "role", result }
     }
 
-    /// Only members of an ensemble have this check. Learners lose their role soon after their
-    /// leader.
+    /// Only members of an ensemble have this check.
     fn quorum(&self) -> Option<Check> {
         let server = self.server.as_ref().filter(|server| !server.is_read_only)?;
         self.peer_state.as_ref()?;

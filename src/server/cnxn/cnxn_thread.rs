@@ -271,7 +271,7 @@ fn next_frame(
     }
 }
 
-/// Returns `None` if a request has come for a server that is paused.
+/// Returns `None` if a request has come for a server that is paused or suspended.
 fn serve_requests(
     open: &OpenCnxn,
     frames: &mut FrameReader,

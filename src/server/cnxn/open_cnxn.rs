@@ -37,11 +37,11 @@ impl OpenCnxn {
         self.serving.as_ref()
     }
 
-    /// If its server is paused, waits for the next one. Errors: there is none in time, or it has not
+    /// If its server takes no packets, waits for one that does. Errors: there is none in time, or it has not
     /// taken this connection over.
     pub(super) fn await_server(&mut self) -> Result<(), Disconnect> {
-        if self.serving.as_ref().is_some_and(Serving::is_paused) {
-            let next = self.slot.await_server().filter(|_| !self.cnxn.is_stale());
+        if let Some(stopped) = self.serving.as_ref().filter(|it| !it.takes_packets()) {
+            let next = self.slot.await_server(stopped).filter(|_| !self.cnxn.is_stale());
             self.serving = Some(next.ok_or(Disconnect::NotRunning)?);
         }
         Ok(())

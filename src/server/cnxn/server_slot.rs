@@ -8,7 +8,7 @@
 //! is used twice in a tree's watches.
 
 use std::ops::Deref;
-use std::sync::atomic::{AtomicBool, AtomicU16, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU16, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -22,9 +22,11 @@ use super::selector_thread::SelectorHandle;
 use crate::audit::ZkAuditProvider;
 use crate::common::config::{ListenerSettings, ServerConfig};
 use crate::common::log::rate_logger::RateLogger;
+use crate::common::millis::ElapsedMs;
 use crate::common::sync::change_signal::ChangeSignal;
 use crate::common::sync::{Condvar, Mutex, Rank};
 use crate::common::thread::{self, StoppableThread};
+use crate::common::time;
 use crate::live_settings::LiveSettings;
 use crate::metrics::ServerMetrics;
 use crate::sasl::ClientAuthentication;
@@ -52,7 +54,8 @@ pub struct ServerSlot {
     no_role: Arc<CountedHandler>,
     /// Each accepted connection locks this for a moment.
     state: Mutex<State>,
-    hold_has_ended: Condvar,
+    /// Signalled at the end of a hold or a suspension.
+    may_go_on: Condvar,
     /// Closes held connections when their time is over.
     hold_timer: Mutex<Option<StoppableThread>>,
     /// See [`ServerSlot::refuse_new_clients`].
@@ -109,6 +112,8 @@ struct CountedHandler {
     /// Set once. Sequentially consistent with `working`: either a thread sees the pause, or the
     /// pausing thread sees its work.
     is_paused: AtomicBool,
+    /// See [`ServerSlot::suspend_at`]; `i64::MAX` for never. Written under the lock of the slot.
+    suspends_at_ms: AtomicI64,
     /// The number of threads that are passing packets to the handler.
     working: CachePadded<AtomicUsize>,
     progress: ChangeSignal,
@@ -120,6 +125,7 @@ impl CountedHandler {
             handler,
             cnxns: AtomicUsize::new(0),
             is_paused: AtomicBool::new(false),
+            suspends_at_ms: AtomicI64::new(i64::MAX),
             working: CachePadded::default(),
             progress: progress.clone(),
         })
@@ -127,6 +133,12 @@ impl CountedHandler {
 
     fn is_paused(&self) -> bool {
         self.is_paused.load(Ordering::SeqCst)
+    }
+
+    /// It reads the clock, because after a pause of the process no timer would be in time.
+    fn is_suspended(&self) -> bool {
+        let at_ms = self.suspends_at_ms.load(Ordering::Relaxed);
+        at_ms != i64::MAX && time::elapsed_ms().0 >= at_ms
     }
 }
 
@@ -154,7 +166,7 @@ impl ServerSlot {
             accept_errors: RateLogger::default(),
             no_role: CountedHandler::new(no_role, &progress),
             state: Mutex::new(Rank::Leaf, State::default()),
-            hold_has_ended: Condvar::new(),
+            may_go_on: Condvar::new(),
             hold_timer: Mutex::new(Rank::Leaf, None),
             is_stopping: AtomicBool::new(false),
             progress,
@@ -284,6 +296,22 @@ impl ServerSlot {
         }
     }
 
+    /// From this time on the present server gets no packets, until a further call names a later one
+    /// or none. Its connections stay open.
+    pub fn suspend_at(&self, at_ms: Option<ElapsedMs>) {
+        if let Some(server) = &self.state.lock().server {
+            server.suspends_at_ms.store(at_ms.map_or(i64::MAX, |it| it.0), Ordering::Relaxed);
+            if !server.is_suspended() {
+                self.may_go_on.notify_all();
+            }
+        }
+    }
+
+    /// Whether that time has come.
+    pub fn is_suspended(&self) -> bool {
+        self.state.lock().server.as_ref().is_some_and(|server| server.is_suspended())
+    }
+
     /// Signalled by all that the end of a role waits for: answered requests, applied transactions, and in
     /// an ensemble the packets and the ends of its learners, and its own change of phase.
     pub fn progress(&self) -> &ChangeSignal {
@@ -327,16 +355,18 @@ impl ServerSlot {
 
     fn end_hold(&self) {
         self.state.lock().is_holding = false;
-        self.hold_has_ended.notify_all();
+        self.may_go_on.notify_all();
     }
 
-    /// The server that follows a paused one. Waits for it as long as connections are held.
-    pub(super) fn await_server(&self) -> Option<Serving> {
+    /// The server that goes on after `stopped` was paused or suspended. Waits for it as long as
+    /// connections are held, or the suspension lasts.
+    pub(super) fn await_server(&self, stopped: &Serving) -> Option<Serving> {
+        let is_suspended = |it: &Arc<CountedHandler>| it.is_suspended() && !it.is_paused();
         let mut state = self.state.lock();
-        while state.is_holding {
-            self.hold_has_ended.wait(&mut state);
+        while state.is_holding || state.server.as_ref().is_some_and(is_suspended) {
+            self.may_go_on.wait(&mut state);
         }
-        state.claim()
+        state.claim().filter(|next| stopped.is_paused() || next.is_same(stopped))
     }
 
     /// Treats all new connections as if there were no server, because the process will stop.
@@ -389,11 +419,16 @@ impl Serving {
         self.0.is_paused()
     }
 
-    /// The permission to pass packets to the server; `None` if it is paused. Drop it before waiting
+    /// Whether the server is neither paused nor suspended.
+    pub(super) fn takes_packets(&self) -> bool {
+        !self.is_paused() && !self.0.is_suspended()
+    }
+
+    /// The permission to pass packets to the server, if it takes them. Drop it before waiting
     /// for a client.
     pub(super) fn work(&self) -> Option<Working<'_>> {
         self.0.working.fetch_add(1, Ordering::SeqCst);
-        Some(Working(&self.0)).filter(|_| !self.is_paused())
+        Some(Working(&self.0)).filter(|_| self.takes_packets())
     }
 
     /// Whether both are claims on one server.

@@ -11,7 +11,7 @@ use crossbeam_utils::CachePadded;
 
 use crate::common::millis::ElapsedMs;
 use crate::common::time;
-use crate::metrics::{AvgMinMax, Counter, RecentTimes, ServerMetrics, Totals};
+use crate::metrics::{AvgMinMax, Counter, CurrentDelay, RecentTimes, ServerMetrics, Totals};
 use crate::proto::Zxid;
 
 /// Statistics since the start or the last reset. Everything is relaxed, so a reader may see counts
@@ -30,6 +30,7 @@ pub struct ServerStats {
     /// How long the last sync of the log took, ms; -1 before the first.
     last_sync_ms: AtomicI64,
     recent_syncs: RecentTimes,
+    sync_delay: CurrentDelay,
     last_synced_zxid: AtomicI64,
     start_ms: ElapsedMs,
 }
@@ -50,6 +51,7 @@ impl ServerStats {
             auth_failed_count: Counter::default(),
             last_sync_ms: AtomicI64::new(-1),
             recent_syncs: RecentTimes::default(),
+            sync_delay: CurrentDelay::default(),
             last_synced_zxid: AtomicI64::new(0),
             start_ms: time::elapsed_ms(),
         }
@@ -142,6 +144,12 @@ impl ServerStats {
     /// Records how long a sync of the log took.
     pub fn set_last_sync_ms(&self, ms: i64) {
         self.last_sync_ms.store(ms, Ordering::Relaxed);
+        self.sync_delay.add(ms);
+    }
+
+    /// How long the next sync will probably take; `None` before the first one.
+    pub fn expected_sync_ms(&self) -> Option<i64> {
+        self.sync_delay.get_ms()
     }
 
     /// How long the last sync of the log took, in ms; -1 before the first.

@@ -150,6 +150,7 @@ impl TestPeer {
             has_served: self.has_served.load(Ordering::SeqCst),
             yields: false,
             avoids: Default::default(),
+            silent: None,
         }
     }
 }

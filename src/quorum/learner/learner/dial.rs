@@ -15,12 +15,8 @@ use crate::message_tracker::MessageTracker;
 use crate::packet_stream::{PacketReader, link_limits};
 use crate::proto::quorum::QuorumPacket;
 use crate::zab::learner_sync::{LearnerKind, LearnerSync};
-
-/// How long a follower tries to connect to a leader that no election has shown to be reachable.
-const DESIGNATED_LEADER_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// The same for an elected one: one lost SYN is repeated after a second. It doubles with each failure.
-const ELECTED_LEADER_TIMEOUT: Duration = Duration::from_millis(1200);
+use crate::zab::role_history::Outcome;
+use crate::zab::times::Times;
 
 /// The pauses after connections that end before the leader's first packet. A proxy accepts them although
 /// the leader does not listen yet.
@@ -40,7 +36,7 @@ impl Learner<'_> {
             let error = match self.introduce(leader, quorum_watch) {
                 Err(FollowError::Io(error)) => error,
                 reached => {
-                    peer.state().note_reached(leader.id, true);
+                    self.outcome = Outcome::Lost;
                     let is_ahead = self.start().is_ahead_of_leader();
                     peer.divergence().lock().leader_elected(is_ahead);
                     return reached;
@@ -55,11 +51,11 @@ impl Learner<'_> {
                 continue;
             }
             // The first follower that gives up ends the wait of the others.
-            let has_tried = !give_up.is_stopped()
-                || (self.connected.is_none() && started.elapsed() > ELECTED_LEADER_TIMEOUT / 2);
+            let long = Duration::from_millis(Times::default().connect_ms().unsigned_abs() / 2);
+            let has_tried =
+                !give_up.is_stopped() || (self.connected.is_none() && started.elapsed() > long);
             if self.kind == LearnerKind::Follower && is_quick && has_tried {
-                peer.state().give_up();
-                peer.state().note_reached(leader.id, false);
+                self.outcome = Outcome::LeaderUnreachable;
             }
             return Err(error.into());
         }
@@ -79,23 +75,6 @@ impl Learner<'_> {
         Ok((reader, core, first))
     }
 
-    /// A leader that was replaced for its silence may still answer its clients. Only a new leader that
-    /// extends their sessions for that gets this follower's promise before Java's would give it.
-    pub(super) fn outwait_old_leader(
-        &self,
-        leader_info: &QuorumPacket,
-        quorum_watch: &QuorumLossWatch,
-    ) {
-        let extends_sessions = leader_info.data.as_deref().and_then(|data| data.get(4)) == Some(&1);
-        let left_ms = self.peer.state().old_leader_left_ms().unsigned_abs();
-        if self.kind == LearnerKind::Follower && !extends_sessions && left_ms > 0 {
-            log::warn!(
-                "The new leader would expire sessions too early. Joining it in {left_ms} ms"
-            );
-            quorum_watch.give_up().wait_for(Duration::from_millis(left_ms.into()));
-        }
-    }
-
     fn connect(
         &mut self,
         leader: QuorumServer,
@@ -112,13 +91,10 @@ impl Learner<'_> {
             retry_delay: Duration::from_millis(u64::from(delay_ms.unsigned_abs())),
             nodelay: settings.learner.nodelay,
         };
-        let timeout = match (self.kind, peer.state().current_vote().is_designated()) {
-            (LearnerKind::Follower, true) => connect.timeout.min(DESIGNATED_LEADER_TIMEOUT),
-            (LearnerKind::Follower, false) if peer.abilities().elects_quickly => {
-                connect.timeout.min(ELECTED_LEADER_TIMEOUT * (1 << peer.state().given_up().min(16)))
-            }
-            _ => connect.timeout,
-        };
+        let mut timeout = connect.timeout;
+        if self.kind == LearnerKind::Follower && peer.abilities().elects_quickly {
+            timeout = timeout.min(Duration::from_millis(peer.times().connect_ms().unsigned_abs()));
+        }
         let dial = ConnectSettings { timeout, ..connect };
         let (wire, host) = connect_to_leader(&leader.addr, &dial, quorum_watch.give_up())?;
         {

@@ -6,12 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::proto::ServerId;
+use crate::zab::times::AVOID_MS;
 use crate::zab::vote::{ServerState, Vote};
-
-/// With the default intervals these take 1.4 s. The other voters give the candidate up within that time.
-const TIMEOUTS: u8 = 3;
-/// Not counted while others still dial a candidate that does not lead. They come back when they give up.
-const EXTRA_TIMEOUTS: u8 = 2;
 
 /// The last three such candidates, which is a minority of seven voters.
 #[derive(Debug, Clone, Copy, Default)]
@@ -33,8 +29,9 @@ impl Unreached {
 #[derive(Debug, Clone)]
 pub(super) struct Avoided {
     candidates: Unreached,
-    timeouts_left: u8,
-    extra_left: u8,
+    left_ms: u64,
+    /// Runs instead while others still dial a candidate that does not lead. They come back soon.
+    extra_ms: u64,
     /// The servers that have answered, and this one.
     heard: BTreeSet<ServerId>,
     /// The last vote of each server, if it is for one of the candidates.
@@ -44,13 +41,7 @@ pub(super) struct Avoided {
 impl Avoided {
     pub(super) fn new(candidates: Unreached, my_id: ServerId) -> Option<Avoided> {
         let (heard, votes) = (BTreeSet::from([my_id]), BTreeMap::new());
-        let avoided = Avoided {
-            candidates,
-            timeouts_left: TIMEOUTS,
-            extra_left: EXTRA_TIMEOUTS,
-            heard,
-            votes,
-        };
+        let avoided = Avoided { candidates, left_ms: AVOID_MS, extra_ms: AVOID_MS, heard, votes };
         candidates.0.iter().any(Option::is_some).then_some(avoided)
     }
 
@@ -67,18 +58,19 @@ impl Avoided {
     /// that, candidates are admitted until the others are a quorum, the one that failed longest ago first.
     pub(super) fn admit_at_timeout(
         &mut self,
+        waited_ms: u64,
         is_quorum: impl Fn(&BTreeSet<ServerId>) -> bool,
     ) -> Vec<(ServerId, Vote)> {
         let looks = |sid| self.votes.get(&sid).is_some_and(|it| it.state == ServerState::Looking);
         let dials = |vote: &Vote| vote.state == ServerState::Following && looks(vote.id);
-        if self.extra_left > 0 && self.votes.values().any(dials) {
-            self.extra_left -= 1;
+        if self.extra_ms > 0 && self.votes.values().any(dials) {
+            self.extra_ms = self.extra_ms.saturating_sub(waited_ms);
         } else {
-            self.timeouts_left = self.timeouts_left.saturating_sub(1);
+            self.left_ms = self.left_ms.saturating_sub(waited_ms);
         }
         for sid in self.candidates.0.into_iter().flatten().rev() {
             let others = self.heard.iter().copied().filter(|it| !self.candidates.contains(*it));
-            if self.timeouts_left == 0 || !is_quorum(&others.collect()) {
+            if self.left_ms == 0 || !is_quorum(&others.collect()) {
                 self.candidates.note(sid, true);
             }
         }

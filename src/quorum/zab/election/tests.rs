@@ -291,6 +291,7 @@ impl World {
         let starts = histories.iter().map(|(zxid, epoch, _)| OwnHistory {
             yields: false,
             avoids: Unreached::default(),
+            silent: None,
             learner_type: LearnerType::Participant,
             last_logged_zxid: Zxid(*zxid),
             current_epoch: Epoch(*epoch),

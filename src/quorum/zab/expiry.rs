@@ -1,0 +1,85 @@
+//! Decides when a leader expires a session. `docs/internals/leader-change.md` has the reasons.
+
+use super::times::JAVA_ELECTION_MS;
+use crate::common::millis::ElapsedMs;
+
+/// What a leader knows of the member that has a session's connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SessionHome {
+    /// It is this server, or a learner that answers.
+    Serving,
+    /// It is a learner that is silent or gone, and so may hold the connection.
+    Lost,
+    /// No member has claimed the session in this epoch.
+    Unknown(Option<ReplacedLeader>),
+}
+
+/// An earlier leader that was replaced for its silence. Members may still follow it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ReplacedLeader {
+    /// When `syncLimit` ends for them, and Java's followers would have left it.
+    pub until_ms: ElapsedMs,
+    /// The number of its learners.
+    pub learners: usize,
+    /// Since when the present leader has as many.
+    pub all_joined_ms: Option<ElapsedMs>,
+}
+
+/// When a session expires whose timeout ends at `deadline_ms`.
+///
+/// That is at most `hold_ms` and a second later. Only while a member of a replaced leader is missing can
+/// it be more, and then it is no later than with Java's failover. The result may fall when members join.
+pub fn expires_at_ms(
+    home: SessionHome,
+    deadline_ms: ElapsedMs,
+    timeout_ms: i32,
+    hold_ms: i64,
+) -> ElapsedMs {
+    let held_ms = hold_ms.min(i64::from(timeout_ms / 2));
+    match home {
+        SessionHome::Serving => deadline_ms,
+        SessionHome::Lost => deadline_ms + held_ms,
+        SessionHome::Unknown(None) => deadline_ms + held_ms + JAVA_ELECTION_MS,
+        SessionHome::Unknown(Some(ReplacedLeader { until_ms, all_joined_ms, .. })) => {
+            let as_java_ms = (until_ms + i64::from(timeout_ms)).max(deadline_ms + held_ms);
+            let last_ms = all_joined_ms.map_or(as_java_ms, |it| it.min(as_java_ms));
+            deadline_ms.max(last_ms + JAVA_ELECTION_MS)
+        }
+    }
+}
+
+/// Whether a client that was last heard `silent_ms` ago has missed a ping. Clients send one after a third
+/// of their timeout, and learners report it within half a tick.
+pub fn is_overdue(silent_ms: i64, timeout_ms: i32, tick_ms: i32) -> bool {
+    silent_ms > i64::from(timeout_ms / 3) + i64::from(tick_ms)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::SessionHome::{Lost, Serving, Unknown};
+    use super::*;
+
+    #[test]
+    fn only_sessions_that_may_have_an_unseen_connection_outlive_their_timeout() {
+        let replaced = |joined: Option<i64>| {
+            let (until_ms, all_joined_ms) = (ElapsedMs(10_000), joined.map(ElapsedMs));
+            Unknown(Some(ReplacedLeader { until_ms, learners: 2, all_joined_ms }))
+        };
+        for (home, timeout_ms, expected) in [
+            (Serving, 6000, 7500),
+            (Lost, 6000, 9500),
+            (Lost, 1000, 8000),
+            (Unknown(None), 6000, 10_500),
+            (replaced(None), 6000, 17_000),
+            (replaced(Some(3000)), 6000, 7500),
+            (replaced(Some(8000)), 6000, 9000),
+            (replaced(Some(30_000)), 6000, 17_000),
+        ] {
+            assert_eq!(
+                expires_at_ms(home, ElapsedMs(7500), timeout_ms, 2000).0,
+                expected,
+                "{home:?}"
+            );
+        }
+    }
+}
