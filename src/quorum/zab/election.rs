@@ -425,6 +425,11 @@ impl ElectionCore {
                 ServerState::Observing => {}
             }
         } else {
+            // A server that yields has to learn of another candidate before it stands after all.
+            let yields = (vote.id, vote.state) == (ServerId::NONE, ServerState::Looking);
+            if yields && vote.election_epoch == self.clock && view.membership.is_voter(sid) {
+                self.answer_worse(view, sid, vote, actions);
+            }
             self.join_round_of(view, sid, vote, actions);
         }
         self.set_looking_timer(actions);
