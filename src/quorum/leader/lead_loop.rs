@@ -14,6 +14,7 @@ use super::leader::Leader;
 use super::learner_cnx_acceptor::LearnerCnxAcceptor;
 use super::learner_link::LearnerLink;
 use super::learner_master::LearnerMaster;
+use crate::common::millis::ElapsedMs;
 use crate::common::time;
 use crate::config_writer::ConfigWriter;
 use crate::proto::{ServerId, Zxid};
@@ -51,6 +52,8 @@ pub(super) struct LeadLoop<'a> {
     /// The ticks in a row in which a proposal has waited for removed members.
     stuck_ticks: i32,
     log_lag: LogLag,
+    /// When the followers could last have replaced this leader quickly.
+    replaceable_ms: ElapsedMs,
     pending: PendingReports,
     hand_over: Option<RunningHandOver>,
 }
@@ -75,6 +78,7 @@ impl<'a> LeadLoop<'a> {
             is_full_tick: false,
             stuck_ticks: 0,
             log_lag: LogLag::default(),
+            replaceable_ms: time::elapsed_ms(),
             pending: PendingReports::new(),
             hand_over: None,
         }
@@ -195,12 +199,27 @@ impl<'a> LeadLoop<'a> {
         }
         if self.hand_over.is_none() && leader.peer().abilities().hands_over {
             prepare_failover(leader);
+            self.check_holds();
             let synced = self.server.stats().last_synced_zxid().max(self.start);
             let log_lag_ms = self.log_lag.measure(leader.broadcast.last_proposed(), synced);
             let mut causes = self.due_causes(log_lag_ms);
             self.hand_over = causes.find_map(|it| RunningHandOver::begin(leader, it).ok());
         }
         Continue(())
+    }
+
+    /// Without a quick failover a hold is of little use, and reconnections would wait for followers.
+    fn check_holds(&mut self) {
+        let (leader, peer, now_ms) = (self.leader, self.leader.peer(), time::elapsed_ms());
+        // If each quorum has this server, they wait for nobody anyway.
+        let others = peer.membership().quorum().has_quorum_without(&BTreeSet::from([peer.my_id()]));
+        let is_needed = || {
+            if !others || heartbeat::can_be_replaced_quickly(leader, |_| true) {
+                self.replaceable_ms = now_ms;
+            }
+            now_ms - self.replaceable_ms >= peer.times().quick_failover_ms()
+        };
+        leader.learners.check_leader_needed(is_needed, peer.metrics());
     }
 
     fn on_full_tick(&mut self) -> ControlFlow<End> {
@@ -248,8 +267,6 @@ fn prepare_failover(leader: &Leader) {
         peer.roles().delays.round_trip_ms = ms;
     }
     leader.sessions.check_locks(peer.tick_time_ms());
-    let is_needed = || !heartbeat::can_be_replaced_quickly(leader, |_| true);
-    leader.learners.check_leader_needed(is_needed, peer.metrics());
     if let Some(replaced) = leader.replaced.lock().as_mut().filter(|it| links.len() >= it.learners)
     {
         replaced.all_joined_ms.get_or_insert_with(time::elapsed_ms);

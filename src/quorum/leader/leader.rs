@@ -225,7 +225,7 @@ impl Leader {
         }
     }
 
-    /// Answers the moves that no later leader can miss unnoticed: each member of a quorum has received
+    /// Answers the moves that no later leader can miss unnoticed: each quorum has a member that has received
     /// them, or knows that it may not hold clients.
     fn answer_moves(&self) {
         let Some(tracker) = self.sessions.tracker().filter(|it| it.has_unanswered_moves()) else {
@@ -242,7 +242,10 @@ impl Leader {
             let have =
                 followers.iter().filter(|(_, link, covered)| *link == owner || *covered >= probe);
             let sids: BTreeSet<_> = have.map(|(sid, ..)| *sid).chain([self.peer.my_id()]).collect();
-            membership.quorum().has_quorum(&sids, oracle)
+            match membership.committed().has_oracle() {
+                true => membership.quorum().has_quorum(&sids, oracle),
+                false => !membership.quorum().has_quorum_without(&sids),
+            }
         });
     }
 

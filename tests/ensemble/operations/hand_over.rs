@@ -201,7 +201,9 @@ fn a_member_of_last_resort_leads_only_to_pass_on_its_history() {
     cluster.await_followers(1);
     assert!(cluster.node(1).epoch("currentEpoch") >= Some(epoch + 2), "3 has led in between");
     assert_eq!(read(&mut cluster.client(1), "/missed").unwrap(), b"by 1");
-    create(&mut client, "/later", b"");
+    // Server 1 has restarted, so it may have forgotten the move of a session.
+    client.raw().expect_closed().unwrap();
+    create(&mut cluster.client(3), "/later", b"");
 }
 
 #[test]
