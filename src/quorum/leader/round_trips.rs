@@ -16,8 +16,8 @@ pub(super) struct RoundTrips {
     /// pings while it is synchronised.
     sent_ns: Mutex<Option<VecDeque<i64>>>,
     times: RecentTimes,
-    /// Heartbeats count here too.
-    pub(super) current: CurrentDelay,
+    /// Heartbeats count here too. Busy threads must not look like a long distance.
+    pub(super) current: CurrentDelay<30>,
 }
 
 impl RoundTrips {

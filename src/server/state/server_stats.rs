@@ -30,7 +30,7 @@ pub struct ServerStats {
     /// How long the last sync of the log took, ms; -1 before the first.
     last_sync_ms: AtomicI64,
     recent_syncs: RecentTimes,
-    sync_delay: CurrentDelay,
+    sync_delay: CurrentDelay<1>,
     last_synced_zxid: AtomicI64,
     start_ms: ElapsedMs,
 }
