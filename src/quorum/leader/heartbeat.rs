@@ -26,26 +26,45 @@ pub(super) fn start(leader: &Arc<Leader>) -> io::Result<Option<StoppableThread>>
     }
     let leader = Arc::clone(leader);
     let body = move |stop: &StopSignal| {
+        let mut last_obstacle = None;
         while !stop.wait_for(interval) {
             // A leader whose main loop hangs has to fall silent, as Java's does.
             let idle_ms = time::elapsed_ms() - leader.quorum_noted_ms();
             if idle_ms.unsigned_abs() <= leader.peer().sync_timeout_ms() {
-                beat(&leader);
+                let obstacle = obstacle(&leader);
+                beat(&leader, obstacle.is_none());
+                if last_obstacle.replace(obstacle) != Some(obstacle) {
+                    match obstacle {
+                        Some(why) => crate::client_line!(Info, "Early failover is off: {why}"),
+                        None => crate::client_line!(Info, "Early failover is on"),
+                    }
+                }
             }
         }
     };
     StoppableThread::spawn("LeaderHeartbeat", thread::STACK_BYTES, body).map(Some)
 }
 
-fn beat(leader: &Leader) {
+/// Why the followers would not do better without this leader, if it fell silent now.
+fn obstacle(leader: &Leader) -> Option<&'static str> {
+    let (now_ms, silence_ms) = (time::elapsed_ms(), leader.peer().times().silence_ms);
+    let answers = |link: &LearnerLink| {
+        confirmed(link, now_ms).is_some_and(|it| now_ms - it.heard_ms < silence_ms)
+    };
+    if !leader.learners.can_all_suspend() {
+        Some("a member answers no heartbeats")
+    } else if !can_be_replaced_quickly(leader, answers) {
+        Some("too many followers are missing, far away or have slow disks")
+    } else if leader.sessions.has_overdue_lock() {
+        Some("it would prolong the ephemeral znodes of a client that seems dead")
+    } else {
+        None
+    }
+}
+
+fn beat(leader: &Leader, may_replace: bool) {
     let (peer, sent_ms) = (leader.peer(), time::elapsed_ms());
     let silence_ms = peer.times().silence_ms;
-    let answers = |link: &LearnerLink| {
-        confirmed(link, sent_ms).is_some_and(|it| sent_ms - it.heard_ms < silence_ms)
-    };
-    let may_replace = can_be_replaced_quickly(leader, answers)
-        && leader.learners.can_all_suspend()
-        && !leader.sessions.has_overdue_lock();
     if may_replace {
         leader.lease.lock().permit(sent_ms);
     }
