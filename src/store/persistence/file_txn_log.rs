@@ -105,6 +105,8 @@ pub struct FileTxnLog {
     last_zxid_seen: Zxid,
     /// The transactions since the last sync.
     unsynced_txns: u64,
+    /// How long the last sync took.
+    pub(super) last_sync_time: Duration,
     failure: Option<String>,
     index: LogIndex,
 }
@@ -121,6 +123,7 @@ impl FileTxnLog {
             buffer: GatherBuffer::default(),
             last_zxid_seen: Zxid::NONE,
             unsynced_txns: 0,
+            last_sync_time: Duration::ZERO,
             failure: None,
             index: LogIndex::new(),
         }
@@ -390,6 +393,7 @@ impl FileTxnLog {
         log.file.sync().at("fdatasync", &log.path)?;
         log.synced = log.file.position();
         let took = start.elapsed();
+        self.last_sync_time = took;
         if took > self.options.fsync_warning_threshold {
             log::warn!(
                 "fsync-ing the write ahead log in {} took {}ms which will adversely effect \

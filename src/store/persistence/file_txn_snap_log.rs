@@ -47,6 +47,8 @@ pub const VERSION_DIR: &str = "version-2";
 const INITIALIZE_FILE: &str = "initialize";
 /// Cleanup jobs keep three logs or more, and the log before these may reach beyond the snapshot too.
 const LOGS_AFTER_SNAPSHOT_MAX: usize = 2;
+/// With syncs of this length, each one more in a change of leader is noticed.
+const SLOW_SYNC: Duration = Duration::from_millis(100);
 
 /// The settings of a data directory.
 #[derive(Debug, Clone, Copy)]
@@ -418,13 +420,21 @@ impl FileTxnSnapLog {
         self.limit_logs(highest, entries.records_end)
     }
 
+    /// How long the last sync of the log took, if the disk is slow.
+    pub fn slow_sync_time(&self) -> Option<Duration> {
+        Some(self.txn_log.last_sync_time).filter(|time| *time >= SLOW_SYNC)
+    }
+
     /// Cleanup jobs that keep the newest few logs rely on Java's snapshot before it serves. Ours
     /// comes later, so a server that ends too soon again and again must not add a log each time.
     fn limit_logs(&mut self, highest: Zxid, records_end: u64) -> Result<(), PersistenceError> {
         let snapshot = self.last_snapshot_info().map_or(Zxid::NONE, |info| info.zxid);
         let mut logs = find_logs(self.disk.as_ref(), &self.log_dir)?;
-        logs.retain(|log| log.zxid > snapshot);
-        if logs.len() >= LOGS_AFTER_SNAPSHOT_MAX
+        let has_many =
+            logs.iter().filter(|log| log.zxid > snapshot).count() >= LOGS_AFTER_SNAPSHOT_MAX;
+        // A new file takes two syncs.
+        let is_slow = self.slow_sync_time().is_some() && highest > snapshot;
+        if (has_many || is_slow)
             && records_end > FILE_HEADER_BYTES
             && let Some(newest) = logs.pop().filter(|newest| newest.zxid <= highest)
         {
