@@ -17,6 +17,7 @@ use crate::server::chain::sync_request_processor::{
     BeforeAppend, LogBatch, LogHolder, SyncRequestProcessor,
 };
 use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::tree::SESSION_MOVE_CXID;
 
 /// A transaction that is on the disk.
 #[derive(Debug, Clone, Copy)]
@@ -76,6 +77,7 @@ impl TxnLogger {
             let now_ns = time::elapsed_ns();
             self.0.send_all([LogBatch {
                 items: entries.iter().map(synced).collect(),
+                may_wait: entries.iter().all(|entry| entry.header.cxid == SESSION_MOVE_CXID),
                 txns: entries.len(),
                 records: Some(LogRecords::of(entries.iter())),
                 queued_ms: ElapsedMs::from_ns(now_ns),

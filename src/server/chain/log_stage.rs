@@ -49,7 +49,7 @@ fn batch_of(requests: Vec<Box<Request>>) -> Option<LogBatch<Box<Request>>> {
     let entries = || requests.iter().filter_map(|request| request.outcome.entry.as_ref());
     let txns = entries().count();
     let records = (txns > 0).then(|| LogRecords::of(entries()));
-    Some(LogBatch { items: requests, txns, records, queued_ms, clock })
+    Some(LogBatch { may_wait: false, items: requests, txns, records, queued_ms, clock })
 }
 
 impl RequestProcessor for LogStage {

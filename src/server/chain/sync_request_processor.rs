@@ -68,6 +68,8 @@ pub struct LogBatch<T> {
     pub queued_ms: ElapsedMs,
     /// The times of its writes.
     pub clock: WriteClock,
+    /// Whether no client waits for their sync.
+    pub may_wait: bool,
 }
 
 /// The running SyncThread. Dropping it ends the thread as well.
@@ -193,6 +195,7 @@ impl<T, N: FnMut(&mut Vec<LogBatch<T>>)> SyncThread<T, N> {
         if !self.to_flush.is_empty() {
             let policy = FlushPolicy::of(self.server.live_settings());
             let poll_ms = policy.poll_time_ms(time::elapsed_ms() - self.last_flush_ms);
+            let poll_ms = poll_ms.max(self.spare_ms());
             if poll_ms > 0 {
                 let timeout = Duration::from_millis(poll_ms.unsigned_abs());
                 match self.requests.recv_timeout(timeout) {
@@ -211,6 +214,18 @@ impl<T, N: FnMut(&mut Vec<LogBatch<T>>)> SyncThread<T, N> {
             }
         }
         Ok(self.requests.recv().ok())
+    }
+
+    /// How long a sync that nobody needs yet waits for further requests. A write mostly follows the move
+    /// of its session, and on a slow disk it must not wait for two syncs.
+    fn spare_ms(&self) -> i64 {
+        match (self.log.slow_sync_time(), self.to_flush.first()) {
+            (Some(sync_time), Some(first)) if self.to_flush.iter().all(|it| it.may_wait) => {
+                let wait_ms = (sync_time / 2).min(Duration::from_secs(1)).as_millis() as i64;
+                first.queued_ms + wait_ms - time::elapsed_ms()
+            }
+            _ => 0,
+        }
     }
 
     /// The next request, if there is one. Takes those after it from the queue as well.
