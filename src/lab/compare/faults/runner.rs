@@ -19,7 +19,7 @@ use super::case::{Case, Mix, name};
 use super::run::Run;
 use super::settings::Settings;
 use super::trial::STARTED;
-use super::verdict::{Finding, Verdict, judge};
+use super::verdict::{Finding, Verdict, judge, overall};
 use crate::compare::launch::fresh_dir;
 use crate::compare::launch::side_spec::ServerSpec;
 
@@ -74,7 +74,7 @@ impl Series {
     /// `None` for the control, and without one.
     pub fn verdict(&self) -> Option<Verdict> {
         let not_run = self.error.as_ref().map(|_| Verdict::NotRun);
-        self.findings.iter().map(|finding| finding.verdict).chain(not_run).max()
+        overall(&self.findings).max(not_run)
     }
 
     fn is_open(&self) -> bool {

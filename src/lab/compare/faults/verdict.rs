@@ -92,6 +92,17 @@ pub fn judge(case: &Case, tick: Duration, control: &[Run], runs: &[Run]) -> Vec<
     COMPARED.into_iter().filter_map(finding).collect()
 }
 
+/// The verdict of an ensemble. What is worse on purpose is the price of a shorter outage, so it decides
+/// only where the outage was not shorter.
+pub fn overall(findings: &[Finding]) -> Option<Verdict> {
+    let is_shorter =
+        |it: &Finding| (it.measure, it.verdict) == (Measure::WriteGapMs, Verdict::Better);
+    match findings.iter().map(|it| it.verdict).max()? {
+        Verdict::WorseOnPurpose if findings.iter().any(is_shorter) => Some(Verdict::Better),
+        verdict => Some(verdict),
+    }
+}
+
 /// The highest value that counts as the same as `value`.
 fn with_margin(measure: Measure, value: u64, tick: Duration) -> u64 {
     match measure {
