@@ -29,8 +29,11 @@ use zabkeeper::persistence::{
 };
 use zabkeeper::proto::EventType;
 use zabkeeper::proto::messages::{ConnectRequest, RequestHeader};
+use zabkeeper::proto::quorum::QuorumPacket;
 use zabkeeper::proto::{Acl, OpCode, ServerId, TxnLogEntry, Zxid};
 use zabkeeper::quorum::auth::QuorumAuth;
+use zabkeeper::quorum::extensions::{Extension, LearnerTraits};
+use zabkeeper::quorum::learner::leader_packet;
 use zabkeeper::quorum::membership::CurrentMembership;
 use zabkeeper::quorum::verifier::{QuorumVerifier, VerifierOptions};
 use zabkeeper::sasl::digest_md5::{CLIENT_DOMAIN, DigestMd5Client, DigestMd5Server};
@@ -352,6 +355,25 @@ fn connection_from(data: &[u8]) -> (Wire, Wire) {
     (sender, receiver.into())
 }
 
+/// A packet between a leader and a learner. What zabkeeper adds to it reads the same when it is written
+/// again.
+pub fn quorum_packet(data: &[u8]) {
+    let Ok(packet) = QuorumPacket::decode(&mut Input::new(data, Limits::default())) else { return };
+    let (traits, mut again) =
+        (LearnerTraits::decode(packet.data.as_deref().unwrap_or_default()), Vec::new());
+    traits.encode(&mut again);
+    assert_eq!(LearnerTraits::decode(&again), traits);
+    let decode = |it: &QuorumPacket| {
+        Extension::decode(it.packet_type, it.zxid, it.data.as_deref().unwrap_or_default())
+            .ok()
+            .flatten()
+    };
+    match decode(&packet) {
+        Some(extension) => assert_eq!(decode(&extension.packet()), Some(extension)),
+        None => drop(leader_packet::decode(packet)),
+    }
+}
+
 /// The packets of another server while the two authenticate. The first byte says whether that one
 /// has accepted the connection. Without the password it never passes for a member.
 pub fn quorum_auth(data: &[u8]) {
@@ -410,6 +432,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "jaas", run: jaas, seeds: seeds::login_configurations },
     Target { name: "http", run: http, seeds: seeds::http },
     Target { name: "digest_md5", run: digest_md5, seeds: seeds::digest_md5_tokens },
+    Target { name: "quorum_packet", run: quorum_packet, seeds: seeds::quorum_packets },
     Target { name: "quorum_auth", run: quorum_auth, seeds: seeds::quorum_auth_packets },
     Target { name: "requests", run: requests, seeds: seeds::requests },
 ];

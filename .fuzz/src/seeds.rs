@@ -9,6 +9,7 @@ use zabkeeper::proto::quorum::QuorumAuthPacket;
 use zabkeeper::proto::txn::*;
 use zabkeeper::proto::{Acl, Epoch, OpCode, ServerId, SessionId, TxnLogEntry, Zxid};
 use zabkeeper::quorum::election::notification;
+use zabkeeper::quorum::packet_stream::PacketType;
 use zabkeeper::quorum::zab::Vote;
 
 use super::adler;
@@ -406,4 +407,10 @@ pub fn certificates() -> Vec<Vec<u8>> {
     rows.filter_map(|row| row.split('\t').nth(2)?.split(',').next())
         .map(|hex| hex.as_bytes().chunks(2).filter_map(byte).collect())
         .collect()
+}
+
+/// A packet of each type between a leader and a learner, with data for all fields of an extension.
+pub fn quorum_packets() -> Vec<Vec<u8>> {
+    let types = (0..200).filter_map(PacketType::from_i32);
+    types.map(|it| it.packet(Zxid(1), Some([1; 32].into())).to_bytes()).collect()
 }

@@ -3,3 +3,4 @@
 pub mod earlier_releases;
 pub mod java_releases;
 pub mod migration;
+pub mod packets;
