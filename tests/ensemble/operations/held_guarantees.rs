@@ -13,14 +13,14 @@ use crate::support::TIMEOUT;
 use crate::support::server::Target::{Java as J, Zabkeeper as Z};
 
 /// Takes the session of `old` to another member, and leaves the old connection open.
-fn move_to(cluster: &Cluster, id: usize, old: &ZooKeeper) -> ZooKeeper {
+pub fn move_to(cluster: &Cluster, id: usize, old: &ZooKeeper) -> ZooKeeper {
     let timeout_ms = old.connect_response().timeout_ms;
     ZooKeeper::reattach(cluster.node(id).addr(), timeout_ms, &old.credentials(), Zxid(0), TIMEOUT)
         .unwrap()
 }
 
 #[track_caller]
-fn assert_cannot_write(cluster: &Administered, mut old: ZooKeeper, reader: usize) {
+pub fn assert_cannot_write(cluster: &Administered, mut old: ZooKeeper, reader: usize) {
     assert!(try_create(&mut old, "/late", b"").is_err(), "{}", cluster.report());
     let mut reader = cluster.client(reader);
     reader.sync("/").unwrap();

@@ -7,6 +7,7 @@ pub mod bench;
 mod data_files;
 pub mod doctor;
 pub mod drain;
+pub mod failover_rule;
 pub mod hand_over;
 pub mod hand_over_mixed;
 pub mod held_clients;

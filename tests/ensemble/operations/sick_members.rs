@@ -17,7 +17,7 @@ use crate::support::tracer::Tracer;
 const ALL: &[usize] = &[1, 2, 3];
 
 /// Limits of ten minutes.
-fn without_timeouts(voters: &[Target]) -> ClusterSetup {
+pub fn without_timeouts(voters: &[Target]) -> ClusterSetup {
     patient(voters).conf("initLimit=1200\nsyncLimit=1200")
 }
 
@@ -28,7 +28,15 @@ fn await_heartbeats(cluster: &Cluster) {
     cluster.await_that("an expiry", || read(&mut client, "/expires").is_none().then_some(()));
 }
 
-fn hang_disk(cluster: &Cluster, id: usize) -> Tracer {
+/// Waits until the learners have their leader's permission to replace it.
+pub fn await_early_failover(cluster: &Cluster, leader: usize) {
+    cluster.await_that("the permission", || {
+        let log = cluster.node(leader).log();
+        log.rsplit("Early failover is ").next()?.starts_with("on").then_some(())
+    });
+}
+
+pub fn hang_disk(cluster: &Cluster, id: usize) -> Tracer {
     Tracer::delay(cluster.node(id).pid().unwrap(), "fdatasync", Duration::from_secs(600))
 }
 
@@ -39,7 +47,14 @@ fn a_frozen_leader_is_replaced_and_its_sessions_outlive_that() {
     let mut idle = [1, 2, 4].map(|id| cluster.client(id));
     let mut holder = cluster.node(3).client(1000);
     create_ephemeral(&mut holder, "/lock");
+    // An owner that seems dead would prevent an early failover.
+    std::thread::spawn(move || {
+        while holder.get("/lock", false).is_ok() {
+            std::thread::sleep(Duration::from_millis(50));
+        }
+    });
     cluster.await_same_zxid(&[1, 2, 3, 4]);
+    await_early_failover(&cluster, 3);
     cluster.node(3).pause();
     cluster.await_leader(&[1, 2]);
     for (client, path) in idle.iter_mut().zip(["/1", "/2", "/4"]) {
@@ -59,6 +74,8 @@ fn a_follower_that_alone_hears_nothing_starts_no_election() {
     let cluster = Administered::start(&without_timeouts(&[Z; 3]).links(), 3);
     await_heartbeats(&cluster);
     let mut client = cluster.client(1);
+    await_early_failover(&cluster, 3);
+    client.sync("/").unwrap();
     cluster.deafen(3, 1);
     let mut other = cluster.node(2).client(3000);
     create_ephemeral(&mut other, "/waits");

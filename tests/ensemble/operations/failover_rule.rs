@@ -1,0 +1,119 @@
+//! A leader is given up only when a quorum can do better without it, and `failover=java` always waits.
+
+use std::time::Duration;
+
+use super::held_guarantees::{assert_cannot_write, move_to};
+use super::sick_members::{await_early_failover, hang_disk, without_timeouts};
+use crate::harness::administered::{Administered, patient};
+use crate::harness::cluster::Cluster;
+use crate::harness::netns::within;
+use crate::harness::scenarios::{
+    create, create_ephemeral, read, send_create, start_with_leader_3, stop_and_compare,
+};
+use crate::support::http;
+use crate::support::server::Target::Zabkeeper as Z;
+use crate::support::tracer::Tracer;
+
+#[test]
+fn a_reconnection_waits_for_no_disk_and_still_ends_the_old_connection() {
+    if !Tracer::is_possible() {
+        return;
+    }
+    let mut cluster = Administered::start(&without_timeouts(&[Z; 3]).conf("forceSync=yes"), 3);
+    let old = cluster.client(1);
+    let stuck = [1, 2, 3].map(|id| hang_disk(&cluster, id));
+    for id in [2, 3] {
+        move_to(&cluster, id, &old).get("/", false).unwrap();
+    }
+    cluster.node(3).pause();
+    drop(stuck);
+    cluster.node_mut(3).kill();
+    cluster.await_leader(&[1, 2]);
+    cluster.await_serving(&[1, 2]);
+    assert_cannot_write(&cluster, old, 2);
+}
+
+#[test]
+fn a_leader_that_nobody_can_replace_answers_reads_with_a_stuck_log() {
+    if !Tracer::is_possible() {
+        return;
+    }
+    let mut cluster = Administered::start(&patient(&[Z; 3]).conf("syncLimit=8\nforceSync=yes"), 3);
+    cluster.node_mut(1).kill();
+    let (mut readers, mut writer) = ([2, 3].map(|id| cluster.client(id)), cluster.client(2));
+    let outlasts_sync_limit = cluster.node(3).client(6000);
+    let _stuck = hang_disk(&cluster, 3);
+    send_create(&mut writer, "/waits");
+    cluster.node(3).await_log(&format!("Expiring session {}", outlasts_sync_limit.session_id()));
+    readers.iter_mut().for_each(|reader| assert_eq!(read(reader, "/waits"), None));
+}
+
+#[test]
+fn a_replaced_leader_and_its_observer_stop_answering() {
+    let cluster = Administered::start(&without_timeouts(&[Z; 3]).observers(&[Z]).links(), 3);
+    await_early_failover(&cluster, 3);
+    let mut clients = [1, 2, 3, 4].map(|id| cluster.client(id));
+    cluster.freeze(&[&[1, 2], &[3, 4]]);
+    cluster.await_leader(&[1, 2]);
+    for id in [3, 4] {
+        cluster.await_that("it is not ready", || {
+            (http::get(cluster.admin(id), "/readyz").status == 503).then_some(())
+        });
+        clients[id - 1].raw().send_ping().unwrap();
+        assert!(clients[id - 1].raw().stays_silent(Duration::from_millis(200)).unwrap());
+    }
+    cluster.heal();
+    cluster.await_that("3 follows", || (cluster.node(3).mode()? == "follower").then_some(()));
+}
+
+#[test]
+fn a_dead_clients_lock_goes_once_the_replaced_leader_is_back() {
+    let mut cluster = Administered::start(&without_timeouts(&[Z; 3]), 3);
+    await_early_failover(&cluster, 3);
+    let _after_the_heartbeat = [1, 2].map(|id| cluster.client(id));
+    create_ephemeral(&mut cluster.node(1).client(6000), "/lock");
+    cluster.node(3).pause();
+    let leader = cluster.await_leader(&[1, 2]);
+    cluster.node(3).resume();
+    cluster.await_followers(leader);
+    let mut client = cluster.client(leader);
+    cluster.await_that("the expiry", || read(&mut client, "/lock").is_none().then_some(()));
+}
+
+#[test]
+fn a_leader_that_stops_passes_over_a_follower_that_cannot_be_reached() {
+    within(|| {
+        let mut cluster = Cluster::prepare(&without_timeouts(&[Z; 3]).hosts());
+        start_with_leader_3(&mut cluster);
+        cluster.hosts().close_port(2, cluster.node(2).quorum_port());
+        cluster.node_mut(3).stop();
+        cluster.await_leader(&[1]);
+        assert!(!cluster.node(3).log().contains("server 2 takes over"), "{}", cluster.report());
+    });
+}
+
+#[test]
+fn failover_java_is_turned_on_and_off_one_member_at_a_time() {
+    let mut cluster = Administered::start(&patient(&[Z; 3]), 3);
+    for value in ["Java", "fast"] {
+        for id in [1, 2, 3] {
+            cluster.node_mut(id).stop();
+            cluster.node(id).set_conf("failover", value);
+            cluster.spawn(id);
+            cluster.await_serving(&[1, 2, 3]);
+            create(&mut cluster.client(id), &format!("/{value}-{id}"), b"");
+        }
+        let leader = cluster.await_leader(&[1, 2, 3]);
+        let mut client = cluster.client(leader % 3 + 1);
+        cluster.node_mut(leader).stop();
+        if value == "Java" {
+            cluster.node(1).await_log("leaderChange.holdTime has no effect with failover=java");
+            client.raw().expect_closed().unwrap();
+        } else {
+            create(&mut client, "/kept", b"");
+        }
+        cluster.spawn(leader);
+        cluster.await_serving(&[1, 2, 3]);
+    }
+    stop_and_compare(&mut cluster);
+}
