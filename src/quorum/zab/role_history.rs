@@ -128,6 +128,8 @@ impl RoleHistory {
             Outcome::LeaderSilent(replaced) => {
                 assert!(has_served, "heartbeats come only to a learner that serves");
                 self.replaced = Some(replaced);
+                // It may still answer in the election, beside followers that are about to leave it.
+                since.unreached.note(leader, false);
             }
             Outcome::Lost => since.unreached.note(leader, true),
             Outcome::Abandoned | Outcome::NoQuorum { .. } | Outcome::Yielded => {}
