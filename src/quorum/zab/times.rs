@@ -92,9 +92,12 @@ impl Times {
     }
 
     /// A step of a hand-over. A write waits for the fsync in flight and for its own. A leader that
-    /// stops does not wait for disks, because Java's would be gone already.
+    /// stops does not wait for slow writes, because Java's would be gone already.
     pub fn step_ms(&self, is_stopping: bool) -> i64 {
-        self.answer_ms() + if is_stopping { 0 } else { 2 * self.delays.fsync_ms }
+        match is_stopping {
+            true => ANSWER_MS + self.delays.round_trip_ms,
+            false => self.answer_ms() + 2 * self.delays.fsync_ms,
+        }
     }
 
     /// The part of such a step in which a learner waits for its requests in flight.
