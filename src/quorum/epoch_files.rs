@@ -57,11 +57,11 @@ impl EpochFiles {
             ),
             None => log_default(CURRENT_EPOCH_FILE, current.at_start),
         }
-        if current.is_changed() {
+        // The last process may have ended while it synced the file. A transaction of that epoch came later.
+        if current.is_changed() || current.at_start > last_logged.epoch().max(Epoch(0)) {
             write(snap_dir, CURRENT_EPOCH_FILE, current.at_start.0)?;
-        } else {
-            remove_left_over(snap_dir)?;
         }
+        remove_left_over(snap_dir)?;
         match accepted.in_file {
             Some(epoch) if epoch == accepted.at_start => {}
             Some(epoch) => log::warn!(

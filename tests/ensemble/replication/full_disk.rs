@@ -234,6 +234,9 @@ fn epochs_cannot_be_written(how: Epochs) {
             Epochs::ReadOnly => ("acceptedEpoch", READ_ONLY),
             Epochs::NoCurrentEpoch => ("currentEpoch", "Is a directory"),
         };
+        // A file with a second link is replaced, not overwritten.
+        let link = cluster.node(id).data_dir().join(format!("backup-{round}"));
+        fs::hard_link(cluster.node(id).version_dir().join(file), link).unwrap();
         match how {
             Epochs::Full => cluster.disk(id).leave(0),
             Epochs::ReadOnly => cluster.disk(id).make_read_only(),
