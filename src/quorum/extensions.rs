@@ -21,6 +21,8 @@ pub struct LearnerTraits {
     pub is_stopping: bool,
     /// Since 0.2.1: its `leaderChange.holdTime`.
     pub hold_ms: Option<i32>,
+    /// How much is left of `syncLimit` for a silent leader that it has left.
+    pub old_leader_ms: i64,
     pub current_epoch: Option<Epoch>,
     /// Since 0.3.0, which knows `TryPorts`. See
     /// [`vouches_for_moves`](crate::zab::role_history::RoleHistory::vouches_for_moves).
@@ -35,9 +37,9 @@ impl LearnerTraits {
             traits.priority = Some(LeaderPriority::from_u8(input.read_u8().ok()?)?);
             traits.is_stopping = input.read_bool().ok()?;
             traits.hold_ms = Some(input.read_i32().ok()?.max(0));
-            // 0.2.1 asks here for a later expiry. Without a confirmation it waits by itself.
-            input.read_i32().ok()?;
+            let old_leader_ms = read_ms(&mut input).ok()?;
             traits.current_epoch = Some(Epoch(input.read_i64().ok()?));
+            traits.old_leader_ms = old_leader_ms;
             traits.vouches_for_moves = Some(input.read_bool().ok()?);
             input.read_bool().ok()
         };
@@ -52,7 +54,7 @@ impl LearnerTraits {
         let Some(hold_ms) = self.hold_ms else { return };
         out.put_i32(hold_ms);
         let Some(epoch) = self.current_epoch else { return };
-        out.put_i32(0);
+        put_ms(out, self.old_leader_ms);
         out.put_i64(epoch.0);
         let Some(vouches) = self.vouches_for_moves else { return };
         out.extend([vouches, self.answers_heartbeats].map(u8::from));

@@ -19,6 +19,7 @@ use super::learner_cnx_acceptor::{self, LearnerCnxAcceptor};
 use super::learner_master::{EpochMaster, LearnerError};
 use super::txn_log_source::TxnLogSource;
 use crate::client_hold;
+use crate::common::time;
 use crate::config_writer::ConfigWriter;
 use crate::peer_state::ZabState;
 use crate::persistence::PersistenceError;
@@ -28,6 +29,7 @@ use crate::quorum_peer::QuorumPeer;
 use crate::quorum_peer_thread::{RoleResult, restored_alone};
 use crate::server::running_server::NotStarted;
 use crate::zab::epoch::{EpochError, StateSummary};
+use crate::zab::expiry::ReplacedLeader;
 use crate::zab::hold_times::HoldTimes;
 use crate::zab::role_history::Outcome;
 
@@ -148,6 +150,7 @@ fn begin_epoch(leader: &Leader, summary: StateSummary) -> Result<Zxid, LearnerEr
     let start = leader.epoch.epoch_begins();
     leader.epoch.wait_for_epoch_ack(peer.my_id(), summary)?;
     allow_holds(leader);
+    note_replaced_leader(leader);
     peer.epochs().set_current_epoch(epoch)?;
     let addresses = peer.membership().me().map(|server| server.addr.to_string());
     peer.state().set_leader(peer.my_id(), addresses.unwrap_or_default());
@@ -187,6 +190,20 @@ fn allow_holds(leader: &Leader) {
         let times = HoldTimes { failure_ms: hold_ms, hand_over_ms: hold_ms, has_all_moves };
         leader.learners.allow_hold(times, peer.metrics());
     }
+}
+
+/// This server may have restarted, so that only its followers know of a silent leader before it.
+fn note_replaced_leader(leader: &Leader) {
+    let peer = leader.peer();
+    // A wrong syncLimit at one member must not count for days.
+    let left_ms = leader.learners.old_leader_ms().min(peer.init_timeout_ms().cast_signed());
+    let told = (left_ms > 0).then(|| ReplacedLeader {
+        until_ms: time::elapsed_ms() + left_ms,
+        learners: peer.membership().committed().all_members().len().saturating_sub(1),
+        all_joined_ms: None,
+    });
+    let known = peer.roles().replaced_leader();
+    *leader.replaced.lock() = known.or(told);
 }
 
 /// For tests with a nearly exhausted counter: starts the epoch with a higher one.

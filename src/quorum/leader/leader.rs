@@ -92,14 +92,13 @@ impl Leader {
     ) -> Arc<Leader> {
         let (db, live) = (&database.db, peer.live_settings());
         let throttler = LearnerSyncThrottler::new;
-        let replaced = peer.roles().replaced_leader();
         Arc::new(Leader {
             epoch: EpochGate::new(peer, summary),
             broadcast: Broadcast::new(peer, db, database.last_txn_zxid(), events),
             learners: Learners::default(),
             // The slot is told under this lock, so that an older end cannot replace a newer one.
             lease: Mutex::new(Rank::Inbox, Lease::default()),
-            replaced: Mutex::new(Rank::Leaf, replaced),
+            replaced: Mutex::new(Rank::Leaf, None),
             sessions: LearnerSessions::new(peer.metrics(), peer.times().hold_ms > 0),
             tree_poll: TreePoll::new(peer, db, has_changed_tree),
             txn_log_source,

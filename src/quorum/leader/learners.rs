@@ -124,6 +124,11 @@ impl Learners {
         self.holds.lock().voters.values().all(|it| it.vouches_for_moves == Some(true))
     }
 
+    /// The longest time for which a voter of this epoch has said that its last leader may have followers.
+    pub fn old_leader_ms(&self) -> i64 {
+        self.holds.lock().voters.values().map(|it| it.old_leader_ms).fold(0, i64::max)
+    }
+
     /// Whether all learners stop answering together with this server, also voters that are away.
     pub fn can_all_suspend(&self) -> bool {
         self.holds.lock().voters.values().all(|it| it.answers_heartbeats)

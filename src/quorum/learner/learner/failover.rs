@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::{FollowError, Learner};
 use crate::common::millis::ElapsedMs;
 use crate::common::net::wire::Wire;
+use crate::common::time;
 use crate::extensions::{Extension, LearnerTraits};
 use crate::proto::ServerId;
 use crate::quorum_port::try_ports;
@@ -19,12 +20,14 @@ impl Learner<'_> {
         if !peer.abilities().hands_over {
             return LearnerTraits::default();
         }
+        let replaced = peer.roles().replaced_leader();
         let vouches_for_moves = Some(peer.roles().vouches_for_moves());
         LearnerTraits {
             priority: Some(peer.leader_priority()),
             is_stopping: peer.server_slot().is_stopping(),
             hold_ms: Some(peer.settings().maintenance.hold_time_ms),
             current_epoch: Some(peer.epochs().current_epoch()),
+            old_leader_ms: replaced.map_or(0, |it| it.until_ms - time::elapsed_ms()).max(0),
             vouches_for_moves,
             answers_heartbeats: peer.times().silence_ms > 0,
         }
