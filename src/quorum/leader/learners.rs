@@ -143,7 +143,12 @@ impl Learners {
     /// Queues the present times for a learner, which from now on gets each change too.
     pub fn tell_hold_times(&self, link: &LearnerLink) {
         let holds = self.holds.lock();
-        link.failover().lock().gets_hold_times = true;
+        let mut state = link.failover().lock();
+        state.gets_hold_times = true;
+        if state.traits.vouches_for_moves == Some(true) {
+            state.may_hold_until_probe = u64::MAX; // By the permission of its last role.
+        }
+        drop(state);
         self.queue_hold_times(&holds, link);
     }
 
