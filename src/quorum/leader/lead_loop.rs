@@ -25,6 +25,7 @@ use crate::zab::divergence::MISMATCHES_IN_A_ROW;
 use crate::zab::role_history::Outcome;
 use crate::zab::silence::with_later_leader;
 use crate::zab::successor::{Cause, Refusal, is_epoch_ending};
+use crate::zab::times::ROUND_TRIP_MS_MAX;
 
 /// The time for the last replies and packets to leave after a reconfiguration has ended the role.
 const LAST_REPLIES_TIMEOUT: Duration = Duration::from_secs(1);
@@ -264,7 +265,7 @@ fn prepare_failover(leader: &Leader) {
     peer.measure_disk();
     let followers = links.iter().filter(|link| link.is_participant());
     if let Some(ms) = followers.filter_map(|link| link.round_trips().current.get_ms()).max() {
-        peer.roles().delays.round_trip_ms = ms;
+        peer.roles().delays.round_trip_ms = ms.min(ROUND_TRIP_MS_MAX);
     }
     leader.sessions.check_locks(peer.tick_time_ms());
     if let Some(replaced) = leader.replaced.lock().as_mut().filter(|it| links.len() >= it.learners)

@@ -15,6 +15,8 @@ pub const JAVA_ELECTION_MS: i64 = 1000;
 pub const ASK_INTERVAL_MS: i64 = 200;
 /// How long the votes for a winner that could not be reached are ignored.
 pub const AVOID_MS: u64 = CONNECT_MS.unsigned_abs() + FINALIZE_WAIT_MS;
+/// A longer round trip is the backlog of one follower, for which no hand-over waits.
+pub const ROUND_TRIP_MS_MAX: i64 = 400;
 
 /// Linux repeats a lost packet after this time and a round trip, and a lost SYN after a second.
 const RETRANSMISSION_MS: i64 = 200;
