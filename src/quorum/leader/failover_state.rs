@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::common::millis::ElapsedMs;
 use crate::extensions::{HeartbeatAck, LearnerTraits};
 use crate::proto::ServerId;
+use crate::zab::lease::Confirmed;
 
 #[derive(Debug, Clone, Default)]
 pub struct FailoverState {
@@ -34,6 +35,16 @@ impl FailoverState {
 
     pub fn gets_heartbeats(&self) -> bool {
         self.is_serving && self.traits.answers_heartbeats
+    }
+
+    /// What it contributes to the leader's lease.
+    pub fn confirmed(&self, now_ms: ElapsedMs) -> Option<Confirmed> {
+        if self.is_serving && !self.traits.answers_heartbeats {
+            // It never leaves early.
+            return Some(Confirmed { heartbeat_ms: now_ms, heard_ms: now_ms });
+        }
+        let HeartbeatAck { sent_ms, heard_after_ms, .. } = self.last_ack?;
+        Some(Confirmed { heartbeat_ms: sent_ms, heard_ms: now_ms.min(sent_ms + heard_after_ms) })
     }
 
     /// Whether it would stop answering clients together with its leader, or answers none yet.

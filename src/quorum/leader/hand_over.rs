@@ -133,7 +133,7 @@ impl RunningHandOver {
 
     /// Lets this server and its followers connect to the possible successors.
     fn try_ports(&self, leader: &Leader) -> Vec<StoppableThread> {
-        let (peer, mut links) = (leader.peer(), heartbeat::followers(leader));
+        let (peer, mut links) = (leader.peer(), leader.learners.followers());
         links.retain(|link| link.failover().lock().is_serving);
         let mut candidates = links.clone();
         candidates.retain(|link| link.failover().lock().hands_over());
@@ -227,7 +227,7 @@ fn with_progress<T>(
 /// A write in flight waits for the disks of a quorum, for which the fastest follower stands here.
 fn times(leader: &Leader) -> Times {
     let mut times = leader.peer().times();
-    let links = heartbeat::followers(leader);
+    let links = leader.learners.followers();
     let fastest_ms = links.iter().map(|link| heartbeat::delays(leader, link).fsync_ms).min();
     times.delays.fsync_ms = fastest_ms.into_iter().fold(times.delays.fsync_ms, i64::max);
     times
@@ -237,7 +237,7 @@ fn times(leader: &Leader) -> Times {
 /// asked to try counts if it answers.
 fn is_reached(leader: &Leader, candidate: &LearnerLink, probe: u64) -> bool {
     let (peer, sid, state) = (leader.peer(), candidate.sid(), candidate.failover().lock().clone());
-    let mut links = heartbeat::followers(leader);
+    let mut links = leader.learners.followers();
     links.retain(|link| {
         let state = link.failover().lock();
         let was_asked = link.sid() != sid && state.traits.vouches_for_moves.is_some();

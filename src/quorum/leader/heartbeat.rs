@@ -9,13 +9,11 @@ use std::time::Duration;
 use super::broadcast::LeaderEvent;
 use super::leader::Leader;
 use super::learner_link::LearnerLink;
-use crate::common::millis::ElapsedMs;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::thread::{self, StoppableThread};
 use crate::common::time;
 use crate::extensions::{Extension, Heartbeat};
 use crate::verifier::OracleSays;
-use crate::zab::lease::Confirmed;
 use crate::zab::times::Delays;
 
 /// `None` if `syncLimit` is the only limit, or the shorter one.
@@ -49,7 +47,7 @@ pub(super) fn start(leader: &Arc<Leader>) -> io::Result<Option<StoppableThread>>
 fn obstacle(leader: &Leader) -> Option<&'static str> {
     let (now_ms, silence_ms) = (time::elapsed_ms(), leader.peer().times().silence_ms);
     let answers = |link: &LearnerLink| {
-        confirmed(link, now_ms).is_some_and(|it| now_ms - it.heard_ms < silence_ms)
+        link.failover().lock().confirmed(now_ms).is_some_and(|it| now_ms - it.heard_ms < silence_ms)
     };
     if !leader.learners.can_all_suspend() {
         Some("a member answers no heartbeats")
@@ -68,7 +66,7 @@ fn beat(leader: &Leader, may_replace: bool) {
     if may_replace {
         leader.lease.lock().permit(sent_ms);
     }
-    renew_lease(leader);
+    leader.renew_lease();
     let is_suspended = leader.is_suspended();
     if is_suspended {
         leader.broadcast.tell(LeaderEvent::Suspended);
@@ -91,24 +89,13 @@ fn beat(leader: &Leader, may_replace: bool) {
     }
 }
 
-/// Counts the answers to heartbeats, and sets the time from which clients get no answers.
-pub(super) fn renew_lease(leader: &Leader) {
-    let (peer, now_ms) = (leader.peer(), time::elapsed_ms());
-    let links = followers(leader);
-    let voters = links.iter().filter_map(|link| Some((link.sid(), confirmed(link, now_ms)?)));
-    let own = (peer.my_id(), Confirmed { heartbeat_ms: now_ms, heard_ms: now_ms });
-    let mut lease = leader.lease.lock();
-    lease.renew(&Vec::from_iter(voters.chain([own])), peer.membership().quorum());
-    peer.server_slot().suspend_at(lease.end_ms(peer.times().lease_ms()));
-}
-
 /// Whether the followers that count, and for which a failover would be quick, are a quorum.
 pub(super) fn can_be_replaced_quickly(
     leader: &Leader,
     counts: impl Fn(&LearnerLink) -> bool,
 ) -> bool {
     let limit_ms = leader.peer().times().quick_failover_ms();
-    let mut links = followers(leader);
+    let mut links = leader.learners.followers();
     links.retain(|link| {
         let unfinished_ms = link.failover().lock().last_ack.map_or(0, |it| it.unfinished_ms);
         counts(link) && delays(leader, link).failover_ms().max(unfinished_ms) <= limit_ms
@@ -124,24 +111,4 @@ pub(super) fn delays(leader: &Leader, link: &LearnerLink) -> Delays {
         round_trip_ms: link.round_trips().current.get_ms().unwrap_or(own.round_trip_ms),
         fsync_ms: link.failover().lock().last_ack.map_or(own.fsync_ms, |it| it.fsync_ms),
     }
-}
-
-/// The followers that are connected, also those that do not have the history yet.
-pub(super) fn followers(leader: &Leader) -> Vec<Arc<LearnerLink>> {
-    let mut links = leader.learners.all();
-    links.retain(|it| it.is_participant() && !it.is_closed() && !it.sid_probe().is_extra());
-    links
-}
-
-fn confirmed(link: &LearnerLink, now_ms: ElapsedMs) -> Option<Confirmed> {
-    let state = link.failover().lock();
-    if state.is_serving && !state.traits.answers_heartbeats {
-        // It never leaves early.
-        return Some(Confirmed { heartbeat_ms: now_ms, heard_ms: now_ms });
-    }
-    let ack = state.last_ack?;
-    Some(Confirmed {
-        heartbeat_ms: ack.sent_ms,
-        heard_ms: now_ms.min(ack.sent_ms + ack.heard_after_ms),
-    })
 }

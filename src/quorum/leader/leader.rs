@@ -13,7 +13,6 @@ use crossbeam_channel::Sender;
 use super::broadcast::{Broadcast, LeaderEvent, SyncFrom};
 use super::duplicate_sids;
 use super::epoch_gate::EpochGate;
-use super::heartbeat;
 use super::learner_link::{LAG_BYTES_MAX, LearnerLink};
 use super::learner_master::{
     EpochMaster, LearnerError, LearnerMaster, SessionMaster, SyncBegin, SyncMaster,
@@ -40,7 +39,7 @@ use crate::zab::ack_connections::AckStatus;
 use crate::zab::divergence::{TreeDigest, TreeVote};
 use crate::zab::epoch::StateSummary;
 use crate::zab::expiry::ReplacedLeader;
-use crate::zab::lease::Lease;
+use crate::zab::lease::{Confirmed, Lease};
 use crate::zab::sync_plan::{SyncOptions, SyncPacket};
 use crate::zab::unconfirmed_syncs::NumberedSync;
 use zabkeeper_store::session::Owner;
@@ -205,6 +204,17 @@ impl Leader {
         !self.is_suspended() && self.has_heard_quorum(&followers, time::elapsed_ms() + -within_ms)
     }
 
+    /// Counts the answers to heartbeats, and sets the time from which clients get no answers.
+    pub(super) fn renew_lease(&self) {
+        let (peer, now_ms, links) = (&self.peer, time::elapsed_ms(), self.learners.followers());
+        let voters =
+            links.iter().filter_map(|it| Some((it.sid(), it.failover().lock().confirmed(now_ms)?)));
+        let own = (peer.my_id(), Confirmed { heartbeat_ms: now_ms, heard_ms: now_ms });
+        let mut lease = self.lease.lock();
+        lease.renew(&Vec::from_iter(voters.chain([own])), peer.membership().quorum());
+        peer.server_slot().suspend_at(lease.end_ms(peer.times().lease_ms()));
+    }
+
     /// Whether its lease has ended.
     pub fn is_suspended(&self) -> bool {
         let length_ms = self.peer.times().lease_ms();
@@ -218,7 +228,7 @@ impl Leader {
         tracker.moves_sent(self.broadcast.last_proposed(), probe);
         self.answer_moves();
         if tracker.has_unanswered_moves() {
-            let mut links = heartbeat::followers(self);
+            let mut links = self.learners.followers();
             links.retain(|link| link.failover().lock().is_serving);
             links.iter().for_each(|link| link.ask(probe, self.peer.metrics()));
         }
@@ -230,7 +240,7 @@ impl Leader {
         let Some(tracker) = self.sessions.tracker().filter(|it| it.has_unanswered_moves()) else {
             return;
         };
-        let followers = Vec::from_iter(heartbeat::followers(self).iter().filter_map(|link| {
+        let followers = Vec::from_iter(self.learners.followers().iter().filter_map(|link| {
             let (state, answered) = (link.failover().lock(), link.sid_probe().answered());
             let covered = if answered >= state.may_hold_until_probe { u64::MAX } else { answered };
             state.is_serving.then(|| (link.sid(), Owner::Learner(link.id()), covered))
@@ -363,7 +373,7 @@ impl LearnerMaster for Leader {
     }
 
     fn heartbeat_answered(&self) {
-        heartbeat::renew_lease(self);
+        self.renew_lease();
     }
 
     fn remove_learner_handler(&self, link: &LearnerLink) {

@@ -95,6 +95,13 @@ impl Learners {
         self.links.lock().values().cloned().collect()
     }
 
+    /// The followers that are connected, also those that do not have the history yet.
+    pub fn followers(&self) -> Vec<Arc<LearnerLink>> {
+        let mut links = self.all();
+        links.retain(|it| it.is_participant() && !it.is_closed() && !it.sid_probe().is_extra());
+        links
+    }
+
     /// How long this server and its learners may hold their clients.
     pub fn hold_times(&self) -> HoldTimes {
         self.holds.lock().times().unwrap_or_default()

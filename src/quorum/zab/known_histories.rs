@@ -69,11 +69,6 @@ impl KnownHistories {
         self.of_other_voters(membership).max()
     }
 
-    /// Whether another voter has no data.
-    pub fn has_empty_voter(&self, membership: &Membership) -> bool {
-        self.of_other_voters(membership).any(|(end, _)| end == Zxid(0))
-    }
-
     fn of_other_voters(&self, membership: &Membership) -> impl Iterator<Item = (Zxid, ServerId)> {
         let leaders =
             self.leaders.iter().map(|(sid, (epoch, _))| (Zxid::new(*epoch, u32::MAX.into()), *sid));
@@ -107,7 +102,6 @@ mod tests {
         assert_eq!(hear(3, Leading, (3, 0x1_0000_0007, 2)), Some((0x2_ffff_ffff, 3)));
         assert_eq!(hear(3, Looking, (3, 0, 0)), Some((0x1_0000_0002, 2)));
         hear(2, Leading, (2, 0x1_0000_0002, 3));
-        assert!(known.has_empty_voter(&membership));
         let mut stopped = known.clone();
         stopped.stopped(ServerId(2));
         known.forget_silent_leaders(ElapsedMs(1));

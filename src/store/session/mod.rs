@@ -20,5 +20,4 @@ pub use session_tracker::{
     initialize_next_session_id,
 };
 pub use sessions_report::{ExpiryMap, GlobalSessions, SessionsReport};
-pub use stall::LISTEN_MS_MAX;
 pub use tracker::SessionTracker;

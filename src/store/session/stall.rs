@@ -5,7 +5,7 @@
 use crate::common::millis::ElapsedMs;
 
 /// The longest time for which a server listens before sessions expire again.
-pub const LISTEN_MS_MAX: i64 = 3000;
+const LISTEN_MS_MAX: i64 = 3000;
 /// Shorter delays are normal on a busy machine.
 const STALL_MS_MIN: i64 = 250;
 
