@@ -1,7 +1,5 @@
 //! A server that has won an election by votes that no longer hold.
 
-use std::net::TcpStream;
-
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::fake_voter::{Answer, FOLLOWING, FakeVoter, LOOKING};
 use crate::support::server::Target::Zabkeeper as Z;
@@ -16,8 +14,7 @@ fn a_leader_without_an_epoch_leaves_when_its_voter_follows_another() {
     let config = format!("{first}\n{line}\n{third}\nversion=0");
     voter.says(Answer::Agrees(config.clone()));
     cluster.spawn(1);
-    let quorum_port = ("127.0.0.1", cluster.node(1).quorum_port());
-    cluster.await_that("it leads", || TcpStream::connect(quorum_port).ok());
+    cluster.node(1).await_log("LEADING - LEADER ELECTION TOOK");
     voter.says(None);
     voter.tell(FOLLOWING, [3, 0, 1, 1], &config);
     let is_next_round = |(state, vote): &(i32, [i64; 4])| *state == LOOKING && vote[2] > 1;

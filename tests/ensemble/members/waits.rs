@@ -22,6 +22,7 @@ fn setup(voters: &[Target]) -> ClusterSetup {
         .conf("skipACL=yes")
         .conf("initLimit=400")
         .conf("syncLimit=400")
+        .conf("leaderChange.silenceTime=0")
 }
 
 #[test]

@@ -43,9 +43,9 @@ pub fn hang_disk(cluster: &Cluster, id: usize) -> Tracer {
 #[test]
 fn a_frozen_leader_is_replaced_and_its_sessions_outlive_that() {
     let mut cluster = Administered::start(&without_timeouts(&[Z; 3]).observers(&[Z]), 3);
-    await_heartbeats(&cluster);
+    await_early_failover(&cluster, 3);
     let mut idle = [1, 2, 4].map(|id| cluster.client(id));
-    let mut holder = cluster.node(3).client(1000);
+    let mut holder = cluster.node(3).client(2000);
     create_ephemeral(&mut holder, "/lock");
     // An owner that seems dead would prevent an early failover.
     std::thread::spawn(move || {
@@ -54,7 +54,6 @@ fn a_frozen_leader_is_replaced_and_its_sessions_outlive_that() {
         }
     });
     cluster.await_same_zxid(&[1, 2, 3, 4]);
-    await_early_failover(&cluster, 3);
     cluster.node(3).pause();
     cluster.await_leader(&[1, 2]);
     for (client, path) in idle.iter_mut().zip(["/1", "/2", "/4"]) {
@@ -62,7 +61,7 @@ fn a_frozen_leader_is_replaced_and_its_sessions_outlive_that() {
         create(client, path, b"");
     }
     // No event tells that a session has not expired.
-    std::thread::sleep(Duration::from_secs(3));
+    std::thread::sleep(Duration::from_secs(5));
     assert!(read(&mut idle[0], "/lock").is_some(), "{}", cluster.report());
     cluster.node(3).resume();
     cluster.await_that("3 follows", || (cluster.node(3).mode()? == "follower").then_some(()));
@@ -72,7 +71,6 @@ fn a_frozen_leader_is_replaced_and_its_sessions_outlive_that() {
 #[test]
 fn a_follower_that_alone_hears_nothing_starts_no_election() {
     let cluster = Administered::start(&without_timeouts(&[Z; 3]).links(), 3);
-    await_heartbeats(&cluster);
     let mut client = cluster.client(1);
     await_early_failover(&cluster, 3);
     client.sync("/").unwrap();

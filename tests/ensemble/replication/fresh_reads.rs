@@ -5,7 +5,7 @@ use crate::harness::scenarios::{create, read, send_create, start_with_leader_3};
 use crate::support::server::Target::Zabkeeper as Z;
 
 fn start() -> Cluster {
-    let setup = ClusterSetup::new(&[Z; 3]).conf("syncLimit=400");
+    let setup = ClusterSetup::new(&[Z; 3]).conf("syncLimit=400").conf("leaderChange.silenceTime=0");
     let mut cluster = Cluster::prepare(&setup);
     start_with_leader_3(&mut cluster);
     cluster
@@ -37,7 +37,7 @@ fn a_follower_misses_as_few_finished_writes_as_javas() {
 
 #[test]
 fn a_proposal_that_is_never_committed_holds_no_read_up() {
-    let setup = ClusterSetup::new(&[Z; 5]).conf("syncLimit=400");
+    let setup = ClusterSetup::new(&[Z; 5]).conf("syncLimit=400").conf("leaderChange.silenceTime=0");
     let cluster = Cluster::start(&setup);
     let leader = cluster.leader().unwrap();
     let mut followers = cluster.ids().filter(|id| *id != leader);

@@ -19,7 +19,7 @@ const SESSION_MS: i32 = 100_000;
 
 /// Nobody gives up on a silent server or client during a test.
 fn patient(voters: &[Target]) -> ClusterSetup {
-    ClusterSetup::new(voters).conf("syncLimit=400")
+    ClusterSetup::new(voters).conf("syncLimit=400").conf("leaderChange.silenceTime=0")
 }
 
 fn send_sync(client: &mut ZooKeeper) -> i32 {
