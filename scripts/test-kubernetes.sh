@@ -4,8 +4,8 @@
 #
 #   scripts/test-kubernetes.sh [STEP...]
 #
-# STEP  lint, images, systemd, chart, secured, upgrades, rendered, rollouts, migration or memory;
-#       all of them by default
+# STEP  lint, images, systemd, chart, secured, member_tls, upgrades, rendered, rollouts, migration or
+#       memory; all of them by default
 #
 # Example: scripts/test-kubernetes.sh lint images
 #
@@ -30,7 +30,7 @@ die() {
   exit 2
 }
 
-all=(lint images systemd chart secured upgrades rendered rollouts migration memory)
+all=(lint images systemd chart secured member_tls upgrades rendered rollouts migration memory)
 for step in "$@"; do
   if [[ $step =~ ^(-h|--help)$ ]]; then
     sed -n -E '2,/^set /{/^#/s/^# ?//p}' scripts/test-kubernetes.sh
@@ -43,7 +43,7 @@ done
 target="${CARGO_TARGET_DIR:-$PWD/target}"
 mkdir -p "$target"
 target="$(cd "$target" && pwd)"
-in_cluster='chart|secured|upgrades|rendered|rollouts|migration|memory'
+in_cluster='chart|secured|member_tls|upgrades|rendered|rollouts|migration|memory'
 if [[ $* =~ lint|$in_cluster ]]; then ensure_helm "$target" || die "no Helm"; fi
 if [[ $* =~ lint ]]; then ensure_prometheus "$target" || die "no promtool"; fi
 if [[ $* =~ $in_cluster ]]; then ensure_kubernetes "$target" || die "no Kubernetes"; fi

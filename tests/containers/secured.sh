@@ -1,4 +1,4 @@
-# A release with TLS, SASL and backups.
+# Releases with TLS, SASL and backups.
 # shellcheck shell=bash disable=SC2154 # The variables of chart.sh.
 
 # certify SECRET SERIAL: a new certificate from the secret's own CA, in cert-manager's form.
@@ -37,6 +37,38 @@ check_metrics() {
   local get=(in_pod 1 wget -qO- --tries=1)
   says 'certificate_expiry_timestamp_seconds{key="quorum"' "${get[@]}" "http://${hosts%%,*}:7000/metrics"
   await 60 says "_last_success_timestamp_seconds ${EPOCHSECONDS:0:2}" "${get[@]}" "http://${hosts%%,*}:7001/metrics"
+}
+
+# Counts the packets between pods that have the super user's login in plain text.
+plain_logins() { iptables --table mangle --list FORWARD --numeric --verbose --exact | awk '/super:/ { print $1 }'; }
+
+test_member_tls() {
+  begin 0
+  certify members 1
+  helm install zk "$(old_chart)" --set fullnameOverride=zk,image.repository=localhost/zabkeeper,image.tag=latest \
+    --set members=2,tls.members.secretName=members --wait --timeout 3m >/dev/null
+  iptables --table mangle --append FORWARD --match string --algo kmp --string super:
+  upgrade --set dnsCacheSeconds=0
+  in_pod 0 zabkeeper cli create /closed text ip:127.0.0.9:r >/dev/null 2>&1
+  says 'Insufficient permission' in_pod 0 zabkeeper cli get /closed
+  says text in_pod 0 zabkeeper cli --auth-file /tmp/super get /closed
+  says 'Connection refused' bash -c ": </dev/tcp/${hosts%%,*}/8080"
+  says 'reaches only zk-0' in_pod 0 zabkeeper top --once
+  await 60 top_shows 1
+  says /closed in_pod 0 zabkeeper du /
+
+  upgrade --set members=3
+  upgrade --set networkPolicy.enabled=true
+  await 60 top_shows 3
+  in_pod 0 zabkeeper status >/dev/null
+  in_pod 0 zabkeeper sessions >/dev/null
+  says '"text"' in_pod 1 zabkeeper export /closed
+  says 'leads now' in_pod 0 zabkeeper leader transfer --timeout 10s
+  (($(plain_logins) == 0))
+  # The counter does see such a login.
+  await 60 in_pod 1 zabkeeper cli -server "${hosts%%,*}" --auth-file /tmp/super get /closed
+  (($(plain_logins) > 0))
+  echo 'TLS only between the members: no command or job sends the password in plain text'
 }
 
 test_secured() {

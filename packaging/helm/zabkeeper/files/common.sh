@@ -43,6 +43,18 @@ check_settings() {
   ((status < 2))
 }
 
+# Prints the secret that port 2281 has, "clients" or "members", or nothing without that port.
+tls_secret() {
+  local use
+  grep -qsx secureClientPort=2281 /chart/zoo.cfg || return 0
+  for use in clients members; do
+    if [[ -d /secrets/$use ]] && grep -qxF "ssl.keyStore.location=/tmp/$use.pem" /chart/zoo.cfg; then echo "$use"; fi
+  done
+}
+
+# connect_string PORT
+connect_string() { sed -E "s/^[^=]*=([^:]*):.*/\1:$1/" /chart/servers | paste -sd,; }
+
 # listens HOST PORT
 # shellcheck disable=SC2016 # Expanded by the inner shell.
 listens() { timeout 2 bash -c ': </dev/tcp/$0/$1' "$1" "$2" 2>/dev/null; }

@@ -4,7 +4,7 @@
 # checks.sh before this file.
 set -euo pipefail
 
-phase=$1 port=2181 options=() CLIENT_JVMFLAGS=
+phase=$1 port=2181 servers=$SERVICE:2181 options=() CLIENT_JVMFLAGS=
 export CLIENT_JVMFLAGS
 
 refuse() {
@@ -22,7 +22,7 @@ retry() {
 }
 
 # shellcheck disable=SC2120 # Through retry.
-reconfig() { convert_secrets && zabkeeper reconfig "$SERVICE:$port" "${options[@]}" -authFile /tmp/super "$@"; }
+reconfig() { convert_secrets && zabkeeper reconfig "$servers" "${options[@]}" -authFile /tmp/super "$@"; }
 read_active() { active=$(reconfig | grep '^server\.' | sort -V); }
 voters() { grep -c ':participant$' <<<"$1" || true; }
 
@@ -34,10 +34,15 @@ change_to() {
 }
 
 convert_secrets
-if grep -qs '^clientPortAddress=127' /chart/zoo.cfg; then
-  port=2281 options=(-secure)
-  CLIENT_JVMFLAGS='-Dzookeeper.ssl.keyStore.location=/tmp/clients.pem -Dzookeeper.ssl.trustStore.location=/tmp/clients-ca.pem'
-  [[ -s /secrets/clients/ca.crt ]] || CLIENT_JVMFLAGS+=' -Dzookeeper.ssl.hostnameVerification=false'
+secret=$(tls_secret)
+case $secret in
+  clients) port=2281 servers=$SERVICE:2281 ;;
+  members) servers=$(connect_string 2281) ;; # Their certificate lacks the Service's name.
+esac
+if [[ -n $secret ]]; then
+  options=(-secure)
+  CLIENT_JVMFLAGS="-Dzookeeper.ssl.keyStore.location=/tmp/$secret.pem -Dzookeeper.ssl.trustStore.location=/tmp/$secret-ca.pem"
+  [[ -s /secrets/$secret/ca.crt ]] || CLIENT_JVMFLAGS+=' -Dzookeeper.ssl.hostnameVerification=false'
 fi
 if grep -qsw Client /secrets/jaas.conf; then
   CLIENT_JVMFLAGS+=' -Djava.security.auth.login.config=/secrets/jaas.conf'
@@ -49,7 +54,7 @@ if [[ $phase == pre ]]; then
   # An upgrade that repairs an ensemble must not need it.
   if [[ ! -e /chart/servers || $WANTED == "$(sort -V /chart/servers)" ]]; then exit 0; fi
 fi
-retry 120 read_active || refuse "cannot read the members at $SERVICE:$port. If no pod is ready, delete all of" \
+retry 120 read_active || refuse "cannot read the members at $servers. If no pod is ready, delete all of" \
   "them: Kubernetes replaces the next pod only when the last one serves"
 
 if [[ $phase == pre ]]; then

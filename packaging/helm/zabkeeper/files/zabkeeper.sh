@@ -4,43 +4,59 @@
 set -euo pipefail
 PATH=${PATH//\/usr\/local\/sbin:/}
 
-takes_value() { # COMMAND OPTION
-  [[ $2 =~ ^-(add|authFile|file|members|remove|v)$ || ($2 == --* && $(zabkeeper "$1" --help) == *" $2 <"*) ]]
+takes_value() { # OPTION COMMAND...
+  [[ $1 =~ ^-(add|authFile|file|members|remove|v)$ || ($1 == --* && $(zabkeeper "${@:2}" --help) == *" $1 <"*) ]]
 }
 
 # Such a command may go to another ensemble or port, so it gets neither the password nor TLS.
 names_servers() {
-  local word previous=
+  local word command=("${1:-}") previous=
   [[ -z ${ZABKEEPER_SERVERS:-} && ! " $* " =~ \ (-server|--servers|--to-server|--admin)[\ =] ]] || return 0
   case ${1:-} in
     close-session | diff | du | limit | reconfig | reload | sessions | status | top) ;;
     four-letter-word) (($# > 2)) && return 0 || return 1 ;;
-    cli | export | import | leader) return 1 ;;
+    leader) command+=(transfer) ;;
+    cli | export | import) return 1 ;;
     *) return 0 ;;
   esac
-  for word in "${@:2}"; do
-    [[ $word =~ ^([-/]|0x|[0-9]+$) || ($1 == diff && -f $word) ]] || takes_value "$1" "$previous" || return 0
+  for word in "${@:${#command[@]}+1}"; do
+    [[ $word =~ ^([-/]|0x|[0-9]+$) || ($1 == diff && -f $word) ]] || takes_value "$previous" "${command[@]}" || return 0
     previous=$word
   done
   return 1
 }
 
-if ! names_servers "$@"; then
-  port=2181
-  if [[ -d /secrets/clients ]]; then
+reach_all_members() {
+  local secret port=2181
+  secret=$(tls_secret)
+  if [[ -n $secret ]]; then
     port=2281
-    export ZABKEEPER_CA=/tmp/clients-ca.pem ZABKEEPER_CERT=/secrets/clients/tls.crt ZABKEEPER_KEY=/secrets/clients/tls.key
+    export ZABKEEPER_CA=/tmp/$secret-ca.pem ZABKEEPER_CERT=/secrets/$secret/tls.crt ZABKEEPER_KEY=/secrets/$secret/tls.key
     # A public certificate cannot have the pods' names, and only this one is trusted.
-    [[ -s /secrets/clients/ca.crt ]] || export CLIENT_JVMFLAGS="-Dzookeeper.ssl.hostnameVerification=false ${CLIENT_JVMFLAGS:-}"
+    [[ -s /secrets/$secret/ca.crt ]] || export CLIENT_JVMFLAGS="-Dzookeeper.ssl.hostnameVerification=false ${CLIENT_JVMFLAGS:-}"
   fi
   [[ ! -d /secrets/members ]] || export ZABKEEPER_ADMIN_CA=/tmp/members-ca.pem
-  if grep -qsw Client /secrets/jaas.conf; then export ZABKEEPER_SASL=${ZABKEEPER_SASL-/secrets/jaas.conf}; fi
-  ZABKEEPER_SERVERS=$(sed -E "s/^[^=]*=([^:]*):.*/\1:$port/" /chart/servers | paste -sd,)
-  # These stay ordinary clients of their own pod, so that ACLs guard against a typo in the shell.
-  if [[ $1 =~ ^(cli|four-letter-word)$ ]]; then
-    export ZABKEEPER_SERVERS=localhost:2181 ZABKEEPER_CA='' ZABKEEPER_CERT='' ZABKEEPER_KEY=''
-  else
-    export ZABKEEPER_SERVERS ZABKEEPER_AUTH_FILE=${ZABKEEPER_AUTH_FILE-/tmp/super}
+  # A release with any TLS sends the password only over TLS.
+  if [[ -n $secret ]] || ! grep -qE '^(secureClientPort|ssl\..*keyStore\.location)=' /chart/zoo.cfg; then
+    export ZABKEEPER_AUTH_FILE=${ZABKEEPER_AUTH_FILE-/tmp/super}
   fi
+  ZABKEEPER_SERVERS=$(connect_string "$port")
+  export ZABKEEPER_SERVERS
+}
+
+if names_servers "$@"; then exec zabkeeper "$@"; fi
+# shellcheck source=packaging/helm/zabkeeper/files/common.sh
+. /chart/common.sh
+if grep -qsw Client /secrets/jaas.conf; then export ZABKEEPER_SASL=${ZABKEEPER_SASL-/secrets/jaas.conf}; fi
+
+if [[ $1 =~ ^(cli|four-letter-word)$ ]]; then
+  # These stay ordinary clients of their own pod, so that ACLs guard against a typo in the shell.
+  export ZABKEEPER_SERVERS=localhost:2181
+elif [[ $1 =~ ^(close-session|du|leader|limit|reload|top)$ ]] && grep -qxF admin.serverAddress=127.0.0.1 /chart/zoo.cfg; then
+  echo "Warning: this reaches only $POD_NAME, because each admin port listens within its pod. See helm get notes" >&2
+  export ZABKEEPER_AUTH_FILE=${ZABKEEPER_AUTH_FILE-/tmp/super}
+  if [[ $1 == leader ]]; then set -- "$@" 127.0.0.1; else set -- "$1" 127.0.0.1 "${@:2}"; fi
+else
+  reach_all_members
 fi
 exec zabkeeper "$@"

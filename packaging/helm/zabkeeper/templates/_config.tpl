@@ -22,6 +22,10 @@ server.{{ add1 $n }}={{ $name }}-{{ $n }}.{{ $name }}-headless.{{ include "zabke
   "ssl.keyStore.location" "/tmp/clients.pem" "ssl.trustStore.location" "/secrets/clients/ca.crt" "ssl.trustStore.type" "PEM") }}
 {{- if eq $tls.clients.clientAuth "none" }}{{ $_ := set $all "ssl.trustStore.location" "/tmp/clients-ca.pem" }}{{ end }}
 {{- if not $tls.clients.allowPlain }}{{ $_ := set $all "clientPortAddress" "127.0.0.1" }}{{ end }}
+{{- else if and $tls.members.secretName (not (pick (.Values.config | default dict) "secureClientPort" "ssl.keyStore.location")) }}
+{{- /* For the tools and the jobs, so that the super user's password does not cross the network in plain text. */}}
+{{- $all = merge $all (dict "secureClientPort" 2281 "ssl.keyStore.location" "/tmp/members.pem"
+  "ssl.trustStore.location" "/tmp/members-ca.pem") }}
 {{- end }}
 {{- if $tls.members.secretName }}
 {{- $all = merge $all (dict "sslQuorum" true "ssl.quorum.keyStore.location" "/tmp/members.pem"
