@@ -543,7 +543,7 @@ mod tests {
     #[test]
     fn repeated_stalls_do_not_keep_a_session_for_ever() {
         let fixture = fixture(&[(5, 4000)]);
-        let run_and_stall = |round| {
+        let run_and_stall = |round: i64| {
             let expired = fixture.expired_at(round * 3000 + 1000);
             [expired, fixture.expired_after_stall((round + 1) * 3000)].concat()
         };

@@ -3,6 +3,7 @@
 use super::error::ConfigError;
 use super::leader_priority::LeaderPriority;
 use super::settings::{Checked, Reader, Setting, options};
+use super::shown_value::ShownValue;
 use super::units::{DURATION, parse_ms};
 
 options! {
@@ -41,11 +42,17 @@ pub enum Failover {
 }
 
 impl Failover {
-    pub(super) fn name(self) -> &'static str {
+    fn name(self) -> &'static str {
         match self {
             Failover::Fast => "fast",
             Failover::Java => "java",
         }
+    }
+}
+
+impl ShownValue for Failover {
+    fn shown(&self) -> Option<String> {
+        Some(self.name().to_owned())
     }
 }
 

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use log::LevelFilter;
 
 use super::leader_priority::LeaderPriority;
-use super::maintenance_settings::Failover;
 use super::quorum_server::LearnerType;
 use super::secret::{HIDDEN, Password, Secret};
 
@@ -34,12 +33,6 @@ shown_as_printed!(bool, u16, i32, i64, u64, f64, String, LevelFilter);
 impl ShownValue for PathBuf {
     fn shown(&self) -> Option<String> {
         (!self.as_os_str().is_empty()).then(|| self.display().to_string())
-    }
-}
-
-impl ShownValue for Failover {
-    fn shown(&self) -> Option<String> {
-        Some(self.name().to_owned())
     }
 }
 
