@@ -307,12 +307,12 @@ fn a_follower_is_led_from_the_first_packet_to_the_last() {
     follower.send(PacketType::Ack, 0x1_0000_0001, None);
     follower.expect_zxids(PacketType::Commit, &[0x1_0000_0001]);
     follower.expect_zxids(PacketType::Sync, &[0]);
-    // The answer to a reconnection follows the commit of its move.
+    // The answer to a reconnection follows the proposal of its move.
     follower.ask_session(SESSION);
     follower.expect_zxids(PacketType::Proposal, &[0x1_0000_0002]);
+    follower.expect_zxids(PacketType::Revalidate, &[0x1_0000_0002]);
     follower.send(PacketType::Ack, 0x1_0000_0002, None);
     follower.expect_zxids(PacketType::Commit, &[0x1_0000_0002]);
-    follower.expect_zxids(PacketType::Revalidate, &[0x1_0000_0002]);
     assert!(!follower.revalidate(SESSION + 1));
     follower.request(SESSION, 2, OpCode::CloseSession, &[]);
     follower.expect_zxids(PacketType::Proposal, &[0x1_0000_0003]);
