@@ -7,10 +7,12 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 usage() {
   cat <<'EOF'
-usage: scripts/simulate.sh [--debug] [--seeds N] [--from SEED] [--jobs N] [--seconds N] [--failures N]
+usage: scripts/simulate.sh [--debug] [--seeds N] [--from SEED] [--with TEXT] [--jobs N]
+                           [--seconds N] [--failures N]
        scripts/simulate.sh [--debug] --replay SEED [--verbose] [--stacks]
 
   --seeds N, --from SEED  run so many seeds (500), from this one (1)
+  --with TEXT             skip those that lack TEXT in the first line of their trace; repeatable
   --jobs N                so many at a time (one for each core)
   --seconds N             begin no seed after this time
   --failures N            begin no seed after so many have failed (10)
@@ -40,6 +42,10 @@ while [ "$#" -gt 0 ]; do
   case "$1" in
     --seeds | --from | --jobs | --seconds | --failures | --replay)
       arguments+=("$1" "${2:?$1 needs a number}")
+      shift
+      ;;
+    --with)
+      arguments+=("$1" "${2:?$1 needs a text}")
       shift
       ;;
     --verbose | --stacks) arguments+=("$1") ;;

@@ -38,13 +38,15 @@ struct Args {
     seeds: u64,
     #[arg(long, default_value_t = 1, value_parser = value_parser!(u64).range(..=SEED_MAX))]
     from: u64,
+    #[arg(long, value_name = "TEXT")]
+    with: Vec<String>,
     #[arg(long)]
     jobs: Option<NonZeroUsize>,
     #[arg(long, value_parser = value_parser!(u64).range(1..))]
     seconds: Option<u64>,
     #[arg(long, default_value = "10")]
     failures: NonZeroUsize,
-    #[arg(long, value_name = "SEED", conflicts_with_all = ["seeds", "from", "jobs", "seconds"])]
+    #[arg(long, value_name = "SEED", conflicts_with_all = ["seeds", "from", "with", "jobs", "seconds"])]
     #[arg(value_parser = value_parser!(u64).range(..=SEED_MAX))]
     replay: Option<u64>,
     #[arg(long, requires = "replay")]
@@ -73,6 +75,7 @@ fn simulate(args: &Args) -> bool {
         None => Sweep::new(args.from..args.from + args.seeds),
     };
     let summary = Sweep {
+        with: args.with.clone(),
         jobs: args.jobs.map_or(sweep.jobs, NonZeroUsize::get),
         time_max: args.seconds.map(std::time::Duration::from_secs),
         failures_max: args.failures.get(),
@@ -83,7 +86,5 @@ fn simulate(args: &Args) -> bool {
         println!("digest {}", report.digest);
     }
     print!("{summary}");
-    !summary.reports.is_empty()
-        && summary.failures().next().is_none()
-        && summary.frequent_excuses().is_empty()
+    summary.is_clean()
 }

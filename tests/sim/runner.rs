@@ -17,6 +17,11 @@ use crate::world;
 
 /// A seed that takes more CPU time has a loop that never waits.
 const CPU_SECONDS_MAX: u64 = 120;
+/// So many seeds must reach each rare state.
+const LONG_SWEEP_SEEDS: usize = 2000;
+/// `prctl` since Linux 6.17.
+const PR_FUTEX_HASH: i32 = 78;
+const PR_FUTEX_HASH_SET_SLOTS: usize = 1;
 /// The lines of its trace that a failed seed shows.
 const TAIL_LINES: usize = 5;
 /// A report must fit into a pipe, because it is read after the end of its process.
@@ -30,6 +35,8 @@ pub enum Output {
 
 pub struct Sweep {
     pub seeds: Range<u64>,
+    /// Only the seeds run whose descriptions have all of these texts.
+    pub with: Vec<String>,
     pub jobs: usize,
     pub time_max: Option<Duration>,
     pub failures_max: usize,
@@ -48,6 +55,7 @@ pub struct Report {
 
 pub struct Summary {
     pub reports: Vec<Report>,
+    is_filtered: bool,
     cpu_time: Duration,
 }
 
@@ -60,7 +68,14 @@ struct Job {
 impl Sweep {
     pub fn new(seeds: Range<u64>) -> Sweep {
         let jobs = allowed_cores().len();
-        Sweep { seeds, jobs, time_max: None, failures_max: 10, output: Output::Failures }
+        Sweep {
+            seeds,
+            with: Vec::new(),
+            jobs,
+            time_max: None,
+            failures_max: 10,
+            output: Output::Failures,
+        }
     }
 
     /// Prints each failure at once.
@@ -71,7 +86,7 @@ impl Sweep {
             while running.len() < self.jobs
                 && failures < self.failures_max
                 && self.time_max.is_none_or(|most| start.elapsed() < most)
-                && let Some(seed) = self.seeds.next()
+                && let Some(seed) = self.seeds.find(|seed| is_with(*seed, &self.with))
             {
                 let slot =
                     (0..).find(|slot| running.values().all(|job| job.slot != *slot)).unwrap();
@@ -80,7 +95,11 @@ impl Sweep {
             }
             if running.is_empty() {
                 reports.sort_by_key(|report: &Report| report.seed);
-                return Summary { reports, cpu_time: children_cpu_time() - cpu_before };
+                return Summary {
+                    reports,
+                    is_filtered: !self.with.is_empty(),
+                    cpu_time: children_cpu_time() - cpu_before,
+                };
             }
             let (pid, status) = rustix::process::wait(WaitOptions::empty()).unwrap().unwrap();
             let report = Report::read(running.remove(&pid.as_raw_pid()).unwrap(), status);
@@ -113,6 +132,10 @@ impl Sweep {
     }
 }
 
+fn is_with(seed: u64, texts: &[String]) -> bool {
+    texts.iter().all(|text| world::describe(seed).contains(text))
+}
+
 fn allowed_cores() -> Vec<usize> {
     let allowed = sched_getaffinity(None).unwrap();
     (0..CpuSet::MAX_CPU).filter(|core| allowed.is_set(*core)).collect()
@@ -141,6 +164,8 @@ fn run_seed(seed: u64, core: usize, output: Output, pipe: PipeWriter) -> ! {
         libc::sched_setscheduler(0, libc::SCHED_BATCH, &std::mem::zeroed());
         libc::setrlimit(libc::RLIMIT_CPU, &raw const cpu_limit);
         libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL);
+        // The default table is sized for the cores, and each wake-up would search the sleeping threads.
+        libc::prctl(PR_FUTEX_HASH, PR_FUTEX_HASH_SET_SLOTS, 1024_usize, 0_usize, 0_usize);
         // The servers would read them.
         for (name, _) in std::env::vars_os() {
             if name
@@ -227,12 +252,30 @@ impl Report {
 }
 
 impl Summary {
-    pub fn failures(&self) -> impl Iterator<Item = &Report> {
+    pub fn is_clean(&self) -> bool {
+        !self.reports.is_empty()
+            && self.failures().next().is_none()
+            && self.frequent_excuses().is_empty()
+            && self.missing_states().is_empty()
+    }
+
+    /// The rare states that a long sweep has not reached. Their checks have then proved nothing.
+    fn missing_states(&self) -> Vec<&str> {
+        let (is_long, counts) = (self.reports.len() >= LONG_SWEEP_SEEDS, self.counts());
+        // The monitor counts some of them.
+        let is_whole = !self.is_filtered && std::env::var_os("SIM_GLOBAL_ONLY").is_none();
+        world::rare::ALL
+            .into_iter()
+            .filter(|it| is_long && is_whole && !counts.contains_key(it))
+            .collect()
+    }
+
+    fn failures(&self) -> impl Iterator<Item = &Report> {
         self.reports.iter().filter(|report| report.failure.is_some())
     }
 
     /// The excuses that are needed more than once in 200 seeds. A bug has made their stall frequent.
-    pub fn frequent_excuses(&self) -> Vec<&str> {
+    fn frequent_excuses(&self) -> Vec<&str> {
         let most = 2 + self.reports.len() as u64 / 200;
         let counts = self.counts().into_iter();
         counts
@@ -268,6 +311,9 @@ impl fmt::Display for Summary {
         }
         for name in self.frequent_excuses() {
             writeln!(f, "failed, too often {name}")?;
+        }
+        for name in self.missing_states() {
+            writeln!(f, "failed, never reached {name}")?;
         }
         let (seeds, failed) = (self.reports.len(), self.failures().count());
         let cpu = self.cpu_time.as_secs_f64();

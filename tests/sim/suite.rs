@@ -61,14 +61,13 @@ fn seeds_are_clean() -> bool {
         "checked quorum packets",
         "checked states of disks",
         "checks at rest",
+        "comparisons with failover=java",
     ];
     let missing: Vec<_> = expected.iter().filter(is_missing).collect();
     if !missing.is_empty() {
         println!("there were no {missing:?}");
     }
-    missing.is_empty()
-        && summary.failures().next().is_none()
-        && summary.frequent_excuses().is_empty()
+    missing.is_empty() && summary.is_clean()
 }
 
 /// Each replay is a new process, so that its addresses differ.

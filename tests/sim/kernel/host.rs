@@ -26,6 +26,8 @@ pub struct Host {
     pub planned_crash: Option<PlannedCrash>,
     /// Its connections are reset at its next log line that begins so.
     pub resets_at_line: Option<&'static str>,
+    /// This crash is planned at its next log line that begins so.
+    pub crashes_after_line: Option<(&'static str, PlannedCrash)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,6 +50,7 @@ impl Host {
             has_power: true,
             planned_crash: None,
             resets_at_line: None,
+            crashes_after_line: None,
         }
     }
 }

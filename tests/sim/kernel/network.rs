@@ -17,9 +17,10 @@ use super::host::HostId;
 use super::scheduler::Timer;
 use super::{Kernel, MICROSECOND, MILLISECOND, Nanos, SECOND, Sys};
 
-/// The time between two attempts to deliver data. Linux begins with it, and then backs off.
+/// Linux first repeats a lost packet after this time and a round trip.
 const RETRANSMISSION: Nanos = 200 * MILLISECOND;
 const SYN_RETRANSMISSION: Nanos = SECOND;
+const RETRANSMISSION_MAX: Nanos = 120 * SECOND;
 const FIRST_EPHEMERAL_PORT: u16 = 32768;
 const MEMBER_PORTS: std::ops::Range<u16> = 2191..4888;
 
@@ -30,6 +31,9 @@ pub struct Network {
     pub closed_ports: BTreeSet<(HostId, u16)>,
     /// Whether a proxy accepts connections to the members' ports, and closes them if nobody listens.
     pub has_proxies: bool,
+    /// Whether the pause before a retransmission doubles each time. A connection then stays silent
+    /// after a cut, for up to as long again. Otherwise it resumes while the servers still react.
+    pub has_backoff: bool,
     /// A packet takes between half and all of it.
     pub latency: Nanos,
     /// More of the same for some directions.
@@ -46,6 +50,8 @@ pub struct Network {
     /// The sockets that `bind` has given a port.
     bound: Vec<ObjectId>,
     ports_used: u16,
+    /// The last pause of each socket that is backing off.
+    backoffs: BTreeMap<ObjectId, Nanos>,
 }
 
 impl Default for Network {
@@ -63,6 +69,8 @@ impl Default for Network {
             lookup_time: MILLISECOND,
             bound: Vec::new(),
             ports_used: 0,
+            has_backoff: false,
+            backoffs: BTreeMap::new(),
         }
     }
 }
@@ -241,6 +249,22 @@ impl Kernel {
         }
         let most = self.network.latency + self.network.delays.get(&(from, to)).unwrap_or(&0);
         self.rng.between(most / 2, most)
+    }
+
+    /// The time of the next attempt after a lost packet.
+    fn retransmission(&mut self, id: ObjectId, first_pause: Nanos) -> Nanos {
+        if !self.network.has_backoff {
+            return self.now + first_pause;
+        }
+        let double = |pause: &mut Nanos| *pause = RETRANSMISSION_MAX.min(2 * *pause);
+        self.now + *self.network.backoffs.entry(id).and_modify(double).or_insert(first_pause)
+    }
+
+    /// Whether a connection is open at both ends, and waits for a retransmission.
+    pub fn is_backing_off(&self) -> bool {
+        self.network.backoffs.keys().any(|id| {
+            matches!(self.socket(*id).state, State::Connected(peer) if self.socket(peer).is_connected())
+        })
     }
 
     fn space(&self, id: ObjectId, peer: ObjectId) -> usize {
@@ -455,9 +479,11 @@ impl Kernel {
         };
         let Some(target) = self.route(id).filter(|to| !self.network.cuts.contains(&(*to, host)))
         else {
-            self.set_timer(self.now + SYN_RETRANSMISSION, Timer::Network(NetworkEvent::Syn(id)));
+            let next = self.retransmission(id, SYN_RETRANSMISSION);
+            self.set_timer(next, Timer::Network(NetworkEvent::Syn(id)));
             return;
         };
+        self.network.backoffs.remove(&id);
         let is_listening = |id: &ObjectId| matches!(self.socket(*id).state, State::Listening(_));
         let Some(listener) = self.bound_to(target, remote).filter(is_listening) else {
             if !self.network.has_proxies || !MEMBER_PORTS.contains(&remote.port()) {
@@ -490,10 +516,15 @@ impl Kernel {
                 return self.break_off(id, ETIMEDOUT);
             }
             let Some(target) = route.filter(|_| arrival <= now) else {
-                let next = if arrival > now { arrival } else { now + RETRANSMISSION };
+                let mut next = arrival;
+                if arrival <= now {
+                    next = self.retransmission(id, RETRANSMISSION + 2 * (arrival - sent));
+                    next = timeout.map_or(next, |timeout| next.min(sent + timeout));
+                }
                 self.set_timer(next, Timer::Network(NetworkEvent::Arrival(id)));
                 break;
             };
+            self.network.backoffs.remove(&id);
             let (_, _, segment) = self.socket_mut(id).in_flight.pop_front().unwrap();
             let receiver = self.socket_mut(peer);
             let is_open = matches!(receiver.state, State::Connected(_)) && receiver.host == target;

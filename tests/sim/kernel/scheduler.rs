@@ -27,6 +27,8 @@ pub struct Scheduler {
     /// One of so many preemptions lasts, as on a busy machine, for up to `stall_max`.
     pub stall_odds: u64,
     pub stall_max: Nanos,
+    /// The threads whose names begin so stall at each step, for up to this time.
+    pub slow_threads: Option<(&'static str, Nanos)>,
     pub switches: u64,
     pub(super) current: ThreadId,
     pub(super) threads: Vec<Thread>,
@@ -44,6 +46,7 @@ impl Default for Scheduler {
             preemption_odds: 32,
             stall_odds: 16,
             stall_max: 0,
+            slow_threads: None,
             switches: 0,
             current: 0,
             threads: Vec::new(),
@@ -256,6 +259,11 @@ pub(super) fn reschedule() {
 pub fn step() {
     let stall = with(|kernel| {
         kernel.now += STEP;
+        if let Some((name, most)) = kernel.scheduler.slow_threads
+            && kernel.current_thread().name.starts_with(name)
+        {
+            return Some(kernel.rng.below(most));
+        }
         kernel.rng.is_one_in(kernel.scheduler.preemption_odds).then(|| {
             let stalls =
                 kernel.current_host() != 0 && kernel.rng.is_one_in(kernel.scheduler.stall_odds);

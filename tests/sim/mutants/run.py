@@ -1,10 +1,12 @@
-"""Builds the simulator once with all mutants, and finds the first seed that fails with each.
+"""Builds the simulator once with all mutants, and finds a seed that fails with each.
 
 A file NAME.mutant begins with a line for the table, and perhaps remarks. Each edit follows as
 
     @ src/the/file.rs
     - the original text, which must occur exactly once, and may be a part of a line
     + its replacement, in which MUTANT is true if the variable SIM_MUTANT is NAME
+
+A remark "Seeds with: TEXT" shortens the search, as `scripts/simulate.sh --with TEXT` does.
 
 Edits are applied in the order of the names. Several mutants can change the same place if each
 replacement keeps the original text. A file without edits says why a known bug cannot occur.
@@ -39,6 +41,7 @@ class Mutant:
     def __init__(self, path):
         head, *edits = path.read_text().split("\n@ ")
         self.name, self.description, self.edits = path.stem, head.splitlines()[0], []
+        self.texts = re.findall(r"^Seeds with: (.*)", head, re.MULTILINE)
         for edit in edits:
             file, *lines = edit.splitlines()
             old, new = ("\n".join(it[2:] for it in lines if it.startswith(sign)) for sign in "-+")
@@ -99,26 +102,33 @@ def simulate(program, name, options, **output):
     return subprocess.run([program, "simulate", *map(str, options)], env=environment, **output)
 
 
-def first_failure(program, name, seeds, jobs):
+def first_failure(program, name, seeds, jobs, texts=()):
     """The lowest of these seeds that fails, with the broken rule; None if all are clean."""
     options = ["--from", seeds.start, "--seeds", len(seeds), "--failures", 1]
     options += ["--jobs", jobs] if jobs else []
+    options += [f"--with={text}" for text in texts]
     run = simulate(program, name, options, stdout=subprocess.PIPE, text=True, errors="replace")
     found = re.findall(r"^seed (\d+) breaks the rule ([^:]+):", run.stdout, re.MULTILINE)
-    if run.returncode != (1 if found else 0):
+    if run.returncode not in (0, 1):
         sys.exit(f"the simulator has ended with {run.returncode}")
     return min(((int(seed), rule) for seed, rule in found), default=None)
 
 
-def search(program, name, seeds, jobs):
+def search(program, mutant, seeds, jobs):
     """The same, but a seed that also fails without the mutant does not count."""
-    while seeds and (found := first_failure(program, name, seeds, jobs)):
+    while seeds and (found := first_failure(program, mutant.name, seeds, jobs, mutant.texts)):
         seed = found[0]
         if not first_failure(program, "", range(seed, seed + 1), 1):
             return found
         print(f"seed {seed} fails without a mutant", file=sys.stderr)
         seeds = range(seed + 1, seeds.stop)
     return None
+
+
+def try_last_seed(program, mutant):
+    """The seed in the table keeps its settings when the server changes, so it often still fails."""
+    row = re.search(rf"^\| `{mutant.name}` .* (\d+) \|$", PAGE.read_text(), re.MULTILINE)
+    return row and search(program, mutant, range(int(row[1]), int(row[1]) + 1), 1)
 
 
 def write_table(table):
@@ -132,9 +142,10 @@ def parse_arguments(known):
     add = parser.add_argument
     add("names", nargs="*", metavar="NAME", help="mutants of tests/sim/mutants [default: all]")
     add("--seeds", type=int, default=6000, help="give up after so many seeds [default: 6000]")
-    add("--from", type=int, default=1, dest="first", metavar="SEED", help="the first seed [default: 1]")
+    add("--from", type=int, default=1, dest="first", metavar="SEED", help="the first seed [default: the table's, then 1]")
     add("--jobs", type=int, help="so many seeds at a time [default: one for each core]")
     add("--replay", type=int, metavar="SEED", help="print the trace of this seed with one mutant")
+    add("--build", action="store_true", help="only build, and print the path of the program")
     add("--write", action="store_true", help="put the table into tests/sim/mutants.md")
     add("--tree", type=Path, default=ROOT / "target/sim-mutants", metavar="DIR", help="the copy to build")
     args = parser.parse_args()
@@ -155,19 +166,24 @@ def main():
     args = parse_arguments({mutant.name for mutant in mutants})
     write_copy(args.tree, mutants)
     program = build(args.tree)
+    if args.build:
+        print(program)
+        return 0
     if args.replay is not None:
         return simulate(program, args.names[0], ["--replay", args.replay]).returncode
 
-    table, is_missing = ["| mutant | bug | broken rule |", "| --- | --- | --- |"], False
+    table, is_missing = ["| mutant | bug | broken rule | seed |", "| --- | --- | --- | --- |"], False
     chosen = [mutant for mutant in mutants if not args.names or mutant.name in args.names]
     for mutant in sorted(chosen, key=lambda mutant: not mutant.edits):
-        rule = "-"
+        rule, found = "-", None
         if mutant.edits:
-            found = search(program, mutant.name, range(args.first, args.first + args.seeds), args.jobs)
+            seeds = range(args.first, args.first + args.seeds)
+            found = args.first == 1 and try_last_seed(program, mutant)
+            found = found or search(program, mutant, seeds, args.jobs)
             is_missing |= not found
             rule = f"`{found[1]}`" if found else f"none in {args.seeds} seeds"
             print(f"{mutant.name}: {f'seed {found[0]} breaks ' if found else ''}{rule}", flush=True)
-        table.append(f"| `{mutant.name}` | {mutant.description} | {rule} |")
+        table.append(f"| `{mutant.name}` | {mutant.description} | {rule} | {found[0] if found else '-'} |")
     if args.write:
         write_table(table)
     return int(is_missing)

@@ -23,7 +23,9 @@ impl Admin {
 
     /// The body of an answer with the status 200. Any other answer is the error.
     pub fn command(&self, method: &str, name: &str, body: &[u8]) -> Result<Vec<u8>, String> {
-        let mut answer = self.exchange(method, name, body).map_err(|error| error.to_string())?;
+        let mut answer = self
+            .exchange(method, &format!("/commands/{name}"), body)
+            .map_err(|error| error.to_string())?;
         match answer.windows(4).position(|bytes| bytes == b"\r\n\r\n") {
             Some(end) if answer.get(9..12) == Some(b"200") => Ok(answer.split_off(end + 4)),
             _ => Err(String::from_utf8_lossy(&answer).into_owned()),
@@ -35,12 +37,16 @@ impl Admin {
         self.command("POST", &format!("transfer_leadership{query}"), &[]).map(drop)
     }
 
-    fn exchange(&self, method: &str, name: &str, body: &[u8]) -> io::Result<Vec<u8>> {
+    pub fn is_ready(&self) -> bool {
+        self.exchange("GET", "/readyz", &[]).is_ok_and(|answer| answer.get(9..12) == Some(b"200"))
+    }
+
+    fn exchange(&self, method: &str, path: &str, body: &[u8]) -> io::Result<Vec<u8>> {
         let mut stream = TcpStream::connect_timeout(&self.address, self.timeout)?;
         stream.set_read_timeout(Some(self.timeout))?;
         let headers =
             format!("Authorization: digest admin:secret\r\nContent-Length: {}", body.len());
-        let head = format!("{method} /commands/{name} HTTP/1.0\r\n{headers}\r\n\r\n");
+        let head = format!("{method} {path} HTTP/1.0\r\n{headers}\r\n\r\n");
         stream.write_all(&[head.as_bytes(), body].concat())?;
         let mut answer = Vec::new();
         stream.read_to_end(&mut answer).map(|_| answer)

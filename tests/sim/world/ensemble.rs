@@ -14,7 +14,7 @@ use super::settings::Settings;
 use crate::kernel::process::End;
 use crate::kernel::rng::Rng;
 use crate::kernel::trace::{count, fail, note};
-use crate::kernel::{self, Nanos, duration, scheduler};
+use crate::kernel::{self, MILLISECOND, Nanos, duration, scheduler};
 
 pub struct Ensemble {
     pub settings: Settings,
@@ -62,6 +62,35 @@ impl Ensemble {
             load: None,
             faults,
             restarts,
+        }
+    }
+
+    /// Makes threads, network and disks as quick as those of a usual installation. The delays that a
+    /// seed chooses grow with the tick, and would hide what a timed check looks for.
+    pub fn use_usual_machines(&mut self) {
+        kernel::with(|kernel| {
+            let network = &mut kernel.network;
+            (network.has_backoff, network.has_proxies) = (true, false);
+            (network.latency, network.window_bytes) = (MILLISECOND / 2, 256 << 10);
+            kernel.scheduler.stall_max = MILLISECOND;
+        });
+        self.set_sync_time(2 * MILLISECOND);
+    }
+
+    /// For all disks, and for good.
+    pub fn set_sync_time(&mut self, time: Nanos) {
+        for server in self.servers.values_mut() {
+            server.sync_time = time;
+            server.disk(|disk| disk.sync_time = time);
+        }
+    }
+
+    /// Gives a server this mean round trip to the others, for good.
+    pub fn set_round_trip(&self, sid: Sid, time: Nanos) {
+        let host = self.servers[&sid].host;
+        for other in self.servers.values() {
+            let delays = [(host, other.host), (other.host, host)].map(|link| (link, time * 2 / 3));
+            kernel::with(|kernel| kernel.network.delays.extend(delays));
         }
     }
 
@@ -131,7 +160,7 @@ impl Ensemble {
     }
 
     fn disturb_if_faulty(&mut self) {
-        if self.faults().any(Fault::is_disturbance) {
+        if self.faults().any(Fault::is_disturbance) || kernel::with(|it| it.is_backing_off()) {
             self.disturb();
         }
     }
@@ -240,7 +269,7 @@ impl Ensemble {
 }
 
 fn asks_whose_data(sid: Sid) -> bool {
-    super::log::logged_since(0, "cannot tell which ensemble").iter().any(|(by, _)| *by == sid)
+    super::log::has_logged(sid, 0, "cannot tell which ensemble")
 }
 
 /// Whether DNS has failed its last attempt to bind the election port. As in Java, it gives up after

@@ -28,12 +28,12 @@ pub fn needs_an_observer(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> bool {
     ensemble.proposed.iter().chain([&ensemble.members]).any(|members| !members.is_quorum(&voters))
 }
 
-/// A server with a fault outside of `quorum`, if that has a Java-like member.
+/// A server with a fault outside of `quorum`, if that has a member with Java's timing.
 ///
 /// Java votes for the best candidate whether or not it can lead, and follows a leader whose disk is stuck.
 /// So the check stops that server, and begins again.
 pub fn sick_candidate_of_java(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> Option<Sid> {
-    let is_java = |sid: &Sid| ensemble.servers[sid].program.is_java();
+    let is_java = |sid: &Sid| ensemble.servers[sid].program.has_javas_timing();
     let outside = ensemble.enabled().into_iter().filter(|sid| !quorum.contains(sid));
     outside.filter(|sid| is_java(sid) || quorum.iter().any(is_java)).find(|sid| {
         let with_it = quorum | &[*sid].into();
@@ -49,7 +49,7 @@ pub fn refused_leader(ensemble: &Ensemble, sid: Sid) -> Option<Sid> {
     let epoch = |sid: Sid| {
         ensemble.servers[&sid].disk(|disk| first_number(disk, &format!("{DATA}/acceptedEpoch")))
     };
-    let has_java = ensemble.servers.values().any(|server| server.program.is_java());
+    let has_java = ensemble.servers.values().any(|server| server.program.has_javas_timing());
     probe::leader(ensemble).filter(|leader| has_java && epoch(*leader) < epoch(sid))
 }
 

@@ -19,6 +19,8 @@ pub enum Fault {
     PowerOff(Sid),
     /// It dies at a later call, and is started again at once.
     Crash(Sid, PlannedCrash),
+    /// The same, but the calls count from its next log line that begins so.
+    CrashAfter(Sid, &'static str, PlannedCrash),
     /// Its connections are reset when it next logs a line that begins so.
     ResetAt(Sid, &'static str),
     Paused(Sid),
@@ -48,7 +50,7 @@ impl Fault {
             Fault::Killed(_) => "faults: kill",
             Fault::Terminated(_) => "faults: SIGTERM",
             Fault::PowerOff(_) => "faults: power failure",
-            Fault::Crash(..) => "faults: crash at a system call",
+            Fault::Crash(..) | Fault::CrashAfter(..) => "faults: crash at a system call",
             Fault::ResetAt(..) => "faults: reset at a log line",
             Fault::Paused(_) => "faults: pause",
             Fault::Cut(..) => "faults: cut link",
@@ -68,7 +70,7 @@ impl Fault {
 
     /// Whether it may cost clients their sessions. The end of a process counts by itself.
     pub fn is_disturbance(&self) -> bool {
-        !matches!(self, Fault::SlowDisk(..) | Fault::Crash(..))
+        !matches!(self, Fault::SlowDisk(..) | Fault::Crash(..) | Fault::CrashAfter(..))
     }
 
     /// Whether it concerns these servers themselves, or the links between them and to the clients.
@@ -81,6 +83,7 @@ impl Fault {
             | Fault::Terminated(sid)
             | Fault::PowerOff(sid)
             | Fault::Crash(sid, _)
+            | Fault::CrashAfter(sid, ..)
             | Fault::ResetAt(sid, _)
             | Fault::Paused(sid)
             | Fault::SlowDisk(sid, _)
@@ -104,6 +107,9 @@ impl Fault {
             Fault::Killed(_) | Fault::Terminated(_) => {}
             Fault::PowerOff(sid) => kernel.cut_power(host(sid)),
             Fault::Crash(sid, crash) => kernel.hosts[host(sid)].planned_crash = Some(crash),
+            Fault::CrashAfter(sid, line, crash) => {
+                kernel.hosts[host(sid)].crashes_after_line = Some((line, crash))
+            }
             Fault::ResetAt(sid, line) => kernel.hosts[host(sid)].resets_at_line = Some(line),
             Fault::Paused(sid) => servers[&sid].process.into_iter().for_each(|id| kernel.pause(id)),
             Fault::Cut(from, to) => _ = kernel.network.cuts.insert((host(from), host(to))),
@@ -134,7 +140,10 @@ impl Fault {
         let host = |sid: Sid| host_of(servers, sid);
         kernel::with(|kernel| match *self {
             Fault::Killed(_) | Fault::Terminated(_) | Fault::PowerOff(_) => {}
-            Fault::Crash(sid, _) => kernel.hosts[host(sid)].planned_crash = None,
+            Fault::Crash(sid, _) | Fault::CrashAfter(sid, ..) => {
+                let host = &mut kernel.hosts[host(sid)];
+                (host.planned_crash, host.crashes_after_line) = (None, None);
+            }
             Fault::ResetAt(sid, _) => kernel.hosts[host(sid)].resets_at_line = None,
             Fault::Paused(sid) => {
                 servers[&sid].process.into_iter().for_each(|id| kernel.resume(id))

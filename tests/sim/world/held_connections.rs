@@ -9,8 +9,9 @@ use zabkeeper::proto::{Acl, CreateMode, Zxid};
 use super::ensemble::{Ensemble, background};
 use super::fault::Fault;
 use super::members::Sid;
+use super::nemesis::reset_links;
 use super::{admin, log, nemesis, probe, progress};
-use crate::kernel::trace::{count, fail, note};
+use crate::kernel::trace::{count, fail};
 use crate::kernel::{self, MILLISECOND, duration};
 
 const SESSION_TICKS: u64 = 20;
@@ -105,7 +106,7 @@ fn check_lock_margin(ensemble: &mut Ensemble, leader: Sid, learner: Sid) {
     let java_expires_at = timeout
         + if ensemble.rng.is_one_in(2) {
             // It may come back as Java, whose start takes at least this long.
-            let start = if ensemble.settings.has_java { 450 * MILLISECOND } else { 0 };
+            let start = if ensemble.settings.has_javas_timing() { 450 * MILLISECOND } else { 0 };
             ensemble.inject(Fault::Killed(leader), start);
             lost_at
         } else {
@@ -136,15 +137,6 @@ fn end_role(ensemble: &mut Ensemble, leader: Sid, member: Sid) {
             let _ = ensemble.run(move || server.transfer_leadership(None));
         }
     }
-}
-
-fn reset_links(ensemble: &mut Ensemble, sid: Sid) {
-    note!("FAULT resets the connections between zk{sid} and the other servers");
-    let host = ensemble.servers[&sid].host;
-    for other in ensemble.servers.values().map(|it| it.host).filter(|other| *other != host) {
-        kernel::with(|kernel| kernel.reset_between(host, other));
-    }
-    ensemble.disturb();
 }
 
 /// A client with a global session, which the leader knows to be at `sid`.

@@ -9,7 +9,7 @@
 use super::ensemble::Ensemble;
 use super::log::logged_since;
 use super::server::ZOO_CFG;
-use super::settings::Settings;
+use super::settings::{JavaFailover, Settings};
 use crate::kernel::Nanos;
 use crate::kernel::disk::{Disk, View};
 use crate::kernel::rng::Rng;
@@ -26,6 +26,9 @@ pub struct Program {
     had_next: bool,
     /// Whether Java's has ever run here.
     pub was_java: bool,
+    /// Whether its last start had `failover=java`.
+    has_java_failover: bool,
+    failovers: Rng,
 }
 
 pub const DATA: &str = "/zk/data/version-2";
@@ -39,11 +42,27 @@ impl Program {
             wrong_digests: rng.pick(&[0, 3, 12, 40]),
             had_next: false,
             was_java: false,
+            has_java_failover: false,
+            failovers: rng.fork(),
         }
     }
 
-    pub fn is_java(&self) -> bool {
-        self.is_java
+    pub fn has_javas_timing(&self) -> bool {
+        self.is_java || self.has_java_failover
+    }
+
+    /// Called before each start. Returns the argument for `failover=java`, if it gets that.
+    pub fn choose_failover(&mut self, settings: &Settings) -> Option<String> {
+        self.has_java_failover = match settings.java_failover {
+            JavaFailover::Nobody => false,
+            JavaFailover::Mixed => self.failovers.is_one_in(2),
+            JavaFailover::All => true,
+        };
+        self.has_java_failover.then(|| {
+            note!("it has failover=java");
+            count("starts with failover=java");
+            "-Dzookeeper.failover=java".into()
+        })
     }
 
     /// Called before each start. Returns one more argument for Java's.
@@ -109,7 +128,7 @@ pub fn dynamic_version(disk: &Disk) -> i64 {
 pub fn delay_since(ensemble: &Ensemble, since: Nanos) -> Nanos {
     let settings = &ensemble.settings;
     let ends = logged_since(since, "Timeout while waiting for");
-    let javas = ends.iter().filter(|(sid, _)| ensemble.servers[sid].program.is_java);
+    let javas = ends.iter().filter(|(sid, _)| ensemble.servers[sid].program.has_javas_timing());
     javas.count() as u64 * settings.ticks(settings.init_limit)
 }
 

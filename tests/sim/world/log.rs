@@ -1,6 +1,7 @@
 //! The servers' log lines, which go into the trace.
 
 use log::{Level, LevelFilter, Log, Metadata, Record};
+use zabkeeper::proto::SessionId;
 
 use super::members::Sid;
 use crate::kernel::{self, Nanos, SECOND};
@@ -43,6 +44,28 @@ pub fn logged_since(since: Nanos, part: &str) -> Vec<(Sid, String)> {
     })
 }
 
+/// The same with the times in place of the lines.
+pub fn times_since(since: Nanos, part: &str) -> Vec<(Sid, Nanos)> {
+    let time = |line: &str| line.split_whitespace().next().unwrap().parse::<f64>().unwrap();
+    let lines = logged_since(since, part).into_iter();
+    lines.map(|(sid, line)| (sid, (time(&line) * SECOND as f64) as Nanos)).collect()
+}
+
+/// Whether this server has logged `part` since then.
+pub fn has_logged(sid: Sid, since: Nanos, part: &str) -> bool {
+    logged_since(since, part).iter().any(|(by, _)| *by == sid)
+}
+
+/// When a leader has first decided that this session has expired.
+pub fn expiry_since(since: Nanos, session: SessionId) -> Option<Nanos> {
+    times_since(since, &format!("Expiring session {session},")).pop().map(|(_, at)| at)
+}
+
+/// The leaders that have begun to serve since then, newest first.
+pub fn leaders_since(since: Nanos) -> Vec<(Sid, Nanos)> {
+    times_since(since, "Peer state changed: leading - broadcast")
+}
+
 impl Log for TraceLog {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         metadata.level() <= log::max_level()
@@ -62,6 +85,10 @@ impl Log for TraceLog {
                 level => kernel.note(format_args!("{level} {line}")),
             }
             let host = kernel.current_host();
+            let trigger = &mut kernel.hosts[host].crashes_after_line;
+            if let Some((_, crash)) = trigger.take_if(|(start, _)| line.starts_with(*start)) {
+                kernel.hosts[host].planned_crash = Some(crash);
+            }
             if kernel.hosts[host].resets_at_line.take_if(|start| line.starts_with(*start)).is_some()
             {
                 kernel.note(format_args!("FAULT resets its connections"));

@@ -32,7 +32,7 @@ pub fn fits(ensemble: &Ensemble) -> bool {
     settings.has_admin_server
         && settings.members.voters().len() > 1
         && settings.tick <= 500 * MILLISECOND
-        && !settings.has_java
+        && !settings.has_javas_timing()
         && !settings.has_priorities
         && !CLOSING_OPTIONS.iter().any(|key| settings.has_option(key))
 }

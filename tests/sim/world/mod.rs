@@ -2,6 +2,7 @@
 
 mod admin;
 mod churn;
+mod control;
 mod ensemble;
 mod excuses;
 mod fault;
@@ -17,35 +18,80 @@ mod probe;
 mod procedures;
 mod progress;
 mod quiet_session;
+pub mod rare;
 mod reconfig;
 mod replaced_leader;
+mod scenarios;
 mod server;
 mod settings;
 mod sick_member;
 mod starts;
+mod steady_clients;
+mod trees;
 
 use churn::Churn;
 use ensemble::Ensemble;
 use fault::Fault;
 use load::Load;
 use nemesis::Nemesis;
+use procedures::Procedure;
 use reconfig::Operator;
+use scenarios::Scenario;
+use settings::Settings;
 
 use crate::kernel::rng::Rng;
 use crate::kernel::trace::{self, note};
 use crate::kernel::{self, scheduler};
 
+/// What a seed does.
+enum Plan {
+    Control(control::Case),
+    Scenario(Scenario),
+    RandomFaults(Option<Procedure>),
+}
+
+fn choose(rng: &mut Rng) -> (Settings, Plan) {
+    match rng.below(12) {
+        0 => (Settings::usual(rng), Plan::Control(control::Case::choose(rng))),
+        1..=3 => {
+            let scenario = Scenario::choose(rng);
+            ((scenario.settings)(rng), Plan::Scenario(scenario))
+        }
+        _ => {
+            let (settings, procedure) = procedures::choose(rng);
+            (settings, Plan::RandomFaults(procedure))
+        }
+    }
+}
+
+/// The first line of a seed's trace. It needs no simulation.
+pub fn describe(seed: u64) -> String {
+    let (settings, plan) = choose(&mut Rng::new(seed));
+    let name = match plan {
+        Plan::Control(case) => &format!("control: {case:?}"),
+        Plan::Scenario(scenario) => scenario.name,
+        Plan::RandomFaults(procedure) => procedure.map_or("random faults", |it| it.name),
+    };
+    format!("{name}, {settings:?}")
+}
+
 pub fn run(seed: u64) {
     zabkeeper::common::sync::BEFORE_LOCK.set(scheduler::step).unwrap();
+    note!("{}", describe(seed));
     let mut rng = Rng::new(seed);
-    let (settings, procedure) = procedures::choose(&mut rng);
-    note!("{settings:?}");
+    let (settings, plan) = choose(&mut rng);
     kernel::with(|kernel| settings.tune(&mut rng, kernel));
     let mut ensemble = Ensemble::new(settings, rng.fork());
-    // `scripts/simulate.sh --global`: a bug has to show in its consequences.
-    if std::env::var_os("SIM_GLOBAL_ONLY").is_none() {
-        monitor::start(&ensemble);
+    match plan {
+        Plan::Control(case) => control::compare(&mut ensemble, &case),
+        Plan::Scenario(scenario) => scenario.run(&mut ensemble),
+        Plan::RandomFaults(procedure) => run_random_faults(ensemble, procedure),
     }
+    trace::finish()
+}
+
+fn run_random_faults(mut ensemble: Ensemble, procedure: Option<Procedure>) {
+    monitor::start(&ensemble);
     start(&mut ensemble);
     if !ensemble.settings.is_standalone() && ensemble.rng.is_one_in(10) {
         quiet_session::check(&mut ensemble);
@@ -76,14 +122,17 @@ pub fn run(seed: u64) {
     }
     disturb(&mut ensemble, procedure.is_some());
     progress::check_all(&mut ensemble);
+    let has_churn = churn.is_some();
     churn.into_iter().for_each(|churn| churn.finish(&mut ensemble));
     let (_, history) = ensemble.load.take().unwrap().finish(&mut ensemble);
     java::check(&ensemble);
     monitor::check_at_rest(&mut ensemble);
+    if has_churn {
+        trees::expect_equal(&mut ensemble);
+    }
     if let Some(procedure) = procedure {
         procedure.run(&mut ensemble, history);
     }
-    trace::finish()
 }
 
 /// The servers start one after the other, and some much later than a quorum.

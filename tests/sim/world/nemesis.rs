@@ -101,9 +101,23 @@ pub fn interrupt(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
 }
 
 pub fn cut_from_servers(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
-    for other in (1..=ensemble.settings.last_sid).filter(|other| *other != sid) {
-        cut_both_ways(ensemble, sid, other, time);
+    cut_off(ensemble, &[sid], time);
+}
+
+/// No packet passes between these servers and the others.
+pub fn cut_off(ensemble: &mut Ensemble, sids: &[Sid], time: Nanos) {
+    for other in (1..=ensemble.settings.last_sid).filter(|other| !sids.contains(other)) {
+        sids.iter().for_each(|sid| cut_both_ways(ensemble, *sid, other, time));
     }
+}
+
+pub fn reset_links(ensemble: &mut Ensemble, sid: Sid) {
+    note!("FAULT resets the connections between zk{sid} and the other servers");
+    let host = ensemble.servers[&sid].host;
+    for other in ensemble.servers.values().map(|it| it.host).filter(|other| *other != host) {
+        kernel::with(|kernel| kernel.reset_between(host, other));
+    }
+    ensemble.disturb();
 }
 
 fn any_server(ensemble: &mut Ensemble) -> Sid {
@@ -294,7 +308,7 @@ fn reset_until(ensemble: &mut Ensemble, sid: Sid, line: &str, timeout: Nanos) ->
     ensemble.disturb();
     while kernel::now() < start + timeout {
         ensemble.wait(ensemble.settings.tick / 32);
-        if log::logged_since(start, line).iter().any(|(by, _)| *by == sid) {
+        if log::has_logged(sid, start, line) {
             return true;
         }
     }

@@ -55,7 +55,10 @@ pub fn check_quorum(ensemble: &mut Ensemble) {
             }
             no_progress(ensemble, &quorum, &error)
         };
-        count("excused: Java-like members keep electing a sick server");
+        count(match ensemble.settings.has_java {
+            true => "excused: Java-like members keep electing a sick server",
+            false => "excused: members with failover=java keep electing a sick server",
+        });
         ensemble.disable(sid);
         stopped.push(sid);
     }

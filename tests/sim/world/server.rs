@@ -99,7 +99,8 @@ impl Server {
         }
         let java = self.program.start(self.disk(java::has_next));
         let own = java.unwrap_or_else(|| format!("-Dzookeeper.leader.priority={}", self.priority));
-        let args = [vec![ZOO_CFG.to_owned(), own], settings.flags.clone()].concat();
+        let mut args = [vec![ZOO_CFG.to_owned(), own], settings.flags.clone()].concat();
+        args.extend(self.program.choose_failover(settings));
         self.process = Some(process::spawn(self.host, || quorum_peer_main::run(args).value()));
     }
 

@@ -57,6 +57,15 @@ QuorumServer { org.apache.zookeeper.server.auth.DigestLoginModule required user_
 QuorumLearner { org.apache.zookeeper.server.auth.DigestLoginModule required username="peer" password="secret"; };
 "#;
 
+/// The members with `failover=java`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum JavaFailover {
+    Nobody,
+    /// Each start decides, as in a rolling change of the setting.
+    Mixed,
+    All,
+}
+
 #[derive(Debug, Clone)]
 pub struct Settings {
     pub tick: Nanos,
@@ -71,6 +80,7 @@ pub struct Settings {
     pub has_read_only_mode: bool,
     /// Whether some servers behave like Java's.
     pub has_java: bool,
+    pub java_failover: JavaFailover,
     /// Whether the members differ in `leader.priority`.
     pub has_priorities: bool,
     pub has_admin_server: bool,
@@ -114,6 +124,11 @@ impl Settings {
             has_local_sessions: has_read_only_mode || (voters > 0 && rng.is_one_in(8)),
             has_read_only_mode,
             has_java: voters > 0 && rng.is_one_in(6),
+            java_failover: match rng.below(20) {
+                0 => JavaFailover::All,
+                1 | 2 => JavaFailover::Mixed,
+                _ => JavaFailover::Nobody,
+            },
             has_priorities: voters > 1 && rng.is_one_in(6),
             has_admin_server: !rng.is_one_in(3),
             options: Vec::new(),
@@ -125,6 +140,39 @@ impl Settings {
             settings.flags.push("-Dzookeeper.multiAddress.enabled=true".into());
         }
         settings
+    }
+
+    /// Those of a usual installation, with three or five voters and perhaps an observer.
+    pub fn usual(rng: &mut Rng) -> Settings {
+        let voters = rng.pick(&[3, 3, 3, 5]);
+        Settings::usual_with(voters, rng.is_one_in(4).into())
+    }
+
+    pub fn usual_with(voters: Sid, observers: Sid) -> Settings {
+        let last_sid = voters + observers;
+        let lines = (1..=last_sid).map(|sid| (sid, Line::new(sid <= voters, Spelling::Address)));
+        Settings {
+            tick: 2000 * MILLISECOND,
+            init_limit: 10,
+            sync_limit: 5,
+            members: Members { lines: lines.collect(), ..Members::default() },
+            last_sid,
+            has_reconfig: false,
+            has_local_sessions: false,
+            has_read_only_mode: false,
+            has_java: false,
+            java_failover: JavaFailover::Nobody,
+            has_priorities: false,
+            has_admin_server: true,
+            options: vec!["preAllocSize=8".into()],
+            flags: Vec::new(),
+            data_log_dir: "/zk/data",
+        }
+    }
+
+    /// Whether some servers may wait and elect as Java's do.
+    pub fn has_javas_timing(&self) -> bool {
+        self.has_java || self.java_failover != JavaFailover::Nobody
     }
 
     fn choose_options(&mut self, rng: &mut Rng) {
@@ -209,7 +257,8 @@ impl Settings {
         kernel.network.window_bytes = rng.pick(&[2 << 10, 64 << 10, 256 << 10]);
         kernel.network.split_odds = rng.pick(&[8, 100, u64::MAX]);
         // Java's elections fail again and again behind proxies.
-        kernel.network.has_proxies = !self.has_java && rng.is_one_in(6);
+        kernel.network.has_proxies = !self.has_javas_timing() && rng.is_one_in(6);
+        kernel.network.has_backoff = rng.is_one_in(2);
         NODES_PER_CHUNK.store(rng.pick(&[1, 1, 2, 7, 1024]), Ordering::Relaxed);
     }
 }

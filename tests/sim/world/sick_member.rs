@@ -16,10 +16,12 @@ use crate::kernel::{self, Nanos, SECOND, duration};
 /// Far longer than any check.
 const LASTING: Nanos = 100_000 * SECOND;
 
-/// Whether any voter can be missed, and none is like Java's.
+/// Whether any voter can be missed, and none has Java's timing.
 pub fn fits(ensemble: &Ensemble) -> bool {
     let settings = &ensemble.settings;
-    settings.members.voters().len() >= 3 && settings.members.groups.is_empty() && !settings.has_java
+    settings.members.voters().len() >= 3
+        && settings.members.groups.is_empty()
+        && !settings.has_javas_timing()
 }
 
 /// Call it before any other fault.
@@ -40,13 +42,13 @@ pub fn check(ensemble: &mut Ensemble) {
     progress::check_all(ensemble);
 }
 
-/// It is replaced. It may still answer its own client, whose session lives as long as with Java.
+/// It is replaced. While it is missing, the session of its client lives as long as with Java.
 fn check_silent_leader(ensemble: &mut Ensemble, leader: Sid) {
     count("checked silent leaders");
     let settings = ensemble.settings.clone();
     let (server, timeout) = (ensemble.servers[&leader].address(), settings.ticks(4));
-    // The first heartbeat tells a follower that more will come.
-    ensemble.wait(SECOND / 4);
+    // A heartbeat permits an early failover only after all learners have answered one.
+    ensemble.wait(SECOND / 2);
     let Ok(holder) = ensemble.run(move || {
         let mut client = probe::session(server, duration(timeout))?;
         client.create("/silent", None, &Acl::open_unsafe(), CreateMode::Ephemeral).map(|_| client)
@@ -72,13 +74,13 @@ fn check_silent_leader(ensemble: &mut Ensemble, leader: Sid) {
     if let Some((_, line)) =
         log::logged_since(since, &line).iter().find(|it| others.contains(&it.0) && !is_late)
     {
-        fail("lock-margin", &format!("zk{leader} may still answer its client: {line}"));
+        fail("lock-margin", &format!("zk{leader} is still missing: {line}"));
     }
 }
 
 /// A follower that is paused or hears nothing keeps its place until `syncLimit`, and starts no election.
 fn check_silent_follower(ensemble: &mut Ensemble, leader: Sid, follower: Sid) {
-    let time = 2 * SECOND;
+    let time = 4 * SECOND;
     if ensemble.settings.ticks(ensemble.settings.sync_limit - 1) <= time + SECOND {
         return;
     }

@@ -16,6 +16,7 @@ use crate::world::settings::Settings;
 pub struct Durable {
     /// The last transaction in the logs and snapshots.
     pub end: Zxid,
+    pub newest_snapshot: Zxid,
     pub accepted_epoch: Epoch,
     pub current_epoch: Epoch,
     activated_config: Zxid,
@@ -52,6 +53,7 @@ impl Disks {
         let (durable, logs) = self.servers.entry(sid).or_default();
         let new = Durable {
             end: logs.end(disk, &self.log_dir, history)?.unwrap_or(durable.end),
+            newest_snapshot: stored::newest_snapshot(disk, stored::SNAPSHOTS).unwrap_or_default(),
             accepted_epoch: Epoch(stored::number(disk, "acceptedEpoch")?),
             current_epoch: Epoch(stored::number(disk, "currentEpoch")?),
             activated_config: Zxid(stored::number(disk, "activatedConfig")?),
@@ -67,7 +69,8 @@ impl Disks {
         // Only at this moment: a later leader may cut off what this epoch has not committed.
         if epoch > old.current_epoch {
             if !history.has_leader(epoch) {
-                history.elect(epoch, sid, end, new.next_config)?; // It has told no learner yet.
+                // It has told no learner yet.
+                history.elect(epoch, sid, Durable { current_epoch: old.current_epoch, ..new })?;
             }
             let base = history.base(epoch);
             require!(

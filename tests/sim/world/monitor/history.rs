@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use zabkeeper::proto::{Epoch, OpCode, Txn, TxnLogEntry, Zxid};
 
+use super::disks::Durable;
 use super::{Verdict, require};
 use crate::world::members::{Line, Members, Sid, Spelling};
 use crate::world::settings::Settings;
@@ -29,6 +30,10 @@ pub struct History {
     committed: Zxid,
     /// `committed` was committed in this epoch or an earlier one.
     committed_in: Epoch,
+    /// The last epoch whose leader has said that a quorum has its history.
+    pub established: Epoch,
+    /// Those that have occurred, and are not counted yet.
+    pub rare_states: Vec<&'static str>,
     pub has_java: bool,
     /// Whether a leader has taken members from `.dynamic.next`, with a transaction that is lost.
     /// The history does not tell the quorums then, so nothing more is checked.
@@ -46,6 +51,8 @@ impl History {
             configs: [(Zxid(0), settings.members.clone())].into(),
             committed: Zxid(0),
             committed_in: Epoch(0),
+            established: Epoch(0),
+            rare_states: Vec::new(),
             has_java: settings.has_java,
             has_unlogged_config: false,
         }
@@ -108,9 +115,9 @@ impl History {
         Ok(zxid)
     }
 
-    /// A server acts as the leader of an epoch that a quorum has promised. Its disk ends with `end`,
-    /// and has the version `next` in `.dynamic.next`.
-    pub fn elect(&mut self, epoch: Epoch, leader: Sid, end: Zxid, next: Zxid) -> Verdict {
+    /// A server acts as the leader of an epoch that a quorum has promised.
+    pub fn elect(&mut self, epoch: Epoch, leader: Sid, disk: Durable) -> Verdict {
+        let Durable { end, current_epoch, next_config: next, .. } = disk;
         if let Some((known, _)) = self.epochs.get(&epoch) {
             require!(*known == leader, "one-leader-per-epoch", "zk{known} leads epoch {epoch}");
             return Ok(());
@@ -119,6 +126,13 @@ impl History {
         self.epochs.insert(epoch, (leader, end));
         // A crash may come after the file was written, and before the log was.
         self.has_unlogged_config |= self.configs.contains_key(&next) && next > self.config_at(end);
+        // A longer log of an earlier epoch has transactions that clients have since seen to be lost.
+        let established = self.established;
+        require!(
+            current_epoch >= established || epoch < established,
+            "leader-has-last-epoch",
+            "leads epoch {epoch} with the history of {current_epoch}, but {established} has served"
+        );
         let committed = self.committed_for(epoch);
         require!(
             self.has(end, committed),

@@ -7,6 +7,7 @@ use super::disks::{Disks, Durable};
 use super::history::{History, version_in};
 use super::{Verdict, require};
 use crate::world::members::Sid;
+use crate::world::rare;
 
 #[derive(Default)]
 pub struct Link {
@@ -70,6 +71,11 @@ impl Link {
                     "newleader-ack-is-durable",
                     "acknowledges epoch {epoch} with {sent}, but has {current_epoch} with {end}"
                 );
+                require!(
+                    end == sent || end.epoch() == epoch,
+                    "cut-is-durable",
+                    "acknowledges epoch {epoch} with {sent}, but its disk goes on to {end}"
+                );
             }
             _ => {}
         }
@@ -80,6 +86,7 @@ impl Link {
     pub fn on_leader_packet(
         &mut self,
         leader: Option<Sid>,
+        learner: Sid,
         kind: PacketType,
         packet: &PacketRef<'_>,
         history: &mut History,
@@ -90,9 +97,15 @@ impl Link {
             PacketType::LeaderInfo => self.epoch = zxid.epoch(),
             PacketType::Diff | PacketType::Trunc | PacketType::Snap => {
                 if let Some(leader) = leader {
-                    let Durable { end, next_config, .. } = disks.of(leader);
-                    history.elect(epoch, leader, end, next_config)?;
+                    history.elect(epoch, leader, disks.of(leader))?;
+                    self.note_rare_states(kind, zxid, disks.of(leader), disks.of(learner), history);
                 }
+                let end = self.proposed;
+                require!(
+                    kind != PacketType::Trunc || history.has(end, history.transaction(zxid)),
+                    "cut-is-in-history",
+                    "TRUNC to {zxid}, which a history up to {end} does not have"
+                );
                 if kind != PacketType::Diff {
                     self.start_at(history.transaction(zxid));
                 }
@@ -114,10 +127,33 @@ impl Link {
                 self.commit(zxid, history, disks)?;
             }
             PacketType::NewLeader => self.end_history(data, history, disks)?,
-            PacketType::UpToDate => history.commit(history.base(epoch), epoch, &disks.ends())?,
+            PacketType::UpToDate => {
+                history.established = history.established.max(epoch);
+                history.commit(history.base(epoch), epoch, &disks.ends())?;
+            }
             _ => {}
         }
         Ok(())
+    }
+
+    /// Call it at the first packet of a synchronisation.
+    fn note_rare_states(
+        &self,
+        kind: PacketType,
+        zxid: Zxid,
+        leader: Durable,
+        learner: Durable,
+        history: &mut History,
+    ) {
+        let kept = history.common(learner.end, leader.end);
+        let has_later_epoch =
+            (learner.current_epoch.0 + 1..self.epoch.0).contains(&leader.current_epoch.0);
+        let states = [
+            (kind == PacketType::Trunc && learner.newest_snapshot > zxid, rare::CUT_BELOW_SNAPSHOT),
+            (kept != Zxid(0) && kept.epoch() < learner.end.epoch(), rare::CUT_ACROSS_EPOCHS),
+            (has_later_epoch && learner.end > leader.end, rare::EPOCH_AGAINST_ZXID),
+        ];
+        history.rare_states.extend(states.into_iter().filter(|it| it.0).map(|it| it.1));
     }
 
     fn start_at(&mut self, zxid: Zxid) {

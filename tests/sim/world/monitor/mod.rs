@@ -57,6 +57,10 @@ struct Monitor {
 
 /// Call it before the first server starts.
 pub fn start(ensemble: &Ensemble) {
+    // `scripts/simulate.sh --global`: a bug has to show in its consequences.
+    if std::env::var_os("SIM_GLOBAL_ONLY").is_some() {
+        return;
+    }
     let monitor = Monitor {
         sids: ensemble.servers.values().map(|server| (server.host, server.sid)).collect(),
         streams: BTreeMap::new(),
@@ -75,7 +79,8 @@ pub fn stop() {
 }
 
 impl Monitor {
-    fn count_if_unwatched(&self, kernel: &mut Kernel) {
+    fn count_states(&mut self, kernel: &mut Kernel) {
+        self.history.rare_states.drain(..).for_each(|name| kernel.trace.count(name, 1));
         if self.history.has_unlogged_config {
             kernel.trace.count("runs that are unwatched after members that are in no log", 1);
         }
@@ -112,14 +117,14 @@ impl Observer for Monitor {
                 } else {
                     let leader = (port == Port::Quorum).then_some(sender);
                     let link = links.entry(to.1).or_default();
-                    link.on_leader_packet(leader, kind, &packet, history, disks)
+                    link.on_leader_packet(leader, receiver, kind, &packet, history, disks)
                 }
             }
         });
         if let Err((rule, what)) = verdict {
             kernel.fail(rule, &format!("zk{sender} to zk{receiver}: {what}"));
         }
-        self.count_if_unwatched(kernel);
+        self.count_states(kernel);
     }
 
     fn on_durable(&mut self, kernel: &mut Kernel, host: HostId) {
@@ -132,6 +137,6 @@ impl Observer for Monitor {
         if let Err((rule, what)) = verdict {
             kernel.fail(rule, &format!("the disk of zk{sid}: {what}"));
         }
-        self.count_if_unwatched(kernel);
+        self.count_states(kernel);
     }
 }

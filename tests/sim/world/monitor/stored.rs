@@ -10,7 +10,7 @@ use super::wire::buffer_end;
 use super::{Verdict, require};
 use crate::kernel::disk::{Disk, InodeId, ROOT, View};
 
-const SNAPSHOTS: &str = "/zk/data/version-2";
+pub const SNAPSHOTS: &str = "/zk/data/version-2";
 const REPLACING: &str = "/zk/data/version-2/replacing";
 
 #[derive(Default)]
@@ -83,7 +83,7 @@ fn record(bytes: &[u8], at: usize) -> Option<(&[u8], usize)> {
 }
 
 /// One whose name is durable before its content does not count.
-fn newest_snapshot(disk: &Disk, dir: &str) -> Option<Zxid> {
+pub fn newest_snapshot(disk: &Disk, dir: &str) -> Option<Zxid> {
     let is_whole = |(_, inode): &(Zxid, InodeId)| {
         let [durable, live] =
             [View::Durable, View::Live].map(|view| disk.inode(*inode).bytes(view));

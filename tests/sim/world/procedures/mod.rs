@@ -28,7 +28,7 @@ use crate::kernel::trace::{count, note};
 
 #[derive(Clone, Copy)]
 pub struct Procedure {
-    name: &'static str,
+    pub name: &'static str,
     fits: fn(&Settings) -> bool,
     steps: fn(&mut Ensemble, &mut Acknowledged),
 }

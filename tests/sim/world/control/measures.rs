@@ -1,0 +1,136 @@
+//! What the clients of one run have noticed, and whether that is clearly worse than in the control.
+//!
+//! The margins are those of `zabkeeper compare faults`. The exceptions are the list "Worse on purpose"
+//! in `docs/reference/differences.md`.
+
+use std::collections::BTreeSet;
+
+use super::case::Case;
+use crate::kernel::{MILLISECOND, Nanos};
+use crate::world::members::Sid;
+use crate::world::steady_clients::{Answer, Record};
+
+pub struct Run {
+    pub records: Vec<Record>,
+    /// Earlier answers do not count.
+    pub since: Nanos,
+    /// The members that had a fault.
+    pub sick: BTreeSet<Sid>,
+    /// From a client's death to the expiry of its session.
+    pub dead_lock: Nanos,
+    pub has_new_leader: bool,
+    pub tick: Nanos,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub enum Measure {
+    /// The longest time in which no client's write was answered.
+    WriteGapMs,
+    ReadGapMs,
+    /// The longest time between two answers to one reader.
+    ReaderWaitMs,
+    ReaderWaitAtOthersMs,
+    /// The longest time for which a reader has still got a value that was replaced.
+    StaleReadMs,
+    DeadLockMs,
+    Closed,
+    ClosedReadersAtOthers,
+    ExpiredSessions,
+    LostWrites,
+}
+
+impl Measure {
+    pub const ALL: [Measure; 10] = [
+        Measure::WriteGapMs,
+        Measure::ReadGapMs,
+        Measure::ReaderWaitMs,
+        Measure::ReaderWaitAtOthersMs,
+        Measure::StaleReadMs,
+        Measure::DeadLockMs,
+        Measure::Closed,
+        Measure::ClosedReadersAtOthers,
+        Measure::ExpiredSessions,
+        Measure::LostWrites,
+    ];
+}
+
+impl Run {
+    pub fn is_worse(&self, measure: Measure, controls: &[Run], case: &Case) -> bool {
+        let control = controls.iter().map(|run| run.get(measure)).max().unwrap();
+        let has_failed_over = self.has_new_leader && case.may_move_leader();
+        let limit = match measure {
+            // The measures at the other members still count.
+            Measure::Closed if has_failed_over => return false,
+            Measure::ReaderWaitMs if case.cuts_leader_off() => return false,
+            Measure::WriteGapMs
+            | Measure::ReadGapMs
+            | Measure::ReaderWaitMs
+            | Measure::ReaderWaitAtOthersMs => {
+                let syncs =
+                    if has_failed_over { (control * 3 / 10).min(5 * case.fsync_ms) } else { 0 };
+                control + (control / 10 + 1000).max(syncs + 500)
+            }
+            Measure::StaleReadMs => control + control / 10 + 1000,
+            Measure::DeadLockMs => control + self.tick / MILLISECOND + 500 + 3000,
+            Measure::Closed | Measure::ClosedReadersAtOthers => control + control / 3 + 1,
+            Measure::ExpiredSessions | Measure::LostWrites => control + control / 3,
+        };
+        self.get(measure) > limit
+    }
+
+    pub fn get(&self, measure: Measure) -> u64 {
+        let is_other = |sid: &Sid| !self.sick.contains(sid);
+        match measure {
+            Measure::WriteGapMs => self.gap_ms(&self.answers(true), |_| true),
+            Measure::ReadGapMs => self.gap_ms(&self.answers(false), |_| true),
+            Measure::ReaderWaitMs => self.reader_wait_ms(|_| true),
+            Measure::ReaderWaitAtOthersMs => self.reader_wait_ms(is_other),
+            Measure::StaleReadMs => self.stale_read_ms(),
+            Measure::DeadLockMs => self.dead_lock / MILLISECOND,
+            Measure::Closed => self.records.iter().map(|it| it.closed_at.len() as u64).sum(),
+            Measure::ClosedReadersAtOthers => {
+                self.clients(false).flat_map(|it| &it.closed_at).filter(|sid| is_other(sid)).count()
+                    as u64
+            }
+            Measure::ExpiredSessions => {
+                self.records.iter().filter(|it| it.has_expired).count() as u64
+            }
+            Measure::LostWrites => {
+                let writes = self.answers(true);
+                let versions = BTreeSet::from_iter(writes.iter().map(|it| it.stat.version));
+                (writes.len() - versions.len()) as u64
+            }
+        }
+    }
+
+    fn clients(&self, writes: bool) -> impl Iterator<Item = &Record> {
+        self.records.iter().filter(move |record| record.writes == writes)
+    }
+
+    /// Those to all writers or all readers, oldest first.
+    fn answers(&self, writes: bool) -> Vec<Answer> {
+        let mut answers = Vec::from_iter(self.clients(writes).flat_map(|it| &it.answers).copied());
+        answers.sort_by_key(|answer| answer.at);
+        answers
+    }
+
+    /// The longest gap after an answer of a member that counts.
+    fn gap_ms(&self, answers: &[Answer], counts: impl Fn(&Sid) -> bool) -> u64 {
+        let pairs =
+            answers.windows(2).filter(|pair| pair[1].at > self.since && counts(&pair[0].sid));
+        pairs.map(|pair| pair[1].at - pair[0].at).fold(0, u64::max) / MILLISECOND
+    }
+
+    fn reader_wait_ms(&self, counts: impl Fn(&Sid) -> bool) -> u64 {
+        self.clients(false).map(|it| self.gap_ms(&it.answers, &counts)).fold(0, u64::max)
+    }
+
+    fn stale_read_ms(&self) -> u64 {
+        let writes = self.answers(true);
+        let age = |read: &Answer| {
+            let next = writes.iter().find(|write| write.stat.version > read.stat.version)?;
+            read.asked_at.checked_sub(next.at)
+        };
+        self.answers(false).iter().filter_map(age).fold(0, u64::max) / MILLISECOND
+    }
+}

@@ -1,0 +1,86 @@
+//! The control: the same faults with `failover=java` and with the default, which must not be clearly
+//! worse for clients. It is the simulator's form of `zabkeeper compare faults`.
+
+mod case;
+mod measures;
+
+pub use case::Case;
+use measures::{Measure, Run};
+
+use super::ensemble::Ensemble;
+use super::fault::Fault;
+use super::procedures::steps;
+use super::settings::JavaFailover;
+use super::steady_clients::SteadyClients;
+use super::{log, probe, progress};
+use crate::kernel::trace::{count, fail, note};
+use crate::kernel::{self, Nanos, SECOND};
+
+/// So many runs of the default must all be worse than as many of the control. Elections, TCP's
+/// backoff and the clients' choice of a server have several usual outcomes, and a sweep has
+/// thousands of comparisons. Most end after the first pair of runs.
+const RUNS: usize = 6;
+
+pub fn compare(ensemble: &mut Ensemble, case: &Case) {
+    count("comparisons with failover=java");
+    let tested = if case.is_mixed { JavaFailover::Mixed } else { JavaFailover::Nobody };
+    let (mut controls, mut runs, mut worse) = (Vec::new(), Vec::new(), Measure::ALL.to_vec());
+    for _ in 0..RUNS {
+        controls.push(run(ensemble, case, JavaFailover::All));
+        runs.push(run(ensemble, case, tested));
+        worse.retain(|measure| runs.iter().all(|run| run.is_worse(*measure, &controls, case)));
+        if worse.is_empty() {
+            return;
+        }
+        count("comparisons that needed one more pair of runs");
+    }
+    let lines = worse.iter().map(|measure| {
+        let [ours, javas] =
+            [&runs, &controls].map(|runs| Vec::from_iter(runs.iter().map(|run| run.get(*measure))));
+        format!("{measure:?} is {ours:?}, and {javas:?} with failover=java\n")
+    });
+    fail("no-worse-than-java", &format!("{}in {case:?}", String::from_iter(lines)));
+}
+
+fn run(ensemble: &mut Ensemble, case: &Case, failover: JavaFailover) -> Run {
+    note!("RUN with failover=java on: {failover:?}");
+    start_empty(ensemble, failover);
+    let serving = case.prepare(ensemble);
+    let clients = SteadyClients::pairs(ensemble, &serving, case.timeout());
+    let at = serving[case.dead_client_at % serving.len()];
+    let mut dying = probe::lock_holder(ensemble, at, case.timeout());
+    case.slow_down(ensemble, || dying.ping().unwrap());
+    let (since, dead) = (kernel::now(), dying.session_id());
+    drop(dying);
+
+    let sick = case.strike(ensemble);
+    let (ended_at, bound) = (kernel::now(), progress::bound(&ensemble.settings));
+    let is_over =
+        || clients.are_served_since(ended_at + SECOND) && log::expiry_since(since, dead).is_some();
+    if !ensemble.wait_until(bound, is_over) {
+        fail("progress", "after the faults a client is not served, or a dead one keeps its lock");
+    }
+    let (expired_at, leaders) =
+        (log::expiry_since(since, dead).unwrap(), log::leaders_since(since));
+    Run {
+        records: clients.finish(ensemble),
+        since,
+        sick,
+        dead_lock: expired_at - since,
+        has_new_leader: !leaders.is_empty(),
+        tick: ensemble.settings.tick,
+    }
+}
+
+/// Nothing remains of the last run.
+fn start_empty(ensemble: &mut Ensemble, failover: JavaFailover) {
+    let members = ensemble.members.ids();
+    members.iter().for_each(|sid| ensemble.inject(Fault::PowerOff(*sid), Nanos::MAX));
+    members.iter().for_each(|sid| steps::empty(ensemble, *sid));
+    members.iter().for_each(|sid| ensemble.set_round_trip(*sid, 0));
+    ensemble.repair(|_, _| true);
+    ensemble.use_usual_machines();
+    ensemble.settings.java_failover = failover;
+    steps::start(ensemble, &members);
+    progress::check_all(ensemble);
+}

@@ -1,0 +1,93 @@
+//! Short runs that aim at one rule or one rare state, on a usual installation and without the load.
+//! The seed chooses the variant and the moments.
+
+mod cuts;
+mod failover;
+mod fuzzy_snapshot;
+mod in_flight;
+mod sessions;
+
+use super::ensemble::Ensemble;
+use super::fault::Fault;
+use super::members::Sid;
+use super::procedures::steps;
+use super::settings::Settings;
+use super::{monitor, progress, trees};
+use crate::kernel::rng::Rng;
+use crate::kernel::trace::count;
+use crate::kernel::{Nanos, SECOND};
+
+/// Far longer than any scenario.
+const LASTING: Nanos = 100_000 * SECOND;
+/// The timeout of a session that must outlive its scenario.
+const LONG_TIMEOUT: Nanos = 40 * SECOND;
+
+#[derive(Clone, Copy)]
+pub struct Scenario {
+    pub name: &'static str,
+    pub settings: fn(&mut Rng) -> Settings,
+    steps: fn(&mut Ensemble, &Roles),
+}
+
+/// At the start of a scenario.
+struct Roles {
+    leader: Sid,
+    /// In random order.
+    followers: Vec<Sid>,
+}
+
+#[rustfmt::skip]
+const SCENARIOS: &[Scenario] = &[
+    scenario("scenarios: replaced leader", Settings::usual, failover::replaced_leader),
+    scenario("scenarios: needed leader", Settings::usual, failover::needed_leader),
+    scenario("scenarios: short loss", Settings::usual, failover::short_loss),
+    scenario("scenarios: slow failover", Settings::usual, failover::slow_failover),
+    scenario("scenarios: successor", Settings::usual, failover::successor),
+    scenario("scenarios: reconnection", Settings::usual, sessions::reconnect_with_stuck_disks),
+    scenario("scenarios: lost move", Settings::usual, sessions::lose_a_move),
+    scenario("scenarios: dead client", sessions::short_tick, sessions::dead_client),
+    scenario("scenarios: cut of a log", cuts::settings, cuts::cut_a_log),
+    scenario("scenarios: short epochs", cuts::settings, cuts::short_epochs),
+    scenario("scenarios: fuzzy snapshot", fuzzy_snapshot::settings, fuzzy_snapshot::replay),
+    scenario("scenarios: changes in flight", in_flight::settings, in_flight::check),
+];
+
+const fn scenario(
+    name: &'static str,
+    settings: fn(&mut Rng) -> Settings,
+    steps: fn(&mut Ensemble, &Roles),
+) -> Scenario {
+    Scenario { name, settings, steps }
+}
+
+impl Scenario {
+    pub fn choose(rng: &mut Rng) -> Scenario {
+        rng.pick(SCENARIOS)
+    }
+
+    pub fn run(self, ensemble: &mut Ensemble) {
+        count(self.name);
+        ensemble.use_usual_machines();
+        monitor::start(ensemble);
+        progress::check_all(ensemble);
+        let leader = steps::leader(ensemble);
+        let followers = steps::without(&steps::shuffled_voters(ensemble), &[leader]);
+        (self.steps)(ensemble, &Roles { leader, followers });
+        progress::check_all(ensemble);
+        trees::expect_equal(ensemble);
+        monitor::check_at_rest(ensemble);
+    }
+}
+
+/// Waits for several heartbeats, and until any moment between two pings.
+fn settle(ensemble: &mut Ensemble) {
+    let time = SECOND / 2 + ensemble.rng.below(ensemble.settings.tick / 2);
+    ensemble.wait(time);
+}
+
+/// No sync ends until the next repair.
+fn stop_disks(ensemble: &mut Ensemble) {
+    for sid in ensemble.enabled() {
+        ensemble.inject(Fault::StuckDisk(sid, LASTING), LASTING);
+    }
+}
