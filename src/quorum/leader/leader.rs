@@ -246,11 +246,14 @@ impl Leader {
             state.is_serving.then(|| (link.sid(), Owner::Learner(link.id()), covered))
         }));
         let (membership, oracle) = (self.peer.membership(), self.peer.oracle().says());
+        let mut covered_anyway = self.learners.left_without_hold();
+        covered_anyway.insert(self.peer.my_id());
         tracker.deliver_moves(|owner, probe| {
             // The client's own member gets the answer after the proposal.
             let have =
                 followers.iter().filter(|(_, link, covered)| *link == owner || *covered >= probe);
-            let sids: BTreeSet<_> = have.map(|(sid, ..)| *sid).chain([self.peer.my_id()]).collect();
+            let sids: BTreeSet<_> =
+                have.map(|(sid, ..)| *sid).chain(covered_anyway.iter().copied()).collect();
             match membership.committed().has_oracle() {
                 true => membership.quorum().has_quorum(&sids, oracle),
                 false => !membership.quorum().has_quorum_without(&sids),

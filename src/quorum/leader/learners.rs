@@ -2,7 +2,7 @@
 //! yet (Java: `learners` and `followerCounter` of `Leader`). Several may have the id of one server, see
 //! [`ack_connections`](crate::zab::ack_connections).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
@@ -39,6 +39,8 @@ struct Holds {
     voters: BTreeMap<ServerId, LearnerTraits>,
     /// Set while the followers could not replace their leader quickly.
     is_leader_needed: bool,
+    /// The voters that knew that they may not hold clients when they left.
+    left_without_hold: BTreeSet<ServerId>,
 }
 
 impl Holds {
@@ -82,6 +84,18 @@ impl Learners {
     pub fn remove(&self, link: &LearnerLink) {
         let removed = self.links.lock().remove(&link.id());
         drop(removed);
+        let (mut holds, sid) = (self.holds.lock(), link.sid());
+        let is_back = self.all().iter().any(|other| other.sid() == sid);
+        let state = link.failover().lock();
+        let knew = state.is_serving && link.sid_probe().answered() >= state.may_hold_until_probe;
+        if knew && !is_back && holds.voters.contains_key(&sid) {
+            holds.left_without_hold.insert(sid);
+        }
+    }
+
+    /// The voters that knew that they may not hold clients when they left.
+    pub fn left_without_hold(&self) -> BTreeSet<ServerId> {
+        self.holds.lock().left_without_hold.clone()
     }
 
     /// The connection to the learner that is this owner of sessions.
@@ -116,6 +130,7 @@ impl Learners {
     pub fn note_voter(&self, sid: ServerId, traits: LearnerTraits, metrics: &ServerMetrics) {
         self.change_holds(metrics, |holds| {
             holds.voters.insert(sid, traits);
+            holds.left_without_hold.remove(&sid);
             holds.is_leader_needed = false;
         });
     }
