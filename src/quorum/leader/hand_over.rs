@@ -39,10 +39,13 @@ pub(super) fn request(leader: &Leader, cause: Cause) -> Result<ServerId, String>
         Cause::Stop => stop_timeout(peer),
         _ => Duration::from_millis(peer.init_timeout_ms()).max(STOP_TIMEOUT_MIN),
     };
+    let times = times(leader);
+    if cause == Cause::Stop && times.delays.fsync_ms > times.step_ms(true) {
+        return Err("The disks are too slow: a hand-over would only delay the election".to_owned());
+    }
     let epoch = leader.broadcast.last_proposed().epoch();
     let (answer, answers) = bounded(1);
     leader.broadcast.tell(LeaderEvent::HandOver(cause, answer));
-    let times = times(leader);
     let steps_ms = times.connect_ms() + 2 * times.step_ms(cause == Cause::Stop);
     let begun = answers
         .recv_timeout(timeout + Duration::from_millis(steps_ms.unsigned_abs()))
