@@ -16,7 +16,7 @@ use crate::kernel::{MILLISECOND, Nanos, duration};
 pub struct Session {
     credentials: SessionCredentials,
     timeout_ms: i32,
-    last_zxid: Zxid,
+    pub last_zxid: Zxid,
 }
 
 impl Session {

@@ -16,7 +16,7 @@ pub struct Run {
     pub since: Nanos,
     /// The members that had a fault.
     pub sick: BTreeSet<Sid>,
-    /// From a client's death to the expiry of its session.
+    /// From a client's death until another one could take its lock.
     pub dead_lock: Nanos,
     pub has_new_leader: bool,
     pub tick: Nanos,
@@ -56,12 +56,17 @@ impl Measure {
 
 impl Run {
     pub fn is_worse(&self, measure: Measure, controls: &[Run], case: &Case) -> bool {
-        let control = controls.iter().map(|run| run.get(measure)).max().unwrap();
+        let worst = |measure| controls.iter().map(|run| run.get(measure)).max().unwrap();
+        let control = worst(measure);
+        let has_saved_sessions =
+            self.get(Measure::ExpiredSessions) < worst(Measure::ExpiredSessions);
         let has_failed_over = self.has_new_leader && case.may_move_leader();
         let limit = match measure {
             // The measures at the other members still count.
             Measure::Closed if has_failed_over => return false,
             Measure::ReaderWaitMs if case.cuts_leader_off() => return false,
+            // A leader without a quorum expires nobody, where Java's also expires living clients.
+            Measure::DeadLockMs if has_saved_sessions => return false,
             Measure::WriteGapMs
             | Measure::ReadGapMs
             | Measure::ReaderWaitMs

@@ -55,18 +55,25 @@ fn run(ensemble: &mut Ensemble, case: &Case, failover: JavaFailover) -> Run {
 
     let sick = case.strike(ensemble);
     let (ended_at, bound) = (kernel::now(), progress::bound(&ensemble.settings));
+    // A leader without a quorum may decide on an expiry in vain.
+    let line = format!("Expiring session {dead},");
+    let last_expiry = || log::times_since(since, &line).first().map(|(_, at)| *at);
     let is_over =
-        || clients.are_served_since(ended_at + SECOND) && log::expiry_since(since, dead).is_some();
+        || last_expiry().is_some_and(|at| clients.are_served_since(at.max(ended_at + SECOND)));
     if !ensemble.wait_until(bound, is_over) {
         fail("progress", "after the faults a client is not served, or a dead one keeps its lock");
     }
-    let (expired_at, leaders) =
-        (log::expiry_since(since, dead).unwrap(), log::leaders_since(since));
+    // A lock is free when a quorum has committed that, which the next write shows.
+    let (expired_at, leaders) = (last_expiry().unwrap(), log::leaders_since(since));
+    let records = clients.finish(ensemble);
+    let writes = records.iter().filter(|it| it.writes).flat_map(|it| &it.answers);
+    let next_write = writes.filter(|it| it.asked_at > expired_at).map(|it| it.at).min();
+    let freed_at = next_write.unwrap_or_else(kernel::now);
     Run {
-        records: clients.finish(ensemble),
+        records,
         since,
         sick,
-        dead_lock: expired_at - since,
+        dead_lock: freed_at - since,
         has_new_leader: !leaders.is_empty(),
         tick: ensemble.settings.tick,
     }

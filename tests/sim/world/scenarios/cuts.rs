@@ -1,4 +1,4 @@
-//! Histories that part, so that logs must be cut or replaced. The monitor has the rules.
+//! Histories that part or lag, so that logs must be cut, replaced or filled. The monitor has the rules.
 
 use zabkeeper::proto::OpCode;
 use zabkeeper::proto::messages::SetDataRequest;
@@ -96,11 +96,31 @@ pub fn short_epochs(ensemble: &mut Ensemble, _: &Roles) {
         quorum.truncate(all.len() / 2 + 1);
         let line = ensemble.rng.pick(&[TRUNC_LINE, "Getting a snapshot"]);
         crash_after(ensemble, quorum[0], line);
+        // This leaves half a synchronisation in memory.
+        ensemble.inject(Fault::ResetAt(quorum[1], "Getting a snapshot"), LASTING);
         steps::start(ensemble, &quorum);
         await_roles(ensemble, &quorum);
         ensemble.repair(|_, _| true);
     }
     steps::start(ensemble, &all);
+}
+
+/// Two followers miss the start of an epoch. One returns, perhaps crashes in its DIFF, and then passes
+/// that history on as the leader.
+pub fn catch_up(ensemble: &mut Ensemble, Roles { leader, followers }: &Roles) {
+    let (first, second) = (followers[0], followers[1]);
+    steps::stop(ensemble, &[first, second]);
+    ensemble.inject(Fault::Killed(*leader), 0);
+    progress::expect_write(ensemble, &[*leader].into());
+    crash_after(ensemble, first, "Getting a diff");
+    steps::start(ensemble, &[first]);
+    progress::expect_write(ensemble, &[first].into());
+    ensemble.repair(|_, _| true);
+    let leader = steps::leader(ensemble);
+    let admin = Admin::of(ensemble, leader);
+    // It is refused if the crash has only just come.
+    let _ = ensemble.run(move || admin.transfer_leadership(Some(first)));
+    steps::start(ensemble, &[second]);
 }
 
 fn crash_after(ensemble: &mut Ensemble, sid: Sid, line: &'static str) {
@@ -110,7 +130,7 @@ fn crash_after(ensemble: &mut Ensemble, sid: Sid, line: &'static str) {
 }
 
 /// Without a write, after which a leader would send a snapshot in place of TRUNC.
-fn await_roles(ensemble: &mut Ensemble, sids: &[Sid]) {
+pub fn await_roles(ensemble: &mut Ensemble, sids: &[Sid]) {
     ensemble.wait(SECOND / 2);
     steps::expect(ensemble, &format!("{sids:?} have roles"), |ensemble| {
         sids.iter().all(|sid| steps::has_role(ensemble, *sid))

@@ -9,7 +9,7 @@ use crate::world::ensemble::{Ensemble, background};
 use crate::world::fault::Fault;
 use crate::world::procedures::steps;
 use crate::world::steady_clients::SteadyClients;
-use crate::world::{log, nemesis, probe, progress};
+use crate::world::{log, nemesis, probe, progress, starts};
 
 const SILENT_FAILOVER_MAX: Nanos = 2500 * MILLISECOND;
 /// An answer that has waited for no timer.
@@ -117,7 +117,8 @@ pub fn successor(ensemble: &mut Ensemble, Roles { leader, followers }: &Roles) {
     let clients = SteadyClients::pairs(ensemble, &members, LONG_TIMEOUT);
     if is_reached {
         ensemble.set_round_trip(to, 300 * MILLISECOND);
-        ensemble.wait(2 * SECOND);
+        // The leader takes the first slow pings for outliers.
+        ensemble.wait(ensemble.settings.ticks(30) + SECOND);
     } else {
         ensemble.inject(Fault::ClosedPort(to, ensemble.members.lines[&to].quorum_port), LASTING);
     }
@@ -136,6 +137,19 @@ pub fn successor(ensemble: &mut Ensemble, Roles { leader, followers }: &Roles) {
         fail("successor-is-reached", &format!("zk{leader} has given up for zk{to}: {result:?}"));
     }
     clients.expect_undisturbed(ensemble, "successor-is-reached", PROMPT);
+}
+
+/// The only member of a quorum that has all writes wins, whatever its priority.
+pub fn last_resort(ensemble: &mut Ensemble, Roles { leader, followers }: &Roles) {
+    let (lagging, members) = (&followers[..followers.len() / 2], ensemble.members.ids());
+    steps::stop(ensemble, lagging);
+    progress::expect_write(ensemble, &[*leader].into());
+    steps::settle(ensemble);
+    steps::stop(ensemble, &members);
+    ensemble.server(*leader).priority = "last-resort";
+    steps::start(ensemble, &[lagging, &[*leader]].concat());
+    starts::expect_soon(ensemble, "start", [*leader].into());
+    steps::start(ensemble, &members);
 }
 
 fn expect_no_election(since: Nanos) {

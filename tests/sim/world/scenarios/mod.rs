@@ -5,14 +5,17 @@ mod cuts;
 mod failover;
 mod fuzzy_snapshot;
 mod in_flight;
+mod pending_members;
 mod sessions;
 
 use super::ensemble::Ensemble;
 use super::fault::Fault;
-use super::members::Sid;
+use super::members::{Sid, Spelling};
 use super::procedures::steps;
 use super::settings::Settings;
-use super::{monitor, progress, trees};
+use super::{
+    held_connections, maintenance, monitor, progress, replaced_leader, sick_member, trees,
+};
 use crate::kernel::rng::Rng;
 use crate::kernel::trace::count;
 use crate::kernel::{Nanos, SECOND};
@@ -48,8 +51,17 @@ const SCENARIOS: &[Scenario] = &[
     scenario("scenarios: dead client", sessions::short_tick, sessions::dead_client),
     scenario("scenarios: cut of a log", cuts::settings, cuts::cut_a_log),
     scenario("scenarios: short epochs", cuts::settings, cuts::short_epochs),
+    scenario("scenarios: catching up", |_| Settings::usual_with(5, 0), cuts::catch_up),
     scenario("scenarios: fuzzy snapshot", fuzzy_snapshot::settings, fuzzy_snapshot::replay),
     scenario("scenarios: changes in flight", in_flight::settings, in_flight::check),
+    scenario("scenarios: held watch", Settings::usual, sessions::held_watch),
+    scenario("scenarios: last resort", Settings::usual, failover::last_resort),
+    scenario("scenarios: pending members", pending_members::settings, pending_members::check),
+    // These also come before random faults, but few of those seeds have settings that fit.
+    scenario("scenarios: sick member", with_names, |ensemble, _| sick_member::check(ensemble)),
+    scenario("scenarios: maintenance", with_quick_tick, |ensemble, _| maintenance::check(ensemble)),
+    scenario("scenarios: held connections", with_quick_tick, |ensemble, _| held_connections::check(ensemble)),
+    scenario("scenarios: late sync", Settings::usual, |ensemble, _| replaced_leader::check(ensemble)),
 ];
 
 const fn scenario(
@@ -77,6 +89,16 @@ impl Scenario {
         trees::expect_equal(ensemble);
         monitor::check_at_rest(ensemble);
     }
+}
+
+fn with_names(rng: &mut Rng) -> Settings {
+    let mut settings = Settings::usual(rng);
+    settings.members.lines.values_mut().for_each(|line| line.spelling = Spelling::ShortName);
+    settings
+}
+
+fn with_quick_tick(rng: &mut Rng) -> Settings {
+    Settings { tick: SECOND / 5, ..Settings::usual(rng) }
 }
 
 /// Waits for several heartbeats, and until any moment between two pings.

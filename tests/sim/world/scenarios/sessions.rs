@@ -1,4 +1,4 @@
-//! Sessions move without waiting for a disk, and expire within a bound.
+//! Sessions move without waiting for a disk, keep their watches in a failover, and expire within a bound.
 
 use super::{LASTING, LONG_TIMEOUT, Roles, settle, stop_disks};
 use crate::kernel::rng::Rng;
@@ -13,6 +13,8 @@ use crate::world::{log, nemesis, rare};
 
 /// A reconnection takes a few round trips.
 const MOVE_MAX: Nanos = 300 * MILLISECOND;
+/// A little more than `leaderChange.holdTime`.
+const HOLD_MAX: Nanos = 2100 * MILLISECOND;
 /// The most that a leader adds to a timeout.
 const EXTENSION_MAX: Nanos = 3 * SECOND;
 
@@ -38,6 +40,12 @@ pub fn reconnect_with_stuck_disks(ensemble: &mut Ensemble, roles: &Roles) {
     ensemble.repair(|_, _| true);
     if let Err(error) = zk.set("/", None, -1) {
         fail("kept-connection-writes", &format!("after moves with stuck disks: {error}"));
+    }
+    // A member mostly catches up during a move, so the load hardly meets one that is behind.
+    let (mut ahead, to) = (Session::of(&zk), ensemble.rng.pick(&members));
+    ahead.last_zxid.0 += 100;
+    if ahead.move_to(ensemble.servers[&to].address(), MOVE_MAX).is_ok() {
+        fail("never-back-in-time", &format!("zk{to} takes a client that has seen a later zxid"));
     }
 }
 
@@ -135,5 +143,34 @@ pub fn dead_client(ensemble: &mut Ensemble, Roles { leader, followers }: &Roles)
             "expires-in-time",
             &format!("{session} of zk{sid} expires at {at:?}, not by {bound:?}"),
         );
+    }
+}
+
+/// A follower applies a write between two roles. Its held client gets the event before the data, or
+/// is disconnected in time if the next epoch cannot begin.
+pub fn held_watch(ensemble: &mut Ensemble, Roles { leader, followers }: &Roles) {
+    let [mut watcher, mut writer] =
+        [followers[0], *leader].map(|sid| probe::lock_holder(ensemble, sid, LONG_TIMEOUT));
+    settle(ensemble);
+    let (_, before) = watcher.get("/", true).unwrap();
+    followers.iter().for_each(|sid| ensemble.inject(Fault::Cut(*sid, *leader), LASTING));
+    background(move || writer.set("/", None, -1));
+    ensemble.wait(20 * MILLISECOND);
+    ensemble.inject(Fault::Killed(*leader), LASTING);
+    if ensemble.rng.is_one_in(3) {
+        stop_disks(ensemble);
+        if watcher.raw().stays_silent(duration(HOLD_MAX)).unwrap() {
+            fail("told-before-expiry", &format!("zk{} still holds its client", followers[0]));
+        }
+        return;
+    }
+    ensemble.wait(SECOND);
+    let (_, after) = watcher
+        .get("/", false)
+        .unwrap_or_else(|error| fail("reader-outlives-leader", &error.to_string()));
+    if after.version > before.version
+        && !matches!(watcher.next_event(duration(MILLISECOND)), Ok(Some(_)))
+    {
+        fail("event-before-data", &format!("zk{} has sent no event", followers[0]));
     }
 }
