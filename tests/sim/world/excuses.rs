@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::ensemble::Ensemble;
+use super::fault::Fault;
 use super::java::{self, DATA, dynamic_version, first_number};
 use super::members::{Line, Sid};
 use super::server::ZOO_CFG;
@@ -117,4 +118,19 @@ pub fn end_if_members_are_undecided(ensemble: &mut Ensemble) {
         load.abandon(ensemble);
     }
     trace::finish();
+}
+
+/// A leader with a sick disk stays, as Java's does, while it hears no quorum that could do without it.
+pub fn needed_sick_leader(ensemble: &mut Ensemble, quorum: &BTreeSet<Sid>) -> Option<Sid> {
+    let leader = probe::leader(ensemble)?;
+    let is_sick = ensemble.faults().any(
+        |fault| matches!(fault, Fault::SlowDisk(sid, _) | Fault::StuckDisk(sid, _) if sid == leader),
+    );
+    let is_cut = |sid: &Sid| {
+        ensemble.faults().any(|fault| {
+            matches!(fault, Fault::Cut(from, to) if [(from, to), (to, from)].contains(&(leader, *sid)))
+                || matches!(fault, Fault::ClosedPort(host, _) if host == leader)
+        })
+    };
+    (is_sick && quorum.iter().any(is_cut)).then_some(leader)
 }

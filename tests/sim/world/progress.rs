@@ -48,6 +48,12 @@ pub fn check_quorum(ensemble: &mut Ensemble) {
     let held = ensemble.hold_faults();
     let mut stopped = Vec::new();
     while let Err(error) = try_write(ensemble, &quorum) {
+        if let Some(sid) = excuses::needed_sick_leader(ensemble, &quorum) {
+            count("excused: a leader with a sick disk hears no quorum without it");
+            ensemble.disable(sid);
+            stopped.push(sid);
+            continue;
+        }
         let Some(sid) = sick_candidate_of_java(ensemble, &quorum) else {
             if needs_an_observer(ensemble, &quorum) {
                 count("excused: a pending change needs the observer that it promotes");
