@@ -47,8 +47,13 @@ fn check_silent_leader(ensemble: &mut Ensemble, leader: Sid) {
     count("checked silent leaders");
     let settings = ensemble.settings.clone();
     let (server, timeout) = (ensemble.servers[&leader].address(), settings.ticks(4));
-    // A heartbeat permits an early failover only after all learners have answered one.
-    ensemble.wait(SECOND / 2);
+    // A lock that an earlier check has abandoned would forbid an early failover.
+    for path in ["/lock", "/quiet"] {
+        let _mostly_missing = ensemble
+            .run(move || probe::in_session(server, duration(timeout), |it| it.delete(path, -1)));
+    }
+    // The leader looks at the locks each half tick, and all learners must have answered a heartbeat.
+    ensemble.wait(settings.tick / 2 + SECOND / 2);
     let Ok(holder) = ensemble.run(move || {
         let mut client = probe::session(server, duration(timeout))?;
         client.create("/silent", None, &Acl::open_unsafe(), CreateMode::Ephemeral).map(|_| client)
