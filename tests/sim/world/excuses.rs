@@ -124,12 +124,12 @@ pub fn end_if_members_are_undecided(ensemble: &mut Ensemble) {
 pub fn needed_sick_leader(ensemble: &mut Ensemble, quorum: &BTreeSet<Sid>) -> Option<Sid> {
     let leader = probe::leader(ensemble)?;
     let is_sick = ensemble.faults().any(
-        |fault| matches!(fault, Fault::SlowDisk(sid, _) | Fault::StuckDisk(sid, _) if sid == leader),
+        |fault| matches!(*fault, Fault::SlowDisk(sid, _) | Fault::StuckDisk(sid, _) if sid == leader),
     );
     let is_cut = |sid: &Sid| {
         ensemble.faults().any(|fault| {
-            matches!(fault, Fault::Cut(from, to) if [(from, to), (to, from)].contains(&(leader, *sid)))
-                || matches!(fault, Fault::ClosedPort(host, _) if host == leader)
+            matches!(*fault, Fault::Cut(from, to) if [(from, to), (to, from)].contains(&(leader, *sid)))
+                || matches!(*fault, Fault::ClosedPort(host, _) if host == leader)
         })
     };
     (is_sick && quorum.iter().any(is_cut)).then_some(leader)
