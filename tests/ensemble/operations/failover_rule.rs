@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use zabkeeper::client::PING_XID;
+
 use super::held_guarantees::{assert_cannot_write, move_to};
 use super::sick_members::{await_early_failover, hang_disk, without_timeouts};
 use crate::harness::administered::{Administered, patient};
@@ -49,12 +51,12 @@ fn a_leader_that_nobody_can_replace_answers_reads_with_a_stuck_log() {
 }
 
 #[test]
-fn a_replaced_leader_and_its_observer_stop_answering() {
-    let cluster = Administered::start(&without_timeouts(&[Z; 3]).observers(&[Z]).links(), 3);
+fn a_leader_that_may_be_replaced_and_its_observer_answer_only_when_a_quorum_is_back() {
+    let cluster = Administered::start(&without_timeouts(&[Z; 3]).observers(&[Z]), 3);
     await_early_failover(&cluster, 3);
     let mut clients = [1, 2, 3, 4].map(|id| cluster.client(id));
-    cluster.freeze(&[&[1, 2], &[3, 4]]);
-    cluster.await_leader(&[1, 2]);
+    // It cannot tell this from a partition.
+    [1, 2].into_iter().for_each(|id| cluster.node(id).pause());
     for id in [3, 4] {
         cluster.await_that("it is not ready", || {
             (http::get(cluster.admin(id), "/readyz").status == 503).then_some(())
@@ -62,8 +64,10 @@ fn a_replaced_leader_and_its_observer_stop_answering() {
         clients[id - 1].raw().send_ping().unwrap();
         assert!(clients[id - 1].raw().stays_silent(Duration::from_millis(200)).unwrap());
     }
-    cluster.heal();
-    cluster.await_that("3 follows", || (cluster.node(3).mode()? == "follower").then_some(()));
+    [1, 2].into_iter().for_each(|id| cluster.node(id).resume());
+    for client in &mut clients[2..] {
+        client.receive(PING_XID).unwrap();
+    }
 }
 
 #[test]
