@@ -115,8 +115,11 @@ impl LearnerSessions {
     /// timeout, where Java's servers might only wait and then expire it.
     pub fn check_locks(&self, tick_ms: i32) {
         let Some(serving) = self.serving() else { return };
-        let (ids, now_ms) =
-            (serving.server.db().tree().sessions_with_ephemerals(), time::elapsed_ms());
+        let (tree, now_ms) = (serving.server.db().tree(), time::elapsed_ms());
+        let mut ids = tree.sessions_with_ephemerals();
+        // That list keeps sessions whose last one was deleted.
+        ids.retain(|id| tree.each_ephemeral(*id).next().is_some());
+        drop(tree);
         let is_so = ids.into_iter().filter_map(|id| serving.tracker.session(id)).any(|session| {
             let silent_ms = now_ms - session.deadline_ms() + i64::from(session.timeout_ms());
             session.owner() == Owner::Unclaimed
