@@ -132,6 +132,8 @@ impl Disk for RealDisk {
         let file = OpenOptions::new().write(true).open(path)?;
         let modified = file.metadata()?.modified()?;
         file.set_len(bytes)?;
+        // A power failure must not leave the new end before the old records, which looks like damage.
+        file.sync_data()?;
         match file.write_all_at(end, bytes) {
             // Recovery must not need space. An incomplete end is harmless.
             Err(error)
