@@ -8,7 +8,7 @@ options! {
     /// The HTTP server for operators.
     pub struct AdminSettings for "both" {
         /// run the HTTP server for admin commands
-        is_enabled: bool = true => "admin.enableServer", by unless_false, after "jdk.tls.rejectClientInitiatedRenegotiation";
+        is_enabled: bool = true => "admin.enableServer", by unless_false;
         /// address on which the admin server listens
         server_address: String = "0.0.0.0".to_owned() => "admin.serverAddress";
         /// port; 0 = any free one. If it is taken the server only warns, but a standalone server
@@ -19,7 +19,7 @@ options! {
         /// path of the commands
         command_url: String = "/commands".to_owned() => "admin.commandURL";
         /// take TLS as well, with the keys of ssl.quorum.*
-        port_unification: bool = false => "admin.portUnification", after "admin.httpVersion";
+        port_unification: bool = false => "admin.portUnification";
         /// take TLS only, with the keys of ssl.quorum.*
         force_https: bool = false => "admin.forceHttps";
         /// refuse TLS clients without a certificate
@@ -44,8 +44,7 @@ options! {
         jolokia_enabled: bool = false => "admin.jolokia.enabled";
         /// an admin client's address is the last one in X-Forwarded-For; safe only if a proxy sets
         /// or extends that header
-        use_x_forwarded_for: bool = false => "IPAuthenticationProvider.usexforwardedfor",
-            after "admin.jolokia.enabled";
+        use_x_forwarded_for: bool = false => "IPAuthenticationProvider.usexforwardedfor";
     }
 }
 

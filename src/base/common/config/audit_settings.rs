@@ -14,7 +14,7 @@ options! {
     /// The options of the audit log.
     pub struct AuditSettings for "both" {
         /// log who changed what, one line per change
-        is_enabled: bool = false => "audit.enable", after "admin.httpVersion";
+        is_enabled: bool = false => "audit.enable";
         /// only the default exists; with audit.enable, another one ends the start
         impl_class: String = SLF4J_AUDIT_LOGGER.to_owned() => "audit.impl.class";
         /// file of the audit log, relative to zookeeper.log.dir; unset = the server's log

@@ -12,8 +12,7 @@ options! {
     /// Whether clients must authenticate, and by which schemes.
     pub struct EnforceAuthSettings for "both" {
         /// requests from connections without one of the schemes get -124 and are closed
-        enforce_auth_enabled: bool = false => "enforce.auth.enabled",
-            after "SASLAuthenticationProvider.superPassword";
+        enforce_auth_enabled: bool = false => "enforce.auth.enabled";
         /// comma list of schemes for enforce.auth.enabled; each needs its provider
         enforce_auth_schemes: Option<String> = None => "enforce.auth.schemes", shown "unset";
         /// the same as enforce.auth.enabled with the scheme sasl
@@ -25,13 +24,11 @@ options! {
     /// The authentication providers, the permissions and the passwords of sessions.
     pub struct AuthSettings for "both" {
         /// turn all ACL checks off
-        skip_acl: bool = false => "skipACL", kind "yes or no", shown "no", by only_yes,
-            after "enforceQuota";
+        skip_acl: bool = false => "skipACL", kind "yes or no", shown "no", by only_yes;
         /// check a write's ACL on the client's server, before it is forwarded to the leader
         enable_eager_acl_check: bool = false => "enableEagerACLCheck", for "ensemble";
         /// scheme digest available
-        digest_enabled: bool = true => "DigestAuthenticationProvider.enabled",
-            after "sessionRequireClientSASLAuth";
+        digest_enabled: bool = true => "DigestAuthenticationProvider.enabled";
         /// user:base64(hash(user:password)) of the super user
         super_digest: Option<Password> = None => "DigestAuthenticationProvider.superDigest",
             shown "unset";
@@ -42,23 +39,20 @@ options! {
         /// hash of the digest scheme; must be equal on all servers
         digest_alg: String = "SHA1".to_owned() => "DigestAuthenticationProvider.digestAlg";
         /// ACL id of the scheme sasl that any SASL user matches
-        any_sasl_user: Option<String> = None => "letAnySaslUserDoX", shown "unset",
-            after "SASLAuthenticationProvider.superPassword";
+        any_sasl_user: Option<String> = None => "letAnySaslUserDoX", shown "unset";
         /// names of this ensemble, with commas. A client that gives another name with the scheme
         /// ensemble is disconnected
-        ensemble_auth_name: Option<String> = None => "ensembleAuthName", shown "unset",
-            after "letAnySaslUserDoX";
+        ensemble_auth_name: Option<String> = None => "ensembleAuthName", shown "unset";
         /// class of a further auth provider; any but Java's built-in ones is skipped with a warning
         auth_providers: Vec<String> = Vec::new() => "authProvider.<n>", shown "-";
         /// the distinguished name of a client certificate that may do everything
         x509_super_user: Option<String> = None => "X509AuthenticationProvider.superUser",
-            shown "unset", after "kerberos.canonicalizeHostNames";
+            shown "unset";
         /// file with a secret of at least 16 bytes, equal on all servers, that makes session
         /// passwords unguessable. A client that moves to or from a server without it (or Java)
         /// loses its session
         session_password_secret: Option<Secret> = None => "session.passwordSecretPath",
-            shown "empty",
-            after "allowSaslFailedClients";
+            shown "empty";
     }
 }
 

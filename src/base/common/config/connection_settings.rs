@@ -8,10 +8,9 @@ options! {
     /// The connections of clients, and the four letter words they may send.
     pub struct ConnectionSettings for "both" {
         /// limit on the client connections of a server, over all its ports
-        max_cnxns: i32 = 0 => "maxCnxns", note "(none)",
-            after "connection_throttle_local_session_weight";
+        max_cnxns: i32 = 0 => "maxCnxns", note "(none)";
         /// SO_KEEPALIVE on client sockets
-        client_tcp_keep_alive: bool = false => "clientTcpKeepAlive", after "serverCnxnFactory";
+        client_tcp_keep_alive: bool = false => "clientTcpKeepAlive";
         /// time after which a connection without a session is closed
         sessionless_cnxn_timeout_ms: i32 = 10_000 => "nio.sessionlessCnxnTimeout", note "ms";
         /// a connection that is idle for this long releases its thread, and many busy ones share
@@ -23,7 +22,7 @@ options! {
             by num_selector_threads;
         /// comma list of further four letter words to allow, * = all
         four_lw_commands_whitelist: Option<String> = None => "4lw.commands.whitelist",
-            shown "srvr only (+ isro when readonlymode.enabled)", after "client.certReload";
+            shown "srvr only (+ isro when readonlymode.enabled)";
         /// serve read-only clients while LOOKING
         readonlymode_enabled: bool = false => "readonlymode.enabled" = "readonlymode.enabled",
             for "ensemble", by only_true;

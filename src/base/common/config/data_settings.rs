@@ -12,18 +12,16 @@ options! {
     /// The options of the tree and its transactions.
     pub struct DataSettings for "both" {
         /// compute tree digests, append TxnDigest to txns, write digest to snapshots
-        digest_enabled: bool = true => "digest.enabled", after "snapshot.compression.method";
+        digest_enabled: bool = true => "digest.enabled";
         /// closeSession txn carries the list of ephemeral paths; false writes no body
-        close_session_txn_enabled: bool = true => "closeSessionTxn.enabled",
-            after "serializeLastProcessedZxid.enabled";
+        close_session_txn_enabled: bool = true => "closeSessionTxn.enabled";
         /// refuse writes beyond a hard quota with QUOTAEXCEEDED; otherwise they are only logged
         enforce_quota: bool = false => "enforceQuota";
         /// size of the tree beyond which the leader refuses writes that add data, with
         /// BADARGUMENTS, except for a reserve of 5 % for locks; at least 1MB, or 0 for no limit. Not in Java
         tree_max_bytes: Option<i64> = None => "treeMaxBytes", kind "size", shown "no limit", by tree_max_bytes;
         /// allow TTL nodes; server ids are then at most 254
-        extended_types_enabled: bool = false => "extendedTypesEnabled",
-            after "readonlymode.enabled";
+        extended_types_enabled: bool = false => "extendedTypesEnabled";
         /// read TTL nodes as ZooKeeper 3.5.3 encoded them
         emulate_353_ttl_nodes: bool = false => "emulate353TTLNodes";
     }
@@ -34,8 +32,7 @@ options! {
     pub struct ContainerSettings for "both" {
         /// scan period for empty container and expired TTL nodes (leader or standalone)
         check_interval_ms: i32 = 60_000 =>
-            "znode.container.checkIntervalMs" = "znode.container.checkIntervalMs",
-            after "emulate353TTLNodes";
+            "znode.container.checkIntervalMs" = "znode.container.checkIntervalMs";
         /// most deletions of such nodes per minute
         max_per_minute: i32 = 10_000 =>
             "znode.container.maxPerMinute" = "znode.container.maxPerMinute";

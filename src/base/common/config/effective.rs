@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::config_option::{ConfigOption, Status};
 use super::jvm_properties;
 use super::misreading::misread;
-use super::options::{OPTIONS, chooses_the_mode, find};
+use super::options::{OPTIONS, chooses_the_mode, find, rows};
 use super::quorum_peer_config::Configuration;
 use super::quorum_settings::QuorumSettings;
 use super::secret::{HIDDEN, is_secret_key};
@@ -105,7 +105,7 @@ pub fn variable_names() -> impl Iterator<Item = &'static str> {
 }
 
 /// All settings that somebody has written, in their order, then all other options in the order of
-/// their documentation.
+/// [`OPTIONS`].
 #[must_use]
 pub fn effective_options(configuration: &Configuration, written: &Written) -> Vec<EffectiveOption> {
     let report = Report {
@@ -348,46 +348,13 @@ fn values(configuration: &Configuration) -> BTreeMap<&'static str, Option<String
     let server = &configuration.server;
     let no_quorum = QuorumSettings::default();
     let quorum = configuration.quorum.as_ref().unwrap_or(&no_quorum);
-    let groups = [
-        server.values(),
-        server.listeners.values(),
-        server.sessions.values(),
-        server.purge.values(),
-        server.pause.values(),
-        server.storage.values(),
-        server.admission.values(),
-        server.connections.values(),
-        server.packets.values(),
-        server.throttle.values(),
-        server.data.values(),
-        server.containers.values(),
-        server.enforce_auth.values(),
-        server.auth.values(),
-        server.sasl.values(),
-        server.client_tls.values(),
-        server.tls.values(),
-        server.path_stats.values(),
-        server.audit.values(),
-        server.logging.values(),
-        server.prometheus.clone().unwrap_or_default().values(),
-        server.admin.values(),
-        quorum.values(),
-        quorum.auth.values(),
-        quorum.tls.values(),
-        quorum.leader.values(),
-        quorum.maintenance.values(),
-        quorum.learner.values(),
-        quorum.cnx.values(),
-        quorum.messages.values(),
-    ];
-    groups.into_iter().flatten().collect()
+    rows(server, quorum).into_iter().map(|(option, value)| (option.key, value)).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::common::config::host_environment::EmptyHost;
-    use crate::common::config::{quorum_settings, server_config};
     use crate::common::text::properties::entries;
 
     /// Compares the report on a file and on the flags of `JVMFLAGS`.
@@ -470,14 +437,6 @@ mod tests {
                 "zookeeper.tickTime=2 (9) JVMFLAGS Mistake(\"only a file can set it",
             ],
         );
-    }
-
-    #[test]
-    fn every_option_with_a_field_has_a_value() {
-        let values = values(&Configuration::default());
-        for (option, _) in server_config::rows().chain(quorum_settings::rows()) {
-            assert!(values.contains_key(option.key), "{}", option.key);
-        }
     }
 
     #[test]

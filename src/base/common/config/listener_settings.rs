@@ -12,8 +12,7 @@ file_options! {
     /// The ports for clients, and how many connections they take from one address.
     pub struct ListenerSettings for "both" {
         /// plaintext client port
-        client_port: Option<u16> = None => "clientPort", shown "unset (no plaintext listener)",
-            after "dataLogDir";
+        client_port: Option<u16> = None => "clientPort", shown "unset (no plaintext listener)";
         /// bind host for clientPort; error when given without clientPort
         client_port_host: Option<String> = None => "clientPortAddress",
             shown "all interfaces";
@@ -24,7 +23,7 @@ file_options! {
             shown "all interfaces";
         /// listen() backlog of the client ports
         client_port_listen_backlog: i32 = -1 => "clientPortListenBacklog",
-            note "(4096; Java: 50)", after "secureClientPortAddress";
+            note "(4096; Java: 50)";
         /// most connections from one IP address; 0 = no limit, which is the default without a
         /// configuration file
         max_client_cnxns: i32 = 60 => "maxClientCnxns";

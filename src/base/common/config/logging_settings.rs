@@ -13,8 +13,7 @@ options! {
     pub struct LoggingSettings for "both" {
         /// OFF, ERROR, WARN, INFO, DEBUG or TRACE. If it is unset, zookeeper.console.threshold and
         /// then zookeeper.root.logger count
-        level: Option<LevelFilter> = None => "log.level", kind "text", shown "INFO", by root_level,
-            after "auditlog.maxBackupIndex";
+        level: Option<LevelFilter> = None => "log.level", kind "text", shown "INFO", by root_level;
         /// level of one logger: a class as the log lines show it, or a package of Java such as
         /// org.apache.zookeeper.server.quorum
         levels: Vec<(String, LevelFilter)> = Vec::new() => "log.level.<n>", kind "text", shown "-",

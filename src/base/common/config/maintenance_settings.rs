@@ -12,7 +12,7 @@ options! {
         /// preferred, normal or last-resort. A leader hands over to a follower with a higher
         /// priority. Not in Java
         leader_priority: LeaderPriority = LeaderPriority::Normal => "leader.priority",
-            shown "normal", after "leaderServes";
+            shown "normal";
         /// a preferred follower takes over when it has been healthy for this long; twice as long
         /// after each leadership that it has lost
         settle_time_ms: i32 = 120_000 => "leader.priority.settleTime", kind "duration", note "ms", by milliseconds;

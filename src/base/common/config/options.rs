@@ -11,22 +11,54 @@ use std::sync::LazyLock;
 use log::Level;
 
 use super::config_option::{ConfigOption, Status};
+use super::quorum_settings::QuorumSettings;
+use super::server_config::ServerConfig;
+use super::settings::Row;
 use super::system_properties::SystemProperties;
-use super::{quorum_settings, server_config};
 
-/// All options, in the order of their documentation.
+/// All options: those with a field, group by group, and then the others.
 pub static OPTIONS: LazyLock<Vec<ConfigOption>> = LazyLock::new(|| {
-    let rows = include_str!("options.tsv").lines().skip(1);
-    let mut options: Vec<_> = rows.filter_map(parse_row).collect();
-    let mut previous = "";
-    for (option, after) in server_config::rows().chain(quorum_settings::rows()) {
-        let after = after.unwrap_or(previous);
-        let at = options.iter().position(|option| option.key == after);
-        previous = option.key;
-        options.insert(at.map_or(0, |at| at + 1), option);
-    }
-    options
+    let with_field = rows(&ServerConfig::default(), &QuorumSettings::default());
+    let others = include_str!("options.tsv").lines().skip(1).filter_map(parse_row);
+    with_field.into_iter().map(|(option, _)| option).chain(others).collect()
 });
+
+/// The options that have a field, with their values in these settings.
+pub(super) fn rows(server: &ServerConfig, quorum: &QuorumSettings) -> Vec<Row> {
+    let groups = [
+        server.rows(),
+        server.listeners.rows(),
+        server.sessions.rows(),
+        server.purge.rows(),
+        server.pause.rows(),
+        server.storage.rows(),
+        server.admission.rows(),
+        server.connections.rows(),
+        server.packets.rows(),
+        server.throttle.rows(),
+        server.data.rows(),
+        server.containers.rows(),
+        server.enforce_auth.rows(),
+        server.auth.rows(),
+        server.sasl.rows(),
+        server.client_tls.rows(),
+        server.tls.rows(),
+        server.path_stats.rows(),
+        server.audit.rows(),
+        server.logging.rows(),
+        server.prometheus.clone().unwrap_or_default().rows(),
+        server.admin.rows(),
+        quorum.rows(),
+        quorum.auth.rows(),
+        quorum.tls.rows(),
+        quorum.leader.rows(),
+        quorum.maintenance.rows(),
+        quorum.learner.rows(),
+        quorum.cnx.rows(),
+        quorum.messages.rows(),
+    ];
+    groups.into_iter().flatten().collect()
+}
 
 fn parse_row(row: &'static str) -> Option<ConfigOption> {
     let mut cells = row.split('\t');

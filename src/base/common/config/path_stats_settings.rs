@@ -8,7 +8,7 @@ options! {
     /// The sampled counts of requests by path.
     pub struct PathStatsSettings for "both" {
         /// sample hot request paths and log them
-        is_enabled: bool = false => "pathStats.enabled", after "replyMaxBytes";
+        is_enabled: bool = false => "pathStats.enabled";
         /// length of one slot of samples
         slot_duration_s: i32 = 15 => "pathStats.slotDuration", note "s";
         /// slots of samples that are kept

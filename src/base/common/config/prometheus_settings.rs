@@ -17,8 +17,7 @@ file_options! {
     /// The page of metrics.
     pub struct PrometheusSettings for "both" {
         /// bind host of /metrics
-        http_host: String = "0.0.0.0".to_owned() => "metricsProvider.httpHost",
-            after "metricsProvider.*";
+        http_host: String = "0.0.0.0".to_owned() => "metricsProvider.httpHost";
         /// HTTP port of /metrics, -1 for none; the server does not start if it is taken
         http_port: Option<i32> = None => "metricsProvider.httpPort", kind "int",
             shown "7000 (none with httpsPort)", by port;

@@ -12,7 +12,7 @@ use super::maintenance_settings::{Failover, MaintenanceSettings};
 use super::quorum_server::LearnerType;
 use super::sasl_settings::QuorumAuthSettings;
 use super::settings::{
-    Checked, FileSetting, Notes, Reader, Row, file_options, only_true, options, unless_no,
+    Checked, FileSetting, Notes, Reader, file_options, only_true, options, unless_no,
 };
 use super::system_properties::SystemProperties;
 use super::tls_settings::{TlsSettings, TlsSide};
@@ -23,8 +23,7 @@ file_options! {
     /// The settings of a member of an ensemble. Times are in ms, limits in ticks.
     pub struct QuorumSettings for "ensemble" {
         /// only the server of a new session knows of it, until the session is upgraded
-        local_sessions_enabled: bool = false => "localSessionsEnabled",
-            after "maxSessionTimeout";
+        local_sessions_enabled: bool = false => "localSessionsEnabled";
         /// allow upgrade of a local session when it creates an ephemeral; else error -120
         local_sessions_upgrading_enabled: bool = false => "localSessionsUpgradingEnabled";
         /// ticks in which a follower must connect and catch up, and a new leader must get its
@@ -36,12 +35,12 @@ file_options! {
         connect_to_learner_master_limit: i32 = 0 => "connectToLearnerMasterLimit",
             note "(= use initLimit)";
         /// TLS on the ports between servers
-        ssl_quorum: bool = false => "sslQuorum", after "electionAlg";
+        ssl_quorum: bool = false => "sslQuorum";
         /// these ports take both TLS and plain connections. sslQuorum decides which one this server
         /// makes
         port_unification: bool = false => "portUnification";
         /// bind quorum and election ports to wildcard instead of configured hosts
-        quorum_listen_on_all_ips: bool = false => "quorumListenOnAllIPs", after "electionAlg";
+        quorum_listen_on_all_ips: bool = false => "quorumListenOnAllIPs";
         /// participant or observer (case-insensitive); overridden, with a warning, by the role in
         /// the server list
         learner_type: LearnerType = LearnerType::Participant => "peerType", shown "participant";
@@ -53,22 +52,19 @@ file_options! {
             shown "unset";
         /// true: a one-voter list runs as standalone; false: runs the quorum code with one voter
         /// and lets reconfig shrink to 1
-        standalone_enabled: bool = true => "standaloneEnabled",
-            after "autopurge.purgeInterval";
+        standalone_enabled: bool = true => "standaloneEnabled";
         /// file that lets one of two voters continue alone, if its first character is 1
-        oracle_path: Option<PathBuf> = None => "oraclePath", shown "unset", after "version";
+        oracle_path: Option<PathBuf> = None => "oraclePath", shown "unset";
         /// max pool size for election connection handling
         quorum_cnxn_threads_size: i32 = 20 => "quorum.cnxn.threads.size",
-            note "(smaller values ignored)", by threads_size,
-            after "quorum.auth.kerberos.servicePrincipal";
+            note "(smaller values ignored)", by threads_size;
         /// port on which followers serve observers; if none does, an observer follows the leader
         observer_master_port: Option<u16> = None => "observerMasterPort", shown "0", note "(off)",
-            by observer_master_port, after "fips-mode";
+            by observer_master_port;
         /// allow several addresses per server. As in Java, a line with several needs the -D flag;
         /// the key in zoo.cfg is not enough
         multi_address_enabled: bool = false =>
-            "multiAddress.enabled" = "zookeeper.multiAddress.enabled",
-            after "metricsProvider.prometheusMetricsSummaryRotateIntervalSeconds";
+            "multiAddress.enabled" = "zookeeper.multiAddress.enabled";
     }
     and {
         /// The content of `myid`.
@@ -106,8 +102,7 @@ options! {
     /// The options of a leader.
     pub struct LeaderSettings for "ensemble" {
         /// whether the leader accepts clients
-        serves: bool = true => "leaderServes", kind "yes or no", shown "yes", by unless_no,
-            after "forward_learner_requests_to_commit_processor_disabled";
+        serves: bool = true => "leaderServes", kind "yes or no", shown "yes", by unless_no;
         /// sample rate of ack_latency (zxid modulo)
         ack_logging_frequency: i32 = 1000 => "leader.ackLoggingFrequency";
         /// SNAP syncs at once; voters are exempt, observers are refused
@@ -118,13 +113,11 @@ options! {
         max_time_to_wait_for_epoch_ms: i32 = -1 =>
             "leader.maxTimeToWaitForEpoch", note "(off)";
         /// TCP_NODELAY on accepted learner sockets
-        nodelay: bool = true => "leader.nodelay" = "leader.nodelay", by only_true,
-            after "learner.closeSocketAsync";
+        nodelay: bool = true => "leader.nodelay" = "leader.nodelay", by only_true;
         /// always send SNAP (testing)
         force_snapshot_sync: bool = false => "forceSnapshotSync";
         /// low 32 bits of the first zxid after election (tests rollover)
-        testing_initial_zxid: Option<i64> = None => "testingonly.initialZxid", shown "unset",
-            after "jmx.log4j.mbean";
+        testing_initial_zxid: Option<i64> = None => "testingonly.initialZxid", shown "unset";
     }
 }
 
@@ -133,18 +126,15 @@ options! {
     pub struct LearnerSettings for "ensemble" {
         /// a member whose tree differs from a quorum's takes the leader's snapshot (unless that is
         /// Java), and moves its files to version-2/replaced; false = only log it
-        digest_repair_enabled: bool = true => "digest.repair.enabled", after "digest.enabled";
+        digest_repair_enabled: bool = true => "digest.repair.enabled";
         /// learner queues packets to the leader in a sender thread; also read without prefix
-        async_sending: bool = false => "learner.asyncSending", by async_sending,
-            after "learner.closeSocketAsync";
+        async_sending: bool = false => "learner.asyncSending", by async_sending;
         /// pause between the 5 connect tries
         connect_delay_during_retry_ms: i32 = 100 => "leaderConnectDelayDuringRetryMs";
         /// TCP_NODELAY on the socket to the leader
-        nodelay: bool = true => "follower.nodelay" = "follower.nodelay", by only_true,
-            after "leader.nodelay";
+        nodelay: bool = true => "follower.nodelay" = "follower.nodelay", by only_true;
         /// an observer waits a random time of up to this many ms before it reconnects
-        observer_reconnect_delay_ms: i64 = 0 => "observer.reconnectDelayMs", kind "int",
-            after "forceSnapshotSync";
+        observer_reconnect_delay_ms: i64 = 0 => "observer.reconnectDelayMs", kind "int";
         /// an observer waits a random time of up to this many ms before it looks for a leader
         observer_election_delay_ms: i64 = 200 => "observer.election.DelayMs", kind "int";
         /// bytes of committed packets that a follower keeps for late observers. Also the limit on
@@ -157,8 +147,7 @@ options! {
     /// The options of elections: connections between servers, and waits for votes.
     pub struct QuorumCnxSettings for "ensemble" {
         /// connect timeout of election connections
-        cnx_timeout_ms: i32 = 5000 => "cnxTimeout", note "ms", by cnx_timeout,
-            after "observerMaster.sizeLimit";
+        cnx_timeout_ms: i32 = 5000 => "cnxTimeout", note "ms", by cnx_timeout;
         /// time for the TLS handshake and the first message of a connection for elections
         quorum_cnxn_timeout_ms: i32 = -1 => "quorumCnxnTimeoutMs",
             note "(= tickTime*syncLimit)";
@@ -181,8 +170,7 @@ options! {
     pub struct MessageTrackerSettings for "ensemble" {
         /// packets remembered in each direction of a connection between a leader and a learner, from 1
         /// to 1000
-        buffer_size: i32 = 10 => "messageTracker.BufferSize", by messages_max,
-            after "X509AuthenticationProvider.superUser";
+        buffer_size: i32 = 10 => "messageTracker.BufferSize", by messages_max;
         /// log them, with their types and times, when the connection ends
         is_enabled: bool = false => "messageTracker.Enabled";
     }
@@ -221,19 +209,6 @@ impl QuorumSettings {
         self.maintenance.apply_failover(reader);
         Ok(())
     }
-}
-
-/// The documentation of the options above.
-pub(super) fn rows() -> impl Iterator<Item = Row> {
-    let groups = [
-        QuorumSettings::rows(),
-        LeaderSettings::rows(),
-        MaintenanceSettings::rows(),
-        LearnerSettings::rows(),
-        QuorumCnxSettings::rows(),
-        MessageTrackerSettings::rows(),
-    ];
-    groups.into_iter().flatten()
 }
 
 fn threads_size(_: &mut Notes, key: &str, value: &str) -> Checked<i32> {

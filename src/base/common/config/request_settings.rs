@@ -15,20 +15,17 @@ options! {
     pub struct AdmissionSettings for "both" {
         /// requests in flight above which the server stops reading from busy clients. With more
         /// than two voters, each voter divides it by the number of followers
-        global_outstanding_limit: i32 = 10_000 => "globalOutstandingLimit",
-            after "multiAddress.reachabilityCheckTimeoutMs";
+        global_outstanding_limit: i32 = 10_000 => "globalOutstandingLimit";
         /// sum of in-flight large requests allowed
         large_request_max_bytes: i32 = 104_857_600 => "largeRequestMaxBytes",
-            by large_request_max_bytes, after "maxResponseCacheSize";
+            by large_request_max_bytes;
         /// bytes from which a request counts as large
         large_request_threshold_bytes: i32 = -1 => "largeRequestThreshold", note "(off)",
             by large_request_threshold;
         /// a request that was throttled for this many ms is not executed, and gets THROTTLEDOP
-        throttled_op_wait_time_ms: i32 = 0 => "throttled_op_wait_time", note "(off)",
-            after "maxResponseCacheSize";
+        throttled_op_wait_time_ms: i32 = 0 => "throttled_op_wait_time", note "(off)";
         /// max requests in the pipeline
-        max_requests: i32 = 0 => "request_throttle_max_requests", note "(off)",
-            after "superUser";
+        max_requests: i32 = 0 => "request_throttle_max_requests", note "(off)";
         /// wait between checks when at the limit
         stall_time_ms: i32 = 100 => "request_throttle_stall_time", note "ms";
         /// drop requests of dead connections while stalled
@@ -45,7 +42,7 @@ options! {
     pub struct PacketSettings for "both" {
         /// largest packet from a client, in bytes. It also limits each string and value in a packet
         jute_maxbuffer: i32 = 0xf_ffff => "jute.maxbuffer" = "jute.maxbuffer",
-            note "(0xfffff)", after "auditlog.maxBackupIndex";
+            note "(0xfffff)";
         /// added to the bound when decoding strings/buffers of packets; data files are read without
         /// this bound
         jute_maxbuffer_extrasize: i32 = 0xf_ffff => "jute.maxbuffer.extrasize",
@@ -64,8 +61,7 @@ options! {
             or |settings| MULTI_READ_BYTES.max(settings.reply_bytes());
         /// nodes whose names of children are kept for the next getChildren, up to 16 MiB together;
         /// 0 = off
-        max_get_children_response_cache_size: i32 = 400 => "maxGetChildrenResponseCacheSize",
-            after "maxResponseCacheSize";
+        max_get_children_response_cache_size: i32 = 400 => "maxGetChildrenResponseCacheSize";
     }
 }
 
@@ -73,8 +69,7 @@ options! {
     /// The limits on the rate of connects.
     pub struct BlueThrottleSettings for "both" {
         /// token bucket size for new connections/sessions
-        tokens: i32 = 0 => "connection_throttle_tokens", note "(off)",
-            after "request_throttler.shutdownTimeout";
+        tokens: i32 = 0 => "connection_throttle_tokens", note "(off)";
         /// refill period
         fill_time_ms: i32 = 1 => "connection_throttle_fill_time", note "ms";
         /// tokens per refill

@@ -2,22 +2,20 @@
 //! `ZooKeeperSaslServer`, `SaslServerCallbackHandler`, `KerberosName`, `QuorumAuth`).
 
 use super::secret::Password;
-use super::settings::{Checked, Reader, Row, file_options, only_true, options};
+use super::settings::{Checked, Reader, file_options, only_true, options};
 
 options! {
     /// The login of the server, and the ids of its clients.
     pub struct SaslSettings for "both" {
         /// keep the connection after failed SASL (unless SASL is enforced)
-        allow_failed_clients: bool = false => "allowSaslFailedClients",
-            after "maxResponseCacheSize";
+        allow_failed_clients: bool = false => "allowSaslFailedClients";
         /// SASL id of a client that may do everything
         super_users: Vec<String> = Vec::new() => "superUser", shown "unset", by super_users;
         /// canonicalize server hosts for Kerberos
-        canonicalize_host_names: bool = false => "kerberos.canonicalizeHostNames", for "ensemble",
-            after "learner.closeSocketAsync";
+        canonicalize_host_names: bool = false => "kerberos.canonicalizeHostNames", for "ensemble";
         /// DIGEST-MD5 password of user super, in place of the one in the login configuration
         super_password: Option<Password> = None => "SASLAuthenticationProvider.superPassword",
-            shown "unset", after "IPAuthenticationProvider.usexforwardedfor";
+            shown "unset";
         /// section of the login configuration for clients. Without it there is no SASL for them
         login_section: String = "Server".to_owned() => "sasl.serverconfig";
         /// file with the login configuration (JAAS): DigestLoginModule with user_name="password",
@@ -45,7 +43,7 @@ file_options! {
     pub struct QuorumAuthSettings for "ensemble" {
         /// SASL between servers, on the ports for elections and for learners. By itself it only lets
         /// a server understand others that authenticate
-        enable_sasl: bool = false => "quorum.auth.enableSasl", after "version";
+        enable_sasl: bool = false => "quorum.auth.enableSasl";
         /// authenticate when connecting to another server
         learner_require_sasl: bool = false => "quorum.auth.learnerRequireSasl";
         /// refuse servers that do not authenticate; needs learnerRequireSasl
@@ -61,11 +59,6 @@ file_options! {
         service_principal: String = "zkquorum/localhost".to_owned() =>
             "quorum.auth.kerberos.servicePrincipal";
     }
-}
-
-/// The documentation of the options above.
-pub(super) fn rows() -> impl Iterator<Item = Row> {
-    SaslSettings::rows().into_iter().chain(QuorumAuthSettings::rows())
 }
 
 /// `zookeeper.superUser`, and with anything after a further dot.

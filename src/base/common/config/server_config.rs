@@ -21,13 +21,13 @@ use super::path_stats_settings::PathStatsSettings;
 use super::prometheus_settings::PrometheusSettings;
 use super::purge_interval::PurgeInterval;
 use super::request_settings::{AdmissionSettings, BlueThrottleSettings, PacketSettings};
-use super::sasl_settings::{self, SaslSettings};
+use super::sasl_settings::SaslSettings;
 use super::secret::Secret;
 use super::session_settings::SessionSettings;
-use super::settings::{Checked, Notes, Reader, Row, file_options};
+use super::settings::{Checked, Notes, Reader, file_options};
 use super::storage_settings::StorageSettings;
 use super::system_properties::SystemProperties;
-use super::tls_settings::{self, ClientTlsSettings, TlsSettings, TlsSide};
+use super::tls_settings::{ClientTlsSettings, TlsSettings, TlsSide};
 
 /// This provider keeps counters for the four letter word `mntr`.
 pub(super) const DEFAULT_METRICS_PROVIDER: &str =
@@ -38,18 +38,17 @@ file_options! {
     pub struct ServerConfig for "both" {
         /// directory for myid, and for snapshots and epoch files in its folder version-2
         data_dir: PathBuf = PathBuf::new() => "dataDir",
-            kind "path", shown "(required; start fails without it)", by directory, after "";
+            kind "path", shown "(required; start fails without it)", by directory;
         /// directory for the transaction logs (in its folder version-2) and the file initialize
         data_log_dir: PathBuf = PathBuf::new() => "dataLogDir", kind "path", shown "= dataDir",
             by directory;
         /// allow reconfig, which also rewrites zoo.cfg and its dynamic files
-        reconfig_enabled: bool = false => "reconfigEnabled", for "ensemble",
-            after "electionAlg";
+        reconfig_enabled: bool = false => "reconfigEnabled", for "ensemble";
         /// metrics back end: Default, Null or
         /// org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider; unknown class = start
         /// failure
         metrics_provider_class_name: String = DEFAULT_METRICS_PROVIDER.to_owned() =>
-            "metricsProvider.className", after "quorum.auth.kerberos.servicePrincipal";
+            "metricsProvider.className";
     }
     and {
         /// The text of the configuration file; empty without one. For the admin command of that
@@ -108,7 +107,7 @@ file_options! {
     /// The purge of old snapshots and logs.
     pub struct PurgeSettings for "both" {
         /// snapshots kept by purge; values under 3 become 3
-        snap_retain_count: i32 = 3 => "autopurge.snapRetainCount", after "electionAlg";
+        snap_retain_count: i32 = 3 => "autopurge.snapRetainCount";
         /// time between purges, the first at the start: hours, or with a unit (ms, s, m, h, d),
         /// which Java accepts only from 3.10 on
         interval: PurgeInterval = PurgeInterval::default() => "autopurge.purgeInterval", note "(off)";
@@ -119,8 +118,7 @@ file_options! {
     /// The options of the pause monitor.
     pub struct PauseSettings for "both" {
         /// run a thread that sleeps and measures how late it wakes
-        is_enabled: bool = false => "jvm.pause.monitor",
-            after "quorum.auth.kerberos.servicePrincipal";
+        is_enabled: bool = false => "jvm.pause.monitor";
         /// delay that is logged as INFO
         info_threshold_ms: i64 = 1000 => "jvm.pause.info-threshold.ms";
         /// delay that is logged as WARN
@@ -187,33 +185,6 @@ impl ServerConfig {
         self.system_properties = system.clone();
         Ok(())
     }
-}
-
-/// The documentation of the options above, and of those in the structs they are grouped in.
-pub(super) fn rows() -> impl Iterator<Item = Row> {
-    let groups = [
-        ServerConfig::rows(),
-        ListenerSettings::rows(),
-        SessionSettings::rows(),
-        AuditSettings::rows(),
-        LoggingSettings::rows(),
-        PrometheusSettings::rows(),
-        StorageSettings::rows(),
-        AdmissionSettings::rows(),
-        PacketSettings::rows(),
-        BlueThrottleSettings::rows(),
-        ConnectionSettings::rows(),
-        DataSettings::rows(),
-        ContainerSettings::rows(),
-        EnforceAuthSettings::rows(),
-        AuthSettings::rows(),
-        ClientTlsSettings::rows(),
-        AdminSettings::rows(),
-        PathStatsSettings::rows(),
-        PurgeSettings::rows(),
-        PauseSettings::rows(),
-    ];
-    sasl_settings::rows().chain(tls_settings::rows()).chain(groups.into_iter().flatten())
 }
 
 /// A directory as written; nothing is expanded, also not `~`. Java crashes (code 1) on names of

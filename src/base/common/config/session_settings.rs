@@ -7,10 +7,10 @@ file_options! {
     /// The length of a tick, and the limits on the timeouts of sessions.
     pub struct SessionSettings for "both" {
         /// length of a tick in ms, above 0. initLimit, syncLimit and session expiry count in ticks
-        tick_time_ms: i32 = 3000 => "tickTime", after "clientPortListenBacklog";
+        tick_time_ms: i32 = 3000 => "tickTime";
         /// shortest session timeout that a client gets, in ms; at most maxSessionTimeout
         min_session_timeout_ms: i32 = 6000 => "minSessionTimeout",
-            shown "2 * tickTime (set as -1)", after "maxClientCnxns";
+            shown "2 * tickTime (set as -1)";
         /// longest session timeout that a client gets, in ms
         max_session_timeout_ms: i32 = 60_000 => "maxSessionTimeout",
             shown "20 * tickTime (set as -1)";

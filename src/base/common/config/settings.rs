@@ -19,9 +19,7 @@
 //! - `shown "unset"`: the default in the documentation, unless it is the value;
 //! - `note "ms"`: what the documentation adds to the default;
 //! - `or |settings| …`: a default that follows from fields above this one;
-//! - `by function`: another reader than the type's, with checks of its own;
-//! - `after "key"`: the row before this one in the documentation, unless it is the one above. The
-//!   first row of all has an empty one.
+//! - `by function`: another reader than the type's, with checks of its own.
 
 use std::path::PathBuf;
 
@@ -277,8 +275,8 @@ impl FileSetting for LearnerType {
     }
 }
 
-/// A row of the documentation, and the key of the row before it.
-pub(super) type Row = (ConfigOption, Option<&'static str>);
+/// A row of the documentation, and the option's value; `None` if it is not set.
+pub(super) type Row = (ConfigOption, Option<String>);
 
 /// Gives a closure the type of its argument.
 pub(super) fn default_of<S, T>(settings: &S, default: impl FnOnce(&S) -> T) -> T {
@@ -304,7 +302,7 @@ macro_rules! settings_struct {
                 $(#[doc = $meaning:literal])+
                 $field:ident: $type:ty = $default:expr => $key:literal
                 ($property:expr, $kind:expr)
-                [$($for:literal)?] [$($shown:literal)?] [$($note:literal)?] [$($after:literal)?]
+                [$($for:literal)?] [$($shown:literal)?] [$($note:literal)?]
             )+
         }
         $($(#[$own_about:meta])+ $own:ident: $own_type:ty $(= $own_default:expr)?;)*
@@ -326,13 +324,8 @@ macro_rules! settings_struct {
         }
 
         impl $name {
-            /// The options with their values, for reports.
-            pub(super) fn values(&self) -> Vec<super::shown_value::KeyAndValue> {
-                use super::shown_value::ShownValue;
-                vec![$(($key, self.$field.shown()),)+]
-            }
-
-            pub(super) fn rows() -> Vec<super::settings::Row> {
+            /// The options with their values.
+            pub(super) fn rows(&self) -> Vec<super::settings::Row> {
                 use super::config_option::{ConfigOption, Status};
                 use super::settings::given_or;
                 let (defaults, for_all) = (Self::default(), $for_all);
@@ -348,7 +341,7 @@ macro_rules! settings_struct {
                         status: Status::InEffect,
                         meaning: concat!($($meaning),+).trim_start(),
                     },
-                    given_or!([$(Some($after))?] None),
+                    super::shown_value::ShownValue::shown(&self.$field),
                 ),)+]
             }
         }
@@ -370,7 +363,6 @@ macro_rules! options {
                 $(, note $note:literal)?
                 $(, or $computed:expr)?
                 $(, by $read:path)?
-                $(, after $after:literal)?
                 ;
             )+
         }
@@ -385,7 +377,7 @@ macro_rules! options {
                         Some(given_or!([$($property)?] concat!("zookeeper.", $key))),
                         given_or!([$($kind)?] <$type as super::settings::Setting>::KIND)
                     )
-                    [$($for)?] [$($shown)?] [$($note)?] [$($after)?]
+                    [$($for)?] [$($shown)?] [$($note)?]
                 )+
             }
         }
@@ -427,7 +419,6 @@ macro_rules! file_options {
                 $(, shown $shown:literal)?
                 $(, note $note:literal)?
                 $(, by $parse:path)?
-                $(, after $after:literal)?
                 ;
             )+
         }
@@ -443,7 +434,7 @@ macro_rules! file_options {
                         given_or!([$(Some($property))?] None),
                         given_or!([$($kind)?] <$type as super::settings::FileSetting>::KIND)
                     )
-                    [$($for)?] [$($shown)?] [$($note)?] [$($after)?]
+                    [$($for)?] [$($shown)?] [$($note)?]
                 )+
             }
             $($($own)*)?

@@ -8,9 +8,6 @@ use super::leader_priority::LeaderPriority;
 use super::quorum_server::LearnerType;
 use super::secret::{HIDDEN, Password, Secret};
 
-/// A key and its value; `None` if it is not set.
-pub(super) type KeyAndValue = (&'static str, Option<String>);
-
 /// A type of options.
 pub(super) trait ShownValue {
     /// The value as text; `None` if it stands for "not set".

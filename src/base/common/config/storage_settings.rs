@@ -23,8 +23,7 @@ options! {
     /// The options of the transaction log and the snapshots.
     pub struct StorageSettings for "both" {
         /// step by which a transaction log grows; 0 or less = no preallocation
-        pre_alloc_size_kb: i64 = 65536 => "preAllocSize", note "(KB)", by pre_alloc_size,
-            after "multiAddress.reachabilityCheckTimeoutMs";
+        pre_alloc_size_kb: i64 = 65536 => "preAllocSize", note "(KB)", by pre_alloc_size;
         /// txns after which a snapshot is due: a random count from half of this to all of it.
         /// Setting the key gives Java's rule, where that count alone triggers it; otherwise
         /// snapshotLogFactor delays it

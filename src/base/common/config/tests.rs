@@ -9,7 +9,6 @@ use proptest::prelude::*;
 
 use super::host_environment::HostEnvironment;
 use super::options::{OPTIONS, find};
-use super::settings::Row;
 use super::*;
 use crate::common::net::inet_address::InetAddress;
 use crate::common::os::exit_code::ExitCode;
@@ -551,21 +550,12 @@ fn audit_log_has_sizes_and_one_class() {
     parse("audit.impl.class=com.acme.Log");
 }
 
-fn all_rows() -> impl Iterator<Item = Row> {
-    server_config::rows().chain(quorum_settings::rows())
-}
-
 #[test]
 fn table_is_well_formed() {
     let without_field = include_str!("options.tsv").lines().count() - 1;
-    let rows = without_field + all_rows().count();
+    let with_field = options::rows(&ServerConfig::default(), &QuorumSettings::default());
+    let rows = without_field + with_field.len();
     assert_eq!(OPTIONS.len(), rows);
-    for (option, after) in all_rows() {
-        let is_there = after.is_none_or(|after| {
-            after.is_empty() || OPTIONS.iter().any(|option| option.key == after)
-        });
-        assert!(is_there, "{}: after {after:?}", option.key);
-    }
     let keys: BTreeSet<_> = OPTIONS.iter().map(|option| option.key).collect();
     assert_eq!(keys.len(), rows);
     assert_eq!(find("server.12").map(|option| option.key), Some("server.N"));

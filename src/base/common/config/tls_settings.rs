@@ -8,8 +8,8 @@ use super::error::ConfigError;
 use super::host_environment::Machine;
 use super::http_proxy::HttpProxy;
 use super::secret::Password;
-use super::settings::{Checked, Reader, Row, Setting, options};
-use super::shown_value::{KeyAndValue, ShownValue};
+use super::settings::{Checked, Reader, Row, Setting, given_or, options};
+use super::shown_value::ShownValue;
 use super::system_properties::SystemProperties;
 
 /// The ports that the options are for.
@@ -112,10 +112,25 @@ macro_rules! tls_options {
                 TlsSettings { side, fips_mode: true, http_proxy, key_file, $($field: $default,)+ }
             }
 
-            /// The options with their values, for reports.
-            pub(super) fn values(&self) -> Vec<KeyAndValue> {
+            /// The options with their values.
+            pub(super) fn rows(&self) -> Vec<Row> {
+                let side = self.side;
                 vec![$((
-                    self.side.pick(concat!("ssl.", $key), concat!("ssl.quorum.", $key)),
+                    ConfigOption {
+                        key: side.pick(concat!("ssl.", $key), concat!("ssl.quorum.", $key)),
+                        property: Some(side.pick(
+                            concat!("zookeeper.ssl.", $key),
+                            concat!("zookeeper.ssl.quorum.", $key),
+                        )),
+                        kind: <$type as Setting>::KIND,
+                        default: $shown.to_owned(),
+                        scope: side.pick("both", "ensemble"),
+                        status: side.pick(
+                            given_or!([$(Status::NoEffect($why))?] Status::InEffect),
+                            Status::InEffect,
+                        ),
+                        meaning: concat!($($meaning),+).trim_start(),
+                    },
                     self.$field.shown(),
                 ),)+]
             }
@@ -140,34 +155,6 @@ macro_rules! tls_options {
                 }
                 Ok(values)
             }
-        }
-
-        /// The documentation of both sides, each option's rows together.
-        pub(super) fn rows() -> impl Iterator<Item = Row> {
-            let mut rows: Vec<Row> = Vec::new();
-            $(
-                let why_not: Option<&str> = [$($why)?].into_iter().next();
-                let of_clients = why_not.map_or(Status::InEffect, Status::NoEffect);
-                for side in [TlsSide::Client, TlsSide::Quorum] {
-                    let option = ConfigOption {
-                        key: side.pick(concat!("ssl.", $key), concat!("ssl.quorum.", $key)),
-                        property: Some(side.pick(
-                            concat!("zookeeper.ssl.", $key),
-                            concat!("zookeeper.ssl.quorum.", $key),
-                        )),
-                        kind: <$type as Setting>::KIND,
-                        default: $shown.to_owned(),
-                        scope: side.pick("both", "ensemble"),
-                        status: side.pick(of_clients, Status::InEffect),
-                        meaning: concat!($($meaning),+).trim_start(),
-                    };
-                    rows.push((option, None));
-                }
-            )+
-            if let Some((_, after)) = rows.first_mut() {
-                *after = Some("server.realm");
-            }
-            rows.into_iter()
         }
     };
 }
@@ -227,19 +214,17 @@ options! {
     /// The options of TLS for clients that the servers among themselves do not have.
     pub struct ClientTlsSettings for "both" {
         /// the plain port for clients takes TLS as well
-        port_unification: bool = false => "client.portUnification",
-            after "secureClientPortAddress";
+        port_unification: bool = false => "client.portUnification";
         /// concurrent TLS handshakes; further connections are closed at once
         outstanding_handshake_limit: i32 = -1 => "netty.server.outstandingHandshake.limit",
-            note "(off)", after "netty.advancedFlowControl.enabled";
+            note "(off)";
         /// close connections to `secureClientPort` before their handshake while no server is running
         early_drop: bool = false => "netty.server.earlyDropSecureConnectionHandshakes";
         /// the authentication scheme that checks client certificates
-        auth_provider: String = "x509".to_owned() => "ssl.authProvider",
-            after "ssl.quorum.context.supplier.class";
+        auth_provider: String = "x509".to_owned() => "ssl.authProvider";
         /// true: as in Java, four-letter-word does not check a server's host name. It restricts no
         /// algorithm
-        fips_mode: bool = true => "fips-mode", after "ssl.authProvider";
+        fips_mode: bool = true => "fips-mode";
     }
 }
 
