@@ -2,14 +2,13 @@
 //!
 //! [`apply`](super::apply) applies transactions, [`serialize`](super::serialize) and
 //! [`load`](super::load) write and read the tree, and [`watch`](super::watch) has the watches.
-
-use log::Level;
+//! [`digest_check`](super::digest_check) compares the digests.
 
 use super::acl_cache::{OPEN_SLOT, ReferenceCountedAclCache};
 use super::acl_history::AclHistory;
 use super::contents::Data;
 use super::data_node::{NewNode, NodeId};
-use super::digest::DigestLog;
+use super::digest::{DigestCheck, DigestLog};
 use super::ephemerals::Ephemerals;
 use super::node_ref::Tables;
 use super::node_store::NodeHashMap;
@@ -18,11 +17,9 @@ use super::quotas::{CONFIG_NODE, PROC_ZOOKEEPER, QUOTA_ZOOKEEPER, QuotaPaths};
 use super::session_moves::SessionMoves;
 use super::size::{PLAIN_NODE_BYTES, java_length, node_size};
 use super::watch::TreeWatches;
-use super::{AdHash, Counters, DIGEST_VERSION, DigestCalculator, NodeRef, WatchSink, ZxidDigest};
+use super::{AdHash, Counters, DigestCalculator, NodeRef, WatchSink, ZxidDigest};
 use crate::common::log::notes::Notes;
-use crate::proto::{
-    Acl, Code, ExtendedTypes, SessionId, Stat, StatPersisted, TxnDigest, TxnHeader, Zxid,
-};
+use crate::proto::{Acl, Code, ExtendedTypes, SessionId, Stat, StatPersisted, Zxid};
 
 /// The settings of a tree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,16 +56,7 @@ pub struct DataTree {
     pub(super) last_processed_zxid: Zxid,
     pub(super) last_txn_zxid: Option<Zxid>,
     pub(super) digest_log: DigestLog,
-    digest_from_loaded_snapshot: Option<ZxidDigest>,
-    digest_mismatches: u64,
-    /// The number of wrong digests since the last correct one.
-    mismatches_in_a_row: u32,
-    /// See [`DataTree::set_fuzzy`].
-    is_fuzzy: bool,
-    /// See [`DataTree::let_snapshot_digest_lag`].
-    may_snapshot_digest_lag: bool,
-    /// Such a digest that did not fit, until the next transaction.
-    unconfirmed_mismatch: Option<ZxidDigest>,
+    pub(super) check: DigestCheck,
     pub(super) notes: Notes,
 }
 
@@ -107,12 +95,7 @@ impl DataTree {
             last_processed_zxid: Zxid(0),
             last_txn_zxid: None,
             digest_log: DigestLog::default(),
-            digest_from_loaded_snapshot: None,
-            digest_mismatches: 0,
-            mismatches_in_a_row: 0,
-            is_fuzzy: false,
-            may_snapshot_digest_lag: false,
-            unconfirmed_mismatch: None,
+            check: DigestCheck::default(),
             notes: Notes::default(),
         };
         tree.update_digest(NodeId::ROOT, "");
@@ -285,160 +268,9 @@ impl DataTree {
         self.options.digest_enabled.then_some(section)
     }
 
-    /// Sets the digest section of the loaded snapshot (`deserializeZxidDigest`). Until the replay
-    /// reaches its zxid the tree counts as fuzzy, and digests are not compared. A digest older than
-    /// the snapshot itself is ignored.
-    pub fn set_digest_from_loaded_snapshot(&mut self, digest: ZxidDigest, snapshot: Zxid) {
-        let usable = digest.zxid.0 > 0 && digest.zxid >= snapshot && self.options.digest_enabled;
-        self.digest_from_loaded_snapshot = usable.then_some(digest);
-        self.may_snapshot_digest_lag = false;
-    }
-
-    /// Says that the snapshot may hold parts of the transaction after its digest: Java reads the digest
-    /// while that one is applied. If the digest does not fit, that transaction's digest decides.
-    pub fn let_snapshot_digest_lag(&mut self) {
-        self.may_snapshot_digest_lag = true;
-    }
-
-    /// Call this at the end of the log. Reports a snapshot's digest that did not fit, and that no
-    /// transaction has followed.
-    pub fn end_replay(&mut self) {
-        if let Some(expected) = self.unconfirmed_mismatch.take() {
-            self.report_digest_mismatch(expected.zxid, expected.digest);
-        }
-    }
-
-    /// Called when a transaction was applied, before its digest is compared.
-    pub(super) fn pass_unconfirmed_mismatch(&mut self) {
-        self.unconfirmed_mismatch = None;
-    }
-
-    /// The digest that the replay has yet to reach.
-    pub fn digest_from_loaded_snapshot(&self) -> Option<ZxidDigest> {
-        self.digest_from_loaded_snapshot
-    }
-
-    /// Compares the tree with the digest of the loaded snapshot, if `zxid` is the digest's. Called
-    /// for every transaction; a loader calls it once with the zxid of the snapshot.
-    pub fn compare_snapshot_digests(&mut self, zxid: Zxid) {
-        let Some(expected) = self.digest_from_loaded_snapshot else { return };
-        if zxid != expected.zxid {
-            return;
-        }
-        self.digest_from_loaded_snapshot = None;
-        if expected.digest_version != DIGEST_VERSION {
-            self.notes.add(Level::Info, || {
-                format!(
-                    "Digest version changed, local: {DIGEST_VERSION}, snapshot: {}, skip comparing digest now.",
-                    expected.digest_version
-                )
-            });
-        } else if expected.digest == self.tree_digest() {
-            self.mismatches_in_a_row = 0;
-        } else if self.may_snapshot_digest_lag {
-            self.unconfirmed_mismatch = Some(expected);
-        } else {
-            self.report_digest_mismatch(zxid, expected.digest);
-        }
-    }
-
-    /// Registers the digest that another tree has after this transaction. Compares it at once if
-    /// that is our last transaction, otherwise when the transaction is applied. Returns false if
-    /// the digests differ.
-    pub fn expect_digest(&mut self, digest: ZxidDigest) -> bool {
-        if self.digest_from_loaded_snapshot.is_some() {
-            return true; // This one is not complete itself.
-        }
-        let (last, before) = (self.last_processed_zxid, self.digest_mismatches);
-        self.set_digest_from_loaded_snapshot(digest, last);
-        self.compare_snapshot_digests(last);
-        self.digest_mismatches == before
-    }
-
-    /// The current digest of the tree; `None` if the tree may be incomplete, or digests are off.
-    pub fn digest_now(&self) -> Option<ZxidDigest> {
-        let is_known = self.options.digest_enabled && self.digest_from_loaded_snapshot.is_none();
-        is_known.then(|| ZxidDigest {
-            zxid: self.last_processed_zxid,
-            digest_version: DIGEST_VERSION,
-            digest: self.tree_digest(),
-        })
-    }
-
-    /// Compares the tree with the digest of the transaction that was just applied
-    /// (`compareDigest`). Returns false if they differ. Does not compare while the tree is fuzzy,
-    /// across versions, or if digests are off.
-    pub fn compare_digest(&mut self, header: &TxnHeader, digest: Option<&TxnDigest>) -> bool {
-        let Some(digest) = digest else { return true };
-        match self.fits_digest(digest) {
-            None => return true,
-            Some(true) => {
-                self.mismatches_in_a_row = 0;
-                return true;
-            }
-            Some(false) => {}
-        }
-        self.report_digest_mismatch(header.zxid, digest.tree_digest as u64);
-        false
-    }
-
-    /// Whether the tree has this digest; `None` if the two cannot be compared.
-    pub fn fits_digest(&self, digest: &TxnDigest) -> Option<bool> {
-        let is_comparable = self.options.digest_enabled
-            && self.digest_from_loaded_snapshot.is_none()
-            && !self.is_fuzzy
-            && self.unconfirmed_mismatch.is_none()
-            && digest.version == DIGEST_VERSION;
-        is_comparable.then(|| digest.tree_digest as u64 == self.tree_digest())
-    }
-
-    /// The number of wrong digests: `digest_mismatches_count`.
-    pub fn digest_mismatches(&self) -> u64 {
-        self.digest_mismatches
-    }
-
-    /// Call this when transactions of another source follow. Earlier digests then no longer count.
-    pub fn begin_comparing(&mut self) {
-        self.mismatches_in_a_row = 0;
-    }
-
-    /// The number of wrong digests since the last correct one.
-    pub fn mismatches_in_a_row(&self) -> u32 {
-        self.mismatches_in_a_row
-    }
-
-    /// Whether the last digest, of a transaction or of the snapshot, was wrong.
-    pub fn has_wrong_digest(&self) -> bool {
-        self.mismatches_in_a_row > 0 || self.unconfirmed_mismatch.is_some()
-    }
-
-    /// Says whether the tree may hold parts of later transactions, as after a leader's snapshot, which
-    /// does not name the last of them. The digests of transactions are not compared meanwhile.
-    pub fn set_fuzzy(&mut self, is_fuzzy: bool) {
-        self.is_fuzzy = is_fuzzy;
-    }
-
     /// Whether all paths are ASCII. Visits all nodes.
     pub fn has_only_ascii_paths(&self) -> bool {
         self.nodes.subtree(NodeId::ROOT).all(|id| self.at(id).name_bytes().is_ascii())
-    }
-
-    /// Logs the first mismatch, and then fewer and fewer. A mismatch stops nothing.
-    fn report_digest_mismatch(&mut self, zxid: Zxid, expected: u64) {
-        self.digest_mismatches += 1;
-        self.mismatches_in_a_row = self.mismatches_in_a_row.saturating_add(1);
-        let actual = self.tree_digest();
-        match self.digest_mismatches {
-            1 => self.notes.add(Level::Error, || {
-                format!(
-                    "First digest mismatch on txn: {zxid}, expected digest is {expected:#x}, actual digest is {actual:#x}"
-                )
-            }),
-            count if count.is_power_of_two() => self.notes.add(Level::Warn, || {
-                format!("Digests are not matching. Value is Zxid. {zxid} ({count} mismatches so far)")
-            }),
-            _ => {}
-        }
     }
 
     // The node of the configuration.
@@ -540,7 +372,7 @@ mod tests {
 
     use super::*;
     use crate::proto::txn::CreateTxn;
-    use crate::proto::{OpCode, Txn};
+    use crate::proto::{OpCode, Txn, TxnHeader};
     use crate::tree::NoWatches;
 
     #[test]

@@ -266,6 +266,21 @@ impl DigestLog {
     }
 }
 
+/// The state of the comparisons in [`digest_check`](super::digest_check).
+#[derive(Debug, Default)]
+pub(super) struct DigestCheck {
+    pub(super) digest_from_loaded_snapshot: Option<ZxidDigest>,
+    pub(super) digest_mismatches: u64,
+    /// The number of wrong digests since the last correct one.
+    pub(super) mismatches_in_a_row: u32,
+    /// See `DataTree::set_fuzzy`.
+    pub(super) is_fuzzy: bool,
+    /// See `DataTree::let_snapshot_digest_lag`.
+    pub(super) may_snapshot_digest_lag: bool,
+    /// Such a digest that did not fit, until the next transaction.
+    pub(super) unconfirmed_mismatch: Option<ZxidDigest>,
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;

@@ -14,6 +14,7 @@ mod contents;
 mod data_node;
 mod data_tree;
 mod digest;
+mod digest_check;
 mod ephemerals;
 mod error;
 #[cfg(test)]
