@@ -89,11 +89,6 @@ pub fn both_targets() -> &'static [Target] {
     if find_java().is_ok() { &[Target::Java, Target::Zabkeeper] } else { &[Target::Zabkeeper] }
 }
 
-/// The release of the Java server, from the name of its jar: "3.9.4".
-pub fn java_version() -> Option<String> {
-    Implementation::java(Some(find_java().ok()?)).ok()?.version()
-}
-
 /// The unpacked release to compare with. If there is none, the calling test counts as skipped.
 pub fn java_home() -> Option<&'static Path> {
     find_java().inspect_err(|why| skip(why)).ok()
