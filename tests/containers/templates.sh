@@ -14,6 +14,7 @@ test_lint() {
   done
   says "appVersion: $(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -n 1)" cat "$chart/Chart.yaml"
   check_values
+  check_job_logins
   check_subchart
   check_reused_values "$all"
   check_rules
@@ -42,6 +43,57 @@ check_values() {
   for values in config.tickTime=1000 config.treeMaxBytes=much podAnnotations.a=b; do
     [[ $(pod_checksum "$values") != "$(pod_checksum members=3)" ]]
   done
+}
+
+# Runs the job "post" on the rendered settings, and prints how it logs in. A stand-in for zabkeeper accepts
+# TLS only at addresses that match the pattern.
+job_logins() ( # VALUES PATTERN
+  local pod name rendered
+  pod=$(mktemp -d "$WORK/job-XXXXXX")
+  mkdir "$pod"/{chart,secrets}
+  rendered=$(helm template zk "$chart" --set "fullnameOverride=zk,members=1,$1" --show-only templates/config.yaml)
+  for name in zoo.cfg servers; do
+    printf %b "$(sed -n "s|^  $name: \"\(.*\)\"$|\1|p" <<<"$rendered")" | sed 's|/secrets|secrets|' >"$pod/chart/$name"
+  done
+  for name in clients members; do
+    [[ $1 != *tls.$name.secretName* ]] || mkdir "$pod/secrets/$name"
+  done
+  sed -E 's,/(chart|secrets),\1,g' "$chart/files/common.sh" - "$chart/files/reconfig.sh" >"$pod/job.sh" <<'END'
+convert_secrets() { :; }
+listens() { :; }
+sleep() { SECONDS=$((SECONDS + 1000)); }
+zabkeeper() {
+  if [[ $3 == -secure ]]; then
+    [[ $2 == $PATTERN ]] || return 1
+    echo "TLS to $2 with $CLIENT_JVMFLAGS$JAVA_TOOL_OPTIONS" >&2
+  else
+    echo "plain to $2" >&2
+  fi
+  echo "$WANTED"
+}
+END
+  cd "$pod" && SERVICE=zk WANTED=$(<chart/servers) PATTERN=$2 JAVA_TOOL_OPTIONS='' bash job.sh post 2>&1
+)
+
+never_plain() { # TEXT VALUES PATTERN
+  local output
+  output=$(job_logins "${@:2}") || true
+  says "$1" echo "$output"
+  [[ $output != *plain* ]]
+}
+
+check_job_logins() {
+  local store='config.ssl\.keyStore\.location=/own.p12' clients=tls.clients.secretName=a
+  local unified="$store,config.client\.portUnification=true"
+  says 'plain to zk:2181' job_logins observers=0 '*'
+  never_plain /tmp/members.pem tls.members.secretName=a 'zk-0.*:2281'
+  never_plain 'cannot read the members' "$clients,tls.clients.allowPlain=true" none
+  never_plain /own.p12 "$unified" zk:2181
+  never_plain /own.p12 "$unified,tls.members.secretName=a" 'zk-0.*:2181'
+  never_plain /own.p12 "$clients,$store,tls.clients.allowPlain=true" zk:2281
+  never_plain /tmp/clients.pem "$clients,$store" zk:2281
+  says $'in extraEnv\nplain to zk:2181' job_logins "$unified" none
+  ZABKEEPER_CA=/ca.pem never_plain 'cannot read the members' "$unified" none
 }
 
 check_subchart() {

@@ -43,12 +43,20 @@ check_settings() {
   ((status < 2))
 }
 
-# Prints the secret that port 2281 has, "clients" or "members", or nothing without that port.
+# Prints the secret for port 2281, "clients" or "members". Prints nothing without that port, or if the values
+# replace its stores and leave the plain port open.
 tls_secret() {
   local use
   grep -qsx secureClientPort=2281 /chart/zoo.cfg || return 0
+  if [[ -d /secrets/clients ]] && grep -q '^clientPortAddress=127' /chart/zoo.cfg; then
+    echo clients
+    return
+  fi
   for use in clients members; do
-    if [[ -d /secrets/$use ]] && grep -qxF "ssl.keyStore.location=/tmp/$use.pem" /chart/zoo.cfg; then echo "$use"; fi
+    if [[ -d /secrets/$use ]] && grep -qxF "ssl.keyStore.location=/tmp/$use.pem" /chart/zoo.cfg &&
+      grep -qxE "ssl.trustStore.location=(/secrets/$use/ca.crt|/tmp/$use-ca.pem)" /chart/zoo.cfg; then
+      echo "$use"
+    fi
   done
 }
 

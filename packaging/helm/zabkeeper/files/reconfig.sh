@@ -33,6 +33,35 @@ change_to() {
       "super user: upgrade with the old number of members first, and then with the new one"
 }
 
+# A certificate may have the pods' names or the Service's. Leaves the ones that worked in `servers`.
+find_servers() { # PORT
+  for servers in "$(connect_string "$1")" "$SERVICE:$1"; do
+    if read_active; then return 0; fi
+  done
+  return 1
+}
+
+# Uses TLS that config.* sets up, with the servers' own stores. Those need not suit a client, and such a
+# release must still upgrade, so the plain port is the last resort.
+try_configured_tls() {
+  local tls_port=2281 line
+  if ! grep -qsx secureClientPort=2281 /chart/zoo.cfg; then
+    grep -qsix 'client\.portUnification=true *' /chart/zoo.cfg || return 0
+    tls_port=2181
+  fi
+  # Unlike CLIENT_JVMFLAGS, this variable has quotes, which a password may need.
+  while read -r line; do
+    export JAVA_TOOL_OPTIONS+=" '-Dzookeeper.${line//\'/\'\"\'\"\'}'"
+  done < <(grep -E '^ssl\.(key|trust)Store\.' /chart/zoo.cfg)
+  servers=$SERVICE:$tls_port options=(-secure)
+  # An ensemble that is down is no reason to give up TLS.
+  retry 120 listens "$SERVICE" 2181 || return 0
+  if retry 20 find_servers "$tls_port" || [[ -n ${ZABKEEPER_CA:-} ]]; then return 0; fi
+  echo "reconfig.sh: warning: TLS with the stores of config.ssl.* has failed, so the super user's password is sent" \
+    "in plain text. To prevent that, set ZABKEEPER_CA, ZABKEEPER_CERT and ZABKEEPER_KEY in extraEnv" >&2
+  servers=$SERVICE:2181 options=()
+}
+
 convert_secrets
 secret=$(tls_secret)
 case $secret in
@@ -54,6 +83,7 @@ if [[ $phase == pre ]]; then
   # An upgrade that repairs an ensemble must not need it.
   if [[ ! -e /chart/servers || $WANTED == "$(sort -V /chart/servers)" ]]; then exit 0; fi
 fi
+[[ -n $secret ]] || try_configured_tls
 retry 120 read_active || refuse "cannot read the members at $servers. If no pod is ready, delete all of" \
   "them: Kubernetes replaces the next pod only when the last one serves"
 
