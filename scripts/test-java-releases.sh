@@ -41,4 +41,5 @@ for version in "$@"; do
 done
 
 export ZABKEEPER_REQUIRE_JAVA=1 ZABKEEPER_REQUIRE_RELEASES=1
-cargo test --locked --test ensemble -- --include-ignored "${filters[@]}"
+# The packages of scripts/test.sh, so that its build serves here too.
+cargo test --locked --workspace --exclude zabkeeper-fuzz --test ensemble -- --include-ignored "${filters[@]}"

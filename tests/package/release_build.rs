@@ -20,7 +20,15 @@ fn the_first_stage_of_the_image_builds_a_binary_within_its_budget() {
     let root = TempDir::new().unwrap();
     let mut shell = Command::new("sh");
     shell.arg("-ec").arg(format!(r#""$0"/{}"#, step.replace(" /", " ./"))).arg(source("."));
-    shell.env("CARGO_TARGET_DIR", Path::new(env!("CARGO_TARGET_TMPDIR")).join(".."));
+    shell.env("CARGO_TARGET_DIR", Path::new(env!("CARGO_TARGET_TMPDIR")).parent().unwrap());
+    // The build script of ring watches what cargo has set for this test. With those variables, a
+    // release that is already built would be built again.
+    for (name, _) in std::env::vars_os() {
+        let text = name.to_string_lossy();
+        if ["CARGO_PKG_", "CARGO_MANIFEST_", "OUT_DIR"].iter().any(|it| text.starts_with(it)) {
+            shell.env_remove(&name);
+        }
+    }
     output(shell.current_dir(root.path()));
 
     let binary = root.path().join("zabkeeper/bin/zabkeeper");
