@@ -95,7 +95,6 @@ if [ -z "$quick" ]; then
     else
       leave_out "a running PrometheusMetricsProvider of Java's (its pages are compared as recorded)"
     fi
-    type -P jq >/dev/null || apt_install jq # For the benchmarks.
     if ensure_jmx_exporter "$target" 0.20.0 && ensure_jmx_exporter "$target" 1.0.1; then
       export ZABKEEPER_REQUIRE_JMX_EXPORTER=1
     else
@@ -121,6 +120,8 @@ if [ -z "$quick" ]; then
     if ensure_podman "$target"; then export ZABKEEPER_REQUIRE_PODMAN=1; else leave_out "tests of the images"; fi
   fi
   ensure_java_archive "$target"
+  type -P jq >/dev/null || apt_install jq
+  type -P git >/dev/null || apt_install git
   ensure_c_client
   ensure_kdc "$target"
   ensure_browser

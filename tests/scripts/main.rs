@@ -8,6 +8,7 @@
 mod anywhere;
 mod applications;
 mod benchmarks;
+mod check_release;
 mod cluster;
 mod compare_with_java;
 mod containers;

@@ -1,0 +1,275 @@
+#!/usr/bin/env bash
+# Checks a commit for a release, in a fresh clone and with no prebuilt binary. Ends with what has passed,
+# what has failed, and what could not run. It takes hours, and needs root on Debian 12 to run all steps.
+#
+#   scripts/check-release.sh [--commit COMMIT] [--dir DIR] [--keep-dependencies] [--list] [--all | STEP...]
+#
+# Without a STEP it resumes: it runs the usual steps that have not passed for this commit.
+#
+# STEP                 run this step, even if it has passed
+# --all                also the steps applications, kubernetes and arm64
+# --list               print the steps with their results so far, and run none
+# --commit COMMIT      HEAD by default; uncommitted changes are never checked
+# --dir DIR            for the clone, and each commit's logs and packages; target/check-release by default
+# --keep-dependencies  keep the tools and compiled dependencies of the commit that was checked before
+#
+# Example: scripts/check-release.sh --commit v0.3.0 packages faults
+#
+# Exit codes, for the chosen steps: 0 all have passed; 1 one has failed; 2 wrong usage, or no clone;
+# 3 none has failed, but a step or a part of one could not run.
+#
+# Environment: ZOOKEEPER_HOME as for scripts/test.sh. Variables that name a binary, change the build or
+# shorten the tests are ignored.
+set -euo pipefail
+script="$(readlink -f "${BASH_SOURCE[0]}")"
+top="${script%/*/*}"
+
+usual=(checks packages tests java-releases images faults install)
+steps=("${usual[@]}" applications kubernetes arm64)
+declare -A purposes=(
+  [checks]="formatting, lints, documentation and cargo deny"
+  [packages]="the release build, the archive and the Debian packages"
+  [tests]="scripts/test.sh --all, without what the next two steps run"
+  [java-releases]="migrations from Java 3.4 to 3.9"
+  [images]="the images and the service, with the archive's binary"
+  [faults]="compare faults, with the archive's binary"
+  [install]="cargo install --git"
+  [applications]="Kafka, HBase, BookKeeper and Helix"
+  [kubernetes]="the Helm chart on a cluster"
+  [arm64]="the packages for arm64, under qemu"
+)
+# The exit code of a step that could not run, as in Automake.
+could_not_run=77
+
+die() {
+  echo "check-release.sh: $*" >&2
+  exit 2
+}
+
+# Runs in the clone, in a subshell with `set -e`.
+run_step() { # STEP
+  # shellcheck source=scripts/setup.sh
+  . scripts/setup.sh
+  # shellcheck source=scripts/setup-releases.sh
+  . scripts/setup-releases.sh
+  case $1 in
+    checks) scripts/check.sh ;;
+    packages) build_packages ;;
+    tests)
+      scripts/test.sh --all -- -- --skip=java_releases::java_3_ \
+        --skip=the_images_and_the_service_run_in_containers
+      ;;
+    java-releases) scripts/test-java-releases.sh ;;
+    images) with_packaged_binary scripts/test-kubernetes.sh images systemd ;;
+    faults) compare_faults ;;
+    install) install_from_git ;;
+    applications) with_packaged_binary scripts/test-applications.sh ;;
+    kubernetes)
+      with_packaged_binary scripts/test-kubernetes.sh chart secured member_tls upgrades rendered \
+        rollouts migration memory
+      ;;
+    arm64) with_packaged_binary scripts/test-arm64.sh ;;
+  esac
+}
+
+cannot_run() { # REASON
+  echo "could not run: $1"
+  exit "$could_not_run"
+}
+
+check_version() { # BINARY
+  local version
+  version="$("$1" version)"
+  if [[ $version != *"-g${commit:0:12},"* ]]; then
+    echo "failed: $1 is no clean build of this commit: $version"
+    return 1
+  fi
+}
+
+build_packages() {
+  rm -rf "$results/package" "$results/unpacked"
+  scripts/package.sh --output "$results/package"
+  compgen -G "$results/package/*.deb" >/dev/null || echo "left out: the Debian packages"
+  mkdir "$results/unpacked"
+  tar -xzf "$results"/package/zabkeeper-*.tar.gz -C "$results/unpacked" --strip-components=1
+  check_version "$binary"
+}
+
+need_packages() { has_passed packages || cannot_run "the step packages has not passed"; }
+
+with_packaged_binary() { # SCRIPT ARGUMENT...
+  local status=0 last
+  need_packages
+  ZABKEEPER="$binary" "$@" || status=$?
+  # An image that does not build gives 2 as well, so only the message tells that a tool is missing.
+  last="$(tail -n 1 "$log")"
+  if ((status == 2)) && [[ $last =~ ^test-[a-z]+\.sh:\ (no|cannot\ get)\  ]]; then cannot_run "$last"; fi
+  return "$status"
+}
+
+compare_faults() {
+  local status=0 json="$results/faults.json"
+  need_packages
+  { ensure_java && ensure_zookeeper "$PWD/target"; } || cannot_run "no Java ZooKeeper"
+  { type -P jq && type -P ip; } >/dev/null || apt_install jq iproute2 || cannot_run "no jq or ip"
+  rm -rf "$json" "$results/faults"
+  "$binary" compare faults --json "$json" --html "$results/faults.html" --logs "$results/faults" || status=$?
+  [ -s "$json" ] || return 1
+  # Where the control has run, the machine is not why another ensemble has not.
+  jq -r '.cases[] | .case as $case
+    | if .left.error then "could not run: \($case): \(.left.error)"
+      else ("right", "mixed") as $side | .[$side] | "\($case), \($side): \(.error // .verdict)" as $text
+        | if .error or .verdict == "worse" then "failed: \($text)"
+          elif .verdict == "worse once" then "note: \($text)" else empty end
+      end' "$json"
+  if ! grep -q '^failed: ' "$log" && grep -q '^could not run: ' "$log"; then return "$could_not_run"; fi
+  return "$status"
+}
+
+# Shares the compiled dependencies with the packages. Our own crates are built from cargo's checkout.
+install_from_git() {
+  { ensure_compiler && ensure_rust; } || cannot_run "no C compiler or Rust"
+  rm -rf "$results/installed"
+  cargo install --locked --git "file://$PWD" --rev "$commit" --target-dir "$PWD/target" \
+    --root "$results/installed"
+  check_version "$results/installed/bin/zabkeeper"
+}
+
+clear_environment() {
+  local name
+  for name in $(compgen -e); do
+    case $name in
+      ZABKEEPER_NO_INSTALL) ;;
+      ZABKEEPER* | ZK_JAVA | *JVMFLAGS | *RUSTFLAGS | CARGO_PROFILE_* | CARGO_TARGET_DIR | CARGO_BUILD_TARGET*)
+        unset "$name"
+        ;;
+    esac
+  done
+  # As in .ci/run. None of these changes a release build.
+  export CI=true CARGO_TERM_COLOR=never CARGO_PROFILE_DEV_DEBUG=0 CARGO_INCREMENTAL=0
+  [ -z "${ZOOKEEPER_HOME:-}" ] || ZOOKEEPER_HOME="$(realpath -m "$ZOOKEEPER_HOME")"
+}
+
+# The clone has the same path for all commits, because the tools in its target directory cannot move.
+make_clone() {
+  if [ -d "$clone/.git" ] && [ "$(git -C "$clone" rev-parse HEAD)" = "$commit" ]; then
+    [ -z "$(git -C "$clone" status --porcelain --untracked-files=no)" ] ||
+      die "$clone has changes: undo them, or remove it"
+    return 0
+  fi
+  rm -rf "$clone.new"
+  { git clone --quiet --no-checkout "$top" "$clone.new" &&
+    git -C "$clone.new" checkout --quiet -B check-release "$commit"; } || die "cannot clone $top"
+  if [ -n "$keep" ] && [ -d "$clone/target" ]; then
+    rm -f "$clone"/target/{debug,release}/zabkeeper
+    mv "$clone/target" "$clone.new"
+    touch "$results/kept-dependencies"
+  fi
+  rm -rf "$clone"
+  mv "$clone.new" "$clone"
+}
+
+# A step's result is a file with its verdict in the first line, and the reasons after it.
+verdict() { head -n 1 "$results/$1.result" 2>/dev/null || echo "NOT RUN"; }
+has_passed() { [[ $(verdict "$1") == PASSED* ]]; }
+
+record() { # EXIT_CODE
+  local gaps
+  gaps="$(grep -a -E '^(zabkeeper setup: )?left out: |^skipped: |^== .*, left out$' "$log")" || true
+  case $1 in
+    0) echo "PASSED${gaps:+ IN PART}" ;;
+    "$could_not_run") echo "COULD NOT RUN" ;;
+    *) echo FAILED ;;
+  esac
+  if (($1 != 0)); then grep -a -E '^(failed:|FAILED|could not run:) ' "$log" || tail -n 3 "$log"; fi
+  grep -a '^note: .*worse once$' "$log" || true
+  [ -z "$gaps" ] || sed -E 's/^(zabkeeper setup:|==) //' <<<"$gaps"
+}
+
+run_and_record() { # STEP
+  local log="$results/$1.log" result="$results/$1.result" start=$SECONDS status
+  echo "== $1: see $log"
+  rm -f "$result"
+  # Not in a condition, which would turn off the subshell's `set -e`.
+  set +e
+  (
+    set -e
+    cd "$clone"
+    run_step "$1"
+  ) </dev/null >"$log" 2>&1 9>&-
+  status=$?
+  set -e
+  record "$status" >"$result.new"
+  mv "$result.new" "$result"
+  echo "$(verdict "$1") after $((SECONDS - start)) s"
+}
+
+summary() {
+  local step
+  printf '\nThe commit %s, with its logs in %s\n' "${commit:0:12}" "$results"
+  [ ! -e "$results/kept-dependencies" ] || echo "Tools and dependencies were kept from another commit."
+  for step in "${steps[@]}"; do
+    printf '%-15s %-14s %s\n' "$(verdict "$step")" "$step" "${purposes[$step]}"
+    [ ! -e "$results/$step.result" ] || sed '1d; s/^/    /' "$results/$step.result"
+  done
+}
+
+revision=HEAD dir="${CARGO_TARGET_DIR:-$top/target}/check-release" keep='' list='' all='' named=()
+while [ "$#" -gt 0 ]; do
+  case $1 in
+    --commit | --dir)
+      [ -n "${2:-}" ] || die "$1 needs a value"
+      if [ "$1" = --dir ]; then dir=$2; else revision=$2; fi
+      shift
+      ;;
+    --keep-dependencies) keep=1 ;;
+    --list) list=1 ;;
+    --all) all=1 ;;
+    -h | --help)
+      sed -n -E '2,/^set /{/^#/s/^# ?//p}' "$script"
+      exit 0
+      ;;
+    *)
+      [[ -n $1 && -n ${purposes[$1]:-} ]] || die "unknown step or option: $1 (see --list and --help)"
+      named+=("$1")
+      ;;
+  esac
+  shift
+done
+[[ -z $all || ${#named[@]} -eq 0 ]] || die "give either --all or steps"
+chosen=("${usual[@]}")
+[ -z "$all" ] || chosen=("${steps[@]}")
+[ "${#named[@]}" -eq 0 ] || chosen=("${named[@]}")
+
+# Hooks set these, and git would then use them for the clone too.
+unset GIT_DIR GIT_WORK_TREE GIT_INDEX_FILE
+commit="$(git -C "$top" rev-parse --quiet --verify --end-of-options "$revision^{commit}")" ||
+  die "$top has no commit $revision"
+dir="$(realpath -m "$dir")"
+clone="$dir/clone" results="$dir/${commit:0:12}"
+binary="$results/unpacked/bin/zabkeeper"
+if [ -n "$list" ]; then
+  summary
+  exit 0
+fi
+
+mkdir -p "$dir" || die "cannot make $dir"
+[[ -e $dir/check-release.lock || -z $(ls -A "$dir") ]] || die "$dir has other files"
+exec 9>"$dir/check-release.lock"
+flock --nonblock 9 || die "another check runs in $dir"
+mkdir -p "$results"
+clear_environment
+make_clone
+
+trap 'summary; exit 130' INT
+status=0
+for step in "${chosen[@]}"; do
+  if [ "${#named[@]}" -gt 0 ] || ! has_passed "$step"; then run_and_record "$step"; fi
+  case "$(verdict "$step")" in
+    PASSED) ;;
+    FAILED) status=1 ;;
+    *) ((status == 1)) || status=3 ;;
+  esac
+done
+summary
+exit "$status"

@@ -1,0 +1,156 @@
+//! `scripts/check-release.sh`, in a small repository whose other scripts, compiler and product are stand-ins.
+
+use std::fs;
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use crate::Outcome;
+
+/// Notes its call, and then runs the hook of its name, if a test has written one.
+const STAND_IN: &str = r#"#!/bin/bash
+set -e
+name=${0##*/}
+[ "$1" = version ] || echo "$name" >>"$HOME/calls"
+[ ! -e "$HOME/$name.hook" ] || . "$HOME/$name.hook"
+case "$name $1" in
+"zabkeeper version") echo "3.9.4-zabkeeper-1.0.0-g$(git rev-parse --short=12 HEAD)$suffix, built" ;;
+"zabkeeper compare") echo "{\"cases\": [$cases]}" >"$4" && [ -z "$cases" ] ;;
+"cargo install") install -D "$0" "${!#}/bin/zabkeeper" ;;
+"package.sh --output")
+    install -D "$0" target/bin/zabkeeper
+    install -D /dev/null "$2/zookeeper.deb"
+    tar -czf "$2/zabkeeper-1.tar.gz" target ;;
+esac
+"#;
+
+const SET_UP: &str = r#"
+    git config --global user.name test; git config --global user.email test@example.org
+    git init --quiet .
+    install -D "$0/scripts/check-release.sh" scripts/check-release.sh
+    install -D ../stand-in ../bin/cargo
+    for name in check package test test-{java-releases,kubernetes,applications,arm64}; do
+        install ../stand-in scripts/$name.sh
+    done
+    for file in $(sed -n 's/^ *\. //p' scripts/check-release.sh); do
+        install -D "$0/$file" "$file"
+        printf '%s() { :; }\n' ensure_{java,zookeeper,compiler,rust} apt_install >"$file"
+    done
+    git add .; git commit --quiet -m first"#;
+
+struct Project(TempDir);
+
+impl Project {
+    fn new() -> Project {
+        let project = Project(TempDir::new().unwrap());
+        fs::create_dir(project.0.path().join("my source")).unwrap();
+        fs::write(project.0.path().join("stand-in"), STAND_IN).unwrap();
+        project.shell(SET_UP, 0);
+        project
+    }
+
+    /// Returns both streams, with single blanks between all words.
+    #[track_caller]
+    fn shell(&self, line: &str, code: i32) -> String {
+        let home = self.0.path();
+        let path = format!("{}/bin:{}", home.display(), std::env::var("PATH").unwrap());
+        let mut bash = Command::new("bash");
+        bash.args(["-ec", line, env!("CARGO_MANIFEST_DIR")]).current_dir(home.join("my source"));
+        bash.env_clear().env("HOME", home).env("PATH", path);
+        let outcome = Outcome::from(bash.output().unwrap());
+        assert_eq!(outcome.code, code, "{line}: {outcome:?}");
+        Vec::from_iter((outcome.stdout + &outcome.stderr).split_whitespace()).join(" ")
+    }
+
+    #[track_caller]
+    fn check(&self, arguments: &str, code: i32, parts: &[&str]) {
+        let text = self.shell(&format!("scripts/check-release.sh {arguments}"), code);
+        assert!(parts.iter().all(|part| text.contains(part)), "{parts:?}: {text}");
+    }
+
+    fn hook(&self, name: &str, commands: &str) {
+        fs::write(self.0.path().join(format!("{name}.hook")), commands).unwrap();
+    }
+
+    /// The stand-ins that have run since the last call.
+    fn calls(&self) -> String {
+        self.shell("touch ~/calls; cat ~/calls; rm ~/calls", 0)
+    }
+}
+
+#[test]
+fn a_second_run_repeats_only_what_has_not_passed_for_this_commit() {
+    let project = Project::new();
+    let usual =
+        "check.sh package.sh test.sh test-java-releases.sh test-kubernetes.sh zabkeeper cargo";
+    project.hook("test.sh", "echo 'failed: storage torn'; exit 101");
+    project.check("", 1, &["FAILED tests", "failed: storage torn", "PASSED install"]);
+    assert_eq!(project.calls(), usual);
+
+    project.hook("test.sh", "");
+    project.check("--list", 0, &["FAILED tests"]);
+    project.check("", 0, &["PASSED tests", "NOT RUN arm64"]);
+    assert_eq!(project.calls(), "test.sh");
+    project.check("--all", 0, &["PASSED arm64"]);
+    assert_eq!(project.calls(), "test-applications.sh test-kubernetes.sh test-arm64.sh");
+
+    project.shell("git commit --quiet --allow-empty -m second", 0);
+    project.check("", 0, &[]);
+    assert_eq!(project.calls(), usual);
+}
+
+#[test]
+fn nothing_prebuilt_or_uncommitted_is_checked() {
+    let project = Project::new();
+    let variables = r#"[ -z "$ZABKEEPER$ZABKEEPER_BIN$ZABKEEPER_COMMITS$CARGO_TARGET_DIR" ]"#;
+    project.hook("check.sh", &format!("{variables}; mkdir target"));
+    project.shell(
+        "echo 'exit 1' >scripts/check.sh
+         export ZABKEEPER{,_BIN,_COMMITS}=other CARGO_TARGET_DIR=target
+         for commit in second third; do
+             git commit --quiet --allow-empty -m $commit; scripts/check-release.sh checks
+         done",
+        0,
+    );
+    project.hook("check.sh", "test -d target");
+    project.check("--commit HEAD~2 --keep-dependencies checks", 0, &["were kept"]);
+
+    project.hook("zabkeeper", "suffix=-dirty");
+    let parts = ["FAILED packages", "no clean build", "COULD NOT RUN images", "FAILED install"];
+    project.check("packages images install", 1, &parts);
+}
+
+#[test]
+fn what_could_not_run_is_neither_a_success_nor_a_failure() {
+    let project = Project::new();
+    for line in ["zabkeeper setup: left out: Kafka", "skipped: no Kafka", "== Kafka, left out"] {
+        project.hook("test.sh", &format!("echo '{line}'"));
+        project.check("tests", 3, &["PASSED IN PART tests"]);
+    }
+    project.hook("test-kubernetes.sh", "echo 'test-kubernetes.sh: no podman' >&2; exit 2");
+    project.check("packages images", 3, &["COULD NOT RUN images", "no podman"]);
+    project.hook("test-kubernetes.sh", "echo 'COPY: no such file' >&2; exit 2");
+    project.check("images", 1, &["FAILED images", "COPY: no such file"]);
+
+    for (sides, code, part) in [
+        (r#""left": {"error": "no TUN"}"#, 3, "could not run: kill: no TUN"),
+        (r#""right": {"error": "no leader"}"#, 1, "failed: kill, right: no leader"),
+        (r#""mixed": {"verdict": "worse"}"#, 1, "failed: kill, mixed: worse"),
+    ] {
+        project.hook("zabkeeper", &format!(r#"cases='{{"case": "kill", {sides}}}'"#));
+        project.check("faults", code, &[part]);
+    }
+}
+
+#[test]
+fn wrong_arguments_and_a_changed_clone_are_refused() {
+    let project = Project::new();
+    project.check("checks lint", 2, &["unknown step or option: lint"]);
+    project.check("--commit v9", 2, &["has no commit v9"]);
+    project.check("--dir", 2, &["--dir needs a value"]);
+    project.check("--dir scripts", 2, &["has other files"]);
+    assert_eq!(project.calls(), "");
+    project.hook("check.sh", "echo >>scripts/test.sh");
+    project.check("checks", 0, &[]);
+    project.check("tests", 2, &["has changes"]);
+}
