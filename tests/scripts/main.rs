@@ -12,6 +12,7 @@ mod check_release;
 mod cluster;
 mod compare_with_java;
 mod containers;
+mod draw_faults;
 mod java_scripts;
 mod setup;
 #[path = "../support/skip.rs"]

@@ -1,0 +1,37 @@
+//! `scripts/draw-faults.sh`: the picture of a result of `compare faults`.
+
+use std::fs;
+use std::process::Command;
+
+use tempfile::NamedTempFile;
+
+use crate::Outcome;
+
+fn draw(json: &str) -> Outcome {
+    let file = NamedTempFile::new().unwrap();
+    fs::write(&file, json).unwrap();
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/draw-faults.sh");
+    Outcome::from(Command::new(script).arg(file.path()).output().unwrap())
+}
+
+#[test]
+fn a_cell_has_the_median_and_the_verdict() {
+    let outcome = draw(
+        r#"{"servers": {"left": "java <3>", "right": "zabkeeper 1"}, "cases": [{"case": "kill",
+            "left": {"runs": [{"settled": true, "measures": {"write_gap_ms": 3000}},
+                              {"settled": false, "measures": {"write_gap_ms": 1000}}]},
+            "right": {"verdict": "not run", "runs": []}}]}"#,
+    );
+    for part in [">kill<", ">≥ 2.0 s<", ">not run<", "java &lt;3&gt;", "</svg>"] {
+        assert!(outcome.code == 0 && outcome.stdout.contains(part), "{part}: {outcome:?}");
+    }
+}
+
+#[test]
+fn another_file_gives_no_picture() {
+    for json in ["", "{}", "<html>"] {
+        let outcome = draw(json);
+        assert!(outcome.code == 1 && outcome.stdout.is_empty(), "{outcome:?}");
+        assert!(outcome.stderr.contains("is no result"), "{outcome:?}");
+    }
+}
