@@ -21,8 +21,8 @@ use super::kernel;
 /// The time of a sync, by process group.
 type Delays = Mutex<HashMap<u32, Duration>>;
 
-/// How often the waiting calls are looked at.
-const RESOLUTION: Timespec = Timespec { tv_sec: 0, tv_nsec: 5_000_000 };
+/// How often the waiting calls are looked at, because their delay may change.
+const RESOLUTION: Duration = Duration::from_millis(5);
 
 /// The disks of all processes that one thread starts. Dropping it ends all delays.
 pub struct Disks(Arc<Delays>);
@@ -34,12 +34,17 @@ impl Disks {
     /// Takes over the syncs of the processes that the calling thread starts from now on. A filter
     /// cannot be removed, so the answering thread lives as long as this process.
     pub fn intercept() -> anyhow::Result<Disks> {
+        Disks::with_delay(Duration::ZERO)
+    }
+
+    /// The same, with a delay for all process groups that have none of their own.
+    pub fn with_delay(usual: Duration) -> anyhow::Result<Disks> {
         let listener = kernel::intercept_syncs().context("cannot delay syncs with seccomp")?;
         let disks = Disks(Arc::default());
         let delays = Arc::downgrade(&disks.0);
         thread::Builder::new().name("Disks".to_owned()).spawn(move || {
             // Without the listener each sync fails, so that the servers end.
-            answer(&listener, &delays).inspect_err(|error| eprintln!("seccomp: {error}"))
+            answer(&listener, &delays, usual).inspect_err(|error| eprintln!("seccomp: {error}"))
         })?;
         Ok(disks)
     }
@@ -50,10 +55,17 @@ impl Disks {
     }
 }
 
-fn answer(listener: &OwnedFd, delays: &Weak<Delays>) -> io::Result<()> {
+fn answer(listener: &OwnedFd, delays: &Weak<Delays>, usual: Duration) -> io::Result<()> {
     let mut waiting = Vec::new();
+    let delay_of =
+        |group: Option<u32>| Some(delays.upgrade()?.lock().get(&group?).copied().unwrap_or(usual));
+    let left = |(_, group, since): &(u64, Option<u32>, Instant)| {
+        delay_of(*group).map_or(Duration::ZERO, |delay| delay.saturating_sub(since.elapsed()))
+    };
     loop {
-        let timeout = (!waiting.is_empty()).then_some(&RESOLUTION);
+        let timeout = waiting.iter().map(|call| left(call).min(RESOLUTION)).min();
+        let timeout = timeout.map(Timespec::try_from).transpose().map_err(io::Error::other)?;
+        let timeout = timeout.as_ref();
         if retry_on_intr(|| poll(&mut [PollFd::new(listener, PollFlags::IN)], timeout))? > 0
             && let Some((id, caller)) = unless_interrupted(kernel::next_sync(listener))?
         {
@@ -61,11 +73,7 @@ fn answer(listener: &OwnedFd, delays: &Weak<Delays>) -> io::Result<()> {
             let group = getpgid(caller).ok().map(|it| it.as_raw_nonzero().get().unsigned_abs());
             waiting.push((id, group, Instant::now()));
         }
-        let delay_of = |group: Option<u32>| delays.upgrade()?.lock().get(&group?).copied();
-        let due = waiting.extract_if(.., |(_, group, since)| {
-            delay_of(*group).is_none_or(|delay| since.elapsed() >= delay)
-        });
-        for (id, ..) in due {
+        for (id, ..) in waiting.extract_if(.., |call| left(call).is_zero()) {
             unless_interrupted(kernel::continue_sync(listener, id))?;
         }
     }

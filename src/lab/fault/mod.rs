@@ -1,4 +1,5 @@
-//! Slow disks and bad networks for any server, Java's too. The soak and `compare faults` use them.
+//! Slow disks and bad networks for any server, Java's too. The soak, `compare faults` and
+//! `bench zone` use them.
 
 mod disks;
 mod kernel;
@@ -6,5 +7,5 @@ mod network;
 mod proxy;
 
 pub use disks::Disks;
-pub use network::{CLIENTS, Host, Loss, Network};
+pub use network::{CLIENTS, Host, Loss, Network, delay_loopback};
 pub use proxy::Proxy;

@@ -65,12 +65,11 @@ impl Network {
         }
         let network = Network(Arc::default());
         let losses = Arc::clone(&network.0);
-        thread::Builder::new().name("Router".to_owned()).spawn(move || {
-            if let Err(error) = route(&devices, round_trip / 2, &losses) {
-                // Whatever was measured from now on would be blamed on the servers.
-                eprintln!("the network has failed: {error}");
-                std::process::exit(1);
-            }
+        start_router(devices, move |from, packet| {
+            let (to, port) = destination(packet)?;
+            let is_lost = |port| losses.lock().contains(&Loss { from, to, port });
+            let is_delayed = from != CLIENTS && to != CLIENTS;
+            (!is_lost(None) && !is_lost(port)).then_some((to, is_delayed.then_some(round_trip / 2)))
         })?;
         Ok((network, hosts))
     }
@@ -114,6 +113,31 @@ impl Host {
     }
 }
 
+/// Moves the calling thread to a host of its own, whose packets to 127.0.0.0/8 are delayed. Many
+/// kernels lack netem, so the packets leave through a TUN and come back.
+pub fn delay_loopback(round_trip: Duration) -> anyhow::Result<()> {
+    kernel::unshare_network().context("cannot make a network namespace")?;
+    let device = kernel::open_tun().context("/dev/net/tun")?;
+    for (name, value) in [
+        ("tun0/route_localnet", "1"),
+        ("tun0/accept_local", "1"),
+        ("tun0/rp_filter", "0"),
+        ("all/rp_filter", "0"),
+    ] {
+        std::fs::write(format!("/proc/sys/net/ipv4/conf/{name}"), value).context(name)?;
+    }
+    ip("link set lo up")?;
+    ip("link set tun0 txqueuelen 10000 up")?;
+    ip("route add 127.0.0.0/8 dev tun0 src 127.0.0.1 table 1")?;
+    // What is sent takes that route. Only what comes back reaches the table of local addresses.
+    ip("rule add pref 1 iif lo lookup 1")?;
+    ip("rule add pref 2 lookup local")?;
+    ip("rule del pref 0")?;
+    start_router(vec![device], move |from, packet| {
+        destination(packet).map(|_| (from, Some(round_trip / 2)))
+    })
+}
+
 fn ip(arguments: &str) -> anyhow::Result<()> {
     // An ordinary user's path often lacks these.
     let path = format!("{}:/usr/sbin:/sbin", std::env::var("PATH").unwrap_or_default());
@@ -123,7 +147,25 @@ fn ip(arguments: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn route(devices: &[File], delay: Duration, losses: &Mutex<Vec<Loss>>) -> anyhow::Result<()> {
+/// The host that gets a packet, and its delay if it has one.
+type Hop = (u8, Option<Duration>);
+
+/// `hop` gets each packet with its sender, and returns `None` to lose it.
+fn start_router(
+    devices: Vec<File>,
+    hop: impl Fn(u8, &[u8]) -> Option<Hop> + Send + 'static,
+) -> anyhow::Result<()> {
+    thread::Builder::new().name("Router".to_owned()).spawn(move || {
+        if let Err(error) = route(&devices, hop) {
+            // Whatever was measured from now on would be blamed on the servers.
+            eprintln!("the network has failed: {error}");
+            std::process::exit(1);
+        }
+    })?;
+    Ok(())
+}
+
+fn route(devices: &[File], hop: impl Fn(u8, &[u8]) -> Option<Hop>) -> anyhow::Result<()> {
     let mut polled = Vec::from_iter(devices.iter().map(|it| PollFd::new(it, PollFlags::IN)));
     // All wait equally long, so the first is due first.
     let mut delayed: VecDeque<(Instant, &File, Vec<u8>)> = VecDeque::new();
@@ -138,16 +180,11 @@ fn route(devices: &[File], delay: Duration, losses: &Mutex<Vec<Loss>>) -> anyhow
             let mut packet = vec![0; MTU];
             let length = device.read(&mut packet)?;
             packet.truncate(length);
-            let Some((to, port)) = destination(&packet) else { continue };
+            let Some((to, delay)) = hop(from, &packet) else { continue };
             let Some(mut receiver) = devices.get(usize::from(to)) else { continue };
-            if [None, port].into_iter().any(|port| losses.lock().contains(&Loss { from, to, port }))
-            {
-                continue;
-            }
-            if from == CLIENTS || to == CLIENTS {
-                receiver.write_all(&packet)?;
-            } else {
-                delayed.push_back((Instant::now() + delay, receiver, packet));
+            match delay {
+                Some(delay) => delayed.push_back((Instant::now() + delay, receiver, packet)),
+                None => receiver.write_all(&packet)?,
             }
         }
         while let Some((_, mut to, packet)) = delayed.pop_front_if(|it| it.0 <= Instant::now()) {
