@@ -30,7 +30,7 @@ const LAYERS: &[(&str, &str)] = &[
     ("lab/cluster", ""),
     ("lab/fault", ""),
     ("lab/soak", "workload fault"),
-    ("lab/bench", ""),
+    ("lab/bench", "fault"),
     ("lab/compare", "bench cluster fault"),
 ];
 
@@ -41,13 +41,14 @@ const LINES_MAX: usize = 900;
 const TABLES: &[&str] = &[];
 
 /// The only files with unsafe code.
-const UNSAFE_ALLOWED: [&str; 7] = [
+const UNSAFE_ALLOWED: [&str; 8] = [
     "src/base/common/os/allocator.rs",
     "src/base/common/os/priority.rs",
     "src/store/persistence/mapped_file.rs",
     "src/base/sasl/gssapi/library.rs",
     "src/base/tls/library.rs",
     "src/base/tls/pkcs12.rs",
+    "src/lab/bench/cpu_clock.rs",
     "src/lab/fault/kernel.rs",
 ];
 

@@ -29,6 +29,29 @@ fn has_figures(line: &str, row: &str) {
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0, "files are left");
 }
 
+fn report_of(line: &str) -> serde_json::Value {
+    serde_json::from_str(&run(&TempDir::new().unwrap(), &format!("{line} --json -"))).unwrap()
+}
+
+#[test]
+fn a_warm_up_that_runs_out_of_time_is_reported() {
+    let report =
+        report_of(r#""$ZABKEEPER" bench echo --sessions 2 --warmup auto:0.1 --duration 0.1"#);
+    assert_eq!(report["steady"], false, "{report}");
+    let line = r#"echo | "$ZABKEEPER" bench steady --server-pid $$ || echo $?"#;
+    assert_eq!(run(&TempDir::new().unwrap(), line), "warming\nnot steady\n1\n");
+}
+
+#[test]
+#[ignore = "needs a network namespace: scripts/test.sh --all"]
+fn a_write_in_a_zone_waits_for_the_network_and_the_disk() {
+    let report = report_of(
+        r#"unshare --map-root-user "$ZABKEEPER" bench zone --sync-us 30000 --round-trip-us 20000 \
+        "$ZABKEEPER" bench echo --workload set --fdatasync --unwritten --sessions 1 --window 1 --count 5"#,
+    );
+    assert!(report["latency_us"]["p50"].as_f64().unwrap() >= 50_000.0, "{report}");
+}
+
 #[test]
 #[ignore = "keeps the machine busy: scripts/test.sh --all"]
 fn one_server_is_measured_beside_java() {

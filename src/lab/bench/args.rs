@@ -87,6 +87,30 @@ pub enum Command {
         "replaced-leader --leader localhost:2181 --pid 4711 --others zk2:2181,zk3:2181"
     ))]
     ReplacedLeader(ReplacedLeaderArgs),
+    /// Tell another program when its load is steady, by the rule of --warmup auto.
+    ///
+    /// The program writes a line after each round of equal work. The answer is "warming", and at last
+    /// "steady" or "not steady".
+    #[command(after_help = after_help("steady --server-pid 4711,4712,4713"))]
+    Steady(SteadyArgs),
+    /// Run a command with the delays of a cloud zone: slower syncs, and a slower 127.0.0.1.
+    ///
+    /// The command has a network of its own, so it must start both servers and clients. This needs
+    /// iproute2, and root or "unshare --map-root-user".
+    #[command(after_help = after_help("zone -- zabkeeper bench echo --workload set --fdatasync"))]
+    Zone(ZoneArgs),
+}
+
+/// The longest automatic warm-up, unless one is given.
+const WARMUP_LIMIT_SECONDS: f64 = 120.0;
+
+/// The load before the measurement.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Warmup {
+    /// Its greatest length.
+    pub seconds: f64,
+    /// Whether it ends as soon as the load is steady.
+    pub is_automatic: bool,
 }
 
 /// Common options of the workloads.
@@ -114,9 +138,10 @@ pub struct LoadArgs {
     /// Seconds to measure.
     #[arg(long, default_value_t = 10.0, value_parser = seconds)]
     pub duration: f64,
-    /// Seconds of load before measuring.
-    #[arg(long, default_value_t = 3.0, value_parser = seconds)]
-    pub warmup: f64,
+    /// Seconds of load before measuring. "auto" waits until the load is steady, for at most 120
+    /// seconds, or S with "auto:S". That takes at least 3 seconds with --server-pid, and 30 without.
+    #[arg(long, default_value = "3", value_parser = warmup)]
+    pub warmup: Warmup,
     /// Stop after this many operations instead of a time. There is no warm-up then.
     #[arg(long)]
     pub count: Option<u64>,
@@ -207,6 +232,8 @@ pub enum WatchMode {
     OneShot,
     /// A persistent watch, set once.
     Persistent,
+    /// A persistent recursive watch on the parent, set once.
+    Recursive,
 }
 
 /// Options of `watch`.
@@ -252,6 +279,8 @@ pub enum EchoWorkload {
     Connect,
     /// One-shot watches, each set again after its event, as in the command watch.
     Watch,
+    /// Persistent recursive watches.
+    RecursiveWatch,
 }
 
 /// Options of `echo`.
@@ -366,6 +395,12 @@ pub struct OutageArgs {
     /// Process to kill (SIGKILL). Without it the report has the longest silence of the whole run.
     #[arg(long, value_name = "PID")]
     pub kill: Option<u32>,
+    /// Freeze that process instead (SIGSTOP), and let it continue at the end.
+    #[arg(long, requires = "kill")]
+    pub freeze: bool,
+    /// End early, when a session has made this many writes after the kill. It is an error if none has.
+    #[arg(long, requires = "kill", value_parser = clap::value_parser!(u64).range(1..))]
+    pub count: Option<u64>,
     /// Seconds of load before the kill.
     #[arg(long, default_value_t = 2.0, value_parser = seconds)]
     pub warmup: f64,
@@ -437,6 +472,31 @@ pub struct ReplacedLeaderArgs {
     pub common: DisruptionArgs,
 }
 
+/// Options of `steady`.
+#[derive(Debug, Clone, Args)]
+pub struct SteadyArgs {
+    /// Servers on this machine, separated by commas.
+    #[arg(long, value_name = "PIDS", value_delimiter = ',')]
+    pub server_pid: Vec<u32>,
+    /// Seconds after which to give up.
+    #[arg(long, default_value_t = WARMUP_LIMIT_SECONDS, value_parser = seconds)]
+    pub limit: f64,
+}
+
+/// Options of `zone`.
+#[derive(Debug, Clone, Args)]
+pub struct ZoneArgs {
+    /// Microseconds to add to each fsync and fdatasync.
+    #[arg(long, default_value_t = 2000)]
+    pub sync_us: u32,
+    /// Microseconds to add to each round trip.
+    #[arg(long, default_value_t = 1000)]
+    pub round_trip_us: u32,
+    /// The program and its arguments.
+    #[arg(required = true, trailing_var_arg = true)]
+    pub command: Vec<OsString>,
+}
+
 impl BenchArgs {
     /// Parses the arguments after `zabkeeper bench`.
     pub fn parse_from_bench(
@@ -458,6 +518,15 @@ fn positive_rate(text: &str) -> Result<f64, String> {
         Ok(rate) if rate.is_finite() && (0.001..=100_000_000.0).contains(&rate) => Ok(rate),
         _ => Err("not a rate between 0.001 and 100000000".to_owned()),
     }
+}
+
+fn warmup(text: &str) -> Result<Warmup, String> {
+    let (seconds, is_automatic) = match text.strip_prefix("auto:") {
+        Some(limit) => (seconds(limit)?, true),
+        None if text == "auto" => (WARMUP_LIMIT_SECONDS, true),
+        None => (seconds(text).map_err(|why| format!("{why}, auto or auto:SECONDS"))?, false),
+    };
+    Ok(Warmup { seconds, is_automatic })
 }
 
 fn seconds(text: &str) -> Result<f64, String> {
@@ -505,6 +574,7 @@ mod tests {
         check_refused("mixed --read-percent 101");
         check_refused("multi --retain 5");
         check_refused("echo --members 3");
+        check_refused("get --warmup auto:soon");
         check_refused("frobnicate");
     }
 }

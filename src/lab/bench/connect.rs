@@ -67,7 +67,7 @@ impl ConnectWorker {
             cpu.poll(control, outcome);
             let now = control.now();
             let is_draining = control.is_draining(now);
-            let deadline = control.measure_until.saturating_add(DRAIN_NANOS);
+            let deadline = control.measure_until().saturating_add(DRAIN_NANOS);
             if is_draining && (slots.iter().all(Option::is_none) || now >= deadline) {
                 outcome.unanswered += slots.iter().flatten().count() as u64;
                 return Ok(());
@@ -101,7 +101,7 @@ impl ConnectWorker {
                 if is_over.inspect_err(|why| outcome.lost(why)).unwrap_or(true) {
                     // Closing the socket removes it from the set.
                     *slot = None;
-                    if control.now() < control.measure_until && control.take(1) == 1 {
+                    if control.now() < control.measure_until() && control.take(1) == 1 {
                         *slot = self.begin(control, &poller, ready.index, &mut servers, outcome);
                     }
                 }

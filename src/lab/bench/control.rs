@@ -7,20 +7,24 @@ use std::time::{Duration, Instant};
 
 use super::outcome::Outcome;
 use super::usage::Usage;
+use super::warmup::WarmupMeter;
+
+/// The time between two readings of an automatic warm-up.
+const READING_NANOS: u64 = 250_000_000;
 
 /// The schedule and progress of a run.
 #[derive(Debug)]
 pub struct Control {
     origin: Instant,
-    /// The start of the measurement, in nanoseconds after the origin.
-    pub measure_from: u64,
-    /// The end of sending, in nanoseconds after the origin; `u64::MAX` if a count ends the run.
-    pub measure_until: u64,
+    /// The watching thread lowers it when the load is steady; no other data depends on it.
+    measure_from: AtomicU64,
+    duration_ns: u64,
+    is_warmup_automatic: bool,
     /// The number of operations; `u64::MAX` if the clock ends the run.
     count: u64,
     /// Operations handed out so far. All threads write it; no other data depends on it.
     taken: AtomicU64,
-    /// Operations answered so far, for the progress line only.
+    /// Operations answered so far, for the progress line and the warm-up.
     progress: AtomicU64,
 }
 
@@ -42,24 +46,50 @@ pub struct Measured {
     pub seconds: f64,
     /// The server's usage at the start and end of the measurement.
     pub usage: Option<(Usage, Usage)>,
+    /// The end of the warm-up, if that was automatic.
+    pub warmed: Option<Warmed>,
+}
+
+/// How an automatic warm-up has ended.
+#[derive(Debug, Clone, Copy)]
+pub struct Warmed {
+    pub seconds: f64,
+    /// False if its time ran out.
+    pub is_steady: bool,
 }
 
 impl Control {
     /// Starts the clock.
     pub fn start(warmup: Duration, duration: Duration, count: Option<u64>) -> Control {
         let nanos = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
-        let (measure_from, measure_until) = match count {
+        let (measure_from, duration_ns) = match count {
             Some(_) => (0, u64::MAX),
-            None => (nanos(warmup), nanos(warmup).saturating_add(nanos(duration))),
+            None => (nanos(warmup), nanos(duration)),
         };
         Control {
             origin: Instant::now(),
-            measure_from,
-            measure_until,
+            measure_from: AtomicU64::new(measure_from),
+            duration_ns,
+            is_warmup_automatic: false,
             count: count.unwrap_or(u64::MAX),
             taken: AtomicU64::new(0),
             progress: AtomicU64::new(0),
         }
+    }
+
+    /// Ends the warm-up as soon as the load is steady.
+    pub fn with_automatic_warmup(self) -> Control {
+        Control { is_warmup_automatic: true, ..self }
+    }
+
+    /// The start of the measurement, in nanoseconds after the origin.
+    pub fn measure_from(&self) -> u64 {
+        self.measure_from.load(Ordering::Relaxed)
+    }
+
+    /// The end of sending, in nanoseconds after the origin; `u64::MAX` if a count ends the run.
+    pub fn measure_until(&self) -> u64 {
+        self.measure_from().saturating_add(self.duration_ns)
     }
 
     /// Nanoseconds since the start.
@@ -78,7 +108,7 @@ impl Control {
 
     /// Whether this moment is within the measured time.
     pub fn is_measured(&self, at: u64) -> bool {
-        (self.measure_from..self.measure_until).contains(&at)
+        (self.measure_from()..self.measure_until()).contains(&at)
     }
 
     /// Adds answers to the progress line.
@@ -90,7 +120,7 @@ impl Control {
     pub fn count_answers(&self, outcome: &mut Outcome, answered: u64, now: u64) {
         if self.is_measured(now) {
             outcome.completed += answered;
-            let stall = now.saturating_sub(outcome.last_measured_ns.max(self.measure_from));
+            let stall = now.saturating_sub(outcome.last_measured_ns.max(self.measure_from()));
             outcome.stall_max_ns = outcome.stall_max_ns.max(stall);
             outcome.last_measured_ns = now;
         }
@@ -100,7 +130,7 @@ impl Control {
 
     /// Whether no more operations are to begin.
     pub fn is_draining(&self, now: u64) -> bool {
-        now >= self.measure_until || self.is_used_up()
+        now >= self.measure_until() || self.is_used_up()
     }
 
     /// Whether a count ends the run and all operations are handed out.
@@ -115,6 +145,8 @@ impl Control {
         run: fn(W, &Control) -> Outcome,
         monitoring: Monitoring,
     ) -> anyhow::Result<Measured> {
+        let meter = self.is_warmup_automatic.then(|| WarmupMeter::start(&monitoring.pids));
+        let mut meter = meter.transpose()?;
         thread::scope(|scope| {
             let mut threads = Vec::new();
             for worker in workers {
@@ -125,17 +157,27 @@ impl Control {
             let mut before = None;
             let mut after = None;
             let (mut next_line, mut answered) = (1_000_000_000, 0);
+            let (mut next_reading, mut is_steady) = (READING_NANOS, false);
             while !threads.iter().all(thread::ScopedJoinHandle::is_finished) {
+                if let Some(meter) = &mut meter
+                    && (next_reading..self.measure_from()).contains(&self.now())
+                {
+                    next_reading = self.now() + READING_NANOS;
+                    is_steady = meter.read(self.progress.load(Ordering::Relaxed))?;
+                    if is_steady {
+                        self.measure_from.fetch_min(self.now(), Ordering::Relaxed);
+                    }
+                }
                 let now = self.now();
-                if before.is_none() && now >= self.measure_from {
+                if before.is_none() && now >= self.measure_from() {
                     before = sample()?;
                 }
-                if after.is_none() && now >= self.measure_until {
+                if after.is_none() && now >= self.measure_until() {
                     after = sample()?;
                 }
                 if monitoring.live && now >= next_line {
                     let total = self.progress.load(Ordering::Relaxed);
-                    let phase = if now < self.measure_from { " warm-up" } else { "" };
+                    let phase = if now < self.measure_from() { " warm-up" } else { "" };
                     // The run goes on if standard error is closed.
                     let _ = writeln!(
                         std::io::stderr(),
@@ -157,20 +199,23 @@ impl Control {
                 let part = thread.join().map_err(|_| anyhow::anyhow!("a worker panicked"))?;
                 outcome.add(&part);
             }
-            let until = if self.measure_until == u64::MAX {
+            let until = if self.measure_until() == u64::MAX {
                 outcome.last_answer_ns
             } else {
-                self.measure_until
+                self.measure_until()
             };
-            let seconds = until.saturating_sub(self.measure_from) as f64 / 1e9;
-            Ok(Measured { outcome, seconds, usage: before.zip(after) })
+            let seconds = until.saturating_sub(self.measure_from()) as f64 / 1e9;
+            let warmed =
+                Warmed { seconds: self.measure_from().min(self.now()) as f64 / 1e9, is_steady };
+            let warmed = self.is_warmup_automatic.then_some(warmed);
+            Ok(Measured { outcome, seconds, usage: before.zip(after), warmed })
         })
     }
 
     /// The time that the watching thread may sleep: until the next boundary, but not so long that
     /// it notices the end of a run late.
     fn next_check(&self, now: u64, next_line: u64) -> u64 {
-        [self.measure_from, self.measure_until, next_line]
+        [self.measure_from(), self.measure_until(), next_line]
             .into_iter()
             .filter(|border| *border > now)
             .map(|border| border - now)
@@ -197,7 +242,7 @@ mod tests {
     fn workers_are_run_and_added_up() {
         let control = Control::start(Duration::ZERO, Duration::from_millis(10), None);
         let work = |(), control: &Control| {
-            while control.now() < control.measure_until {
+            while control.now() < control.measure_until() {
                 thread::yield_now();
             }
             Outcome { completed: 4, ..Outcome::default() }

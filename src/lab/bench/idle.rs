@@ -69,9 +69,9 @@ fn drive(
     loop {
         cpu.poll(control, outcome);
         let now = control.now();
-        let is_draining = now >= control.measure_until;
+        let is_draining = now >= control.measure_until();
         if is_draining {
-            let is_over = now >= control.measure_until.saturating_add(DRAIN_NANOS);
+            let is_over = now >= control.measure_until().saturating_add(DRAIN_NANOS);
             if is_over
                 || sessions.iter().all(|session| session.is_lost || session.pinged.is_empty())
             {

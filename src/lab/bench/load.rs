@@ -270,7 +270,7 @@ impl<'a> Driver<'a> {
         let mut touched = Vec::new();
         loop {
             let due = arrivals.next();
-            if due > now || due >= self.control.measure_until {
+            if due > now || due >= self.control.measure_until() {
                 for index in touched {
                     self.refill(index, now);
                 }
@@ -307,7 +307,7 @@ impl<'a> Driver<'a> {
         };
         let silence = now.saturating_sub(self.outcome.last_answer_ns);
         if self.is_draining {
-            let drained = now.saturating_sub(self.control.measure_until) >= DRAIN_NANOS;
+            let drained = now.saturating_sub(self.control.measure_until()) >= DRAIN_NANOS;
             return drained || silence >= SILENCE_NANOS_MAX || !self.sessions.iter().any(waits);
         }
         self.sessions.iter().all(|session| session.is_lost)
@@ -372,7 +372,7 @@ impl CpuMeter {
     pub fn poll(&mut self, control: &Control, outcome: &mut Outcome) {
         let now = control.now();
         match self.at_start {
-            None if now >= control.measure_from => self.at_start = Some(thread_cpu_ns()),
+            None if now >= control.measure_from() => self.at_start = Some(thread_cpu_ns()),
             Some(start) if !self.is_done && control.is_draining(now) => {
                 outcome.generator_cpu_ns = thread_cpu_ns().saturating_sub(start);
                 self.is_done = true;

@@ -14,6 +14,7 @@ pub mod args;
 mod argument_error;
 pub mod connect;
 pub mod control;
+mod cpu_clock;
 pub mod echo;
 pub mod idle;
 pub mod link;
@@ -32,11 +33,14 @@ pub mod security_args;
 pub mod sessions;
 pub mod setup;
 pub mod single;
+pub mod steadiness;
 pub mod sync_file;
 pub mod tls_link;
 pub mod unfinished;
 pub mod usage;
+pub mod warmup;
 pub mod watch;
+mod zone;
 
 pub use run::run;
 

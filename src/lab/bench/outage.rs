@@ -1,10 +1,12 @@
-//! Measures how long an ensemble accepts no writes when one of its servers is killed.
+//! Measures how long an ensemble accepts no writes when one of its servers is killed or frozen.
 //!
 //! Every session writes one request after the other, and moves to the next server when its own
 //! fails, as any client does. The result is the longest time after the kill in which no session got
 //! an answer.
 
 use std::os::fd::OwnedFd;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -44,11 +46,14 @@ pub fn outage(args: &OutageArgs) -> anyhow::Result<Report> {
     let mut answers: Vec<Instant> = Vec::new();
     let mut killed_at = kill_at;
     let (mut killed_unix, mut exit) = (Duration::ZERO, None);
+    let recovery = Recovery { writes: args.count, ..Recovery::default() };
     thread::scope(|scope| {
         let mut writers = Vec::new();
         for index in 0..args.sessions {
             let mut writer = Writer {
                 servers: &servers,
+                recovery: &recovery,
+                writes_after_kill: 0,
                 next: index as usize,
                 session_timeout_ms: args.session_timeout,
                 session: None,
@@ -65,22 +70,33 @@ pub fn outage(args: &OutageArgs) -> anyhow::Result<Report> {
             })?);
         }
         thread::sleep(kill_at.saturating_duration_since(Instant::now()));
+        let mut frozen = None;
         if let Some(pid) = args.kill {
             let raw = i32::try_from(pid).ok().and_then(Pid::from_raw);
             let pid = raw.with_context(|| format!("--kill {pid}: not a process id"))?;
             let handle = pidfd_open(pid, PidfdFlags::empty()).context("--kill")?;
             killed_unix = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
             killed_at = Instant::now();
-            kill_process(pid, Signal::KILL).context("--kill")?;
-            exit = await_exit(&handle).map(|at| at.duration_since(killed_at));
+            if args.freeze {
+                kill_process(pid, Signal::STOP).context("--kill")?;
+                frozen = Some(pid);
+            } else {
+                kill_process(pid, Signal::KILL).context("--kill")?;
+                exit = await_exit(&handle).map(|at| at.duration_since(killed_at));
+            }
+            recovery.has_begun.store(true, Ordering::Relaxed);
         }
         for writer in writers {
             let Ok((part, times)) = writer.join() else { bail!("a worker panicked") };
             outcome.add(&part);
             answers.extend(times);
         }
-        Ok(())
+        frozen.map_or(Ok(()), |pid| kill_process(pid, Signal::CONT)).context("--freeze")
     })?;
+    if args.count.is_some() && recovery.ended.get().is_none() {
+        outcome.problems.push(format!("no recovery within {} s", args.duration));
+    }
+    let end = recovery.ended.get().copied().unwrap_or(end);
     let from = if args.kill.is_some() { killed_at } else { start };
     let silence = longest_silence(&mut answers, from, end);
     outcome.stall_max_ns = u64::try_from(silence.as_nanos()).unwrap_or(u64::MAX);
@@ -91,8 +107,10 @@ pub fn outage(args: &OutageArgs) -> anyhow::Result<Report> {
         ("sessions", json!(args.sessions)),
         ("size", json!(args.size)),
         ("kill", json!(args.kill)),
+        ("freeze", json!(args.freeze.then_some(true))),
     ];
-    let mut report = Report::new(parameters, "writes", Measured { outcome, seconds, usage: None });
+    let mut report =
+        Report::new(parameters, "writes", Measured { outcome, seconds, usage: None, warmed: None });
 
     report.extras.push(("outage_ms", silence.as_secs_f64() * 1000.0));
     if args.kill.is_some() {
@@ -128,9 +146,21 @@ fn longest_silence(times: &mut Vec<Instant>, from: Instant, end: Instant) -> Dur
     starts.zip(&*times).map(|(start, end)| end.duration_since(*start)).max().unwrap_or_default()
 }
 
+/// The time after the kill, which the writers may end early.
+#[derive(Default)]
+struct Recovery {
+    /// The writes of one session that end it.
+    writes: Option<u64>,
+    /// Set once, after the signal; no other data depends on it.
+    has_begun: AtomicBool,
+    ended: OnceLock<Instant>,
+}
+
 /// One session.
 struct Writer<'a> {
     servers: &'a [Endpoint],
+    recovery: &'a Recovery,
+    writes_after_kill: u64,
     /// The index of the next server.
     next: usize,
     session_timeout_ms: i32,
@@ -146,7 +176,7 @@ struct Writer<'a> {
 impl Writer<'_> {
     fn run(&mut self, end: Instant) {
         let mut failures = 0;
-        while Instant::now() < end {
+        while self.is_running(end) {
             match self.write_until(end) {
                 Ok(()) => return,
                 Err(ClientError::SessionExpired) => {
@@ -161,6 +191,10 @@ impl Writer<'_> {
                 thread::sleep(RETRY);
             }
         }
+    }
+
+    fn is_running(&self, end: Instant) -> bool {
+        Instant::now() < end && self.recovery.ended.get().is_none()
     }
 
     /// Writes over one connection.
@@ -179,8 +213,9 @@ impl Writer<'_> {
             )?,
         };
         self.session = Some(zk.credentials());
-        while Instant::now() < end {
+        while self.is_running(end) {
             let began = Instant::now();
+            let is_after_kill = self.recovery.has_begun.load(Ordering::Relaxed);
             let result = zk.set(&self.path, Some(&self.data), -1);
             let now = Instant::now();
             self.last_zxid = self.last_zxid.max(zk.last_zxid());
@@ -190,6 +225,10 @@ impl Writer<'_> {
                     let nanos = now.duration_since(began).as_nanos();
                     self.outcome.latencies.record(u64::try_from(nanos).unwrap_or(u64::MAX));
                     self.answers.push(now);
+                    self.writes_after_kill += u64::from(is_after_kill);
+                    if Some(self.writes_after_kill) == self.recovery.writes {
+                        self.recovery.ended.get_or_init(|| now);
+                    }
                 }
                 Err(ClientError::Code(code)) => self.outcome.error(code as i32),
                 Err(error) => {

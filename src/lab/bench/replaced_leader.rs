@@ -99,7 +99,8 @@ pub fn replaced_leader(args: &ReplacedLeaderArgs) -> anyhow::Result<Report> {
         ("leader", json!(args.leader)),
         ("sessions", json!(args.sessions)),
     ];
-    let mut report = Report::new(parameters, "tries", Measured { outcome, seconds, usage: None });
+    let mut report =
+        Report::new(parameters, "tries", Measured { outcome, seconds, usage: None, warmed: None });
 
     report.details =
         vec![("stale", json!(stale)), ("fresh", json!(fresh)), ("refused", json!(refused))];

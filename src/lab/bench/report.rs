@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::Context;
 use serde_json::{Map, Value, json};
 
-use super::control::Measured;
+use super::control::{Measured, Warmed};
 use super::outcome::{Latencies, Outcome};
 use super::usage::Usage;
 use crate::common::os::console;
@@ -23,6 +23,8 @@ pub struct Report {
     pub seconds: f64,
     /// The server's usage at both ends of the measured time.
     pub usage: Option<(Usage, Usage)>,
+    /// The end of the warm-up, if that was automatic.
+    pub warmed: Option<Warmed>,
     /// Whether the server runs in this process, so that its CPU time includes the generator's.
     pub shares_process: bool,
     /// Further figures: name with its unit, value.
@@ -38,9 +40,19 @@ impl Report {
         unit: &'static str,
         measured: Measured,
     ) -> Report {
-        let Measured { outcome, seconds, usage } = measured;
+        let Measured { outcome, seconds, usage, warmed } = measured;
         let (extras, details) = (Vec::new(), Vec::new());
-        Report { parameters, unit, outcome, seconds, usage, shares_process: false, extras, details }
+        Report {
+            parameters,
+            unit,
+            outcome,
+            seconds,
+            usage,
+            warmed,
+            shares_process: false,
+            extras,
+            details,
+        }
     }
 
     /// Operations per second.
@@ -79,6 +91,10 @@ impl Report {
         all.insert("trouble".to_owned(), json!(outcome.trouble()));
         all.insert("latency_us".to_owned(), latencies_json(&outcome.latencies));
         all.insert("stall_max_us".to_owned(), round(outcome.stall_max_ns as f64 / 1000.0));
+        if let Some(warmed) = self.warmed {
+            all.insert("steady".to_owned(), json!(warmed.is_steady));
+            all.insert("warmup_seconds".to_owned(), round(warmed.seconds));
+        }
         let generator = self.per_operation(outcome.generator_cpu_ns);
         all.insert("generator_cpu_us_per_op".to_owned(), round(generator));
         for (name, latencies) in &outcome.parts {
@@ -108,6 +124,10 @@ impl Report {
             })
             .collect();
         line("run", parameters.join(", "));
+        if let Some(Warmed { seconds, is_steady }) = self.warmed {
+            let verdict = if is_steady { "steady" } else { "NOT steady" };
+            line("warm-up", format!("{verdict} after {seconds:.1} s"));
+        }
         let outcome = &self.outcome;
         let (rate, unit, seconds) = (self.throughput(), self.unit, self.seconds);
         line("throughput", format!("{rate:.0} {unit}/s ({} in {seconds:.2} s)", outcome.completed));
@@ -232,7 +252,8 @@ mod tests {
         let before = Usage { cpu_ns: 10_000_000, rss_kb: 1, ..Usage::default() };
         let after = Usage { cpu_ns: 40_000_000, rss_kb: 2048, ..Usage::default() };
         let parameters = vec![("workload", json!("get")), ("rate", Value::Null)];
-        let measured = Measured { outcome, seconds: 2.0, usage: Some((before, after)) };
+        let measured =
+            Measured { outcome, seconds: 2.0, usage: Some((before, after)), warmed: None };
         Report::new(parameters, "ops", measured)
     }
 

@@ -31,7 +31,9 @@ use super::single;
 use super::sync_file::SyncFile;
 use super::unfinished::UnfinishedWorker;
 use super::usage::{Usage, machine_available_kb};
+use super::warmup::follow_input;
 use super::watch::WatchWorker;
+use super::zone::run_in_zone;
 use crate::client::Endpoint;
 
 /// Runs `zabkeeper bench` with these arguments. Exit code 0: measured without problems; 1: errors,
@@ -46,8 +48,8 @@ pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
         }
     };
     match execute(&args.command) {
-        Ok(report) if report.outcome.trouble().is_none() => ExitCode::SUCCESS,
-        Ok(_) => ExitCode::FAILURE,
+        Ok(true) => ExitCode::SUCCESS,
+        Ok(false) => ExitCode::FAILURE,
         Err(error) => {
             eprintln!("zabkeeper bench: {error:#}");
             if error.is::<ArgumentError>() { ExitCode::from(2) } else { ExitCode::FAILURE }
@@ -55,7 +57,8 @@ pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
     }
 }
 
-fn execute(command: &Command) -> anyhow::Result<Report> {
+/// Returns whether there were no problems.
+fn execute(command: &Command) -> anyhow::Result<bool> {
     lift_file_limit();
     let (report, json) = match command {
         Command::Create(args) => (create(args)?, &args.load.json),
@@ -81,9 +84,11 @@ fn execute(command: &Command) -> anyhow::Result<Report> {
         Command::Outage(args) => (outage::outage(args)?, &args.common.json),
         Command::Maintenance(args) => (maintenance(args)?, &args.common.json),
         Command::ReplacedLeader(args) => (replaced_leader(args)?, &args.common.json),
+        Command::Steady(args) => return follow_input(args),
+        Command::Zone(args) => return run_in_zone(args),
     };
     report.publish(json.as_deref())?;
-    Ok(report)
+    Ok(report.outcome.trouble().is_none())
 }
 
 /// The requests of a load, and the writes of a mixture.
@@ -262,6 +267,7 @@ fn watch_node(
     let mode = match args.mode {
         WatchMode::OneShot => "one-shot",
         WatchMode::Persistent => "persistent",
+        WatchMode::Recursive => "recursive",
     };
     report.parameters.push(("mode", json!(mode)));
     Ok(report)
@@ -343,6 +349,10 @@ fn watch_all(
 fn reconnect(load: &LoadArgs) -> anyhow::Result<Report> {
     ensure!(load.rate.is_none(), ArgumentError("--rate does not go with sessions that come back"));
     ensure!(
+        !load.warmup.is_automatic,
+        ArgumentError("--warmup auto does not go with sessions that come back")
+    );
+    ensure!(
         load.security.login().is_none() && load.security.auth_file.is_none(),
         ArgumentError("--auth-file or --sasl does not go with sessions that come back")
     );
@@ -359,6 +369,10 @@ fn reconnect(load: &LoadArgs) -> anyhow::Result<Report> {
 fn unfinished(load: &LoadArgs) -> anyhow::Result<Report> {
     ensure!(load.rate.is_none(), ArgumentError("--rate does not go with unfinished handshakes"));
     ensure!(load.count.is_none(), ArgumentError("--count does not go with unfinished handshakes"));
+    ensure!(
+        !load.warmup.is_automatic,
+        ArgumentError("--warmup auto does not go with unfinished handshakes")
+    );
     let worker = UnfinishedWorker {
         servers: load.security.servers(&load.servers)?,
         slots: load.sessions as usize,
@@ -414,6 +428,11 @@ fn echo(args: &EchoArgs) -> anyhow::Result<Report> {
             let args = WatchArgs { mode: WatchMode::OneShot, load: load.clone() };
             watch_node(&args, &servers, node_path(dir, 0), monitoring)
         }
+        EchoWorkload::RecursiveWatch => {
+            ensure!(load.rate.is_none(), ArgumentError("--rate does not go with watches"));
+            let args = WatchArgs { mode: WatchMode::Recursive, load: load.clone() };
+            watch_node(&args, &servers, node_path(dir, 0), monitoring)
+        }
     }?;
     report.shares_process = true;
     let kind = if args.fdatasync { "echo+fdatasync" } else { "echo" };
@@ -439,9 +458,10 @@ fn deal<T>(things: Vec<T>, threads: u32) -> Vec<Vec<T>> {
 }
 
 fn start(load: &LoadArgs) -> anyhow::Result<Control> {
-    let warmup = Duration::try_from_secs_f64(load.warmup)?;
+    let warmup = Duration::try_from_secs_f64(load.warmup.seconds)?;
     let duration = Duration::try_from_secs_f64(load.duration)?;
-    Ok(Control::start(warmup, duration, load.count))
+    let control = Control::start(warmup, duration, load.count);
+    Ok(if load.warmup.is_automatic { control.with_automatic_warmup() } else { control })
 }
 
 fn monitoring(load: &LoadArgs) -> Monitoring {
@@ -520,6 +540,7 @@ mod tests {
         check_echo("echo --workload connect");
         check_echo("echo --workload watch");
         check_echo("echo --workload watch --one-thread");
+        check_echo("echo --workload recursive-watch --one-thread");
         check_echo("echo --one-thread");
         check_echo(&format!("echo --fdatasync --workload set --dir {dir}"));
         check_echo(&format!("echo --fdatasync --workload connect --dir {dir}"));

@@ -49,7 +49,7 @@ pub fn fdatasync(args: &FdatasyncArgs) -> anyhow::Result<Report> {
         ("size", json!(args.size)),
         ("blocks", json!(if args.unwritten { "unwritten" } else { "written" })),
     ];
-    Ok(Report::new(parameters, "syncs", Measured { outcome, seconds, usage: None }))
+    Ok(Report::new(parameters, "syncs", Measured { outcome, seconds, usage: None, warmed: None }))
 }
 
 /// Asks until the server answers.
@@ -106,5 +106,5 @@ fn first_read_report(args: &FirstReadArgs, elapsed: Duration, usage: Option<Usag
     ];
     let seconds = elapsed.as_secs_f64();
     let unit = if args.write { "writes" } else { "reads" };
-    Report::new(parameters, unit, Measured { outcome, seconds, usage })
+    Report::new(parameters, unit, Measured { outcome, seconds, usage, warmed: None })
 }

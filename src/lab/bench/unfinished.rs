@@ -45,7 +45,7 @@ impl UnfinishedWorker {
         let mut cpu = CpuMeter::default();
         let mut poller = Poller::new()?;
         let mut servers = self.servers.iter().cycle();
-        let step = control.measure_from as f64 / self.slots.max(1) as f64;
+        let step = control.measure_from() as f64 / self.slots.max(1) as f64;
         let mut slots: Vec<ClientSlot> = (0..self.slots)
             .map(|index| ClientSlot {
                 link: None,
@@ -58,15 +58,15 @@ impl UnfinishedWorker {
         loop {
             cpu.poll(control, outcome);
             let now = control.now();
-            if now >= control.measure_until {
+            if now >= control.measure_until() {
                 let kept = slots.iter().filter(|slot| slot.link.is_some()).count();
-                if kept == 0 || now >= control.measure_until.saturating_add(DRAIN_NANOS) {
+                if kept == 0 || now >= control.measure_until().saturating_add(DRAIN_NANOS) {
                     outcome.unanswered += kept as u64;
                     return Ok(());
                 }
             }
             for (index, slot) in slots.iter_mut().enumerate() {
-                if slot.link.is_none() && now >= slot.next && now < control.measure_until {
+                if slot.link.is_none() && now >= slot.next && now < control.measure_until() {
                     let Some(server) = servers.next() else { return Ok(()) };
                     slot.begin(server, now);
                     match &slot.link {

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use super::cpu_clock::process_cpu_ns;
 use crate::common::os::procfs::{self, Process};
 
 /// Context switches are counted per thread. With more threads than this, reading them would disturb
@@ -11,7 +12,7 @@ const THREADS_READ_MAX: u64 = 2000;
 /// A sample.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Usage {
-    /// User and system time, in steps of 10 ms.
+    /// User and system time.
     pub cpu_ns: u64,
     /// Resident memory.
     pub rss_kb: u64,
@@ -29,13 +30,12 @@ impl Usage {
     /// The usage of the process `pid`.
     pub fn of(pid: u32) -> io::Result<Usage> {
         let process = Process::with_id(pid);
-        let missing = || io::Error::new(io::ErrorKind::NotFound, format!("no process {pid}"));
-        let (stat, status) = (process.stat().ok_or_else(missing)?, process.status());
+        let (cpu_ns, status) = (process_cpu_ns(pid)?, process.status());
         // A process that has ended, and that its parent has not waited for, has no memory.
         let number = |key| status.number(key).unwrap_or(0);
         let threads = number("Threads:");
         Ok(Usage {
-            cpu_ns: stat.cpu_ms * 1_000_000,
+            cpu_ns,
             rss_kb: number("VmRSS:"),
             rss_anon_kb: number("RssAnon:"),
             peak_rss_kb: number("VmHWM:"),

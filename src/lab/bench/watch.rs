@@ -11,7 +11,7 @@ use super::outcome::Outcome;
 use super::poller::{Poller, SLEEP_NANOS_MAX};
 use super::requests::Template;
 use super::sessions::{OpenSession, close_sessions};
-use crate::client::{EVENT_XID, request_frame};
+use crate::client::{EVENT_XID, PING_XID, request_frame};
 use crate::jute::Jute;
 use crate::proto::messages::AddWatchRequest;
 use crate::proto::{AddWatchMode, OpCode};
@@ -55,6 +55,7 @@ struct Driver<'a> {
     rounds: VecDeque<Round>,
     /// The number of finished rounds, and so the number of the first one in `rounds`.
     first_round: u64,
+    ping_interval_ns: u64,
     outcome: Outcome,
 }
 
@@ -62,6 +63,7 @@ impl WatchWorker {
     /// Runs until the end of the measured time, then closes the sessions.
     pub fn run(self, control: &Control) -> Outcome {
         let window = if self.mode == WatchMode::OneShot { 1 } else { self.window.max(1) };
+        let ping_interval_ns = u64::from(self.setter.timeout_ms.unsigned_abs()) * 1_000_000 / 3;
         let sessions = std::iter::once(self.setter).chain(self.watchers);
         let links: Vec<Link> = sessions.map(|session| session.link).collect();
         let poller = match Poller::new() {
@@ -76,6 +78,7 @@ impl WatchWorker {
             links,
             rounds: VecDeque::new(),
             first_round: 0,
+            ping_interval_ns,
             outcome: Outcome::default(),
         };
         let arm = match self.mode {
@@ -84,10 +87,10 @@ impl WatchWorker {
                 Template::get_and_watch(&self.path).append(&mut arm, 1, 0, 1);
                 arm
             }
-            WatchMode::Persistent => {
-                let mode = AddWatchMode::Persistent as i32;
-                let record = AddWatchRequest { path: self.path.clone(), mode };
-                request_frame(1, OpCode::AddWatch.as_i32(), &record.to_bytes())
+            WatchMode::Persistent => add_watch(&self.path, AddWatchMode::Persistent),
+            WatchMode::Recursive => {
+                let parent = self.path.rsplit_once('/').map_or("/", |(parent, _)| parent);
+                add_watch(parent, AddWatchMode::PersistentRecursive)
             }
         };
         let mut set = Vec::new();
@@ -98,6 +101,11 @@ impl WatchWorker {
         close_sessions(driver.links.into_iter());
         driver.outcome
     }
+}
+
+fn add_watch(path: &str, mode: AddWatchMode) -> Vec<u8> {
+    let record = AddWatchRequest { path: path.to_owned(), mode: mode as i32 };
+    request_frame(1, OpCode::AddWatch.as_i32(), &record.to_bytes())
 }
 
 impl Driver<'_> {
@@ -115,6 +123,7 @@ impl Driver<'_> {
         // Until every watcher has set its watch, a round without a set is in progress.
         let armed = Round { sent: 0, events_left: 0, is_replied: true, rearms_left: watchers };
         self.rounds.push_back(armed);
+        let mut next_ping = self.ping_interval_ns;
         loop {
             cpu.poll(self.control, &mut self.outcome);
             let now = self.control.now();
@@ -127,6 +136,10 @@ impl Driver<'_> {
             {
                 self.outcome.unanswered += round.events_left as u64;
                 return Err(io::Error::other("watchers that were not told"));
+            }
+            if now >= next_ping {
+                next_ping = now + self.ping_interval_ns;
+                self.ping_watchers()?;
             }
             let is_armed = self.first_round > 0;
             while is_armed && !is_draining && self.rounds.len() < window {
@@ -155,6 +168,15 @@ impl Driver<'_> {
         }
     }
 
+    /// A session with a persistent watch sends nothing else, and would expire.
+    fn ping_watchers(&mut self) -> io::Result<()> {
+        let ping = request_frame(PING_XID, OpCode::Ping.as_i32(), &[]);
+        self.links.iter_mut().skip(1).try_for_each(|link| {
+            link.out().extend_from_slice(&ping);
+            link.flush().map(drop)
+        })
+    }
+
     fn receive(&mut self, index: usize, rearm: &[u8]) -> io::Result<()> {
         let (Some(link), Some(events)) = (self.links.get_mut(index), self.events.get_mut(index))
         else {
@@ -179,6 +201,7 @@ impl Driver<'_> {
                 told += 1;
                 rearms += 1;
             }
+            Some((PING_XID, _)) => {}
             Some((_, err)) => {
                 if err != 0 {
                     outcome.error(err);

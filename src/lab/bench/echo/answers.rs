@@ -1,5 +1,5 @@
 //! Makes replies that are as long as ZooKeeper's. A set tells all connections that have set a watch
-//! since the last one.
+//! since the last one, or a persistent one at any time.
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -27,6 +27,7 @@ const CREATED_PATH: &str = "/zabkeeper-bench/create/s0000/n00000000";
 pub struct Answers {
     data: Arc<[u8]>,
     watchers: Arc<Mutex<Vec<Arc<Client>>>>,
+    persistent_watchers: Arc<Mutex<Vec<Arc<Client>>>>,
     /// Whether reads have to be logged like writes.
     logs_reads: bool,
 }
@@ -45,7 +46,12 @@ pub(super) struct Answered {
 impl Answers {
     /// Answers gets with `size` bytes of data.
     pub fn new(size: usize, logs_reads: bool) -> Answers {
-        Answers { data: crate::bench::requests::data(size), watchers: Arc::default(), logs_reads }
+        Answers {
+            data: crate::bench::requests::data(size),
+            watchers: Arc::default(),
+            persistent_watchers: Arc::default(),
+            logs_reads,
+        }
     }
 
     /// Answers the whole frames in `received`.
@@ -58,6 +64,7 @@ impl Answers {
     ) -> io::Result<Answered> {
         let mut rest = received;
         let mut answered = Answered::default();
+        let mut sets = 0;
         while let Some((prefix, after)) = rest.split_first_chunk::<4>() {
             let length = usize::try_from(i32::from_be_bytes(*prefix)).unwrap_or(usize::MAX);
             if length > FRAME_BYTES_MAX {
@@ -72,7 +79,8 @@ impl Answers {
                 let header = RequestHeader::decode(&mut input).map_err(io::Error::other)?;
                 answered.closes = header.op == OpCode::CloseSession.as_i32();
                 answered.needs_log |= self.logs_reads || header.op != OpCode::GetData.as_i32();
-                self.reply(header, &mut input, client, replies)?;
+                sets += usize::from(header.op == OpCode::SetData.as_i32());
+                self.reply(header, &mut input, client, replies);
             } else {
                 let request = ConnectRequest::decode(&mut input).map_err(io::Error::other)?;
                 (*has_session, answered.needs_log) = (true, true);
@@ -83,6 +91,11 @@ impl Answers {
                 hole.copy_from_slice(&length.to_be_bytes());
             }
         }
+        if sets > 0 {
+            let one_shot = std::mem::take(&mut *self.watchers.lock());
+            send_events(&one_shot, 1)?;
+            send_events(&self.persistent_watchers.lock(), sets)?;
+        }
         Ok(Answered { bytes: received.len() - rest.len(), ..answered })
     }
 
@@ -92,7 +105,7 @@ impl Answers {
         input: &mut Input<'_>,
         client: &Arc<Client>,
         out: &mut Vec<u8>,
-    ) -> io::Result<()> {
+    ) {
         ReplyHeader { xid: header.xid, zxid: Zxid(1), err: 0 }.encode(out);
         match OpCode::from_i32(header.op) {
             Some(OpCode::GetData) => {
@@ -102,10 +115,8 @@ impl Answers {
                 out.put_bytes(Some(&self.data));
                 Stat::default().encode(out);
             }
-            Some(OpCode::SetData) => {
-                self.tell_watchers()?;
-                Stat::default().encode(out);
-            }
+            Some(OpCode::SetData) => Stat::default().encode(out),
+            Some(OpCode::AddWatch) => self.persistent_watchers.lock().push(Arc::clone(client)),
             Some(OpCode::Sync) => out.put_str("/"),
             Some(OpCode::Create) => out.put_str(CREATED_PATH),
             Some(OpCode::Multi) => {
@@ -117,22 +128,19 @@ impl Answers {
             }
             _ => {}
         }
-        Ok(())
     }
+}
 
-    fn tell_watchers(&self) -> io::Result<()> {
-        let watchers = std::mem::take(&mut *self.watchers.lock());
-        if watchers.is_empty() {
-            return Ok(());
-        }
-        let mut event = ReplyHeader { xid: EVENT_XID, zxid: Zxid(1), err: 0 }.to_bytes();
-        let (event_type, state) = (EventType::NodeDataChanged, KeeperState::SyncConnected);
-        let path = "/zabkeeper-bench/watch-123456789ab/n00000000".to_owned();
-        WatcherEvent { event_type: event_type as i32, state: state as i32, path }
-            .encode(&mut event);
-        let frame = crate::client::frame(&event);
-        watchers.iter().try_for_each(|watcher| (&watcher.stream).write_all(&frame))
+fn send_events(watchers: &[Arc<Client>], count: usize) -> io::Result<()> {
+    if watchers.is_empty() {
+        return Ok(());
     }
+    let mut event = ReplyHeader { xid: EVENT_XID, zxid: Zxid(1), err: 0 }.to_bytes();
+    let (event_type, state) = (EventType::NodeDataChanged, KeeperState::SyncConnected);
+    let path = "/zabkeeper-bench/watch-123456789ab/n00000000".to_owned();
+    WatcherEvent { event_type: event_type as i32, state: state as i32, path }.encode(&mut event);
+    let frames = crate::client::frame(&event).repeat(count);
+    watchers.iter().try_for_each(|watcher| (&watcher.stream).write_all(&frames))
 }
 
 fn connect_response(request: &ConnectRequest) -> ConnectResponse {

@@ -89,7 +89,8 @@ pub fn maintenance(args: &MaintenanceArgs) -> anyhow::Result<Report> {
         ("rate", json!(args.rate)),
         ("command", json!(args.command)),
     ];
-    let mut report = Report::new(parameters, "ops", Measured { outcome, seconds, usage: None });
+    let mut report =
+        Report::new(parameters, "ops", Measured { outcome, seconds, usage: None, warmed: None });
     report.details = vec![
         ("warmup", warmup.to_json(&names)),
         ("runs", Value::Array(runs)),
