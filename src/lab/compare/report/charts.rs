@@ -24,6 +24,8 @@ pub(super) struct Figure {
     pub limit: Option<f64>,
     /// The median of zabkeeper / Java over the pairs.
     pub ratio: Option<f64>,
+    /// The ranges of the samples, and which servers were not steady.
+    pub remarks: Vec<String>,
 }
 
 /// Reads the medians from the JSON of `scripts/bench-vs-java.sh`, in its order. Returns none for
@@ -50,9 +52,25 @@ pub(super) fn figures(bench: &Value) -> Vec<Figure> {
                 ours: number("ours"),
                 limit: number("limit"),
                 ratio: number("ratio"),
+                remarks: remarks(median),
             }
         })
         .collect()
+}
+
+fn remarks(median: &Value) -> Vec<String> {
+    let mut remarks = Vec::new();
+    let unsteady = median.get("unsteady").and_then(Value::as_array);
+    for (kind, label) in [("java", "Java"), ("ours", "zabkeeper"), ("limit", "bare limit")] {
+        let end = |at: u8| median.pointer(&format!("/range/{kind}/{at}"))?.as_f64();
+        if let Some((low, high)) = end(0).zip(end(1)).filter(|(low, high)| low < high) {
+            remarks.push(format!("{label} from {} to {}", number(low), number(high)));
+        }
+        if unsteady.is_some_and(|kinds| kinds.iter().any(|it| it == kind)) {
+            remarks.push(format!("{label} was not steady"));
+        }
+    }
+    remarks
 }
 
 /// The headings for the rows of the benchmark.
@@ -151,7 +169,11 @@ fn bars(figure: &Figure) -> String {
             number(*value),
         ));
     }
-    out.push_str("</svg></div>\n");
+    out.push_str("</svg>");
+    if !figure.remarks.is_empty() {
+        out.push_str(&format!("<p class=\"soft\">{}</p>", figure.remarks.join("; ")));
+    }
+    out.push_str("</div>\n");
     out
 }
 
@@ -187,7 +209,8 @@ pub(super) mod tests {
     pub(in crate::compare::report) fn bench() -> Value {
         json!({"machine": "2 CPUs <x>", "commit": "abc", "pairs": 3, "medians": [
             {"row": "get8", "metric": "throughput", "unit": "ops/s", "better": "more",
-             "java": 50000.4, "ours": 150000, "limit": 900000, "ratio": 3.0},
+             "java": 50000.4, "ours": 150000, "limit": 900000, "ratio": 3.0,
+             "range": {"java": [40000, 60000]}, "unsteady": ["java"]},
             {"row": "get8", "metric": "p99", "unit": "ms", "better": "less",
              "java": 12.34, "ours": 0.5, "limit": null, "ratio": 0.04},
             {"row": "new<row>", "metric": "lost", "unit": "", "better": "less",
@@ -205,6 +228,7 @@ pub(super) mod tests {
         assert_eq!(text.matches("<svg").count(), 3);
         assert_eq!(text.matches("<rect").count(), 3 + 2 + 2);
         assert!(text.contains("new&lt;row&gt;") && !text.contains("new<row>"), "{text}");
+        assert!(text.contains(">Java from 40,000 to 60,000; Java was not steady<"), "{text}");
         assert!(text.contains("3.00 × Java, better"), "{text}");
         assert!(text.contains("0.04 × Java, better"), "{text}");
     }
@@ -237,6 +261,7 @@ pub(super) mod tests {
             ours: Some(1e-3),
             limit: None,
             ratio: None,
+            remarks: Vec::new(),
         };
         let text = bars(&figure);
         assert!(text.contains("width=\"372.0\"") && text.contains("width=\"1.5\""), "{text}");
