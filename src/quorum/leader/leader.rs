@@ -63,6 +63,7 @@ pub struct Leader {
     /// The sessions of the learners' clients.
     pub sessions: LearnerSessions,
     pub(super) lease: Mutex<Lease>,
+    pub(super) elected_ms: ElapsedMs,
     /// The last leader, if it was replaced for its silence.
     pub(super) replaced: Mutex<Option<ReplacedLeader>>,
     tree_poll: TreePoll,
@@ -97,6 +98,7 @@ impl Leader {
             learners: Learners::default(),
             // The slot is told under this lock, so that an older end cannot replace a newer one.
             lease: Mutex::new(Rank::Inbox, Lease::default()),
+            elected_ms: time::elapsed_ms(),
             replaced: Mutex::new(Rank::Leaf, None),
             sessions: LearnerSessions::new(peer.metrics(), peer.times().hold_ms > 0),
             tree_poll: TreePoll::new(peer, db, has_changed_tree),

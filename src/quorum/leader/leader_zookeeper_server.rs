@@ -240,7 +240,9 @@ impl SessionExpirer for LeaderExpirer {
         let home = match session.owner() {
             _ if !peer.abilities().hands_over => SessionHome::Serving,
             Owner::Me => SessionHome::Serving,
-            Owner::Unclaimed => SessionHome::Unknown(*self.leader.replaced.lock()),
+            Owner::Unclaimed => {
+                SessionHome::Unknown(self.leader.elected_ms, *self.leader.replaced.lock())
+            }
             owner @ Owner::Learner(_) => match self.leader.learners.owner(owner) {
                 Some(link) if link.last_heard_ms() >= since_ms => SessionHome::Serving,
                 _ => SessionHome::Lost,

@@ -10,8 +10,8 @@ pub enum SessionHome {
     Serving,
     /// It is a learner that is silent or gone, and so may hold the connection.
     Lost,
-    /// No member has claimed the session in this epoch.
-    Unknown(Option<ReplacedLeader>),
+    /// No member has claimed the session in this epoch, whose leader was elected at that time.
+    Unknown(ElapsedMs, Option<ReplacedLeader>),
 }
 
 /// An earlier leader that was replaced for its silence. Members may still follow it.
@@ -39,8 +39,11 @@ pub fn expires_at_ms(
     match home {
         SessionHome::Serving => deadline_ms,
         SessionHome::Lost => deadline_ms + held_ms,
-        SessionHome::Unknown(None) => deadline_ms + held_ms + JAVA_ELECTION_MS,
-        SessionHome::Unknown(Some(ReplacedLeader { until_ms, all_joined_ms, .. })) => {
+        // Holds run out while a new leader waits for slow disks.
+        SessionHome::Unknown(elected_ms, None) => {
+            deadline_ms.max(elected_ms + held_ms + JAVA_ELECTION_MS + i64::from(timeout_ms))
+        }
+        SessionHome::Unknown(_, Some(ReplacedLeader { until_ms, all_joined_ms, .. })) => {
             let as_java_ms = (until_ms + i64::from(timeout_ms)).max(deadline_ms + held_ms);
             let last_ms = all_joined_ms.map_or(as_java_ms, |it| it.min(as_java_ms));
             deadline_ms.max(last_ms + JAVA_ELECTION_MS)
@@ -63,13 +66,15 @@ mod tests {
     fn only_sessions_that_may_have_an_unseen_connection_outlive_their_timeout() {
         let replaced = |joined: Option<i64>| {
             let (until_ms, all_joined_ms) = (ElapsedMs(10_000), joined.map(ElapsedMs));
-            Unknown(Some(ReplacedLeader { until_ms, learners: 2, all_joined_ms }))
+            Unknown(ElapsedMs(1500), Some(ReplacedLeader { until_ms, learners: 2, all_joined_ms }))
         };
         for (home, timeout_ms, expected) in [
             (Serving, 6000, 7500),
             (Lost, 6000, 9500),
             (Lost, 1000, 8000),
-            (Unknown(None), 6000, 10_500),
+            (Unknown(ElapsedMs(1500), None), 6000, 10_500),
+            (Unknown(ElapsedMs(500), None), 6000, 9500),
+            (Unknown(ElapsedMs(-5000), None), 6000, 7500),
             (replaced(None), 6000, 17_000),
             (replaced(Some(3000)), 6000, 7500),
             (replaced(Some(8000)), 6000, 9000),
