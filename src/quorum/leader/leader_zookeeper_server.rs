@@ -21,6 +21,7 @@ use super::learner_link::LearnerLink;
 use super::proposal_request_processor::ProposalRequestProcessor;
 use super::to_be_applied_request_processor::ToBeAppliedRequestProcessor;
 use crate::commit_processor::CommitProcessor;
+use crate::common::millis::ElapsedMs;
 use crate::common::thread::ServerListener;
 use crate::common::time;
 use crate::metrics::{Gauges, MetricValue};
@@ -61,6 +62,13 @@ struct LeaderRole {
 impl LeaderRole {
     fn peer(&self) -> &Arc<QuorumPeer> {
         self.leader.peer()
+    }
+
+    /// Whether the tick has begun in which a leader with a quorum would expire this session.
+    fn is_timed_out(&self, id: SessionId) -> bool {
+        let tick = |at_ms: ElapsedMs| at_ms.0.div_euclid(self.peer().tick_time_ms().into());
+        let session = self.tracker.session(id);
+        session.is_some_and(|it| tick(it.deadline_ms()) < tick(time::elapsed_ms()))
     }
 }
 
@@ -124,6 +132,12 @@ impl ServerRole for LeaderRole {
         timeout_ms: i32,
     ) -> Revalidation {
         let tracker = &self.tracker;
+        if self.is_timed_out(id) && !self.leader.has_live_quorum() {
+            // Java has expired it by now, and so may have another leader. Its client tries elsewhere.
+            crate::client_line!(Info, "Session {id} has timed out, and no quorum can renew it");
+            cnxn.close();
+            return Revalidation::Later;
+        }
         let is_logged = self.leader.sessions.logs_moves() && tracker.is_global_session(id);
         if !is_logged && tracker.touch(id, timeout_ms) && tracker.set_owner(id, Owner::Me).is_ok() {
             // The session has just ended, so answer as if it had ended before.

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use zabkeeper::client::PING_XID;
+use zabkeeper::client::{PING_XID, ZooKeeper};
+use zabkeeper::proto::Zxid;
 
 use super::held_guarantees::{assert_cannot_write, move_to};
 use super::sick_members::{await_early_failover, hang_disk, without_timeouts};
@@ -12,9 +13,9 @@ use crate::harness::netns::within;
 use crate::harness::scenarios::{
     create, create_ephemeral, read, send_create, start_with_leader_3, stop_and_compare,
 };
-use crate::support::http;
 use crate::support::server::Target::Zabkeeper as Z;
 use crate::support::tracer::Tracer;
+use crate::support::{TIMEOUT, http};
 
 #[test]
 fn a_reconnection_waits_for_no_disk_and_still_ends_the_old_connection() {
@@ -68,6 +69,22 @@ fn a_leader_that_may_be_replaced_and_its_observer_answer_only_when_a_quorum_is_b
     for client in &mut clients[2..] {
         client.receive(PING_XID).unwrap();
     }
+}
+
+#[test]
+fn a_leader_without_a_quorum_does_not_renew_a_session_that_has_timed_out() {
+    let setup = patient(&[Z; 3]).conf("syncLimit=36\nleaderChange.silenceTime=0");
+    let cluster = Administered::start(&setup, 3);
+    let mut client = cluster.node(3).client(3000);
+    [1, 2].into_iter().for_each(|id| cluster.node(id).pause());
+    cluster.await_that("it is not ready", || {
+        client.get("/", false).unwrap();
+        (http::get(cluster.admin(3), "/readyz").status == 503).then_some(())
+    });
+    assert!(client.raw().stays_silent(Duration::from_millis(3600)).unwrap());
+    let (address, credentials) = (cluster.node(3).addr(), client.credentials());
+    assert!(ZooKeeper::reattach(address, 3000, &credentials, Zxid(0), TIMEOUT).is_err());
+    cluster.node(3).await_log("has timed out, and no quorum can renew it");
 }
 
 #[test]
