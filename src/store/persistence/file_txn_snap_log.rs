@@ -394,12 +394,10 @@ impl FileTxnSnapLog {
         })?;
         target.end_replay();
         gaps.finish()?;
-        if self.options.log.force_sync {
-            self.rewrite_unsynced(&entries)?;
-        }
+        let is_log_synced = self.options.log.force_sync && self.rewrite_unsynced(&entries)?;
         self.repair(&entries)?;
         if !self.is_recovered {
-            self.make_durable()?;
+            self.make_durable(is_log_synced)?;
             self.is_recovered = true;
         }
         report.txns_load_time = start.elapsed();
@@ -444,11 +442,11 @@ impl FileTxnSnapLog {
     }
 
     /// The last process may have ended because a sync of its log failed. Call this before a new mark
-    /// declares those records synced.
-    fn rewrite_unsynced(&self, entries: &TxnLogIterator) -> Result<(), PersistenceError> {
+    /// declares those records synced. Returns whether it has synced the log.
+    fn rewrite_unsynced(&self, entries: &TxnLogIterator) -> Result<bool, PersistenceError> {
         let disk = self.disk.as_ref();
         let Some(newest) = sort_data_dir(disk, &self.log_dir, LOG_FILE_PREFIX)?.pop() else {
-            return Ok(());
+            return Ok(false);
         };
         let mut reader = LogReader::new(disk, newest, Zxid::NONE, true)?;
         let end = entries.records_end;
@@ -460,10 +458,11 @@ impl FileTxnSnapLog {
         // A batch whose sync has failed was written whole, with its mark.
         let unsynced = reader.mark_before(mark_end)?.map_or(end, |(_, synced)| synced)..end;
         if unsynced.is_empty() {
-            return Ok(());
+            return Ok(false);
         }
         disk.rewrite(&reader.path, unsynced).at("rewrite", &reader.path)?;
-        disk.sync_file(&reader.path).at("sync", &reader.path)
+        disk.sync_file(&reader.path).at("sync", &reader.path)?;
+        Ok(true)
     }
 
     /// Cuts off torn tails, so that no readable record ever follows an unreadable one.
@@ -490,15 +489,21 @@ impl FileTxnSnapLog {
     /// Makes the recovered data durable before clients see it. After a kill the newest log and the
     /// directory entries may be in the kernel's memory only. Older logs were synced before the next
     /// one began.
-    fn make_durable(&self) -> Result<(), PersistenceError> {
+    fn make_durable(&mut self, is_log_synced: bool) -> Result<(), PersistenceError> {
         let logs = sort_data_dir(self.disk.as_ref(), &self.log_dir, LOG_FILE_PREFIX)?;
-        if let Some(newest) = logs.last() {
+        if let Some(newest) = logs.last().filter(|_| !is_log_synced) {
             self.disk.sync_file(&newest.path).at("sync", &newest.path)?;
         }
         if self.log_dir != self.snap_dir {
-            self.disk.sync_dir(&self.log_dir).at("sync", &self.log_dir)?;
+            self.disk.sync_dir(&self.snap_dir).at("sync", &self.snap_dir)?;
         }
-        self.disk.sync_dir(&self.snap_dir).at("sync", &self.snap_dir)
+        let start = Instant::now();
+        self.disk.sync_dir(&self.log_dir).at("sync", &self.log_dir)?;
+        if self.options.log.force_sync {
+            // The first estimate of the disk's speed.
+            self.txn_log.last_sync_time = start.elapsed();
+        }
+        Ok(())
     }
 
     /// Cuts off torn tails if no log holds a transaction.
