@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use super::activated_config::ActivatedConfig;
 use super::number_file::{self, TMP_EXTENSION, at, check_temporary_name};
-use crate::common::os::atomic_file::{sync_dir, write_atomically};
+use crate::common::os::atomic_file::sync_dir;
 use crate::persistence::real_disk::RealDisk;
 use crate::persistence::restored_at;
 use crate::proto::{Epoch, Zxid};
@@ -143,11 +143,11 @@ impl EpochFiles {
         }
         let path = self.snap_dir.join(COPIED_TREE_FILE);
         if is_copied {
-            write_atomically(&path, |_| Ok(())).map_err(|error| at(&path, &error))?;
+            fs::File::create(&path).map_err(|error| at(&path, &error))?;
         } else {
             remove(&path)?;
-            sync_dir(&self.snap_dir)?;
         }
+        sync_dir(&self.snap_dir)?;
         self.is_tree_copied.store(is_copied, Ordering::Release);
         Ok(())
     }

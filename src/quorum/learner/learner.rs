@@ -476,25 +476,7 @@ impl Learner<'_> {
                 }
                 self.tree_is_ahead = false;
             }
-            LearnerAction::ReplaceFiles => {
-                // The leader has sent everything that it applied while it wrote the snapshot.
-                self.db.tree_mut().set_fuzzy(false);
-                if let Err(error) = self.database().write_replacement() {
-                    self.peer.metrics().snapshot_error_count.increment();
-                    return Err(FollowError::Snapshot(error));
-                }
-                let is_copied = !self.tree_check.is_leader_confirmed();
-                if is_copied {
-                    // First mark the tree as a copy. A copy without the mark would have a vote.
-                    let written = self.peer.epochs().set_tree_copied(true);
-                    self.epoch_written(written)?;
-                }
-                self.database().snap_log.finish_replacement()?;
-                if !is_copied {
-                    self.peer.epochs().confirm_copied_tree();
-                }
-                self.tree_is_ahead = false;
-            }
+            LearnerAction::ReplaceFiles => self.replace_files()?,
             LearnerAction::WriteCurrentEpoch(epoch) => {
                 let written = self.peer.epochs().set_current_epoch(epoch);
                 self.epoch_written(written)?;
@@ -603,6 +585,29 @@ impl Learner<'_> {
     fn is_role_up_to_date(&self) -> bool {
         let leader = self.peer.state().current_vote().id;
         self.peer.membership().keeps_role(self.kind.learner_type(), leader)
+    }
+
+    fn replace_files(&mut self) -> Result<(), FollowError> {
+        // The leader has sent everything that it applied while it wrote the snapshot.
+        self.db.tree_mut().set_fuzzy(false);
+        // The mark comes right before the copy takes effect. A copy without it would have a vote.
+        let is_copied = !self.tree_check.is_leader_confirmed();
+        if is_copied && self.database().snap_log.has_nothing_to_replace()? {
+            self.epoch_written(self.peer.epochs().set_tree_copied(true))?;
+        }
+        if let Err(error) = self.database().write_replacement() {
+            self.peer.metrics().snapshot_error_count.increment();
+            return Err(FollowError::Snapshot(error));
+        }
+        if is_copied {
+            self.epoch_written(self.peer.epochs().set_tree_copied(true))?;
+        }
+        self.database().snap_log.finish_replacement()?;
+        if !is_copied {
+            self.peer.epochs().confirm_copied_tree();
+        }
+        self.tree_is_ahead = false;
+        Ok(())
     }
 
     fn truncate(&mut self, zxid: Zxid) -> Result<(), FollowError> {

@@ -150,6 +150,8 @@ pub struct FileTxnSnapLog {
     since_snapshot: LogSinceSnapshot,
     /// Whether the files of the last process are durable. This one syncs what it writes.
     is_recovered: bool,
+    /// The snapshot of an empty database, if this process has created one.
+    pub(super) empty_snapshot: Option<PathBuf>,
 }
 
 impl FileTxnSnapLog {
@@ -184,6 +186,7 @@ impl FileTxnSnapLog {
         let since_snapshot = LogSinceSnapshot::default();
         Ok(FileTxnSnapLog {
             is_recovered: false,
+            empty_snapshot: None,
             disk,
             log_dir,
             snap_dir,
@@ -326,7 +329,7 @@ impl FileTxnSnapLog {
         if is_empty_trusted {
             target.snapshot_loaded(Zxid(0), None);
             let mut source = target.snapshot_source().at("write a snapshot in", &self.snap_dir)?;
-            self.save(Zxid(0), sessions, source.as_mut())?;
+            self.empty_snapshot = Some(self.save(Zxid(0), sessions, source.as_mut())?.path);
             report.snapshot = self.last_snapshot_info();
         } else {
             log::warn!("Unexpected empty data tree, setting zxid to -1");

@@ -25,6 +25,9 @@
 //! and another program starts between 2 and 3, it replays that end over the snapshot. That gives
 //! the old history again, unless the leader's history differs from it before that end as well.
 //!
+//! A server that has started with an empty disk has nothing to keep. It writes the snapshot straight
+//! to its place, as Java does, which saves ten fsyncs.
+//!
 //! A [purge](super::purge_txn_log) is kept out by the lock of the snapshots' directory. Java's
 //! `zkCleanup.sh` takes no lock, so a listed file may still be gone when its turn comes.
 //!
@@ -128,10 +131,24 @@ impl FileTxnSnapLog {
         }
     }
 
+    /// Whether the files are still those of the empty database that this process has created. A
+    /// replacement then takes effect as soon as it is written.
+    pub fn has_nothing_to_replace(&mut self) -> Result<bool, PersistenceError> {
+        let disk = self.disk().as_ref();
+        let logs = sort_data_dir(disk, self.data_log_dir(), LOG_FILE_PREFIX)?;
+        let snapshots = sort_data_dir(disk, self.snap_dir(), SNAPSHOT_FILE_PREFIX)?;
+        self.empty_snapshot
+            .take_if(|empty| logs.iter().chain(&snapshots).any(|it| it.path != *empty));
+        Ok(self.empty_snapshot.is_some())
+    }
+
     /// The place for the snapshot that will replace all logs and snapshots.
     pub fn begin_replacement(&mut self) -> Result<FileSnap, PersistenceError> {
         self.close()?;
         let (disk, folder) = (Arc::clone(self.disk()), self.snap_dir().join(REPLACING_DIR));
+        if self.has_nothing_to_replace()? {
+            return Ok(FileSnap::new(disk, self.snap_dir().to_owned(), self.snap_log().mode()));
+        }
         disk.create_dir_all(&folder).at("create", &folder)?;
         disk.sync_dir(self.snap_dir()).at("sync", self.snap_dir())?;
         for left in disk.list(&folder).at("list", &folder)? {
@@ -145,8 +162,25 @@ impl FileTxnSnapLog {
     /// durably. The log goes on after it.
     pub fn finish_replacement(&mut self) -> Result<(), PersistenceError> {
         self.close()?;
+        if let Some(empty) = self.empty_snapshot.take() {
+            return self.replace_empty(&empty);
+        }
         self.write_plan()?;
         self.resume_replacement()
+    }
+
+    /// Needs no sync: if the empty snapshot comes back, recovery still takes the newer one.
+    fn replace_empty(&mut self, empty: &Path) -> Result<(), PersistenceError> {
+        let disk = self.disk().as_ref();
+        let newest = sort_data_dir(disk, self.snap_dir(), SNAPSHOT_FILE_PREFIX)?.pop();
+        let Some(ZxidFile { zxid, path }) = newest else {
+            return Err(PersistenceError::NoValidSnapshot(self.snap_dir().to_owned()));
+        };
+        if path != empty {
+            unless_purged(disk, empty, disk.remove(empty)).at("remove", empty)?;
+        }
+        self.log_replaced(zxid);
+        self.snap_log().adopt(zxid, path)
     }
 
     /// Lists the files that the new snapshot replaces, durably.
@@ -449,6 +483,19 @@ mod tests {
         assert_eq!(names(&disk, "/data/version-2"), ["snapshot.14"]);
         let aside = ["log.1", "log.6", "snapshot.0", "snapshot.3"];
         assert_eq!(names(&disk, "/data/version-2/replaced"), aside);
+        assert_eq!(recover(&disk).unwrap(), (1..=20).collect::<Vec<_>>());
+        replace(&mut store, 30).unwrap();
+        assert_eq!(names(&disk, "/data/version-2/replaced"), ["snapshot.14"]);
+    }
+
+    #[test]
+    fn only_the_first_snapshot_on_an_empty_disk_needs_no_plan() {
+        let disk = SimDisk::default();
+        let mut store = open(&disk);
+        store.restore(&mut FakeTree::default(), &mut Sessions::new(), &mut |_| {}).unwrap();
+        replace(&mut store, 20).unwrap();
+        assert!(!disk.exists(&store.snap_dir().join(REPLACING_DIR)));
+        assert_eq!(names(&disk, "/data/version-2"), ["snapshot.14"]);
         assert_eq!(recover(&disk).unwrap(), (1..=20).collect::<Vec<_>>());
         replace(&mut store, 30).unwrap();
         assert_eq!(names(&disk, "/data/version-2/replaced"), ["snapshot.14"]);
