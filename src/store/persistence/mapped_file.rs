@@ -14,6 +14,8 @@
 //! - It keeps the system from reading ahead into the padding. Linux would cache that in pieces of up to
 //!   2 MiB (large folios: XFS, and ext4 since 6.16), and a store through a map makes the whole piece
 //!   dirty. Each sync of a few bytes would then write the whole piece.
+//! - The first write to a reserved block changes the file's metadata, so its sync waits for the
+//!   journal too. If batches are small, such a sync also writes zeros into the next blocks.
 //! - It maps files only on file systems that need no new space to write to reserved blocks (ext4,
 //!   XFS, tmpfs). Others, above all copy-on-write ones, get `pwrite` with Java's sparse padding.
 //!
@@ -49,6 +51,11 @@ const LENGTH_BYTES: usize = 4;
 const FREE_SPACE_SHARE: u64 = 4;
 /// unless that is less than this. Smaller steps would need a call for every few batches.
 const STEP_BYTES_MIN: u64 = 64 << 10;
+/// The most zeros that one sync writes. A short log gets no more than its own length.
+const ZEROS_BYTES_MAX: u64 = 256 << 10;
+/// For larger batches, writing each block twice costs more than the journal.
+const ZEROS_BATCH_BYTES_MAX: u64 = 16 << 10;
+const PAGE_BYTES: u64 = 4096;
 /// How much of the file is mapped at once.
 const WINDOW_BYTES_MAX: u64 = 64 << 20;
 /// Offsets of windows are multiples of this, whatever the page size.
@@ -80,6 +87,12 @@ pub(super) struct MappedFile {
     window: Option<Window>,
     /// The padding from this offset on was dropped from the system's cache last.
     uncached_from: u64,
+    /// The end of the last append, with its temporary bytes.
+    appended_to: u64,
+    /// That end at the last sync.
+    synced_to: u64,
+    /// The end of the zeros that were written after it.
+    zeroed_to: u64,
 }
 
 /// A mapped part of the file.
@@ -131,6 +144,9 @@ impl MappedFile {
             pre_alloc,
             window,
             uncached_from,
+            appended_to: 0,
+            synced_to: 0,
+            zeroed_to: 0,
         })
     }
 
@@ -188,10 +204,27 @@ impl MappedFile {
     /// of the log. Other readers of the file, a backup for example, leave it there in large pieces.
     fn uncache_padding(&mut self, end: u64) {
         if end > self.uncached_from {
-            self.uncached_from = end.next_multiple_of(WINDOW_ALIGN);
+            // Written zeros would have to be read from the disk again.
+            self.uncached_from = end.max(self.zeroed_to).next_multiple_of(WINDOW_ALIGN);
             // Only a hint, which never drops bytes that are not on the disk.
             let _ = fadvise(&self.file, self.uncached_from, None, Advice::DontNeed);
         }
+    }
+
+    /// Called before a sync. Writes zeros after a small batch that has reached a new block.
+    fn write_zeros(&mut self) -> io::Result<()> {
+        let end = self.appended_to;
+        let batch = end - std::mem::replace(&mut self.synced_to, end);
+        if self.method != Method::Map || end <= self.zeroed_to || batch > ZEROS_BATCH_BYTES_MAX {
+            return Ok(());
+        }
+        let last = (end + end.min(ZEROS_BYTES_MAX)).min(self.allocated);
+        // One large write would make the system cache them in one piece.
+        for page in end.div_ceil(PAGE_BYTES)..last / PAGE_BYTES {
+            self.file.write_all_at(&[0; PAGE_BYTES as usize], page * PAGE_BYTES)?;
+            self.zeroed_to = (page + 1) * PAGE_BYTES;
+        }
+        Ok(())
     }
 
     /// Copies a small batch into the map. The space must be reserved.
@@ -248,7 +281,8 @@ impl LogFile for MappedFile {
                 })?;
             }
         }
-        self.allocated = self.allocated.max(self.position + length as u64);
+        self.appended_to = self.appended_to.max(self.position + length as u64);
+        self.allocated = self.allocated.max(self.appended_to);
         self.position += (length - temporary) as u64;
         Ok(())
     }
@@ -270,6 +304,7 @@ impl LogFile for MappedFile {
     }
 
     fn sync(&mut self) -> io::Result<()> {
+        self.write_zeros()?;
         Ok(retry_on_intr(|| fdatasync(&self.file))?)
     }
 
@@ -431,6 +466,7 @@ mod tests {
             // overwrites it.
             let end: &[u8] = if i == 0 { &[] } else { &[0xee; 28] };
             file.append(&[&batch, end].concat(), end.len()).unwrap();
+            file.sync().unwrap();
             file.check().unwrap();
             assert_eq!(file.position() as usize, want.len() + size);
             want.extend_from_slice(&batch);
@@ -451,6 +487,24 @@ mod tests {
         for pre_alloc in [-1, 0, 1 << 10, 100_000, 1 << 20] {
             check(pre_alloc, &[16, 1, 4095, 4096, 4097, 1, 1, 300_000, 7, 200_000, 9], None);
             check(pre_alloc, &[16, 5000, 3, 70_000, 3], Some(Method::Write));
+        }
+    }
+
+    #[test]
+    fn zeros_are_written_only_after_small_batches_and_spare_the_mark() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("f");
+        let mut file = MappedFile::create(&path, 1 << 20).unwrap();
+        file.method = Method::Map;
+        file.append(&[1; 16], 0).unwrap();
+        // The second mark crosses into a new page.
+        for (end, zeroed_to) in
+            [(40_000, 0), (40_970, 81_920), (50_000, 81_920), (999_000, 81_920), (999_100, 1 << 20)]
+        {
+            file.append(&vec![1; end - file.position() as usize], MARK_BYTES).unwrap();
+            file.sync().unwrap();
+            assert_eq!(file.zeroed_to, zeroed_to, "{end}");
+            assert_eq!(std::fs::read(&path).unwrap().iter().position(|it| *it == 0), Some(end));
         }
     }
 
