@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use crossbeam_channel::{RecvTimeoutError, Sender, unbounded};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -15,11 +16,15 @@ use super::start_failure::StartFailure;
 use super::temporary::{Temporary, watch_input};
 use crate::common::config::{AuditSettings, ServerConfig, SystemProperties};
 use crate::common::log::logging;
+use crate::common::os::allocator::return_unused_memory;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::thread::{self, ServerListener, StoppableThread};
 use crate::server::admin::{Agent, Reloaded};
 use crate::server::audit::ZkAuditProvider;
 use crate::server::report;
+
+/// How often an idle server returns unused memory to the system.
+const MEMORY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Raises the limit of open files to the system's maximum, because each client needs one. The
 /// default of 1,024 is meant for programs that use `select`. The JVM does the same (`MaxFDLimit`).
@@ -170,11 +175,8 @@ pub(super) fn serve<S: Serving>(
                 let _ = stop.send(Event::Reload(Some(outcome))); // The asker sees the end.
             }));
             let code = loop {
-                let event = match process.admin.super_digest.poll_interval() {
-                    Some(interval) => stopped.recv_timeout(interval),
-                    None => stopped.recv().map_err(RecvTimeoutError::from),
-                };
-                match event {
+                let interval = process.admin.super_digest.poll_interval();
+                match stopped.recv_timeout(interval.unwrap_or(MEMORY_INTERVAL)) {
                     Ok(Event::Reload(asker)) => {
                         let outcome = reloader.reload(&mut process.admin, asker.is_none());
                         let _ = asker.map(|asker| asker.try_send(outcome)); // It may have gone.
@@ -189,7 +191,12 @@ pub(super) fn serve<S: Serving>(
                         process.prepare_stop();
                         break ExitCode::ExecutionFinished;
                     }
-                    Err(RecvTimeoutError::Timeout) => process.admin.super_digest.poll(),
+                    Err(RecvTimeoutError::Timeout) => {
+                        return_unused_memory();
+                        if interval.is_some() {
+                            process.admin.super_digest.poll();
+                        }
+                    }
                     Err(RecvTimeoutError::Disconnected) => break ExitCode::UnexpectedError,
                 }
             };

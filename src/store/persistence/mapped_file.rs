@@ -56,8 +56,8 @@ const ZEROS_BYTES_MAX: u64 = 256 << 10;
 /// For larger batches, writing each block twice costs more than the journal.
 const ZEROS_BATCH_BYTES_MAX: u64 = 16 << 10;
 const PAGE_BYTES: u64 = 4096;
-/// How much of the file is mapped at once.
-const WINDOW_BYTES_MAX: u64 = 64 << 20;
+/// How much of the file is mapped at once. Written pages count as resident memory meanwhile.
+const WINDOW_BYTES_MAX: u64 = 4 << 20;
 /// Offsets of windows are multiples of this, whatever the page size.
 const WINDOW_ALIGN: u64 = 64 << 10;
 

@@ -18,7 +18,7 @@ pub(super) type WalkToken = Arc<()>;
 /// All nodes of a tree. The root always exists.
 #[derive(Debug)]
 pub(super) struct NodeHashMap {
-    nodes: Slabs<DataNode>,
+    nodes: Pool<DataNode>,
     extras: Pool<Extras>,
     contents: Contents,
     /// Invariant: has all live nodes except the newest ones, those of `unindexed`.
@@ -26,7 +26,6 @@ pub(super) struct NodeHashMap {
     /// The hashes of nodes that a load has added, and lookups do not find yet.
     unindexed: Slabs<PathHash>,
     live: usize,
-    free: Vec<NodeId>,
     /// Nodes freed while a walk was open. The walk still needs their links.
     lingering: Vec<NodeId>,
     walks: WalkToken,
@@ -41,7 +40,7 @@ impl NodeHashMap {
         let mut contents = Contents::default();
         let nothing = DataNode::new(&root, ContentId::NONE);
         let root = DataNode::new(&root, contents.insert(root.name, root.data));
-        let mut nodes = Slabs::default();
+        let mut nodes = Pool::default();
         nodes.push(root);
         NodeHashMap {
             nodes,
@@ -50,7 +49,6 @@ impl NodeHashMap {
             index: PathIndex::new(),
             unindexed: Slabs::default(),
             live: 1,
-            free: Vec::new(),
             lingering: Vec::new(),
             walks: Arc::new(()),
             nothing,
@@ -70,7 +68,7 @@ impl NodeHashMap {
         nodes + self.contents.memory_bytes() + index
     }
 
-    /// The node in a slot; a freed one if the id was never given out.
+    /// The node in a slot; a freed one if the id is not in use.
     #[inline]
     pub(super) fn node(&self, id: NodeId) -> &DataNode {
         self.nodes.get(id.0).unwrap_or(&self.nothing)
@@ -113,6 +111,9 @@ impl NodeHashMap {
 
     /// Replaces the data of a node.
     pub(super) fn set_data(&mut self, id: NodeId, data: Data<'_>) {
+        if !self.lingering.is_empty() && !self.is_walked() {
+            self.free_lingering();
+        }
         if let Some(node) = self.nodes.get_mut(id.0).filter(|node| !node.is_freed()) {
             node.content = self.contents.set_data(node.content, data);
         }
@@ -231,7 +232,7 @@ impl NodeHashMap {
     /// Lets lookups find all nodes. Fails with the path that two of them have.
     pub(super) fn index_loaded(&mut self) -> Result<(), String> {
         let hashes = std::mem::take(&mut self.unindexed);
-        let first = self.nodes.len() - hashes.len();
+        let first = self.nodes.end() - hashes.len();
         // The nodes are read meanwhile.
         let mut index = std::mem::take(&mut self.index);
         let is_same = |one, other| self.path(NodeId(one)) == self.path(NodeId(other));
@@ -288,7 +289,8 @@ impl NodeHashMap {
         if self.is_walked() {
             self.lingering.push(id);
         } else {
-            self.free.push(id);
+            self.free_lingering();
+            self.nodes.free(id.0);
         }
     }
 
@@ -315,7 +317,7 @@ impl NodeHashMap {
 
     /// While a walk is open, every new node gets an id of at least this.
     pub(super) fn next_fresh_id(&self) -> NodeId {
-        NodeId(self.nodes.len())
+        NodeId(self.nodes.end())
     }
 
     /// The ids of `id` and of all nodes below it, parents before children.
@@ -324,16 +326,17 @@ impl NodeHashMap {
     }
 
     fn allocate(&mut self, node: DataNode) -> NodeId {
-        if !self.is_walked() {
-            if !self.lingering.is_empty() {
-                self.free.append(&mut self.lingering);
-            }
-            if let Some(id) = self.free.pop() {
-                *self.node_mut(id) = node;
-                return id;
-            }
+        if self.is_walked() {
+            return NodeId(self.nodes.push(node));
         }
-        NodeId(self.nodes.push(node))
+        self.free_lingering();
+        NodeId(self.nodes.insert(node))
+    }
+
+    fn free_lingering(&mut self) {
+        for id in std::mem::take(&mut self.lingering) {
+            self.nodes.free(id.0);
+        }
     }
 }
 

@@ -18,6 +18,8 @@ use crate::common::thread;
 const SHARD_BITS: u32 = 10;
 /// A shard grows when it is fuller than this share of its range.
 const FULL: (usize, usize) = (17, 20);
+/// A shard with a longer range shrinks when it is three quarters empty.
+const RANGE_KEPT: usize = 128;
 /// The most places past the range. The entries with the highest hashes may be displaced to there.
 const TAIL_MAX: usize = 32;
 /// Few entries are further from their home than this.
@@ -199,7 +201,7 @@ impl Shard {
     fn insert(&mut self, entry: u64) {
         self.count += 1;
         if self.count * FULL.1 > self.range * FULL.0 {
-            self.grow();
+            self.resize();
         }
         let home = self.home(entry);
         let following = &self.places[home..];
@@ -225,10 +227,13 @@ impl Shard {
         let end = place + following.take_while(is_displaced).count();
         self.places[place..=end].rotate_left(1);
         self.places[end] = GAP;
+        if self.range > RANGE_KEPT.max(4 * self.count) {
+            self.resize();
+        }
     }
 
     /// Reserves capacity for `count` entries.
-    fn grow(&mut self) {
+    fn resize(&mut self) {
         let places = std::mem::take(&mut self.places);
         self.lay_out(places.into_iter().filter(|entry| *entry != GAP));
     }

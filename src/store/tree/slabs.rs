@@ -1,5 +1,7 @@
 //! `Slabs` and `Pool`: long lists whose items never move, so that growth copies nothing.
 
+use std::collections::BTreeMap;
+
 use crate::common::os::allocator::prefault;
 
 const SLAB_BITS: u32 = 12;
@@ -65,20 +67,25 @@ impl<T> Slabs<T> {
     }
 }
 
-/// A list whose places are reused.
+/// A list whose places are reused. A slab without items returns its memory.
 #[derive(Debug)]
 pub(super) struct Pool<T> {
     items: Slabs<T>,
-    free: Vec<u32>,
+    /// The free places of each slab that has some, or is being filled again. Low ones are used first,
+    /// so that high ones can become empty.
+    free: BTreeMap<usize, Vec<u32>>,
+    /// The number of slabs without memory.
+    released: usize,
 }
 
 impl<T> Default for Pool<T> {
     fn default() -> Self {
-        Pool { items: Slabs::default(), free: Vec::new() }
+        Pool { items: Slabs::default(), free: BTreeMap::new(), released: 0 }
     }
 }
 
-impl<T: Default> Pool<T> {
+impl<T> Pool<T> {
+    #[inline]
     pub(super) fn get(&self, number: u32) -> Option<&T> {
         self.items.get(number)
     }
@@ -87,30 +94,87 @@ impl<T: Default> Pool<T> {
         self.items.get_mut(number)
     }
 
+    /// The first number that no item has had yet.
+    pub(super) fn end(&self) -> u32 {
+        self.items.len()
+    }
+
+    /// Adds an item with that number.
+    pub(super) fn push(&mut self, item: T) -> u32 {
+        self.items.push(item)
+    }
+
     /// Adds an item and returns its number.
-    #[expect(clippy::expect_used, reason = "only `remove` lists free places")]
+    #[expect(clippy::indexing_slicing, reason = "only `free` lists slabs and places")]
     pub(super) fn insert(&mut self, item: T) -> u32 {
-        let Some(number) = self.free.pop() else { return self.items.push(item) };
-        *self.items.get_mut(number).expect("a free place that does not exist") = item;
-        number
+        while let Some(mut entry) = self.free.first_entry() {
+            let index = *entry.key();
+            let slab = &mut self.items.slabs[index];
+            if let Some(number) = entry.get_mut().pop() {
+                slab[number as usize % SLAB_SIZE] = item;
+                return number;
+            }
+            if slab.is_empty() {
+                slab.reserve_exact(SLAB_SIZE);
+                self.released -= 1;
+            }
+            if slab.len() < SLAB_SIZE {
+                slab.push(item);
+                return (index * SLAB_SIZE + slab.len() - 1) as u32;
+            }
+            entry.remove();
+        }
+        self.push(item)
+    }
+
+    /// Frees the place of an item, which may stay there for a while. Call this once for each item.
+    pub(super) fn free(&mut self, number: u32) {
+        let index = (number >> SLAB_BITS) as usize;
+        let free = self.free.entry(index).or_default();
+        free.push(number);
+        // The last slab stays, because it tells the end.
+        if free.len() == SLAB_SIZE
+            && let Some([slab, _, ..]) = self.items.slabs.get_mut(index..)
+        {
+            (*slab, *free) = (Vec::new(), Vec::new());
+            self.released += 1;
+        }
     }
 
     /// Takes an item out. Call this once for each item; ignores [`NONE`].
-    pub(super) fn remove(&mut self, number: u32) -> T {
-        let Some(place) = self.items.get_mut(number) else { return T::default() };
-        self.free.push(number);
-        std::mem::take(place)
+    pub(super) fn remove(&mut self, number: u32) -> T
+    where
+        T: Default,
+    {
+        let Some(item) = self.items.get_mut(number).map(std::mem::take) else {
+            return T::default();
+        };
+        self.free(number);
+        item
     }
 
     /// The bytes of the items themselves.
     pub(super) fn memory_bytes(&self) -> usize {
-        self.items.memory_bytes() + self.free.capacity() * size_of::<u32>()
+        self.items.memory_bytes() - self.released * SLAB_SIZE * size_of::<T>()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn empty_slabs_return_their_memory_and_are_filled_again() {
+        let (mut pool, end) = (Pool::default(), 4 * SLAB_SIZE as u32);
+        let kept = pool.insert(end);
+        for _ in 0..3 {
+            let numbers = Vec::from_iter((1..end).map(|item| pool.insert(item)));
+            assert_eq!((pool.end(), pool.memory_bytes()), (end, 4 * SLAB_SIZE * 4));
+            assert!(numbers.into_iter().map(|number| pool.remove(number)).eq(1..end));
+            assert_eq!((pool.end(), pool.memory_bytes()), (end, 2 * SLAB_SIZE * 4));
+            assert_eq!((pool.get(kept), pool.get(5000)), (Some(&end), None));
+        }
+    }
 
     #[test]
     fn numbers_follow_each_other_and_are_reused() {

@@ -28,6 +28,10 @@ static OPTIONS: Option<&'static c_char> = {
 /// middle of one, and faults in all of the last one.
 const PAGE_BYTES: usize = 4096;
 
+/// Commands for all arenas, which the number means.
+const PURGE: &CStr = c"arena.4096.purge";
+const DECAY: &CStr = c"arena.4096.decay";
+
 /// The number of free pieces to keep of each size: enough for the requests that a client sends at
 /// once. Longer pieces are rare.
 const LITTLE: &CStr = c"0-1024:8|1025-4194304:0";
@@ -75,20 +79,24 @@ pub fn keep_no_memory_in_this_thread() {
 /// Returns freed memory to the system at once. Otherwise that happens some seconds later, and only
 /// while something else is allocated and freed.
 pub fn return_freed_memory() {
-    let error = purge();
+    command(PURGE);
+}
+
+/// Returns the memory that has been free for ten seconds. An idle process must ask for that.
+pub fn return_unused_memory() {
+    command(DECAY);
+}
+
+/// Returns whether jemalloc has run it.
+#[expect(unsafe_code, reason = "as above")]
+fn command(name: &CStr) -> bool {
+    let none = ptr::null_mut();
+    // SAFETY: the name ends with a NUL; these commands neither read nor write data.
+    let error = unsafe { tikv_jemalloc_sys::mallctl(name.as_ptr(), none, none.cast(), none, 0) };
     if error != 0 {
         log::debug!("the allocator keeps freed memory: error {error}");
     }
-}
-
-#[expect(unsafe_code, reason = "as above")]
-fn purge() -> i32 {
-    // The number means "all arenas".
-    let command = c"arena.4096.purge".as_ptr();
-    // SAFETY: the name ends with a NUL; the command neither reads nor writes data.
-    unsafe {
-        tikv_jemalloc_sys::mallctl(command, ptr::null_mut(), ptr::null_mut(), ptr::null_mut(), 0)
-    }
+    error == 0
 }
 
 /// Faults in all pages of this memory with one `MADV_POPULATE_WRITE`, for lists that will soon fill it.
@@ -148,7 +156,7 @@ mod tests {
 
     #[test]
     fn the_allocator_knows_the_command() {
-        assert_eq!(purge(), 0);
+        assert!(command(PURGE) && command(DECAY));
     }
 
     #[test]
