@@ -461,7 +461,8 @@ fn start(load: &LoadArgs) -> anyhow::Result<Control> {
     let warmup = Duration::try_from_secs_f64(load.warmup.seconds)?;
     let duration = Duration::try_from_secs_f64(load.duration)?;
     let control = Control::start(warmup, duration, load.count);
-    Ok(if load.warmup.is_automatic { control.with_automatic_warmup() } else { control })
+    let is_automatic = load.warmup.is_automatic && load.count.is_none();
+    Ok(if is_automatic { control.with_automatic_warmup() } else { control })
 }
 
 fn monitoring(load: &LoadArgs) -> Monitoring {
