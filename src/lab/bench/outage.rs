@@ -19,6 +19,7 @@ use serde_json::json;
 use super::args::OutageArgs;
 use super::control::Measured;
 use super::outcome::Outcome;
+use super::replaced_leader::Paused;
 use super::report::Report;
 use super::requests::node_path;
 use super::setup::{self, Setup};
@@ -78,8 +79,7 @@ pub fn outage(args: &OutageArgs) -> anyhow::Result<Report> {
             killed_unix = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
             killed_at = Instant::now();
             if args.freeze {
-                kill_process(pid, Signal::STOP).context("--kill")?;
-                frozen = Some(pid);
+                frozen = Some(Paused::new(pid)?);
             } else {
                 kill_process(pid, Signal::KILL).context("--kill")?;
                 exit = await_exit(&handle).map(|at| at.duration_since(killed_at));
@@ -91,7 +91,8 @@ pub fn outage(args: &OutageArgs) -> anyhow::Result<Report> {
             outcome.add(&part);
             answers.extend(times);
         }
-        frozen.map_or(Ok(()), |pid| kill_process(pid, Signal::CONT)).context("--freeze")
+        drop(frozen);
+        Ok(())
     })?;
     if args.count.is_some() && recovery.ended.get().is_none() {
         outcome.problems.push(format!("no recovery within {} s", args.duration));

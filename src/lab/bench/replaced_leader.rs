@@ -32,13 +32,13 @@ const ATTEMPT: Duration = Duration::from_secs(1);
 const RETRY: Duration = Duration::from_millis(20);
 
 /// A stopped process. It continues when this is dropped.
-struct Paused(Pid);
+pub(super) struct Paused(Pid);
 
 impl Paused {
-    fn new(pid: Pid) -> anyhow::Result<Paused> {
+    pub(super) fn new(pid: Pid) -> anyhow::Result<Paused> {
         // A signal that ends this program runs no destructor.
         let mut signals = Signals::new([SIGHUP, SIGINT, SIGTERM])?;
-        kill_process(pid, Signal::STOP).context("--pid")?;
+        kill_process(pid, Signal::STOP).context("cannot pause the process")?;
         let paused = Paused(pid);
         thread::Builder::new().name("SignalHandler".to_owned()).spawn(move || {
             signals.forever().try_for_each(|signal| {
