@@ -27,6 +27,10 @@ final class Ensemble {
         return nodes().stream().map(node -> "127.0.0.1:" + node.port).collect(Collectors.joining(","));
     }
 
+    String pids() throws Exception {
+        return nodes().stream().map(node -> Long.toString(node.pid)).collect(Collectors.joining(","));
+    }
+
     /** Restarts one node after the other, as this kind of server. */
     void roll(boolean isOurs) throws Exception {
         cluster("roll", flag(isOurs), "all");

@@ -2,6 +2,7 @@ import java.lang.management.ManagementFactory;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
 
@@ -13,7 +14,6 @@ import java.util.Locale;
 final class Story {
     private static final String ROW = "%-38s %7s %14s %8s %9s %10s %13s%n";
     private static final int SAMPLES = 5;
-    private static final int WARM_UP_MS = 10000;
 
     private final Application application;
     private final Run run;
@@ -93,31 +93,51 @@ final class Story {
         startApplication(ensemble.servers());
         for (Application.Figure figure : application.figures()) {
             System.out.println(figure.name());
-            long ours = median(true, figure.sample());
-            long java = median(false, figure.sample());
+            long ours = median("zabkeeper", true, figure.sample());
+            var medians = new ArrayList<Long>();
+            for (String collector : List.of("G1", "Parallel")) {
+                run.environment.put("JAVA_OPTS", System.getenv("JAVA_OPTS") + " -XX:+Use" + collector + "GC");
+                medians.add(median("java, " + collector, false, figure.sample()));
+            }
+            long java = figure.isRate() ? Collections.max(medians) : Collections.min(medians);
             Run.require(figure.isRate() ? ours >= java : ours <= java, "it is slower on zabkeeper");
         }
         Run.require(run.logs.counts().expiries() == 0, "a session has expired");
     }
 
-    private long median(boolean onOurs, Application.Sample sample) throws Exception {
+    private long median(String name, boolean onOurs, Application.Sample sample) throws Exception {
         ensemble.roll(onOurs);
         awaitSessions();
         sample.take(); // May add data first.
-        long start = System.nanoTime();
-        while (Run.millisSince(start) < WARM_UP_MS) {
-            sample.take();
-        }
+        boolean isSteady = warmUp(sample);
         Duration before = ensemble.cpuTime();
         var values = new ArrayList<Long>();
         while (values.size() < SAMPLES) {
             values.add(Math.round(sample.take()));
         }
         long cpuMs = ensemble.cpuTime().minus(before).toMillis() / SAMPLES;
-        long median = values.stream().sorted().toList().get(SAMPLES / 2);
-        System.out.printf("  %-10s %d, the median of %s; the servers' CPU for each: %d ms%n",
-            onOurs ? "zabkeeper" : "java", median, values, cpuMs);
+        Collections.sort(values);
+        long median = values.get(SAMPLES / 2);
+        System.out.printf("  %-14s %d (%d to %d)%s; the servers' CPU for each: %d ms%n", name, median,
+            values.get(0), values.get(SAMPLES - 1), isSteady ? "" : ", NOT steady", cpuMs);
         return median;
+    }
+
+    /** Takes samples until the benchmark's rule calls them steady, or gives up. */
+    private boolean warmUp(Application.Sample sample) throws Exception {
+        Process judge = new ProcessBuilder(Ensemble.ZABKEEPER, "bench", "steady", "--server-pid", ensemble.pids())
+            .redirectErrorStream(true).start();
+        try (var rounds = judge.outputWriter(); var answers = judge.inputReader()) {
+            String answer;
+            do {
+                sample.take();
+                rounds.newLine();
+                rounds.flush();
+                answer = String.valueOf(answers.readLine());
+            } while (answer.equals("warming"));
+            Run.require(answer.matches("(not )?steady"), "bench steady has failed: " + answer);
+            return answer.equals("steady");
+        }
     }
 
     /** Leaves the program's traffic in traffic.zkrec. */
