@@ -17,9 +17,10 @@ Usage: scripts/bench-ensemble-vs-java.sh [OPTION]...
   --markdown FILE   write the table as Markdown; "-" is standard output
   --json FILE       write all figures and the medians as JSON
   --only KIND       java, ours or limit: no pairs, only this one
+  --collector NAME  G1 or Parallel (default: the one that is faster in a trial)
   --list            name the rows and stop
 
-Java is found as zkCluster.sh finds it: ZK_JAVA, ZOOKEEPER_HOME or Debian's package.
+Java is found as bench-vs-java.sh finds it: ZK_JAVA, ZOOKEEPER_HOME, 3.9.7 or Debian's package.
 ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built when missing.
 EOF
 }
@@ -29,13 +30,20 @@ rows_all=(start3 "${load_rows[@]}" kill3 kill5 lagging empty)
 
 root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 rows=${rows_all[*]}
-pairs=3 duration=10 warmup=5 first_load=60 kills=20 markdown='' json='' only='' parent=${TMPDIR:-/tmp}
+pairs=3 duration=10 warmup=5 kills=20 markdown='' json='' only='' parent=${TMPDIR:-/tmp}
 lag_txns=500000 million=1000000
 
-# shellcheck source=scripts/bench-common.sh
-. "$root/scripts/bench-common.sh"
+# shellcheck source=scripts/lib/bench-common.sh
+. "$root/scripts/lib/bench-common.sh"
+# shellcheck source=scripts/lib/bench-servers.sh
+. "$root/scripts/lib/bench-servers.sh"
+# shellcheck source=scripts/lib/bench-method.sh
+. "$root/scripts/lib/bench-method.sh"
 
-make_quick() { pairs=1 duration=3 warmup=2 first_load=1 kills=3 lag_txns=50000 million=100000; }
+make_quick() {
+    pairs=1 duration=3 warmup=2 warmup_limit=2 kills=3 lag_txns=50000 million=100000
+    collector=$(collector_name)
+}
 own_option() {
     [[ $1 == --kills ]] || return 1
     kills=${2:?--kills N}
@@ -44,12 +52,16 @@ own_option() {
 parse_options "$@"
 [[ $kills =~ ^[1-9][0-9]*$ ]] || die "--kills: not a number: $kills"
 
-# shellcheck source=scripts/bench-cluster.sh
-. "$root/scripts/bench-cluster.sh"
+find_zabkeeper
+make_work
+if [[ $only != ours && $only != limit ]]; then
+    choose_java
+    choose_collector 3
+fi
 
 zxid_of() { ask "$1" srvr | sed -n 's/^Zxid: //p'; }
 
-timing=(--duration "$duration" --warmup "$warmup")
+timing=(--duration "$duration" --warmup "auto:$warmup_limit")
 
 # ---------------------------------------------------------------- the stages
 
@@ -95,17 +107,15 @@ measure_start() {
 }
 
 # write_row ROW KIND ARG...
-write_row() { steady_row "$1" "$2" "$cluster/[0-9]*/data" ensemble "${@:3}" "${timing[@]}"; }
+write_row() { steady_row "$1" "$2" "$cluster/[0-9]*/data" measure_servers "${@:3}" "${timing[@]}"; }
 
 measure_load() {
     local kind=$1 role
     wants "${load_rows[@]}" || return 0
     start_cluster "$kind" 3
-    # Java's rate doubles in its first minute under load, while it compiles.
-    ensemble mixed --read-percent 50 --warmup 0 --duration $((3 * warmup))
-    ensemble set --window 1 --warmup 0 --duration "$first_load"
+    warm_up "$warmup_limit"
     if wants get8; then
-        ensemble get "${timing[@]}"
+        measure_servers get "${timing[@]}"
         record_load get8 "$kind"
     fi
     write_row mixed8 "$kind" mixed
@@ -115,14 +125,17 @@ measure_load() {
     write_row large1 "$kind" set --window 1 --size 10000
     if wants single; then
         for role in leader follower; do
-            run_bench set --sessions 1 --window 1 --warmup 1 --duration "$(jq -n "$duration / 2")" \
+            run_bench set --sessions 1 --window 1 "${timing[@]}" --server-pid "$(pids)" \
                 --servers "127.0.0.1:$(port_of "$(with_role "$role")")"
             record single "setData p50, $role" us less "$kind" "$(figure .latency_us.p50)"
         done
     fi
     write_row multi1 "$kind" multi --create --retain 20 --window 1
-    # These leave their nodes behind.
+    # These fill the heap, so they warm up with a tree of constant size.
+    local timing=(--duration "$duration" --warmup "$warmup")
+    warm_up_for multi1-bulk "$kind" multi --create --retain 20 --window 1
     write_row multi1-bulk "$kind" multi --create --keep --window 1
+    warm_up_for create8 "$kind" create --retain 200
     write_row create8 "$kind" create --keep
 }
 
@@ -138,7 +151,7 @@ measure_kills() {
         zk_cluster start --wait 60 >/dev/null 2>&1 || die "node $leader does not come back"
     done
     record "$row" 'outage, median' ms less "$kind" \
-        "$(printf '%s\n' "${outages[@]}" | sort -n | awk '{ a[NR] = $1 } END { print a[int((NR + 1) / 2)] }')"
+        "$(printf '%s\n' "${outages[@]}" | median)"
     record "$row" 'outage, longest' ms less "$kind" \
         "$(printf '%s\n' "${outages[@]}" | sort -n | tail -n 1)"
 }

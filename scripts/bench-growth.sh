@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures three nodes of zabkeeper at a usual size and at ten times that: CPU time per operation, and
-# memory per item. docs/reference/benchmarks.md has the results.
+# memory per item. docs/reference/benchmarks.md has the method.
 set -euo pipefail
 
 usage() {
@@ -19,8 +19,8 @@ EOF
 root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 duration=5 percent=100 parent=${TMPDIR:-/tmp}
 
-# shellcheck source=scripts/bench-common.sh
-. "$root/scripts/bench-common.sh"
+# shellcheck source=scripts/lib/bench-common.sh
+. "$root/scripts/lib/bench-common.sh"
 
 while (($#)); do
     case $1 in
@@ -34,8 +34,10 @@ done
 [[ $duration =~ ^[0-9]+(\.[0-9]+)?$ ]] || die "--duration: not a number: $duration"
 command -v jq >/dev/null || die "jq is needed to read the reports"
 
-# shellcheck source=scripts/bench-cluster.sh
-. "$root/scripts/bench-cluster.sh"
+# shellcheck source=scripts/lib/bench-servers.sh
+. "$root/scripts/lib/bench-servers.sh"
+find_zabkeeper
+make_work
 
 timing=(--duration "$duration" --warmup "$(jq -n "$duration / 5")")
 
@@ -44,7 +46,7 @@ note() { printf '%s\t%s\t%s\t%s\n' "$what" "$1" "$size" "$2" >>"$results"; }
 
 # cpu MEASURE ITEMS ARG...: the CPU time of all nodes for each of the ITEMS of an operation.
 cpu() {
-    ensemble "${@:3}"
+    measure_servers "${@:3}"
     note "$1" "$(figure ".server.cpu_us_per_op / $2")"
 }
 
@@ -78,7 +80,7 @@ grow_names() {
 }
 
 grow_watches() {
-    ensemble idle --sessions 100 --watches $((size / 100)) --keep --warmup 0 --duration 0.1
+    measure_servers idle --sessions 100 --watches $((size / 100)) --keep --warmup 0 --duration 0.1
     note 'bytes per watch' "$(figure ".server_rss_mb_of_watches * 1048576 / $size")"
     note 'time to set one, µs' "$(figure ".seconds_to_watch * 1000000 / $size")"
 }
@@ -95,7 +97,7 @@ grow_values() {
     cpu 'setData, µs per KB' "($size / 1000)" set --size "$size" --window 1 --keep "${timing[@]}"
     cpu 'getData, µs per KB' "($size / 1000)" get --size "$size" --window 1 --keep "${timing[@]}"
     start_cluster ours 3
-    ensemble create --size "$size" --count 5000 --window 1 --keep
+    measure_servers create --size "$size" --count 5000 --window 1 --keep
     memory 'bytes per byte' $((5000 * size))
 }
 
@@ -119,14 +121,12 @@ grow grow_sessions 1000 sessions
 grow grow_values 10000 'bytes in a value'
 
 printf '%s; commit %s; %s s a run\n\n' "$(machine)" "$(commit)" "$duration"
-echo '| what grows | measure | usual | ten times | factor |'
-echo '| --- | --- | ---: | ---: | ---: |'
 awk -F '\t' '
     function shown(value) { return sprintf(value < 100 ? "%.3g" : "%.0f", value) }
     { key = $1 FS $2 }
     !(key in usual) { usual[key] = $4; size[key] = $3; next }
     {
-        printf "| %s | %s | %s | %s | %s |\n", $1 == last ? "" : $1 ": " size[key] ", " $3, $2,
+        printf "%s\t%s\t%s\t%s\t%s\n", $1 == last ? "" : $1 ": " size[key] ", " $3, $2,
             shown(usual[key]), shown($4), usual[key] ? sprintf("%.2f", $4 / usual[key]) : ""
         last = $1
-    }' "$results"
+    }' "$results" | markdown_table 2 'what grows' measure usual 'ten times' factor

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures top, limit and du at three nodes of zabkeeper with 10,000 sessions, and prints tables in
-# Markdown. docs/reference/benchmarks.md has the method and the results.
+# Markdown. docs/reference/benchmarks.md has the method.
 set -euo pipefail
 
 usage() {
@@ -22,28 +22,21 @@ root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 rows_all=(writes reads sessions du)
 rows=${rows_all[*]} pairs=5 duration=3 percent=100 parent=${TMPDIR:-/tmp} only=''
 
-# shellcheck source=scripts/bench-common.sh
-. "$root/scripts/bench-common.sh"
+# shellcheck source=scripts/lib/bench-common.sh
+. "$root/scripts/lib/bench-common.sh"
 
 make_quick() { percent=1 pairs=1 duration=1; }
 own_option() { false; }
 for option in "$@"; do
-    [[ ! $option =~ ^--(only|json|markdown)$ ]] || other_option "$option"
+    [[ ! $option =~ ^--(only|json|markdown|collector)$ ]] || other_option "$option"
 done
 parse_options "$@"
 
 needs_admin=yes
-# shellcheck source=scripts/bench-cluster.sh
-. "$root/scripts/bench-cluster.sh"
-
-end_jobs() {
-    local status=$? job
-    for job in $(jobs -p); do
-        kill "$job" 2>/dev/null || true
-    done
-    return "$status"
-}
-trap 'end_jobs && true; cleanup' EXIT
+# shellcheck source=scripts/lib/bench-servers.sh
+. "$root/scripts/lib/bench-servers.sh"
+find_zabkeeper
+make_work
 
 # note MEASURE VALUE: a figure of the present row.
 note() {
@@ -51,10 +44,10 @@ note() {
     say "  $row, $1: $2"
 }
 
-# median MEASURE DIGITS
-median() {
+# median_of MEASURE DIGITS
+median_of() {
     awk -F '\t' -v row="$row" -v measure="$1" '$1 == row && $2 == measure { print $3 }' "$results" |
-        sort -g | awk -v format="%.$2f" '{ all[NR] = $1 } END { printf format, all[int(NR / 2) + 1] }'
+        median | awk -v format="%.$2f" '{ printf format, $1 }'
 }
 
 since() { jq -n "$(date +%s.%N) - $1"; }
@@ -98,7 +91,7 @@ flood() {
         measure_others flooded "$usual"
         end_flooder rate
     done
-    limit=$(jq -n "$(median rate 1) / 10 | ceil")
+    limit=$(jq -n "$(median_of rate 1) / 10 | ceil")
     note limit "$limit"
     "$bin" limit "$admins" "$selector" "--$unit" $((limit * cost)) >/dev/null
     for ((pair = 0; pair < pairs; pair++)); do
@@ -108,8 +101,9 @@ flood() {
         end_flooder 'limited rate'
     done
     "$bin" limit "$admins" "$selector" --remove >/dev/null
-    echo "| $row | $(median rate 0) | $(median found 1) s | $limit | $(median 'limited rate' 1) |" \
-        "$(median without 2) ms | $(median flooded 2) ms | $(median limited 2) ms |" >>"$work/floods"
+    printf '%s\t%s\t%s s\t%s\t%s\t%s ms\t%s ms\t%s ms\n' "$row" "$(median_of rate 0)" \
+        "$(median_of found 1)" "$limit" "$(median_of 'limited rate' 1)" "$(median_of without 2)" \
+        "$(median_of flooded 2)" "$(median_of limited 2)" >>"$work/floods"
 }
 
 # The others are all at the member that walks, and it walks during their whole run.
@@ -129,8 +123,8 @@ measure_du() {
         rm "$work/walking"
         wait "$walking" || die "du has failed"
     done
-    echo "du / of $((10000 * percent)) nodes: $(median time 2) s. The others' p99: $(median during 2) ms" \
-        "meanwhile, $(median without 2) ms without it." >"$work/du"
+    echo "du / of $((10000 * percent)) nodes: $(median_of time 2) s. The others' p99: $(median_of during 2) ms" \
+        "meanwhile, $(median_of without 2) ms without it." >"$work/du"
 }
 
 start_cluster ours 3 --conf skipACL=yes
@@ -161,9 +155,8 @@ done
 
 printf '%s; commit %s; median of %s run(s) of %s s\n\n' "$(machine)" "$(commit)" "$pairs" "$duration"
 if [[ -e $work/floods ]]; then
-    echo "| flood | its rate | first in top after | limit | rate under it | others' p99 without flood | unlimited | limited |"
-    echo '| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: |'
-    cat "$work/floods"
+    markdown_table 1 flood 'its rate' 'first in top after' limit 'rate under it' \
+        "others' p99 without flood" unlimited limited <"$work/floods"
     echo
 fi
 [[ ! -e $work/du ]] || cat "$work/du"

@@ -18,14 +18,14 @@ Usage: scripts/bench-maintenance.sh [OPTION]...
   --dir DIR         directory for data, removed afterwards (default: below TMPDIR)
   --json FILE       write all reports, with each run's figures, one a line
 
-Java is found as zkCluster.sh finds it: ZK_JAVA, ZOOKEEPER_HOME or Debian's package.
+Java is found as bench-vs-java.sh finds it: ZK_JAVA, ZOOKEEPER_HOME, 3.9.7 or Debian's package.
 ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built when missing.
 EOF
 }
 
 root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
-# shellcheck source=scripts/bench-common.sh
-. "$root/scripts/bench-common.sh"
+# shellcheck source=scripts/lib/bench-common.sh
+. "$root/scripts/lib/bench-common.sh"
 
 rows_usual=(planned rolling killed stale latency)
 rows_sick=(frozen cut disk firewall dns proxies busy)
@@ -47,7 +47,7 @@ while (($#)); do
     --minutes) minutes=${2:?--minutes N} && shift ;;
     --quick)
         changes=([java]=1 [ours]=5) kills=([java]=1 [ours]=2) pauses=([java]=1 [ours]=2)
-        faults=([java]=1 [ours]=2)
+        faults=([java]=1 [ours]=2) warmup_limit=0.5
         ;;
     *) other_option "$1" ;;
     esac
@@ -60,14 +60,19 @@ done
 [[ $kinds =~ ^(java|ours|java\ ours)$ ]] || die "--only: java or ours"
 [[ $clients =~ ^[1-9][0-9]*$ ]] || die "--clients: not a number: $clients"
 [[ $minutes =~ ^[1-9][0-9]*$ ]] || die "--minutes: not a number: $minutes"
-# shellcheck source=scripts/bench-sick-members.sh
-. "$root/scripts/bench-sick-members.sh"
+# shellcheck source=scripts/lib/bench-sick-members.sh
+. "$root/scripts/lib/bench-sick-members.sh"
 command -v jq >/dev/null || die "jq is needed to read the reports"
 : >"$json"
 
 needs_admin=yes
-# shellcheck source=scripts/bench-cluster.sh
-. "$root/scripts/bench-cluster.sh"
+# shellcheck source=scripts/lib/bench-servers.sh
+. "$root/scripts/lib/bench-servers.sh"
+# shellcheck source=scripts/lib/bench-method.sh
+. "$root/scripts/lib/bench-method.sh"
+find_zabkeeper
+make_work
+[[ $kinds == ours ]] || choose_java
 
 # ---------------------------------------------------------------- the commands that clients endure
 
@@ -105,7 +110,7 @@ transfer() {
 as_command() {
     {
         echo 'set -euo pipefail'
-        declare -p root bin work cluster
+        declare -p root bin work cluster collector
         declare -f
         echo '"$@"'
     } >"$work/functions.sh"
@@ -142,7 +147,7 @@ tabulate() {
         '.total | "\(.writes_in_doubt); \(.errors); \(.missed_events)"'
     cell "$1" 'write gap: median; longest; before the runs' \
         '([.runs[].write_gap_ms] | sort) as $gaps
-        | [$gaps[($gaps | length) / 2 | floor], $gaps[-1], .warmup.write_gap_ms] | map(ms) | join("; ")'
+        | [($gaps | median), $gaps[-1], .warmup.write_gap_ms] | map(ms) | join("; ")'
 }
 
 measure_planned() {
@@ -167,13 +172,14 @@ measure_latency() {
         reports=''
         for operation in get sync set; do
             run_bench "$operation" --servers "127.0.0.1:$(port_of "$id")" --sessions 1 --window 1 \
-                --nodes 1 --warmup 0.5 --duration 0.5
+                --nodes 1 --server-pid "$(pids)" --warmup "auto:$warmup_limit" --duration 0.5
             keep_report "latency at the $role"
             reports+=$report
         done
         report=$(jq -s . <<<"$reports")
         cell 'median latency' "read; \`sync\`; write, at a $role" \
-            'map(.latency_us.p50 | round) | join("; ") + " µs"'
+            'map("\(.latency_us.p50 | round)\(if .steady then "" else " (not steady)" end)")
+            | join("; ") + " µs"'
     done
 }
 
@@ -211,14 +217,13 @@ for size in $sizes; do
     done
 done
 
-echo "$(machine); commit $(commit); $clients clients"
+java=$(measured_java)
+echo "$(machine); commit $(commit); ${java:+$java; }$clients clients"
 echo
-jq -rnR 'def distinct: reduce .[] as $one ([]; if any(.[]; . == $one) then . else . + [$one] end);
-    def line: "| " + join(" | ") + " |";
-    [inputs | split("\t")] as $cells | ($cells | map(.[2]) | distinct) as $columns
+with_figures '[inputs | split("\t")] as $cells | ($cells | map(.[2]) | distinct) as $columns
     | ($cells | map(.[:2]) | distinct) as $rows
-    | (["case", "measure"] + $columns | line), (["---", "---"] + ($columns | map("---:")) | line),
+    | [["case", "measure"] + $columns,
       (range($rows | length) as $at | $rows[$at] as $row
        | [if $at > 0 and $rows[$at - 1][0] == $row[0] then "" else $row[0] end, $row[1]]
-         + [$columns[] as $column | $cells[] | select(.[:3] == $row + [$column]) | .[3]] | line)' \
-    "$results"
+         + [$columns[] as $column | $cells[] | select(.[:3] == $row + [$column]) | .[3]])]
+    | table(2)' -rnR "$results"

@@ -12,20 +12,21 @@ Usage: scripts/bench-storage.sh [OPTION]...
                       kills     the space in use after 40 kills with one write each
                       million   start, failover, and writes during snapshots, with a million nodes
   --only KIND       java or ours
+  --collector NAME  G1 (default) or Parallel
   --pairs N         repetitions (default 1)
   --duration S      seconds of writes during snapshots (default 10)
   --quick           tiny sizes: a check, not a measurement
   --dir DIR         directory for 6 GB of data, removed afterwards (default: below TMPDIR)
   --markdown FILE   write the table; --json FILE: write all figures
 
-Java is found as zkCluster.sh finds it: ZK_JAVA, ZOOKEEPER_HOME or Debian's package.
+Java is found as bench-vs-java.sh finds it: ZK_JAVA, ZOOKEEPER_HOME, 3.9.7 or Debian's package.
 ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built when missing.
 END
 }
 
 root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
-# shellcheck source=scripts/bench-common.sh
-. "$root/scripts/bench-common.sh"
+# shellcheck source=scripts/lib/bench-common.sh
+. "$root/scripts/lib/bench-common.sh"
 
 rows_all=(follower snapshot kills million)
 rows=${rows_all[*]} pairs=1 duration=10 parent=${TMPDIR:-/tmp} markdown='' json='' only=''
@@ -38,12 +39,17 @@ for tool in strace curl; do
 done
 
 needs_admin=yes JAVA_OPTS=${JAVA_OPTS:--Xmx2g}
-# shellcheck source=scripts/bench-cluster.sh
-. "$root/scripts/bench-cluster.sh"
+# shellcheck source=scripts/lib/bench-servers.sh
+. "$root/scripts/lib/bench-servers.sh"
+# shellcheck source=scripts/lib/bench-method.sh
+. "$root/scripts/lib/bench-method.sh"
+find_zabkeeper
+make_work
+if [[ $only != ours ]] && wants follower; then choose_java; fi
 
 # start_slow ID: starts a node whose syncs take 50 ms more. The tracer ends with the node.
 start_slow() {
-    strace -qq -f --seccomp-bpf -o /dev/null -e trace=fsync,fdatasync \
+    in_cluster_environment strace -qq -f --seccomp-bpf -o /dev/null -e trace=fsync,fdatasync \
         -e inject=fsync,fdatasync:delay_enter=50ms \
         "$root/scripts/zkCluster.sh" start "$1" --wait 0 --dir "$cluster" >/dev/null &
 }

@@ -12,7 +12,7 @@ Usage: scripts/bench-transfer.sh [OPTION]...
   --quick           2,000 znodes: a check, not a measurement
   --dir DIR         directory for data, removed afterwards (default: below TMPDIR)
 
-It prints a table in Markdown, and needs GNU time.
+It prints a table in Markdown, and needs GNU time and jq.
 ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built when missing.
 EOF
 }
@@ -20,8 +20,8 @@ EOF
 root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 nodes=1000000 children=1000 parent=${TMPDIR:-/tmp}
 
-# shellcheck source=scripts/bench-common.sh
-. "$root/scripts/bench-common.sh"
+# shellcheck source=scripts/lib/bench-common.sh
+. "$root/scripts/lib/bench-common.sh"
 
 while (($#)); do
     case $1 in
@@ -35,10 +35,13 @@ while (($#)); do
 done
 [[ $nodes =~ ^[1-9][0-9]+$ ]] || die "--nodes: not a number from 10 on: $nodes"
 [[ $children =~ ^[1-9][0-9]*$ ]] || die "--children: not a number: $children"
+command -v jq >/dev/null || die "jq is needed to write the table"
 type -P time >/dev/null || die "GNU time is needed to measure memory"
 
-# shellcheck source=scripts/bench-cluster.sh
-. "$root/scripts/bench-cluster.sh"
+# shellcheck source=scripts/lib/bench-servers.sh
+. "$root/scripts/lib/bench-servers.sh"
+find_zabkeeper
+make_work
 
 print_tree() {
     awk -v size="$size" -v children="$children" '
@@ -91,9 +94,8 @@ for size in $((nodes / 10)) "$nodes"; do
 done
 
 printf '%s; commit %s; %s children of each parent\n\n' "$(machine)" "$(commit)" "$children"
-echo '| command | znodes | seconds | µs per znode | peak memory, MiB |'
-echo '| --- | ---: | ---: | ---: | ---: |'
 sort -s -k 1,1 "$results" |
-    awk -F '\t' '{ printf "| %s | %d | %.2f | %.1f | %.0f |\n", $1, $2, $3, $3 * 1e6 / $2, $4 / 1024 }'
-sort -n "$work/starts" |
-    awk 'NR == 6 { printf "\nserver --temporary, to the first write: %.0f ms (median of 11)\n", $1 / 1000 }'
+    awk -F '\t' '{ printf "%s\t%d\t%.2f\t%.1f\t%.0f\n", $1, $2, $3, $3 * 1e6 / $2, $4 / 1024 }' |
+    markdown_table 1 command znodes seconds 'µs per znode' 'peak memory, MiB'
+median <"$work/starts" |
+    awk '{ printf "\nserver --temporary, to the first write: %.0f ms (median of 11)\n", $1 / 1000 }'

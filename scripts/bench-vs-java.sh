@@ -19,11 +19,13 @@ Usage: scripts/bench-vs-java.sh [OPTION]...
   --nodes N         size of the tree in the rows with 1,000,000 nodes; Java's heap grows with it
   --tls-key KIND    rsa (2048 bits, default) or ec (P-256): the key of the rows with TLS
   --tls-client-auth none (default) or need: whether the servers ask for a certificate in these rows
+  --collector NAME  G1 or Parallel (default: the one that is faster in a trial)
   --list            name the rows and stop
 
 Java is found by, in this order:
   ZK_JAVA           a launcher, called as: $ZK_JAVA server CONF (JAVA_OPTS has the heap size)
   ZOOKEEPER_HOME    a directory with lib/*.jar
+  ZooKeeper 3.9.7, which is fetched into target/releases unless ZABKEEPER_NO_INSTALL is set
   /usr/share/java/zookeeper.jar (Debian's package)
 ZABKEEPER or ZABKEEPER_BIN is the binary; by default target/release/zabkeeper, built when missing.
 
@@ -42,14 +44,17 @@ million=1000000 idle_sessions=10000 idle_seconds=40 stall_seconds=40 stall_rate=
 tls_key=rsa tls_client_auth=none tls_idle_sessions=5000 unfinished=2000 unfinished_rate=10000
 browse_rate=10000 browse_runs=3
 
-# shellcheck source=scripts/bench-common.sh
-. "$root/scripts/bench-common.sh"
-# shellcheck source=scripts/java-common.sh
-. "$root/scripts/java-common.sh"
+# shellcheck source=scripts/lib/bench-common.sh
+. "$root/scripts/lib/bench-common.sh"
+# shellcheck source=scripts/lib/bench-servers.sh
+. "$root/scripts/lib/bench-servers.sh"
+# shellcheck source=scripts/lib/bench-method.sh
+. "$root/scripts/lib/bench-method.sh"
 
 make_quick() {
     pairs=1 duration=3 warmup=2 million=100000 idle_sessions=1000 idle_seconds=12
-    stall_seconds=15 tls_idle_sessions=500 unfinished=200 browse_runs=1
+    stall_seconds=15 tls_idle_sessions=500 unfinished=200 browse_runs=1 warmup_limit=2
+    collector=$(collector_name)
 }
 own_option() {
     own_arg_count=2
@@ -68,89 +73,13 @@ parse_options "$@"
 # ---------------------------------------------------------------- what is measured
 
 find_zabkeeper
+make_work
+if [[ $only != ours && $only != limit ]]; then
+    choose_java
+    choose_collector 1
+fi
 
-[[ $only == ours || $only == limit ]] || find_java -Xmx1g
-
-# ---------------------------------------------------------------- a place to work, left clean
-
-work=$(mktemp -d "$parent/bench-vs-java.XXXXXX")
-results=$work/results.tsv
-: >"$results"
-launched='' # The process started here.
-server_pid='' port='' started='' took='' report=''
-
-stop_server() {
-    [[ -n $launched ]] || return 0
-    local waited=0
-    kill "${server_pid:-$launched}" 2>/dev/null || true
-    while kill -0 "$launched" 2>/dev/null; do
-        ((waited += 1))
-        if ((waited > 300)); then
-            kill -9 "${server_pid:-$launched}" 2>/dev/null || true
-        fi
-        sleep 0.1
-    done
-    wait "$launched" 2>/dev/null || true
-    launched='' server_pid=''
-}
-
-cleanup() {
-    local status=$?
-    trap - EXIT
-    stop_server
-    rm -rf "$work"
-    exit "$status"
-}
-trap cleanup EXIT
-trap 'exit 130' INT
-trap 'exit 143' TERM
-
-# start_server KIND DIR HEAP [LINE]...: with further lines for zoo.cfg. Sets server_pid, port and
-# started; the caller waits for the first answer with first_read.
-start_server() {
-    local kind=$1 dir=$2 heap=$3
-    shift 3
-    mkdir -p "$dir/data"
-    port=$(free_port)
-    {
-        echo "tickTime=2000"
-        echo "dataDir=$dir/data"
-        echo "clientPortAddress=127.0.0.1"
-        echo "clientPort=$port"
-        echo "maxClientCnxns=0"
-        echo "admin.enableServer=false"
-        printf '%s\n' "$@"
-    } >"$dir/zoo.cfg"
-    local command=("$bin" server)
-    if [[ $kind == java ]]; then
-        find_java "-Xmx$heap"
-        command=("${java_command[@]}")
-    fi
-    started=$EPOCHREALTIME
-    "${command[@]}" "$dir/zoo.cfg" >>"$dir/server.log" 2>&1 &
-    launched=$!
-    server_pid=$launched
-}
-
-# first_read DIR: waits for the server; sets took, the milliseconds since its start.
-first_read() {
-    local file=$work/first-read.json
-    if ! "$bin" bench first-read --server "127.0.0.1:$port" --since "$started" --timeout 300 \
-        --json "$file" >/dev/null; then
-        tail -n 20 "$1/server.log" >&2
-        die "the server does not answer; its log ends as above"
-    fi
-    # A launcher that does not exec has the server as its child.
-    if [[ $(<"/proc/$launched/comm") != java ]]; then
-        server_pid=$(pgrep -x -P "$launched" java || echo "$launched")
-    fi
-    took=$(jq -r '.latency_us.max / 1000' "$file")
-}
-
-# bench ARG...: the same, against the server.
-bench() {
-    run_bench "$@" --servers "127.0.0.1:$port" --server-pid "$server_pid"
-}
+bench() { measure_servers "$@"; }
 
 # load_row ROW KIND COMMAND...: runs the command and records it, if the row is wanted.
 load_row() {
@@ -159,28 +88,11 @@ load_row() {
     record_load "$1" "$2"
 }
 
-rss_mib() { awk '/^VmRSS:/ { printf "%.1f", $2 / 1024 }' "/proc/$server_pid/status"; }
-
-# The newest snapshot's name, when its size has stopped growing.
-wait_for_snapshot() {
-    local dir=$1 last='' now waited
-    for ((waited = 0; waited < 120; waited++)); do
-        now=$(find "$dir/data/version-2" -name 'snapshot.*' ! -name '*.tmp*' -size +1024k \
-            -printf '%f %s\n' | sort | tail -n 1)
-        if [[ -n $now && $now == "$last" ]]; then
-            return 0
-        fi
-        last=$now
-        sleep 1
-    done
-    return 1
-}
-
 # ---------------------------------------------------------------- the stages
 
-# Both servers and the generator need a file for each session.
-ulimit -n "$(ulimit -Hn)" || say "the limit of open files stays at $(ulimit -n)"
-timing=(--duration "$duration" --warmup "$warmup")
+timing=(--duration "$duration" --warmup "auto:$warmup_limit")
+# For a load that fills the heap, or that must keep time with another. One with $timing comes before it.
+fixed_timing=(--duration "$duration" --warmup "$warmup")
 # For a bare server whose file grows as a log does.
 writes=(--fdatasync --unwritten --dir "$work")
 
@@ -245,7 +157,6 @@ measure_load() {
         watch || return 0
     start_server "$kind" "$dir" 1g
     first_read "$dir"
-    # The first run warms Java's compiler up for all of them.
     load_row get8 "$kind" bench get "${timing[@]}"
     load_row get1 "$kind" bench get --window 1 "${timing[@]}"
     steady_row mixed8 "$kind" "$dir/data" bench mixed --read-percent 90 "${timing[@]}"
@@ -278,8 +189,10 @@ measure_load() {
     # More places at a time than Java's backlog of 50 would measure lost SYNs.
     load_row connect "$kind" bench connect --sessions 32 "${timing[@]}"
     steady_row churn8 "$kind" "$dir/data" bench create --retain 1000 "${timing[@]}"
-    steady_row create8 "$kind" "$dir/data" bench create --keep "${timing[@]}"
-    steady_row create32 "$kind" "$dir/data" bench create --window 32 --keep "${timing[@]}"
+    warm_up_for create8 "$kind" create --retain 1000
+    steady_row create8 "$kind" "$dir/data" bench create --keep "${fixed_timing[@]}"
+    warm_up_for create32 "$kind" create --window 32 --retain 1000
+    steady_row create32 "$kind" "$dir/data" bench create --window 32 --keep "${fixed_timing[@]}"
     stop_server
     rm -rf "$dir"
 }
@@ -361,7 +274,8 @@ measure_million() {
     first_read "$dir"
     wants start-snapshot && record start-snapshot 'start to first read' ms less "$kind" "$took"
     if wants snapshot-stall; then
-        bench set --rate "$stall_rate" --window 0 --duration "$stall_seconds" --warmup 1
+        bench set --rate "$stall_rate" --window 0 --duration "$stall_seconds" \
+            --warmup "auto:$((warmup_limit / 4))"
         record_stall "$kind"
         local snapshots
         snapshots=$(find "$dir/data/version-2" -name 'snapshot.*' -newer "$dir/zoo.cfg" | wc -l)
@@ -371,19 +285,7 @@ measure_million() {
     rm -rf "$dir"
 }
 
-# The key, and a certificate that both servers and the generator trust and show.
-make_certificate() {
-    local key=(-newkey rsa:2048)
-    [[ $tls_key == rsa ]] || key=(-newkey ec -pkeyopt ec_paramgen_curve:prime256v1)
-    command -v openssl >/dev/null || die "openssl is needed for the rows with TLS"
-    openssl req -x509 "${key[@]}" -nodes -days 30 -subj /CN=localhost \
-        -addext subjectAltName=DNS:localhost,IP:127.0.0.1 \
-        -keyout "$work/key.pem" -out "$work/trust.pem" 2>/dev/null
-    cat "$work/key.pem" "$work/trust.pem" >"$work/server.pem"
-}
-
 # tls_bench ARG...: a run against the port with TLS.
-secure_port=''
 tls_bench() {
     local options=(--tls-trust-store "$work/trust.pem")
     [[ $tls_client_auth == none ]] || options+=(--tls-key-store "$work/server.pem")
@@ -405,18 +307,9 @@ tls_row() {
 measure_tls() {
     local kind=$1 dir=$work/tls
     wants tls-get8 tls-set8 tls-connect tls-idle tls-unfinished || return 0
-    [[ -e $work/server.pem ]] || make_certificate
-    secure_port=$(free_port)
-    local lines=(
-        "secureClientPort=$secure_port"
-        "secureClientPortAddress=127.0.0.1"
-        "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory"
-        "ssl.keyStore.location=$work/server.pem"
-        "ssl.trustStore.location=$work/trust.pem"
-        "ssl.clientAuth=$tls_client_auth"
-    )
+    prepare_tls
     if wants tls-get8 tls-set8 tls-connect tls-unfinished; then
-        start_server "$kind" "$dir" 1g "${lines[@]}"
+        start_server "$kind" "$dir" 1g "${tls_lines[@]}"
         first_read "$dir"
         tls_row tls-get8 "$kind" get "${timing[@]}"
         tls_row tls-set8 "$kind" set "${timing[@]}"
@@ -426,7 +319,7 @@ measure_tls() {
         rm -rf "$dir"
     fi
     if wants tls-idle; then
-        start_server "$kind" "$dir" 1g "${lines[@]}"
+        start_server "$kind" "$dir" 1g "${tls_lines[@]}"
         first_read "$dir"
         sleep 3
         tls_bench idle --sessions "$tls_idle_sessions" --duration "$idle_seconds" --warmup 2
@@ -442,8 +335,8 @@ measure_tls() {
 # Clients that never finish their handshake, and what the others notice of them.
 measure_unfinished() {
     local kind=$1 file=$work/unfinished.json beside
-    local load=(get --rate "$unfinished_rate" --window 0 "${timing[@]}")
-    tls_bench "${load[@]}"
+    local load=(get --rate "$unfinished_rate" --window 0)
+    tls_bench "${load[@]}" "${timing[@]}"
     record tls-unfinished 'p99 alone' ms less "$kind" "$(figure '.latency_us.p99 / 1000')"
     # They come one after the other during its warm-up, and are there for the whole load.
     "$bin" bench unfinished --sessions "$unfinished" --warmup "$warmup" \
@@ -451,7 +344,7 @@ measure_unfinished() {
         --tls-trust-store "$work/trust.pem" --json "$file" >/dev/null &
     beside=$!
     sleep "$warmup"
-    tls_bench "${load[@]}"
+    tls_bench "${load[@]}" "${fixed_timing[@]}"
     wait "$beside" || say "  trouble: $(jq -r .trouble "$file")"
     record tls-unfinished 'p99 beside them' ms less "$kind" "$(figure '.latency_us.p99 / 1000')"
     report=$(<"$file")
@@ -485,7 +378,7 @@ measure_browse() {
 }
 
 measure_readers() { # WHEN
-    bench get --rate "$browse_rate" --window 0 "${timing[@]}"
+    bench get --rate "$browse_rate" --window 0 "${fixed_timing[@]}"
     record browse "p99 $1" ms less ours "$(figure '.latency_us.p99 / 1000')"
     record browse "longest $1" ms less ours "$(figure '.latency_us.max / 1000')"
 }

@@ -46,8 +46,8 @@ zookeeper='' install='' quick='' no_data_dirs='' no_operators='' no_bench='' fig
 bench_rows=get8,get1,set8,create8,single,connect,children,watch,idle-rss,start-empty
 scenarios=()
 
-# shellcheck source=scripts/bench-common.sh
-. "$root/scripts/bench-common.sh"
+# shellcheck source=scripts/lib/bench-common.sh
+. "$root/scripts/lib/bench-common.sh"
 say() { echo "compare-with-java.sh: $*" >&2; }
 value() { # OPTION COUNT VALUE: fails without a value.
     if (($2 < 2)) || [[ -z $3 ]]; then
@@ -121,6 +121,7 @@ if [[ ! -x $bin ]]; then
     (cd "$root" && cargo build --release --locked --bin zabkeeper) || die "zabkeeper does not build"
 fi
 
+named_java=$left$zookeeper${ZOOKEEPER_HOME:-}
 if [[ -z $left ]]; then
     [[ -z $zookeeper ]] || ZOOKEEPER_HOME=$zookeeper
     if [[ -n ${JAVA_HOME:-} && -x $JAVA_HOME/bin/java ]]; then
@@ -218,7 +219,9 @@ if [[ -z $no_bench && -z $figures ]]; then
             [[ -z $quick ]] || bench_rows=get8,set8,create8,single
             options+=(--rows "$bench_rows")
         fi
-        if ZABKEEPER=${right#zabkeeper:} ZOOKEEPER_HOME=${left#java:} \
+        export ZOOKEEPER_HOME=${left#java:}
+        [[ -n $named_java ]] || prefer_measured_release "$target"
+        if ZABKEEPER_BIN=${right#zabkeeper:} \
             run "$root/scripts/bench-vs-java.sh" "${options[@]}" --json "$out/bench.json" >/dev/null; then
             figures=$out/bench.json
         else

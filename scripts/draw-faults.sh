@@ -20,8 +20,8 @@ if ! jq -e -n 'input | .servers and (.cases | length > 0)' <"$1" >/dev/null; the
   exit 1
 fi
 
-jq -r '
-  def median: sort | (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2;
+jq -r -L "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib" '
+  include "figures";
   def seconds: (. / 100 | round) as $tenths | "\($tenths / 10 | floor).\($tenths % 10) s";
   def outage:
     if (.runs | length) == 0 then "–"

@@ -33,8 +33,10 @@ duration=5 functions=25 parent=${TMPDIR:-/tmp} install=''
 # Seconds of load before the first measurement.
 warmup=3
 
-# shellcheck source=scripts/bench-common.sh
-. "$root/scripts/bench-common.sh"
+# shellcheck source=scripts/lib/bench-common.sh
+. "$root/scripts/lib/bench-common.sh"
+# shellcheck source=scripts/lib/bench-servers.sh
+. "$root/scripts/lib/bench-servers.sh"
 
 while (($#)); do
     case $1 in
@@ -80,10 +82,9 @@ fi
 
 # ---------------------------------------------------------------- a place to work, left clean
 
-work=$(mktemp -d "$parent/profile.XXXXXX")
-cluster=$work/cluster
+make_work
 probes="zkprofile$$" # The group of our probes, which the kernel keeps until they are removed.
-load_pid='' server_pid='' pids='' ports=''
+load_pid='' pids='' ports=''
 
 end_process() { # PID
     kill "$1" 2>/dev/null || true
@@ -92,23 +93,17 @@ end_process() { # PID
 
 stop_all() {
     [[ -z $load_pid ]] || end_process "$load_pid"
-    [[ -z $server_pid ]] || end_process "$server_pid"
-    [[ ! -d $cluster ]] || "$root/scripts/zkCluster.sh" clean --dir "$cluster" >/dev/null 2>&1 || true
-    load_pid='' server_pid=''
-    rm -rf "$work/data" "$cluster"
+    load_pid=''
+    remove_servers "$work/servers"
 }
 
-cleanup() {
+remove_probes() {
     local status=$?
-    trap - EXIT
     stop_all
     [[ -z $counts_allocations ]] || perf probe -q -d "$probes:*" 2>/dev/null || true
-    rm -rf "$work"
-    exit "$status"
+    return "$status"
 }
-trap cleanup EXIT
-trap 'exit 130' INT
-trap 'exit 143' TERM
+trap 'remove_probes && true; cleanup' EXIT
 
 # The allocator's entry points. Rust calls these and no others.
 if [[ -n $has_perf ]]; then
@@ -123,40 +118,15 @@ if [[ -n $has_perf ]]; then
     fi
 fi
 
-# Every connection needs a file, and perf needs one for each thread and event.
-ulimit -n "$(ulimit -Hn)" || say "the limit of open files stays at $(ulimit -n)"
-
 # ---------------------------------------------------------------- servers and load
 
-start_one() {
-    ports=$(free_port)
-    mkdir -p "$work/data"
-    printf '%s\n' "dataDir=$work/data" "clientPortAddress=127.0.0.1" "clientPort=$ports" \
-        "maxClientCnxns=0" "admin.enableServer=false" >"$work/zoo.cfg"
-    "$bin" server "$work/zoo.cfg" >"$work/server.log" 2>&1 &
-    server_pid=$!
-    pids=$server_pid
-    "$bin" bench first-read --server "127.0.0.1:$ports" --timeout 60 >/dev/null || {
-        tail -n 20 "$work/server.log" >&2
-        die "the server does not answer; its log ends as above"
-    }
-}
-
-start_ensemble() { # HOW_MANY
-    ZABKEEPER_BIN=$bin "$root/scripts/zkCluster.sh" start -n "$1" --conf maxClientCnxns=0 \
-        --no-relay --conf admin.enableServer=false --dir "$cluster" >"$work/start.log" 2>&1 || {
-        cat "$work/start.log" >&2
-        die "the ensemble does not start"
-    }
-    ports=$(awk -F '\t' '{ print $4 }' "$cluster/nodes.tsv")
-    pids=$(cut -d ' ' -f1 "$cluster"/[0-9]*/pid)
+start_profiled() { # HOW_MANY
+    start_servers ours "$work/servers" "$1"
+    ports=$(tr , '\n' <<<"$servers" | cut -d : -f2)
+    pids=${server_pid:-$(pids | tr , '\n')}
 }
 
 start_load() { # BENCH_ARGUMENT...
-    local port servers=''
-    for port in $ports; do
-        servers+=${servers:+,}127.0.0.1:$port
-    done
     "$bin" bench "$@" --servers "$servers" --warmup 0 --duration 3600 >"$work/load.log" 2>&1 &
     load_pid=$!
     sleep "$warmup"
@@ -362,7 +332,7 @@ count_allocations() {
 profile() { # TITLE HOW_MANY BENCH_ARGUMENT...
     local title=$1 count=$2
     shift 2
-    if ((count == 1)); then start_one; else start_ensemble "$count"; fi
+    start_profiled "$count"
     start_load "$@"
     cpu_by_stage >"$work/table"
     printf '\n== %s: %d operations a second\n' "$title" "$((done_ops / duration))"

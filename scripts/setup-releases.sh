@@ -115,6 +115,23 @@ fetch_java_release() { # VERSION
   maven_jars all "org.apache.zookeeper:zookeeper:$1" && mkdir new/lib && mv all/zookeeper-*.jar new/lib
 }
 
+# The release beside which speed is measured.
+measured_release=3.9.7
+
+# Replaces the ported release in ZOOKEEPER_HOME by that one with the same libraries, if it can be had.
+prefer_measured_release() { # TARGET_DIR
+  local home="$1/java-measured"
+  if [ "$(zookeeper_version)" = "$zookeeper_release" ] && ensure_java_release "$1" "$measured_release" &&
+    rm -rf "$home" && mkdir -p "$home/lib" &&
+    find "$ZOOKEEPER_HOME/" -mindepth 1 -maxdepth 1 ! -name lib -exec ln -s -t "$home" {} + &&
+    find "$ZOOKEEPER_HOME/lib/" -name '*.jar' ! -name 'zookeeper-*' -exec ln -s -t "$home/lib" {} + &&
+    ln -s -t "$home/lib" "$1/releases/zookeeper-$measured_release"/lib/*.jar; then
+    export ZOOKEEPER_HOME="$home"
+  else
+    note "measuring ZooKeeper $(zookeeper_version), not $measured_release"
+  fi
+}
+
 # The agent of jmx_exporter, whose page tests compare with ours.
 ensure_jmx_exporter() { # TARGET_DIR VERSION
   ensure_directory "$1/releases/jmx_exporter-$2" "jmx_exporter $2" \

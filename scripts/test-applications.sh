@@ -20,8 +20,12 @@
 # CARGO_TARGET_DIR as for scripts/test.sh. The programs come from Maven Central into target/applications,
 # and run in TMPDIR.
 set -euo pipefail
-if [ -n "${ZABKEEPER:-}" ]; then ZABKEEPER="$(readlink -f "$(type -P "$ZABKEEPER" || echo "$ZABKEEPER")")"; fi
-cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
+root="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
+# shellcheck source=scripts/lib/binary.sh
+. "$root/scripts/lib/binary.sh"
+choose_binary ''
+ZABKEEPER="$bin"
+cd "$root"
 # shellcheck source=scripts/setup.sh
 . scripts/setup.sh
 # shellcheck source=scripts/setup-releases.sh
@@ -79,17 +83,24 @@ if [ -z "${ZABKEEPER:-}" ]; then
 fi
 [ -x "$ZABKEEPER" ] || die "cannot run $ZABKEEPER"
 export ZABKEEPER
+named_java="${ZOOKEEPER_HOME:-}"
 { ensure_java && ensure_zookeeper "$target"; } || die "no Java ZooKeeper"
+if [ "$mode" = figures ] && [ -z "$named_java" ]; then prefer_measured_release "$target"; fi
 javac --release 17 -version >/dev/null 2>&1 || die "the programs' stories need a JDK of version 17 or later"
 for name in "${names[@]}"; do
   ensure_application "$target" "$name" || die "cannot get $name"
   if [ "$name" = hbase ]; then ensure_kdc "$target" || die "no Kerberos KDC"; fi
 done
 
-# Up to nine JVMs share the machine. Java's servers are measured with their usual compiler and collector.
+# Up to nine JVMs share the machine. Java's servers are measured with their usual compiler.
 light=(-XX:+UseSerialGC -XX:TieredStopAtLevel=1)
 if [ "$mode" = figures ]; then
   export JAVA_OPTS=-Xmx1g
+  (
+    # shellcheck source=/dev/null # Its variables stay in this subshell.
+    . scripts/lib/bench-common.sh
+    echo "$(parent="${TMPDIR:-/tmp}" machine); commit $(bin="$ZABKEEPER" commit); ZooKeeper $(zookeeper_version)"
+  )
 else
   export JAVA_OPTS="-Xmx512m ${light[*]}"
 fi

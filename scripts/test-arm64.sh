@@ -10,8 +10,12 @@
 # The exit code is 0 if all has passed. Environment: ZABKEEPER names this processor's binary; without it
 # a release build is made. CARGO_TARGET_DIR as for cargo.
 set -euo pipefail
-if [ -n "${ZABKEEPER:-}" ]; then ZABKEEPER="$(readlink -f "$(type -P "$ZABKEEPER" || echo "$ZABKEEPER")")"; fi
-cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
+root="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
+# shellcheck source=scripts/lib/binary.sh
+. "$root/scripts/lib/binary.sh"
+choose_binary ''
+ZABKEEPER="$bin"
+cd "$root"
 # shellcheck source=scripts/setup.sh
 . scripts/setup.sh
 # shellcheck source=scripts/setup-releases.sh

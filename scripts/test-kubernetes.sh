@@ -16,8 +16,12 @@
 # Environment: ZABKEEPER names the binary; without it a release build is made. ZOOKEEPER_HOME and
 # CARGO_TARGET_DIR as for scripts/test.sh. Tools and images are kept in target/containers.
 set -euo pipefail
-if [ -n "${ZABKEEPER:-}" ]; then ZABKEEPER="$(readlink -f "$(type -P "$ZABKEEPER" || echo "$ZABKEEPER")")"; fi
-cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
+root="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
+# shellcheck source=scripts/lib/binary.sh
+. "$root/scripts/lib/binary.sh"
+choose_binary ''
+ZABKEEPER="$bin"
+cd "$root"
 # shellcheck source=scripts/setup.sh
 . scripts/setup.sh
 # shellcheck source=scripts/setup-releases.sh

@@ -193,6 +193,6 @@ cargo test --locked --workspace --exclude zabkeeper-fuzz --no-fail-fast "$@" 2>&
 for what in ${left_out[@]+"${left_out[@]}"}; do
   note "left out: $what"
 done
-LC_ALL=C awk -v threads="$RUST_TEST_THREADS" -f scripts/test-times.awk "$times"
-awk -f scripts/test-summary.awk "$log" "$ZABKEEPER_SKIP_LOG"
+LC_ALL=C awk -v threads="$RUST_TEST_THREADS" -f scripts/lib/test-times.awk "$times"
+awk -f scripts/lib/test-summary.awk "$log" "$ZABKEEPER_SKIP_LOG"
 exit "$status"

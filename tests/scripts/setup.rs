@@ -145,7 +145,7 @@ fn a_test_that_lacks_its_tool_counts_as_skipped_once_unless_it_fails() {
     fs::write(dir.path().join("log"), TEST_LOG).unwrap();
     let summary = |skipped: &str| {
         fs::write(dir.path().join("skipped"), skipped).unwrap();
-        run(&dir, "awk -f \"$SCRIPTS/test-summary.awk\" log skipped").stdout
+        run(&dir, "awk -f \"$SCRIPTS/lib/test-summary.awk\" log skipped").stdout
     };
     let ignored = "\nskipped: a tool\n    one a::tool\n";
     let failed = "\nfailed: two a::lacks\n";
@@ -162,7 +162,7 @@ fn tests_that_are_left_to_all_are_counted_apart() {
     let dir = TempDir::with_prefix("zabkeeper-setup-").unwrap();
     let log = TEST_LOG.replace("a tool", "a long story: scripts/test.sh --all");
     fs::write(dir.path().join("log"), log).unwrap();
-    let summary = run(&dir, "awk -f \"$SCRIPTS/test-summary.awk\" log /dev/null").stdout;
+    let summary = run(&dir, "awk -f \"$SCRIPTS/lib/test-summary.awk\" log /dev/null").stdout;
     let totals = "3 passed, 1 failed, 0 skipped, 1 left to scripts/test.sh --all";
     assert_eq!(summary, format!("\nfailed: two a::lacks\n\n{totals}\n"));
 }
@@ -181,7 +181,7 @@ fn the_time_of_a_test_follows_from_the_ends_of_the_others() {
 118.0 test y ... ok
 ";
     fs::write(dir.path().join("log"), log).unwrap();
-    let times = run(&dir, "awk -v threads=2 -f \"$SCRIPTS/test-times.awk\" log").stdout;
+    let times = run(&dir, "awk -v threads=2 -f \"$SCRIPTS/lib/test-times.awk\" log").stdout;
     let expected = "
 programs:
    10.0 s  one
@@ -240,7 +240,7 @@ Caused by:
 "
     );
     fs::write(dir.path().join("log"), log).unwrap();
-    let summary = run(&dir, "awk -f \"$SCRIPTS/test-summary.awk\" log /dev/null").stdout;
+    let summary = run(&dir, "awk -f \"$SCRIPTS/lib/test-summary.awk\" log /dev/null").stdout;
     let start_of_report = "    a line of a log\n".repeat(5);
     let expected = format!(
         "

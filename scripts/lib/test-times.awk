@@ -1,7 +1,7 @@
 # The time of each test program, and the slowest tests. Reads cargo's output, with the time in seconds
 # before each line.
 #
-#   LC_ALL=C awk -v threads=N -f scripts/test-times.awk TIMED_OUTPUT
+#   LC_ALL=C awk -v threads=N -f scripts/lib/test-times.awk TIMED_OUTPUT
 #
 # Stable Rust prints no time for a test. But it starts tests in the order of their names, the first N
 # at once, and another whenever one ends. So the ends tell the starts.

@@ -1,7 +1,7 @@
 # The end of scripts/test.sh: the skipped tests by their reasons, the failed ones with the start of
 # their panics, and the sum of all binaries. CI services may keep only the end of a long log.
 #
-#   awk -f scripts/test-summary.awk CARGO_OUTPUT SKIP_LOG
+#   awk -f scripts/lib/test-summary.awk CARGO_OUTPUT SKIP_LOG
 #
 # cargo counts a test that has returned for want of a tool as passed. The skip log, which
 # tests/support/skip.rs writes, names those. Tests that are left to --all are only counted.

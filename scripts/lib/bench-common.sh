@@ -4,13 +4,21 @@
 # The two benchmarks also set rows_all, the defaults of the options, and for each run pair and work (a
 # directory of their own). They have the functions make_quick, which applies --quick, and own_option.
 #
-# Example: root=$PWD; . scripts/bench-common.sh; find_zabkeeper; "$bin" version
+# Example: root=$PWD; . scripts/lib/bench-common.sh; find_zabkeeper; "$bin" version
 # shellcheck shell=bash disable=SC2034,SC2154 # They set those, and read these.
 
 if ! (return 0 2>/dev/null); then # Run, not sourced.
     sed -n -E '/^$/q; /^#!|^# shellcheck/d; s/^# ?//p' "$0"
     exit 0
 fi
+
+# shellcheck source=scripts/lib/binary.sh
+. "$root/scripts/lib/binary.sh"
+
+# Java's collector once it is chosen, and the seconds that a warm-up may take.
+collector='' warmup_limit=120
+# What is wrong with the last report: "unsteady", "trouble" or both.
+flaws=''
 
 die() {
     echo "$(basename "$0"): $*" >&2
@@ -42,6 +50,7 @@ parse_options() {
         --markdown) markdown=${2:?--markdown FILE} && shift ;;
         --json) json=${2:?--json FILE} && shift ;;
         --only) only=${2:?--only KIND} && shift ;;
+        --collector) collector=${2:?--collector NAME} && shift ;;
         --quick) make_quick ;;
         --list)
             printf '%s\n' "${rows_all[@]}"
@@ -57,6 +66,7 @@ parse_options() {
     [[ $pairs =~ ^[1-9][0-9]*$ ]] || die "--pairs: not a number: $pairs"
     [[ $duration =~ ^[0-9]+(\.[0-9]+)?$ ]] || die "--duration: not a number: $duration"
     [[ $only =~ ^(|java|ours|limit)$ ]] || die "--only: java, ours or limit"
+    [[ $collector =~ ^(|G1|Parallel)$ ]] || die "--collector: G1 or Parallel"
     for row in $rows; do
         case $row in # Aliases.
         crowd8) row=set8-1000 ;;
@@ -67,18 +77,6 @@ parse_options() {
     done
     rows=${selected[*]}
     command -v jq >/dev/null || die "jq is needed to read the reports"
-}
-
-# choose_binary DEFAULT: sets bin to what ZABKEEPER or ZABKEEPER_BIN names, which must exist, or else to
-# the default.
-choose_binary() {
-    bin=${ZABKEEPER:-${ZABKEEPER_BIN:-}}
-    if [[ -z $bin ]]; then
-        bin=$1
-    elif [[ ! -f $bin || ! -x $bin ]]; then
-        type -P "$bin" >/dev/null || die "no such binary: $bin"
-        bin=$(type -P "$bin")
-    fi
 }
 
 # Sets bin to the binary that is measured, built when missing.
@@ -116,16 +114,33 @@ run_bench() {
     "$bin" bench "$@" --json "$file" >/dev/null || status=$?
     [[ -s $file ]] || die "bench $* failed"
     report=$(<"$file")
-    ((status == 0)) || say "  trouble: $(jq -r .trouble "$file")"
+    flaws=''
+    [[ $report != *'"steady": false'* ]] || flaws=unsteady
+    if ((status != 0)); then
+        flaws+=' trouble'
+        say "  trouble: $(jq -r .trouble "$file")"
+    fi
+}
+
+# with_figures PROGRAM ARG...: jq with the definitions of figures.jq.
+with_figures() { jq -L "$root/scripts/lib" "include \"figures\"; $1" "${@:2}"; }
+
+# The median of the numbers on standard input.
+median() { with_figures median -s; }
+
+# markdown_table TEXTS HEADING...: the lines of standard input, whose cells are separated by tabs. The
+# first TEXTS columns have text.
+markdown_table() {
+    { (IFS=$'\t' && echo "${*:2}") && cat; } | with_figures "[inputs | split(\"\\t\")] | table($1)" -rnR
 }
 
 # figure FILTER: a number of the report.
-figure() { jq -r "$1" <<<"$report"; }
+figure() { with_figures "$1" -r <<<"$report"; }
 
 # record ROW METRIC UNIT BETTER KIND VALUE: one figure; BETTER is "more" or "less".
 record() {
-    printf '%s\t%s\t%s\t%s\t%s\t%s\t%s\n' "$1" "$2" "$3" "$4" "$5" "$pair" "$6" >>"$results"
-    say "$(printf '  %-14s %-22s %-6s %12.2f %s' "$1" "$2" "$5" "$6" "$3")"
+    printf '%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n' "$1" "$2" "$3" "$4" "$5" "$pair" "$6" "$flaws" >>"$results"
+    say "$(printf '  %-15s %-22s %-8s %12.2f %s' "$1" "$2" "$5" "$6" "$3")${flaws:+ ($flaws)}"
 }
 
 # record_load ROW KIND: throughput, CPU and p99 of the report.
@@ -168,19 +183,42 @@ list_snapshots() { # DIR...
 }
 
 machine() {
-    echo "$(nproc) CPUs, $(awk '/^MemTotal:/ { printf "%.0f GiB", $2 / 1048576 }' /proc/meminfo), Linux $(uname -r)"
+    local model memory
+    model=$(sed -n '/^model name/{s/.*: //p;q}' /proc/cpuinfo)
+    memory=$(awk '/^MemTotal:/ { printf "%.0f GiB", $2 / 1048576 }' /proc/meminfo)
+    echo "$(nproc) CPUs (${model:-$(uname -m)}), $memory, Linux $(uname -r | cut -d . -f 1,2), $(file_system)"
 }
 
-commit() { git -C "$root" rev-parse --short HEAD 2>/dev/null || echo unknown; }
+# That of the data. A journal makes the first write to each block of a log slower.
+file_system() {
+    local type number device task journal='(journal unknown)'
+    read -r type number < <(findmnt -rn -o FSTYPE,MAJ:MIN -T "$parent" | tail -n 1) || type='a file system'
+    device=$(basename "$(readlink -m "/sys/dev/block/$number")")
+    task=/sys/fs/ext4/$device/journal_task
+    if [[ $type == tmpfs ]] || grep -qs none "$task"; then
+        journal='without a journal'
+    elif [[ $type == xfs || -r $task ]]; then
+        journal='with a journal'
+    fi
+    [[ $device != loop* ]] || journal+=' on a loop device'
+    echo "$type $journal"
+}
+
+# version_of BINARY: such as 0.3.0-g0123456789ab.
+version_of() { "$1" version | sed -E 's/.*-zabkeeper-([^, ]*).*/\1/'; }
+
+# That of the binary, which need not be that of this tree.
+commit() { version_of "$bin" | sed 's/.*-g//'; }
 
 # Prints the medians of all pairs, and writes them to where they were asked for.
 publish_table() {
-    local machine commit head_line
-    write_filters
-    machine=$(machine) commit=$(commit)
-    jq -nR --arg machine "$machine" --arg commit "$commit" --argjson pairs "$pairs" \
-        -f "$work/medians.jq" "$results" >"$work/medians.json"
-    head_line="$machine; commit $commit; median of $pairs pair(s), $duration s a run"
+    local machine commit java head_line
+    machine=$(machine) commit=$(commit) java=$(measured_java)
+    # shellcheck disable=SC2016 # Variables of jq.
+    with_figures '[inputs | figure] | {$machine, $commit, $java, $pairs, figures: ., medians: medians}' \
+        -nR --arg machine "$machine" --arg commit "$commit" --arg java "$java" --argjson pairs "$pairs" \
+        "$results" >"$work/medians.json"
+    head_line="$machine; commit $commit; ${java:+$java; }median of $pairs pair(s), $duration s a run"
     [[ -z $json ]] || cp "$work/medians.json" "$json"
     if [[ $markdown == - ]]; then
         printf '%s\n\n' "$head_line"
@@ -192,40 +230,11 @@ publish_table() {
     fi
     echo "$head_line"
     if command -v column >/dev/null; then
-        table | sed -e '/^| ---/d' -e 's/^| //; s/ |$//' | column -t -s '|' -o ' '
+        table | sed -e '/^| ---/d; /^|/!d' -e 's/^| //; s/ |$//' | column -t -s '|' -o ' '
+        table | sed '/^|/d'
     else
         table
     fi
 }
 
-table() { jq -r -f "$work/table.jq" "$work/medians.json"; }
-
-write_filters() {
-    cat >"$work/medians.jq" <<'EOF'
-def median: sort | if length == 0 then null
-    elif length % 2 == 1 then .[length / 2 | floor]
-    else (.[length / 2 - 1] + .[length / 2]) / 2 end;
-def of($kind): map(select(.kind == $kind));
-[inputs | split("\t") | {row: .[0], metric: .[1], unit: .[2], better: .[3], kind: .[4],
-    pair: (.[5] | tonumber), value: (.[6] | tonumber)}] as $all
-| {machine: $machine, commit: $commit, pairs: $pairs, figures: $all,
-   medians: [$all | to_entries | group_by([.value.row, .value.metric])
-    | sort_by(.[0] as $first | [($all | map(.row) | index($first.value.row)), $first.key])[]
-    | map(.value) | . as $group
-    | {row: .[0].row, metric: .[0].metric, unit: .[0].unit, better: .[0].better,
-       java: (of("java") | map(.value) | median),
-       ours: (of("ours") | map(.value) | median),
-       limit: (of("limit") | map(.value) | median),
-       ratio: ([of("java")[] as $j | ($group | of("ours"))[]
-           | select(.pair == $j.pair and $j.value != 0) | .value / $j.value] | median)}]}
-EOF
-    cat >"$work/table.jq" <<'EOF'
-def number: if . == null then "" elif . >= 100 then (. + 0.5 | floor | tostring)
-    elif . >= 10 then (. * 10 + 0.5 | floor / 10 | tostring)
-    else (. * 100 + 0.5 | floor / 100 | tostring) end;
-def ratio: if . == null then "" else number + " x" end;
-"| row | measure | Java | zabkeeper | zabkeeper / Java | bare limit |",
-"| --- | --- | ---: | ---: | ---: | ---: |",
-(.medians[] | "| \(.row) | \(.metric)\(if .unit == "" then "" else ", " + .unit end) | \(.java | number) | \(.ours | number) | \(.ratio | ratio) | \(.limit | number) |")
-EOF
-}
+table() { with_figures '.medians | table_of_medians' -r "$work/medians.json"; }

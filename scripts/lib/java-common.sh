@@ -1,6 +1,6 @@
 # Where Java's server is; not to be run by itself. The caller has a function die.
 #
-# Example: . scripts/java-common.sh; find_java -Xmx1g; "${java_command[@]}" zoo.cfg
+# Example: . scripts/lib/java-common.sh; find_java -Xmx1g; "${java_command[@]}" zoo.cfg
 # shellcheck shell=bash
 
 if ! (return 0 2>/dev/null); then # Run, not sourced.

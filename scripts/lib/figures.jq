@@ -1,0 +1,50 @@
+# The median, the numbers and the tables of all benchmarks.
+
+def median: sort | if length == 0 then null
+    else (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2 end;
+
+# As unique, in the order of first appearance.
+def distinct: reduce .[] as $one ([]; if any(.[]; . == $one) then . else . + [$one] end);
+
+def number: if . == null then "" elif . >= 100 then round elif . >= 10 then (. * 10 | round) / 10
+    else (. * 100 | round) / 100 end | tostring;
+
+# Markdown for a list of rows, of which the first is the heading. So many columns have text.
+def table($texts): .[0], [.[0] | keys[] | if . < $texts then "---" else "---:" end], .[1:][]
+    | "| " + (map(tostring) | join(" | ")) + " |";
+
+# A line that the function record has written.
+def figure: split("\t") | {row: .[0], metric: .[1], unit: .[2], better: .[3], kind: .[4],
+    pair: (.[5] | tonumber), value: (.[6] | tonumber),
+    unsteady: (.[7] | contains("unsteady")), trouble: (.[7] | contains("trouble"))};
+
+# Of the figures of one measure.
+def summary: def of($kind): .[] | select(.kind == $kind);
+    (reduce .[] as $one ({}; .[$one.kind] += [$one.value])) as $samples
+    | (.[0] | {row, metric, unit, better, java: null, ours: null, limit: null})
+    + ($samples | map_values(median))
+    + {ratio: ([of("java") as $java | of("ours") | select(.pair == $java.pair and $java.value != 0)
+            | .value / $java.value] | median),
+       range: ($samples | map_values([min, max])),
+       unsteady: (map(select(.unsteady).kind) | unique), trouble: (map(select(.trouble).kind) | unique)};
+
+def medians: [(map(.row) | distinct[]) as $row | map(select(.row == $row))
+    | (map(.metric) | distinct[]) as $metric | map(select(.metric == $metric)) | summary];
+
+def marks($kind): (if any(.unsteady[]; . == $kind) then " †" else "" end)
+    + (if any(.trouble[]; . == $kind) then " ‡" else "" end);
+
+# What the marks in a list of summaries mean.
+def footnotes: (select(any(.unsteady != [])) | "† Not steady when the time for warming up ran out."),
+    (select(any(.trouble != [])) | "‡ With errors, lost sessions or unanswered requests.");
+
+# One kind's median in a summary, with its range.
+def cell($kind; format): if .[$kind] == null then "" else
+    (.[$kind] | format)
+    + (.range[$kind] | map(format) | if .[0] == .[1] then "" else " (\(join("–")))" end) + marks($kind) end;
+
+def table_of_medians:
+    ([["row", "measure", "Java", "zabkeeper", "zabkeeper / Java", "bare limit"]] + map([
+        .row, ([.metric, .unit] - [""] | join(", ")), cell("java"; number), cell("ours"; number),
+        (if .ratio then "\(.ratio | number) x" else "" end), cell("limit"; number)]) | table(2)),
+    (footnotes | "", .);
