@@ -30,6 +30,8 @@ impl Installation {
         for script in scripts() {
             fs::copy(&script, bin.join(script.file_name().unwrap())).unwrap();
         }
+        symlink(Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/lib"), bin.join("lib"))
+            .unwrap();
         let product = bin.join("zabkeeper");
         fs::write(&product, "#!/bin/sh\nfor word; do printf '%s\\n' \"$word\"; done\n").unwrap();
         let config = format!("dataDir={}\nclientPort=1\n", home.path().join("my data").display());
@@ -131,6 +133,7 @@ fn scripts_for_developers_print_their_usage_from_anywhere() {
         ("optimize.sh", "Usage: "),
         ("bench-vs-java.sh", "Usage: "),
         ("bench-ensemble-vs-java.sh", "Usage: "),
+        ("bench-publish.sh", "Usage: "),
         ("bench-growth.sh", "Usage: "),
         ("bench-transfer.sh", "Usage: "),
         ("bench-incidents.sh", "Usage: "),

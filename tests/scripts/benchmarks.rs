@@ -66,6 +66,17 @@ fn an_ensemble_is_measured_beside_java() {
 
 #[test]
 #[ignore = "keeps the machine busy: scripts/test.sh --all"]
+fn the_published_run_fills_its_page_and_is_resumed() {
+    let line = r#""$0"/bench-publish.sh --quick --collector G1 --out out 2>&1"#;
+    let dir = TempDir::with_prefix("zabkeeper-bench-").unwrap();
+    run(&dir, line);
+    let page = fs::read_to_string(dir.path().join("out/reference/benchmarks.md")).unwrap();
+    assert_eq!(page.matches("| measure | Java | zabkeeper |").count(), 5, "{page}");
+    assert_eq!(run(&dir, line).matches("is measured already").count(), 5);
+}
+
+#[test]
+#[ignore = "keeps the machine busy: scripts/test.sh --all"]
 fn growth_is_measured() {
     has_figures("bench-growth.sh --quick --duration 1", "sessions");
 }

@@ -47,7 +47,7 @@ const OTHER_PAGE_KB_MAX: [(&str, usize); 8] = [
     ("ARCHITECTURE.md", 19),
     ("docs/RUNBOOK.md", 8),
     ("docs/operate/upgrade.md", 24),
-    ("docs/reference/benchmarks.md", 25),
+    ("docs/reference/benchmarks.md", 16),
     ("docs/reference/commands.md", 20),
     ("docs/reference/differences.md", 48),
     ("docs/reference/options.md", 45),
