@@ -254,11 +254,11 @@ sample_start() { # FROM ROW_OF_TIME ROW_OF_MEMORY
 
 # Bisects. G1 can use nearly all of its heap for old objects, so it needs less than Parallel.
 find_least_heap() {
-    local collector=G1 low=128 high=1152 step heap resident=''
+    local collector=G1 low=128 high=1152 step heap rss resident=''
     for ((step = 0; step < heap_steps; step++)); do
         heap=$(((low + high) / 2))
         start_copy java tree "${heap}m"
-        if does_serve; then high=$heap resident=$(rss_mib); else low=$heap; fi
+        if does_serve && rss=$(rss_mib) && [[ -n $rss ]]; then high=$heap resident=$rss; else low=$heap; fi
         say "  heap: more than $low MiB, at most $high MiB, after $SECONDS s"
         kill -9 "$server_pid" 2>/dev/null || true # With a full heap it may not answer SIGTERM.
         remove_servers "$work/copy" 2>/dev/null
@@ -277,6 +277,6 @@ does_serve() {
     until "$bin" bench first-read --server "$servers" --timeout 1 >/dev/null 2>&1; do
         { ((SECONDS < deadline)) && kill -0 "$launched" 2>/dev/null; } || return 1
     done
-    first_read "$work/copy"
+    note_process "$work/copy"
     timeout 30 "$bin" bench mixed --servers "$servers" --sessions 10 --count 5000 --keep >/dev/null 2>&1
 }

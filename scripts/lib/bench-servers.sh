@@ -127,14 +127,18 @@ first_read() {
         tail -n 20 "$1/server.log" >&2
         die "the server does not answer; its log ends as above"
     fi
+    note_process "$1"
+    flaws=''
+    took=$(jq -r '.latency_us.max / 1000' "$file")
+}
+
+note_process() { # DIR
     # A launcher that does not exec has the server as its child.
-    if [[ $(<"/proc/$launched/comm") != java ]]; then
+    if ! grep -qsx java "/proc/$launched/comm"; then
         server_pid=$(pgrep -x -P "$launched" java || echo "$launched")
     fi
     echo "$launched $server_pid $port" >"$1/process"
     [[ $started_kind != java ]] || note_java "$port" "$server_pid"
-    flaws=''
-    took=$(jq -r '.latency_us.max / 1000' "$file")
 }
 
 stop_server() {
