@@ -45,6 +45,10 @@ in_turns() {
     done
 }
 
+# in_short_turns COMMAND...: with three times the samples in the same time. For rows that follow the
+# disk's latency, which can double for seconds on a shared host.
+in_short_turns() { pairs=$((pairs * 3)) duration=$(jq -n "$duration / 3") "$@"; }
+
 # row ROW LOAD BARE_LOAD [ARG]...: LOAD is a function and its first arguments, and BARE_LOAD the options
 # of the bare server, if there is one. Both get the other arguments.
 row() {
@@ -91,8 +95,8 @@ over_tls() {
 section_server() {
     local kind
     start_warm 1 $((warmup_limit / 2))
-    row writers 'at_all set' 'set --one-thread' --window 1
-    row single 'at_all set' set --sessions 1 --window 1
+    in_short_turns row writers 'at_all set' 'set --one-thread' --window 1
+    in_short_turns row single 'at_all set' set --sessions 1 --window 1
     row set8 'at_all set' 'set --one-thread'
     row get8 'at_all get' 'get --one-thread'
     row watch-recursive 'at_all watch --mode recursive' 'recursive-watch --one-thread'
