@@ -114,3 +114,16 @@ fn the_optimized_build_gets_the_profile_of_its_loads() {
         PATH="$PWD/bin:$PATH" CARGO_TARGET_DIR=target "$0"/optimize.sh --output fast; ./fast version"#;
     assert!(run(&dir, line).contains("-zabkeeper-0"));
 }
+
+#[test]
+fn the_page_and_the_chart_show_the_published_run() {
+    let dir = TempDir::new().unwrap();
+    run(&dir, r#""$0"/bench-publish.sh --render --out ."#);
+    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
+    for file in ["reference/benchmarks.md", "images/benchmark.svg"] {
+        let read = |folder: &Path| fs::read_to_string(folder.join(file)).unwrap();
+        assert_eq!(read(&docs), read(dir.path()), "{file}: run scripts/bench-publish.sh --render");
+    }
+    let sections = run(&dir, r#"jq '.sections | length' "$0"/../docs/reference/benchmarks.json"#);
+    assert_eq!(sections, "5\n", "the run is incomplete");
+}
