@@ -2,6 +2,7 @@
 //! `zabkeeper restore` makes of it. Java's server starts from it, too.
 
 mod full_disk;
+mod missing_logs;
 mod undo;
 
 use std::collections::BTreeMap;

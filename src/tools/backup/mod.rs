@@ -64,6 +64,7 @@ use crate::common::os::exit_code::ExitCode;
 use crate::common::time;
 use crate::persistence::VERSION_DIR;
 use crate::persistence::disk::Disk;
+use crate::persistence::file_names::find_logs;
 use crate::persistence::real_disk::RealDisk;
 
 const LOCK_FILE: &str = "lock";
@@ -119,6 +120,14 @@ fn ship(args: &ShipArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
     let (snap_dir, log_dir) = (data_dir.join(VERSION_DIR), log_dir.join(VERSION_DIR));
     for dir in [&snap_dir, &log_dir] {
         disk.list(dir).map_err(at("list", dir))?;
+    }
+    // No error: a new server has no log, nor has a member that has just got a snapshot.
+    if args.conf.is_none() && find_logs(disk.as_ref(), &log_dir).is_ok_and(|logs| logs.is_empty()) {
+        out.note(&format!(
+            "Warning: {} has no transaction log. If the server has a dataLogDir, name it with \
+             --log-dir, or the backup lacks all writes after the last snapshot",
+            log_dir.display()
+        ));
     }
     disk.create_dir_all(&dir).map_err(at("create", &dir))?;
     let _lock = lock(&dir)?;

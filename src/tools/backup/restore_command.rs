@@ -80,7 +80,7 @@ fn restore(
         (Some(data_dir), _) => {
             let log_dir = args.to_log_dir.as_ref().unwrap_or(data_dir);
             match args.dry_run {
-                true => (restore.preview_directories(data_dir, log_dir)?, Vec::new()),
+                true => (restore.preview_directories(data_dir, log_dir, report.out)?, Vec::new()),
                 false => restore.write_directories(data_dir, log_dir, report.out)?,
             }
         }
@@ -105,7 +105,7 @@ impl Restore<'_> {
             )));
         }
         let connector = args.connection.load()?;
-        let (tree, _) = restored_tree::load(&self.store, &self.point)?;
+        let tree = self.load_tree(report.out)?;
         if tree.node(path).is_none() {
             return Err(ToolError::unexpected(format!("{path} did not exist at that time")));
         }
@@ -127,10 +127,23 @@ impl Restore<'_> {
         Ok((text, vec![("path", json!(path)), ("nodes", nodes), ("ephemerals", json!(ephemerals))]))
     }
 
+    /// A part is restored without its log, so no server will compare the digests later. A mismatch
+    /// is no reason to refuse: Java logs some wrong digests, and this may be the only copy.
+    fn load_tree(&self, out: &mut Output) -> Result<DataTree, BackupError> {
+        let (tree, _) = restored_tree::load(&self.store, &self.point)?;
+        if tree.digest_mismatches() > 0 {
+            out.note(
+                "Warning: this state does not match the digests in the log, so transactions may be \
+                 missing. Check the result, or use a backup of another member",
+            );
+        }
+        Ok(tree)
+    }
+
     /// The tree with only the wanted part; `None` if all is wanted.
-    fn load_part(&self) -> Result<Option<DataTree>, BackupError> {
+    fn load_part(&self, out: &mut Output) -> Result<Option<DataTree>, BackupError> {
         let Some(path) = &self.args.subtree else { return Ok(None) };
-        let (mut tree, _) = restored_tree::load(&self.store, &self.point)?;
+        let mut tree = self.load_tree(out)?;
         subtree::prune(&mut tree, path)?;
         Ok(Some(tree))
     }
@@ -142,7 +155,7 @@ impl Restore<'_> {
         out: &mut Output,
     ) -> Result<Summary, BackupError> {
         let Restore { args, store, point, state } = self;
-        let part = self.load_part()?;
+        let part = self.load_part(out)?;
         // From here on nothing should fail, because the directories count as unfinished.
         let target = RestoreDirectories::create(Arc::new(RealDisk), data_dir, log_dir)?;
         let restored =
@@ -170,7 +183,12 @@ impl Restore<'_> {
         Ok((text, vec![("begins_after", json!(first.to_string()))]))
     }
 
-    fn preview_directories(&self, data_dir: &Path, log_dir: &Path) -> Result<String, BackupError> {
+    fn preview_directories(
+        &self,
+        data_dir: &Path,
+        log_dir: &Path,
+        out: &mut Output,
+    ) -> Result<String, BackupError> {
         let Restore { store, point, state, .. } = self;
         let target = RestoreDirectories::find_empty(Arc::new(RealDisk), data_dir, log_dir)?;
         for dir in [&target.snap_dir, &target.log_dir] {
@@ -181,7 +199,7 @@ impl Restore<'_> {
                 return Err(at("create", dir)(std::io::Error::other(why)));
             }
         }
-        let content = match self.load_part()? {
+        let content = match self.load_part(out)? {
             Some(tree) => format!("a snapshot of {} nodes", tree.node_count()),
             None => {
                 let mut progress = Progress::new(point.bytes(), false);

@@ -1,0 +1,66 @@
+//! Backups of directories that lack transactions, although no zxid shows it.
+
+use std::fs;
+use std::path::Path;
+use std::sync::Arc;
+
+use tempfile::TempDir;
+use zabkeeper::persistence::disk::Disk;
+use zabkeeper::persistence::real_disk::RealDisk;
+use zabkeeper::persistence::{FileTxnLog, TxnLogIterator, TxnLogOptions};
+use zabkeeper::proto::{Epoch, TxnLogEntry, Zxid};
+
+use super::attempt;
+
+/// A data directory with these transactions of a log of Java's. After a gap, an epoch begins.
+fn directory(zxids: &[i64]) -> TempDir {
+    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/storage/plain");
+    let dir = TempDir::new().unwrap();
+    let files = dir.path().join("version-2");
+    fs::create_dir(&files).unwrap();
+    fs::copy(golden.join("snapshot.0"), files.join("snapshot.0")).unwrap();
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk);
+    let entries = TxnLogIterator::new(&disk, &golden, Zxid(0)).unwrap().map(Result::unwrap);
+    let mut log = FileTxnLog::new(Arc::clone(&disk), files, TxnLogOptions::default());
+    let mut last = Zxid(0);
+    for entry in entries.filter(|entry| zxids.contains(&entry.zxid().0)) {
+        let mut header = entry.header;
+        if header.zxid != last.next() {
+            header.zxid = Zxid::new(Epoch(1), 1);
+        }
+        last = header.zxid;
+        log.append(&TxnLogEntry::new(header, entry.txn.clone(), entry.digest)).unwrap();
+    }
+    log.close().unwrap();
+    dir
+}
+
+/// The notes of a command that must succeed.
+fn notes(arguments: &[&str]) -> String {
+    let output = attempt(arguments);
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stderr).unwrap()
+}
+
+#[test]
+fn a_backup_without_any_log_names_the_option_for_the_log_directory() {
+    for (zxids, warns) in [(&[][..], true), (&[1, 2], false)] {
+        let dir = directory(zxids);
+        let data = dir.path().to_str().unwrap();
+        let notes = notes(&["backup", "--data-dir", data, "--to", &format!("{data}/backup")]);
+        assert_eq!(notes.contains("--log-dir"), warns, "{notes}");
+    }
+}
+
+#[test]
+fn a_partial_restore_warns_if_the_end_of_an_epoch_is_missing() {
+    for (zxids, warns) in [([1, 2, 4], true), ([1, 2, 3], false)] {
+        let dir = directory(&zxids);
+        let data = dir.path().to_str().unwrap();
+        let (backup, new) = (format!("{data}/backup"), format!("{data}/new"));
+        notes(&["backup", "--data-dir", data, "--to", &backup]);
+        let notes =
+            notes(&["restore", "--from", &backup, "--subtree", "/a", "--to-data-dir", &new]);
+        assert_eq!(notes.contains("transactions may be missing"), warns, "{notes}");
+    }
+}
