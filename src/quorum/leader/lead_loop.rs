@@ -240,8 +240,10 @@ impl<'a> LeadLoop<'a> {
     fn due_causes(&self, log_lag_ms: u64) -> impl Iterator<Item = Cause> + use<> {
         let (peer, now_ms) = (self.leader.peer(), time::elapsed_ms());
         let sync_timeout_ms = i64::try_from(peer.sync_timeout_ms()).unwrap_or(i64::MAX);
+        // An idle follower may be heard only every half tick.
+        let healthy_ms = (sync_timeout_ms / 4).max(peer.tick_time_ms().into());
+        let is_healthy = |link: &LearnerLink| link.is_healthy(now_ms, healthy_ms);
         // Its clients notice nothing while the followers commit, but the log's queue grows.
-        let is_healthy = |link: &LearnerLink| link.is_healthy(now_ms, sync_timeout_ms / 4);
         let is_stuck = log_lag_ms > peer.sync_timeout_ms()
             && heartbeat::can_be_replaced_quickly(self.leader, is_healthy)
             && self.leader.learners.all().iter().all(|it| it.failover().lock().hands_over());
