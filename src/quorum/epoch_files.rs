@@ -21,6 +21,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use super::activated_config::ActivatedConfig;
 use super::number_file::{self, TMP_EXTENSION, at, check_temporary_name};
 use crate::common::os::atomic_file::sync_dir;
+use crate::persistence::file_names::{SNAPSHOT_FILE_PREFIX, sort_data_dir};
 use crate::persistence::real_disk::RealDisk;
 use crate::persistence::restored_at;
 use crate::proto::{Epoch, Zxid};
@@ -57,8 +58,13 @@ impl EpochFiles {
             ),
             None => log_default(CURRENT_EPOCH_FILE, current.at_start),
         }
-        // The last process may have ended while it synced the file. A transaction of that epoch came later.
-        if current.is_changed() || current.at_start > last_logged.epoch().max(Epoch(0)) {
+        // The last process may have ended while it synced the file. A transaction of that epoch in a log
+        // came later, but a leader's snapshot is stored before the file.
+        let snapshots = sort_data_dir(&RealDisk, snap_dir, SNAPSHOT_FILE_PREFIX);
+        let newest_snapshot = snapshots.map_err(io::Error::other)?.last().map(|file| file.zxid);
+        let is_logged =
+            last_logged.epoch() == current.at_start && newest_snapshot < Some(last_logged);
+        if current.is_changed() || (current.at_start > Epoch(0) && !is_logged) {
             write(snap_dir, CURRENT_EPOCH_FILE, current.at_start.0)?;
         }
         remove_left_over(snap_dir)?;
@@ -287,6 +293,19 @@ mod tests {
         EpochFiles::load(dir.path(), Zxid::new(Epoch(3), 1)).unwrap();
         let epochs = EpochFiles::load(dir.path(), Zxid::new(Epoch(4), 1)).unwrap();
         assert_eq!(epochs.current_epoch(), Epoch(4));
+    }
+
+    #[test]
+    fn the_current_epoch_is_written_again_unless_a_log_proves_it_durable() {
+        // A write leaves the newline out.
+        for (snapshot, expected) in [("snapshot.300000006", "3\n"), ("snapshot.300000007", "3")] {
+            let dir = tempfile::tempdir().unwrap();
+            let file = dir.path().join("currentEpoch");
+            fs::write(&file, "3\n").unwrap();
+            fs::write(dir.path().join(snapshot), "").unwrap();
+            EpochFiles::load(dir.path(), Zxid::new(Epoch(3), 7)).unwrap();
+            assert_eq!(fs::read_to_string(file).unwrap(), expected, "{snapshot}");
+        }
     }
 
     #[test]
