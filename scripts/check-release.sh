@@ -130,6 +130,8 @@ compare_faults() {
 install_from_git() {
   { ensure_compiler && ensure_rust; } || cannot_run "no C compiler or Rust"
   rm -rf "$results/installed"
+  # Cargo takes its checkouts for unchanged, and would install an earlier build without compiling.
+  cargo clean --locked --release --workspace
   cargo install --locked --git "file://$PWD" --rev "$commit" --target-dir "$PWD/target" \
     --root "$results/installed"
   check_version "$results/installed/bin/zabkeeper"

@@ -81,8 +81,7 @@ impl Project {
 #[test]
 fn a_second_run_repeats_only_what_has_not_passed_for_this_commit() {
     let project = Project::new();
-    let usual =
-        "check.sh package.sh test.sh test-java-releases.sh test-kubernetes.sh zabkeeper cargo";
+    let usual = "check.sh package.sh test.sh test-java-releases.sh test-kubernetes.sh zabkeeper cargo cargo";
     project.hook("test.sh", "echo 'failed: storage torn'; exit 101");
     project.check("", 1, &["FAILED tests", "failed: storage torn", "PASSED install"]);
     assert_eq!(project.calls(), usual);
