@@ -9,6 +9,7 @@ mod listener;
 mod listeners;
 pub mod notification;
 mod pacer;
+mod peer_addresses;
 mod peer_queue;
 mod quorum_cnx_manager;
 mod recv_worker;

@@ -36,6 +36,7 @@ use super::handshakes::Handshakes;
 use super::initial_message::InitialMessage;
 use super::listener::Connections;
 use super::listeners::Listeners;
+use super::peer_addresses::PeerAddresses;
 use super::peer_queue::{Frame, PeerQueue};
 use super::recv_worker::{self, RecvQueue};
 use super::send_worker;
@@ -58,9 +59,6 @@ use crate::zab::ServerState;
 const OBSERVER_ID: ServerId = ServerId(i64::MAX);
 /// The maximal number of connections from servers outside the configuration.
 const UNKNOWN_MAX: usize = 32;
-/// The number of addresses that a server may name for itself. A first message has space for
-/// hundreds, and each costs a wait of `cnxTimeout` if nobody answers.
-const ADDRESSES_SAID_MAX: usize = 8;
 /// If a connection that has lasted this long breaks during an election, a new one is made at once.
 const STABLE_AFTER: Duration = Duration::from_secs(1);
 /// A shorter one is made again after 2, 4, 8, 16, 16, … ms, this many times in a row.
@@ -117,6 +115,8 @@ struct Link {
     is_connecting: bool,
     /// Whether the connection broke before the attempt that made it was over.
     has_broken: bool,
+    /// The address that accepted our last attempt, unless a stable connection has ended since.
+    last_tried: Option<HostPort>,
     /// The number of short connections in a row.
     retries: u32,
     /// Addresses that it named in a request to connect, during an attempt that may have used
@@ -131,9 +131,6 @@ struct Connection {
     /// Its address on this side. If it was accepted, we listened there.
     local: Option<SocketAddr>,
 }
-
-/// The addresses of a server, the first ones first.
-type Addresses = [(Origin, MultipleAddresses); 2];
 
 /// The outcome of an attempt to connect.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -328,8 +325,9 @@ impl QuorumCnxManager {
         asked: Option<MultipleAddresses>,
         delay: Duration,
     ) {
-        let addresses = self.addresses(sid, asked.as_ref());
-        if addresses.iter().all(|(_, addresses)| addresses.all_addresses().is_empty()) {
+        let said = asked.as_ref().map_or(&[][..], MultipleAddresses::all_addresses);
+        let addresses = PeerAddresses::new(&self.peer.membership(), sid, said);
+        if addresses.is_empty() {
             crate::client_line!(Warn, "Invalid server id: {sid}");
             return;
         }
@@ -415,21 +413,10 @@ impl QuorumCnxManager {
         is_retried
     }
 
-    /// The addresses of a server: first those in both configurations, then those that it named
-    /// itself. In the other order anybody could send a first message in its name and keep us away
-    /// from it.
-    fn addresses(&self, sid: ServerId, said: Option<&MultipleAddresses>) -> Addresses {
-        let mut configured = MultipleAddresses::default();
-        for configuration in self.peer.membership().configurations() {
-            let server = configuration.all_members().get(&sid);
-            for address in server.iter().flat_map(|server| server.election_addr.all_addresses()) {
-                configured.add_address(address.clone());
-            }
-        }
-        let said = said.map(MultipleAddresses::all_addresses).unwrap_or_default();
-        let is_new = |one: &&HostPort| !configured.all_addresses().contains(one);
-        let announced = said.iter().filter(is_new).take(ADDRESSES_SAID_MAX).cloned().collect();
-        [(Origin::Configured, configured), (Origin::Announced, announced)]
+    /// The address that accepted our last attempt, if no connection has come of it.
+    fn failed_address(&self, sid: ServerId) -> Option<HostPort> {
+        let state = self.state.lock();
+        state.links.get(&sid).filter(|link| link.connection.is_none())?.last_tried.clone()
     }
 
     fn was_connected(&self, sid: ServerId) -> bool {
@@ -440,21 +427,22 @@ impl QuorumCnxManager {
         self.peer.membership().is_member(sid)
     }
 
-    fn initiate_connection(self: &Arc<Self>, sid: ServerId, addresses: &Addresses) -> Attempt {
+    fn initiate_connection(self: &Arc<Self>, sid: ServerId, addresses: &PeerAddresses) -> Attempt {
         let timeout_ms = self.peer.election_settings().cnx_timeout_ms;
         let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(5000).max(1));
         let (mut is_refused, mut is_broken) = (true, false);
-        let [(_, configured), (_, announced)] = addresses;
-        let is_known = |port| configured.all_addresses().iter().any(|known| known.port == port);
-        let has_moved = announced.all_addresses().iter().any(|said| !is_known(said.port));
-        for (origin, addresses) in addresses {
-            let names = (self.peer.resolver(), *origin);
-            let mut connector = Connector::new(addresses, names, timeout, &self.stop);
+        let has_moved = addresses.has_announced_another_port();
+        for (origin, addresses) in addresses.in_order(self.failed_address(sid).as_ref()) {
+            let names = (self.peer.resolver(), origin);
+            let mut connector = Connector::new(&addresses, names, timeout, &self.stop);
             while let Some((wire, address)) = connector.connect() {
                 // A proxy accepts at the configured port, although the server listens at another one.
-                if has_moved && *origin == Origin::Configured && self.ends_at_once(&wire) {
+                if has_moved && origin == Origin::Configured && self.ends_at_once(&wire) {
                     connector.refuse(address, io::ErrorKind::ConnectionAborted.into());
                     continue;
+                }
+                if let Some(link) = self.state.lock().links.get_mut(&sid) {
+                    link.last_tried = Some(address.clone());
                 }
                 match self.secure(wire, &address.host) {
                     Ok(wire) => return self.start_connection(wire, sid, &address.host),
@@ -784,6 +772,7 @@ impl QuorumCnxManager {
             let connection = link.connection.take_if(|connection| connection.number == number);
             if connection.as_ref().is_some_and(|c| c.since.elapsed() >= STABLE_AFTER) {
                 link.retries = 0;
+                link.last_tried = None;
             }
             if link.connection.is_none() && !link.is_connecting && !is_known {
                 state.links.remove(&sid);

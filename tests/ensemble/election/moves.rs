@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
-use std::net::{IpAddr, SocketAddr, TcpStream};
+use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
 
 use zabkeeper::common::config::{QuorumAuthSettings, SaslSettings, SystemProperties};
 use zabkeeper::common::thread;
@@ -82,7 +82,7 @@ fn the_wildcard_takes_over_from_an_address_with_the_same_port() {
 
 /// The id of the server that listens there. It connects back to one with a smaller id, and says who
 /// it is. A server that is leaving the address may reset the connection, or not connect back.
-fn id_at(network: Network, host: &str, me: i64, own: &std::net::TcpListener) -> Option<i64> {
+fn id_at(network: Network, host: &str, me: i64, own: &TcpListener) -> Option<i64> {
     let mut stream = TcpStream::connect((host, ELECTION_PORT)).ok()?;
     let address = format!("{}:{ELECTION_PORT}", network.host(me));
     stream.write_all(&raw::hello(raw::V1, me, &address)).ok()?;
@@ -111,6 +111,49 @@ fn two_servers_exchange_their_addresses() {
         wait_until(TIMEOUT, is_there).expect("the new server");
     }
     assert!(nodes.iter().all(|node| node.peer.critical_errors.0.lock().is_empty()));
+}
+
+/// Waits for a connection to `new`, while a proxy without a server accepts and closes those to `old`.
+fn await_past_proxy(old: &TcpListener, new: &TcpListener, ask: impl Fn()) -> TcpStream {
+    let connected = wait_until(TIMEOUT, || {
+        ask();
+        if let Some(accepted) = raw::try_accept(old, Duration::from_millis(20)) {
+            // A slow proxy closes too late for any check before the first message.
+            raw::read_hello(&accepted);
+        }
+        raw::try_accept(new, Duration::from_millis(20))
+    });
+    connected.expect("a connection to the new address")
+}
+
+/// The other server knows that the change is committed, and this one can learn it only from there.
+#[test]
+fn a_proxy_at_the_old_address_does_not_hide_a_pending_one() {
+    for other in [1, 3] {
+        let network = Network::new();
+        let config = network.config(&[2, other], &[]);
+        let (old, new) = (raw::listen(network, other), raw::listen(network, 9));
+        let pending = config.replace(&network.host(other), &network.host(9)) + "version=100000002";
+        let peer = TestPeer::new(2, &config);
+        let membership = Membership::new(peer.my_id(), verifier(&config));
+        *peer.membership.lock() = Arc::new(membership.with_last_seen(verifier(&pending)));
+        let node = Node::start(peer);
+        let _outcome = node.start_election();
+        assert_eq!(raw::read_hello(&await_past_proxy(&old, &new, || {})).1, 2);
+    }
+}
+
+#[test]
+fn a_proxy_at_the_old_address_does_not_hide_an_announced_one() {
+    for (host, port) in [(1, ELECTION_PORT + 1), (9, ELECTION_PORT)] {
+        let network = Network::new();
+        let address = format!("{}:{port}", network.host(host));
+        let (old, new) = (raw::listen(network, 1), TcpListener::bind(&address).unwrap());
+        let node = Node::start(TestPeer::new(2, &network.config(&[1, 2, 3], &[])));
+        node.peer.set_server_state(ServerState::Leading);
+        let ask = || raw::write(&raw::connect(network, 2), &raw::hello(raw::V1, 1, &address));
+        assert_eq!(raw::read_hello(&await_past_proxy(&old, &new, ask)).1, 2);
+    }
 }
 
 /// A Java server reports a newer configuration, which proves little. So its voters are asked.
