@@ -33,6 +33,13 @@ impl FailoverState {
         self.is_serving && self.traits.priority.is_some()
     }
 
+    /// Whether it may hold its clients after a failure, if `answered` is its last answer to a probe.
+    pub fn may_hold(&self, answered: u64) -> bool {
+        // 0.2.0 holds by its own setting, and cannot be told otherwise.
+        let decides_alone = self.traits.priority.is_some() && self.traits.hold_ms.is_none();
+        decides_alone || !self.is_serving || answered < self.may_hold_until_probe
+    }
+
     pub fn gets_heartbeats(&self) -> bool {
         self.is_serving && self.traits.answers_heartbeats
     }
@@ -51,5 +58,23 @@ impl FailoverState {
     pub fn can_suspend(&self) -> bool {
         !self.is_serving
             || (self.traits.answers_heartbeats && self.last_ack.is_none_or(|it| it.can_suspend))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::common::config::LeaderPriority;
+
+    #[test]
+    fn a_learner_may_hold_until_it_has_confirmed_the_opposite() {
+        let java = FailoverState { is_serving: true, ..FailoverState::default() };
+        assert!(!java.may_hold(0));
+        let mut state = java;
+        state.traits.priority = Some(LeaderPriority::Normal);
+        assert!(state.may_hold(9), "0.2.0 is never told");
+        state.traits.hold_ms = Some(2000);
+        state.may_hold_until_probe = 9;
+        assert!(state.may_hold(8) && !state.may_hold(9));
     }
 }

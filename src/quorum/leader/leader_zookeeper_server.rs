@@ -251,6 +251,10 @@ impl SessionExpirer for LeaderExpirer {
         let peer = self.leader.peer();
         // A learner answers a PING every half tick.
         let since_ms = time::elapsed_ms() + -i64::from(peer.tick_time_ms());
+        let may_be_holding = |link: &LearnerLink| {
+            let answered = link.sid_probe().answered();
+            link.last_heard_ms() < since_ms && link.failover().lock().may_hold(answered)
+        };
         let home = match session.owner() {
             _ if !peer.abilities().hands_over => SessionHome::Serving,
             Owner::Me => SessionHome::Serving,
@@ -258,7 +262,7 @@ impl SessionExpirer for LeaderExpirer {
                 SessionHome::Unknown(self.leader.elected_ms, *self.leader.replaced.lock())
             }
             owner @ Owner::Learner(_) => match self.leader.learners.owner(owner) {
-                Some(link) if link.last_heard_ms() >= since_ms => SessionHome::Serving,
+                Some(link) if !may_be_holding(&link) => SessionHome::Serving,
                 _ => SessionHome::Lost,
             },
         };

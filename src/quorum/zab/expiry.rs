@@ -6,9 +6,9 @@ use crate::common::millis::ElapsedMs;
 /// What a leader knows of the member that has a session's connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SessionHome {
-    /// It is this server, or a learner that answers.
+    /// It is this server, or a learner that answers or knows that it may not hold connections.
     Serving,
-    /// It is a learner that is silent or gone, and so may hold the connection.
+    /// It is another learner, which is silent or gone, and so may hold the connection.
     Lost,
     /// No member has claimed the session in this epoch, whose leader was elected at that time.
     Unknown(ElapsedMs, Option<ReplacedLeader>),

@@ -102,6 +102,21 @@ fn a_dead_clients_lock_goes_once_the_replaced_leader_is_back() {
 }
 
 #[test]
+fn a_silent_member_that_may_not_hold_clients_delays_no_expiry() {
+    let setup = without_timeouts(&[Z; 3]).conf("leaderChange.holdTime=4000");
+    let mut cluster = Administered::start(&setup, 3);
+    cluster.node_mut(1).kill();
+    let expiry = |client: &ZooKeeper| format!("Expiring session {}", client.session_id());
+    // Half of holdTime after a voter has gone, the leader forbids holds.
+    cluster.node(3).await_log(&expiry(&cluster.node(3).client(4000)));
+    let (at_silent, mut at_leader) = (cluster.node(2).client(6000), cluster.node(3).client(7000));
+    cluster.node(2).pause();
+    at_leader.get("/", false).unwrap();
+    cluster.node(3).await_log(&expiry(&at_leader));
+    assert!(cluster.node(3).log().contains(&expiry(&at_silent)), "{}", cluster.report());
+}
+
+#[test]
 fn a_leader_that_stops_passes_over_a_follower_that_cannot_be_reached() {
     within(|| {
         let mut cluster = Cluster::prepare(&without_timeouts(&[Z; 3]).hosts());
