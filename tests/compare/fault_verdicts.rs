@@ -71,6 +71,28 @@ fn worse_on_purpose_has_bounds() {
 }
 
 #[test]
+fn staying_down_is_not_better_than_losing_connections_in_each_round() {
+    let runs = |closed, away_until_ms| {
+        let zeros = Measure::value_variants().iter().map(|measure| (*measure, 0));
+        let client = vec![("served".into(), 0, 70_000), ("away".into(), 100, away_until_ms)];
+        let faults = [0, 15_000, 30_000].map(|ms| vec![("fault".into(), ms, ms + 8000)]);
+        let timeline = faults.into_iter().chain([client]).map(|it| (String::new(), it)).collect();
+        let measures = zeros.chain([(Measure::Closed, closed)]).collect();
+        vec![Run { measures, timeline, ..Run::default() }; 3]
+    };
+    let closed = |case: &str, control: Vec<Run>, judged: Vec<Run>| {
+        let case = format!("{case}:8s,rounds=3").parse().unwrap();
+        let findings = judge(&case, Duration::from_secs(2), &control, &judged);
+        findings.iter().find(|it| it.measure == Measure::Closed).unwrap().verdict
+    };
+    assert_eq!(closed("stale-dns:all", runs(15, 70_000), runs(45, 9000)), Verdict::Same);
+    assert_eq!(closed("kill:all", runs(15, 70_000), runs(30, 9000)), Verdict::Same);
+    assert_eq!(closed("kill:all", runs(15, 70_000), runs(90, 9000)), Verdict::Worse);
+    assert_eq!(closed("kill:all", runs(15, 25_000), runs(45, 9000)), Verdict::Worse);
+    assert_eq!(closed("pause:leader", runs(15, 70_000), runs(45, 9000)), Verdict::Worse);
+}
+
+#[test]
 fn each_case_can_be_repeated_by_its_name() {
     let defaults = Vec::from_iter(DEFAULT.iter().map(|text| text.parse::<Case>().unwrap()));
     for cases in [defaults, draw(1, 1000)] {

@@ -87,6 +87,21 @@ impl Measure {
 }
 
 impl Run {
+    /// Whether faults began at or after `from_ms`, and no client was connected from then until the last one.
+    pub fn is_down_for_faults_from(&self, from_ms: u64) -> bool {
+        let rows = self.timeline.iter().map(|(_, spans)| spans);
+        let faults = rows.clone().flatten().filter(|(state, ..)| state == "fault");
+        let starts = faults.map(|(_, start_ms, _)| *start_ms);
+        let Some(last_ms) = starts.max().filter(|last_ms| *last_ms >= from_ms) else {
+            return false;
+        };
+        let is_away = |(state, start_ms, end_ms): &Span| {
+            state == "away" && *start_ms < from_ms && *end_ms > last_ms
+        };
+        let mut clients = rows.filter(|spans| spans.iter().any(|(state, ..)| state == "served"));
+        clients.all(|spans| spans.iter().any(is_away))
+    }
+
     /// The value of a measure.
     #[expect(clippy::expect_used, reason = "`from_json` checks it")]
     pub fn get(&self, measure: Measure) -> u64 {

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::case::{Case, Target};
+use super::case::{Case, PERIOD, Target};
 use super::run::{COMPARED, Measure, Run};
 
 /// With two, chance alone would often do: elections and TCP's backoff have several usual outcomes.
@@ -68,6 +68,7 @@ pub fn judge(case: &Case, tick: Duration, control: &[Run], runs: &[Run]) -> Vec<
         let clear = if measure == Measure::Away { Measure::ClearlyAway } else { measure };
         let best = control.iter().map(|run| run.get(clear)).min()?;
         let worst = control.iter().map(|run| run.get(measure)).max()?;
+        let worst = worst.saturating_mul(rounds_to_count(case, control, measure));
         let above = runs.iter().filter(|run| run.get(clear) > limit(worst));
         let reasons = Vec::from_iter(above.map(|it| purpose(case, tick, control, it, measure)));
         let worse_runs = reasons.iter().filter(|reason| reason.is_none()).count();
@@ -100,6 +101,19 @@ pub fn overall(findings: &[Finding]) -> Option<Verdict> {
     match findings.iter().map(|it| it.verdict).max()? {
         Verdict::WorseOnPurpose if findings.iter().any(is_shorter) => Some(Verdict::Better),
         verdict => Some(verdict),
+    }
+}
+
+/// How often the control's value counts. If each round kills all members, and the control stays down
+/// after the first, it has no more connections to lose. Any server that recovers would be worse.
+fn rounds_to_count(case: &Case, control: &[Run], measure: Measure) -> u64 {
+    let kills_all = case.faults.iter().any(|it| it.target == Target::All && it.kind.ends_process());
+    let stays_down = |run: &Run| run.is_down_for_faults_from(PERIOD.as_millis() as u64);
+    match measure {
+        Measure::Closed | Measure::WritesInDoubt if kills_all && control.iter().all(stays_down) => {
+            case.rounds.into()
+        }
+        _ => 1,
     }
 }
 
