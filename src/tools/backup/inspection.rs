@@ -93,6 +93,12 @@ pub(super) fn verify(
             "The tree after {last} has {nodes} nodes, {} sessions and the digest {digest:x}",
             sessions.len()
         ));
+        if let Some(zxid) = restored_tree::missing_txn(&tree) {
+            is_sound = false;
+            out.println(format_args!(
+                "Its snapshot needs the transaction {zxid}, which no log has"
+            ));
+        }
         let wrong = tree.digest_mismatches();
         if wrong > 0 {
             is_sound = false;

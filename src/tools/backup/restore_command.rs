@@ -131,7 +131,7 @@ impl Restore<'_> {
     /// is no reason to refuse: Java logs some wrong digests, and this may be the only copy.
     fn load_tree(&self, out: &mut Output) -> Result<DataTree, BackupError> {
         let (tree, _) = restored_tree::load(&self.store, &self.point)?;
-        if tree.digest_mismatches() > 0 {
+        if tree.digest_mismatches() > 0 || restored_tree::missing_txn(&tree).is_some() {
             out.note(
                 "Warning: this state does not match the digests in the log, so transactions may be \
                  missing. Check the result, or use a backup of another member",

@@ -5,7 +5,7 @@ use super::restore_point::RestorePoint;
 use super::store::Store;
 use crate::common::progress::Progress;
 use crate::persistence::{RestoreTarget, Sessions, SnapReader, read_snapshot};
-use crate::proto::ExtendedTypes;
+use crate::proto::{ExtendedTypes, Zxid};
 use crate::tree::{DataTree, TreeOptions};
 
 /// Builds the tree as a server does that starts from these files. Checks all digests of the backup;
@@ -42,4 +42,11 @@ pub(super) fn load(
     tree.end_replay();
     tree.notes().write();
     Ok((tree, sessions))
+}
+
+/// The last transaction that was applied while the snapshot was written, if the log lacks it. No
+/// digest has been compared then.
+pub(super) fn missing_txn(tree: &DataTree) -> Option<Zxid> {
+    // The zxid that begins an epoch is in no log.
+    tree.digest_from_loaded_snapshot().map(|digest| digest.zxid).filter(|zxid| zxid.counter() > 0)
 }

@@ -1,7 +1,7 @@
 //! Backups of directories that lack transactions, although no zxid shows it.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tempfile::TempDir;
@@ -12,9 +12,13 @@ use zabkeeper::proto::{Epoch, TxnLogEntry, Zxid};
 
 use super::attempt;
 
+fn golden() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/storage/plain")
+}
+
 /// A data directory with these transactions of a log of Java's. After a gap, an epoch begins.
 fn directory(zxids: &[i64]) -> TempDir {
-    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/storage/plain");
+    let golden = golden();
     let dir = TempDir::new().unwrap();
     let files = dir.path().join("version-2");
     fs::create_dir(&files).unwrap();
@@ -62,5 +66,22 @@ fn a_partial_restore_warns_if_the_end_of_an_epoch_is_missing() {
         let notes =
             notes(&["restore", "--from", &backup, "--subtree", "/a", "--to-data-dir", &new]);
         assert_eq!(notes.contains("transactions may be missing"), warns, "{notes}");
+    }
+}
+
+/// No digest is compared before the replay has reached the one that ends the snapshot.
+#[test]
+fn a_missing_log_is_noticed_if_it_was_written_during_the_snapshot() {
+    for (zxids, is_missing) in [(vec![1, 2, 3, 0x13], true), (Vec::from_iter(1..=0x13), false)] {
+        let dir = directory(&zxids);
+        let data = dir.path().to_str().unwrap();
+        fs::copy(golden().join("snapshot.f"), format!("{data}/version-2/snapshot.2")).unwrap();
+        let (backup, new) = (format!("{data}/backup"), format!("{data}/new"));
+        notes(&["backup", "--data-dir", data, "--to", &backup]);
+        let verified = attempt(&["backup", "verify", "--tree", &backup]);
+        assert_eq!(verified.status.success(), !is_missing, "{verified:?}");
+        let notes =
+            notes(&["restore", "--from", &backup, "--subtree", "/a", "--to-data-dir", &new]);
+        assert_eq!(notes.contains("transactions may be missing"), is_missing, "{notes}");
     }
 }
