@@ -179,7 +179,7 @@ pub struct StartEpoch {
 }
 
 impl StartEpoch {
-    /// Whether a start writes the file.
+    /// Whether a start changes the file's value.
     pub fn is_changed(self) -> bool {
         self.in_file != Some(self.at_start)
     }
