@@ -58,6 +58,8 @@ use crate::verifier::OracleSays;
 
 /// The number of timeouts after which a server that yields stands for election.
 const YIELD_TIMEOUTS: u8 = 2;
+/// The number of timeouts after which a server with Java's timing answers worse votes too.
+const JAVA_TIMEOUTS: u8 = 3;
 
 /// The rules for counting votes, as of one event.
 #[derive(Debug, Clone)]
@@ -609,7 +611,11 @@ impl ElectionCore {
         actions: &mut Vec<ElectionAction>,
     ) {
         let is_worse = view.supersedes(&self.proposal, &vote.candidate());
-        if is_worse && view.membership.is_voter(self.my_id) && !self.is_java {
+        // Java's timer restarts at each notification. Servers that began later repeat their votes
+        // sooner, and could keep ours from being sent for many seconds.
+        let waits_as_java =
+            self.is_java && self.interval_ms < self.min_interval_ms << JAVA_TIMEOUTS;
+        if is_worse && view.membership.is_voter(self.my_id) && !waits_as_java {
             actions.push(ElectionAction::Answer { sid, vote: self.own_vote() });
         }
     }

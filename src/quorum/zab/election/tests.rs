@@ -93,6 +93,7 @@ fn replay(scenario: &str) -> String {
                 }
             }
             "awaits" => awaited_history = Some((Zxid(rest.parse().unwrap()), ServerId(3))),
+            "java" => core = core.like_java(),
             "yields" => history.yields = true,
             "avoids" => history.avoids.note(ServerId(rest.parse().unwrap()), false),
             "<" => {
@@ -144,6 +145,17 @@ fn scenarios_give_their_recorded_output() {
         count += 1;
     }
     assert!(count >= 10, "the scenarios were not found");
+}
+
+#[test]
+fn with_javas_timing_only_a_long_election_answers_a_worse_vote() {
+    for (timeouts, answers) in [(2, false), (3, true)] {
+        let waits = "< timeout\n".repeat(timeouts);
+        let output = replay(&format!(
+            "voters 1 2 3\nme 3 zxid 5 epoch 1\njava\n< start\n{waits}< 1 LOOKING (1, 5, 1) round 1"
+        ));
+        assert_eq!(output.contains("> answer 1"), answers, "{output}");
+    }
 }
 
 /// The votes that server 3 of three sends in answer to each input, if it yields.
