@@ -1,5 +1,6 @@
 //! A hook for code that watches the network and the disks, and changes neither.
 
+use std::any::Any;
 use std::net::SocketAddrV4;
 
 use super::Kernel;
@@ -9,7 +10,7 @@ use super::host::HostId;
 pub type Endpoint = (HostId, SocketAddrV4);
 
 /// No time passes in its calls. They must use the kernel that they get, never [`super::with`].
-pub trait Observer: Send {
+pub trait Observer: Any + Send {
     /// A socket has taken these bytes. They may never arrive.
     fn on_send(&mut self, kernel: &mut Kernel, from: Endpoint, to: Endpoint, bytes: &[u8]);
 

@@ -8,7 +8,7 @@ use super::fault::Fault;
 use super::java::{self, DATA, dynamic_version, first_number};
 use super::members::{Line, Sid};
 use super::server::ZOO_CFG;
-use super::{probe, progress};
+use super::{monitor, probe, progress};
 use crate::kernel;
 use crate::kernel::disk::View;
 use crate::kernel::trace::{self, count};
@@ -27,6 +27,15 @@ pub fn needs_an_observer(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> bool {
     };
     let voters = quorum.iter().copied().filter(is_voter).collect();
     ensemble.proposed.iter().chain([&ensemble.members]).any(|members| !members.is_quorum(&voters))
+}
+
+/// Whether `quorum` needs a voter that has never had data, while a server outside has a longer history
+/// than all of it. Its members cannot tell this from a lost disk, where serving would lose writes.
+pub fn needs_an_empty_voter(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> bool {
+    let history = |sid: &Sid| monitor::history_of(*sid);
+    let with_data = quorum.iter().copied().filter(|sid| history(sid) != Some(Default::default()));
+    !ensemble.is_quorum(&with_data.collect())
+        && ensemble.enabled().iter().map(history).max() > quorum.iter().map(history).max()
 }
 
 /// A server with a fault outside of `quorum`, if that has a member with Java's timing.

@@ -59,6 +59,10 @@ pub fn check_quorum(ensemble: &mut Ensemble) {
                 count("excused: a pending change needs the observer that it promotes");
                 break;
             }
+            if excuses::needs_an_empty_voter(ensemble, &quorum) {
+                count("excused: a quorum with an empty voter waits for a longer history");
+                break;
+            }
             no_progress(ensemble, &quorum, &error)
         };
         count(match ensemble.settings.has_java {

@@ -12,6 +12,7 @@ mod stored;
 mod votes;
 mod wire;
 
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
 
@@ -21,6 +22,7 @@ use history::History;
 use link::Link;
 use votes::Votes;
 use wire::{Message, Port, Stream};
+use zabkeeper::proto::{Epoch, Zxid};
 use zabkeeper::quorum::packet_stream::PacketType;
 
 use super::ensemble::Ensemble;
@@ -76,6 +78,15 @@ pub fn start(ensemble: &Ensemble) {
 /// changes the members without a reconfiguration.
 pub fn stop() {
     kernel::with(|kernel| kernel.observer = None);
+}
+
+/// A server's durable `currentEpoch` and last transaction. `None` if the checks are off.
+pub fn history_of(sid: Sid) -> Option<(Epoch, Zxid)> {
+    kernel::with(|kernel| {
+        let observer: &dyn Any = kernel.observer.as_deref()?;
+        let durable = observer.downcast_ref::<Monitor>()?.disks.of(sid);
+        Some((durable.current_epoch, durable.end))
+    })
 }
 
 impl Monitor {
