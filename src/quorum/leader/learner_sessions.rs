@@ -123,7 +123,12 @@ impl LearnerSessions {
         let is_so = ids.into_iter().filter_map(|id| serving.tracker.session(id)).any(|session| {
             let silent_ms = now_ms - session.deadline_ms() + i64::from(session.timeout_ms());
             session.owner() == Owner::Unclaimed
-                || is_overdue(silent_ms, session.timeout_ms(), tick_ms)
+                || is_overdue(
+                    silent_ms,
+                    session.timeout_ms(),
+                    tick_ms,
+                    session.owner() == Owner::Me,
+                )
         });
         self.has_overdue_lock.store(is_so, Ordering::Relaxed);
     }
