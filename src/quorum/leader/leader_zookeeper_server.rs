@@ -263,6 +263,7 @@ impl SessionExpirer for LeaderExpirer {
             }
             owner @ Owner::Learner(_) => match self.leader.learners.owner(owner) {
                 Some(link) if !may_be_holding(&link) => SessionHome::Serving,
+                None if self.leader.learners.has_ended_without_hold(owner) => SessionHome::Serving,
                 _ => SessionHome::Lost,
             },
         };

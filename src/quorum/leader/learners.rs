@@ -25,6 +25,8 @@ pub struct Learners {
     links: Mutex<BTreeMap<u64, Arc<LearnerLink>>>,
     /// Taken before the queues of the links, so that the last packet has the last times.
     holds: Mutex<Holds>,
+    /// For each voter, the last connection that ended while it could not hold clients.
+    ended_without_hold: Mutex<BTreeMap<ServerId, Owner>>,
     next_link: AtomicU64,
     follower_counter: AtomicI64,
 }
@@ -58,6 +60,7 @@ impl Default for Learners {
         Learners {
             links: Mutex::new(Rank::Leaf, BTreeMap::new()),
             holds: Mutex::new(Rank::LeaderState, Holds::default()),
+            ended_without_hold: Mutex::new(Rank::Leaf, BTreeMap::new()),
             next_link: AtomicU64::new(FIRST_LINK_ID),
             follower_counter: AtomicI64::new(-1),
         }
@@ -91,6 +94,16 @@ impl Learners {
         if knew && !is_back && holds.voters.contains_key(&sid) {
             holds.left_without_hold.insert(sid);
         }
+        let may_hold = state.may_hold(link.sid_probe().answered());
+        drop(state);
+        if !may_hold && holds.voters.contains_key(&sid) {
+            self.ended_without_hold.lock().insert(sid, Owner::Learner(link.id()));
+        }
+    }
+
+    /// Whether this owner of sessions is gone, and is known to hold none of their connections.
+    pub fn has_ended_without_hold(&self, owner: Owner) -> bool {
+        self.ended_without_hold.lock().values().any(|ended| *ended == owner)
     }
 
     /// The voters that knew that they may not hold clients when they left.

@@ -13,7 +13,7 @@ use crate::harness::netns::within;
 use crate::harness::scenarios::{
     create, create_ephemeral, read, send_create, start_with_leader_3, stop_and_compare,
 };
-use crate::support::server::Target::Zabkeeper as Z;
+use crate::support::server::Target::{Java as J, Zabkeeper as Z};
 use crate::support::tracer::Tracer;
 use crate::support::{TIMEOUT, http};
 
@@ -101,12 +101,15 @@ fn a_dead_clients_lock_goes_once_the_replaced_leader_is_back() {
     cluster.await_that("the expiry", || read(&mut client, "/lock").is_none().then_some(()));
 }
 
+fn expiry(client: &ZooKeeper) -> String {
+    format!("Expiring session {}", client.session_id())
+}
+
 #[test]
 fn a_silent_member_that_may_not_hold_clients_delays_no_expiry() {
     let setup = without_timeouts(&[Z; 3]).conf("leaderChange.holdTime=4000");
     let mut cluster = Administered::start(&setup, 3);
     cluster.node_mut(1).kill();
-    let expiry = |client: &ZooKeeper| format!("Expiring session {}", client.session_id());
     // Half of holdTime after a voter has gone, the leader forbids holds.
     cluster.node(3).await_log(&expiry(&cluster.node(3).client(4000)));
     let (at_silent, mut at_leader) = (cluster.node(2).client(6000), cluster.node(3).client(7000));
@@ -114,6 +117,21 @@ fn a_silent_member_that_may_not_hold_clients_delays_no_expiry() {
     at_leader.get("/", false).unwrap();
     cluster.node(3).await_log(&expiry(&at_leader));
     assert!(cluster.node(3).log().contains(&expiry(&at_silent)), "{}", cluster.report());
+}
+
+#[test]
+fn a_java_follower_that_has_gone_delays_no_expiry() {
+    let setup = without_timeouts(&[Z, J, Z]).conf("leaderChange.holdTime=4000");
+    if !setup.is_possible() {
+        return;
+    }
+    let mut cluster = Cluster::prepare(&setup);
+    start_with_leader_3(&mut cluster);
+    let (at_gone, mut at_leader) = (cluster.node(2).client(6000), cluster.node(3).client(7000));
+    cluster.node_mut(2).kill();
+    at_leader.get("/", false).unwrap();
+    cluster.node(3).await_log(&expiry(&at_leader));
+    assert!(cluster.node(3).log().contains(&expiry(&at_gone)), "{}", cluster.report());
 }
 
 #[test]
