@@ -203,6 +203,7 @@ impl Serving for Member {
     fn prepare_stop(&self) {
         let slot = self.peer.server_slot();
         let drain_ms = self.peer.settings().maintenance.drain_time_ms;
+        self.peer.current_server().inspect(|server| server.role().await_delayed_expiries());
         slot.refuse_new_clients();
         let leading = self.peer.current_server().filter(|it| it.role().makes_transactions());
         leading.inspect(|server| server.role().prepare_stop());

@@ -13,6 +13,7 @@
 
 use std::io;
 use std::sync::{Arc, OnceLock, Weak};
+use std::time::{Duration, Instant};
 
 use super::ack_request_processor;
 use super::hand_over;
@@ -50,6 +51,10 @@ use crate::zab::successor::Cause;
 use zabkeeper_store::session::{
     Owner, Session, SessionExpirer, SessionTracker, SessionTrackerSettings, SessionTrackerThread,
 };
+
+/// How long a leader that stops waits for expiries that it has delayed, and how often it checks.
+const DELAYED_EXPIRY_TIMEOUT: Duration = Duration::from_secs(2);
+const DELAYED_EXPIRY_POLL: Duration = Duration::from_millis(20);
 
 /// The role of a leader's server.
 struct LeaderRole {
@@ -162,6 +167,20 @@ impl ServerRole for LeaderRole {
 
     fn transfer_leadership(&self, to: Option<ServerId>) -> Option<Result<ServerId, String>> {
         Some(hand_over::request(&self.leader, Cause::Operator(to)))
+    }
+
+    fn await_delayed_expiries(&self) {
+        if !self.peer().abilities().hands_over {
+            return;
+        }
+        let mut ids = self.leader.sessions.lock_holders();
+        let deadline = Instant::now() + DELAYED_EXPIRY_TIMEOUT;
+        while Instant::now() < deadline && self.leader.has_live_quorum() {
+            ids.retain(|id| self.is_timed_out(*id));
+            if ids.is_empty() || self.peer().shutdown().wait_for(DELAYED_EXPIRY_POLL) {
+                return;
+            }
+        }
     }
 
     fn prepare_stop(&self) {

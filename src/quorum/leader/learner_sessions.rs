@@ -111,15 +111,21 @@ impl LearnerSessions {
         self.serving().map_or(0, |serving| time::elapsed_ms() - serving.since_ms)
     }
 
+    /// The sessions that have an ephemeral znode.
+    pub fn lock_holders(&self) -> Vec<SessionId> {
+        let Some(serving) = self.serving() else { return Vec::new() };
+        let tree = serving.server.db().tree();
+        let mut ids = tree.sessions_with_ephemerals();
+        // That list keeps sessions whose last one was deleted.
+        ids.retain(|id| tree.each_ephemeral(*id).next().is_some());
+        ids
+    }
+
     /// Looks for a session with an ephemeral znode whose client seems dead. A failover would restart its
     /// timeout, where Java's servers might only wait and then expire it.
     pub fn check_locks(&self, tick_ms: i32) {
         let Some(serving) = self.serving() else { return };
-        let (tree, now_ms) = (serving.server.db().tree(), time::elapsed_ms());
-        let mut ids = tree.sessions_with_ephemerals();
-        // That list keeps sessions whose last one was deleted.
-        ids.retain(|id| tree.each_ephemeral(*id).next().is_some());
-        drop(tree);
+        let (ids, now_ms) = (self.lock_holders(), time::elapsed_ms());
         let is_so = ids.into_iter().filter_map(|id| serving.tracker.session(id)).any(|session| {
             let silent_ms = now_ms - session.deadline_ms() + i64::from(session.timeout_ms());
             session.owner() == Owner::Unclaimed

@@ -147,6 +147,10 @@ pub trait ServerRole: Send + Sync {
     /// waits for the outcome.
     fn prepare_stop(&self) {}
 
+    /// Called first at a stop. A leader waits briefly for the end of the locks that Java would have freed
+    /// by now, because the next leader would restart their timeouts.
+    fn await_delayed_expiries(&self) {}
+
     /// Whether a quorum has answered lately. Only a leader can say no: a learner without a leader has
     /// no server.
     fn hears_quorum(&self) -> bool {

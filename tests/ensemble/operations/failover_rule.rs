@@ -135,6 +135,22 @@ fn a_java_follower_that_has_gone_delays_no_expiry() {
 }
 
 #[test]
+fn a_leader_that_stops_first_expires_the_locks_that_it_has_delayed() {
+    let setup = without_timeouts(&[Z; 3]).conf("leaderChange.holdTime=1500");
+    let mut cluster = Administered::start(&setup, 3);
+    let (mut at_gone, mut at_leader) = (cluster.node(2).client(4000), cluster.node(3).client(4200));
+    create_ephemeral(&mut at_gone, "/lock");
+    cluster.node_mut(2).kill();
+    at_leader.get("/", false).unwrap();
+    cluster.node(3).await_log(&expiry(&at_leader));
+    cluster.node_mut(3).stop();
+    assert!(cluster.node(3).log().contains(&expiry(&at_gone)), "{}", cluster.report());
+    cluster.start_node(2);
+    cluster.await_serving(&[1, 2]);
+    assert!(read(&mut cluster.client(1), "/lock").is_none());
+}
+
+#[test]
 fn a_leader_that_stops_passes_over_a_follower_that_cannot_be_reached() {
     within(|| {
         let mut cluster = Cluster::prepare(&without_timeouts(&[Z; 3]).hosts());
