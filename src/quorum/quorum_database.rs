@@ -158,7 +158,11 @@ impl QuorumDatabase {
     /// Like [`last_logged_zxid`](Self::last_logged_zxid), but the transaction before it if that is the
     /// start of this server's own epoch. Followers of that epoch end there.
     pub fn last_txn_zxid(&self) -> Zxid {
-        let last = self.last_logged_zxid();
+        self.last_txn_up_to(self.last_logged_zxid())
+    }
+
+    /// `last`, or the transaction before it if it is the start of this server's own epoch.
+    pub fn last_txn_up_to(&self, last: Zxid) -> Zxid {
         self.led_epoch.filter(|(start, _)| *start == last).map_or(last, |(_, before)| before)
     }
 

@@ -218,7 +218,7 @@ fn run_election(
     peer.metrics().looking_count.increment();
     // The last election may have brought a new configuration.
     peer.reconfiguration().apply_config();
-    let history = own_history(peer, &database);
+    let history = own_history(peer, &database, committed);
     if !peer.config().connections.readonlymode_enabled {
         look_for_leader(peer, &**roles, history);
         return Ok(database);
@@ -243,7 +243,11 @@ fn run_election(
 
 /// A server that does not stand for election offers no history, so that any other wins. It still
 /// reports its true history to a leader.
-fn own_history(peer: &QuorumPeer, database: &QuorumDatabase) -> OwnHistory {
+fn own_history(
+    peer: &QuorumPeer,
+    database: &QuorumDatabase,
+    committed: Option<Zxid>,
+) -> OwnHistory {
     let is_candidate = peer.divergence().lock().stands_for_election();
     let (last_logged_zxid, current_epoch) = match is_candidate {
         true => (database.last_logged_zxid(), peer.epochs().current_epoch()),
@@ -257,6 +261,7 @@ fn own_history(peer: &QuorumPeer, database: &QuorumDatabase) -> OwnHistory {
         learner_type: peer.membership().learner_type(),
         last_logged_zxid,
         current_epoch,
+        committed: committed.map(|zxid| database.last_txn_up_to(zxid)),
         has_served: roles.has_served(),
         yields: yields || is_last_resort || peer.server_slot().is_stopping(),
         // Members without data must not displace the only one that has some.

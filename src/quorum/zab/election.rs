@@ -17,7 +17,8 @@
 //! - If a server in our round votes for a worse leader than ours, we send it our vote at once. It
 //!   was not looking yet when we sent that vote, so it has never seen it. Java waits until its
 //!   timer runs out, which every notification restarts: after the loss of a leader for up to twice
-//!   its first interval.
+//!   its first interval. But if a quorum has tried to connect to this server for seconds, it stays silent
+//!   as Java does, so that they can elect a leader that they reach.
 //! - In a fail-over a notification of an old round does not restart the wait for a better vote.
 //! - Servers whose notifications came too late to count are told the outcome.
 //! - A server joins an ensemble if a quorum of the active configuration follows its leader. In
@@ -60,6 +61,9 @@ use crate::verifier::OracleSays;
 const YIELD_TIMEOUTS: u8 = 2;
 /// The number of timeouts after which a server with Java's timing answers worse votes too.
 const JAVA_TIMEOUTS: u8 = 3;
+/// A voter that still follows this server after so many timeouts cannot reach its quorum port. It would
+/// have given up by then if its connections were refused.
+const UNREACHED_TIMEOUTS: u8 = 4;
 
 /// The rules for counting votes, as of one event.
 #[derive(Debug, Clone)]
@@ -97,6 +101,8 @@ pub struct OwnHistory {
     pub last_logged_zxid: Zxid,
     /// The content of `currentEpoch`.
     pub current_epoch: Epoch,
+    /// The last transaction that it has served; `None` if it does not know what is committed.
+    pub committed: Option<Zxid>,
     /// Whether it has led or followed a serving quorum since it started, so that this election is a
     /// fail-over.
     pub has_served: bool,
@@ -229,6 +235,8 @@ pub struct ElectionCore {
     yield_timeouts: u8,
     /// While it yields: the voters that have less history.
     lagging: BTreeSet<ServerId>,
+    /// The voters that have followed this server in vain since the last timeout.
+    unreached_by: BTreeSet<ServerId>,
     avoided: Option<Avoided>,
     /// Whether it elects with Java's timing.
     is_java: bool,
@@ -252,6 +260,7 @@ impl ElectionCore {
                 last_logged_zxid: Zxid::NONE,
                 current_epoch: Epoch(i64::MIN),
                 has_served: false,
+                committed: None,
                 yields: false,
                 avoids: Unreached::default(),
                 silent: None,
@@ -266,6 +275,7 @@ impl ElectionCore {
             lost: BTreeSet::new(),
             yield_timeouts: 0,
             lagging: BTreeSet::new(),
+            unreached_by: BTreeSet::new(),
             avoided: None,
             is_java: false,
         }
@@ -359,6 +369,7 @@ impl ElectionCore {
         self.agreeing.clear();
         self.lost = history.silent.into_iter().collect();
         self.lagging.clear();
+        self.unreached_by.clear();
         self.avoided = Avoided::new(history.avoids, self.my_id);
         let may_be_alone = view.has_quorum(&BTreeSet::from([self.my_id]));
         self.yield_timeouts = if history.yields && !may_be_alone { YIELD_TIMEOUTS } else { 0 };
@@ -377,6 +388,7 @@ impl ElectionCore {
         if let Phase::Finalizing { .. } = self.phase {
             return self.decide_proposal(view, actions);
         }
+        self.unreached_by.clear();
         match self.yield_timeouts {
             0 => {}
             1 => self.stop_yielding(view, actions),
@@ -569,12 +581,28 @@ impl ElectionCore {
         } else if !is_too_little && view.supersedes(&new, &self.proposal) {
             self.proposal = new;
             self.broadcast(view, actions);
+        } else if self.leaves_election_to(view, sid, vote) {
+            // Once they can elect a leader, this server should soon ask for the outcome.
+            let others = self.received.keys().copied().filter(|it| *it != self.my_id);
+            if view.has_quorum(&others.chain([sid]).collect()) {
+                self.interval_ms = self.interval_ms.min(self.min_interval_ms << JAVA_TIMEOUTS);
+            }
         } else {
             self.answer_worse(view, sid, vote, actions);
         }
         let vote = Vote::looking(vote.id, vote.zxid, vote.election_epoch, vote.peer_epoch);
         self.received.insert(sid, vote);
         self.count_votes(view, actions);
+    }
+
+    /// Whether the sender belongs to a quorum that does better without this server. It does not if a voter
+    /// has no data, or has chosen another one that lacks committed transactions.
+    fn leaves_election_to(&self, view: &ElectionView, sid: ServerId, vote: &Vote) -> bool {
+        let has_committed = vote.zxid >= self.history.committed.unwrap_or(self.own_zxid());
+        let is_first_vote = vote.id == sid && vote.zxid > Zxid(0);
+        self.unreached_by.contains(&sid)
+            && view.membership.quorum().has_quorum(&self.unreached_by, OracleSays::Nothing)
+            && (has_committed || is_first_vote)
     }
 
     /// Stands for election, unless it has chosen another server, which has all of its history.
@@ -629,6 +657,9 @@ impl ElectionCore {
         vote: &Vote,
         actions: &mut Vec<ElectionAction>,
     ) {
+        if vote.id == self.my_id && self.interval_ms >= self.min_interval_ms << UNREACHED_TIMEOUTS {
+            self.unreached_by.insert(sid);
+        }
         let outcome = Vote::looking(vote.id, vote.zxid, vote.election_epoch, vote.peer_epoch);
         if vote.election_epoch == self.clock {
             // Compat: stored without its version, so that two such votes may differ in the epoch.

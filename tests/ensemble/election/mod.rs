@@ -148,6 +148,7 @@ impl TestPeer {
             last_logged_zxid: Zxid(self.zxid.load(Ordering::SeqCst)),
             current_epoch: Epoch(self.epoch.load(Ordering::SeqCst)),
             has_served: self.has_served.load(Ordering::SeqCst),
+            committed: None,
             yields: false,
             avoids: Default::default(),
             silent: None,

@@ -87,6 +87,7 @@ fn replay(scenario: &str) -> String {
                 core = ElectionCore::new(ServerId(id), 200, i32::try_from(max).unwrap());
                 history.last_logged_zxid = Zxid(number(rest, "zxid").unwrap());
                 history.current_epoch = Epoch(number(rest, "epoch").unwrap());
+                history.committed = number(rest, "committed").map(Zxid);
                 history.has_served = rest.contains("served");
                 if rest.ends_with("observer") {
                     history.learner_type = LearnerType::Observer;
@@ -204,6 +205,23 @@ fn a_server_that_yields_stands_at_once_against_a_quorum_with_less() {
 }
 
 #[test]
+fn a_quorum_that_cannot_reach_its_old_leader_may_elect_another_with_the_committed_data() {
+    let answers = |timeouts, followers: &[u8], vote: &str| {
+        let mut text = "voters 1 2 3\nme 3 zxid 5 epoch 1 committed 4\n< start".to_owned();
+        text += &"\n< timeout".repeat(timeouts);
+        for sid in followers {
+            text += &format!("\n< {sid} FOLLOWING (3, 0, 1) round 0");
+        }
+        replay(&format!("{text}\n< 1 LOOKING {vote} round 1")).contains("> answer")
+    };
+    for vote in ["(1, 4, 1)", "(1, 3, 1)", "(2, 4, 1)"] {
+        assert!(!answers(4, &[1, 2], vote), "{vote}");
+        assert!(answers(3, &[1, 2], vote) && answers(4, &[1], vote), "{vote}");
+    }
+    assert!(answers(4, &[1, 2], "(1, 0, 0)") && answers(4, &[1, 2], "(2, 3, 1)"));
+}
+
+#[test]
 fn an_empty_server_elects_nobody_with_less_than_it_has_heard_of() {
     let decides = |inputs: &str| {
         let start = "voters 1 2 3\nme 2 zxid 0 epoch 0\n< start";
@@ -301,6 +319,7 @@ impl World {
             Node { id, core, decided: None, timer_ms: None }
         });
         let starts = histories.iter().map(|(zxid, epoch, _)| OwnHistory {
+            committed: None,
             yields: false,
             avoids: Unreached::default(),
             silent: None,
