@@ -4,7 +4,8 @@
 //!
 //! Deliberate differences: a request touches its session, not a table. The tracker finds active
 //! sessions by comparing their deadlines with those of the last report. A newly committed session
-//! counts as active only on its client's server; in Java on all learners.
+//! counts as active only on its client's server; in Java on all learners. Activity is not reported after
+//! its timeout has passed, because it would renew a dead client's session after an outage.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -31,6 +32,7 @@ pub struct LearnerSessionTracker {
     upgradeable: UpgradeableSessionTracker,
     /// Relaxed, because ids only have to be unique.
     next_session_id: AtomicI64,
+    tick_ms: i64,
     held: Mutex<HashMap<SessionId, UsedSession>>,
 }
 
@@ -64,6 +66,7 @@ impl LearnerSessionTracker {
             db,
             upgradeable: UpgradeableSessionTracker::new(local_sessions_enabled, settings, metrics),
             next_session_id: AtomicI64::new(first_id),
+            tick_ms: settings.tick_time_ms.into(),
             held: Mutex::new(Rank::Sessions, HashMap::new()),
         }
     }
@@ -84,7 +87,7 @@ impl LearnerSessionTracker {
 
     /// The sessions that were active since the last call, with their timeouts (`snapshot`).
     pub fn snapshot(&self) -> Vec<(SessionId, i32)> {
-        let mut touched = Vec::new();
+        let (mut touched, now_ms) = (Vec::new(), time::elapsed_ms());
         self.held.lock().retain(|id, held| {
             let deadline_ms = held.session.deadline_ms();
             if held.reported_ms == deadline_ms {
@@ -92,7 +95,10 @@ impl LearnerSessionTracker {
                 return Arc::strong_count(&held.session) > 1;
             }
             held.reported_ms = deadline_ms;
-            touched.push((*id, held.session.timeout_ms()));
+            // The leader rounds a deadline up to its next tick.
+            if now_ms - deadline_ms <= self.tick_ms {
+                touched.push((*id, held.session.timeout_ms()));
+            }
             true
         });
         touched
@@ -300,6 +306,16 @@ mod tests {
         drop((session, moved_here));
         assert_eq!(tracker.snapshot(), []);
         assert!(tracker.held.lock().is_empty());
+    }
+
+    #[test]
+    fn activity_that_is_older_than_the_timeout_is_not_reported() {
+        let tracker = tracker(false, &[7]);
+        let session = tracker.attach(SessionId(7), 6000);
+        session.touch(time::elapsed_ms() + -6101);
+        assert_eq!(tracker.snapshot(), []);
+        session.touch(time::elapsed_ms());
+        assert_eq!(tracker.snapshot(), [(SessionId(7), 6000)]);
     }
 
     #[test]
