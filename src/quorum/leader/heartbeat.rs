@@ -49,10 +49,14 @@ fn obstacle(leader: &Leader) -> Option<&'static str> {
     let answers = |link: &LearnerLink| {
         link.failover().lock().confirmed(now_ms).is_some_and(|it| now_ms - it.heard_ms < silence_ms)
     };
+    let limit_ms = leader.peer().times().quick_failover_ms();
+    let is_slow = |link: &LearnerLink| delays(leader, link).failover_ms() > limit_ms;
     if !leader.learners.can_all_suspend() {
         Some("a member answers no heartbeats")
     } else if !can_be_replaced_quickly(leader, answers) {
         Some("too many followers are missing, far away or have slow disks")
+    } else if leader.learners.all().iter().any(|link| is_slow(link)) {
+        Some("readers would wait too long at a member that is far away or has a slow disk")
     } else if leader.sessions.has_overdue_lock() {
         Some("it would prolong the ephemeral znodes of a client that seems dead")
     } else {

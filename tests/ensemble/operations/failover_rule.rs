@@ -172,6 +172,29 @@ fn a_long_loss_of_packets_within_sync_limit_ends_no_connection_to_the_leader() {
 }
 
 #[test]
+fn one_slow_member_of_five_turns_early_failover_off() {
+    if !Tracer::is_possible() {
+        return;
+    }
+    let mut cluster = Cluster::prepare(
+        &without_timeouts(&[Z; 5]).conf("forceSync=yes\nleaderChange.holdTime=2000"),
+    );
+    cluster.start_all();
+    let leader = cluster.await_leader(&[1, 2, 3, 4, 5]);
+    let pid = cluster.node(leader % 5 + 1).pid().unwrap();
+    let _slow = Tracer::delay(pid, "fdatasync", Duration::from_millis(300));
+    let mut client = cluster.node(leader).session();
+    cluster.await_that("the reason", || {
+        client.set("/", None, -1).unwrap();
+        cluster
+            .node(leader)
+            .log()
+            .contains("Early failover is off: readers would wait")
+            .then_some(())
+    });
+}
+
+#[test]
 fn a_leader_that_stops_passes_over_a_follower_that_cannot_be_reached() {
     within(|| {
         let mut cluster = Cluster::prepare(&without_timeouts(&[Z; 3]).hosts());
