@@ -41,8 +41,7 @@ const LINES_MAX: usize = 900;
 const TABLES: &[&str] = &[];
 
 /// The only files with unsafe code.
-const UNSAFE_ALLOWED: [&str; 9] = [
-    "src/base/common/net/retransmission.rs",
+const UNSAFE_ALLOWED: [&str; 8] = [
     "src/base/common/os/allocator.rs",
     "src/base/common/os/priority.rs",
     "src/store/persistence/mapped_file.rs",
