@@ -40,7 +40,7 @@ pub(super) fn request(leader: &Leader, cause: Cause) -> Result<ServerId, String>
         _ => Duration::from_millis(peer.init_timeout_ms()).max(STOP_TIMEOUT_MIN),
     };
     let times = times(leader);
-    if cause == Cause::Stop && times.delays.fsync_ms > times.step_ms(true) {
+    if cause == Cause::Stop && has_slow_disks(leader, &times) {
         return Err("The disks are too slow: a hand-over would only delay the election".to_owned());
     }
     let epoch = leader.broadcast.last_proposed().epoch();
@@ -57,6 +57,22 @@ pub(super) fn request(leader: &Leader, cause: Cause) -> Result<ServerId, String>
         return Err("This server has stopped leading, and has no new leader yet".to_owned());
     }
     Ok(peer.state().current_vote().id)
+}
+
+/// Whether a write now, or the quorum that remains after a stop, has to wait for a slow disk.
+fn has_slow_disks(leader: &Leader, times: &Times) -> bool {
+    let (peer, limit_ms, mut slow) =
+        (leader.peer(), times.step_ms(true), leader.learners.followers());
+    let mut others = BTreeSet::from_iter(slow.iter().map(|link| link.sid()));
+    // A disk that has just become slow is not measured yet.
+    slow.retain(|link| {
+        heartbeat::delays(leader, link).fsync_ms > limit_ms
+            || link.owes_ack(time::elapsed_ms(), limit_ms)
+    });
+    others.retain(|sid| slow.iter().all(|link| link.sid() != *sid));
+    let can_do_without =
+        slow.is_empty() || peer.membership().quorum().has_quorum(&others, OracleSays::Nothing);
+    times.delays.fsync_ms > limit_ms || !can_do_without
 }
 
 /// A hand-over that has begun. The leading thread advances it between its other work.

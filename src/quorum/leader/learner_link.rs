@@ -516,8 +516,12 @@ impl LearnerLink {
 
     /// Whether it has been heard within `limit_ms`, and owes no acknowledgement for longer.
     pub fn is_healthy(&self, now_ms: ElapsedMs, limit_ms: i64) -> bool {
-        now_ms - self.last_heard_ms() < limit_ms
-            && self.sync_limit_check.lock().check(now_ms, limit_ms)
+        now_ms - self.last_heard_ms() < limit_ms && !self.owes_ack(now_ms, limit_ms)
+    }
+
+    /// Whether a proposal has waited `limit_ms` for its acknowledgement.
+    pub fn owes_ack(&self, now_ms: ElapsedMs, limit_ms: i64) -> bool {
+        !self.sync_limit_check.lock().check(now_ms, limit_ms)
     }
 
     /// Closes the connection, which ends both threads. Further calls do nothing.

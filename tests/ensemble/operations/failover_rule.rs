@@ -174,6 +174,24 @@ fn one_slow_member_of_five_turns_early_failover_off() {
 }
 
 #[test]
+fn a_leader_that_stops_leaves_it_to_an_election_if_a_slow_follower_is_needed() {
+    if !Tracer::is_possible() {
+        return;
+    }
+    let mut cluster = Administered::start(&without_timeouts(&[Z; 3]).conf("forceSync=yes"), 3);
+    let mut client = cluster.client(3);
+    let _slow =
+        Tracer::delay(cluster.node(1).pid().unwrap(), "fdatasync", Duration::from_millis(1100));
+    cluster.await_that("slow fsyncs", || {
+        client.set("/", None, -1).unwrap();
+        (cluster.node(1).log().matches("fsync-ing the write ahead log").count() > 5).then_some(())
+    });
+    cluster.node_mut(3).stop();
+    assert!(cluster.node(3).log().contains("The disks are too slow"), "{}", cluster.report());
+    cluster.await_leader(&[1, 2]);
+}
+
+#[test]
 fn a_leader_that_stops_passes_over_a_follower_that_cannot_be_reached() {
     within(|| {
         let mut cluster = Cluster::prepare(&without_timeouts(&[Z; 3]).hosts());
