@@ -61,19 +61,10 @@ pub enum SyncFrom {
         /// Its number of the sync.
         cxid: i32,
     },
-    /// A client that hears something else than the answer to a sync.
-    Other(Confirmed),
 }
 
 /// Runs when a quorum has confirmed the leader, without a lock. Must not block.
 pub(super) type Confirmed = Box<dyn FnOnce() + Send>;
-
-/// What is left to do for answered syncs when the lock is released.
-#[derive(Default)]
-struct Synced {
-    to_flush: Vec<Arc<LearnerLink>>,
-    to_run: Vec<Confirmed>,
-}
 
 /// Guarded by the lock of rank 30.
 pub(crate) struct State {
@@ -81,6 +72,8 @@ pub(crate) struct State {
     proposals: Proposals<NumberedSync<SyncFrom>>,
     /// The syncs that `proposals` has released.
     syncs: UnconfirmedSyncs<SyncFrom>,
+    /// What waits for a quorum's confirmation, and for no proposal.
+    confirmations: UnconfirmedSyncs<Confirmed>,
     /// The followers that receive every proposal.
     forwarding: Arc<Vec<Arc<LearnerLink>>>,
     /// The observers that receive every commit.
@@ -93,29 +86,36 @@ pub(crate) struct State {
 
 impl State {
     /// Queues the answers to syncs. Earlier commits must be queued already.
-    fn answer_syncs(&self, syncs: Vec<SyncFrom>, synced: &mut Synced) {
+    fn answer_syncs(&self, syncs: Vec<SyncFrom>, to_flush: &mut Vec<Arc<LearnerLink>>) {
         for from in syncs {
             match from {
                 SyncFrom::Learner(link) => {
                     link.queue([OutPacket::Other(PacketType::Sync.packet(Zxid(0), None))]);
-                    synced.to_flush.push(link);
+                    to_flush.push(link);
                 }
                 SyncFrom::Own { session_id, cxid } => {
                     if let Some(processor) = &self.commit_processor {
                         processor.commit(vec![Commit::Sync { session_id, cxid }]);
                     }
                 }
-                SyncFrom::Other(confirmed) => synced.to_run.push(confirmed),
             }
         }
     }
 
-    /// Takes the syncs that the members of this moment have confirmed.
-    fn take_confirmed_syncs(&mut self) -> Vec<SyncFrom> {
-        if self.syncs.is_empty() {
-            return Vec::new();
+    fn awaits_confirmation(&self) -> bool {
+        !self.syncs.is_empty() || !self.confirmations.is_empty()
+    }
+
+    /// Takes what the members of this moment have confirmed.
+    fn take_confirmed(&mut self) -> (Vec<SyncFrom>, Vec<Confirmed>) {
+        if !self.awaits_confirmation() {
+            return (Vec::new(), Vec::new());
         }
-        self.syncs.take_confirmed(self.peer.membership().quorum(), self.proposals.ack_connections())
+        let (membership, followers) = (self.peer.membership(), self.proposals.ack_connections());
+        (
+            self.syncs.take_confirmed(membership.quorum(), followers),
+            self.confirmations.take_confirmed(membership.quorum(), followers),
+        )
     }
 }
 
@@ -160,6 +160,7 @@ impl Broadcast {
             // A removed server can still be elected, and then has no address.
             proposals: proposals.with_leader(peer.my_id(), me.unwrap_or_default()),
             syncs: UnconfirmedSyncs::new(peer.my_id()),
+            confirmations: UnconfirmedSyncs::new(peer.my_id()),
             forwarding: Arc::default(),
             observing: Arc::default(),
             commit_processor: None,
@@ -220,7 +221,7 @@ impl Broadcast {
     /// The number of proposals that syncs wait for, as in Java, and of syncs that wait for a quorum.
     pub fn pending_syncs(&self) -> usize {
         let state = self.state.lock();
-        state.proposals.pending_sync_count() + state.syncs.count()
+        state.proposals.pending_sync_count() + state.syncs.count() + state.confirmations.count()
     }
 
     /// See [`Proposals::waits_for_old_members`].
@@ -356,16 +357,24 @@ impl Broadcast {
         self.carry_out(state, actions);
     }
 
-    /// Sends the new probe `probe` to the followers whose answers count, if syncs wait.
+    /// Runs a function when a quorum has answered a later probe. That needs no disk.
+    pub(super) fn confirm(&self, confirmed: NumberedSync<Confirmed>) {
+        let mut state = self.state.lock();
+        state.confirmations.push(confirmed);
+        self.carry_out(state, Vec::new());
+    }
+
+    /// Sends the new probe `probe` to the followers whose answers count, if anything waits for them.
     pub fn probe_for_syncs(&self, probe: u64) {
         let oracle = self.peer.oracle().says();
         let mut state = self.state.lock();
-        let State { proposals, syncs, forwarding, .. } = &mut *state;
-        if syncs.is_empty() && proposals.pending_sync_count() == 0 {
+        if !state.awaits_confirmation() && state.proposals.pending_sync_count() == 0 {
             return;
         }
+        let State { proposals, syncs, confirmations, forwarding, .. } = &mut *state;
         if forwarding.is_empty() {
             syncs.oracle_answered(probe, oracle);
+            confirmations.oracle_answered(probe, oracle);
             return self.carry_out(state, Vec::new());
         }
         let ack_connections = proposals.ack_connections();
@@ -390,23 +399,23 @@ impl Broadcast {
 
     /// Queues the results under the lock, so that every learner and the leader's own chain get
     /// commits in the same order. Sending happens after the lock is released. Also answers the syncs
-    /// that are confirmed by now.
+    /// that are confirmed by now, and runs the functions that waited for a confirmation.
     fn carry_out(
         &self,
         mut state: MutexGuard<'_, State>,
         actions: Vec<ProposalAction<NumberedSync<SyncFrom>>>,
     ) {
-        if actions.is_empty() && state.syncs.is_empty() {
+        if actions.is_empty() && !state.awaits_confirmation() {
             return;
         }
         let metrics = self.peer.metrics();
         let mut committed = Vec::with_capacity(actions.len());
-        let mut synced = Synced::default();
+        let mut to_flush = Vec::new();
         for action in actions {
             if !state.syncs.is_empty() && !matches!(action, ProposalAction::AnswerSync(_)) {
                 self.queue_commits(&state, &mut committed);
                 let syncs = state.syncs.take_before_commit();
-                state.answer_syncs(syncs, &mut synced);
+                state.answer_syncs(syncs, &mut to_flush);
             }
             match action {
                 ProposalAction::Commit(entry) => committed.push(entry),
@@ -420,14 +429,14 @@ impl Broadcast {
             }
         }
         self.queue_commits(&state, &mut committed);
-        let syncs = state.take_confirmed_syncs();
-        state.answer_syncs(syncs, &mut synced);
+        let (syncs, to_run) = state.take_confirmed();
+        state.answer_syncs(syncs, &mut to_flush);
         let (followers, observers) = (Arc::clone(&state.forwarding), Arc::clone(&state.observing));
         drop(state);
-        for link in followers.iter().chain(observers.iter()).chain(&synced.to_flush) {
+        for link in followers.iter().chain(observers.iter()).chain(&to_flush) {
             link.flush(metrics);
         }
-        synced.to_run.into_iter().for_each(|confirmed| confirmed());
+        to_run.into_iter().for_each(|confirmed| confirmed());
     }
 
     fn queue_commits(&self, state: &State, committed: &mut Vec<Arc<TxnLogEntry>>) {

@@ -185,7 +185,8 @@ impl Leader {
         self.broadcast.start_committing(commit_processor);
         let leader = Arc::clone(self);
         let confirm = move |confirmed| {
-            leader.process_sync(SyncFrom::Other(confirmed));
+            let number = leader.learners.next_link_id();
+            leader.broadcast.confirm(NumberedSync { number, from: confirmed });
             leader.probe_for_syncs();
         };
         self.sessions.start(server, tracker, Box::new(confirm));

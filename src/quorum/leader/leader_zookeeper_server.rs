@@ -148,8 +148,7 @@ impl ServerRole for LeaderRole {
             // The session has just ended, so answer as if it had ended before.
             return tracker.session(id).map_or(Revalidation::Invalid, Revalidation::Valid);
         }
-        // Answer the client when a quorum has its move, has committed its session's end, or has
-        // confirmed that nobody else leads.
+        // Answer the client when a quorum has its move, or has confirmed that nobody else leads.
         let (server, cnxn) = (self.server.get().cloned().unwrap_or_default(), Arc::clone(cnxn));
         let answer = move |moved_at: Option<Zxid>| {
             if let Some(server) = server.upgrade() {

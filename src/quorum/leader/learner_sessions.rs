@@ -1,9 +1,9 @@
 //! The leader's handling of the sessions that learners' clients have (Java: the parts of `Leader`
 //! and `LeaderZooKeeperServer` that `LearnerHandler` calls for PING, REVALIDATE and REQUEST).
 //!
-//! Deliberate differences: a learner hears of an expired session only when its closeSession is
-//! committed, and of an unknown one when a quorum has confirmed the leader. A reconnection is a
-//! transaction, so that members that hold connections learn of it.
+//! Deliberate differences: a client hears that its session has expired only when a quorum has
+//! confirmed the leader. A reconnection is a transaction, so that members that hold connections learn
+//! of it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -36,6 +36,23 @@ struct Serving {
     tracker: Arc<LeaderSessionTracker>,
     confirm: Confirm,
     since_ms: ElapsedMs,
+}
+
+impl Serving {
+    /// Delays the answer "expired" until a quorum has confirmed this leader. If it has been replaced without
+    /// noticing, the session may live at its successor. The answer must not wait for the commit of
+    /// closeSession: all later reconnections at that learner would wait for the disks too.
+    fn with_confirmed_expiry(self: &Arc<Self>, answer: RevalidationAnswer) -> RevalidationAnswer {
+        // The tracker keeps the result, so a strong reference would be a cycle.
+        let serving = Arc::downgrade(self);
+        Box::new(move |moved_at| {
+            if moved_at.is_some() {
+                answer(moved_at);
+            } else if let Some(serving) = serving.upgrade() {
+                (serving.confirm)(Box::new(move || answer(None)));
+            }
+        })
+    }
 }
 
 /// Handles the sessions of the learners' clients.
@@ -95,11 +112,9 @@ impl LearnerSessions {
         answer: RevalidationAnswer,
     ) {
         let Some(serving) = self.serving() else { return };
-        if !serving.tracker.is_global_session(id) {
-            // If this leader has been replaced without noticing, its successor may have created it.
-            (serving.confirm)(Box::new(move || answer(None)));
-        } else if !self.logs_moves {
-            serving.tracker.revalidate(id, timeout_ms, owner, answer);
+        let answer = serving.with_confirmed_expiry(answer);
+        if !self.logs_moves {
+            answer(serving.tracker.revalidate(id, timeout_ms, owner).then_some(Zxid::NONE));
         } else if serving.tracker.queue_move(id, timeout_ms, owner, answer) {
             let request = Request::internal(id, RequestBody::MoveSession, time::elapsed_ms());
             serving.server.intake().enqueue(Request { cxid: SESSION_MOVE_CXID, ..request });

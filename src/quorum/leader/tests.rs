@@ -375,7 +375,7 @@ fn a_late_commit_is_not_taken_for_that_of_a_write_with_the_same_number() {
 }
 
 #[test]
-fn an_expired_session_is_told_so_once_that_is_committed() {
+fn an_expired_session_is_told_so_once_a_quorum_has_confirmed_the_leader() {
     let leading = Leading::start(&[], "");
     let mut follower = leading.synced(1, 0, 0);
     follower.create_session(SESSION);
@@ -384,15 +384,23 @@ fn an_expired_session_is_told_so_once_that_is_committed() {
     follower.expect(PacketType::Commit);
     follower.request(SESSION, 1, OpCode::CloseSession, &[]);
     follower.expect(PacketType::Proposal);
-    // The second answer needs no commit of its own. But Java's followers rely on the order.
+    // One session is closing, and one is unknown. Java's followers rely on the order of the answers.
     for session in [SESSION, SESSION + 1] {
         let mut data = Vec::new();
         data.put_i64(session);
         data.put_i32(30_000);
         follower.send(PacketType::Revalidate, -1, Some(&data));
     }
-    follower.send(PacketType::Ack, 0x1_0000_0002, None);
-    follower.expect(PacketType::Commit);
+    // No probe is answered until this later request is proposed.
+    follower.create_session(SESSION + 2);
+    let packets = std::iter::repeat_with(|| follower.reader.read_packet().unwrap());
+    let earlier = packets.take_while(|it| it.packet_type != PacketType::Proposal.as_i32());
+    for packet in Vec::from_iter(earlier) {
+        assert_ne!(packet.packet_type, PacketType::Revalidate.as_i32());
+        if packet.packet_type == PacketType::Ping.as_i32() {
+            follower.send(PacketType::Ping, packet.zxid.0, Some(&[]));
+        }
+    }
     for session in [SESSION, SESSION + 1] {
         let answer = follower.expect(PacketType::Revalidate).data.unwrap();
         assert_eq!((&answer[..8], answer[8]), (&session.to_be_bytes()[..], 0));

@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use super::leader::Leader;
 use crate::commit_processor::Applier;
-use crate::proto::Zxid;
 use crate::server::chain::final_request_processor::FinalRequestProcessor;
 use crate::server::chain::request_processor::ToApply;
 use crate::session::leader_session_tracker::LeaderSessionTracker;
@@ -34,16 +33,16 @@ impl ToBeAppliedRequestProcessor {
 impl Applier for ToBeAppliedRequestProcessor {
     fn apply(&self, work: &mut Vec<ToApply>) {
         // Their zxids rise.
-        let last: Option<Zxid> = work.iter().rev().find_map(|work| match work {
+        let last = work.iter().rev().find_map(|work| match work {
             ToApply::Request(request) => request.outcome.entry.as_ref().map(|entry| entry.zxid()),
             ToApply::Txn(entry) => Some(entry.zxid()),
         });
         Applier::apply(&self.next, work);
         if let Some(zxid) = last {
             self.leader.broadcast.applied(zxid);
+            // Answer clients whose sessions have just moved.
+            self.tracker.deliver(zxid);
         }
-        // Answer clients whose sessions have just moved or ended.
-        self.tracker.deliver(last.unwrap_or(Zxid::NONE));
     }
 
     fn shutdown(&self) {

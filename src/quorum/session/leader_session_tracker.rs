@@ -1,10 +1,5 @@
 //! `LeaderSessionTracker`: the global sessions of the ensemble, which only the leader expires, and
 //! the local sessions of its own clients.
-//!
-//! Deliberate difference: if a client, here or at a learner, asks for a session that is closing,
-//! the answer waits until the closeSession is committed. Java answers "expired" at once. But if
-//! this leader has been replaced without noticing, the session lives on elsewhere, with its
-//! ephemeral nodes.
 
 use std::collections::{HashMap, VecDeque};
 use std::io;
@@ -27,10 +22,6 @@ pub type RevalidationAnswer = Box<dyn FnOnce(Option<Zxid>) + Send>;
 
 #[derive(Default)]
 struct Waiting {
-    /// Requests for sessions that are closing.
-    by_session: HashMap<SessionId, Vec<RevalidationAnswer>>,
-    /// Requests whose session is now closed, and that have to be answered.
-    due: Vec<RevalidationAnswer>,
     /// Moves whose requests have not reached Prep, the oldest first.
     queued_moves: HashMap<SessionId, VecDeque<(Owner, RevalidationAnswer)>>,
     /// Moves that are not answered yet. Invariant: their zxids rise.
@@ -97,23 +88,9 @@ impl LeaderSessionTracker {
     }
 
     /// Checks whether a client may have its global session back through `owner`, and if so passes
-    /// the session to it (`checkIfValidGlobalSession`, `setOwner`). The answer may come later, from
-    /// the thread that calls [`deliver`](LeaderSessionTracker::deliver).
-    pub fn revalidate(
-        &self,
-        id: SessionId,
-        timeout_ms: i32,
-        owner: Owner,
-        answer: RevalidationAnswer,
-    ) {
-        if self.global.touch_session(id, timeout_ms) {
-            let is_valid = self.global.set_owner(id, owner).is_ok();
-            if is_valid {
-                answer(Some(Zxid::NONE));
-                return;
-            }
-        }
-        self.wait_for_end(id, answer);
+    /// the session to it (`checkIfValidGlobalSession`, `setOwner`).
+    pub fn revalidate(&self, id: SessionId, timeout_ms: i32, owner: Owner) -> bool {
+        self.global.touch_session(id, timeout_ms) && self.global.set_owner(id, owner).is_ok()
     }
 
     /// Like [`revalidate`](Self::revalidate), but the session moves by a transaction, and the answer
@@ -129,7 +106,7 @@ impl LeaderSessionTracker {
         if is_alive {
             self.waiting.lock().queued_moves.entry(id).or_default().push_back((owner, answer));
         } else {
-            self.wait_for_end(id, answer);
+            answer(None);
         }
         is_alive
     }
@@ -140,28 +117,13 @@ impl LeaderSessionTracker {
         let _ = self.global.claim(id, owner, moved_at); // The learner gets the move or the expiry.
     }
 
-    /// Answers no after the session has ended.
-    pub fn wait_for_end(&self, id: SessionId, answer: RevalidationAnswer) {
-        self.waiting.lock().by_session.entry(id).or_default().push(answer);
-        // Check this after storing the answer: a thread that removes the session later finds it
-        // there.
-        if self.global.session(id).is_none() {
-            self.closed(id);
-            self.deliver(Zxid::NONE);
-        }
-    }
-
-    /// Sends the answers for sessions that have ended, and for moves up to the transaction `applied`.
+    /// Sends the answers for moves up to the transaction `applied`.
     /// Call it without holding any lock.
     pub fn deliver(&self, applied: Zxid) {
         let mut waiting = self.waiting.lock();
-        let due = std::mem::take(&mut waiting.due);
         let count = waiting.proposed_moves.partition_point(|it| it.zxid <= applied);
         let moves: Vec<_> = waiting.proposed_moves.drain(..count).collect();
         drop(waiting);
-        for answer in due {
-            answer(None);
-        }
         self.answer_moves(moves);
     }
 
@@ -185,10 +147,8 @@ impl LeaderSessionTracker {
 
     fn answer_moves(&self, moves: Vec<Move>) {
         for Move { zxid, id, answer, .. } in moves {
-            match self.global.session(id) {
-                Some(session) if !session.is_closing() => answer(Some(zxid)),
-                _ => self.wait_for_end(id, answer),
-            }
+            let is_alive = self.global.session(id).is_some_and(|it| !it.is_closing());
+            answer(is_alive.then_some(zxid));
         }
     }
 
@@ -204,13 +164,6 @@ impl LeaderSessionTracker {
             self.global.adopt(session);
         }
         Ok(upgrade)
-    }
-
-    fn closed(&self, id: SessionId) {
-        let mut waiting = self.waiting.lock();
-        if let Some(answers) = waiting.by_session.remove(&id) {
-            waiting.due.extend(answers);
-        }
     }
 
     fn local(&self) -> Option<&SessionTrackerImpl> {
@@ -311,7 +264,6 @@ impl SessionTracker for LeaderSessionTracker {
         }
         drop(self.upgradeable.finished_upgrading(id));
         self.global.remove_session(id);
-        self.closed(id);
     }
 
     fn adopt_session(&self, session: &Arc<Session>, is_global: bool) -> bool {
@@ -357,8 +309,6 @@ impl SessionTracker for LeaderSessionTracker {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::{AtomicU32, Ordering};
-
     use super::*;
     use zabkeeper_store::session::ExpiryMap;
 
@@ -370,31 +320,15 @@ mod tests {
         LeaderSessionTracker::new(settings, local, true, [(ID, 10_000)], &Arc::default())
     }
 
-    /// Adds 1 for each yes, and 100 for each no.
-    fn ask(tracker: &LeaderSessionTracker, id: SessionId) -> Arc<AtomicU32> {
-        let answers = Arc::new(AtomicU32::new(0));
-        let told = Arc::clone(&answers);
-        let answer = move |moved_at: Option<Zxid>| {
-            told.fetch_add(if moved_at.is_some() { 1 } else { 100 }, Ordering::SeqCst);
-        };
-        tracker.revalidate(id, 5_000, HANDLER, Box::new(answer));
-        answers
-    }
-
     #[test]
-    fn a_session_is_expired_for_its_client_once_its_end_is_applied() {
+    fn only_a_session_that_is_known_and_not_closing_is_revalidated() {
         let tracker = tracker(false);
-        assert_eq!(ask(&tracker, ID).load(Ordering::SeqCst), 1);
+        assert!(tracker.revalidate(ID, 5_000, HANDLER));
         assert_eq!(tracker.check_session(ID, HANDLER), Ok(()));
         assert_eq!(tracker.check_session(ID, Owner::Me), Err(Code::SessionMoved));
-        assert_eq!(ask(&tracker, SessionId(9)).load(Ordering::SeqCst), 100);
+        assert!(!tracker.revalidate(SessionId(9), 5_000, HANDLER));
         tracker.set_session_closing(ID);
-        let answers = ask(&tracker, ID);
-        assert_eq!(answers.load(Ordering::SeqCst), 0);
-        tracker.remove_session(ID);
-        tracker.deliver(Zxid::NONE);
-        tracker.deliver(Zxid::NONE);
-        assert_eq!(answers.load(Ordering::SeqCst), 100);
+        assert!(!tracker.revalidate(ID, 5_000, HANDLER));
     }
 
     #[test]

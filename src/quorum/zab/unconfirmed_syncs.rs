@@ -29,7 +29,7 @@ pub struct NumberedSync<S> {
     pub from: S,
 }
 
-/// The syncs whose earlier proposals are all committed, and that lack only the confirmation.
+/// The syncs, or other answers, that lack only the confirmation.
 pub struct UnconfirmedSyncs<S> {
     leader: ServerId,
     /// In the order of their arrival.
@@ -54,7 +54,7 @@ impl<S> UnconfirmedSyncs<S> {
         self.waiting.is_empty()
     }
 
-    /// Adds a sync, when everything that was proposed before it is committed.
+    /// Adds an answer. For a sync, everything that was proposed before it must be committed.
     pub fn push(&mut self, sync: NumberedSync<S>) {
         self.waiting.push_back(sync);
     }

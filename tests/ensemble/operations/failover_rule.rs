@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use zabkeeper::client::{PING_XID, ZooKeeper};
+use zabkeeper::client::{ClientError, PING_XID, ZooKeeper};
 use zabkeeper::proto::Zxid;
 
 use super::held_guarantees::{assert_cannot_write, move_to};
@@ -34,6 +34,28 @@ fn a_reconnection_waits_for_no_disk_and_still_ends_the_old_connection() {
     cluster.await_leader(&[1, 2]);
     cluster.await_serving(&[1, 2]);
     assert_cannot_write(&cluster, old, 2);
+}
+
+#[test]
+fn the_answer_for_an_expired_session_waits_for_no_disk_and_delays_no_other_client() {
+    if !Tracer::is_possible() {
+        return;
+    }
+    let cluster = Administered::start(&without_timeouts(&[Z; 3]).conf("forceSync=yes"), 3);
+    let (living, closed) = (cluster.client(1), cluster.client(1));
+    let closing = cluster.node(1).client(4000);
+    let ended = [closed.credentials(), closing.credentials()];
+    closed.close().unwrap();
+    let _stuck = [1, 2, 3].map(|id| hang_disk(&cluster, id));
+    cluster.node(3).await_log(&expiry(&closing));
+    for (id, credentials) in
+        [1, 2, 3].into_iter().flat_map(|id| ended.iter().map(move |it| (id, it)))
+    {
+        let address = cluster.node(id).addr();
+        let refused = ZooKeeper::reattach(address, 3000, credentials, Zxid(0), TIMEOUT).err();
+        assert!(matches!(refused, Some(ClientError::SessionExpired)), "{id}: {refused:?}");
+    }
+    move_to(&cluster, 2, &living).get("/", false).unwrap();
 }
 
 #[test]

@@ -120,8 +120,13 @@ impl<'a> Life<'a> {
                 (Request::Connect { .. }, Some(answer))
                     if answer.code == Code::SessionExpired && verdict.sync_needs_quorum =>
                 {
-                    let next = synced.partition_point(|(sync, ..)| sync.sent <= answer.at);
+                    // The answer does not wait for closeSession, which a failing leader may lose.
+                    let proposed_at = answer.at + EXPIRY_DELAY;
+                    let next = synced.partition_point(|(sync, ..)| sync.sent <= proposed_at);
                     let Some((sync, read, answer)) = synced.get(next) else { continue };
+                    if !verdict.is_calm(op.sent, answer.at) {
+                        continue;
+                    }
                     (answer.zxid, vec![*op, sync, read])
                 }
                 _ => continue,

@@ -262,9 +262,11 @@ fn an_ephemeral_lives_as_long_as_its_session() {
         s.list(if bad { 7 } else { 6 }, true);
     });
     breaks(Rule::EphemeralGoes, |s, bad| {
-        (s.is_disturbed, s.is_java) = (true, !bad);
+        s.is_disturbed = !bad;
         s.ephemeral();
+        s.now_ms += TIMEOUT.as_millis() as u64;
         s.connect(Code::SessionExpired);
+        s.now_ms += 500;
         s.add(2, Request::Sync, Code::Ok, 6, &[]);
         s.list(6, true);
     });

@@ -16,9 +16,9 @@ pub struct Conditions {
     pub disturbances: Vec<Range<Instant>>,
     /// The servers' `tickTime`.
     pub tick: Duration,
-    /// True if all servers are zabkeeper's. Java's leader may answer a sync after it has been
-    /// replaced, and call a session expired before that is committed. Java's servers may skip replies
-    /// on a connection that the session has left.
+    /// True if all servers are zabkeeper's. Java's leader may answer a sync or call a session expired
+    /// after it has been replaced. Java's servers may skip replies on a connection that the session
+    /// has left.
     pub sync_needs_quorum: bool,
 }
 
