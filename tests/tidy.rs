@@ -41,7 +41,8 @@ const LINES_MAX: usize = 900;
 const TABLES: &[&str] = &[];
 
 /// The only files with unsafe code.
-const UNSAFE_ALLOWED: [&str; 8] = [
+const UNSAFE_ALLOWED: [&str; 9] = [
+    "src/base/common/net/retransmission.rs",
     "src/base/common/os/allocator.rs",
     "src/base/common/os/priority.rs",
     "src/store/persistence/mapped_file.rs",

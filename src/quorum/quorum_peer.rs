@@ -37,6 +37,8 @@ use crate::common::config::{
 };
 use crate::common::net::net_utils::{HostPort, MultipleAddresses};
 use crate::common::net::resolver::{Origin, Resolver};
+use crate::common::net::retransmission;
+use crate::common::net::wire::Wire;
 use crate::common::sync::change_signal::ChangeSignal;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, MutexGuard, Rank};
@@ -219,6 +221,18 @@ impl QuorumPeer {
     /// `syncLimit` in ms: for a learner to answer.
     pub fn sync_timeout_ms(&self) -> u64 {
         self.ticks_ms(self.live.sync_limit.int())
+    }
+
+    /// Lets a connection between a leader and a synced learner recover within `syncLimit`. With heartbeats,
+    /// TCP's backoff starts sooner than with Java, and so its last attempt before that limit comes sooner.
+    pub fn limit_retransmission_pauses(&self, wire: &Wire) {
+        if self.abilities().hands_over
+            && let Err(error) = retransmission::limit_pauses(wire, self.sync_timeout_ms())
+        {
+            log::info!(
+                "The pauses between TCP retransmissions are not limited, which needs Linux 6.15: {error}"
+            );
+        }
     }
 
     /// Whether this server writes logs and snapshots. Only observers without `syncEnabled` do not.

@@ -439,6 +439,7 @@ impl LearnerHandler {
     /// Called at the end of the synchronisation.
     fn synced(&self, kind: SyncKind, slot: SyncSlot) -> io::Result<()> {
         self.link.start_sync_limit_check();
+        self.master.peer().limit_retransmission_pauses(&self.wire);
         drop(slot);
         let metrics = self.master.peer().metrics();
         match kind {

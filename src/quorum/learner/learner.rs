@@ -294,6 +294,7 @@ impl Learner<'_> {
             if !was_acknowledged && core.has_acknowledged() {
                 // The leader sends a PING every half tick from now on.
                 self.set_timeout(&reader, self.peer.live_settings().sync_limit.int())?;
+                self.peer.limit_retransmission_pauses(reader.get_ref());
             }
             if core.is_serving() && !self.is_synced {
                 self.is_synced = true;

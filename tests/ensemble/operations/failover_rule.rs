@@ -1,5 +1,6 @@
 //! A leader is given up only when a quorum can do better without it, and `failover=java` always waits.
 
+use std::path::Path;
 use std::time::Duration;
 
 use zabkeeper::client::{ClientError, PING_XID, ZooKeeper};
@@ -170,6 +171,26 @@ fn a_leader_that_stops_first_expires_the_locks_that_it_has_delayed() {
     cluster.start_node(2);
     cluster.await_serving(&[1, 2]);
     assert!(read(&mut cluster.client(1), "/lock").is_none());
+}
+
+#[test]
+fn a_long_loss_of_packets_within_sync_limit_ends_no_connection_to_the_leader() {
+    within(|| {
+        let mut cluster = Cluster::prepare(&patient(&[Z; 3]).conf("syncLimit=24").hosts());
+        start_with_leader_3(&mut cluster);
+        if !Path::new("/proc/sys/net/ipv4/tcp_rto_max_ms").exists() {
+            cluster.node(3).await_log("The pauses between TCP retransmissions are not limited");
+            return;
+        }
+        let (mut client, epoch) =
+            (cluster.node(1).session(), cluster.node(1).epoch("currentEpoch"));
+        cluster.hosts().separate(&[&[1], &[2], &[3]]);
+        // Without a limit, TCP tries after 6.6 s and then after 13 s.
+        std::thread::sleep(Duration::from_millis(7500));
+        cluster.hosts().heal();
+        create(&mut client, "/after", b"");
+        assert_eq!(cluster.node(1).epoch("currentEpoch"), epoch);
+    });
 }
 
 #[test]

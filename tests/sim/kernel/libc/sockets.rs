@@ -96,6 +96,8 @@ replace! {
             // Nothing is delayed, no port lingers, and no run lasts for the default keepalive time.
             (SOL_SOCKET, libc::SO_REUSEADDR | libc::SO_KEEPALIVE) => {}
             (IPPROTO_TCP, libc::TCP_NODELAY | libc::TCP_KEEPINTVL | libc::TCP_KEEPCNT) => {}
+            // TCP_RTO_MAX_MS. Kernels without it are the harder case.
+            (IPPROTO_TCP, 44) => return Err(libc::ENOPROTOOPT),
             option => panic!("the socket option {option:?} is not simulated"),
         }
         Ok(0)
