@@ -49,13 +49,11 @@ fn obstacle(leader: &Leader) -> Option<&'static str> {
     let answers = |link: &LearnerLink| {
         link.failover().lock().confirmed(now_ms).is_some_and(|it| now_ms - it.heard_ms < silence_ms)
     };
-    let limit_ms = leader.peer().times().quick_failover_ms();
-    let is_slow = |link: &LearnerLink| delays(leader, link).failover_ms() > limit_ms;
     if !leader.learners.can_all_suspend() {
         Some("a member answers no heartbeats")
     } else if !can_be_replaced_quickly(leader, answers) {
         Some("too many followers are missing, far away or have slow disks")
-    } else if leader.learners.all().iter().any(|link| is_slow(link)) {
+    } else if leader.learners.all().iter().any(|link| !link.is_closed() && is_slow(leader, link)) {
         Some("readers would wait too long at a member that is far away or has a slow disk")
     } else if leader.sessions.has_overdue_lock() {
         Some("it would prolong the ephemeral znodes of a client that seems dead")
@@ -98,14 +96,17 @@ pub(super) fn can_be_replaced_quickly(
     leader: &Leader,
     counts: impl Fn(&LearnerLink) -> bool,
 ) -> bool {
-    let limit_ms = leader.peer().times().quick_failover_ms();
     let mut links = leader.learners.followers();
-    links.retain(|link| {
-        let unfinished_ms = link.failover().lock().last_ack.map_or(0, |it| it.unfinished_ms);
-        counts(link) && delays(leader, link).failover_ms().max(unfinished_ms) <= limit_ms
-    });
+    links.retain(|link| counts(link) && !is_slow(leader, link));
     let sids: BTreeSet<_> = links.iter().map(|link| link.sid()).collect();
     leader.peer().membership().quorum().has_quorum(&sids, OracleSays::Nothing)
+}
+
+/// Whether a failover would take long for this learner. An fsync that hangs is not measured yet.
+fn is_slow(leader: &Leader, link: &LearnerLink) -> bool {
+    let unfinished_ms = link.failover().lock().last_ack.map_or(0, |it| it.unfinished_ms);
+    delays(leader, link).failover_ms().max(unfinished_ms)
+        > leader.peer().times().quick_failover_ms()
 }
 
 /// The delays of a learner. Until they are measured, those of this server stand for them.

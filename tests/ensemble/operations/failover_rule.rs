@@ -75,6 +75,19 @@ fn a_leader_that_nobody_can_replace_answers_reads_with_a_stuck_log() {
 }
 
 #[test]
+fn early_failover_is_off_while_the_disk_of_an_observer_hangs() {
+    if !Tracer::is_possible() {
+        return;
+    }
+    let setup = without_timeouts(&[Z; 3]).observers(&[Z]).conf("forceSync=yes");
+    let cluster = Administered::start(&setup, 3);
+    await_early_failover(&cluster, 3);
+    let _stuck = hang_disk(&cluster, 4);
+    create(&mut cluster.client(3), "/unsynced", b"");
+    cluster.node(3).await_log("Early failover is off: readers would wait too long");
+}
+
+#[test]
 fn a_leader_that_may_be_replaced_and_its_observer_answer_only_when_a_quorum_is_back() {
     let cluster = Administered::start(&without_timeouts(&[Z; 3]).observers(&[Z]), 3);
     await_early_failover(&cluster, 3);
