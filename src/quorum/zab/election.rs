@@ -33,13 +33,15 @@
 //!   history. It stands after all if it hears of none: after two timeouts, or one if a server has less.
 //!   It stands at once if those with less are a quorum, because one of them may have lost its disk.
 //! - A server without data votes for no candidate with less than the longest history that it has
-//!   heard of ([`known_histories`](super::known_histories)).
+//!   heard of ([`known_histories`](super::known_histories)). After its start it first waits a moment
+//!   to hear all voters ([`first_votes`]).
 //! - A server that could not reach a winner ignores the votes for it for a while
 //!   ([`avoided`]). In Java a voter that a firewall hides wins again and again.
 //! - A server that cannot lead does not vote for itself. With its id and history it would never vote
 //!   for a worse one. That matters while a reconfiguration is pending, because then its vote counts.
 
 mod avoided;
+mod first_votes;
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,6 +50,7 @@ use std::sync::Arc;
 
 use self::avoided::Avoided;
 pub use self::avoided::Unreached;
+use self::first_votes::FirstVotes;
 use super::joint::JointQuorum;
 use super::known_histories::history_end;
 use super::membership::Membership;
@@ -238,6 +241,8 @@ pub struct ElectionCore {
     /// The voters that have followed this server in vain since the last timeout.
     unreached_by: BTreeSet<ServerId>,
     avoided: Option<Avoided>,
+    /// Set while a server that has started without data waits to hear all voters.
+    first_votes: Option<FirstVotes>,
     /// Whether it elects with Java's timing.
     is_java: bool,
 }
@@ -277,6 +282,7 @@ impl ElectionCore {
             lagging: BTreeSet::new(),
             unreached_by: BTreeSet::new(),
             avoided: None,
+            first_votes: Some(FirstVotes::default()),
             is_java: false,
         }
     }
@@ -315,16 +321,28 @@ impl ElectionCore {
     /// Handles an event. Carry out the actions in order. After [`ElectionAction::Decided`] only
     /// [`ElectionEvent::Start`] has an effect.
     pub fn on_event(&mut self, view: &ElectionView, event: ElectionEvent) -> Vec<ElectionAction> {
+        let mut actions = self.handle(view, event);
+        if let Some(first_votes) = self.first_votes.take_if(|it| it.is_over(&view.membership)) {
+            for notification in first_votes.into_deferred() {
+                actions.extend(self.handle(view, ElectionEvent::Notification(notification)));
+            }
+        }
+        actions
+    }
+
+    fn handle(&mut self, view: &ElectionView, event: ElectionEvent) -> Vec<ElectionAction> {
         let mut actions = Vec::new();
         match event {
             ElectionEvent::Start(history) => self.start(view, history, &mut actions),
             _ if self.phase == Phase::Idle => {}
             ElectionEvent::Timeout { has_delivered } => {
                 let waited_ms = self.interval_ms;
+                self.first_votes.iter_mut().for_each(|it| it.note_timeout(waited_ms));
                 self.timeout(view, has_delivered, &mut actions);
                 self.end_avoidance_if_due(view, waited_ms, &mut actions);
             }
             ElectionEvent::Lost(sid) => {
+                self.first_votes.iter_mut().for_each(|it| it.drop_vote(sid));
                 if self.history.has_served {
                     self.lost.insert(sid);
                 }
@@ -333,6 +351,11 @@ impl ElectionCore {
                 }
             }
             ElectionEvent::Notification(Notification { sid, vote }) => {
+                if self.first_votes.as_mut().is_some_and(|it| it.defers(sid, vote)) {
+                    self.withdraw_vote(view, sid);
+                    self.out_of_election.remove(&sid);
+                    return actions;
+                }
                 let lacks_data = vote.state == ServerState::Looking
                     && self.lacks_awaited_history(view, &vote.candidate());
                 if lacks_data
@@ -372,6 +395,9 @@ impl ElectionCore {
         self.unreached_by.clear();
         self.avoided = Avoided::new(history.avoids, self.my_id);
         let may_be_alone = view.has_quorum(&BTreeSet::from([self.my_id]));
+        if may_be_alone || (self.own_zxid(), history.current_epoch) != (Zxid(0), Epoch(0)) {
+            self.first_votes = None;
+        }
         self.yield_timeouts = if history.yields && !may_be_alone { YIELD_TIMEOUTS } else { 0 };
         self.proposal = self.own_candidate(view);
         self.broadcast(view, actions);
@@ -446,7 +472,10 @@ impl ElectionCore {
             }
             self.join_round_of(view, sid, vote, actions);
         }
-        self.set_looking_timer(actions);
+        // Frequent notifications must not prolong the wait of deferred votes.
+        if !self.first_votes.as_ref().is_some_and(FirstVotes::has_deferred) {
+            self.set_looking_timer(actions);
+        }
     }
 
     /// Whether this server has no data, and knows a longer history than the candidate's.
@@ -786,6 +815,7 @@ impl ElectionCore {
 
     fn decide(&mut self, view: &ElectionView, vote: Vote, actions: &mut Vec<ElectionAction>) {
         assert_ne!(self.phase, Phase::Idle, "an election is decided once");
+        self.first_votes = None;
         let state = match self.history.learner_type {
             _ if vote.id == self.my_id => ServerState::Leading,
             LearnerType::Participant => ServerState::Following,

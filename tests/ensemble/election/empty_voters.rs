@@ -88,6 +88,28 @@ fn a_leader_that_dies_while_an_empty_voter_joins_is_replaced_at_once() {
     });
 }
 
+#[test]
+fn a_voter_that_answers_late_is_not_passed_over() {
+    for voters in [[Z, Z, Z], [Z, Z, J], [J, Z, Z]] {
+        let Some(mut cluster) = lose_a_disk(ClusterSetup::new(&voters)) else { continue };
+        cluster.node(3).pause();
+        // The empty voter counts its wait in these timeouts, so it outlasts a busy machine.
+        cluster.node_mut(2).add_property("zookeeper.fastleader.minNotificationInterval=20000");
+        let votes = count(&cluster, 2, "n.leader:1");
+        cluster.spawn(1);
+        cluster.spawn(2);
+        cluster.await_that("the vote", || (count(&cluster, 2, "n.leader:1") > votes).then_some(()));
+        let timeouts = || count(&cluster, 1, "Notification time out");
+        let before = timeouts();
+        cluster.await_that("two timeouts, or a leader", || {
+            (timeouts() >= before + 2 || count(&cluster, 1, "leading - broadcast") > 0)
+                .then_some(())
+        });
+        cluster.node(3).resume();
+        assert_nothing_is_lost(&mut cluster);
+    }
+}
+
 fn check_slow_fsync(voters: [Target; 3]) {
     if !Tracer::is_possible() {
         return;

@@ -224,13 +224,37 @@ fn a_quorum_that_cannot_reach_its_old_leader_may_elect_another_with_the_committe
 #[test]
 fn an_empty_server_elects_nobody_with_less_than_it_has_heard_of() {
     let decides = |inputs: &str| {
-        let start = "voters 1 2 3\nme 2 zxid 0 epoch 0\n< start";
+        let start = "voters 1 2 3\nme 2 zxid 0 epoch 0\n< start\n< timeout\n< timeout\n< timeout";
         replay(&format!("{start}\n{inputs}\n< timeout\n< timeout")).contains("> decided")
     };
     let vote = "< 1 LOOKING (1, 4, 0) round 1";
     assert!(decides(&format!("awaits 4\n{vote}")));
     assert!(!decides(&format!("awaits 5\n{vote}")));
     assert!(!decides(&format!("{vote}\nawaits 5\n< 3 LEADING (3, 5, 0) round 0")));
+}
+
+#[test]
+fn an_empty_server_votes_when_it_has_heard_all_voters_or_after_three_timeouts() {
+    let decision = |voters: &str, inputs: &[&str]| {
+        let start = format!("voters {voters}\nme 2 zxid 0 epoch 0\n< start");
+        let output = replay(&inputs.iter().fold(start, |text, input| format!("{text}\n< {input}")));
+        output.lines().find_map(|line| Some(line.strip_prefix("> decided ")?[..9].to_owned()))
+    };
+    let (lagging, late, timeout) =
+        ("1 LOOKING (1, 4, 1) round 1", "3 LOOKING (3, 9, 1) round 1", "timeout");
+    assert_eq!(decision("1 2 3", &[lagging, timeout, late, timeout]).unwrap(), "(3, 9, 1)");
+    assert_eq!(decision("1 2 3", &[lagging, timeout, timeout, timeout]), None);
+    assert_eq!(
+        decision("1 2 3", &[lagging, timeout, timeout, timeout, timeout]).unwrap(),
+        "(1, 4, 1)"
+    );
+    assert_eq!(decision("1 2 3", &["1 LOOKING (1, 0, 1) round 1", timeout]), None);
+    let alone = "1 2 3\nconfig group.1=1:2:3\nconfig weight.2=3";
+    assert_eq!(decision(alone, &[lagging, timeout]).unwrap(), "(1, 4, 1)");
+    // A quorum of empty voters must not win while a vote with data is deferred.
+    let empty = ["0 LOOKING (2, 0, 0) round 1", "1 LOOKING (2, 0, 0) round 1"];
+    assert_eq!(decision("0 1 2 3 4", &[empty[0], empty[1], timeout]).unwrap(), "(2, 0, 0)");
+    assert_eq!(decision("0 1 2 3 4", &[empty[0], empty[1], late, timeout]), None);
 }
 
 #[test]
