@@ -323,7 +323,8 @@ impl ElectionCore {
     pub fn on_event(&mut self, view: &ElectionView, event: ElectionEvent) -> Vec<ElectionAction> {
         let mut actions = self.handle(view, event);
         if let Some(first_votes) = self.first_votes.take_if(|it| it.is_over(&view.membership)) {
-            for notification in first_votes.into_deferred() {
+            for (sid, vote) in first_votes.into_deferred() {
+                let notification = Notification { sid, vote };
                 actions.extend(self.handle(view, ElectionEvent::Notification(notification)));
             }
         }

@@ -6,7 +6,6 @@
 
 use std::collections::BTreeMap;
 
-use super::Notification;
 use crate::proto::{Epoch, ServerId, Zxid};
 use crate::zab::membership::Membership;
 use crate::zab::times::EMPTY_VOTER_WAIT_MS;
@@ -53,7 +52,7 @@ impl FirstVotes {
             || membership.quorum().has_all_voters(is_heard)
     }
 
-    pub(super) fn into_deferred(self) -> impl Iterator<Item = Notification> {
-        self.heard.into_iter().filter_map(|(sid, vote)| Some(Notification { sid, vote: vote? }))
+    pub(super) fn into_deferred(self) -> impl Iterator<Item = (ServerId, Vote)> {
+        self.heard.into_iter().filter_map(|(sid, vote)| Some((sid, vote?)))
     }
 }
