@@ -343,7 +343,6 @@ impl ElectionCore {
                 self.end_avoidance_if_due(view, waited_ms, &mut actions);
             }
             ElectionEvent::Lost(sid) => {
-                self.first_votes.iter_mut().for_each(|it| it.drop_vote(sid));
                 if self.history.has_served {
                     self.lost.insert(sid);
                 }

@@ -32,11 +32,6 @@ impl FirstVotes {
         is_deferred
     }
 
-    /// Called when a voter has stopped.
-    pub(super) fn drop_vote(&mut self, sid: ServerId) {
-        self.heard.entry(sid).and_modify(|vote| *vote = None);
-    }
-
     pub(super) fn has_deferred(&self) -> bool {
         self.heard.values().any(Option::is_some)
     }
