@@ -94,7 +94,8 @@ fn a_voter_that_answers_late_is_not_passed_over() {
         let Some(mut cluster) = lose_a_disk(ClusterSetup::new(&voters)) else { continue };
         cluster.node(3).pause();
         // The empty voter counts its wait in these timeouts, so it outlasts a busy machine.
-        cluster.node_mut(2).add_property("zookeeper.fastleader.minNotificationInterval=20000");
+        cluster.node_mut(2).add_property("zookeeper.fastleader.minNotificationInterval=600000");
+        cluster.node_mut(1).add_property("zookeeper.fastleader.maxNotificationInterval=400");
         let votes = count(&cluster, 2, "n.leader:1");
         cluster.spawn(1);
         cluster.spawn(2);
