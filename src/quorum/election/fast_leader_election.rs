@@ -106,16 +106,17 @@ enum Inbox {
 
 impl FastLeaderElection {
     /// Listens on the election port until the [shutdown](Self::shutdown). If no local address can
-    /// be bound, `peer`'s listener hears of it (code 14).
+    /// be bound, `peer`'s listener hears of it (code 14). `startup` is how long the process has run.
     ///
     /// Errors: the system refuses threads or file descriptors.
-    pub fn start(peer: Arc<dyn ElectionPeer>) -> io::Result<Self> {
+    pub fn start(peer: Arc<dyn ElectionPeer>, startup: Duration) -> io::Result<Self> {
         let settings = peer.election_settings();
         let core = ElectionCore::new(
             peer.my_id(),
             settings.min_notification_interval_ms,
             settings.max_notification_interval_ms,
-        );
+        )
+        .after_startup(u64::try_from(startup.as_millis()).unwrap_or(u64::MAX));
         let core = if peer.abilities().elects_quickly { core } else { core.like_java() };
         let inbox = Arc::new(CircularBlockingQueue::new(INBOX_CAPACITY));
         let (absent, told) = (Arc::clone(&inbox), Arc::clone(&peer));

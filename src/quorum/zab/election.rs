@@ -294,6 +294,13 @@ impl ElectionCore {
         self
     }
 
+    /// Sets how long the process has run before its first election.
+    #[must_use]
+    pub fn after_startup(mut self, startup_ms: u64) -> Self {
+        self.first_votes = Some(FirstVotes::after_startup(startup_ms));
+        self
+    }
+
     /// The number of the round (Java: `getLogicalClock`).
     #[must_use]
     pub const fn clock(&self) -> i64 {

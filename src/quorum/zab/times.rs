@@ -11,8 +11,8 @@ pub const LATE_FOLLOWER_MS: u64 = 2 * FINALIZE_WAIT_MS;
 pub const ISOLATED_AFTER_MS: u64 = 400;
 /// About the time that Java's members take to replace a leader.
 pub const JAVA_ELECTION_MS: i64 = 1000;
-/// How long a voter that starts without data waits to hear all others. These are three notification
-/// timeouts, and about the time that a JVM needs to start.
+/// How long a voter without data waits to hear all others, from the start of its process. These are
+/// three notification timeouts, and about the time that a JVM needs to start.
 pub const EMPTY_VOTER_WAIT_MS: u64 = 1400;
 /// The pause between two questions of a server that hears nothing.
 pub const ASK_INTERVAL_MS: i64 = 200;

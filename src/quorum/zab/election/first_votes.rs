@@ -2,7 +2,7 @@
 //!
 //! It must not elect a lagging voter only because the one with all data answers a moment later. Java has
 //! that race too, but a JVM starts so slowly that it seldom loses it. So these votes are deferred until
-//! all voters have been heard, or for about the time of such a start.
+//! all voters have been heard, or until the process has run for about the time of such a start.
 
 use std::collections::BTreeMap;
 
@@ -21,6 +21,11 @@ pub(super) struct FirstVotes {
 }
 
 impl FirstVotes {
+    /// A slow start has given the others time too. The wait still lasts for one timeout.
+    pub(super) fn after_startup(startup_ms: u64) -> Self {
+        Self { waited_ms: startup_ms.min(EMPTY_VOTER_WAIT_MS - 1), ..Self::default() }
+    }
+
     /// Notes a vote, and returns whether it has to wait. Those of a new ensemble do not, and neither
     /// do those of an ensemble that has a leader.
     pub(super) fn defers(&mut self, sid: ServerId, vote: Vote) -> bool {

@@ -94,6 +94,7 @@ fn replay(scenario: &str) -> String {
                 }
             }
             "awaits" => awaited_history = Some((Zxid(rest.parse().unwrap()), ServerId(3))),
+            "startup" => core = core.after_startup(rest.parse().unwrap()),
             "java" => core = core.like_java(),
             "yields" => history.yields = true,
             "avoids" => history.avoids.note(ServerId(rest.parse().unwrap()), false),
@@ -255,6 +256,18 @@ fn an_empty_server_votes_when_it_has_heard_all_voters_or_after_three_timeouts() 
     let empty = ["0 LOOKING (2, 0, 0) round 1", "1 LOOKING (2, 0, 0) round 1"];
     assert_eq!(decision("0 1 2 3 4", &[empty[0], empty[1], timeout]).unwrap(), "(2, 0, 0)");
     assert_eq!(decision("0 1 2 3 4", &[empty[0], empty[1], late, timeout]), None);
+}
+
+#[test]
+fn the_wait_of_an_empty_server_includes_its_startup() {
+    let timeouts_until_it_votes = |startup_ms: u64| {
+        let start = format!("voters 1 2 3\nme 2 zxid 0 epoch 0\nstartup {startup_ms}\n< start");
+        let timeouts = "\n< timeout".repeat(5);
+        let output = replay(&format!("{start}\n< 1 LOOKING (1, 4, 1) round 1{timeouts}"));
+        output.split_once("> broadcast (1, 4, 1)").unwrap().0.matches("< timeout").count()
+    };
+    let startups_ms = [0, 799, 800, 1200, 1400, u64::MAX];
+    assert_eq!(startups_ms.map(timeouts_until_it_votes), [3, 3, 2, 1, 1, 1]);
 }
 
 #[test]
