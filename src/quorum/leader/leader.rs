@@ -243,15 +243,20 @@ impl Leader {
         let Some(tracker) = self.sessions.tracker().filter(|it| it.has_unanswered_moves()) else {
             return;
         };
+        // A voter may get the permission to hold before a later move. That one gets a call of its own.
+        let later_probe = self.learners.next_link_id();
         let followers = Vec::from_iter(self.learners.followers().iter().filter_map(|link| {
             let (state, answered) = (link.failover().lock(), link.sid_probe().answered());
             let covered = if answered >= state.may_hold_until_probe { u64::MAX } else { answered };
             state.is_serving.then(|| (link.sid(), Owner::Learner(link.id()), covered))
         }));
         let (membership, oracle) = (self.peer.membership(), self.peer.oracle().says());
-        let mut covered_anyway = self.learners.left_without_hold();
+        let mut covered_anyway = self.learners.absent_without_hold();
         covered_anyway.insert(self.peer.my_id());
         tracker.deliver_moves(|owner, probe| {
+            if probe > later_probe {
+                return false;
+            }
             // The client's own member gets the answer after the proposal.
             let have =
                 followers.iter().filter(|(_, link, covered)| *link == owner || *covered >= probe);

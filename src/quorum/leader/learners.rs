@@ -41,8 +41,8 @@ struct Holds {
     voters: BTreeMap<ServerId, LearnerTraits>,
     /// Set while the followers could not replace their leader quickly.
     is_leader_needed: bool,
-    /// The voters that knew that they may not hold clients when they left.
-    left_without_hold: BTreeSet<ServerId>,
+    /// The voters that have left or still synchronise, and know that they may not hold clients.
+    absent_without_hold: BTreeSet<ServerId>,
 }
 
 impl Holds {
@@ -92,7 +92,7 @@ impl Learners {
         let state = link.failover().lock();
         let knew = state.is_serving && link.sid_probe().answered() >= state.may_hold_until_probe;
         if knew && !is_back && holds.voters.contains_key(&sid) {
-            holds.left_without_hold.insert(sid);
+            holds.absent_without_hold.insert(sid);
         }
         let may_hold = state.may_hold(link.sid_probe().answered());
         drop(state);
@@ -106,9 +106,10 @@ impl Learners {
         self.ended_without_hold.lock().values().any(|ended| *ended == owner)
     }
 
-    /// The voters that knew that they may not hold clients when they left.
-    pub fn left_without_hold(&self) -> BTreeSet<ServerId> {
-        self.holds.lock().left_without_hold.clone()
+    /// The voters that have left or still synchronise, and know that they may not hold clients. One that
+    /// begins to serve has received all that was proposed before this call.
+    pub fn absent_without_hold(&self) -> BTreeSet<ServerId> {
+        self.holds.lock().absent_without_hold.clone()
     }
 
     /// The connection to the learner that is this owner of sessions.
@@ -143,7 +144,13 @@ impl Learners {
     pub fn note_voter(&self, sid: ServerId, traits: LearnerTraits, metrics: &ServerMetrics) {
         self.change_holds(metrics, |holds| {
             holds.voters.insert(sid, traits);
-            holds.left_without_hold.remove(&sid);
+            // Another connection with this id may have the permission.
+            let links = self.all().iter().filter(|it| it.sid() == sid && !it.is_closed()).count();
+            if links == 1 && traits.vouches_for_moves != Some(true) {
+                holds.absent_without_hold.insert(sid);
+            } else {
+                holds.absent_without_hold.remove(&sid);
+            }
             holds.is_leader_needed = false;
         });
     }
@@ -175,9 +182,11 @@ impl Learners {
         self.change_holds(metrics, |holds| holds.voters.retain(|sid, _| is_voter(*sid)));
     }
 
-    /// Queues the present times for a learner, which from now on gets each change too.
+    /// Queues the present times for a learner, which from now on gets each change too. Call it before
+    /// UPTODATE.
     pub fn tell_hold_times(&self, link: &LearnerLink) {
-        let holds = self.holds.lock();
+        let mut holds = self.holds.lock();
+        holds.absent_without_hold.remove(&link.sid());
         let mut state = link.failover().lock();
         state.gets_hold_times = true;
         if state.traits.vouches_for_moves == Some(true) {

@@ -1,5 +1,6 @@
 //! A leader is given up only when a quorum can do better without it, and `failover=java` always waits.
 
+use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
@@ -9,7 +10,8 @@ use zabkeeper::proto::Zxid;
 use super::held_guarantees::{assert_cannot_write, move_to};
 use super::sick_members::{await_early_failover, hang_disk, without_timeouts};
 use crate::harness::administered::{Administered, patient};
-use crate::harness::cluster::Cluster;
+use crate::harness::cluster::{Cluster, ClusterSetup};
+use crate::harness::fake_learner::FakeLearner;
 use crate::harness::netns::within;
 use crate::harness::scenarios::{
     create, create_ephemeral, read, send_create, start_with_leader_3, stop_and_compare,
@@ -35,6 +37,22 @@ fn a_reconnection_waits_for_no_disk_and_still_ends_the_old_connection() {
     cluster.await_leader(&[1, 2]);
     cluster.await_serving(&[1, 2]);
     assert_cannot_write(&cluster, old, 2);
+}
+
+#[test]
+fn a_reconnection_does_not_wait_for_a_follower_that_synchronises() {
+    // The leader would step down at its next tick.
+    let setup = ClusterSetup::new(&[Z; 3]).conf("leaderChange.silenceTime=0").tick(100_000);
+    let mut cluster = Cluster::prepare(&setup);
+    cluster.spawn(3);
+    cluster.start_node(1);
+    cluster.await_leader(&[3]);
+    let old = cluster.node(3).session();
+    cluster.node_mut(1).kill();
+    cluster.node(3).await_log("GOODBYE");
+    let leader = SocketAddr::from(([127, 0, 0, 1], cluster.node(3).quorum_port()));
+    let _follower = FakeLearner::connect_as_ours(leader, 1, Zxid(0));
+    move_to(&cluster, 3, &old).get("/", false).unwrap();
 }
 
 #[test]
