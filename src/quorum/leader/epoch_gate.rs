@@ -269,7 +269,10 @@ impl EpochMaster for EpochGate {
         self.count_followers(&mut beginning);
         self.has_changed.notify_all();
         acked?;
-        if let Some((end, owner)) = longest.filter(|_| beginning.core.is_left_out_as_empty(sid)) {
+        if let Some((end, owner)) = longest
+            && !beginning.core.is_election_finished()
+            && beginning.core.is_left_out_as_empty(sid)
+        {
             crate::client_line!(
                 Warn,
                 "Server {sid} has no data, and does not count for a quorum, because server {owner} has \

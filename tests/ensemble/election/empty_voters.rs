@@ -111,6 +111,17 @@ fn a_voter_that_answers_late_is_not_passed_over() {
     }
 }
 
+#[test]
+fn a_voter_that_was_empty_when_the_epoch_began_returns_without_a_warning() {
+    let mut cluster = Cluster::prepare(&ClusterSetup::new(&[Z; 3]));
+    start_with_leader_3(&mut cluster);
+    create(&mut cluster.node(2).session(), NODE, b"");
+    cluster.await_same_logs(&[1, 2, 3]);
+    cluster.node_mut(2).kill();
+    cluster.start_node(2);
+    assert_eq!(count(&cluster, 3, "has no data"), 0, "{}", cluster.report());
+}
+
 fn check_slow_fsync(voters: [Target; 3]) {
     if !Tracer::is_possible() {
         return;
