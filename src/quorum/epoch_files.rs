@@ -21,6 +21,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use super::activated_config::ActivatedConfig;
 use super::number_file::{self, TMP_EXTENSION, at, check_temporary_name};
 use crate::common::os::atomic_file::sync_dir;
+use crate::common::thread;
 use crate::persistence::file_names::{SNAPSHOT_FILE_PREFIX, sort_data_dir};
 use crate::persistence::real_disk::RealDisk;
 use crate::persistence::restored_at;
@@ -49,38 +50,9 @@ impl EpochFiles {
     /// Errors: a file holds no number, or cannot be read or written.
     pub fn load(snap_dir: &Path, last_logged: Zxid) -> io::Result<EpochFiles> {
         let StartEpochs { current, accepted, restored } = StartEpochs::read(snap_dir, last_logged)?;
-        match current.in_file {
-            Some(epoch) if epoch == current.at_start => {}
-            Some(epoch) => log::warn!(
-                "The current epoch, {epoch:#x}, is older than the last zxid, {last_logged}. Setting \
-                 current epoch to {:#x}",
-                current.at_start
-            ),
-            None => log_default(CURRENT_EPOCH_FILE, current.at_start),
-        }
-        // The last process may have ended while it synced the file. A transaction of that epoch in a log
-        // came later, but a leader's snapshot is stored before the file.
-        let snapshots = sort_data_dir(&RealDisk, snap_dir, SNAPSHOT_FILE_PREFIX);
-        let newest_snapshot = snapshots.map_err(io::Error::other)?.last().map(|file| file.zxid);
-        let is_logged =
-            last_logged.epoch() == current.at_start && newest_snapshot < Some(last_logged);
-        if current.is_changed() || (current.at_start > Epoch(0) && !is_logged) {
-            write(snap_dir, CURRENT_EPOCH_FILE, current.at_start.0)?;
-        }
-        remove_left_over(snap_dir)?;
-        match accepted.in_file {
-            Some(epoch) if epoch == accepted.at_start => {}
-            Some(epoch) => log::warn!(
-                "The accepted epoch, {epoch:#x} is less than the current epoch, {:#x}. \
-                 Setting accepted epoch to {:#x}",
-                current.at_start,
-                accepted.at_start
-            ),
-            None => log_default(ACCEPTED_EPOCH_FILE, accepted.at_start),
-        }
-        // The last process may have ended while it synced this promise.
-        if accepted.is_changed() || accepted.at_start > current.at_start {
-            write(snap_dir, ACCEPTED_EPOCH_FILE, accepted.at_start.0)?;
+        match (current.in_file, accepted.in_file) {
+            (None, None) => create(snap_dir, current.at_start, accepted.at_start)?,
+            _ => repair(snap_dir, last_logged, current, accepted)?,
         }
         Ok(EpochFiles {
             snap_dir: snap_dir.to_owned(),
@@ -216,6 +188,64 @@ fn start_epoch(in_file: Option<Epoch>, left_over: Option<Epoch>, epoch_of_zxid: 
         Some(_) => left_over.unwrap_or(epoch_of_zxid).max(epoch_of_zxid),
         None => epoch_of_zxid,
     }
+}
+
+/// Writes both files at the same time. Each takes one fsync more than in Java, which an empty voter on a
+/// slow disk would otherwise add to its start. Either file may be missing after a crash.
+fn create(snap_dir: &Path, current: Epoch, accepted: Epoch) -> io::Result<()> {
+    let create = |name, epoch: Epoch| {
+        log_default(name, epoch);
+        write(snap_dir, name, epoch.0)
+    };
+    let (accepted, current) = thread::run_beside(
+        "EpochFileWriter",
+        thread::STACK_BYTES,
+        || create(ACCEPTED_EPOCH_FILE, accepted),
+        || create(CURRENT_EPOCH_FILE, current),
+    )?;
+    current.and(accepted)
+}
+
+/// Writes each file that is missing, is too old, or may not be durable.
+fn repair(
+    snap_dir: &Path,
+    last_logged: Zxid,
+    current: StartEpoch,
+    accepted: StartEpoch,
+) -> io::Result<()> {
+    match current.in_file {
+        Some(epoch) if epoch == current.at_start => {}
+        Some(epoch) => log::warn!(
+            "The current epoch, {epoch:#x}, is older than the last zxid, {last_logged}. Setting \
+                 current epoch to {:#x}",
+            current.at_start
+        ),
+        None => log_default(CURRENT_EPOCH_FILE, current.at_start),
+    }
+    // The last process may have ended while it synced the file. A transaction of that epoch in a log
+    // came later, but a leader's snapshot is stored before the file.
+    let snapshots = sort_data_dir(&RealDisk, snap_dir, SNAPSHOT_FILE_PREFIX);
+    let newest_snapshot = snapshots.map_err(io::Error::other)?.last().map(|file| file.zxid);
+    let is_logged = last_logged.epoch() == current.at_start && newest_snapshot < Some(last_logged);
+    if current.is_changed() || (current.at_start > Epoch(0) && !is_logged) {
+        write(snap_dir, CURRENT_EPOCH_FILE, current.at_start.0)?;
+    }
+    remove_left_over(snap_dir)?;
+    match accepted.in_file {
+        Some(epoch) if epoch == accepted.at_start => {}
+        Some(epoch) => log::warn!(
+            "The accepted epoch, {epoch:#x} is less than the current epoch, {:#x}. \
+                 Setting accepted epoch to {:#x}",
+            current.at_start,
+            accepted.at_start
+        ),
+        None => log_default(ACCEPTED_EPOCH_FILE, accepted.at_start),
+    }
+    // The last process may have ended while it synced this promise.
+    if accepted.is_changed() || accepted.at_start > current.at_start {
+        write(snap_dir, ACCEPTED_EPOCH_FILE, accepted.at_start.0)?;
+    }
+    Ok(())
 }
 
 /// After another crash the file could confirm a history that does not exist.
