@@ -674,6 +674,8 @@ impl Learner<'_> {
     }
 
     fn start_serving(&mut self, epoch: Epoch) -> Result<(), FollowError> {
+        // Nothing may fail once it serves: it would vouch for moves that it has yet to log.
+        self.writer = Some(ConfigWriter::start(self.peer)?);
         let connected = self.connected();
         let (leader, link) = (connected.leader.id, Arc::clone(&connected.link));
         let Phase::Synchronizing(database) = std::mem::replace(&mut self.phase, Phase::Changing)
@@ -700,7 +702,6 @@ impl Learner<'_> {
                 return Err(error.into());
             }
         }
-        self.writer = Some(ConfigWriter::start(self.peer)?);
         // All members must name the same vote to servers that come later (ZOOKEEPER-1732).
         self.peer.state().update_election_vote(epoch);
         Ok(())
