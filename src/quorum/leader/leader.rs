@@ -383,6 +383,10 @@ impl LearnerMaster for Leader {
         self.answer_moves();
     }
 
+    fn voter_cannot_hold(&self) {
+        self.answer_moves();
+    }
+
     fn heartbeat_answered(&self) {
         self.renew_lease();
     }

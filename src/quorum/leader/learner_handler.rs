@@ -137,6 +137,9 @@ impl LearnerHandler {
         }
         let learner = self.introduce(&mut reader, after(timeout))?;
         let (new_leader, peer_last) = self.agree_on_epoch(&learner, &mut reader, &mut writer)?;
+        if self.master.learners().note_synchronising(&self.link) {
+            self.master.voter_cannot_hold();
+        }
         reader.set_limits(link_limits(self.limits()));
         self.wire.set_read_timeout(Some(timeout))?;
         // A snapshot may take long, but the learner must accept each piece in time.

@@ -111,6 +111,9 @@ pub(crate) trait LearnerMaster: Send + Sync {
     /// Called when a learner has answered a probe of [`LearnerLink::ask`].
     fn answered(&self, _link: &LearnerLink) {}
 
+    /// Called when a voter that synchronises is known to hold no clients.
+    fn voter_cannot_hold(&self) {}
+
     /// Called when a learner has answered a heartbeat.
     fn heartbeat_answered(&self) {}
 

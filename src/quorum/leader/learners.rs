@@ -43,6 +43,8 @@ struct Holds {
     is_leader_needed: bool,
     /// The voters that have left or still synchronise, and know that they may not hold clients.
     absent_without_hold: BTreeSet<ServerId>,
+    /// For each voter, the last connection that was told how long it may hold them.
+    last_told: BTreeMap<ServerId, u64>,
 }
 
 impl Holds {
@@ -144,15 +146,25 @@ impl Learners {
     pub fn note_voter(&self, sid: ServerId, traits: LearnerTraits, metrics: &ServerMetrics) {
         self.change_holds(metrics, |holds| {
             holds.voters.insert(sid, traits);
-            // Another connection with this id may have the permission.
-            let links = self.all().iter().filter(|it| it.sid() == sid && !it.is_closed()).count();
-            if links == 1 && traits.vouches_for_moves != Some(true) {
-                holds.absent_without_hold.insert(sid);
-            } else {
-                holds.absent_without_hold.remove(&sid);
-            }
+            holds.absent_without_hold.remove(&sid);
             holds.is_leader_needed = false;
         });
+    }
+
+    /// Called when a learner has acknowledged the epoch, which shows that its traits are recent. Returns
+    /// whether it is a voter that cannot hold clients before it has synchronised.
+    pub fn note_synchronising(&self, link: &LearnerLink) -> bool {
+        let (mut holds, sid) = (self.holds.lock(), link.sid());
+        let vouches = link.failover().lock().traits.vouches_for_moves == Some(true);
+        // Another connection with this id may have the permission, or may have had it meanwhile.
+        let is_only =
+            self.all().iter().all(|it| it.id() == link.id() || it.sid() != sid || it.is_closed());
+        let is_latest = holds.last_told.get(&sid).is_none_or(|told| *told < link.id());
+        let cannot_hold = holds.voters.contains_key(&sid) && !vouches && is_only && is_latest;
+        if cannot_hold {
+            holds.absent_without_hold.insert(sid);
+        }
+        cannot_hold
     }
 
     /// Forbids holds after a failure while `is_needed`. That is asked under a lock, so that it cannot miss
@@ -186,6 +198,9 @@ impl Learners {
     /// UPTODATE.
     pub fn tell_hold_times(&self, link: &LearnerLink) {
         let mut holds = self.holds.lock();
+        if holds.voters.contains_key(&link.sid()) {
+            holds.last_told.insert(link.sid(), link.id());
+        }
         holds.absent_without_hold.remove(&link.sid());
         let mut state = link.failover().lock();
         state.gets_hold_times = true;
