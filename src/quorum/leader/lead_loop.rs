@@ -270,9 +270,8 @@ fn prepare_failover(leader: &Leader) {
         peer.roles().delays.round_trip_ms = ms.min(ROUND_TRIP_MS_MAX);
     }
     leader.sessions.check_locks(peer.tick_time_ms());
-    if let Some(replaced) = leader.replaced.lock().as_mut().filter(|it| links.len() >= it.learners)
-    {
-        replaced.all_joined_ms.get_or_insert_with(time::elapsed_ms);
+    if let Some(replaced) = leader.replaced.lock().as_mut() {
+        replaced.note_learners(&links.iter().map(|link| link.sid()).collect(), time::elapsed_ms());
     }
 }
 

@@ -109,8 +109,12 @@ impl<'a> SilenceWatch<'a> {
             if let Some(why) =
                 leader.judge((peer.my_id(), &own), &reports, membership.quorum(), now_ms)
             {
-                self.replaced =
-                    Some(ReplacedLeader { until_ms, learners: beat.learners, all_joined_ms: None });
+                self.replaced = Some(ReplacedLeader {
+                    until_ms,
+                    sid: Some(own.id),
+                    learners: beat.learners,
+                    all_joined_ms: None,
+                });
                 let silent_ms = now_ms - since_ms;
                 let text =
                     format!("server {} has been silent for {silent_ms} ms, and {why}", own.id);

@@ -1,7 +1,10 @@
 //! Decides when a leader expires a session. `docs/internals/leader-change.md` has the reasons.
 
+use std::collections::BTreeSet;
+
 use super::times::JAVA_ELECTION_MS;
 use crate::common::millis::ElapsedMs;
+use crate::proto::ServerId;
 
 /// How late the ping of a living client may be. An early failover can add as much to a dead one's lock.
 const LATE_PING_MS: i32 = 500;
@@ -22,10 +25,22 @@ pub enum SessionHome {
 pub struct ReplacedLeader {
     /// When `syncLimit` ends for them, and Java's followers would have left it.
     pub until_ms: ElapsedMs,
+    /// `None` if only the followers have known it. All members then count as its learners.
+    pub sid: Option<ServerId>,
     /// The number of its learners.
     pub learners: usize,
-    /// Since when the present leader has as many.
+    /// Since when it follows the present leader, and that has as many learners.
     pub all_joined_ms: Option<ElapsedMs>,
+}
+
+impl ReplacedLeader {
+    /// Notes which learners serve now. Their number alone would mistake a member that was down, or an
+    /// observer that has left its observer master, for the old leader.
+    pub fn note_learners(&mut self, serving: &BTreeSet<ServerId>, now_ms: ElapsedMs) {
+        if serving.len() >= self.learners && self.sid.is_none_or(|sid| serving.contains(&sid)) {
+            self.all_joined_ms.get_or_insert(now_ms);
+        }
+    }
 }
 
 /// When a session expires whose timeout ends at `deadline_ms`.
@@ -80,7 +95,8 @@ mod tests {
     fn only_sessions_that_may_have_an_unseen_connection_outlive_their_timeout() {
         let replaced = |joined: Option<i64>| {
             let (until_ms, all_joined_ms) = (ElapsedMs(10_000), joined.map(ElapsedMs));
-            Unknown(ElapsedMs(1500), Some(ReplacedLeader { until_ms, learners: 2, all_joined_ms }))
+            let replaced = ReplacedLeader { until_ms, sid: None, learners: 2, all_joined_ms };
+            Unknown(ElapsedMs(1500), Some(replaced))
         };
         for (home, timeout_ms, expected) in [
             (Serving, 6000, 7500),

@@ -155,6 +155,22 @@ fn a_dead_clients_lock_goes_once_the_replaced_leader_is_back() {
     cluster.await_that("the expiry", || read(&mut client, "/lock").is_none().then_some(()));
 }
 
+#[test]
+fn a_member_that_was_down_does_not_count_as_the_replaced_leader() {
+    let mut cluster = Administered::start(&without_timeouts(&[Z; 3]).observers(&[Z]), 3);
+    cluster.node_mut(4).kill();
+    // This also takes long enough for heartbeats that count two learners.
+    cluster.node(3).await_log(&expiry(&cluster.node(3).client(2000)));
+    await_early_failover(&cluster, 3);
+    let at_replaced = cluster.node(3).client(4000);
+    cluster.node(3).pause();
+    let leader = cluster.await_leader(&[1, 2]);
+    cluster.start_node(4);
+    let leader = cluster.node(leader);
+    leader.await_log(&expiry(&leader.client(5000)));
+    assert!(!leader.log().contains(&expiry(&at_replaced)), "{}", cluster.report());
+}
+
 fn expiry(client: &ZooKeeper) -> String {
     format!("Expiring session {}", client.session_id())
 }
