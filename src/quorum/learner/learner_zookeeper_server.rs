@@ -208,11 +208,16 @@ impl LearnerZooKeeperServer {
 
     /// See [`hand_over::pause`].
     pub(super) fn pause(
-        &self,
+        &mut self,
         peer: &Arc<QuorumPeer>,
         times: HoldTimes,
         timeout_ms: i64,
     ) -> io::Result<StoppableThread> {
+        // An observer that hears of the next leader first would join this role as it ends, and
+        // then close the connections that it holds.
+        if let Some(running) = &mut self.observer_master {
+            running.stop_accepting();
+        }
         let observers = self.observer_master.as_ref().map(RunningObserverMaster::master);
         hand_over::pause(
             peer,

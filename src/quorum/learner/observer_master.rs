@@ -262,6 +262,11 @@ impl RunningObserverMaster {
         Ok(RunningObserverMaster { master: Arc::clone(master), acceptor })
     }
 
+    /// Closes the port. The present observers stay.
+    pub(super) fn stop_accepting(&mut self) {
+        self.acceptor.stop_accepting();
+    }
+
     /// The shared part.
     pub(super) fn master(&self) -> &ObserverMaster {
         &self.master

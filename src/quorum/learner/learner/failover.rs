@@ -59,7 +59,10 @@ impl Learner<'_> {
                 crate::election::ElectionPeer::expect_followers(&**peer, may_lead);
                 let timeout_ms = timeout_ms.unwrap_or_else(|| peer.times().pause_ms(true));
                 let times = self.hold_times.unwrap_or_default();
-                self.pausing = Some(self.server().pause(peer, times, timeout_ms)?);
+                let super::Phase::Serving(server) = &mut self.phase else {
+                    unreachable!("only a learner that serves pauses")
+                };
+                self.pausing = Some(server.pause(peer, times, timeout_ms)?);
             }
             Extension::NextLeader { next, last, by_operator } if self.is_serving() => {
                 log::info!("The leader hands over to server {next}");
