@@ -62,7 +62,7 @@ impl LearnerTraits {
 }
 
 /// A leader's sign of life. See [`lease`](crate::zab::lease).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Heartbeat {
     /// The leader's `leaderChange.silenceTime`.
     pub silence_ms: i64,
@@ -70,12 +70,12 @@ pub struct Heartbeat {
     pub sent_ms: ElapsedMs,
     /// Between the leader and this learner.
     pub round_trip_ms: i64,
-    /// The number of the leader's learners.
-    pub learners: usize,
-    /// Whether they may replace it before `syncLimit`.
+    /// Whether the learners may replace the leader before `syncLimit`.
     pub may_replace: bool,
     /// Whether that may have happened, so that the learner has to stop answering too.
     pub suspends: bool,
+    /// The leader and its learners. The next leader waits for them before it expires their sessions.
+    pub members: Vec<ServerId>,
 }
 
 /// A learner's answer.
@@ -152,9 +152,9 @@ impl Extension {
                 silence_ms: read_ms(input)?,
                 sent_ms: ElapsedMs(input.read_i64()?),
                 round_trip_ms: read_ms(input)?,
-                learners: input.read_i32()?.max(0).unsigned_abs() as usize,
                 may_replace: input.read_bool()?,
                 suspends: input.read_bool()?,
+                members: read_sids(input)?,
             })),
             PacketType::HeartbeatAck => Self::HeartbeatAck(HeartbeatAck {
                 sent_ms: ElapsedMs(input.read_i64()?),
@@ -207,8 +207,9 @@ impl Extension {
                 put_ms(&mut out, beat.silence_ms);
                 out.put_i64(beat.sent_ms.0);
                 put_ms(&mut out, beat.round_trip_ms);
-                out.put_count(beat.learners);
                 out.extend([beat.may_replace, beat.suspends].map(u8::from));
+                out.put_count(beat.members.len());
+                beat.members.iter().for_each(|sid| out.put_i64(sid.0));
                 PacketType::Heartbeat
             }
             Self::HeartbeatAck(ack) => {
@@ -244,6 +245,11 @@ fn read_all<T>(
     read: impl Fn(&mut Input<'_>) -> Result<T, JuteError>,
 ) -> Result<Vec<T>, JuteError> {
     std::iter::from_fn(|| (!input.is_empty()).then(|| read(input))).collect()
+}
+
+/// A count and that many ids, so that a later release can add fields after them.
+fn read_sids(input: &mut Input<'_>) -> Result<Vec<ServerId>, JuteError> {
+    (0..input.read_i32()?).map(|_| input.read_i64().map(ServerId)).collect()
 }
 
 fn read_ms(input: &mut Input<'_>) -> Result<i64, JuteError> {

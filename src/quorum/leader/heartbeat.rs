@@ -75,17 +75,18 @@ fn beat(leader: &Leader, may_replace: bool) {
     }
     let mut links = leader.learners.all();
     links.retain(|link| link.failover().lock().gets_heartbeats());
+    let members = Vec::from_iter(links.iter().map(|link| link.sid()).chain([peer.my_id()]));
     for link in &links {
         let both = BTreeSet::from([peer.my_id(), link.sid()]);
         let beat = Heartbeat {
             silence_ms,
             sent_ms,
             round_trip_ms: delays(leader, link).round_trip_ms,
-            learners: links.len(),
             may_replace,
             // A follower that completes a quorum knows better.
             suspends: is_suspended
                 && !peer.membership().quorum().has_quorum(&both, OracleSays::Nothing),
+            members: members.clone(),
         };
         link.tell(&Extension::Heartbeat(Some(beat)), peer.metrics());
     }

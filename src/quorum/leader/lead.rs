@@ -199,8 +199,7 @@ fn note_replaced_leader(leader: &Leader) {
     let left_ms = leader.learners.old_leader_ms().min(peer.init_timeout_ms().cast_signed());
     let told = (left_ms > 0).then(|| ReplacedLeader {
         until_ms: time::elapsed_ms() + left_ms,
-        sid: None,
-        learners: peer.membership().committed().all_members().len().saturating_sub(1),
+        members: peer.membership().committed().all_members().keys().copied().collect(),
         all_joined_ms: None,
     });
     let known = peer.roles().replaced_leader();

@@ -271,7 +271,8 @@ fn prepare_failover(leader: &Leader) {
     }
     leader.sessions.check_locks(peer.tick_time_ms());
     if let Some(replaced) = leader.replaced.lock().as_mut() {
-        replaced.note_learners(&links.iter().map(|link| link.sid()).collect(), time::elapsed_ms());
+        let serving = links.iter().map(|link| link.sid()).chain([peer.my_id()]).collect();
+        replaced.note_serving(&serving, time::elapsed_ms());
     }
 }
 

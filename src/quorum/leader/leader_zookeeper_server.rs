@@ -277,7 +277,7 @@ impl SessionExpirer for LeaderExpirer {
             _ if !peer.abilities().hands_over => SessionHome::Serving,
             Owner::Me => SessionHome::Serving,
             Owner::Unclaimed => {
-                SessionHome::Unknown(self.leader.elected_ms, *self.leader.replaced.lock())
+                SessionHome::Unknown(self.leader.elected_ms, self.leader.replaced.lock().clone())
             }
             owner @ Owner::Learner(_) => match self.leader.learners.owner(owner) {
                 Some(link) if !may_be_holding(&link) => SessionHome::Serving,

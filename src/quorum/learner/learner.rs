@@ -160,11 +160,11 @@ pub(super) fn learn(
         let what = if kind == LearnerKind::Follower { "following" } else { "observing" };
         log::warn!("Exception when {what} the leader: {error}");
     }
-    if let Some(replaced) = learner.silence.replaced {
+    if let Some(replaced) = learner.silence.replaced.take() {
         // That leader can expire no session any more, so the hold counts from now.
         (learner.outcome, learner.heard_ms) = (Outcome::LeaderSilent(replaced), time::elapsed_ms());
     }
-    let (next, ended) = (learner.outcome, learner.end());
+    let (next, ended) = (learner.outcome.clone(), learner.end());
     match outcome {
         Err(FollowError::Disk(error)) => Err(error.into()),
         // A quorum has connected to this leader, and none of its members was restored.

@@ -39,12 +39,12 @@ impl<'a> SilenceWatch<'a> {
     /// The longer one of the leader's silence time and our own counts.
     pub(super) fn on_heartbeat(
         &mut self,
-        beat: Heartbeat,
+        beat: &Heartbeat,
         wire: &Wire,
         now_ms: ElapsedMs,
     ) -> io::Result<()> {
         let peer = self.peer;
-        (self.last, self.next_ack_ms) = (Some((beat, now_ms)), now_ms);
+        (self.last, self.next_ack_ms) = (Some((beat.clone(), now_ms)), now_ms);
         peer.roles().delays.round_trip_ms = beat.round_trip_ms;
         peer.server_slot().suspend_at(beat.suspends.then_some(now_ms));
         let limit_ms = Some(beat.silence_ms.max(peer.times().silence_ms))
@@ -62,12 +62,12 @@ impl<'a> SilenceWatch<'a> {
         now_ms: ElapsedMs,
         can_suspend: impl FnOnce() -> bool,
     ) -> Option<HeartbeatAck> {
-        let (beat, at_ms) = self.last.filter(|_| now_ms >= self.next_ack_ms)?;
+        let (beat, at_ms) = self.last.as_ref().filter(|_| now_ms >= self.next_ack_ms)?;
         self.next_ack_ms = now_ms + beat.silence_ms / 4;
         let (fsync_ms, unfinished_ms) = self.peer.measure_disk();
         Some(HeartbeatAck {
             sent_ms: beat.sent_ms,
-            heard_after_ms: now_ms - at_ms,
+            heard_after_ms: now_ms - *at_ms,
             fsync_ms,
             unfinished_ms,
             can_suspend: can_suspend(),
@@ -81,7 +81,7 @@ impl<'a> SilenceWatch<'a> {
         error: io::Error,
     ) -> io::Result<()> {
         let Some((silence_ms, (beat, _))) =
-            self.limit_ms.zip(self.last).filter(|_| is_timeout(&error))
+            self.limit_ms.zip(self.last.as_ref()).filter(|_| is_timeout(&error))
         else {
             return Err(error);
         };
@@ -111,8 +111,7 @@ impl<'a> SilenceWatch<'a> {
             {
                 self.replaced = Some(ReplacedLeader {
                     until_ms,
-                    sid: Some(own.id),
-                    learners: beat.learners,
+                    members: beat.members.as_slice().into(),
                     all_joined_ms: None,
                 });
                 let silent_ms = now_ms - since_ms;

@@ -1,6 +1,7 @@
 //! Decides when a leader expires a session. `docs/internals/leader-change.md` has the reasons.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use super::times::JAVA_ELECTION_MS;
 use crate::common::millis::ElapsedMs;
@@ -10,7 +11,7 @@ use crate::proto::ServerId;
 const LATE_PING_MS: i32 = 500;
 
 /// What a leader knows of the member that has a session's connection.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SessionHome {
     /// It is this server, or a learner that answers or knows that it may not hold connections.
     Serving,
@@ -21,23 +22,21 @@ pub enum SessionHome {
 }
 
 /// An earlier leader that was replaced for its silence. Members may still follow it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReplacedLeader {
     /// When `syncLimit` ends for them, and Java's followers would have left it.
     pub until_ms: ElapsedMs,
-    /// `None` if only the followers have known it. All members then count as its learners.
-    pub sid: Option<ServerId>,
-    /// The number of its learners.
-    pub learners: usize,
-    /// Since when it follows the present leader, and that has as many learners.
+    /// That leader and its learners, or all members if only the followers have known it.
+    pub members: Arc<[ServerId]>,
+    /// Since when all of those serve under the present leader.
     pub all_joined_ms: Option<ElapsedMs>,
 }
 
 impl ReplacedLeader {
-    /// Notes which learners serve now. Their number alone would mistake a member that was down, or an
-    /// observer that has left its observer master, for the old leader.
-    pub fn note_learners(&mut self, serving: &BTreeSet<ServerId>, now_ms: ElapsedMs) {
-        if serving.len() >= self.learners && self.sid.is_none_or(|sid| serving.contains(&sid)) {
+    /// Notes which members serve now. Their number alone would mistake a member that was down, or an
+    /// observer that has left its observer master, for one that is still cut off.
+    pub fn note_serving(&mut self, serving: &BTreeSet<ServerId>, now_ms: ElapsedMs) {
+        if self.members.iter().all(|sid| serving.contains(sid)) {
             self.all_joined_ms.get_or_insert(now_ms);
         }
     }
@@ -95,7 +94,7 @@ mod tests {
     fn only_sessions_that_may_have_an_unseen_connection_outlive_their_timeout() {
         let replaced = |joined: Option<i64>| {
             let (until_ms, all_joined_ms) = (ElapsedMs(10_000), joined.map(ElapsedMs));
-            let replaced = ReplacedLeader { until_ms, sid: None, learners: 2, all_joined_ms };
+            let replaced = ReplacedLeader { until_ms, members: [].into(), all_joined_ms };
             Unknown(ElapsedMs(1500), Some(replaced))
         };
         for (home, timeout_ms, expected) in [
@@ -111,7 +110,7 @@ mod tests {
             (replaced(Some(30_000)), 6000, 17_000),
         ] {
             assert_eq!(
-                expires_at_ms(home, ElapsedMs(7500), timeout_ms, 2000).0,
+                expires_at_ms(home.clone(), ElapsedMs(7500), timeout_ms, 2000).0,
                 expected,
                 "{home:?}"
             );

@@ -24,7 +24,7 @@ const PRIORITY_RETRY_MS: i64 = 60_000;
 const PRIORITY_DOUBLINGS_MAX: u32 = 6;
 
 /// How a role has ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use]
 pub enum Outcome {
     /// The leader or the quorum was there, and is lost.
@@ -110,7 +110,7 @@ impl RoleHistory {
     pub fn after(&mut self, leader: ServerId, outcome: Outcome, now_ms: ElapsedMs) -> Next {
         let (has_served, since) = (std::mem::take(&mut self.is_serving), &mut self.since);
         since.failed_roles = since.failed_roles.saturating_add((!has_served).into());
-        self.last = Some((leader, outcome));
+        self.last = Some((leader, outcome.clone()));
         self.replaced.take_if(|it| it.until_ms <= now_ms);
         match outcome {
             Outcome::Designated { leader: next, by_operator } => {
@@ -181,7 +181,7 @@ impl RoleHistory {
 
     /// The last leader that this server has left for its silence, while that matters.
     pub fn replaced_leader(&self) -> Option<ReplacedLeader> {
-        self.replaced
+        self.replaced.clone()
     }
 
     /// How often a role under this voter has ended in an election.
@@ -223,8 +223,9 @@ mod tests {
         let mut history = RoleHistory::default();
         assert!(!history.serves(Epoch(4), false, Some(times)));
         history.stops_serving(times);
-        let mut all =
-            Vec::from_iter(outcomes.iter().map(|it| history.after(LEADER, *it, ElapsedMs(0))));
+        let mut all = Vec::from_iter(
+            outcomes.iter().map(|it| history.after(LEADER, it.clone(), ElapsedMs(0))),
+        );
         (history, all.pop().unwrap())
     }
 
@@ -232,7 +233,7 @@ mod tests {
     fn each_outcome_has_its_next_step() {
         use Outcome::{Abandoned, LeaderUnreachable, Lost, Yielded};
         let elect = |pause_ms, may_hold| Next::Elect { pause_ms, may_hold };
-        let named = Outcome::Designated { leader: ServerId(1), by_operator: false };
+        let named = || Outcome::Designated { leader: ServerId(1), by_operator: false };
         let hidden = Outcome::NoQuorum { has_timed_out: true, is_unreached: true };
         let only_in_hand_overs = HoldTimes { failure_ms: 0, ..HOLD };
         // The hold, the outcomes, the next step, the winners given up, and whether it yields.
@@ -240,11 +241,11 @@ mod tests {
             (HOLD, &[Lost], elect(0, true), 0, false),
             (HOLD, &[Yielded], elect(0, true), 0, true),
             (HOLD, &[Lost, LeaderUnreachable, Abandoned, hidden], elect(0, true), 2, true),
-            (HOLD, &[Lost; 5], elect(0, true), 0, false),
-            (HOLD, &[Lost; 7], elect(20, true), 0, false),
-            (HOLD, &[Lost; 99], elect(1000, true), 0, false),
-            (only_in_hand_overs, &[named], Next::Join(ServerId(1)), 0, false),
-            (only_in_hand_overs, &[named, Abandoned], elect(0, false), 0, false),
+            (HOLD, &[const { Lost }; 5], elect(0, true), 0, false),
+            (HOLD, &[const { Lost }; 7], elect(20, true), 0, false),
+            (HOLD, &[const { Lost }; 99], elect(1000, true), 0, false),
+            (only_in_hand_overs, &[named()], Next::Join(ServerId(1)), 0, false),
+            (only_in_hand_overs, &[named(), Abandoned], elect(0, false), 0, false),
         ];
         for (times, outcomes, next, given_up, yields) in cases {
             let (mut history, actual) = after_serving(times, outcomes);

@@ -159,7 +159,7 @@ fn a_dead_clients_lock_goes_once_the_replaced_leader_is_back() {
 fn a_member_that_was_down_does_not_count_as_the_replaced_leader() {
     let mut cluster = Administered::start(&without_timeouts(&[Z; 3]).observers(&[Z]), 3);
     cluster.node_mut(4).kill();
-    // This also takes long enough for heartbeats that count two learners.
+    // This also takes long enough for heartbeats without server 4.
     cluster.node(3).await_log(&expiry(&cluster.node(3).client(2000)));
     await_early_failover(&cluster, 3);
     let at_replaced = cluster.node(3).client(4000);
@@ -169,6 +169,26 @@ fn a_member_that_was_down_does_not_count_as_the_replaced_leader() {
     let leader = cluster.node(leader);
     leader.await_log(&expiry(&leader.client(5000)));
     assert!(!leader.log().contains(&expiry(&at_replaced)), "{}", cluster.report());
+}
+
+#[test]
+fn a_member_that_was_down_does_not_count_as_a_learner_of_the_replaced_leader() {
+    let mut cluster = Administered::start(&without_timeouts(&[Z; 3]).observers(&[Z; 2]), 3);
+    cluster.node_mut(5).kill();
+    // This also takes long enough for heartbeats without server 5.
+    cluster.node(3).await_log(&expiry(&cluster.node(3).client(2000)));
+    await_early_failover(&cluster, 3);
+    let at_missing = cluster.node(4).client(4000);
+    [3, 4].into_iter().for_each(|id| cluster.node(id).pause());
+    let leader = cluster.await_leader(&[1, 2]);
+    cluster.node_mut(3).kill();
+    [3, 5].into_iter().for_each(|id| cluster.start_node(id));
+    cluster.await_serving(&[3, 5]);
+    let leader = cluster.node(leader);
+    leader.await_log(&expiry(&leader.client(5000)));
+    assert!(!leader.log().contains(&expiry(&at_missing)), "{}", cluster.report());
+    cluster.node(4).resume();
+    leader.await_log(&expiry(&at_missing));
 }
 
 fn expiry(client: &ZooKeeper) -> String {

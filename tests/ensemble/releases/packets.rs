@@ -43,9 +43,9 @@ fn packets_of_each_release_are_read_and_ours_only_add_to_them() {
         silence_ms: 1000,
         sent_ms,
         round_trip_ms: 3,
-        learners: 2,
         may_replace: true,
         suspends: false,
+        members: vec![ServerId(1), ServerId(3)],
     };
     let ack = HeartbeatAck {
         sent_ms,
@@ -71,7 +71,7 @@ fn packets_of_each_release_are_read_and_ours_only_add_to_them() {
         (
             "0.3.0",
             109,
-            "000003e8 0000000000000005 00000003 00000002 01 00",
+            "000003e8 0000000000000005 00000003 01 00 00000002 0000000000000001 0000000000000003",
             Extension::Heartbeat(Some(beat)),
         ),
         (

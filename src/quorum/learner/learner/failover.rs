@@ -50,7 +50,7 @@ impl Learner<'_> {
             }
             Extension::Heartbeat(None) => {}
             Extension::Heartbeat(Some(beat)) if self.is_serving() => {
-                self.silence.on_heartbeat(beat, wire, now_ms)?;
+                self.silence.on_heartbeat(&beat, wire, now_ms)?;
                 self.server().pass_on_heartbeat(beat, now_ms);
             }
             Extension::TryPorts(sids) if self.is_serving() => self.try_ports(&sids),
