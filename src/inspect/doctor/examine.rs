@@ -430,7 +430,15 @@ fn check_empty(server: &Server, others: &Others, verdict: &mut Verdict) {
         verdict.add(Kind::VanishedData, text);
         verdict.repair(others.help(Repair::FindData));
     } else if contents.unread.with_data.is_empty() {
-        verdict.add(Kind::NoData, format!("{data_dir} has no data: a new server"));
+        // Until its second snapshot, a server has all its transactions in the logs.
+        let doubt = match contents.snapshots.is_empty() {
+            true => "",
+            false => {
+                ", unless its logs are elsewhere. If it has a dataLogDir, give the doctor its zoo.cfg, \
+                 or DATADIR:DATALOGDIR"
+            }
+        };
+        verdict.add(Kind::NoData, format!("{data_dir} has no data: a new server{doubt}"));
         match others {
             Others::None => {}
             Others::Unknown | Others::Suffice(_) => verdict.repair(Repair::StartLast),

@@ -684,6 +684,16 @@ fn an_epoch_that_cannot_be_read_for_lack_of_access_is_kept() {
 }
 
 #[test]
+fn a_first_snapshot_alone_may_mean_a_forgotten_log_directory() {
+    let has_hint = |directory: Directory| {
+        let findings = &diagnose(&directory).servers[0].1.findings;
+        findings.iter().any(|finding| finding.text.contains("DATADIR:DATALOGDIR"))
+    };
+    assert!(has_hint(Directory::member_with(1, 1, |_| {})));
+    assert!(!has_hint(Directory::empty(Role::Standalone)));
+}
+
+#[test]
 fn later_epochs_without_a_transaction_prove_a_loss() {
     check(Directory::member_with(1, 3, |_| {}), "vanished-data", "resync", 0);
     // The first leader of a new ensemble, before the first client.
