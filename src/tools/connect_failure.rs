@@ -71,7 +71,13 @@ pub(super) fn cause(error: &ClientError, has_tls: bool) -> String {
              {NOT_SERVING}"
             )
         }
-        ClientError::Code(Code::AuthFailed | Code::SessionClosedRequireSaslAuth) => {
+        // A server that requires a login has the same code for a missing one and for a wrong one.
+        ClientError::Code(Code::SessionClosedRequireSaslAuth) => {
+            "SASL: the server requires a login; give one with --sasl (or --auth-file for other \
+             schemes), and check its user and its password or keytab"
+                .to_owned()
+        }
+        ClientError::Code(Code::AuthFailed) => {
             "SASL: the server refused the login; check the user and the password or keytab in the \
              JAAS file (--sasl)"
                 .to_owned()

@@ -159,7 +159,11 @@ impl Survey {
         let down = [ConnectionRefused, HostUnreachable, NetworkUnreachable, TimedOut, WouldBlock];
         let role = match error {
             ClientError::Timeout => {
-                let why = format!("no answer in {} s", self.timeout.as_secs_f64());
+                let mut why = format!("no answer in {} s", self.timeout.as_secs_f64());
+                if !self.security.has_tls() {
+                    // Java's secure port waits for the fifth byte of a TLS record.
+                    why += ": the server may hang, or expect TLS on this port";
+                }
                 return Server::silent(Role::Down, why);
             }
             ClientError::Io(error) if down.contains(&error.kind()) => Role::Down,

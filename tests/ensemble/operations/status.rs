@@ -32,6 +32,20 @@ fn column(report: &str, key: &str) -> Value {
 }
 
 #[test]
+fn status_suggests_a_missing_login_and_tls() {
+    let login = "enforce.auth.enabled=true\nenforce.auth.schemes=digest";
+    let mut cluster = Cluster::prepare(&ClusterSetup::new(&[Zabkeeper; 3]).conf(login));
+    start_with_leader_3(&mut cluster);
+    let text = expect(&cluster, &[1, 2, 3], "--timeout 30", 3);
+    assert!(text.contains("requires a login; give one with --sasl"), "{text}");
+
+    // Java's secure port is as silent as a paused server.
+    cluster.node(1).pause();
+    let text = expect(&cluster, &[1], "--timeout 1", 4);
+    assert!(text.contains("or expect TLS on this port"), "{text}");
+}
+
+#[test]
 fn status_judges_a_mixed_ensemble_while_it_fails() {
     const ALL: &[usize] = &[4, 3, 2, 1];
     let setup = ClusterSetup::new(&[Zabkeeper, Zabkeeper, Java]).observers(&[Zabkeeper]);
