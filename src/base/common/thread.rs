@@ -59,7 +59,10 @@ impl<E: std::error::Error> From<E> for CriticalError {
         let mut why = error.to_string();
         let mut source = error.source();
         while let Some(cause) = source {
-            why = format!("{why}: {cause}");
+            // Many errors print their cause themselves.
+            if !why.ends_with(&cause.to_string()) {
+                why = format!("{why}: {cause}");
+            }
             source = cause.source();
         }
         Self::new(ExitCode::UnexpectedError, why)
@@ -336,6 +339,20 @@ mod tests {
             || Err(CriticalError::new(ExitCode::UnableToAccessDatadir, "full")),
             Some((ExitCode::UnableToAccessDatadir, "full")),
         );
+    }
+
+    #[test]
+    fn a_cause_is_named_once() {
+        #[derive(Debug, thiserror::Error)]
+        enum Failure {
+            #[error("write: {0}")]
+            WithCause(#[source] io::Error),
+            #[error("write")]
+            WithoutCause(#[source] io::Error),
+        }
+        for failure in [Failure::WithCause, Failure::WithoutCause] {
+            assert_eq!(CriticalError::from(failure(io::Error::other("full"))).why, "write: full");
+        }
     }
 
     #[test]
