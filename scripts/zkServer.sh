@@ -204,7 +204,7 @@ do_start() {
     echo STARTED
   else
     echo FAILED TO START
-    echo "The reason should stand at the end of $_ZOO_DAEMON_OUT" >&2
+    echo "For the reason, see the end of $_ZOO_DAEMON_OUT" >&2
     exit 1
   fi
 }

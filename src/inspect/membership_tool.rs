@@ -282,7 +282,7 @@ fn show(file: &str, system: &SystemProperties) -> Result<(), Failure> {
     // Writing to a `String` cannot fail.
     let _ = match known.pending() {
         None if !known.server.reconfig_enabled => {
-            writeln!(text, "reconfigEnabled is false, so nothing else counts.")
+            writeln!(text, "reconfigEnabled is false, so only the configured members count.")
         }
         None => writeln!(text, "Nothing is proposed."),
         Some((pending, place)) => writeln!(

@@ -117,7 +117,7 @@ fn exposed(key: &str, path: &Path, content: &str) -> Option<Finding> {
     };
     let finding = |verb| {
         warning(format!(
-            "{name}: every user of this machine can {verb} (chmod o-rwx, {mode:o})",
+            "{name}: every user of this machine can {verb} (mode {mode:o}; run chmod o-rwx)",
             mode = mode & 0o777
         ))
     };

@@ -188,7 +188,7 @@ impl Repair {
             ),
             Repair::FindData => format!(
                 "See whether the disks of {data_dir} and {} are mounted, and whether zoo.cfg names the right \
-                 directories. Do not start the server before: it would begin without these data.",
+                 directories. Check this first, or the server would start without these data.",
                 place.config.data_log_dir.display()
             ),
             Repair::FindOwnData(others) => return find_own_data(place, others.as_deref()),

@@ -227,6 +227,6 @@ fn epoch_error(database: &QuorumDatabase, source: std::io::Error) -> Persistence
 
 /// The SyncThread has failed, and has told the listener.
 fn log_lost() -> PersistenceError {
-    let source = std::io::Error::other("its thread has ended with an error");
+    let source = std::io::Error::other("SyncThread has failed; see its error above");
     PersistenceError::Io { action: "close", path: "log".into(), source }
 }

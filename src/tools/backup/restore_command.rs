@@ -107,7 +107,9 @@ impl Restore<'_> {
         let connector = args.connection.load()?;
         let tree = self.load_tree(report.out)?;
         if tree.node(path).is_none() {
-            return Err(ToolError::unexpected(format!("{path} did not exist at that time")));
+            return Err(ToolError::unexpected(format!(
+                "{path} did not exist at that time; `backup log` shows when it did"
+            )));
         }
         let pipeline = Pipeline::open(connector, &servers)?;
         let (counts, kept) = match args.dry_run {
@@ -119,8 +121,8 @@ impl Restore<'_> {
         let counts = format!("{counts}, {ephemerals} ephemeral ones left out");
         let text = match args.dry_run {
             true => format!(
-                "Dry run, nothing was written. {path} would be as it was {state}: {counts}. None would be \
-                 deleted: {kept} that only the server has would stay, with all below them"
+                "Dry run, nothing was written. {path} would be as it was {state}: {counts}. Nothing would \
+                 be deleted. The server has {kept} subtrees there that the backup lacks"
             ),
             false => format!("{path} is as it was {state}: {counts}"),
         };

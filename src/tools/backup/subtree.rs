@@ -17,7 +17,9 @@ use crate::tree::{DataTree, NoWatches};
 /// nodes.
 pub(super) fn prune(tree: &mut DataTree, path: &str) -> Result<(), BackupError> {
     if tree.node(path).is_none() {
-        return Err(BackupError::Refused(format!("{path} did not exist at that time")));
+        return Err(BackupError::Refused(format!(
+            "{path} did not exist at that time; `backup log` shows when it did"
+        )));
     }
     for session in tree.sessions_with_ephemerals() {
         tree.kill_session(session, Zxid(0), &[], &mut NoWatches);

@@ -138,7 +138,8 @@ impl Counts {
             None => Ok((text, json!({"created": created, "changed": changed, "same": same}))),
             Some(path) => Err(ToolError::unexpected(format!(
                 "{hidden} existing nodes are unreadable or have a masked ACL, and so may differ. The \
-                 first is {path}. {LOGIN_ADVICE}. The others: {text}"
+                 first is {path}. A comparison needs READ, or ADMIN for a masked ACL. {LOGIN_ADVICE}. \
+                 The others: {text}"
             ))),
         }
     }
