@@ -95,7 +95,7 @@ SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(git -C "$top" log -1 --format=%ct 2>/d
 export SOURCE_DATE_EPOCH
 
 # The binary without its debug information, which is five times as long. With that file at the place that
-# docs/start/install.md names, backtraces and debuggers have names and lines again.
+# docs/operate/logs.md names, backtraces and debuggers have names and lines again.
 make_binary() {
   if [ -n "$quick" ]; then
     "${binutils}strip" -o "$stage/zabkeeper" "$binary"
