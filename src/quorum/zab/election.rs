@@ -35,6 +35,8 @@
 //! - A server without data votes for no candidate with less than the longest history that it has
 //!   heard of ([`known_histories`](super::known_histories)). After its start it first waits a moment
 //!   to hear all voters ([`first_votes`]).
+//! - A server that has lost data does not count the votes for the history that it had. In Java it leads
+//!   with them, and can truncate the log of a voter that connects late.
 //! - A server that could not reach a winner ignores the votes for it for a while
 //!   ([`avoided`]). In Java a voter that a firewall hides wins again and again.
 //! - A server that cannot lead does not vote for itself. With its id and history it would never vote
@@ -357,6 +359,12 @@ impl ElectionCore {
                     self.decide_proposal(view, &mut actions);
                 }
             }
+            // Such a vote hides the sender's own history, so it is none of the first votes either.
+            ElectionEvent::Notification(Notification { sid, vote })
+                if self.is_for_lost_history(&vote) =>
+            {
+                self.reject_vote_for_lost_history(view, sid, &vote, &mut actions);
+            }
             ElectionEvent::Notification(Notification { sid, vote }) => {
                 if self.first_votes.as_mut().is_some_and(|it| it.defers(sid, vote)) {
                     self.withdraw_vote(view, sid);
@@ -485,6 +493,32 @@ impl ElectionCore {
         }
     }
 
+    /// Whether the vote is for this server with more history than it has. The others still repeat its
+    /// earlier vote after it has restarted with an emptied or older disk.
+    fn is_for_lost_history(&self, vote: &Vote) -> bool {
+        let OwnHistory { current_epoch, last_logged_zxid, .. } = self.history;
+        // The start of an epoch is in no log, so a restart forgets that zxid without any loss.
+        let zxid = if vote.zxid.counter() == 0 { last_logged_zxid } else { vote.zxid };
+        vote.id == self.my_id && (vote.peer_epoch, zxid) > (current_epoch, last_logged_zxid)
+    }
+
+    /// A voter that is looking gives up such a vote only in a later round, so this server starts one. A
+    /// follower starts one itself when it cannot connect.
+    fn reject_vote_for_lost_history(
+        &mut self,
+        view: &ElectionView,
+        sid: ServerId,
+        vote: &Vote,
+        actions: &mut Vec<ElectionAction>,
+    ) {
+        self.withdraw_vote(view, sid);
+        self.out_of_election.remove(&sid);
+        let round = vote.election_epoch.saturating_add(1);
+        if vote.state == ServerState::Looking && round > self.clock {
+            self.restart_in_round(view, round, actions);
+        }
+    }
+
     /// Whether this server has no data, and knows a longer history than the candidate's.
     fn lacks_awaited_history(&self, view: &ElectionView, candidate: &Candidate) -> bool {
         self.own_zxid() == Zxid(0)
@@ -505,11 +539,20 @@ impl ElectionCore {
             && self.proposal.id != self.my_id
             && self.lacks_awaited_history(view, &self.proposal)
         {
-            self.phase = Phase::Looking;
-            self.agreeing.clear();
-            self.join_round(view, self.clock.wrapping_add(1), None, actions);
-            self.set_looking_timer(actions);
+            self.restart_in_round(view, self.clock.wrapping_add(1), actions);
         }
+    }
+
+    fn restart_in_round(
+        &mut self,
+        view: &ElectionView,
+        round: i64,
+        actions: &mut Vec<ElectionAction>,
+    ) {
+        self.phase = Phase::Looking;
+        self.agreeing.clear();
+        self.join_round(view, round, None, actions);
+        self.set_looking_timer(actions);
     }
 
     /// Handles a vote whose candidate does not count. Its round does.

@@ -122,6 +122,41 @@ fn a_voter_that_was_empty_when_the_epoch_began_returns_without_a_warning() {
     assert_eq!(count(&cluster, 3, "has no data"), 0, "{}", cluster.report());
 }
 
+/// Here the best candidate of five loses its disk, while voter 1 goes on voting for it.
+#[test]
+fn an_emptied_voter_is_not_elected_for_the_data_that_it_had() {
+    for other in [Z, J] {
+        let setup = ClusterSetup::new(&[other, Z, Z, Z, Z]);
+        if !setup.is_possible() {
+            continue;
+        }
+        let mut cluster = Cluster::prepare(&setup);
+        (1..=3).for_each(|id| cluster.spawn(id));
+        cluster.await_serving(&[1, 2, 3]);
+        // The session stays open, so that all three logs end alike.
+        let mut client = cluster.node(1).session();
+        create(&mut client, NODE, b"");
+        cluster.await_same_logs(&[1, 2, 3]);
+        cluster.stop_all();
+
+        let votes = |cluster: &Cluster| count(cluster, 3, "n.sid:1, n.state:LOOKING, n.leader:3");
+        let start_and_hear_1 = |cluster: &mut Cluster| {
+            let before = votes(cluster);
+            cluster.spawn(3);
+            cluster.await_that("the vote", || (votes(cluster) > before).then_some(()));
+        };
+        cluster.spawn(1);
+        start_and_hear_1(&mut cluster);
+        cluster.node_mut(3).kill();
+        fs::remove_dir_all(cluster.node(3).version_dir()).unwrap();
+        let wins = count(&cluster, 3, "my state=LEADING");
+        start_and_hear_1(&mut cluster);
+        cluster.spawn(2);
+        assert_nothing_is_lost(&mut cluster);
+        assert_eq!(count(&cluster, 3, "my state=LEADING"), wins, "{}", cluster.report());
+    }
+}
+
 fn check_slow_fsync(voters: [Target; 3]) {
     if !Tracer::is_possible() {
         return;

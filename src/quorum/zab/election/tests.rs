@@ -259,6 +259,37 @@ fn an_empty_server_votes_when_it_has_heard_all_voters_or_after_three_timeouts() 
 }
 
 #[test]
+fn a_server_is_not_elected_for_a_history_that_it_has_lost() {
+    for (own, voted, leads) in [
+        ("zxid 0 epoch 0", "5, 1", false),
+        ("zxid -1 epoch 0", "5, 1", false),
+        ("zxid 4 epoch 1", "5, 1", false),
+        ("zxid 5 epoch 1", "5, 2", false),
+        ("zxid 5 epoch 1", "5, 1", true),
+        ("zxid 5 epoch 1", "100000000, 1", true),
+    ] {
+        for (state, timing) in [("LOOKING", ""), ("FOLLOWING", ""), ("FOLLOWING", "java")] {
+            let vote = format!("{state} (1, {voted}) round 1");
+            let output = replay(&format!(
+                "voters 1 2 3\nme 1 {own}\n{timing}\n< start\n< 2 {vote}\n< 3 {vote}\n< timeout"
+            ));
+            assert_eq!(output.contains("> decided"), leads, "{output}");
+        }
+    }
+}
+
+#[test]
+fn votes_for_a_lost_history_start_one_round_in_which_all_voters_are_heard() {
+    let output = replay(
+        "voters 1 2 3\nme 1 zxid 0 epoch 0\n< start
+< 2 LOOKING (1, 9, 1) round 4\n< 3 LOOKING (1, 9, 1) round 4
+< 2 LOOKING (2, 4, 1) round 5\n< timeout\n< 3 LOOKING (3, 9, 1) round 5\n< timeout",
+    );
+    assert!(output.contains("> broadcast (1, 0, 0) round 5"), "{output}");
+    assert!(output.contains("> decided (3, 9, 1) round 5"), "{output}");
+}
+
+#[test]
 fn the_wait_of_an_empty_server_includes_its_startup() {
     let timeouts_until_it_votes = |startup_ms: u64| {
         let start = format!("voters 1 2 3\nme 2 zxid 0 epoch 0\nstartup {startup_ms}\n< start");
