@@ -73,9 +73,10 @@ pub(super) fn restored_alone(peer: &QuorumPeer) -> CriticalError {
         dirs.iter().map(|dir| dir.join(VERSION_DIR).display().to_string()).collect();
     let text = format!(
         "This server was restored from a backup, and its ensemble was not. No data were changed. To \
-         rejoin, empty {} and start this server: it gets everything from its leader. To go back to the \
-         backup, stop all members and restore all of them. If you have, and `restore` printed different \
-         zxids, copy the restored data of one member to the others",
+         rejoin, empty {} and start this server, but only while the others serve. It then gets \
+         everything from its leader. To go back to the backup, stop all members and restore all of \
+         them. If you have, and `restore` printed different zxids, copy the restored data of one \
+         member to the others",
         dirs.join(" and ")
     );
     CriticalError::new(ExitCode::UnableToAccessDatadir, text)

@@ -177,7 +177,7 @@ impl Restore<'_> {
             out.note(
                 "To take an ensemble back to this state, restore all of its members before any of them \
                  starts. A member that has only lost its disk needs no restore: start it with an empty \
-                 directory, and it gets everything from its leader",
+                 directory while the others serve, and it gets everything from its leader",
             );
         }
         let (dir, first) = (data_dir.display(), first_of(epoch));

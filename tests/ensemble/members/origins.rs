@@ -364,19 +364,42 @@ fn a_member_that_was_restored_alone_takes_nobody_back_when_it_is_elected() {
     }
 }
 
-#[test]
-fn empty_members_follow_a_restored_one_only_if_nobody_has_other_data() {
+/// Server 1 was restored alone and has exited. Server 2 is empty, and has heard the vote of server 3,
+/// which alone has `/later`.
+fn with_one_refused_and_one_empty() -> (Cluster, String) {
     let (mut cluster, backup) = with_one_restored(&[Z, Z, Z]);
     cluster.stop_all();
+    let votes = |cluster: &Cluster| cluster.node(2).log().matches("n.leader:3").count();
+    let before = votes(&cluster);
     fs::remove_dir_all(cluster.node(2).version_dir()).unwrap();
     [1, 2].into_iter().for_each(|id| cluster.spawn(id));
     cluster.node(1).await_log("and server 2 was not");
     cluster.spawn(3);
     await_refusal(&mut cluster, 1, 3);
-    // The empty voter has heard of a later epoch. It waits until server 1 returns as the refusal says.
+    cluster.await_that("the vote of 3", || (votes(&cluster) > before).then_some(()));
+    (cluster, backup)
+}
+
+#[test]
+fn the_advice_of_a_refused_and_of_an_empty_member_loses_nothing() {
+    let (mut cluster, _) = with_one_refused_and_one_empty();
+    assert!(cluster.node(1).log().contains("only while the others serve"));
+    cluster.node(2).await_log("run `zkServer.sh stop` on all servers");
+    cluster.stop_all();
+    cluster.spawn(2);
+    cluster.start_node(3);
     fs::remove_dir_all(cluster.node(1).version_dir()).unwrap();
     cluster.start_all();
-    assert!(has(&cluster, 2, "/later"));
+    assert!(has(&cluster, 1, "/later"), "{}", cluster.report());
+}
+
+#[test]
+fn empty_members_follow_a_restored_one_only_if_nobody_has_other_data() {
+    let (mut cluster, backup) = with_one_refused_and_one_empty();
+    // Two empty voters are a quorum. Only the vote that server 2 has heard protects the data.
+    fs::remove_dir_all(cluster.node(1).version_dir()).unwrap();
+    cluster.start_all();
+    assert!(has(&cluster, 2, "/later"), "{}", cluster.report());
 
     cluster.stop_all();
     restore(&backup, cluster.node(1));
