@@ -46,7 +46,7 @@ die() {
   exit 2
 }
 
-# Runs in the clone, in a subshell with `set -e`.
+# Runs in the clone, in a subshell with `set -e`. Earlier commits have the sourced files only at these paths.
 run_step() { # STEP
   # shellcheck source=scripts/setup.sh
   . scripts/setup.sh

@@ -7,8 +7,8 @@
 # --quick leaves out the documentation and the dependencies.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
-# shellcheck source=scripts/setup.sh
-. scripts/setup.sh
+# shellcheck source=scripts/lib/setup.sh
+. scripts/lib/setup.sh
 
 quick=
 for option in "$@"; do

@@ -102,10 +102,10 @@ html=${html:-$out/compare.html}
 
 # ---------------------------------------------------------------- both servers
 
-# shellcheck source=scripts/setup.sh
-. "$root/scripts/setup.sh"
-# shellcheck source=scripts/setup-releases.sh
-. "$root/scripts/setup-releases.sh"
+# shellcheck source=scripts/lib/setup.sh
+. "$root/scripts/lib/setup.sh"
+# shellcheck source=scripts/lib/setup-releases.sh
+. "$root/scripts/lib/setup-releases.sh"
 if [[ -n $install ]]; then
     unset ZABKEEPER_NO_INSTALL
 else

@@ -26,8 +26,8 @@ output=$target/optimized/zabkeeper
 . "$root/scripts/lib/bench-common.sh"
 # shellcheck source=scripts/lib/bench-servers.sh
 . "$root/scripts/lib/bench-servers.sh"
-# shellcheck source=scripts/setup.sh
-. "$root/scripts/setup.sh"
+# shellcheck source=scripts/lib/setup.sh
+. "$root/scripts/lib/setup.sh"
 
 while (($#)); do
     case $1 in

@@ -20,12 +20,12 @@ umask 022
 export LC_ALL=C
 top="$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd -P)"
 target="${CARGO_TARGET_DIR:-$top/target}"
-# shellcheck source=scripts/setup.sh
-. "$top/scripts/setup.sh"
-# shellcheck source=scripts/setup-releases.sh
-. "$top/scripts/setup-releases.sh"
-# shellcheck source=scripts/setup-containers.sh
-. "$top/scripts/setup-containers.sh"
+# shellcheck source=scripts/lib/setup.sh
+. "$top/scripts/lib/setup.sh"
+# shellcheck source=scripts/lib/setup-releases.sh
+. "$top/scripts/lib/setup-releases.sh"
+# shellcheck source=scripts/lib/setup-containers.sh
+. "$top/scripts/lib/setup-containers.sh"
 
 usage() { sed -n -E '2,/^set /{/^#/s/^# ?//p}' "$0"; }
 

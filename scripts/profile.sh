@@ -61,8 +61,8 @@ done
 
 # ---------------------------------------------------------------- tools
 
-# shellcheck source=scripts/setup.sh
-. "$root/scripts/setup.sh"
+# shellcheck source=scripts/lib/setup.sh
+. "$root/scripts/lib/setup.sh"
 [[ -n $install ]] || export ZABKEEPER_NO_INSTALL=1
 
 find_zabkeeper

@@ -18,8 +18,8 @@ fi
 
 self="$(readlink -f "${BASH_SOURCE[0]}")"
 cd "$(dirname "$self")/.."
-# shellcheck source=scripts/setup.sh
-. scripts/setup.sh
+# shellcheck source=scripts/lib/setup.sh
+. scripts/lib/setup.sh
 
 seeds="${1:-500}"
 if [ "$#" -gt 1 ] || ! [[ $seeds =~ ^[0-9]+$ ]]; then

@@ -2,8 +2,8 @@
 # Does the simulator find deliberate bugs? See docs/internals/simulator.md. `--help` lists the options.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
-# shellcheck source=scripts/setup.sh
-. scripts/setup.sh
+# shellcheck source=scripts/lib/setup.sh
+. scripts/lib/setup.sh
 
 ensure_compiler
 ensure_rust

@@ -2,8 +2,8 @@
 # Runs seeds of the simulator; see docs/internals/simulator.md.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
-# shellcheck source=scripts/setup.sh
-. scripts/setup.sh
+# shellcheck source=scripts/lib/setup.sh
+. scripts/lib/setup.sh
 
 usage() {
   cat <<'EOF'

@@ -26,12 +26,12 @@ root="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 choose_binary ''
 ZABKEEPER="$bin"
 cd "$root"
-# shellcheck source=scripts/setup.sh
-. scripts/setup.sh
-# shellcheck source=scripts/setup-releases.sh
-. scripts/setup-releases.sh
-# shellcheck source=scripts/setup-applications.sh
-. scripts/setup-applications.sh
+# shellcheck source=scripts/lib/setup.sh
+. scripts/lib/setup.sh
+# shellcheck source=scripts/lib/setup-releases.sh
+. scripts/lib/setup-releases.sh
+# shellcheck source=scripts/lib/setup-applications.sh
+. scripts/lib/setup-applications.sh
 
 usage() { sed -n -E '2,/^set /{/^#/s/^# ?//p}' scripts/test-applications.sh; }
 

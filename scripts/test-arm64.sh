@@ -16,12 +16,12 @@ root="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 choose_binary ''
 ZABKEEPER="$bin"
 cd "$root"
-# shellcheck source=scripts/setup.sh
-. scripts/setup.sh
-# shellcheck source=scripts/setup-releases.sh
-. scripts/setup-releases.sh
-# shellcheck source=scripts/setup-containers.sh
-. scripts/setup-containers.sh
+# shellcheck source=scripts/lib/setup.sh
+. scripts/lib/setup.sh
+# shellcheck source=scripts/lib/setup-releases.sh
+. scripts/lib/setup-releases.sh
+# shellcheck source=scripts/lib/setup-containers.sh
+. scripts/lib/setup-containers.sh
 
 if [ "$#" -gt 0 ]; then
   sed -n -E '2,/^set /{/^#/s/^# ?//p}' scripts/test-arm64.sh

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Replaces each server of a Java ensemble by zabkeeper and puts it back, while clients write: with
-# releases of each line of ZooKeeper. Fetches those that are missing (see scripts/setup-releases.sh).
+# releases of each line of ZooKeeper. Fetches those that are missing (see scripts/lib/setup-releases.sh).
 #
 #   scripts/test-java-releases.sh [VERSION...]
 #
@@ -8,10 +8,10 @@
 # The exit code is 0 only if each has been tested and has passed.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
-# shellcheck source=scripts/setup.sh
-. scripts/setup.sh
-# shellcheck source=scripts/setup-releases.sh
-. scripts/setup-releases.sh
+# shellcheck source=scripts/lib/setup.sh
+. scripts/lib/setup.sh
+# shellcheck source=scripts/lib/setup-releases.sh
+. scripts/lib/setup-releases.sh
 
 known=(3.4.14 3.5.9 3.6.3 3.7.2 3.8.0 3.8.6 3.9.5 3.9.6 3.9.7)
 [ "$#" -gt 0 ] || set -- "${known[@]}"

@@ -22,12 +22,12 @@ root="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 choose_binary ''
 ZABKEEPER="$bin"
 cd "$root"
-# shellcheck source=scripts/setup.sh
-. scripts/setup.sh
-# shellcheck source=scripts/setup-releases.sh
-. scripts/setup-releases.sh
-# shellcheck source=scripts/setup-containers.sh
-. scripts/setup-containers.sh
+# shellcheck source=scripts/lib/setup.sh
+. scripts/lib/setup.sh
+# shellcheck source=scripts/lib/setup-releases.sh
+. scripts/lib/setup-releases.sh
+# shellcheck source=scripts/lib/setup-containers.sh
+. scripts/lib/setup-containers.sh
 
 die() {
   echo "test-kubernetes.sh: $*" >&2

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The tests with one command, on a fresh Debian-like machine too: installs what is missing (see
-# scripts/setup*.sh), then runs all that guard a change, those beside Java's server and with other
+# scripts/lib/setup*.sh), then runs all that guard a change, those beside Java's server and with other
 # people's clients included.
 #
 #   scripts/test.sh [--quick | --all] [--no-install] [--setup-only] [-- CARGO_TEST_ARGUMENT...]
@@ -28,14 +28,14 @@
 # ZABKEEPER_FUZZ_ITERATIONS makes the fuzz run longer.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
-# shellcheck source=scripts/setup.sh
-. scripts/setup.sh
-# shellcheck source=scripts/setup-releases.sh
-. scripts/setup-releases.sh
-# shellcheck source=scripts/setup-applications.sh
-. scripts/setup-applications.sh
-# shellcheck source=scripts/setup-containers.sh
-. scripts/setup-containers.sh
+# shellcheck source=scripts/lib/setup.sh
+. scripts/lib/setup.sh
+# shellcheck source=scripts/lib/setup-releases.sh
+. scripts/lib/setup-releases.sh
+# shellcheck source=scripts/lib/setup-applications.sh
+. scripts/lib/setup-applications.sh
+# shellcheck source=scripts/lib/setup-containers.sh
+. scripts/lib/setup-containers.sh
 
 usage() { sed -n -E '2,/^set /{/^#/s/^# ?//p}' scripts/test.sh; }
 

@@ -169,8 +169,8 @@ require_binary() {
     return 1
   fi
   echo "No zabkeeper binary yet: building one (once, some minutes) ..." >&2
-  # shellcheck source=scripts/setup.sh
-  . "$ZOOBINDIR/setup.sh"
+  # shellcheck source=scripts/lib/setup.sh
+  . "$ZOOBINDIR/lib/setup.sh"
   ensure_compiler && ensure_rust || return 1
   (cd "$ZOOKEEPER_PREFIX" && cargo build --release --locked --bin zabkeeper) >&2 || return 1
   ZABKEEPER_BIN="${CARGO_TARGET_DIR:-$ZOOKEEPER_PREFIX/target}/release/zabkeeper"

@@ -8,10 +8,10 @@ choose_java() {
     if [[ -z ${ZK_JAVA:-}${ZOOKEEPER_HOME:-} ]]; then
         target=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}")
         ZOOKEEPER_HOME=$(
-            # shellcheck source=scripts/setup.sh
-            . "$root/scripts/setup.sh"
-            # shellcheck source=scripts/setup-releases.sh
-            . "$root/scripts/setup-releases.sh"
+            # shellcheck source=scripts/lib/setup.sh
+            . "$root/scripts/lib/setup.sh"
+            # shellcheck source=scripts/lib/setup-releases.sh
+            . "$root/scripts/lib/setup-releases.sh"
             if ensure_zookeeper "$target"; then prefer_measured_release "$target"; fi >&2
             echo "${ZOOKEEPER_HOME:-}"
         )

@@ -3,7 +3,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 
-/** A Kerberos realm, with the KDC that {@code scripts/setup.sh} unpacks. */
+/** A Kerberos realm, with the KDC that {@code scripts/lib/setup.sh} unpacks. */
 final class Realm {
     private static final String NAME = "ZAB.TEST";
     private static final Path HOME = Path.of(System.getProperty("kerberos.home"));

@@ -20,12 +20,12 @@ fi
 
 (($$ == 1)) || { echo "--inside is only for this script's own namespaces" >&2 && exit 2; }
 qemu=$2/qemu-static base=$2/arm64-debian context=$3
-# shellcheck source=scripts/setup.sh
-. scripts/setup.sh
-# shellcheck source=scripts/setup-releases.sh
-. scripts/setup-releases.sh
-# shellcheck source=scripts/setup-containers.sh
-. scripts/setup-containers.sh
+# shellcheck source=scripts/lib/setup.sh
+. scripts/lib/setup.sh
+# shellcheck source=scripts/lib/setup-releases.sh
+. scripts/lib/setup-releases.sh
+# shellcheck source=scripts/lib/setup-containers.sh
+. scripts/lib/setup-containers.sh
 
 mount -t binfmt_misc binfmt_misc /proc/sys/fs/binfmt_misc
 sed "s|:/usr/libexec/|:$qemu/usr/libexec/|" "$qemu/usr/lib/binfmt.d/qemu-aarch64.conf" >/proc/sys/fs/binfmt_misc/register

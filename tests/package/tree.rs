@@ -1,4 +1,4 @@
-//! A Debian to install packages in: a root directory over the one that `scripts/setup.sh` has made, whose files
+//! A Debian to install packages in: a root directory over the one that `scripts/lib/setup.sh` has made, whose files
 //! stay as they are.
 
 use std::fs;

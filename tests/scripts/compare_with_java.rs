@@ -24,19 +24,12 @@ impl Clone {
         let home = TempDir::with_prefix("zabkeeper compare ").unwrap();
         let from = Path::new(env!("CARGO_MANIFEST_DIR"));
         let tools = home.path().join("tools");
-        for folder in ["nest/clone/scripts/lib", "tools"] {
+        for folder in ["nest/clone", "tools"] {
             fs::create_dir_all(home.path().join(folder)).unwrap();
         }
-        for name in [
-            "lib/bench-common.sh",
-            "lib/binary.sh",
-            "compare-with-java.sh",
-            "setup.sh",
-            "setup-releases.sh",
-        ] {
-            let to = home.path().join("nest/clone/scripts").join(name);
-            fs::copy(from.join("scripts").join(name), to).unwrap();
-        }
+        let mut copy = Command::new("cp");
+        copy.arg("-a").arg(from.join("scripts")).arg(home.path().join("nest/clone"));
+        assert!(copy.status().unwrap().success());
         let clone = Clone { home, tools };
         clone.tool("java", "exit 0");
         clone

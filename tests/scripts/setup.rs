@@ -11,7 +11,7 @@ use crate::Outcome;
 
 /// Runs commands that may call the functions of the scripts. Maven Central is out of reach.
 fn run(dir: &TempDir, commands: &str) -> Outcome {
-    let start = r#"set -eu; . "$SCRIPTS/setup.sh"; . "$SCRIPTS/setup-releases.sh""#;
+    let start = r#"set -eu; . "$SCRIPTS/lib/setup.sh"; . "$SCRIPTS/lib/setup-releases.sh""#;
     let output = Command::new("bash")
         .args(["-c", &format!("{start}; maven_jars() {{ false; }}; {commands}")])
         .env("SCRIPTS", Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts"))

@@ -1,4 +1,4 @@
-//! A Kerberos realm for tests: MIT's KDC with its own directory and port. `scripts/setup.sh`
+//! A Kerberos realm for tests: MIT's KDC with its own directory and port. `scripts/lib/setup.sh`
 //! (`ensure_kdc`) unpacks it; without it these tests are skipped with a message, unless
 //! `ZABKEEPER_REQUIRE_INTEROP=1`.
 

@@ -1,5 +1,5 @@
 //! Released servers other than the two that most tests run: other releases of Java's, and earlier ones
-//! of zabkeeper. `scripts/setup-releases.sh` puts them into `target/releases`.
+//! of zabkeeper. `scripts/lib/setup-releases.sh` puts them into `target/releases`.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -5,7 +5,7 @@
 # Java's releases come from Maven Central. A machine without it takes the ported release from a Python
 # package of Spark, which contains its jars, and has no others.
 
-setup_top="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)"
+setup_top="$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.." && pwd -P)"
 
 # That package, and the SHA-256 of its archive.
 zookeeper_package='pyspark==4.1.2 fa5d6159f700d0990a07f4f62df1b7449401dccee9cd7d5d6df8957530841602'

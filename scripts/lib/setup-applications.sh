@@ -2,14 +2,14 @@
 # Sourced after setup.sh and setup-releases.sh: the programs of scripts/test-applications.sh. Their jars
 # are kept in TARGET_DIR/applications.
 #
-# Example: . scripts/setup-applications.sh; ensure_application "$PWD/target" kafka
+# Example: . scripts/lib/setup-applications.sh; ensure_application "$PWD/target" kafka
 
 if ! (return 0 2>/dev/null); then # Run, not sourced.
   sed -n -E '/^$/q; /^#!|^# shellcheck/d; s/^# ?//p' "$0"
   exit 0
 fi
 
-setup_top="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)"
+setup_top="$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.." && pwd -P)"
 
 # shellcheck disable=SC2034 # For the caller.
 applications=(kafka bookkeeper helix hbase)

@@ -6,14 +6,14 @@
 # through rustup when the distribution's is missing or too old. ZABKEEPER_NO_INSTALL=1 forbids
 # installing: what is missing is then named, and the function fails. Messages go to stderr.
 #
-# Example: . scripts/setup.sh; ensure_compiler; ensure_rust
+# Example: . scripts/lib/setup.sh; ensure_compiler; ensure_rust
 
 if ! (return 0 2>/dev/null); then # Run, not sourced.
   sed -n -E '/^$/q; /^#!|^# shellcheck/d; s/^# ?//p' "$0"
   exit 0
 fi
 
-setup_top="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)"
+setup_top="$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.." && pwd -P)"
 
 note() { printf '%s\n' "zabkeeper setup: $*" >&2; }
 

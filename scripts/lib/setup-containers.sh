@@ -2,7 +2,7 @@
 # Sourced after setup.sh and setup-releases.sh: the tools of scripts/test-kubernetes.sh and
 # scripts/test-arm64.sh. None comes from a registry of images.
 #
-# Example: . scripts/setup-containers.sh; ensure_kubernetes "$PWD/target"
+# Example: . scripts/lib/setup-containers.sh; ensure_kubernetes "$PWD/target"
 
 if ! (return 0 2>/dev/null); then # Run, not sourced.
   sed -n -E '/^$/q; /^#!|^# shellcheck/d; s/^# ?//p' "$0"
