@@ -1,0 +1,1 @@
+lib/setup-applications.sh
