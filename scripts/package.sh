@@ -159,10 +159,15 @@ install_docs() { # DIRECTORY DOCS PATH_OF_THE_SCRIPTS
   done < <(manual_files)
 }
 
-manual_files() { (cd "$top" && find ./*.md docs -type f -printf '%p\0' | sed -z 's,^\./,,'); }
+# Without the pointer at the index's old name, which the index itself takes in a package.
+manual_files() { (cd "$top" && find ./*.md docs -type f ! -name index.md -printf '%p\0' | sed -z 's,^\./,,'); }
 
 packaged_path() { # FILE DOCS
-  if [[ $1 == docs || $1 == docs/* ]]; then echo "$2${1#docs}"; else echo "$1"; fi
+  case "$1" in
+    docs/README.md) echo "$2/index.md" ;; # In "." it would replace the project's README.
+    docs | docs/*) echo "$2${1#docs}" ;;
+    *) echo "$1" ;;
+  esac
 }
 
 adapt_page() { # FILE DIRECTORY DOCS PATH_OF_THE_SCRIPTS
@@ -172,7 +177,7 @@ adapt_page() { # FILE DIRECTORY DOCS PATH_OF_THE_SCRIPTS
   text="$(<"$page")"
   while IFS= read -r -d '' link && [[ $link =~ $pattern ]]; do
     label="${BASH_REMATCH[1]}" target="${BASH_REMATCH[2]}" anchor="${BASH_REMATCH[3]}"
-    [[ ! -e ${page%/*}/$target ]] || continue
+    [[ ! -e ${page%/*}/$target || $target == *README.md ]] || continue
     file="$(realpath -ms --relative-to="$top" "$top/$(dirname "$1")/$target")"
     target="$2/$(packaged_path "$file" "$3")"
     if [ -e "$target" ]; then

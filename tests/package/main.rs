@@ -67,8 +67,12 @@ fn check_manual(home: &Path, docs: &str) {
         names.lines().map(PathBuf::from).collect::<Vec<_>>()
     };
     for file in files(&source("docs")) {
-        assert!(home.join(docs).join(&file).exists(), "{file:?}");
+        assert!(file.ends_with("README.md") || home.join(docs).join(&file).exists(), "{file:?}");
     }
+    let read = |page: PathBuf| fs::read_to_string(page).unwrap();
+    assert!(read(home.join(docs).join("index.md")).starts_with("# The zabkeeper manual\n"));
+    assert!(read(home.join("README.md")).starts_with("# zabkeeper\n"));
+    assert!(read(home.join(docs).join("OPERATIONS.md")).contains("](index.md#operate)"));
     for page in ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md"] {
         assert!(home.join(page).exists(), "{page}");
     }

@@ -27,7 +27,7 @@ const PRIVATE_WORDS: &[(&str, &str)] = &[
 ];
 
 /// Paths that the binaries, sample files or chart of earlier releases name. Each keeps a pointer.
-const MOVED: [&str; 8] = [
+const MOVED: [&str; 9] = [
     "docs/BENCHMARK.md",
     "docs/COMPARE.md",
     "docs/CONFIGURATION.md",
@@ -36,6 +36,7 @@ const MOVED: [&str; 8] = [
     "docs/MONITORING.md",
     "docs/OPERATIONS.md",
     "docs/TOOLS.md",
+    "docs/index.md",
 ];
 
 /// A longer page asks to be split, or to leave something out. Never pack sentences to fit.
@@ -141,14 +142,14 @@ fn paths_that_releases_print_point_to_the_new_pages() {
 
 #[test]
 fn the_index_lists_every_page() {
-    let index = fs::read_to_string(root().join("docs/index.md")).unwrap();
-    let is_missing = |page: &str| page != "index.md" && !index.contains(&format!("]({page})"));
+    let index = fs::read_to_string(root().join("docs/README.md")).unwrap();
+    let is_missing = |page: &str| page != "README.md" && !index.contains(&format!("]({page})"));
     let pages = texts().into_iter().map(|(path, _)| path.display().to_string());
     let missing: Vec<String> = pages
         .filter(|path| path.ends_with(".md") && !MOVED.contains(&path.as_str()))
         .filter(|path| path.strip_prefix("docs/").is_some_and(is_missing))
         .collect();
-    report("pages that docs/index.md lacks", &missing);
+    report("pages that docs/README.md lacks", &missing);
 }
 
 #[test]
