@@ -23,6 +23,8 @@
 set -euo pipefail
 script="$(readlink -f "${BASH_SOURCE[0]}")"
 top="${script%/*/*}"
+# shellcheck source=scripts/lib/progress.sh
+. "$top/scripts/lib/progress.sh"
 
 usual=(checks packages tests java-releases images faults install)
 steps=("${usual[@]}" applications kubernetes arm64)
@@ -266,7 +268,9 @@ make_clone
 trap 'summary; exit 130' INT
 status=0
 for step in "${chosen[@]}"; do
-  if [ "${#named[@]}" -gt 0 ] || ! has_passed "$step"; then run_and_record "$step"; fi
+  if [ "${#named[@]}" -gt 0 ] || ! has_passed "$step"; then
+    with_progress "in the step $step" run_and_record "$step"
+  fi
   case "$(verdict "$step")" in
     PASSED) ;;
     FAILED) status=1 ;;

@@ -30,14 +30,14 @@ ensure_rust
 step "cargo fmt --check"
 cargo fmt --all --check
 step "cargo clippy"
-cargo clippy --workspace --all-targets --locked -- -D warnings
+with_progress linting cargo clippy --workspace --all-targets --locked -- -D warnings
 if [ -z "$quick" ]; then
   step "cargo doc"
   # Written for those who work on it: private items are in, and links to them fine. Without the
   # feature the insides are hidden.
   RUSTDOCFLAGS="-D warnings -A rustdoc::private-intra-doc-links" \
-    cargo doc --workspace --exclude zabkeeper-fuzz --no-deps --lib --document-private-items \
-      --features zabkeeper/testing --locked
+    with_progress documenting cargo doc --workspace --exclude zabkeeper-fuzz --no-deps --lib \
+      --document-private-items --features zabkeeper/testing --locked
 fi
 
 if [ -z "$quick" ]; then
@@ -54,6 +54,6 @@ fi
 
 step "shellcheck"
 ensure_shellcheck
-find scripts tests packaging fuzz .ci -name target -prune -o -type f \
+with_progress linting find scripts tests packaging fuzz .ci .cargo -name target -prune -o -type f \
   \( -name '*.sh' -o -name '*.p*inst' -o -name '*.p*rm' -o -path .ci/run \) \
   -exec shellcheck -x {} +

@@ -11,22 +11,24 @@ case "${1:-}" in
     *) sed -n '2,/^set /{/^#/s/^# *//p}' "$0" >&2; exit 2 ;;
 esac
 root=$(cd "$(dirname "$(readlink -f "$0")")/.." && pwd)
+# shellcheck source=scripts/lib/progress.sh
+. "$root/scripts/lib/progress.sh"
 good=$root/target/debug/zabkeeper
 left=zabkeeper:$good
 [ -n "${ZOOKEEPER_HOME:-}" ] && left=java
 if [ "${1:-}" = --left ]; then left=$2; shift 2; fi
 [ $# -gt 0 ] || set -- "$root"/tests/compare/mutants/*.patch
 
-(cd "$root" && cargo build --quiet)
+(cd "$root" && with_progress building cargo build --quiet)
 copy=$(mktemp -d)
 trap 'rm -rf "$copy"' EXIT
 failed=0
 for patch in "$@"; do
     name=$(basename "$patch" .patch)
     rm -rf "$copy/tree" && mkdir "$copy/tree"
-    (cd "$root" && tar cf - Cargo.toml Cargo.lock build.rs src docs fuzz tests/compare) | tar xf - -C "$copy/tree"
+    (cd "$root" && tar cf - .cargo Cargo.toml Cargo.lock build.rs src docs fuzz tests/compare) | tar xf - -C "$copy/tree"
     patch --quiet --strip=1 --directory="$copy/tree" < "$patch"
-    (cd "$copy/tree" && CARGO_TARGET_DIR=$root/target/mutants cargo build --quiet --bin zabkeeper)
+    (cd "$copy/tree" && CARGO_TARGET_DIR=$root/target/mutants with_progress building cargo build --quiet --bin zabkeeper)
     code=0
     "$good" compare --left "$left" --right "zabkeeper:$root/target/mutants/debug/zabkeeper" \
         --random 60 --jobs 1 --fail-fast --json "$copy/report.json" > "$copy/table" 2> /dev/null || code=$?

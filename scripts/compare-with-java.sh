@@ -177,7 +177,8 @@ compare() {
     local file=$1 code=0
     shift
     rm -f "$file"
-    run "$bin" compare "$@" --left "$left" --right "$right" --json "$file" >/dev/null || code=$?
+    with_progress comparing run "$bin" compare "$@" --left "$left" --right "$right" --json "$file" >/dev/null ||
+        code=$?
     if ((code > 1)) || [[ ! -s $file ]]; then
         die "the comparison could not be made (zabkeeper compare $*)"
     fi

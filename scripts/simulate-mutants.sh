@@ -7,4 +7,4 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 ensure_compiler
 ensure_rust
-exec python3 tests/sim/mutants/run.py "$@"
+exec python3 tests/sim/mutants/run.py "$@" 8> >(report_progress "trying the mutants")

@@ -76,4 +76,5 @@ if [ -n "$has_mutants" ]; then
 fi
 ensure_compiler
 ensure_rust
-exec cargo test --locked --profile "$profile" --test sim -- simulate ${arguments[@]+"${arguments[@]}"}
+exec cargo test --locked --profile "$profile" --test sim -- simulate ${arguments[@]+"${arguments[@]}"} \
+  8> >(report_progress "building or simulating")

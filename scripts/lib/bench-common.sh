@@ -14,6 +14,8 @@ fi
 
 # shellcheck source=scripts/lib/binary.sh
 . "$root/scripts/lib/binary.sh"
+# shellcheck source=scripts/lib/progress.sh
+. "$root/scripts/lib/progress.sh"
 
 # Java's collector once it is chosen, and the seconds that a warm-up may take.
 collector='' warmup_limit=120
@@ -111,7 +113,7 @@ wants() {
 run_bench() {
     local file=$work/report.json status=0
     rm -f "$file"
-    "$bin" bench "$@" --json "$file" >/dev/null || status=$?
+    with_progress measuring "$bin" bench "$@" --json "$file" >/dev/null || status=$?
     [[ -s $file ]] || die "bench $* failed"
     report=$(<"$file")
     flaws=''

@@ -54,7 +54,9 @@ ensure_arm64() { # TARGET_DIR
   { type -P aarch64-linux-gnu-gcc && type -P qemu-aarch64; } >/dev/null ||
     apt_install gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user || return 1
   if [ ! -d "$(rustc --print target-libdir --target "$triple")" ]; then
-    { installing_allowed "Rust's library for $triple" && rustup target add "$triple" </dev/null >&2; } || return 1
+    installing_allowed "Rust's library for $triple" || return 1
+    note "installing Rust's library for $triple with rustup"
+    rustup target add "$triple" </dev/null >&2 || return 1
   fi
   ensure_directory "$root" "OpenSSL for arm64" arm64_libraries || return 1
   export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc

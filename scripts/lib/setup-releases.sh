@@ -22,7 +22,8 @@ ensure_directory() { # DIRECTORY WHAT COMMAND...
   note "getting $what into $directory"
   rm -rf "$directory.tmp"
   mkdir -p "$directory.tmp/new" || return 1
-  (cd "$directory.tmp" && "$@") </dev/null >&2 && mv "$directory.tmp/new" "$directory" || status=1
+  (cd "$directory.tmp" && with_progress "getting $what" "$@") </dev/null >&2 &&
+    mv "$directory.tmp/new" "$directory" || status=1
   rm -rf "$directory.tmp"
   return "$status"
 }
@@ -181,7 +182,7 @@ ensure_release() { # TARGET_DIR
   note "fetching $name from $from"
   rm -rf "$new"
   mkdir -p "$new" || return 1
-  curl --fail --silent --show-error --location --connect-timeout 10 \
+  with_progress "fetching $name" curl --fail --silent --show-error --location --connect-timeout 10 \
     --speed-limit 100000 --speed-time 15 --max-time 120 \
     --output "$new/release" "$from/zookeeper-$zookeeper_release/$name.tar.gz" </dev/null >&2 &&
     echo "$zookeeper_release_sha512  $new/release" | sha512sum --check --quiet >&2 &&

@@ -14,6 +14,8 @@ if ! (return 0 2>/dev/null); then # Run, not sourced.
 fi
 
 setup_top="$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.." && pwd -P)"
+# shellcheck source=scripts/lib/progress.sh
+. "$setup_top/scripts/lib/progress.sh"
 
 note() { printf '%s\n' "zabkeeper setup: $*" >&2; }
 
@@ -44,7 +46,7 @@ apt_get() { # ARGUMENT...
     status=0
     # sudo keeps our stderr, where it may ask for a password.
     # shellcheck disable=SC2016 # For the inner shell.
-    errors="$(as_root env LC_ALL=C DEBIAN_FRONTEND=noninteractive \
+    errors="$(with_progress "running apt-get $1" as_root env LC_ALL=C DEBIAN_FRONTEND=noninteractive \
       sh -c 'apt-get "$@" 3>&1 >&2 2>&3 3>&-' - "$@" </dev/null)" || status=$?
     [[ $status -ne 0 && $errors == *"Could not get lock"* && $SECONDS -lt $deadline ]] || break
     [ -n "$has_waited" ] || note "waiting for another apt"
@@ -90,8 +92,8 @@ conda_packages() { # DIRECTORY PACKAGE...
   fi
   note "getting ${*:2} into $1"
   rm -rf "$1"
-  micromamba create --quiet --yes --prefix "$1" --override-channels --channel conda-forge "${@:2}" \
-    </dev/null >&2 && touch "$1/complete"
+  with_progress "getting ${*:2}" micromamba create --quiet --yes --prefix "$1" --override-channels \
+    --channel conda-forge "${@:2}" </dev/null >&2 && touch "$1/complete"
 }
 
 # conda-forge's build saves some minutes of compiling.
@@ -99,7 +101,11 @@ ensure_cargo_deny() { # TARGET_DIR
   export PATH="$PATH:$1/cargo-deny/bin"
   ! type -P cargo-deny >/dev/null || return 0
   installing_allowed cargo-deny || return 1
-  { type -P micromamba >/dev/null && conda_packages "$1/cargo-deny" cargo-deny=0.19; } ||
+  if type -P micromamba >/dev/null && conda_packages "$1/cargo-deny" cargo-deny=0.19; then
+    return 0
+  fi
+  note "building cargo-deny into $1/cargo-deny"
+  with_progress "building cargo-deny" \
     cargo install --quiet --locked --debug --root "$1/cargo-deny" --version '~0.19' cargo-deny </dev/null >&2
 }
 
@@ -126,12 +132,14 @@ ensure_rust() {
   installing_allowed "Rust $(rust_wanted) or later" || return 1
   if type -P rustup >/dev/null; then
     note "installing the stable Rust toolchain with rustup"
-    rustup toolchain install stable --profile minimal -c rustfmt -c clippy </dev/null >&2 || return 1
+    with_progress "installing Rust" \
+      rustup toolchain install stable --profile minimal -c rustfmt -c clippy </dev/null >&2 || return 1
   else
     type -P curl >/dev/null || apt_install curl ca-certificates || return 1
     note "installing Rust with rustup into ${CARGO_HOME:-$HOME/.cargo} (https://rustup.rs)"
     curl --proto '=https' --tlsv1.2 -sSf https://sh.rustup.rs |
-      sh -s -- -y --no-modify-path --profile minimal -c rustfmt -c clippy >&2 || return 1
+      with_progress "installing Rust" sh -s -- -y --no-modify-path --profile minimal -c rustfmt -c clippy >&2 ||
+      return 1
     PATH="${CARGO_HOME:-$HOME/.cargo}/bin:$PATH"
     export PATH
   fi
@@ -172,7 +180,7 @@ ensure_kazoo() { # TARGET_DIR
   python3 -c 'import venv, ensurepip' 2>/dev/null || apt_install python3 python3-venv || return 1
   note "installing kazoo into $venv"
   rm -rf "$venv"
-  sh "$setup_top/tests/interop/setup.sh" "$venv" </dev/null >&2
+  with_progress "installing kazoo" sh "$setup_top/tests/interop/setup.sh" "$venv" </dev/null >&2
 }
 
 # The C client's command line, which is tested when it is there: not being able to install it is no
@@ -229,7 +237,9 @@ apt_unpack() { # WHAT DIR PACKAGE...
   packages="$(apt-get install --simulate --reinstall --no-install-recommends "${@:3}" |
     sed -n -E 's/^Inst ([^ ]+) .*/\1/p')"
   # shellcheck disable=SC2086
-  (cd "$home/packages" && apt-get download -qq $packages) </dev/null >&2 || return 1
+  (cd "$home/packages" &&
+    with_progress "getting $1" apt-get download -qq -o APT::Sandbox::User="$(id -un)" $packages) </dev/null >&2 ||
+    return 1
   for package in "$home"/packages/*.deb; do
     dpkg -x "$package" "$home" || return 1
   done
@@ -272,8 +282,9 @@ ensure_debian_tree() { # TARGET_DIR
   rm -rf "$home"
   mkdir -p "$home" || return 1
   # The last three read the unit, the rules for the log, and certificates.
-  mmdebstrap --mode=root --variant=essential --include=adduser,systemd,logrotate,openssl \
-    "$suite" "$home/new" "$mirror" >"$home/log" 2>&1 || { tail -n 5 "$home/log" >&2; return 1; }
+  with_progress "making a Debian" mmdebstrap --logfile="$home/log" --mode=root --variant=essential \
+    --include=adduser,systemd,logrotate,openssl "$suite" "$home/new" "$mirror" >&2 ||
+    { tail -n 5 "$home/log" >&2; return 1; }
   mkdir "$home/new/debian" || return 1
   # As root, because apt's own user may not write there.
   (cd "$home/new/debian" &&

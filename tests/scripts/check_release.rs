@@ -32,7 +32,8 @@ const SET_UP: &str = r#"
     for name in check package test test-{java-releases,kubernetes,applications,arm64}; do
         install ../stand-in scripts/$name.sh
     done
-    for file in $(sed -n 's/^ *\. //p' scripts/check-release.sh); do
+    install -D "$0/scripts/lib/progress.sh" scripts/lib/progress.sh
+    for file in $(sed -n 's/^  *\. //p' scripts/check-release.sh); do
         install -D "$0/$file" "$file"
         printf '%s() { :; }\n' ensure_{java,zookeeper,compiler,rust} apt_install >"$file"
     done

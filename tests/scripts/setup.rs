@@ -274,3 +274,14 @@ fn the_lock_of_another_apt_is_awaited_and_other_errors_are_not() {
     assert_eq!(outcome.stdout, "update\nupdate\ninstall\ninstall\ninstall\n", "{outcome:?}");
     assert!(outcome.stderr.contains("Unable to locate"), "{outcome:?}");
 }
+
+#[test]
+fn a_long_step_reports_its_progress_and_keeps_its_exit_code() {
+    let dir = TempDir::with_prefix("zabkeeper-setup-").unwrap();
+    let commands = r#"progress_interval_s=0.05
+        slow() { timeout 60 sh -c 'until grep -q "^still getting jars" said; do sleep 0.05; done'; }
+        ensure_directory jars jars eval 'cd ..; slow' 2>said
+        with_progress failing sh -c 'echo out; exit 7'"#;
+    let outcome = run(&dir, commands);
+    assert_eq!((outcome.code, &*outcome.stdout), (7, "out\n"), "{outcome:?}");
+}
