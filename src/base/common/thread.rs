@@ -145,7 +145,15 @@ pub fn spawn(
     stack_bytes: usize,
     body: impl FnOnce() + Send + 'static,
 ) -> io::Result<OwnedThread> {
-    start(name.into(), stack_bytes, move |name| {
+    spawn_boxed(name.into(), stack_bytes, Box::new(body))
+}
+
+/// The body of a thread. In a box, so that the code that starts a thread is not compiled again for
+/// each caller.
+type Body<T> = Box<dyn FnOnce() -> T + Send>;
+
+fn spawn_boxed(name: String, stack_bytes: usize, body: Body<()>) -> io::Result<OwnedThread> {
+    start(name, stack_bytes, move |name| {
         if let Err(panic) = catch_unwind(AssertUnwindSafe(body)) {
             warn!("Exception occurred from thread {name}: {}", panic_text(panic.as_ref()));
         }
@@ -218,8 +226,16 @@ pub fn spawn_critical(
     listener: &Arc<dyn ServerListener>,
     body: impl FnOnce() -> Result<(), CriticalError> + Send + 'static,
 ) -> io::Result<OwnedThread> {
-    let listener = Arc::clone(listener);
-    start(name.into(), stack_bytes, move |name| {
+    spawn_critical_boxed(name.into(), stack_bytes, Arc::clone(listener), Box::new(body))
+}
+
+fn spawn_critical_boxed(
+    name: String,
+    stack_bytes: usize,
+    listener: Arc<dyn ServerListener>,
+    body: Body<Result<(), CriticalError>>,
+) -> io::Result<OwnedThread> {
+    start(name, stack_bytes, move |name| {
         let failure = match catch_unwind(AssertUnwindSafe(body)) {
             Ok(Ok(())) => return,
             Ok(Err(failure)) => failure,
