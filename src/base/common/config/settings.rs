@@ -21,15 +21,17 @@
 //! - `or |settings| …`: a default that follows from fields above this one;
 //! - `by function`: another reader than the type's, with checks of its own.
 
+use std::fmt::Display;
 use std::path::PathBuf;
 
 use log::Level;
 
-use super::config_option::ConfigOption;
+use super::config_option::{ConfigOption, Status};
 use super::error::ConfigError;
 use super::host_environment::HostEnvironment;
 use super::quorum_server::LearnerType;
 use super::secret::{Password, Secret};
+use super::shown_value::ShownValue;
 use super::system_properties::SystemProperties;
 use crate::common::text::java_number::{parse_double, parse_int, parse_long};
 
@@ -278,6 +280,35 @@ impl FileSetting for LearnerType {
 /// A row of the documentation, and the option's value; `None` if it is not set.
 pub(super) type Row = (ConfigOption, Option<String>);
 
+/// An option as a macro has declared it. It owns nothing, because building a [`Row`] in the macro would
+/// compile that code once for each option.
+pub(super) struct Declared<'a> {
+    pub(super) key: &'static str,
+    pub(super) property: Option<&'static str>,
+    pub(super) kind: &'static str,
+    pub(super) default: &'a dyn Display,
+    pub(super) note: &'static str,
+    pub(super) scope: &'static str,
+    pub(super) meaning: &'static str,
+    pub(super) value: &'a dyn ShownValue,
+}
+
+pub(super) fn rows_of(options: &[Declared<'_>]) -> Vec<Row> {
+    let row = |declared: &Declared<'_>| {
+        let option = ConfigOption {
+            key: declared.key,
+            property: declared.property,
+            kind: declared.kind,
+            default: format!("{}{}", declared.default, declared.note),
+            scope: declared.scope,
+            status: Status::InEffect,
+            meaning: declared.meaning.trim_start(),
+        };
+        (option, declared.value.shown())
+    };
+    options.iter().map(row).collect()
+}
+
 /// Gives a closure the type of its argument.
 pub(super) fn default_of<S, T>(settings: &S, default: impl FnOnce(&S) -> T) -> T {
     default(settings)
@@ -326,23 +357,18 @@ macro_rules! settings_struct {
         impl $name {
             /// The options with their values.
             pub(super) fn rows(&self) -> Vec<super::settings::Row> {
-                use super::config_option::{ConfigOption, Status};
-                use super::settings::given_or;
+                use super::settings::{Declared, given_or, rows_of};
                 let (defaults, for_all) = (Self::default(), $for_all);
-                vec![$((
-                    ConfigOption {
-                        key: $key,
-                        property: $property,
-                        kind: $kind,
-                        default: given_or!(
-                            [$(String::from($shown))?] defaults.$field.to_string()
-                        ) + given_or!([$(concat!(" ", $note))?] ""),
-                        scope: given_or!([$($for)?] for_all),
-                        status: Status::InEffect,
-                        meaning: concat!($($meaning),+).trim_start(),
-                    },
-                    super::shown_value::ShownValue::shown(&self.$field),
-                ),)+]
+                rows_of(&[$(Declared {
+                    key: $key,
+                    property: $property,
+                    kind: $kind,
+                    default: &given_or!([$($shown)?] &defaults.$field),
+                    note: given_or!([$(concat!(" ", $note))?] ""),
+                    scope: given_or!([$($for)?] for_all),
+                    meaning: concat!($($meaning),+),
+                    value: &self.$field,
+                },)+])
             }
         }
     };
