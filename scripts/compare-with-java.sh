@@ -112,14 +112,7 @@ else
     export ZABKEEPER_NO_INSTALL=1
 fi
 
-choose_binary "$target/release/zabkeeper"
-if [[ ! -x $bin ]]; then
-    if ! { ensure_compiler && ensure_rust; }; then
-        die "building zabkeeper needs a C compiler and Rust: see README.md, or run with --install"
-    fi
-    say "building zabkeeper"
-    (cd "$root" && cargo build --release --locked --bin zabkeeper) || die "zabkeeper does not build"
-fi
+find_zabkeeper
 
 named_java=$left$zookeeper${ZOOKEEPER_HOME:-}
 if [[ -z $left ]]; then

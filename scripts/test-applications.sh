@@ -77,10 +77,7 @@ target="${CARGO_TARGET_DIR:-$PWD/target}"
 mkdir -p "$target"
 target="$(cd "$target" && pwd)"
 
-if [ -z "${ZABKEEPER:-}" ]; then
-  { ensure_compiler && ensure_rust && cargo build --release --locked; } || die "cannot build zabkeeper"
-  ZABKEEPER="$target/release/zabkeeper"
-fi
+[ -n "$ZABKEEPER" ] || ZABKEEPER="$(build_binary release)" || die "cannot build zabkeeper"
 [ -x "$ZABKEEPER" ] || die "cannot run $ZABKEEPER"
 export ZABKEEPER
 named_java="${ZOOKEEPER_HOME:-}"

@@ -41,10 +41,7 @@ ensure_podman "$target"
 type -P mmdebstrap >/dev/null || apt_install mmdebstrap
 # Unpacked, because the package would register qemu with the machine's kernel.
 [ -d "$target/qemu-static/usr" ] || apt_unpack "a static qemu" "$target/qemu-static" qemu-user-static
-if [ -z "${ZABKEEPER:-}" ]; then
-  cargo build --release --locked --bin zabkeeper
-  ZABKEEPER="$target/release/zabkeeper"
-fi
+[ -n "$ZABKEEPER" ] || ZABKEEPER="$(build_binary release)"
 
 echo "== the packages"
 mkdir -p "$work/context/zabkeeper"

@@ -54,10 +54,7 @@ if [[ $* =~ $in_cluster ]]; then ensure_kubernetes "$target" || die "no Kubernet
 if [ "$*" != lint ]; then
   ensure_podman "$target" || die "no podman"
   { ensure_java && ensure_zookeeper "$target"; } || die "no Java ZooKeeper"
-  if [ -z "${ZABKEEPER:-}" ]; then
-    { ensure_compiler && ensure_rust && cargo build --release --locked; } || die "cannot build zabkeeper"
-    ZABKEEPER="$target/release/zabkeeper"
-  fi
+  [ -n "$ZABKEEPER" ] || ZABKEEPER="$(build_binary release)" || die "cannot build zabkeeper"
 fi
 export ZABKEEPER TOOLS="$target/containers"
 export PATH="$TOOLS/helm/bin:$TOOLS/kubernetes/bin:$TOOLS/coredns/bin:$TOOLS/containerd/usr/bin:$PATH:/usr/sbin:$target/prometheus/usr/bin"

@@ -153,25 +153,35 @@ find_binary() {
   fi
 }
 
+# Calls a function of lib/binary.sh, which only a source tree has.
+in_source_tree() ( # FUNCTION ARGUMENT...
+  root="$ZOOKEEPER_PREFIX"
+  # shellcheck source=scripts/lib/binary.sh
+  . "$ZOOBINDIR/lib/binary.sh"
+  "$@"
+)
+
+is_source_tree() { [ -f "$ZOOKEEPER_PREFIX/Cargo.toml" ] && [ -f "$ZOOBINDIR/lib/binary.sh" ]; }
+
 # As find_binary, but builds the binary from the source tree around the scripts when there is none.
 # Everything it has to say goes to stderr.
 require_binary() {
+  local named="${ZABKEEPER_BIN:-${ZABKEEPER:-}}"
   find_binary
   if [ -n "$ZABKEEPER_BIN" ]; then
     if ! type -P "$ZABKEEPER_BIN" >/dev/null; then
       echo "Error: ZABKEEPER_BIN or ZABKEEPER is set to $ZABKEEPER_BIN, which cannot be executed." >&2
       return 1
     fi
+    if [ "$ZABKEEPER_BIN" != "$named" ] && is_source_tree; then
+      in_source_tree warn_if_outdated "$ZABKEEPER_BIN" release
+    fi
     return 0
   fi
-  if [ ! -f "$ZOOKEEPER_PREFIX/Cargo.toml" ]; then
+  if ! is_source_tree; then
     echo "Error: no zabkeeper binary: set ZABKEEPER_BIN, or put it on the PATH." >&2
     return 1
   fi
-  echo "No zabkeeper binary yet: building one (once, some minutes) ..." >&2
-  # shellcheck source=scripts/lib/setup.sh
-  . "$ZOOBINDIR/lib/setup.sh"
-  ensure_compiler && ensure_rust || return 1
-  (cd "$ZOOKEEPER_PREFIX" && cargo build --release --locked --bin zabkeeper) >&2 || return 1
-  ZABKEEPER_BIN="${CARGO_TARGET_DIR:-$ZOOKEEPER_PREFIX/target}/release/zabkeeper"
+  echo "No zabkeeper binary yet: building one (once, 3 to 6 minutes on two cores) ..." >&2
+  ZABKEEPER_BIN="$(in_source_tree build_binary release)"
 }

@@ -82,12 +82,7 @@ parse_options() {
 }
 
 # Sets bin to the binary that is measured, built when missing.
-find_zabkeeper() {
-    choose_binary "$root/target/release/zabkeeper"
-    if [[ ! -x $bin ]]; then
-        (cd "$root" && cargo build --release --bin zabkeeper)
-    fi
-}
+find_zabkeeper() { choose_or_build_binary "${build_profile:-release}" || die "cannot build zabkeeper"; }
 
 # A port below the range that the kernel gives to clients, with no listener.
 free_port() {

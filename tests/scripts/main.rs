@@ -18,6 +18,7 @@ mod setup;
 #[path = "../support/skip.rs"]
 mod skip;
 mod soak;
+mod source_tree;
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};

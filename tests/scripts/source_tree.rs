@@ -1,0 +1,71 @@
+//! What the scripts of a source tree build, install and say. Stand-ins replace the compiler.
+
+use std::fs;
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use crate::Outcome;
+
+/// Notes each call. `cargo build` leaves a binary that runs the product.
+const STAND_IN: &str = r#"#!/bin/sh
+echo "${0##*/} $1" >>"$HOME/calls"
+case "${0##*/} $1" in
+"rustc --version") echo "rustc ${RUST_VERSION:-99.0}" ;;
+"cargo build") install -D "$0" "target/$3/zabkeeper" ;;
+zabkeeper*) exec "$PRODUCT" "$@" ;;
+java*) echo "$@" >>"$HOME/calls" ;;
+*) exit 1 ;;
+esac
+"#;
+
+const SET_UP: &str = r#"
+    cp -a "$0"/{scripts,conf,docs,packaging,Cargo.*,LICENSE,NOTICE,*.md} .
+    install -D /dev/null src/main.rs
+    for name in cargo rustc rustup apt-get sudo curl java; do install -D ~/stand-in ~/bin/$name; done"#;
+
+/// A source tree in the home directory of a new user.
+struct Tree(TempDir);
+
+impl Tree {
+    fn new() -> Tree {
+        let tree = Tree(TempDir::with_prefix("zabkeeper tree ").unwrap());
+        fs::create_dir(tree.0.path().join("source")).unwrap();
+        fs::write(tree.0.path().join("stand-in"), STAND_IN).unwrap();
+        tree.shell(SET_UP, 0);
+        tree
+    }
+
+    /// Runs commands that must end with this code. Returns both streams.
+    #[track_caller]
+    fn shell(&self, commands: &str, code: i32) -> String {
+        let home = self.0.path();
+        let path = format!("{}/bin:/usr/bin:/bin", home.display());
+        let mut bash = Command::new("bash");
+        bash.args(["-ec", commands, env!("CARGO_MANIFEST_DIR")]).current_dir(home.join("source"));
+        bash.env_clear().env("HOME", home).env("TMPDIR", home).env("PATH", path);
+        bash.env("PRODUCT", env!("CARGO_BIN_EXE_zabkeeper")).env("OPENSSL_DIR", "unused");
+        let outcome = Outcome::from(bash.output().unwrap());
+        assert_eq!(outcome.code, code, "{commands}: {outcome:?}");
+        outcome.stdout + &outcome.stderr
+    }
+
+    fn calls(&self) -> String {
+        self.shell("touch ~/calls; cat ~/calls", 0)
+    }
+}
+
+#[test]
+fn a_binary_that_is_older_than_the_sources_gets_a_warning() {
+    let tree = Tree::new();
+    let warning = "the sources are newer than";
+    let scripts = "scripts/zkServer.sh version; scripts/zkCluster.sh --help
+                   ! scripts/compare-with-java.sh --zookeeper nowhere";
+    tree.shell("cargo build --profile release", 0);
+    assert!(!tree.shell(scripts, 0).contains(warning));
+    tree.shell("touch -d 2001-01-01 target/release/zabkeeper", 0);
+    assert_eq!(tree.shell(scripts, 0).matches(warning).count(), 3);
+    let named = format!("export ZABKEEPER=target/release/zabkeeper; {scripts}");
+    assert!(!tree.shell(&named, 0).contains(warning));
+    assert_eq!(tree.calls().matches("cargo build").count(), 1);
+}
