@@ -4,7 +4,7 @@
 #
 #   scripts/package.sh [--binary FILE] [--target arm64] [--output DIR] [--quick]
 #
-# --binary FILE  package this binary instead of building the release
+# --binary FILE  package this binary instead of building one; installs no Rust
 # --target arm64 for that processor, on a Debian 12 with another; installs a cross compiler and qemu-user
 # --output DIR   where the packages go; target/package without it
 # --quick        hardly compress: for tests
@@ -73,10 +73,15 @@ esac
 # By default jemalloc works only with the page size of the machine that builds it. arm64 has up to 64 KiB.
 export AARCH64_UNKNOWN_LINUX_GNU_JEMALLOC_SYS_WITH_LG_PAGE=16
 
-ensure_compiler
-ensure_rust
+if [ -z "$binary" ]; then
+  ensure_compiler
+  ensure_rust
+else
+  type -P strip >/dev/null || apt_install binutils
+fi
 [ -z "$triple" ] || ensure_arm64 "$(realpath -m "$target")"
 if [ -z "$binary" ]; then
+  [ -z "$triple" ] || ensure_rust_target "$triple"
   (cd "$top" && cargo build --release --locked --bin zabkeeper ${triple:+--target "$triple"})
   binary="$target/$triple/release/zabkeeper"
 fi
@@ -110,6 +115,12 @@ make_binary() {
 third_party_licences() {
   local crate source file hash names
   local -A texts=() users=()
+  if ! find_rust; then
+    note "left out: the licences of the crates, which only cargo can list. Do not publish these packages."
+    [ -z "${CI:-}" ] || return 1
+    echo "This package was made without Rust, and lacks the licences of the crates that Cargo.lock names."
+    return 0
+  fi
   while read -r crate; do
     # A crate may be there from several registries.
     source="$(compgen -G "${CARGO_HOME:-$HOME/.cargo}/registry/src/*/$crate" | head -n 1)" || continue

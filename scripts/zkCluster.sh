@@ -12,7 +12,7 @@ nodes_binary="$ZABKEEPER_BIN"
 # The nodes may run a release from before this command. Then the usual binary manages them.
 if ! has_cluster_command; then
   unset ZABKEEPER_BIN ZABKEEPER
-  require_binary || exit 1
+  ZABKEEPER_NO_INSTALL=named require_binary || exit 1
   if ! has_cluster_command; then
     echo "Error: $ZABKEEPER_BIN has no command \"cluster\": build or install a newer one." >&2
     exit 1

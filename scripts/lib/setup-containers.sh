@@ -48,16 +48,18 @@ ensure_kubernetes() { # TARGET_DIR
     conda_packages "$1/containers/coredns" coredns
 }
 
+ensure_rust_target() { # TRIPLE
+  [ ! -d "$(rustc --print target-libdir --target "$1")" ] || return 0
+  installing_allowed "Rust's library for $1" || return 1
+  note "installing Rust's library for $1 with rustup"
+  rustup target add "$1" </dev/null >&2
+}
+
 # Sets the variables with which cargo builds for arm64, and qemu-user runs the result.
 ensure_arm64() { # TARGET_DIR
-  local triple=aarch64-unknown-linux-gnu root="$1/arm64-root"
+  local root="$1/arm64-root"
   { type -P aarch64-linux-gnu-gcc && type -P qemu-aarch64; } >/dev/null ||
     apt_install gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user || return 1
-  if [ ! -d "$(rustc --print target-libdir --target "$triple")" ]; then
-    installing_allowed "Rust's library for $triple" || return 1
-    note "installing Rust's library for $triple with rustup"
-    rustup target add "$triple" </dev/null >&2 || return 1
-  fi
   ensure_directory "$root" "OpenSSL for arm64" arm64_libraries || return 1
   export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc
   export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUNNER=qemu-aarch64 QEMU_LD_PREFIX="$root"

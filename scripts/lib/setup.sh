@@ -19,11 +19,14 @@ setup_top="$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.." && pwd -
 
 note() { printf '%s\n' "zabkeeper setup: $*" >&2; }
 
+# Scripts that forbid installing by themselves give their reason as the variable's value.
 installing_allowed() { # WHAT
-  if [ -n "${ZABKEEPER_NO_INSTALL:-}" ]; then
-    note "$1 is missing, and installing is forbidden (ZABKEEPER_NO_INSTALL or --no-install)."
-    return 1
-  fi
+  case "${ZABKEEPER_NO_INSTALL:-}" in
+    '') return 0 ;;
+    named) note "$1 is missing, and a script that was given a binary does not install it." ;;
+    *) note "$1 is missing, and installing is forbidden (ZABKEEPER_NO_INSTALL or --no-install)." ;;
+  esac
+  return 1
 }
 
 as_root() {
@@ -120,13 +123,17 @@ rust_is_recent() {
   [ -n "$have" ] && [ "$(printf '%s\n' "$wanted" "$have" | sort -V | head -n 1)" = "$wanted" ]
 }
 
-# A toolchain not older than Cargo.toml's rust-version.
-ensure_rust() {
+# Whether there is a toolchain not older than Cargo.toml's rust-version. Puts rustup's on the PATH.
+find_rust() {
   if ! type -P cargo >/dev/null && [ -x "${CARGO_HOME:-$HOME/.cargo}/bin/cargo" ]; then
     PATH="${CARGO_HOME:-$HOME/.cargo}/bin:$PATH"
     export PATH
   fi
-  if rust_is_recent; then
+  rust_is_recent
+}
+
+ensure_rust() {
+  if find_rust; then
     return 0
   fi
   installing_allowed "Rust $(rust_wanted) or later" || return 1

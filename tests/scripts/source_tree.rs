@@ -69,3 +69,15 @@ fn a_binary_that_is_older_than_the_sources_gets_a_warning() {
     assert!(!tree.shell(&named, 0).contains(warning));
     assert_eq!(tree.calls().matches("cargo build").count(), 1);
 }
+
+#[test]
+fn a_script_that_was_given_a_binary_installs_no_rust() {
+    let tree = Tree::new();
+    let package = r#"RUST_VERSION=1.0 scripts/package.sh --quick --binary "$PRODUCT""#;
+    assert!(tree.shell(package, 0).contains("left out: the licences of the crates"));
+    tree.shell(&format!("CI=true {package}"), 1);
+    // This binary has no command `cluster`. One that is installed on this machine may stand in.
+    tree.shell("RUST_VERSION=1.0 ZABKEEPER=/bin/false scripts/zkCluster.sh --help || true", 0);
+    let calls = tree.calls();
+    assert!(calls.lines().all(|call| call == "rustc --version"), "{calls}");
+}
