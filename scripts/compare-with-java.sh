@@ -8,10 +8,10 @@ usage() {
 Usage: scripts/compare-with-java.sh [OPTION]...
 
   --zookeeper DIR   an unpacked Apache ZooKeeper, with lib/*.jar (default: ZOOKEEPER_HOME, else an
-                    apache-zookeeper-*-bin in or beside the source tree, else what test.sh has
-                    installed, else Debian's package)
+                    apache-zookeeper-*-bin in or beside the source tree, else what --install or
+                    test.sh has fetched, else Debian's package)
   --install         on a Debian-like machine, install what is missing: Java, ZooKeeper, jq, and what
-                    building needs
+                    building needs. ZooKeeper goes to ~/.cache/zabkeeper, where all commands find it
   --random N        random sequences (default 1000)
   --ops K           requests of each (default 200)
   --seed S          the first sequence's seed, and that of the data directories (default 1)
@@ -109,7 +109,7 @@ html=${html:-$out/compare.html}
 if [[ -n $install ]]; then
     unset ZABKEEPER_NO_INSTALL
 else
-    export ZABKEEPER_NO_INSTALL=1
+    export ZABKEEPER_NO_INSTALL=unasked
 fi
 
 find_zabkeeper
@@ -122,13 +122,16 @@ if [[ -z $left ]]; then
     fi
     mkdir -p "$target"
     target=$(cd "$target" && pwd) # Servers get its files, wherever they run.
-    if ! type -P java >/dev/null && ! { [[ -n $install ]] && apt_install default-jre-headless; }; then
+    [[ -z $install ]] || install_zookeeper "$target" || say "could not install Java's ZooKeeper"
+    if ! has_jre; then
         die "there is no java on the PATH: install a JRE (Debian: default-jre-headless), set JAVA_HOME, or run with --install"
     fi
     if [[ -n ${ZOOKEEPER_HOME:-} ]] && ! has_zookeeper_jars "$ZOOKEEPER_HOME"; then
         die "$ZOOKEEPER_HOME has no lib/zookeeper-*.jar: name the directory of an unpacked apache-zookeeper-3.9.4-bin.tar.gz"
     fi
-    if ! { ensure_zookeeper "$target" || ensure_any_zookeeper "$target"; }; then
+    # They only search here, and the lines below replace their complaints.
+    if ! { ZABKEEPER_NO_INSTALL=1 ensure_zookeeper "$target" ||
+        ZABKEEPER_NO_INSTALL=1 ensure_any_zookeeper "$target"; } 2>/dev/null; then
         say "no Java ZooKeeper was found. One of these helps:"
         say "  --zookeeper DIR or ZOOKEEPER_HOME=DIR, with an unpacked release: the tarball"
         say "      apache-zookeeper-3.9.4-bin.tar.gz of https://zookeeper.apache.org/releases.html"

@@ -63,7 +63,7 @@ done
 
 # shellcheck source=scripts/lib/setup.sh
 . "$root/scripts/lib/setup.sh"
-[[ -n $install ]] || export ZABKEEPER_NO_INSTALL=1
+[[ -n $install ]] || export ZABKEEPER_NO_INSTALL=unasked
 
 find_zabkeeper
 

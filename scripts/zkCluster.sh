@@ -1,11 +1,37 @@
 #!/usr/bin/env bash
 # Runs an ensemble on this machine: `zabkeeper cluster`. See --help.
+# In a source tree, --install first gets a JRE and Java's ZooKeeper.
 
 ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 # shellcheck source=scripts/zkEnv.sh
 . "$ZOOBINDIR/zkEnv.sh"
 
 has_cluster_command() { "$ZABKEEPER_BIN" cluster --help >/dev/null 2>&1; }
+
+install_java() (
+  if ! is_source_tree; then
+    echo "Error: --install needs the source tree. Unpack a ZooKeeper release, and set ZOOKEEPER_HOME." >&2
+    exit 2
+  fi
+  # shellcheck source=scripts/lib/setup.sh
+  . "$ZOOBINDIR/lib/setup.sh"
+  # shellcheck source=scripts/lib/setup-releases.sh
+  . "$ZOOBINDIR/lib/setup-releases.sh"
+  unset ZABKEEPER_NO_INSTALL
+  install_zookeeper "$(realpath -m "${CARGO_TARGET_DIR:-$ZOOKEEPER_PREFIX/target}")"
+)
+
+# What follows "cli" belongs to the shell.
+arguments=() install=''
+while [ "$#" -gt 0 ] && [ "$1" != cli ]; do
+  if [ "$1" = --install ]; then install=1; else arguments+=("$1"); fi
+  shift
+done
+set -- ${arguments[@]+"${arguments[@]}"} "$@"
+if [ -n "$install" ]; then
+  install_java || exit
+  [ "$#" -gt 0 ] || exit 0
+fi
 
 require_binary || exit 1
 nodes_binary="$ZABKEEPER_BIN"

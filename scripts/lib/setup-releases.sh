@@ -207,8 +207,13 @@ zookeeper_version() {
   done
 }
 
+# Where --install keeps the ported release, and src/lab/cluster/java.rs looks for it. It is outside the
+# source tree, so that an installed binary finds it too.
+installed_zookeeper="${XDG_CACHE_HOME:-${HOME:-}/.cache}/zabkeeper/zookeeper"
+
 # The Java reference server. Sets ZOOKEEPER_HOME to a directory with lib/*.jar: the one given, else the
-# ported release: unpacked in or beside the source tree, from the package registries, or from Apache.
+# ported release: unpacked in or beside the source tree, installed, from the package registries, or from
+# Apache.
 ensure_zookeeper() { # TARGET_DIR
   local candidate
   if [ -n "${ZOOKEEPER_HOME:-}" ]; then
@@ -221,7 +226,7 @@ ensure_zookeeper() { # TARGET_DIR
     note "ZOOKEEPER_HOME=$ZOOKEEPER_HOME has no lib/zookeeper-*.jar"
     return 1
   fi
-  for candidate in "$setup_top"{,/..,/../*}/{apache-zookeeper-*-bin,java-zookeeper}; do
+  for candidate in "$setup_top"{,/..,/../*}/{apache-zookeeper-*-bin,java-zookeeper} "$installed_zookeeper"; do
     if [ -e "$candidate/lib/zookeeper-$zookeeper_release.jar" ]; then
       ZOOKEEPER_HOME="$(cd "$candidate" && pwd -P)"
       export ZOOKEEPER_HOME
@@ -235,6 +240,21 @@ ensure_zookeeper() { # TARGET_DIR
     candidate="$1/apache-zookeeper-$zookeeper_release-bin"
   fi
   export ZOOKEEPER_HOME="$candidate"
+}
+
+has_jre() { [ -x "${JAVA_HOME:-}/bin/java" ] || type -P java >/dev/null; }
+
+# The option --install: gets a JRE, and a ZooKeeper unless ZOOKEEPER_HOME names one.
+install_zookeeper() { # TARGET_DIR
+  has_jre || apt_install default-jre-headless || return 1
+  if [ -n "${ZOOKEEPER_HOME:-}" ]; then
+    note "ZooKeeper is not installed, because one is named: $ZOOKEEPER_HOME"
+  elif ensure_zookeeper "$1"; then
+    ensure_directory "$installed_zookeeper" "ZooKeeper $zookeeper_release" \
+      cp -RL --no-preserve=mode "$ZOOKEEPER_HOME/." new
+  else
+    [ -e /usr/share/java/zookeeper.jar ] || apt_install libzookeeper-java
+  fi
 }
 
 # For comparisons on a machine without the ported release. Sets ZOOKEEPER_HOME to any release in or

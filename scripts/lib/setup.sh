@@ -23,6 +23,7 @@ note() { printf '%s\n' "zabkeeper setup: $*" >&2; }
 installing_allowed() { # WHAT
   case "${ZABKEEPER_NO_INSTALL:-}" in
     '') return 0 ;;
+    unasked) note "$1 is missing: --install gets it." ;;
     named) note "$1 is missing, and a script that was given a binary does not install it." ;;
     *) note "$1 is missing, and installing is forbidden (ZABKEEPER_NO_INSTALL or --no-install)." ;;
   esac

@@ -53,6 +53,7 @@ impl Clone {
             .args(arguments)
             .env("PATH", format!("{}:{path}", self.tools.display()))
             .env("CARGO_TARGET_DIR", self.home.path().join("target"))
+            .env("XDG_CACHE_HOME", self.home.path())
             .env("ZABKEEPER", BINARY)
             .envs(environment.iter().copied())
             .current_dir(self.home.path())
@@ -106,6 +107,7 @@ fn a_missing_java_is_told_with_what_to_do() {
     let fragments =
         &["no Java ZooKeeper was found", "--zookeeper DIR", "--install", "libzookeeper-java"];
     clone.refuses(&[], &[], fragments);
+    assert!(!clone.run(&[], &[]).stderr.contains("ZABKEEPER_NO_INSTALL"), "nobody has set it");
 }
 
 const QUICK: &[&str] =

@@ -20,6 +20,7 @@ fn run(dir: &TempDir, commands: &str) -> Outcome {
         .current_dir(dir.path())
         .env("ZOOKEEPER_HOME", "given")
         .env("ZOOKEEPER_RELEASES", format!("file://{}", dir.path().join("mirror").display()))
+        .env("XDG_CACHE_HOME", dir.path())
         .env_remove("ZABKEEPER_NO_INSTALL")
         .output()
         .unwrap();

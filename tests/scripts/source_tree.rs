@@ -81,3 +81,24 @@ fn a_script_that_was_given_a_binary_installs_no_rust() {
     let calls = tree.calls();
     assert!(calls.lines().all(|call| call == "rustc --version"), "{calls}");
 }
+
+#[test]
+fn all_commands_find_the_zookeeper_that_one_flag_has_installed() {
+    for install in ["scripts/zkCluster.sh --install", "! scripts/compare-with-java.sh --install"] {
+        let tree = Tree::new();
+        let maven = r#"echo 'install -D /dev/null new/lib/zookeeper-3.9.4.jar' >~/bin/mvn
+                       chmod +x ~/bin/mvn; export ZABKEEPER="$PRODUCT""#;
+        tree.shell(&format!("{maven}; {install}; rm -r target"), 0);
+        for command in [
+            "scripts/zkCluster.sh start -n 1 --java 1",
+            "scripts/compare-with-java.sh",
+            r#""$PRODUCT" compare --scenario nodes"#,
+            r#""$PRODUCT" compare operators"#,
+        ] {
+            // They fail because the stand-in for the JVM ends at once.
+            let said =
+                tree.shell(&format!(r#"rm -f ~/calls; ! ZABKEEPER="$PRODUCT" {command}"#), 0);
+            assert!(tree.calls().contains("/.cache/zabkeeper/zookeeper/lib/*"), "{command}: {said}");
+        }
+    }
+}

@@ -20,11 +20,12 @@ Examples:
   zabkeeper cluster clean
 
 IDS are numbers, separated by blanks or commas. zkCluster.sh is another name for this command.
+In the source tree, zkCluster.sh --install fetches Apache ZooKeeper into ~/.cache/zabkeeper.
 
 Environment:
   ZABKEEPER_BIN     the binary of zabkeeper's nodes (this one)
   ZK_JAVA           starts Java's server, called as: $ZK_JAVA server CONF
-  ZOOKEEPER_HOME    otherwise an unpacked release; otherwise /usr/share/java/zookeeper.jar is used
+  ZOOKEEPER_HOME    otherwise an unpacked release; otherwise the fetched one, or Debian's package
   JAVA_OPTS         options of the JVM (-Xmx512m)
   SERVER_JVMFLAGS   flags for both kinds of nodes";
 

@@ -35,18 +35,20 @@ pub struct Jars {
 }
 
 impl JavaServer {
-    /// The release in `home`, or else the one that the environment names.
+    /// The release in `home`, or else the one that the environment names, or else an installed one.
     pub(crate) fn find(home: Option<&str>) -> Result<JavaServer> {
         if let (None, Some(script)) = (home, variable("ZK_JAVA")) {
             let found = find_program(&script).map(JavaServer::Script);
             return found.ok_or_else(|| refused(format!("ZK_JAVA: cannot run {script}")));
         }
-        let jars = match home.map(str::to_owned).or_else(|| variable("ZOOKEEPER_HOME")) {
+        let named = home.map(str::to_owned).or_else(|| variable("ZOOKEEPER_HOME"));
+        let jars = match named.or_else(installed_home) {
             Some(home) => Jars::unpacked(&home),
             None if Path::new(DEBIAN_JARS).join("zookeeper.jar").is_file() => Jars::of_debian(),
             None => Err(refused(
                 "no Java ZooKeeper: name an unpacked release with --java IDS=HOME or \
-                 ZOOKEEPER_HOME, set ZK_JAVA, or install Debian's libzookeeper-java",
+                 ZOOKEEPER_HOME, set ZK_JAVA, or install Debian's libzookeeper-java. In the source \
+                 tree, scripts/zkCluster.sh --install fetches one",
             )),
         };
         jars.map(JavaServer::Jars)
@@ -151,6 +153,12 @@ impl Jars {
         let names = jar_names(DEBIAN_JARS);
         Ok(Jars { java: find_java()?, home: None, class_path, options: Vec::new(), names })
     }
+}
+
+/// The release that the scripts' option `--install` has fetched.
+fn installed_home() -> Option<String> {
+    let cache = variable("XDG_CACHE_HOME").or_else(|| Some(variable("HOME")? + "/.cache"))?;
+    Some(cache + "/zabkeeper/zookeeper").filter(|home| Path::new(home).is_dir())
 }
 
 /// A variable of the environment that is not empty.

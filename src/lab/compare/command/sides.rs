@@ -8,7 +8,7 @@ use crate::compare::launch::side_spec::SideSpec;
 #[derive(Debug, Clone, Args)]
 pub struct SidesArgs {
     /// Reference: HOST:PORT, `java[:HOME]` or `zabkeeper[:BINARY]`; plain java uses ZK_JAVA,
-    /// ZOOKEEPER_HOME or Debian's package.
+    /// ZOOKEEPER_HOME, what zkCluster.sh --install has fetched, or Debian's package.
     /// Before it `tls=FILE,` means TLS, with a PEM file that has trusted certificates, and the key
     /// of a server to start; `mtls=FILE,` also shows that certificate to the server. `sasl=FILE,`
     /// logs in by a login configuration (JAAS) with the sections Client and Server.
