@@ -1,4 +1,4 @@
-//! Refuses other systems than Linux, and puts the commit and its date into the version line.
+//! Refuses other systems than Linux, and tells the binary its commit, its date and its kind of build.
 //!
 //! Each run of this script makes cargo compile the crate again. So a debug build looks at git only
 //! when the sources have changed, and names the commit of that moment. A release build also looks
@@ -44,6 +44,23 @@ fn main() {
         .or_else(|| commit?.seconds)
         .unwrap_or_else(now);
     println!("cargo::rustc-env=ZABKEEPER_BUILT_ON={}", format_utc(seconds));
+    println!("cargo::rustc-env=ZABKEEPER_BUILD={}", kind_of_build());
+}
+
+/// Cargo's profile, and what it means for speed.
+fn kind_of_build() -> String {
+    // Cargo names the profile only in this path, which ends with `PROFILE/build/…`.
+    let out = env::var("OUT_DIR").unwrap_or_default();
+    let profile = out.rsplit('/').skip_while(|part| *part != "build").nth(1);
+    let is_guided = env::var("CARGO_ENCODED_RUSTFLAGS").is_ok_and(|it| it.contains("profile-use"));
+    match profile.unwrap_or("unknown") {
+        "debug" => "debug (not optimised)",
+        "release" => "release (quick to compile)",
+        "dist" if is_guided => "dist (fully optimised, profile-guided)",
+        "dist" => "dist (fully optimised)",
+        other => other,
+    }
+    .to_owned()
 }
 
 /// The commit of a copy without `.git`, such as the one in a container's build.

@@ -120,7 +120,7 @@ grow grow_watchers 100 'watchers of one node'
 grow grow_sessions 1000 sessions
 grow grow_values 10000 'bytes in a value'
 
-printf '%s; commit %s; %s s a run\n\n' "$(machine)" "$(commit)" "$duration"
+printf '%s; %s s a run\n\n' "$(machine_and_binary)" "$duration"
 awk -F '\t' '
     function shown(value) { return sprintf(value < 100 ? "%.3g" : "%.0f", value) }
     { key = $1 FS $2 }

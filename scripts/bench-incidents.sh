@@ -153,7 +153,7 @@ for row in $rows; do
     esac
 done
 
-printf '%s; commit %s; median of %s run(s) of %s s\n\n' "$(machine)" "$(commit)" "$pairs" "$duration"
+printf '%s; median of %s run(s) of %s s\n\n' "$(machine_and_binary)" "$pairs" "$duration"
 if [[ -e $work/floods ]]; then
     markdown_table 1 flood 'its rate' 'first in top after' limit 'rate under it' \
         "others' p99 without flood" unlimited limited <"$work/floods"

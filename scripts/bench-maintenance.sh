@@ -218,7 +218,7 @@ for size in $sizes; do
 done
 
 java=$(measured_java)
-echo "$(machine); commit $(commit); ${java:+$java; }$clients clients"
+echo "$(machine_and_binary); ${java:+$java; }$clients clients"
 echo
 with_figures '[inputs | split("\t")] as $cells | ($cells | map(.[2]) | distinct) as $columns
     | ($cells | map(.[:2]) | distinct) as $rows

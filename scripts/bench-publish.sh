@@ -25,7 +25,8 @@ These give no complete run, and so need --out:
   --only KIND       java, or ours with the baseline; both with the bare server
   --quick           short runs and a small tree: a check, not a measurement
 
-Java and the binary are found as by bench-vs-java.sh. It needs jq, openssl, iproute2 and user namespaces.
+Java and the binary are found as by bench-vs-java.sh, but the default is the packages' build,
+target/dist/zabkeeper. It needs jq, openssl, iproute2 and user namespaces.
 
 Example: scripts/bench-publish.sh --dir /var/tmp --baseline /usr/bin/zabkeeper
 EOF
@@ -90,10 +91,10 @@ render() { # JSON
 
 # What all sections of one run have in common.
 describe_run() {
-    jq -n --arg machine "$(machine)" --arg ours "$(version_of "$bin")" \
+    jq -n --arg machine "$(machine)" --arg ours "$(version_of "$bin")" --arg build "$(build_of "$bin")" \
         --arg baseline "${baseline:+$(version_of "$baseline")}" --arg rows "$rows" --arg only "$only" \
         --argjson pairs "$pairs" --argjson duration "$duration" --argjson nodes "$million" \
-        '{$machine, $ours, $baseline, $pairs, $duration, $nodes, $rows, $only}'
+        '{$machine, $ours, $build, $baseline, $pairs, $duration, $nodes, $rows, $only}'
 }
 
 # The sections that the JSON has of this run. Those of another binary or machine do not count.
@@ -123,7 +124,7 @@ if [[ -n $renders_only ]]; then
     render "$root/docs/reference/benchmarks.json"
     exit
 fi
-find_zabkeeper
+build_profile=dist find_zabkeeper
 [[ $only == ours ]] || choose_java
 run=$(describe_run)
 kinds=()

@@ -128,7 +128,7 @@ compare_faults() {
   return "$status"
 }
 
-# Shares the compiled dependencies with the packages. Our own crates are built from cargo's checkout.
+# Keeps the compiled dependencies for the next run. Our own crates are built from cargo's checkout.
 install_from_git() {
   { ensure_compiler && ensure_rust; } || cannot_run "no C compiler or Rust"
   rm -rf "$results/installed"
@@ -165,7 +165,7 @@ make_clone() {
   { git clone --quiet --no-checkout "$top" "$clone.new" &&
     git -C "$clone.new" checkout --quiet -B check-release "$commit"; } || die "cannot clone $top"
   if [ -n "$keep" ] && [ -d "$clone/target" ]; then
-    rm -f "$clone"/target/{debug,release}/zabkeeper
+    rm -f "$clone"/target/{debug,release,dist}/zabkeeper
     mv "$clone/target" "$clone.new"
     touch "$results/kept-dependencies"
   fi

@@ -51,9 +51,9 @@ build() {
     say "building: $1"
     local flags=${RUSTFLAGS:-}
     flags=${flags:+${flags// /$'\x1f'}$'\x1f'}$2
-    (cd "$root" && CARGO_ENCODED_RUSTFLAGS=$flags cargo build --release --locked --bin zabkeeper \
-        --target "$host" --target-dir "$target/optimized/$1")
-    bin=$target/optimized/$1/$host/release/zabkeeper
+    (cd "$root" && CARGO_ENCODED_RUSTFLAGS=$flags with_progress compiling \
+        cargo build --profile dist --locked --bin zabkeeper --target "$host" --target-dir "$target/optimized/$1")
+    bin=$target/optimized/$1/$host/dist/zabkeeper
 }
 
 load() { # SERVERS BENCH_ARGUMENT...

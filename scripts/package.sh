@@ -82,8 +82,9 @@ fi
 [ -z "$triple" ] || ensure_arm64 "$(realpath -m "$target")"
 if [ -z "$binary" ]; then
   [ -z "$triple" ] || ensure_rust_target "$triple"
-  (cd "$top" && cargo build --release --locked --bin zabkeeper ${triple:+--target "$triple"})
-  binary="$target/$triple/release/zabkeeper"
+  (cd "$top" &&
+    with_progress compiling cargo build --profile dist --locked --bin zabkeeper ${triple:+--target "$triple"})
+  binary="$target/$triple/dist/zabkeeper"
 fi
 mkdir -p "$output"
 output="$(cd "$output" && pwd -P)"

@@ -348,7 +348,7 @@ profile() { # TITLE HOW_MANY BENCH_ARGUMENT...
     stop_all
 }
 
-echo "$(nproc) CPUs, Linux $(uname -r), commit $(git -C "$root" rev-parse --short HEAD 2>/dev/null || echo unknown)"
+echo "$(nproc) CPUs, Linux $(uname -r), commit $(commit), build $(build_of "$bin")"
 for row in $rows; do
     case $row in
     get8) profile 'getData, 100 sessions, window 8' 1 get ;;

@@ -4,6 +4,7 @@
 //! Clap sees only the lines that name no command, and answers with help or a suggestion.
 
 use std::ffi::OsString;
+use std::io::{self, Write};
 use std::process::ExitCode;
 
 use clap::{Command, CommandFactory, Parser};
@@ -187,7 +188,8 @@ fn warn_of_ignored(command: &str, args: &[OsString]) {
 }
 
 fn print_version(args: Args) -> ExitCode {
-    const HELP: &str = "Prints the version.\n\nUsage: zabkeeper version\n\n\
+    const HELP: &str = "Prints the version, and on standard error the kind of build.\n\n\
+                        Usage: zabkeeper version\n\n\
                         Example:\n  zabkeeper version\n\nExit codes:\n  0  printed\n";
     let mut args = Vec::from_iter(args);
     if args.iter().any(|arg| arg == "--help" || arg == "-h") {
@@ -197,7 +199,10 @@ fn print_version(args: Args) -> ExitCode {
     args.retain(|arg| matches!(arg.as_encoded_bytes(), [b'-', next, ..] if !b"DX".contains(next)));
     warn_of_ignored("version", &args);
     let text = format!("Apache ZooKeeper, version {}\n", version::full());
-    console::finish(&text, exit_code::ExitCode::ExecutionFinished).into()
+    let code = console::finish(&text, exit_code::ExitCode::ExecutionFinished);
+    // Scripts take standard output apart, and compare it with the version of a running server.
+    let _ = writeln!(io::stderr(), "Build: {}", env!("ZABKEEPER_BUILD")); // It may be closed.
+    code.into()
 }
 
 #[expect(clippy::expect_used, reason = "a test runs each command of the table")]

@@ -202,20 +202,26 @@ file_system() {
 }
 
 # version_of BINARY: such as 0.3.0-g0123456789ab.
-version_of() { "$1" version | sed -E 's/.*-zabkeeper-([^, ]*).*/\1/'; }
+version_of() { "$1" version 2>/dev/null | sed -E 's/.*-zabkeeper-([^, ]*).*/\1/'; }
+
+# build_of BINARY: such as "dist (fully optimised)". Releases before 0.4.0 do not say it.
+build_of() { "$1" version 2>&1 | sed -n 's/^Build: //p' | grep . || echo unknown; }
 
 # That of the binary, which need not be that of this tree.
 commit() { version_of "$bin" | sed 's/.*-g//'; }
+
+# For the first line of a report.
+machine_and_binary() { echo "$(machine); commit $(commit); build $(build_of "$bin")"; }
 
 # Prints the medians of all pairs, and writes them to where they were asked for.
 publish_table() {
     local machine commit java head_line
     machine=$(machine) commit=$(commit) java=$(measured_java)
     # shellcheck disable=SC2016 # Variables of jq.
-    with_figures '[inputs | figure] | {$machine, $commit, $java, $pairs, figures: ., medians: medians}' \
+    with_figures '[inputs | figure] | {$machine, $commit, $build, $java, $pairs, figures: ., medians: medians}' \
         -nR --arg machine "$machine" --arg commit "$commit" --arg java "$java" --argjson pairs "$pairs" \
-        "$results" >"$work/medians.json"
-    head_line="$machine; commit $commit; ${java:+$java; }median of $pairs pair(s), $duration s a run"
+        --arg build "$(build_of "$bin")" "$results" >"$work/medians.json"
+    head_line="$(machine_and_binary); ${java:+$java; }median of $pairs pair(s), $duration s a run"
     [[ -z $json ]] || cp "$work/medians.json" "$json"
     if [[ $markdown == - ]]; then
         printf '%s\n\n' "$head_line"

@@ -59,7 +59,8 @@ def section_table($section): published($section) | select(length > 0)
     (footnotes | "", .);
 
 def run_table: def collector($section; $what): .sections[$section].collector | values | "\(.) for \($what)";
-    ([["", "this run"], ["machine", .run.machine], ["zabkeeper", .run.ours], ["baseline", .run.baseline],
+    ([["", "this run"], ["machine", .run.machine], ["zabkeeper", .run.ours],
+        ["build", .run.build // ""], ["baseline", .run.baseline],
         ["Java", ([.sections[].java] - [""] | unique | join("; "))],
         ["collector", ([collector("server"; "one server"), collector("ensemble"; "three")] | join(", "))],
         ["samples", "\(.run.pairs) of \(.run.duration) s each; [the JSON](benchmarks.json) has more measures"]]

@@ -33,6 +33,8 @@ fn the_first_stage_of_the_image_builds_a_binary_within_its_budget() {
 
     let binary = root.path().join("zabkeeper/bin/zabkeeper");
     assert!(output(Command::new(&binary).arg("version")).contains(env!("CARGO_PKG_VERSION")));
+    let build = Command::new(&binary).arg("version").output().unwrap().stderr;
+    assert_eq!(String::from_utf8_lossy(&build), "Build: dist (fully optimised)\n");
     let bytes = binary.metadata().unwrap().len();
     assert!(bytes <= BINARY_BYTES_MAX, "{bytes} bytes");
 }

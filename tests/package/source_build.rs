@@ -93,3 +93,14 @@ fn the_version_names_the_commit_of_the_sources() {
         home/bin/shown"#);
     assert_eq!(installed, last, "cargo needs no git");
 }
+
+#[test]
+fn the_version_names_the_kind_of_build() {
+    let dir = TempDir::new().unwrap();
+    let script = r#"mkdir src; cp "$SOURCE/build.rs" .
+        echo 'fn main() { println!(env!("ZABKEEPER_BUILD")) }' >src/main.rs
+        printf '[package]\nname = "shown"\nedition = "2024"\n' >Cargo.toml
+        printf '[workspace]\n[profile.dist]\ninherits = "release"\n' >>Cargo.toml
+        for profile in release dist; do "$CARGO" run -q --profile $profile; done"#;
+    assert_eq!(sh(dir.path(), script), "release (quick to compile)\ndist (fully optimised)");
+}

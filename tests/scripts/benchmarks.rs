@@ -106,7 +106,7 @@ fn the_optimized_build_gets_the_profile_of_its_loads() {
         "llvm-profdata merge") touch "$3" ;;
         "cargo build")
             [[ $CARGO_ENCODED_RUSTFLAGS == *generate=* || -e ${CARGO_ENCODED_RUSTFLAGS##*use=} ]] &&
-                mkdir -p "${!#}/here/release" && ln -s "$ZABKEEPER" "${!#}/here/release/zabkeeper" ;;
+                mkdir -p "${!#}/here/dist" && ln -s "$ZABKEEPER" "${!#}/here/dist/zabkeeper" ;;
         *) exit 1 ;;
         esac"#;
     fs::write(dir.path().join("tools"), tools).unwrap();

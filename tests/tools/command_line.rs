@@ -135,6 +135,11 @@ fn shells_complete_commands_and_options() {
     }
 }
 
+/// What a command that succeeds writes to standard error.
+fn usual_stderr(line: &str) -> &'static str {
+    if line == "version" { concat!("Build: ", env!("ZABKEEPER_BUILD"), "\n") } else { "" }
+}
+
 #[test]
 fn other_spellings_give_the_same() {
     let dir = TempDir::new().unwrap();
@@ -149,7 +154,7 @@ fn other_spellings_give_the_same() {
         ("doctor --json data", &["doctor -Dname=value data -Xmx1g --json --json"]),
     ] {
         let expected = run(dir.path(), usual);
-        assert!(!expected.out.is_empty() && expected.err.is_empty(), "{usual}: {expected:?}");
+        assert!(!expected.out.is_empty() && expected.err == usual_stderr(usual), "{usual}: {expected:?}");
         others.iter().for_each(|line| assert_eq!(run(dir.path(), line), expected, "{line}"));
     }
 }
@@ -248,7 +253,7 @@ fn a_closed_pipe_changes_no_exit_code() {
     ] {
         let (whole, cut) = (run(dir.path(), line), run_into_closed_pipe(dir.path(), line));
         assert!(!whole.out.is_empty(), "{line}: {whole:?}");
-        assert_eq!((cut.code, cut.err.as_str()), (whole.code, ""), "{line}");
+        assert_eq!((cut.code, cut.err.as_str()), (whole.code, usual_stderr(line)), "{line}");
     }
 }
 

@@ -272,12 +272,13 @@ fn performance(bench: &Value) -> String {
     let pairs = bench.get("pairs").and_then(Value::as_u64).unwrap_or(0);
     format!(
         "<h2 id=\"performance\">Performance</h2>\n<p class=\"soft\">Java and zabkeeper in turn on one \
-         machine: {}; commit {}; Java: {}; median of {pairs} pair{}. The bare limit is an echo \
-         server with the same load, and the disk. \
+         machine: {}; commit {}; build {}; Java: {}; median of {pairs} pair{}. The bare limit is \
+         an echo server with the same load, and the disk. \
          docs/reference/benchmarks.md says what each row measures.</p>\n\
          <div class=\"panels\">\n{}</div>\n",
         escape(text("machine")),
         escape(text("commit")),
+        escape(text("build")),
         escape(text("java")),
         if pairs == 1 { "" } else { "s" },
         panels(&figures),
