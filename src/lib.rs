@@ -26,17 +26,23 @@
 )]
 
 #[doc(inline)]
-pub use zabkeeper_base::{client, jute, proto, records};
+pub use zabkeeper_base::{jute, proto, records};
+#[doc(inline)]
+pub use zabkeeper_net::client;
 
 #[cfg_attr(not(feature = "testing"), doc(hidden))]
 pub mod run;
 
 #[doc(hidden)]
-pub use zabkeeper_base::{client_line, common, http, metrics, sasl, status, tls};
+pub use zabkeeper_admin as admin;
+#[doc(hidden)]
+pub use zabkeeper_base::{client_line, common, metrics};
 #[doc(hidden)]
 pub use zabkeeper_inspect as inspect;
 #[doc(hidden)]
 pub use zabkeeper_lab::{bench, cluster, compare, soak, workload};
+#[doc(hidden)]
+pub use zabkeeper_net::{http, sasl, status, tls};
 #[doc(hidden)]
 pub use zabkeeper_quorum as quorum;
 #[doc(hidden)]

@@ -9,15 +9,12 @@ use std::process::ExitCode;
 
 use clap::{Command, CommandFactory, Parser};
 use clap_complete::Shell;
-use tikv_jemallocator::Jemalloc;
 use zabkeeper::common::os::{console, exit_code};
 use zabkeeper::inspect::{config_check, doctor, membership_tool};
 use zabkeeper::run::quorum_peer_main;
 use zabkeeper::server::version;
 use zabkeeper::{bench, cluster, compare, soak, tools};
-
-#[global_allocator]
-static ALLOCATOR: Jemalloc = Jemalloc;
+use zabkeeper_allocator as _;
 
 type Args = std::vec::IntoIter<OsString>;
 /// Runs the command of this name.

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The crates that hold several layers, each in a folder. Each other folder of `src` is one layer.
-const CRATES_OF_LAYERS: [&str; 3] = ["base", "store", "lab"];
+const CRATES_OF_LAYERS: [&str; 4] = ["base", "net", "store", "lab"];
 
 /// The allowed imports between the layers of one crate, as in `ARCHITECTURE.md`. The compiler checks
 /// those between crates. A new edge is a design decision: argue for it in the commit that adds it.
@@ -16,12 +16,12 @@ const LAYERS: &[(&str, &str)] = &[
     ("base/jute", ""),
     ("base/proto", "jute"),
     ("base/common", "jute proto"),
-    ("base/tls", "common"),
-    ("base/sasl", "common"),
-    ("base/http", "common"),
     ("base/metrics", "jute proto common"),
-    ("base/client", "jute proto common tls sasl"),
-    ("base/status", "proto common client"),
+    ("net/tls", ""),
+    ("net/sasl", ""),
+    ("net/http", ""),
+    ("net/client", "tls sasl"),
+    ("net/status", "client"),
     ("store/tree", ""),
     ("store/persistence", "tree"),
     ("store/session", ""),
@@ -31,7 +31,7 @@ const LAYERS: &[(&str, &str)] = &[
     ("lab/fault", ""),
     ("lab/soak", "workload fault"),
     ("lab/bench", "fault"),
-    ("lab/compare", "bench cluster fault"),
+    ("lab/compare", "cluster fault"),
 ];
 
 /// Longer than this, a file asks to be split.
@@ -46,10 +46,10 @@ const UNSAFE_ALLOWED: [&str; 9] = [
     "src/base/common/os/allocator.rs",
     "src/base/common/os/priority.rs",
     "src/store/persistence/mapped_file.rs",
-    "src/base/sasl/gssapi/library.rs",
-    "src/base/tls/library.rs",
-    "src/base/tls/pkcs12.rs",
-    "src/lab/bench/cpu_clock.rs",
+    "src/net/sasl/gssapi/library.rs",
+    "src/net/tls/library.rs",
+    "src/net/tls/pkcs12.rs",
+    "src/loadgen/cpu_clock.rs",
     "src/lab/fault/kernel.rs",
 ];
 
@@ -61,7 +61,7 @@ const SOCKETS_ALLOWED: [&str; 6] = [
     "src/lab/cluster/relay.rs",
     "src/lab/compare/recording/proxy.rs",
     "src/lab/fault/proxy.rs",
-    "src/lab/bench/",
+    "src/loadgen/",
 ];
 
 #[path = "tidy/docs.rs"]
@@ -387,15 +387,15 @@ fn a_forbidden_import_is_found() {
         assert_eq!(forbidden_imports(&[source]), expected, "{text}");
     };
     check(
-        "use crate::{\n    jute::Input,\n    tls,\n};",
-        &["src/base/proto/new.rs:1: proto imports tls"],
+        "use crate::{\n    jute::Input,\n    metrics,\n};",
+        &["src/base/proto/new.rs:1: proto imports metrics"],
     );
     check(
-        "\nfn f(tls: &crate::tls::TlsContext) {}",
-        &["src/base/proto/new.rs:2: proto imports tls"],
+        "\nfn f(it: &crate::metrics::Counter) {}",
+        &["src/base/proto/new.rs:2: proto imports metrics"],
     );
-    check("use crate::jute::Input; // crate::tls", &[]);
-    check("#[cfg(test)]\nmod tests {\n    use crate::tls::TlsContext;\n}", &[]);
+    check("use crate::jute::Input; // crate::metrics", &[]);
+    check("#[cfg(test)]\nmod tests {\n    use crate::metrics::Counter;\n}", &[]);
 }
 
 #[test]
@@ -612,7 +612,7 @@ const PURE: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "src/base/status/verdict/",
+        "src/net/status/verdict/",
         &[
             "common::net::host_and_port::client_address",
             "common::net::net_utils::HostPort",

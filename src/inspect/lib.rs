@@ -9,7 +9,9 @@ pub mod membership_tool;
 mod port_owner;
 mod user_process;
 
-use zabkeeper_base::{common, metrics, proto, sasl, tls};
+use zabkeeper_admin as admin;
+use zabkeeper_base::{common, metrics, proto};
+use zabkeeper_net::{sasl, tls};
 use zabkeeper_quorum as quorum;
 use zabkeeper_server as server;
 use zabkeeper_store::{auth, persistence, tree};

@@ -8,5 +8,7 @@ pub mod fault;
 pub mod soak;
 pub mod workload;
 
-use zabkeeper_base::{client, common, jute, metrics, proto, status};
+use zabkeeper_base::{common, jute, metrics, proto};
+use zabkeeper_loadgen as loadgen;
+use zabkeeper_net::{client, status};
 use zabkeeper_store::tree;

@@ -37,7 +37,8 @@ pub mod start_members;
 pub mod txn_logger;
 pub mod zab;
 
-use zabkeeper_base::{client_line, common, jute, metrics, proto, sasl, tls};
+use zabkeeper_base::{client_line, common, jute, metrics, proto};
+use zabkeeper_net::{sasl, tls};
 use zabkeeper_server as server;
 use zabkeeper_store::{persistence, tree};
 

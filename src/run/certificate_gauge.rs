@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
+use crate::admin::ProcessView;
 use crate::metrics::MetricValue;
-use crate::server::admin::ProcessView;
 use crate::server::cnxn::server_slot::ServerSlot;
 
 /// Registers it, if the server has a certificate. It follows renewed files.

@@ -18,6 +18,7 @@ use super::start_failure::{
 };
 use super::temporary::Temporary;
 use super::zookeeper_server_main;
+use crate::admin::Agent;
 use crate::common::config::{
     AuditSettings, ConfigError, Configuration, LoggingSettings, QuorumSettings, SystemProperties,
 };
@@ -37,7 +38,6 @@ use crate::quorum::quorum_peer::{QuorumPeer, QuorumPeerParts};
 use crate::quorum::quorum_peer_thread::{self, Roles};
 use crate::quorum::start_members::{MemberFiles, StartMembers, StartMembersError};
 use crate::quorum::verifier::QuorumVerifier;
-use crate::server::admin::Agent;
 use crate::server::cnxn::drain::drain;
 use crate::server::report::environment;
 use crate::server::server_cnxn_factory::ServerCnxnFactory;

@@ -14,12 +14,12 @@ use super::server_process::{ProcessResources, ServerProcess, Serving};
 use super::signals;
 use super::start_failure::StartFailure;
 use super::temporary::{Temporary, watch_input};
+use crate::admin::{Agent, Reloaded};
 use crate::common::config::{AuditSettings, ServerConfig, SystemProperties};
 use crate::common::log::logging;
 use crate::common::os::allocator::return_unused_memory;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::thread::{self, ServerListener, StoppableThread};
-use crate::server::admin::{Agent, Reloaded};
 use crate::server::audit::ZkAuditProvider;
 use crate::server::report;
 

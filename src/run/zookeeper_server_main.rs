@@ -7,9 +7,9 @@ use super::server_process::{ProcessResources, Serving};
 use super::service::serve;
 use super::start_failure::{StartFailure, admin_failure, persistence_failure, unexpected};
 use super::temporary::Temporary;
+use crate::admin::Agent;
 use crate::common::config::ServerConfig;
 use crate::common::os::exit_code::ExitCode;
-use crate::server::admin::Agent;
 use crate::server::server_cnxn_factory::ServerCnxnFactory;
 use crate::server::standalone::{self, StandaloneServer, StartError};
 

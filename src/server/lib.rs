@@ -6,7 +6,6 @@
 //! ```text
 //! standalone, running_server, server_cnxn_factory
 //! held_clients
-//! admin       commands over HTTP
 //! chain       transactions: prepared, logged, applied
 //! answer      replies and events for clients
 //! command     four-letter words
@@ -23,7 +22,6 @@
 //! Start with [`state::zookeeper_server`]. [`running_server`] starts and ends a server of any role,
 //! and [`standalone`] is the simplest one.
 
-pub mod admin;
 pub mod answer;
 pub mod audit;
 pub mod chain;
@@ -44,5 +42,6 @@ pub mod throttle;
 pub mod timers;
 pub mod version;
 
-use zabkeeper_base::{client_line, common, http, jute, metrics, proto, sasl, status, tls};
+use zabkeeper_base::{client_line, common, jute, metrics, proto};
+use zabkeeper_net::{sasl, status, tls};
 use zabkeeper_store::{auth, persistence, session, tree};

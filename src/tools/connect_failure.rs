@@ -5,8 +5,8 @@ use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use rustls::AlertDescription;
-use zabkeeper_base::status::srvr;
-use zabkeeper_base::status::verdict::Role;
+use zabkeeper_net::status::srvr;
+use zabkeeper_net::status::verdict::Role;
 
 use crate::client::{ClientError, Endpoint, RawConnection};
 use crate::proto::Code;

@@ -9,7 +9,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use clap::{Args, Command, FromArgMatches};
-use zabkeeper_base::status::survey::Survey;
+use zabkeeper_net::status::survey::Survey;
 
 use super::client_login::{login, with_login};
 use super::java_flags::{NO_FILE, client_properties};

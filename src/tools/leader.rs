@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use clap::{Args, Parser};
 use serde_json::{Value, json};
-use zabkeeper_base::status::verdict::Role;
+use zabkeeper_net::status::verdict::Role;
 
 use super::ToolError;
 use super::admin_client::{Answer, Method};

@@ -38,7 +38,8 @@ mod txn_log_verifier;
 mod txn_records;
 mod txn_text;
 
-use zabkeeper_base::{client, common, jute, proto};
+use zabkeeper_base::{common, jute, proto};
+use zabkeeper_net::client;
 use zabkeeper_store::{persistence, tree};
 
 use std::ffi::OsString;

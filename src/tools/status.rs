@@ -15,7 +15,7 @@ use super::output::Output;
 use crate::common::text::table::aligned;
 use crate::common::time;
 use crate::proto::ServerId;
-use zabkeeper_base::status::verdict::{
+use zabkeeper_net::status::verdict::{
     Answer, Ensemble, Health, Percentiles, Server, lag, round_trip,
 };
 

@@ -98,7 +98,10 @@ fn all_commands_find_the_zookeeper_that_one_flag_has_installed() {
             // They fail because the stand-in for the JVM ends at once.
             let said =
                 tree.shell(&format!(r#"rm -f ~/calls; ! ZABKEEPER="$PRODUCT" {command}"#), 0);
-            assert!(tree.calls().contains("/.cache/zabkeeper/zookeeper/lib/*"), "{command}: {said}");
+            assert!(
+                tree.calls().contains("/.cache/zabkeeper/zookeeper/lib/*"),
+                "{command}: {said}"
+            );
         }
     }
 }

@@ -17,9 +17,7 @@ use std::num::NonZeroUsize;
 
 use clap::{Parser, value_parser};
 use runner::{Output, Sweep};
-
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+use zabkeeper_allocator as _;
 
 /// jemalloc reads these options after the server's own. One thread runs at a time, and most live
 /// briefly, so their caches of memory would cause half of all page faults.

@@ -5,7 +5,8 @@ use std::ops::Range;
 
 use super::{Source, is_name, lines_with_token, report, root, rust_files};
 
-const CRATES_OF_ONE_LAYER: [&str; 4] = ["server", "quorum", "inspect", "tools"];
+const CRATES_OF_ONE_LAYER: [&str; 7] =
+    ["server", "admin", "quorum", "inspect", "tools", "loadgen", "allocator"];
 
 /// The layers with floors, the lowest first. Each module sees its own floor and those below it.
 const FLOORS: &[(&str, &[&[&str]])] = &[("server", SERVER_FLOORS), ("compare", COMPARE_FLOORS)];
@@ -21,7 +22,6 @@ const SERVER_FLOORS: &[&[&str]] = &[
     &["command"],
     &["answer"],
     &["chain"],
-    &["admin"],
     &["held_clients"],
     &["running_server", "server_cnxn_factory", "standalone"],
 ];

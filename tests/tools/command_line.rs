@@ -154,7 +154,10 @@ fn other_spellings_give_the_same() {
         ("doctor --json data", &["doctor -Dname=value data -Xmx1g --json --json"]),
     ] {
         let expected = run(dir.path(), usual);
-        assert!(!expected.out.is_empty() && expected.err == usual_stderr(usual), "{usual}: {expected:?}");
+        assert!(
+            !expected.out.is_empty() && expected.err == usual_stderr(usual),
+            "{usual}: {expected:?}"
+        );
         others.iter().for_each(|line| assert_eq!(run(dir.path(), line), expected, "{line}"));
     }
 }

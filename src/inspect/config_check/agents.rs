@@ -5,7 +5,7 @@ use std::path::Path;
 use super::finding::{Finding, Severity, note, warning};
 use super::names;
 use super::ports::{self, Listener, OwnServer};
-use crate::server::admin::Agent;
+use crate::admin::Agent;
 
 /// `listeners` are the server's other ports.
 pub(super) fn check(flags: &[String], listeners: &[Listener], own: &OwnServer<'_>) -> Vec<Finding> {

@@ -7,6 +7,7 @@ use std::path::Path;
 use super::finding::{Finding, error, note, warning};
 use super::java_process::JavaProcess;
 use super::log_files;
+use crate::admin::Agent;
 use crate::command_line::CommandLine;
 use crate::common::config::effective::{Effect, EffectiveOption, Source};
 use crate::common::config::jvm_properties::Process;
@@ -16,7 +17,6 @@ use crate::common::config::{
 };
 use crate::common::text::properties;
 use crate::persistence::VERSION_DIR;
-use crate::server::admin::Agent;
 
 /// The variables, other than those with flags, that change what both servers do.
 const VARIABLES: [&str; 3] = ["TZ", "KRB5_CONFIG", "KRB5CCNAME"];

@@ -7,6 +7,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 
 use super::security_args::SecurityArgs;
 use crate::common::config::client_options::{SERVERS, variable};
+use crate::loadgen::watch::WatchMode;
 
 /// Load generator for any ZooKeeper server.
 ///
@@ -223,17 +224,6 @@ pub struct MultiArgs {
     /// Common options.
     #[command(flatten)]
     pub load: LoadArgs,
-}
-
-/// The kind of watches.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum WatchMode {
-    /// A watch of getData, set again after each event.
-    OneShot,
-    /// A persistent watch, set once.
-    Persistent,
-    /// A persistent recursive watch on the parent, set once.
-    Recursive,
 }
 
 /// Options of `watch`.

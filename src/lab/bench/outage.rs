@@ -17,13 +17,13 @@ use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 use serde_json::json;
 
 use super::args::OutageArgs;
-use super::control::Measured;
-use super::outcome::Outcome;
 use super::replaced_leader::Paused;
 use super::report::Report;
-use super::requests::node_path;
-use super::setup::{self, Setup};
 use crate::client::{ClientError, Endpoint, SessionCredentials, ZooKeeper};
+use crate::loadgen::control::Measured;
+use crate::loadgen::outcome::Outcome;
+use crate::loadgen::requests::node_path;
+use crate::loadgen::setup::{self, Setup};
 use crate::proto::Zxid;
 
 /// The time to wait for a connection or an answer before trying the next server.

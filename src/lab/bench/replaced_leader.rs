@@ -14,12 +14,12 @@ use signal_hook::iterator::Signals;
 use signal_hook::low_level::emulate_default_handler;
 
 use super::args::ReplacedLeaderArgs;
-use super::control::Measured;
-use super::outcome::Outcome;
 use super::report::Report;
-use super::requests::node_path;
-use super::setup::Setup;
 use crate::client::{ClientError, Endpoint, ZooKeeper};
+use crate::loadgen::control::Measured;
+use crate::loadgen::outcome::Outcome;
+use crate::loadgen::requests::node_path;
+use crate::loadgen::setup::Setup;
 use crate::proto::messages::{GetDataRequest, GetDataResponse, SyncRequest};
 use crate::proto::{OpCode, Zxid};
 

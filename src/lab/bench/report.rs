@@ -5,10 +5,10 @@ use std::path::Path;
 use anyhow::Context;
 use serde_json::{Map, Value, json};
 
-use super::control::{Measured, Warmed};
-use super::outcome::{Latencies, Outcome};
-use super::usage::Usage;
 use crate::common::os::console;
+use crate::loadgen::control::{Measured, Warmed};
+use crate::loadgen::outcome::{Latencies, Outcome};
+use crate::loadgen::usage::Usage;
 
 /// The result of a run.
 #[derive(Debug)]

@@ -10,31 +10,31 @@ use serde_json::{Value, json};
 
 use super::args::{
     BenchArgs, ChildrenArgs, Command, CreateArgs, EchoArgs, EchoWorkload, IdleArgs, LoadArgs,
-    MixedArgs, MultiArgs, WatchArgs, WatchMode,
+    MixedArgs, MultiArgs, WatchArgs,
 };
 use super::argument_error::ArgumentError;
-use super::connect::ConnectWorker;
-use super::control::{Control, Monitoring};
-use super::echo::{Answers, MULTI_OPS, start_servers};
-use super::idle::IdleWorker;
-use super::load::LoadWorker;
 use super::maintenance::maintenance;
 use super::outage;
-use super::reconnect::ReconnectWorker;
 use super::replaced_leader::replaced_leader;
 use super::report::Report;
-use super::request_source::{Deletes, Numbers, RequestSource};
-use super::requests::{Template, node_path};
-use super::sessions::{OpenSession, lift_file_limit, open_sessions, set_watches};
-use super::setup::{self, Setup};
 use super::single;
-use super::sync_file::SyncFile;
-use super::unfinished::UnfinishedWorker;
-use super::usage::{Usage, machine_available_kb};
-use super::warmup::follow_input;
-use super::watch::WatchWorker;
 use super::zone::run_in_zone;
 use crate::client::Endpoint;
+use crate::loadgen::connect::ConnectWorker;
+use crate::loadgen::control::{Control, Monitoring};
+use crate::loadgen::echo::{Answers, MULTI_OPS, start_servers};
+use crate::loadgen::idle::IdleWorker;
+use crate::loadgen::load::LoadWorker;
+use crate::loadgen::reconnect::ReconnectWorker;
+use crate::loadgen::request_source::{Deletes, Numbers, RequestSource};
+use crate::loadgen::requests::{Template, node_path};
+use crate::loadgen::sessions::{OpenSession, lift_file_limit, open_sessions, set_watches};
+use crate::loadgen::setup::{self, Setup};
+use crate::loadgen::sync_file::SyncFile;
+use crate::loadgen::unfinished::UnfinishedWorker;
+use crate::loadgen::usage::{Usage, machine_available_kb};
+use crate::loadgen::warmup::follow_input;
+use crate::loadgen::watch::{WatchMode, WatchWorker};
 
 /// Runs `zabkeeper bench` with these arguments. Exit code 0: measured without problems; 1: errors,
 /// lost sessions or no measurement at all; 2: bad arguments.
@@ -84,7 +84,7 @@ fn execute(command: &Command) -> anyhow::Result<bool> {
         Command::Outage(args) => (outage::outage(args)?, &args.common.json),
         Command::Maintenance(args) => (maintenance(args)?, &args.common.json),
         Command::ReplacedLeader(args) => (replaced_leader(args)?, &args.common.json),
-        Command::Steady(args) => return follow_input(args),
+        Command::Steady(args) => return follow_input(&args.server_pid, args.limit),
         Command::Zone(args) => return run_in_zone(args),
     };
     report.publish(json.as_deref())?;

@@ -7,12 +7,12 @@ use anyhow::{Context, bail};
 use serde_json::{Value, json};
 
 use super::args::{FdatasyncArgs, FirstReadArgs};
-use super::control::Measured;
-use super::outcome::Outcome;
 use super::report::Report;
-use super::sync_file::SyncFile;
-use super::usage::{Usage, thread_cpu_ns};
 use crate::client::{ClientError, ZooKeeper};
+use crate::loadgen::control::Measured;
+use crate::loadgen::outcome::Outcome;
+use crate::loadgen::sync_file::SyncFile;
+use crate::loadgen::usage::{Usage, thread_cpu_ns};
 use crate::proto::{Acl, CreateMode};
 
 /// The number of appends before measuring.

@@ -30,7 +30,7 @@ use crate::quorum_peer_thread::RoleResult;
 use crate::server::cnxn::accept_thread::ClientListener;
 use crate::server::server_cnxn_factory::ServerCnxnFactory;
 use crate::zab::testing::entry;
-use zabkeeper_base::client::{RawConnection, new_session_request};
+use zabkeeper_net::client::{RawConnection, new_session_request};
 use zabkeeper_store::auth::{AclPolicy, AuthenticationHelper, ProviderRegistry};
 use zabkeeper_store::session::password;
 

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use zabkeeper_base::status::verdict::short_version;
+use zabkeeper_net::status::verdict::short_version;
 
 use super::connections::{Connection, connections};
 use crate::members::Member;

@@ -8,7 +8,7 @@ use clap::Args;
 use crossbeam_channel::Sender;
 use serde_json::{Map, Value, json};
 use unicode_width::UnicodeWidthStr;
-use zabkeeper_base::status::verdict::{Percentiles, Role};
+use zabkeeper_net::status::verdict::{Percentiles, Role};
 
 use super::java_member;
 use super::screen::{Screen, wrapped};

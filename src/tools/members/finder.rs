@@ -6,8 +6,8 @@
 use std::net::{SocketAddr, UdpSocket};
 
 use serde_json::Value;
-use zabkeeper_base::status::survey::in_parallel;
-use zabkeeper_base::status::verdict::{AdminListener, Ensemble, Role, Server};
+use zabkeeper_net::status::survey::in_parallel;
+use zabkeeper_net::status::verdict::{AdminListener, Ensemble, Role, Server};
 
 use super::member::{Member, Members};
 use crate::admin_client::{ANONYMOUS, AdminClient, Method};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use zabkeeper_base::status::survey::in_parallel;
-use zabkeeper_base::status::verdict::Server;
+use zabkeeper_net::status::survey::in_parallel;
+use zabkeeper_net::status::verdict::Server;
 
 use crate::admin_client::{AdminClient, Answer, Method, NoAnswer};
 use crate::client::Endpoint;

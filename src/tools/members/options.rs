@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use zabkeeper_base::status::survey::in_parallel;
-use zabkeeper_base::status::verdict::{Role, Server};
+use zabkeeper_net::status::survey::in_parallel;
+use zabkeeper_net::status::verdict::{Role, Server};
 
 use super::finder::Finder;
 use super::member::{Member, Members};

@@ -99,7 +99,17 @@ impl LogLevels {
 /// The path of a module in the crate `zabkeeper`, by which users name its logger:
 /// `zabkeeper_store::tree` is `zabkeeper::tree`, and `zabkeeper_quorum` is `zabkeeper::quorum`.
 fn public_path(module: &str) -> String {
-    let starts = ["zabkeeper_base::", "zabkeeper_store::", "zabkeeper_lab::", "zabkeeper_"];
+    // Users' settings name the admin server as a part of the server, as in Java.
+    if let Some(inner) = module.strip_prefix("zabkeeper_admin") {
+        return format!("zabkeeper::server::admin{inner}");
+    }
+    let starts = [
+        "zabkeeper_base::",
+        "zabkeeper_net::",
+        "zabkeeper_store::",
+        "zabkeeper_lab::",
+        "zabkeeper_",
+    ];
     let inner = starts.iter().find_map(|start| module.strip_prefix(start));
     inner.map_or_else(|| module.to_owned(), |inner| format!("zabkeeper::{inner}"))
 }
@@ -217,6 +227,10 @@ mod tests {
         check(rules, "zabkeeper::server::chain::stage", LevelFilter::Info);
         check(rules, "zabkeeper_base::common::thread", LevelFilter::Warn);
         check(rules, "rustls::conn", LevelFilter::Error);
+        for name in ["zabkeeper::server::admin", "org.apache.zookeeper.server.admin"] {
+            check(name, "zabkeeper_admin::command", LevelFilter::Trace);
+        }
+        check("zabkeeper::tls", "zabkeeper_net::tls::context", LevelFilter::Trace);
         check("zabkeeper::tree", "zabkeeper_store::tree::apply", LevelFilter::Trace);
         assert_eq!(LogLevels::parse(rules).max(), LevelFilter::Info);
     }

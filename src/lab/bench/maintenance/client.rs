@@ -7,13 +7,13 @@ use std::io;
 use anyhow::{Context, ensure};
 
 use super::tally::Tally;
-use crate::bench::connect::connect;
-use crate::bench::link::{Link, Received, Scratch};
-use crate::bench::outcome::Outcome;
-use crate::bench::poller::Poller;
-use crate::bench::sessions::OpenSession;
 use crate::client::{EVENT_XID, Endpoint, SET_WATCHES_XID, frame, request_frame};
 use crate::jute::{Input, Jute};
+use crate::loadgen::connect::connect;
+use crate::loadgen::link::{Link, Received, Scratch};
+use crate::loadgen::outcome::Outcome;
+use crate::loadgen::poller::Poller;
+use crate::loadgen::sessions::OpenSession;
 use crate::proto::messages::{
     ConnectRequest, ConnectResponse, GetDataRequest, GetDataResponse, ReplyHeader, SetDataRequest,
     SetWatches,

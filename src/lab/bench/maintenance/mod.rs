@@ -17,16 +17,16 @@ use self::client::{Client, Shared};
 use self::tally::Tally;
 use super::args::MaintenanceArgs;
 use super::argument_error::ArgumentError;
-use super::control::Measured;
-use super::link::Scratch;
-use super::outcome::Outcome;
-use super::poller::Poller;
 use super::report::Report;
-use super::requests::{data, node_path};
 use super::security_args::server_names;
-use super::sessions::{close_sessions, open_sessions};
-use super::setup::{self, Setup};
 use crate::client::Endpoint;
+use crate::loadgen::control::Measured;
+use crate::loadgen::link::Scratch;
+use crate::loadgen::outcome::Outcome;
+use crate::loadgen::poller::Poller;
+use crate::loadgen::requests::{data, node_path};
+use crate::loadgen::sessions::{close_sessions, open_sessions};
+use crate::loadgen::setup::{self, Setup};
 use crate::proto::messages::SetDataRequest;
 
 /// The data bytes of a node.

@@ -27,10 +27,10 @@ use self::members::Members;
 use super::case::{Before, Case, Fault, Kind, PERIOD, Target};
 use super::run::Measure;
 use super::settings::Settings;
-use crate::bench::sessions::lift_file_limit;
 use crate::client::{ClientError, ZooKeeper};
 use crate::common::os::console;
 use crate::compare::launch::side_spec::ServerSpec;
+use crate::loadgen::sessions::lift_file_limit;
 use crate::proto::{Acl, Code, CreateMode};
 
 /// The first line of a trial's output.

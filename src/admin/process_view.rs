@@ -1,0 +1,154 @@
+//! The process around the server of the moment, as operators see it: it may be loading its data, look
+//! for a leader, or end.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use crossbeam_channel::{Receiver, Sender, bounded};
+
+use crate::auth::{AclPolicy, AuthenticationHelper};
+use crate::common::config::ServerConfig;
+use crate::common::millis::ElapsedMs;
+use crate::common::time;
+use crate::proto::Acl;
+use crate::server::cnxn::client_ports::ClientListeners;
+use crate::server::live_settings::LiveSettings;
+use crate::server::report::EnsembleMember;
+use crate::server::state::zookeeper_server::CurrentServer;
+
+/// The keys that have changed in the configuration file.
+#[derive(Debug, Default)]
+pub struct Reloaded {
+    pub applied: Vec<String>,
+    /// They keep their old values until a restart.
+    pub not_applied: Vec<String>,
+}
+
+/// Has the configuration file read again, and the outcome sent: an error if nothing was applied.
+type Reload = Box<dyn Fn(Sender<Result<Reloaded, String>>) + Send + Sync>;
+
+/// The state of the process for the admin server. It outlives all roles.
+pub struct ProcessView {
+    /// The server of the current role.
+    pub current_server: Arc<CurrentServer>,
+    config: Arc<ServerConfig>,
+    live: Arc<LiveSettings>,
+    acl_policy: AclPolicy,
+    auth_helper: AuthenticationHelper,
+    started_ms: ElapsedMs,
+    member: OnceLock<Arc<dyn EnsembleMember>>,
+    /// Only of a member, whose port may come and move with the configuration of the ensemble.
+    listeners: OnceLock<ClientListeners>,
+    reload: OnceLock<Reload>,
+    is_loaded: AtomicBool,
+    is_stopping: AtomicBool,
+}
+
+impl ProcessView {
+    /// A process that has just started, with its settings and those that can change.
+    pub fn new(
+        config: &Arc<ServerConfig>,
+        live: &Arc<LiveSettings>,
+        acl_policy: AclPolicy,
+        auth_helper: AuthenticationHelper,
+    ) -> ProcessView {
+        ProcessView {
+            current_server: Arc::default(),
+            config: Arc::clone(config),
+            live: Arc::clone(live),
+            acl_policy,
+            auth_helper,
+            started_ms: time::elapsed_ms(),
+            member: OnceLock::new(),
+            listeners: OnceLock::new(),
+            reload: OnceLock::new(),
+            is_loaded: AtomicBool::new(false),
+            is_stopping: AtomicBool::new(false),
+        }
+    }
+
+    /// The settings.
+    pub fn config(&self) -> &ServerConfig {
+        &self.config
+    }
+
+    /// The settings that can change.
+    pub fn live_settings(&self) -> &LiveSettings {
+        &self.live
+    }
+
+    /// Access control.
+    pub fn acl_policy(&self) -> &AclPolicy {
+        &self.acl_policy
+    }
+
+    /// The authentication that clients need.
+    pub fn auth_helper(&self) -> &AuthenticationHelper {
+        &self.auth_helper
+    }
+
+    /// The ACL of `/`, also between the roles; `None` until the data is loaded.
+    pub fn root_acl(&self) -> Option<Arc<[Acl]>> {
+        match self.current_server.get().filter(|server| server.is_running()) {
+            Some(server) => server.db().tree().node("/").map(|root| Arc::clone(root.acl())),
+            None => self.current_server.root_acl(),
+        }
+    }
+
+    /// When the process started, roughly.
+    pub fn started_ms(&self) -> ElapsedMs {
+        self.started_ms
+    }
+
+    /// Called when the start is complete.
+    pub fn set_reload(&self, reload: Reload) {
+        assert!(self.reload.set(reload).is_ok(), "a process starts once");
+    }
+
+    /// Asks for a reload; `None` during the start.
+    pub(super) fn reload(&self) -> Option<Receiver<Result<Reloaded, String>>> {
+        let (sender, outcome) = bounded(1);
+        self.reload.get()?(sender);
+        Some(outcome)
+    }
+
+    /// Called once the data is in memory.
+    pub fn data_is_loaded(&self) {
+        self.is_loaded.store(true, Ordering::Release);
+    }
+
+    /// Called when the shutdown begins.
+    pub fn shutdown_begins(&self) {
+        self.is_stopping.store(true, Ordering::Release);
+    }
+
+    /// Whether clients have a port to connect to.
+    pub fn has_client_port(&self) -> bool {
+        let ports = &self.config.listeners;
+        let is_configured = ports.client_port.is_some() || ports.secure_client_port.is_some();
+        self.listeners.get().map_or(is_configured, ClientListeners::is_listening)
+    }
+
+    /// Introduces the member of an ensemble, and its ports for clients.
+    pub fn set_member(&self, member: Arc<dyn EnsembleMember>, listeners: &ClientListeners) {
+        let is_first =
+            self.listeners.set(listeners.clone()).is_ok() && self.member.set(member).is_ok();
+        assert!(is_first, "a process is one member");
+    }
+
+    /// The member of an ensemble; `None` in a standalone server, and until the data is loaded.
+    pub fn member(&self) -> Option<&dyn EnsembleMember> {
+        self.member.get().map(|member| &**member)
+    }
+
+    /// How long the data has been loading, in ms; `None` once it is loaded.
+    pub fn loading_ms(&self) -> Option<i64> {
+        let is_loaded = self.is_loaded.load(Ordering::Acquire);
+        (!is_loaded).then(|| time::elapsed_ms() - self.started_ms)
+    }
+
+    /// Whether the process is ending.
+    pub fn is_stopping(&self) -> bool {
+        self.is_stopping.load(Ordering::Acquire)
+    }
+}

@@ -1,0 +1,154 @@
+//! The command `restore`: gives the server the data of a snapshot.
+//!
+//! Java reads the snapshot into a new tree and puts that in the place of the old one, on this server
+//! alone. Nothing is written, so the next start brings the old data back; other members keep theirs, and
+//! a quorum of them may overwrite the restored ones; watches are lost, and gauges stay with the old tree.
+//!
+//! Here the leader, or a standalone server, compares the snapshot with its tree and makes ordinary
+//! transactions of the differences. So they are in the logs of a quorum before the command answers, all
+//! members follow, and watches fire. These things differ from Java's result:
+//! - zxids and times of restored nodes are those of the restore. Versions of data are the snapshot's.
+//! - Sessions are not restored, nor are ephemeral nodes. Those of connected clients stay.
+//! - `/zookeeper`, `/zookeeper/config` and `/zookeeper/quota` stay as they are, because they belong to
+//!   the server and not to its data. Quotas are restored.
+
+mod check;
+mod differences;
+mod upload;
+
+use std::collections::VecDeque;
+use std::io;
+use std::time::Duration;
+
+use crossbeam_channel::{Receiver, RecvTimeoutError, bounded};
+use differences::{Chain, Differences, make_equal};
+
+use super::json::Json;
+use super::process_view::ProcessView;
+use crate::common::time;
+use crate::http::Request;
+use crate::proto::{Code, SessionId};
+use crate::server::prep::txn_bytes_max;
+use crate::server::request::Request as ChainRequest;
+use crate::server::request_body::RequestBody;
+use crate::server::restore_request::RestoreRequest;
+use crate::server::state::restore::tree_options;
+use crate::server::state::zk_database::ZkDatabase;
+use crate::server::state::zookeeper_server::ZooKeeperServer;
+use crate::tree::DataTree;
+
+/// The number of transactions that may be in flight, each of about 256 KiB or 500 nodes.
+const IN_FLIGHT_MAX: usize = 8;
+/// How often a wait for one of them checks that the server still runs.
+const SERVER_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The reason for restoring nothing: the status and the text for the client.
+pub(super) type Refusal = (u16, String);
+
+/// Restores the snapshot in the body of `request`.
+pub(super) fn restore(
+    process: &ProcessView,
+    server: &ZooKeeperServer,
+    request: &mut Request<'_>,
+    json: &mut Json,
+) -> Result<(), Refusal> {
+    let started_ms = time::elapsed_ms();
+    let failed = |error: io::Error| (500, format!("The snapshot cannot be restored: {error}"));
+    let wanted = upload::read(request, tree_options(&server.config().data)).map_err(failed)?;
+    let txn_bytes_max = txn_bytes_max(&server.config().packets);
+    if !server.role().makes_transactions() {
+        follow(process, server.db(), &wanted, txn_bytes_max)?;
+    } else {
+        check::check(&wanted, txn_bytes_max).map_err(io::Error::other).map_err(failed)?;
+        let mut in_flight = InFlight { server, waiting: VecDeque::new() };
+        let made = make_equal(&wanted, server.db(), txn_bytes_max, &mut in_flight);
+        let count = made.map_err(failed)?;
+        let (remote, elapsed_ms) = (request.remote(), time::elapsed_ms() - started_ms);
+        log::info!(
+            "Restored the snapshot of {remote} in {elapsed_ms} ms: {} nodes, {count} changes",
+            wanted.node_count()
+        );
+        server.metrics().restore_time.add(elapsed_ms);
+    }
+    json.key("last_zxid").integer(server.db().last_processed_zxid().0);
+    Ok(())
+}
+
+/// A learner gets the data from its leader. So scripts that restore each server of an ensemble succeed,
+/// if they begin with the leader.
+fn follow(
+    process: &ProcessView,
+    db: &ZkDatabase,
+    wanted: &DataTree,
+    txn_bytes_max: usize,
+) -> Result<(), Refusal> {
+    let mut differs = |_: RestoreRequest| Err(io::Error::other("it differs"));
+    let differences = || Differences::new(wanted, db, txn_bytes_max);
+    let has_others = differences().delete_others(&mut differs).is_err();
+    if !has_others && differences().put_wanted(&mut differs).is_ok() {
+        return Ok(());
+    }
+    let ensemble = process.member().map(|member| member.ensemble_report());
+    let members = ensemble.map(|ensemble| ensemble.members).unwrap_or_default();
+    let leader = members.iter().find(|member| member.is_leader);
+    let leader = leader.map_or(String::new(), |leader| {
+        format!(", which is server {} at {}", leader.id, leader.quorum_address)
+    });
+    Err((409, format!("Restore the snapshot at the leader{leader}. All members get it from there")))
+}
+
+/// The requests in the chain.
+struct InFlight<'a> {
+    server: &'a ZooKeeperServer,
+    /// Each gets the error of its request, and is disconnected when that has left the chain.
+    waiting: VecDeque<Receiver<Code>>,
+}
+
+impl Chain for InFlight<'_> {
+    fn send(&mut self, request: RestoreRequest) -> io::Result<()> {
+        if self.waiting.len() >= IN_FLIGHT_MAX {
+            self.wait_for_first()?;
+        }
+        self.check_server()?;
+        let (finished, receiver) = bounded(1);
+        let body = RequestBody::Restore(request);
+        let request = ChainRequest::internal(SessionId(0), body, time::elapsed_ms());
+        self.server.intake().enqueue(ChainRequest { finished: Some(finished), ..request });
+        self.waiting.push_back(receiver);
+        Ok(())
+    }
+
+    fn wait_for_all(&mut self) -> io::Result<()> {
+        while !self.waiting.is_empty() {
+            self.wait_for_first()?;
+        }
+        self.check_server()
+    }
+}
+
+impl InFlight<'_> {
+    fn wait_for_first(&mut self) -> io::Result<()> {
+        let Some(first) = self.waiting.pop_front() else { return Ok(()) };
+        let mut error = None;
+        // A server that has ended may keep the request for as long as this thread keeps the server.
+        loop {
+            match first.recv_timeout(SERVER_POLL_INTERVAL) {
+                Ok(code) => error = Some(code),
+                Err(RecvTimeoutError::Timeout) => self.check_server()?,
+                // The request has left the chain.
+                Err(RecvTimeoutError::Disconnected) => break,
+            }
+        }
+        match error {
+            // A client has deleted the node. The next comparison finds that.
+            None | Some(Code::NoNode) => Ok(()),
+            Some(code) => Err(io::Error::other(format!("the server refuses a part of it: {code}"))),
+        }
+    }
+
+    /// Without a server the requests are dropped.
+    fn check_server(&self) -> io::Result<()> {
+        let why = || io::Error::other("the server has stopped, or lost its role, meanwhile");
+        if self.server.is_running() { Ok(()) } else { Err(why()) }
+    }
+}
