@@ -1,4 +1,4 @@
-//! Refuses other systems than Linux, and tells the binary its commit, its date and its kind of build.
+//! Tells the binary its commit, its date and its kind of build.
 //!
 //! Each run of this script makes cargo compile the crate again. So a debug build looks at git only
 //! when the sources have changed, and names the commit of that moment. A release build also looks
@@ -23,14 +23,6 @@ struct Commit {
 }
 
 fn main() {
-    let system = env::var("CARGO_CFG_TARGET_OS").unwrap_or_default();
-    if system != "linux" {
-        println!(
-            "cargo::error=zabkeeper runs on Linux only, and this build is for {system}. Use a \
-             virtual machine, or the container image of packaging/docker/Dockerfile."
-        );
-        return;
-    }
     SOURCES.iter().chain([&ARCHIVE_STAMP]).for_each(|path| watch(Path::new(path)));
     let commit = named_commit().or_else(archive_commit).or_else(git_commit).or_else(cargo_commit);
     let suffix = commit.as_ref().map_or(String::new(), |commit| {

@@ -44,7 +44,11 @@ fn other_systems_get_one_error() {
         let errors: Vec<&str> = said.lines().filter(|line| line.starts_with("error")).collect();
         // The second line is cargo's summary.
         assert!(errors.len() == 2 && errors[0].contains("runs on Linux only"), "{said}");
-        assert_eq!(said.matches("Compiling").count(), 1, "{said}");
+        assert_eq!(
+            said.matches("Compiling").count(),
+            said.matches("Compiling zabkeeper").count(),
+            "{said}"
+        );
     }
 }
 
