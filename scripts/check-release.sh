@@ -150,7 +150,7 @@ clear_environment() {
     esac
   done
   # As in .ci/run. None of these changes a release build.
-  export CI=true CARGO_TERM_COLOR=never CARGO_PROFILE_DEV_DEBUG=0 CARGO_INCREMENTAL=0
+  export CI=true CARGO_TERM_COLOR=never CARGO_INCREMENTAL=0
   [ -z "${ZOOKEEPER_HOME:-}" ] || ZOOKEEPER_HOME="$(realpath -m "$ZOOKEEPER_HOME")"
 }
 

@@ -152,12 +152,15 @@ ensure_zabkeeper_release() { # TARGET_DIR COMMIT
 # In the target directory of the tests, to share their compiled dependencies: a small test is built too,
 # because only then do these get the same features. The binary gets another name, or it would replace
 # the one under test. Without a workspace of its own, cargo would look for the package in this one.
+# The settings are those of today's profile dev.
 build_zabkeeper_release() { # TARGET_DIR COMMIT
   local name="zabkeeper-$2"
   git -C "$setup_top" archive "$2" | tar -x &&
     sed -i "/^\[\[bin\]\]/{n;s/.*/name = \"$name\"/}" Cargo.toml &&
     { grep -Fqx '[workspace]' Cargo.toml || echo '[workspace]' >>Cargo.toml; } &&
-    CARGO_INCREMENTAL=0 cargo build --quiet --locked --target-dir "$1" --bin "$name" --test tidy &&
+    CARGO_INCREMENTAL=0 cargo build --quiet --locked --target-dir "$1" --bin "$name" --test tidy \
+      --config "$setup_top/.cargo/config.toml" --config profile.dev.debug=false \
+      --config profile.dev.package.tikv-jemalloc-sys.opt-level=1 &&
     mv "$1/debug/$name" new/zabkeeper
 }
 
