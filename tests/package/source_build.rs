@@ -23,6 +23,9 @@ fn sh(dir: &Path, script: &str) -> String {
 
 #[test]
 fn cargo_install_finds_one_package() {
+    if crate::skip::lacks(&["git"]) {
+        return;
+    }
     let dir = TempDir::new().unwrap();
     // cargo refuses to replace a foreign binary as soon as it has chosen the package.
     let said = sh(
@@ -55,6 +58,9 @@ fn other_systems_get_one_error() {
 /// Our build script in a program that only prints the commit.
 #[test]
 fn the_version_names_the_commit_of_the_sources() {
+    if crate::skip::lacks(&["git"]) {
+        return;
+    }
     let dir = TempDir::new().unwrap();
     let sh = |script: &str| sh(dir.path(), script);
     sh(r#"git init -q tree; cd tree; mkdir src packaging

@@ -35,6 +35,9 @@ fn report_of(line: &str) -> serde_json::Value {
 
 #[test]
 fn a_warm_up_that_runs_out_of_time_is_reported() {
+    if crate::skip::lacks(&["jq"]) {
+        return;
+    }
     let report =
         report_of(r#""$ZABKEEPER" bench echo --sessions 2 --warmup auto:0.1 --duration 0.1"#);
     assert_eq!(report["steady"], false, "{report}");
@@ -117,6 +120,9 @@ fn the_optimized_build_gets_the_profile_of_its_loads() {
 
 #[test]
 fn the_page_and_the_chart_show_the_published_run() {
+    if crate::skip::lacks(&["jq"]) {
+        return;
+    }
     let dir = TempDir::new().unwrap();
     run(&dir, r#""$0"/bench-publish.sh --render --out ."#);
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");

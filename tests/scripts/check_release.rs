@@ -81,6 +81,9 @@ impl Project {
 
 #[test]
 fn a_second_run_repeats_only_what_has_not_passed_for_this_commit() {
+    if crate::skip::lacks(&["git", "jq"]) {
+        return;
+    }
     let project = Project::new();
     let usual = "check.sh package.sh test.sh test-java-releases.sh test-kubernetes.sh zabkeeper cargo cargo";
     project.hook("test.sh", "echo 'failed: storage torn'; exit 101");
@@ -101,6 +104,9 @@ fn a_second_run_repeats_only_what_has_not_passed_for_this_commit() {
 
 #[test]
 fn nothing_prebuilt_or_uncommitted_is_checked() {
+    if crate::skip::lacks(&["git", "jq"]) {
+        return;
+    }
     let project = Project::new();
     let variables = r#"[ -z "$ZABKEEPER$ZABKEEPER_BIN$ZABKEEPER_COMMITS$CARGO_TARGET_DIR" ]"#;
     project.hook("check.sh", &format!("{variables}; mkdir target"));
@@ -122,6 +128,9 @@ fn nothing_prebuilt_or_uncommitted_is_checked() {
 
 #[test]
 fn what_could_not_run_is_neither_a_success_nor_a_failure() {
+    if crate::skip::lacks(&["git", "jq"]) {
+        return;
+    }
     let project = Project::new();
     for line in ["zabkeeper setup: left out: Kafka", "skipped: no Kafka", "== Kafka, left out"] {
         project.hook("test.sh", &format!("echo '{line}'"));
@@ -144,6 +153,9 @@ fn what_could_not_run_is_neither_a_success_nor_a_failure() {
 
 #[test]
 fn wrong_arguments_and_a_changed_clone_are_refused() {
+    if crate::skip::lacks(&["git", "jq"]) {
+        return;
+    }
     let project = Project::new();
     project.check("checks lint", 2, &["unknown step or option: lint"]);
     project.check("--commit v9", 2, &["has no commit v9"]);

@@ -16,6 +16,9 @@ fn draw(json: &str) -> Outcome {
 
 #[test]
 fn a_cell_has_the_median_and_the_verdict() {
+    if crate::skip::lacks(&["jq"]) {
+        return;
+    }
     let outcome = draw(
         r#"{"servers": {"left": "java <3>", "right": "zabkeeper 1"}, "cases": [{"case": "kill",
             "left": {"runs": [{"settled": true, "measures": {"write_gap_ms": 3000}},
@@ -29,6 +32,9 @@ fn a_cell_has_the_median_and_the_verdict() {
 
 #[test]
 fn another_file_gives_no_picture() {
+    if crate::skip::lacks(&["jq"]) {
+        return;
+    }
     for json in ["", "{}", "<html>"] {
         let outcome = draw(json);
         assert!(outcome.code == 1 && outcome.stdout.is_empty(), "{outcome:?}");

@@ -30,30 +30,31 @@ use tempfile::TempDir;
 use zabkeeper::common::net::reserved_port::Port;
 
 /// Answers any connection with the first line of its `Mode`, as `srvr` does, until it is told to
-/// end. Writes its arguments and its process id down first.
-const STAND_IN: &str = r#"#!/usr/bin/env python3
-import os, signal, socket, sys
-if sys.argv[1] == "version":
-    print("Apache ZooKeeper, version 3.9.4")
-    sys.exit(0)
-home = os.path.dirname(os.path.realpath(sys.argv[0]))
-with open(os.path.join(home, "arguments"), "w") as out:
-    flags = [os.environ.get(name, "unset") for name in ("SERVER_JVMFLAGS", "JVMFLAGS")]
-    out.write("\n".join(flags + sys.argv[1:]))
-signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
-signal.signal(signal.SIGHUP, signal.SIG_IGN)
-config = [a for a in sys.argv[2:] if not a.startswith("-D")][0]
-port = [l.split("=")[1].strip() for l in open(config) if l.startswith("clientPort=")]
-listener = socket.socket()
-listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-listener.bind(("127.0.0.1", int(port[0]) if port else 0))
-listener.listen()
-print("serving", flush=True)
-while True:
-    client, _ = listener.accept()
-    word = client.recv(4)
-    client.sendall(b"Zookeeper version: x\nMode: standalone\nNode count: 5\n" if word == b"srvr" else b"?")
-    client.close()
+/// end. Writes its arguments and its process id down first. In Perl, which every Debian has.
+const STAND_IN: &str = r#"#!/usr/bin/env perl
+use strict;
+use Cwd "realpath";
+use IO::Socket::INET;
+$| = 1;
+if ($ARGV[0] eq "version") {
+    print "Apache ZooKeeper, version 3.9.4\n";
+    exit 0;
+}
+open my $out, ">", realpath($0) =~ s,[^/]*$,arguments,r or die $!;
+print $out join "\n", (map { $ENV{$_} // "unset" } "SERVER_JVMFLAGS", "JVMFLAGS"), @ARGV;
+close $out;
+$SIG{TERM} = sub { exit 0 };
+$SIG{HUP} = $SIG{PIPE} = "IGNORE";
+open my $config, "<", (grep { !/^-D/ } @ARGV)[1] or die $!;
+my ($port) = map { /^clientPort=\s*(\d+)/ } <$config>;
+my $listener = IO::Socket::INET->new(
+    LocalAddr => "127.0.0.1", LocalPort => $port // 0, ReuseAddr => 1, Listen => 128) or die $!;
+print "serving\n";
+while (my $client = $listener->accept) {
+    sysread $client, my $word, 4;
+    print $client $word eq "srvr" ? "Zookeeper version: x\nMode: standalone\nNode count: 5\n" : "?";
+    close $client;
+}
 "#;
 
 /// A configuration directory, a log directory and a data directory of one test.

@@ -85,8 +85,9 @@ pub fn targets() -> &'static [Target] {
 }
 
 /// As [`targets`], for a comparison without recorded answers: with Java whenever it is there.
+/// Without it, the calling test counts as skipped.
 pub fn both_targets() -> &'static [Target] {
-    if find_java().is_ok() { &[Target::Java, Target::Zabkeeper] } else { &[Target::Zabkeeper] }
+    if java_home().is_some() { &[Target::Java, Target::Zabkeeper] } else { &[Target::Zabkeeper] }
 }
 
 /// The unpacked release to compare with. If there is none, the calling test counts as skipped.
