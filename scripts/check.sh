@@ -24,6 +24,15 @@ done
 
 step() { printf '\n== %s\n' "$*"; }
 
+# Runs the command that gets a linter. One that cannot be had is left out, except in CI and with --no-install.
+has_linter() { # NAME COMMAND...
+  ! "${@:2}" || return 0
+  [ -z "${CI:-}${ZABKEEPER_NO_INSTALL:-}" ] || exit 1
+  step "$1: not installed, left out"
+  return 1
+}
+
+target="$(realpath -m "${CARGO_TARGET_DIR:-target}")"
 ensure_compiler
 ensure_rust
 
@@ -40,9 +49,8 @@ if [ -z "$quick" ]; then
       --document-private-items --features zabkeeper/testing --locked
 fi
 
-if [ -z "$quick" ]; then
+if [ -z "$quick" ] && has_linter cargo-deny ensure_cargo_deny "$target"; then
   step "cargo deny"
-  ensure_cargo_deny "$(realpath -m "${CARGO_TARGET_DIR:-target}")"
   cargo deny --locked check --hide-inclusion-graph licenses bans sources
   # The advisories come from the network: without it they cannot be known, with it they count.
   if cargo deny fetch db; then
@@ -52,8 +60,9 @@ if [ -z "$quick" ]; then
   fi
 fi
 
-step "shellcheck"
-ensure_shellcheck
-with_progress linting find scripts tests packaging fuzz .ci .cargo -name target -prune -o -type f \
-  \( -name '*.sh' -o -name '*.p*inst' -o -name '*.p*rm' -o -path .ci/run \) \
-  -exec shellcheck -x {} +
+if has_linter shellcheck ensure_shellcheck; then
+  step "shellcheck"
+  with_progress linting find scripts tests packaging fuzz .ci .cargo -name target -prune -o -type f \
+    \( -name '*.sh' -o -name '*.p*inst' -o -name '*.p*rm' -o -path .ci/run \) \
+    -exec shellcheck -x {} +
+fi

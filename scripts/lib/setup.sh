@@ -37,7 +37,7 @@ as_root() {
     # A person at a terminal can give the password. Elsewhere a prompt would hang.
     if [ -t 2 ]; then sudo "$@"; else sudo -n "$@"; fi
   else
-    note "needs root for: $* (no sudo here)"
+    note "apt needs root, and there is no sudo here"
     return 1
   fi
 }
@@ -75,6 +75,10 @@ apt_install() { # PACKAGE...
     return 1
   fi
   note "installing $*"
+  if ! as_root true; then
+    note "as root, run: apt-get install $*"
+    return 1
+  fi
   apt_update
   apt_get install -y -qq --no-install-recommends "$@"
 }
@@ -191,14 +195,9 @@ ensure_kazoo() { # TARGET_DIR
   with_progress "installing kazoo" sh "$setup_top/tests/interop/setup.sh" "$venv" </dev/null >&2
 }
 
-# The C client's command line, which is tested when it is there: not being able to install it is no
-# failure.
+# The C client's command line.
 ensure_c_client() {
-  if [ -x /usr/bin/cli_mt ] || [ -x /usr/lib/zookeeper/bin/cli_mt ]; then
-    return 0
-  fi
-  [ -n "${ZABKEEPER_NO_INSTALL:-}" ] || apt_install zookeeper-bin ||
-    note "going on without the C client"
+  [ -x /usr/bin/cli_mt ] || [ -x /usr/lib/zookeeper/bin/cli_mt ] || apt_install zookeeper-bin
 }
 
 # The browser in which the page of the admin server is tested.
@@ -244,6 +243,7 @@ apt_unpack() { # WHAT DIR PACKAGE...
   mkdir -p "$home/packages" || return 1
   packages="$(apt-get install --simulate --reinstall --no-install-recommends "${@:3}" |
     sed -n -E 's/^Inst ([^ ]+) .*/\1/p')"
+  [ -n "$packages" ] || return 1 # apt has said why.
   # shellcheck disable=SC2086
   (cd "$home/packages" &&
     with_progress "getting $1" apt-get download -qq -o APT::Sandbox::User="$(id -un)" $packages) </dev/null >&2 ||
