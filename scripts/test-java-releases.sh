@@ -41,6 +41,4 @@ for version in "$@"; do
 done
 
 export ZABKEEPER_REQUIRE_JAVA=1 ZABKEEPER_REQUIRE_RELEASES=1
-# The packages of scripts/test.sh, so that its build serves here too.
-with_progress testing \
-  cargo test --locked --workspace --exclude zabkeeper-fuzz --test ensemble -- --include-ignored "${filters[@]}"
+with_progress testing cargo test --locked --test ensemble -- --include-ignored "${filters[@]}"

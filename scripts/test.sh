@@ -1,12 +1,15 @@
 #!/usr/bin/env bash
 # The tests with one command, on a fresh Debian-like machine too: installs what is missing (see
 # scripts/lib/setup*.sh), then runs all that guard a change, those beside Java's server and with other
-# people's clients included.
+# people's clients included. It first lists what it will install. A tool that cannot be had is named and
+# left out, except in CI.
 #
-#   scripts/test.sh [--quick | --all] [--no-install] [--setup-only] [-- CARGO_TEST_ARGUMENT...]
+#   scripts/test.sh [--quick | --rest | --all] [--no-install] [--setup-only] [-- CARGO_TEST_ARGUMENT...]
 #
-# --quick       the unit tests, one server, storage, the tools, the simulator and the house rules, all
-#               without Java; installs only the compiler. With arguments for cargo, these choose
+# --quick       one server against Java's recorded answers, storage, an ensemble with an election and a
+#               failover, the local cluster's script, and the simulator (tests/quick.txt). It needs only
+#               the compiler. With arguments for cargo, these choose the tests
+# --rest        exactly the tests that --quick leaves out
 # --all         also Java's server against its own recorded answers, older releases, the packages in a
 #               fresh Debian, the images, the chart's lint, Kafka, the long stories, and more seeds and random inputs
 # --no-install  fail instead of installing what is missing
@@ -36,14 +39,17 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 . scripts/lib/setup-applications.sh
 # shellcheck source=scripts/lib/setup-containers.sh
 . scripts/lib/setup-containers.sh
+# shellcheck source=scripts/lib/setup-tests.sh
+. scripts/lib/setup-tests.sh
+# shellcheck source=scripts/lib/test-parts.sh
+. scripts/lib/test-parts.sh
 
 usage() { sed -n -E '2,/^set /{/^#/s/^# ?//p}' scripts/test.sh; }
 
-quick='' all='' setup_only=''
+part=usual setup_only=''
 while [ "$#" -gt 0 ]; do
   case "$1" in
-    --quick) quick=1 all='' ;;
-    --all) all=1 quick='' ;;
+    --quick | --rest | --all) part="${1#--}" ;;
     --no-install) export ZABKEEPER_NO_INSTALL=1 ;;
     --setup-only) setup_only=1 ;;
     --)
@@ -62,17 +68,20 @@ while [ "$#" -gt 0 ]; do
   shift
 done
 
-left_out=()
-leave_out() { # WHAT
-  note "going on without $1"
-  left_out+=("$1")
-}
-
-if [ -n "$quick" ] && [ "$#" -eq 0 ]; then
-  set -- --lib --test standalone --test storage --test tools --test sim --test model --test tidy
-  export ZABKEEPER_SIM_SEEDS="${ZABKEEPER_SIM_SEEDS:-40}"
-  unset ZOOKEEPER_HOME
-  leave_out "the tests of ensembles, scripts, packages, foreign clients, abuse and fuzzing"
+if [ "$#" -gt 0 ]; then
+  run=cargo_test
+  if [ "$part" = rest ]; then
+    echo "test.sh: --rest chooses its tests, and takes no arguments for cargo" >&2
+    exit 2
+  fi
+else
+  # A whole run is mostly a first build, which this makes faster.
+  export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
+  case "$part" in
+    quick | rest) run="run_$part" ;;
+    *) run=cargo_test ;;
+  esac
+  [ "$part" != quick ] || unset ZOOKEEPER_HOME
 fi
 
 target="${CARGO_TARGET_DIR:-$PWD/target}"
@@ -80,77 +89,35 @@ mkdir -p "$target"
 # Links lead into it, and servers get its files, wherever they run.
 target="$(cd "$target" && pwd)"
 
-ensure_compiler
-ensure_rust
-type -P python3 >/dev/null || apt_install python3 # The stand-in server of tests/scripts.
-if [ -z "$quick" ]; then
-  ensure_java
-  ensure_kazoo "$target"
-  ensure_zookeeper "$target"
-  commits=4124d8ca
-  if [ -n "$all" ]; then
-    commits="709183c 547e723 4b6048d4 $commits"
-    if ensure_metrics_provider "$target"; then
-      export ZABKEEPER_REQUIRE_PROMETHEUS=1
-    else
-      leave_out "a running PrometheusMetricsProvider of Java's (its pages are compared as recorded)"
-    fi
-    if ensure_jmx_exporter "$target" 0.20.0 && ensure_jmx_exporter "$target" 1.0.1; then
-      export ZABKEEPER_REQUIRE_JMX_EXPORTER=1
-    else
-      leave_out "a running jmx_exporter (its pages are compared as recorded)"
-    fi
-    ensure_lintian
-    export ZABKEEPER_REQUIRE_LINTIAN=1
-    if ensure_debian_tree "$target"; then
-      export ZABKEEPER_REQUIRE_DEBIAN=1
-    else
-      leave_out "tests of the packages in a fresh Debian"
-    fi
-    # The oldest and the newest; scripts/test-java-releases.sh fetches those between them.
-    for version in 3.4.14 3.9.7; do
-      ensure_java_release "$target" "$version" || leave_out "tests beside ZooKeeper $version"
-    done
-    if ensure_application "$target" kafka; then
-      export ZABKEEPER_REQUIRE_KAFKA=1
-    else
-      leave_out "the story of Kafka"
-    fi
-    if ensure_helm "$target"; then export ZABKEEPER_REQUIRE_HELM=1; else leave_out "the chart's lint"; fi
-    if ensure_podman "$target"; then export ZABKEEPER_REQUIRE_PODMAN=1; else leave_out "tests of the images"; fi
-  fi
-  ensure_java_archive "$target"
-  type -P jq >/dev/null || apt_install jq
-  type -P git >/dev/null || apt_install git
-  ensure_c_client
-  ensure_kdc "$target"
-  ensure_browser
-  ensure_prometheus "$target"
-  if ensure_fault_tools; then
-    export ZABKEEPER_REQUIRE_NAMESPACES=1
+get_tools() {
+  local commits=4124d8ca
+  [ "$part" != all ] || commits="709183c 547e723 4b6048d4 $commits"
+  ensure_compiler
+  ensure_rust
+  [ "$part" = quick ] || get_usual_tools "$target" "${ZABKEEPER_COMMITS-$commits}"
+  [ "$part" != all ] || get_tools_of_all "$target"
+}
+
+# A wrong ZOOKEEPER_HOME is a mistake, and no tool that cannot be had.
+[ "$part" = quick ] || [ -z "${ZOOKEEPER_HOME:-}" ] || ensure_zookeeper "$target"
+announce_installs get_tools
+get_tools
+if [ "$part" != quick ]; then
+  if [ -z "${ZABKEEPER_REQUIRE_JAVA:-}" ]; then
+    unset ZOOKEEPER_HOME
   else
-    leave_out "tests with system calls that fail, disks that are full, or networks that are cut"
+    ensure_java_archive "$target"
+    note "Java reference: $(zookeeper_version) in $ZOOKEEPER_HOME"
+    [ "$(zookeeper_version)" = "$zookeeper_release" ] ||
+      leave_out "a running ZooKeeper $zookeeper_release (its answers are compared as recorded)"
   fi
-  for commit in ${ZABKEEPER_COMMITS-$commits}; do
-    if [ -n "${CI:-}" ] || git cat-file -e "$commit^{commit}" 2>/dev/null; then
-      ensure_zabkeeper_release "$target" "$commit"
-    else
-      leave_out "tests beside zabkeeper $commit, which this copy's history lacks"
-    fi
-  done
-  export ZABKEEPER_REQUIRE_JAVA=1 ZABKEEPER_REQUIRE_INTEROP=1 ZABKEEPER_REQUIRE_BROWSER=1
-  export ZABKEEPER_REQUIRE_ALERTS=1
-  note "Java reference: $(zookeeper_version) in $ZOOKEEPER_HOME"
-fi
-if [ ! -e "${ZOOKEEPER_HOME:-}/lib/zookeeper-$zookeeper_release.jar" ]; then
-  leave_out "a running ZooKeeper $zookeeper_release (its answers are compared as recorded)"
 fi
 note "$(rustc --version)"
 if [ -n "$setup_only" ]; then
   exit 0
 fi
 
-if [ -n "$all" ]; then
+if [ "$part" = all ]; then
   [[ " $* " == *" -- "* ]] || set -- "$@" --
   # Three ignored tests are no part of any run. The reason of each has its command.
   set -- "$@" --include-ignored --skip=corpus_is_written_when_asked_for \
@@ -181,18 +148,32 @@ note_times() { # FILE
 }
 
 # One binary after the other. Most tests wait for servers, so there are more threads than cores.
-# --no-fail-fast: one run tells all that is broken.
 export RUST_TEST_THREADS="${RUST_TEST_THREADS:-$(($(nproc) + 2))}"
 log="$target/test.log" times="$target/test-times.log"
 export ZABKEEPER_SKIP_LOG="$target/skipped.tsv" # See tests/support/skip.rs.
 : >"$ZABKEEPER_SKIP_LOG"
 status=0
-cargo test --locked --workspace --exclude zabkeeper-fuzz --no-fail-fast "$@" 2>&1 | tee "$log" |
-  note_times "$times" || status=$?
+run_and_log() { "$run" "$@" 2>&1 | tee "$log" | note_times "$times"; }
+with_progress "building or testing" run_and_log "$@" || status=$?
 
+LC_ALL=C awk -v threads="$RUST_TEST_THREADS" -f scripts/lib/test-times.awk "$times"
+summary="$(awk -f scripts/lib/test-summary.awk "$log" "$ZABKEEPER_SKIP_LOG")"
+sed '$d' <<<"$summary"
 for what in ${left_out[@]+"${left_out[@]}"}; do
   note "left out: $what"
 done
-LC_ALL=C awk -v threads="$RUST_TEST_THREADS" -f scripts/lib/test-times.awk "$times"
-awk -f scripts/lib/test-summary.awk "$log" "$ZABKEEPER_SKIP_LOG"
+if [ "$run" = run_quick ]; then
+  if [ -n "${CI:-}" ] && [ -s "$ZABKEEPER_SKIP_LOG" ]; then
+    echo "failed: --rest would not run the tests that were skipped. Take them out of tests/quick.txt."
+    status=1
+  fi
+  cat <<'END'
+--quick has left out the unit tests, most tests of ensembles and scripts, all that need Java or other
+clients, and those of configuration files, the tools, the packages, abuse and fuzzing.
+To run them: scripts/test.sh --rest. The whole suite: scripts/test.sh. Both install what they need.
+
+END
+fi
+[ "$status" -eq 0 ] || echo "The run has failed; $log has its output."
+tail -n 1 <<<"$summary"
 exit "$status"

@@ -5,10 +5,30 @@ use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::Command;
+use std::time::{Duration, Instant};
 
 use zabkeeper::common::net::reserved_port::Port;
 
 use super::{BINARY, Cluster, WAIT, cell, column, expect, java, leader};
+
+#[test]
+fn a_cluster_survives_its_leader() {
+    let cluster = Cluster::new();
+    let old = leader(&cluster.run("start"));
+    cluster.expect("cli create /before kept", 0);
+    cluster.expect(&format!("kill {old}"), 0);
+    let is_serving = |table: &str| {
+        let roles = column(table, "role");
+        ["leader", "follower"].iter().all(|role| roles.iter().any(|it| it == role))
+    };
+    let deadline = Instant::now() + Duration::from_secs(180);
+    while !is_serving(&cluster.expect("status", 1)) {
+        assert!(Instant::now() < deadline, "{}", cluster.expect("logs", 0));
+    }
+    cluster.expect("cli create /after", 0);
+    assert!(cluster.expect("cli get /before", 0).contains("kept"));
+    assert_eq!(cell(&cluster.run("start"), &old, "role"), "follower");
+}
 
 #[test]
 fn cluster_is_started_broken_repaired_and_removed() {

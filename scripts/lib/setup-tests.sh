@@ -1,0 +1,103 @@
+# Sourced after the other set-up files: the tools of scripts/test.sh.
+# shellcheck shell=bash disable=SC2154 # Those files set the variables.
+
+left_out=()
+leave_out() { # WHAT
+  note "going on without $1"
+  left_out+=("$1")
+}
+
+# Runs the command that gets a tool. After that, tests that lack the tool fail instead of skipping.
+optional_tool() { # NAME WHAT_IT_IS_FOR COMMAND...
+  if "${@:3}"; then export "ZABKEEPER_REQUIRE_$1=1"; else leave_out "$2"; fi
+}
+
+# The same for a tool that must be there in CI, and with --no-install.
+usual_tool() { # NAME WHAT_IT_IS_FOR COMMAND...
+  if "${@:3}"; then
+    export "ZABKEEPER_REQUIRE_$1=1"
+  elif [ -z "${CI:-}${ZABKEEPER_NO_INSTALL:-}" ]; then
+    leave_out "$2"
+  else
+    note "in CI and with --no-install, the run does not go on without $2"
+    exit 1
+  fi
+}
+
+# Programs that have the names of their packages.
+ensure_programs() { # NAME...
+  local name missing=()
+  for name in "$@"; do type -P "$name" >/dev/null || missing+=("$name"); done
+  [ "${#missing[@]}" -eq 0 ] || apt_install "${missing[@]}"
+}
+
+ensure_java_reference() { # TARGET_DIR
+  if ! ensure_java; then
+    # For the list of announce_installs, in which no JDK gets installed.
+    [ -z "${is_announcing:-}" ] || ensure_zookeeper "$1"
+    return 1
+  fi
+  ensure_zookeeper "$1"
+}
+
+# Tries each, because the tests of one run without the others.
+ensure_interop_tools() { # TARGET_DIR
+  local status=0
+  ensure_kazoo "$1" || status=1
+  ensure_kdc "$1" || status=1
+  { type -P javac && type -P openssl; } >/dev/null || status=1
+  return "$status"
+}
+
+ensure_jmx_exporters() { # TARGET_DIR
+  ensure_jmx_exporter "$1" 0.20.0 && ensure_jmx_exporter "$1" 1.0.1
+}
+
+get_usual_tools() { # TARGET_DIR COMMITS
+  local commit
+  usual_tool PROGRAMS "tests that need python3, jq, git or openssl" ensure_programs python3 jq git openssl
+  usual_tool JAVA "tests beside Java's server and with its client" ensure_java_reference "$1"
+  usual_tool INTEROP "some tests with kazoo, Kerberos or Java's client" ensure_interop_tools "$1"
+  ensure_c_client || leave_out "tests with the C client"
+  usual_tool BROWSER "tests of the web page in Chromium" ensure_browser
+  usual_tool ALERTS "tests of the alerts in Prometheus" ensure_prometheus "$1"
+  optional_tool NAMESPACES "tests with system calls that fail, disks that are full, or networks that are cut" \
+    ensure_fault_tools
+  for commit in $2; do
+    if [ -n "${CI:-}" ] || git cat-file -e "$commit^{commit}" 2>/dev/null; then
+      ensure_zabkeeper_release "$1" "$commit"
+    else
+      leave_out "tests beside zabkeeper $commit, which this copy's history lacks"
+    fi
+  done
+}
+
+get_tools_of_all() { # TARGET_DIR
+  local version
+  usual_tool LINTIAN "Debian's check of the packages" ensure_lintian
+  optional_tool DEBIAN "tests of the packages in a fresh Debian" ensure_debian_tree "$1"
+  optional_tool HELM "the chart's lint" ensure_helm "$1"
+  optional_tool PODMAN "tests of the images" ensure_podman "$1"
+  optional_tool JMX_EXPORTER "a running jmx_exporter (its pages are compared as recorded)" ensure_jmx_exporters "$1"
+  optional_tool KAFKA "the story of Kafka" ensure_application "$1" kafka
+  # The oldest and the newest; scripts/test-java-releases.sh fetches those between them.
+  for version in 3.4.14 3.9.7; do
+    ensure_java_release "$1" "$version" || leave_out "tests beside ZooKeeper $version"
+  done
+  [ -z "${ZABKEEPER_REQUIRE_JAVA:-}" ] ||
+    optional_tool PROMETHEUS "a running PrometheusMetricsProvider of Java's (its pages are compared as recorded)" \
+      ensure_metrics_provider "$1"
+}
+
+# Lists what a function would install, by running it with each installation refused.
+announce_installs() { # FUNCTION
+  local missing
+  [ -z "${ZABKEEPER_NO_INSTALL:-}" ] || return 0
+  missing="$(
+    # shellcheck disable=SC2317 # The function calls it.
+    installing_allowed() { ! echo "  $1" >&3; }
+    # Apache's release is only the last resort, and stays out of the list.
+    CI='' is_announcing=1 setup_release_failed=1 "$1" 3>&1 >/dev/null 2>&1 || true
+  )"
+  [ -z "$missing" ] || note "this run will install (--no-install forbids it):"$'\n'"$missing"
+}
