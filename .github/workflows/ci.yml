@@ -1,0 +1,29 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+jobs:
+  ci:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      # The scripts install Debian's packages. On Ubuntu, Chromium is only a snap.
+      image: rust:1.95-bookworm
+      # Tests make namespaces, trace processes, keep files in /dev/shm, and leave daemons to be reaped.
+      options: --privileged --init --shm-size=6g
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # The tests build an earlier release.
+          persist-credentials: false
+      - name: Prepare the container
+        run: |
+          chown -R root: .
+          rustup component add rustfmt clippy
+      - run: .ci/run
