@@ -153,6 +153,18 @@ fn the_index_lists_every_page() {
 }
 
 #[test]
+fn the_index_of_the_scripts_lists_every_script() {
+    let index = fs::read_to_string(root().join("scripts/README.md")).unwrap();
+    let entries = fs::read_dir(root().join("scripts")).unwrap().map(Result::unwrap);
+    let files = entries.filter(|entry| entry.file_type().unwrap().is_file());
+    let missing: Vec<String> = files
+        .map(|entry| entry.file_name().into_string().unwrap())
+        .filter(|name| name.ends_with(".sh") && !index.contains(&format!("`{name}`")))
+        .collect();
+    report("scripts that scripts/README.md lacks", &missing);
+}
+
+#[test]
 fn pages_stay_within_their_sizes() {
     let mut findings = Vec::new();
     for (path, text) in texts() {
