@@ -199,8 +199,8 @@ run_and_record() { # STEP
   (
     set -e
     cd "$clone"
-    run_step "$1"
-  ) </dev/null >"$log" 2>&1 9>&-
+    run_step "$1" 8>&-
+  ) 9>&- 8> >(report_progress "in the step $1") </dev/null >"$log" 2>&1
   status=$?
   set -e
   record "$status" >"$result.new"
@@ -268,9 +268,7 @@ make_clone
 trap 'summary; exit 130' INT
 status=0
 for step in "${chosen[@]}"; do
-  if [ "${#named[@]}" -gt 0 ] || ! has_passed "$step"; then
-    with_progress "in the step $step" run_and_record "$step"
-  fi
+  if [ "${#named[@]}" -gt 0 ] || ! has_passed "$step"; then run_and_record "$step"; fi
   case "$(verdict "$step")" in
     PASSED) ;;
     FAILED) status=1 ;;

@@ -153,8 +153,7 @@ log="$target/test.log" times="$target/test-times.log"
 export ZABKEEPER_SKIP_LOG="$target/skipped.tsv" # See tests/support/skip.rs.
 : >"$ZABKEEPER_SKIP_LOG"
 status=0
-run_and_log() { "$run" "$@" 2>&1 | tee "$log" | note_times "$times"; }
-with_progress "building or testing" run_and_log "$@" || status=$?
+"$run" "$@" 2>&1 | with_progress "building or testing" tee "$log" | note_times "$times" || status=$?
 
 LC_ALL=C awk -v threads="$RUST_TEST_THREADS" -f scripts/lib/test-times.awk "$times"
 summary="$(awk -f scripts/lib/test-summary.awk "$log" "$ZABKEEPER_SKIP_LOG")"

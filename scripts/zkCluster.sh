@@ -15,7 +15,7 @@ install_java() (
   fi
   # shellcheck source=scripts/lib/setup.sh
   . "$ZOOBINDIR/lib/setup.sh"
-  # shellcheck source=scripts/lib/setup-releases.sh
+  # shellcheck source=/dev/null # Its variables stay in this subshell.
   . "$ZOOBINDIR/lib/setup-releases.sh"
   unset ZABKEEPER_NO_INSTALL
   install_zookeeper "$(realpath -m "${CARGO_TARGET_DIR:-$ZOOKEEPER_PREFIX/target}")"

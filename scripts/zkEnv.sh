@@ -155,8 +155,9 @@ find_binary() {
 
 # Calls a function of lib/binary.sh, which only a source tree has.
 in_source_tree() ( # FUNCTION ARGUMENT...
+  # shellcheck disable=SC2034 # For that file.
   root="$ZOOKEEPER_PREFIX"
-  # shellcheck source=scripts/lib/binary.sh
+  # shellcheck source=/dev/null # Its variables stay in this subshell.
   . "$ZOOBINDIR/lib/binary.sh"
   "$@"
 )
