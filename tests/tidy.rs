@@ -739,3 +739,16 @@ fn the_version_is_above_that_of_every_release() {
     let last = names.filter_map(parse).max().expect("the changelog has a table of releases");
     assert!(parse(env!("CARGO_PKG_VERSION")).unwrap() > last, "{last:?} is released");
 }
+
+/// Otherwise the packages would have a crate without optimisation.
+#[test]
+fn the_packages_inherit_no_level_of_the_quick_build() {
+    let manifest = fs::read_to_string(root().join("Cargo.toml")).unwrap();
+    let crates = |profile: &str| -> BTreeSet<&str> {
+        let (_, table) = manifest.split_once(&format!("[profile.{profile}.package]")).unwrap();
+        let lines = table.lines().take_while(|line| !line.starts_with('['));
+        lines.filter_map(|line| Some(line.split_once(" = { opt-level")?.0)).collect()
+    };
+    assert!(crates("release").contains("zabkeeper-lab"), "the table was not found");
+    assert_eq!(crates("release"), crates("dist"));
+}
