@@ -22,7 +22,7 @@ fn clients_leave_descriptors_for_logs_and_snapshots() {
     let dir = tempfile::tempdir().unwrap();
     let limited = dir.path().join("zabkeeper");
     let script =
-        format!("#!/bin/sh\nulimit -n 64\nexec {} \"$@\"\n", env!("CARGO_BIN_EXE_zabkeeper"));
+        format!("#!/bin/sh\nulimit -n 64\nexec \"{}\" \"$@\"\n", env!("CARGO_BIN_EXE_zabkeeper"));
     std::fs::write(&limited, script).unwrap();
     std::fs::set_permissions(&limited, std::fs::Permissions::from_mode(0o755)).unwrap();
     let setup = Setup::new(&["maxClientCnxns=0"], &["zookeeper.snapCount=100"]);

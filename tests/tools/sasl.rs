@@ -27,7 +27,7 @@ fn the_shell_and_the_generator_log_in() {
         let server = TestServer::start(target, &Setup::new(&lines, &[&login]));
         let server = server.connect_string();
         let ask = |flags: &str| text(&zabkeeper(flags, &["cli", "-server", &server, "whoami"]));
-        let flags = format!("-D{login}");
+        let flags = format!("\"-D{login}\"");
         assert!(ask(&flags).contains("\nsasl: bob\n"), "{target}: {}", ask(&flags));
         // This user has no password at the server.
         let unknown_client = ask(&format!("{flags} -Dzookeeper.sasl.clientconfig=QuorumLearner"));

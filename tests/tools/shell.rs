@@ -51,7 +51,7 @@ fn settings_of_clients_come_from_a_file_as_in_java() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let lines = "-client-configuration FILE -server SERVER ls /\n\
                  -client-configuration FILE -server MUTE ls /\n";
-    let file = folder("shell/client.properties").display().to_string();
+    let file = format!("'{}'", folder("shell/client.properties").display());
     let mute = listener.local_addr().unwrap().to_string();
     check("client_configuration", false, &standalone(), |target, server| {
         let text = one_shot(target, server, &lines.replace("FILE", &file).replace("MUTE", &mute));

@@ -113,6 +113,6 @@ fn a_refused_login_is_named() {
     );
     let provider = "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
     let server = TestServer::start(Target::Zabkeeper, &Setup::new(&[provider], &[login]));
-    let flags = [&format!("-D{login}"), "-Dzookeeper.sasl.clientconfig=UnknownPeer"];
+    let flags = [&format!("\"-D{login}\""), "-Dzookeeper.sasl.clientconfig=UnknownPeer"];
     check(&server.connect_string(), &flags, &[], "SASL: ");
 }
