@@ -752,3 +752,27 @@ fn the_packages_inherit_no_level_of_the_quick_build() {
     assert!(crates("release").contains("zabkeeper-lab"), "the table was not found");
     assert_eq!(crates("release"), crates("dist"));
 }
+
+/// After a test is renamed, `--quick` would pass without it.
+#[test]
+fn the_quick_tests_exist() {
+    let table = fs::read_to_string(root().join("tests/quick.txt")).unwrap().replace("\n ", " ");
+    let (mut count, mut findings) = (0, Vec::new());
+    for line in table.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        let mut words = line.split_whitespace();
+        let mut names = Vec::new();
+        for source in rust_files(&format!("tests/{}", words.next().unwrap())) {
+            let module = source.path.trim_end_matches(".rs").replace('/', "::");
+            let functions = source.code.lines().filter_map(|line| line.strip_prefix("fn "));
+            names.extend(functions.map(|name| format!("{module}::{name}")));
+        }
+        for part in words.skip(1) {
+            count += 1;
+            if !names.iter().any(|name| name.contains(part)) {
+                findings.push(part.to_owned());
+            }
+        }
+    }
+    assert!(count > 0, "the table was not found");
+    report("names in tests/quick.txt that no test has", &findings);
+}

@@ -13,6 +13,8 @@ echo "${0##*/} $1" >>"$HOME/calls"
 case "${0##*/} $1" in
 "rustc --version") echo "rustc ${RUST_VERSION:-99.0}" ;;
 "cargo build") install -D "$0" "target/$3/zabkeeper" ;;
+"cargo test") echo "$@" >>"$HOME/tests"; printf %s "$SKIPPED" >>"$ZABKEEPER_SKIP_LOG"
+              case "$*" in *"--test ${FAILING:-none}"*) exit 101 ;; esac ;;
 zabkeeper*) exec "$PRODUCT" "$@" ;;
 java*) echo "$@" >>"$HOME/calls" ;;
 *) exit 1 ;;
@@ -22,7 +24,8 @@ esac
 const SET_UP: &str = r#"
     cp -a "$0"/{scripts,conf,docs,packaging,Cargo.*,LICENSE,NOTICE,*.md} .
     install -D /dev/null src/main.rs
-    for name in cargo rustc rustup apt-get sudo curl java; do install -D ~/stand-in ~/bin/$name; done"#;
+    install -D "$0/tests/quick.txt" tests/quick.txt
+    for name in cargo rustc rustup apt-get sudo curl java mvn python3; do install -D ~/stand-in ~/bin/$name; done"#;
 
 /// A source tree in the home directory of a new user.
 struct Tree(TempDir);
@@ -30,7 +33,7 @@ struct Tree(TempDir);
 impl Tree {
     fn new() -> Tree {
         let tree = Tree(TempDir::with_prefix("zabkeeper tree ").unwrap());
-        fs::create_dir(tree.0.path().join("source")).unwrap();
+        fs::create_dir_all(tree.0.path().join("code/source")).unwrap();
         fs::write(tree.0.path().join("stand-in"), STAND_IN).unwrap();
         tree.shell(SET_UP, 0);
         tree
@@ -42,7 +45,8 @@ impl Tree {
         let home = self.0.path();
         let path = format!("{}/bin:/usr/bin:/bin", home.display());
         let mut bash = Command::new("bash");
-        bash.args(["-ec", commands, env!("CARGO_MANIFEST_DIR")]).current_dir(home.join("source"));
+        bash.args(["-ec", commands, env!("CARGO_MANIFEST_DIR")])
+            .current_dir(home.join("code/source"));
         bash.env_clear().env("HOME", home).env("TMPDIR", home).env("PATH", path);
         bash.env("PRODUCT", env!("CARGO_BIN_EXE_zabkeeper")).env("OPENSSL_DIR", "unused");
         let outcome = Outcome::from(bash.output().unwrap());
@@ -103,5 +107,37 @@ fn all_commands_find_the_zookeeper_that_one_flag_has_installed() {
                 "{command}: {said}"
             );
         }
+    }
+}
+
+#[test]
+fn the_quick_tests_and_the_rest_divide_the_suite() {
+    let tree = Tree::new();
+    let files = r#"printf '[[test]]\nname = "%s"\n' a b c d >Cargo.toml
+                   printf '# Comment\n\na only x\n  y\nb except z\nc\n' >tests/quick.txt"#;
+    tree.shell(files, 0);
+    let runs = || tree.shell("sed '/--no-run/d; s/.*fail-fast //' ~/tests; rm ~/tests", 0);
+    assert!(
+        tree.shell("scripts/test.sh --quick", 0).contains("To run them: scripts/test.sh --rest")
+    );
+    assert_eq!(runs(), "--test a -- x y\n--test b -- --skip=z\n--test c\n");
+    assert!(!tree.calls().contains("apt-get") && !tree.calls().contains("sudo"));
+    tree.shell("scripts/test.sh --rest", 0);
+    assert_eq!(runs(), "--lib --test=d\n--test a -- --skip=x --skip=y\n--test b -- z\n");
+
+    tree.shell("FAILING=a scripts/test.sh --quick", 101);
+    assert!(runs().contains("--test c"), "one failure does not end the run");
+    assert!(tree.shell("CI=true SKIPPED=a scripts/test.sh --quick", 1).contains("tests/quick.txt"));
+}
+
+#[test]
+fn a_tool_is_announced_first_and_left_out_if_it_cannot_be_had_except_in_ci() {
+    let tree = Tree::new();
+    let said = tree.shell("scripts/test.sh --setup-only", 0);
+    let (list, rest) = said.split_once("\nzabkeeper setup: ").unwrap();
+    assert!(list.contains("will install") && list.contains("a Kerberos KDC"), "{said}");
+    assert!(rest.contains("going on without some tests with kazoo, Kerberos"), "{said}");
+    for strict in ["CI=true scripts/test.sh", "scripts/test.sh --no-install"] {
+        assert!(tree.shell(strict, 1).contains("does not go on without"), "{strict}");
     }
 }
