@@ -99,6 +99,7 @@ fn the_script_of_a_clone_starts_a_server() {
 fn a_checked_configuration_starts_a_server() {
     // The check warns, with code 1, of data in the directory for temporary files.
     let block = commands(README, "replace").trim_end().replacen('\n', " || [ $? = 1 ]\n", 1);
+    let block = block.replace("/etc/zookeeper/", "./");
     let text = run(&format!("{block}{THEN_ASK_AND_STOP}"));
     assert!(text.contains("errors: 0, warnings: ") && text.contains("Mode: standalone"), "{text}");
 }
