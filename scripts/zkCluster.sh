@@ -10,6 +10,10 @@ has_cluster_command() { "$ZABKEEPER_BIN" cluster --help >/dev/null 2>&1; }
 
 install_java() (
   if ! is_source_tree; then
+    if [ -n "${ZOOKEEPER_HOME:-}${ZK_JAVA:-}" ]; then
+      echo "ZooKeeper is not installed, because one is named." >&2
+      exit 0
+    fi
     echo "Error: --install needs the source tree. Unpack a ZooKeeper release, and set ZOOKEEPER_HOME." >&2
     exit 2
   fi

@@ -251,13 +251,26 @@ has_jre() { [ -x "${JAVA_HOME:-}/bin/java" ] || type -P java >/dev/null; }
 install_zookeeper() { # TARGET_DIR
   has_jre || apt_install default-jre-headless || return 1
   if [ -n "${ZOOKEEPER_HOME:-}" ]; then
-    note "ZooKeeper is not installed, because one is named: $ZOOKEEPER_HOME"
-  elif ensure_zookeeper "$1"; then
-    ensure_directory "$installed_zookeeper" "ZooKeeper $zookeeper_release" \
-      cp -RL --no-preserve=mode "$ZOOKEEPER_HOME/." new
-  else
-    [ -e /usr/share/java/zookeeper.jar ] || apt_install libzookeeper-java
+    ensure_zookeeper "$1" && note "ZooKeeper is not installed, because one is named: $ZOOKEEPER_HOME"
+    return
   fi
+  ! has_zookeeper_jars "$installed_zookeeper" || return 0
+  rm -rf "$installed_zookeeper" # What a cleaner of caches has left.
+  if ensure_zookeeper "$1"; then
+    ensure_directory "$installed_zookeeper" "the jars of $ZOOKEEPER_HOME" copy_zookeeper
+  elif [ ! -e /usr/share/java/zookeeper.jar ] && ! apt_install libzookeeper-java; then
+    note "no ZooKeeper could be fetched. Unpack a release, and name it in ZOOKEEPER_HOME."
+    return 1
+  fi
+}
+
+# Only the jars and the settings of the log: a release that is in use also has passwords and data.
+copy_zookeeper() {
+  local file
+  install -D -m 644 -t new/lib "$ZOOKEEPER_HOME"/lib/*.jar || return 1
+  for file in log4j2.properties conf/logback.xml; do
+    [ ! -f "$ZOOKEEPER_HOME/$file" ] || install -D -m 600 "$ZOOKEEPER_HOME/$file" "new/$file" || return 1
+  done
 }
 
 # For comparisons on a machine without the ported release. Sets ZOOKEEPER_HOME to any release in or

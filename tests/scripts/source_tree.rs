@@ -111,6 +111,28 @@ fn all_commands_find_the_zookeeper_that_one_flag_has_installed() {
 }
 
 #[test]
+fn only_the_jars_of_a_release_in_use_are_installed() {
+    let tree = Tree::new();
+    let files = "for file in lib/zookeeper-3.9.4.jar conf/jaas.conf data/myid; do
+                     install -D /dev/null ../apache-zookeeper-3.9.4-bin/$file
+                 done";
+    tree.shell(files, 0);
+    tree.shell("scripts/zkCluster.sh --install", 0);
+    let installed = || tree.shell("find ~/.cache -type f -printf %f", 0);
+    assert_eq!(installed(), "zookeeper-3.9.4.jar");
+    tree.shell("find ~/.cache -type f -delete; scripts/zkCluster.sh --install", 0);
+    assert_eq!(installed(), "zookeeper-3.9.4.jar");
+    let wrong = tree.shell("ZOOKEEPER_HOME=nowhere scripts/zkCluster.sh --install", 1);
+    assert!(wrong.contains("nowhere has no lib/zookeeper-*.jar"), "{wrong}");
+
+    // As in a package.
+    assert!(
+        tree.shell("rm Cargo.toml; scripts/zkCluster.sh --install", 2).contains("ZOOKEEPER_HOME")
+    );
+    tree.shell("ZOOKEEPER_HOME=../apache-zookeeper-3.9.4-bin scripts/zkCluster.sh --install", 0);
+}
+
+#[test]
 fn the_quick_tests_and_the_rest_divide_the_suite() {
     let tree = Tree::new();
     let files = r#"printf '[[test]]\nname = "%s"\n' a b c d >Cargo.toml

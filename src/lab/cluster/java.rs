@@ -158,7 +158,8 @@ impl Jars {
 /// The release that the scripts' option `--install` has fetched.
 fn installed_home() -> Option<String> {
     let cache = variable("XDG_CACHE_HOME").or_else(|| Some(variable("HOME")? + "/.cache"))?;
-    Some(cache + "/zabkeeper/zookeeper").filter(|home| Path::new(home).is_dir())
+    Some(cache + "/zabkeeper/zookeeper")
+        .filter(|home| !jar_names(&format!("{home}/lib")).is_empty())
 }
 
 /// A variable of the environment that is not empty.
