@@ -117,8 +117,11 @@ third_party_licences() {
   local crate source file hash names
   local -A texts=() users=()
   if ! find_rust; then
+    if [ -n "${CI:-}" ]; then
+      note "CI makes no package without the licences of the crates. Install Rust $(rust_wanted), which lists them."
+      return 1
+    fi
     note "left out: the licences of the crates, which only cargo can list. Do not publish these packages."
-    [ -z "${CI:-}" ] || return 1
     echo "This package was made without Rust, and lacks the licences of the crates that Cargo.lock names."
     return 0
   fi

@@ -37,10 +37,11 @@ fi
 out="${CARGO_TARGET_DIR:-$PWD/target}/coverage"
 rm -rf "$out"
 mkdir -p "$out"
-RUSTC_WORKSPACE_WRAPPER="$self" cargo test --locked --test sim --no-run 2>&1 | tee "$out/build.log" >&2
+RUSTC_WORKSPACE_WRAPPER="$self" cargo test --locked --test sim --no-run 2>&1 |
+  with_progress building tee "$out/build.log" >&2
 binary="$(sed -n 's/.*Executable .*(\(.*\))$/\1/p' "$out/build.log")"
 # With %m each seed adds its counts to one file.
-LLVM_PROFILE_FILE="$out/%m.profraw" "$binary" simulate --seeds "$seeds" >&2
+LLVM_PROFILE_FILE="$out/%m.profraw" with_progress simulating "$binary" simulate --seeds "$seeds" >&2
 llvm-profdata merge --sparse --output "$out/all.profdata" "$out"/*.profraw
 llvm-cov show "$binary" --instr-profile "$out/all.profdata" --show-instantiations=false \
   src/{quorum,server,store} >"$out/lines.txt"

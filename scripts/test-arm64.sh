@@ -51,7 +51,8 @@ binary="$work/context/zabkeeper/bin/zabkeeper"
 dpkg-deb --fsys-tarfile "$work"/zookeeper_*_arm64.deb | tar -xO ./usr/bin/zabkeeper | cmp - "$binary"
 
 echo "== the formats"
-cargo test --locked --quiet --target aarch64-unknown-linux-gnu --package zabkeeper-base --package zabkeeper-store \
+with_progress "building or testing" cargo test --locked --quiet --target aarch64-unknown-linux-gnu \
+  --package zabkeeper-base --package zabkeeper-net --package zabkeeper-store \
   --lib -- jute:: proto:: digest persistence::{log_records,mapped_file,real_disk,snap_stream,sync_mark,tree_snapshot}::
 
 echo "== an ensemble of both processors"

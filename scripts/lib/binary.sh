@@ -38,10 +38,12 @@ build_binary() ( # PROFILE
 warn_if_outdated() { # BINARY PROFILE
     local newer flag="--profile $2"
     [[ $2 != release ]] || flag=--release
+    # zkEnv.sh looks there first, whatever the variable says.
+    [[ -z ${CARGO_TARGET_DIR:-} || $1 == "$(built_binary "$2")" ]] || flag+=' --target-dir target'
     # The sources that build.rs watches, so that each build ends the warning. A tree may lack some.
     newer=$(find -H "$root"/{src,build.rs,Cargo.toml,Cargo.lock} -type f -newer "$1" -print -quit 2>/dev/null) || true
     [[ -z $newer ]] ||
-        echo "Warning: the sources are newer than $1. To update it, run in $root: cargo build $flag" >&2
+        echo "Warning: the sources are newer than $1. For a new binary, run in $root: cargo build $flag" >&2
 }
 
 # Sets bin to the binary that the variables name, or else to that of this tree, which is built if it

@@ -99,5 +99,7 @@ announce_installs() { # FUNCTION
     # Apache's release is only the last resort, and stays out of the list.
     CI='' is_announcing=1 setup_release_failed=1 "$1" 3>&1 >/dev/null 2>&1 || true
   )"
-  [ -z "$missing" ] || note "this run will install (--no-install forbids it):"$'\n'"$missing"
+  [ -z "$missing" ] || note "this run will install (--no-install forbids it):
+$missing
+  and from apt, if needed to get these: maven, python3-venv, python3-pip, curl, mmdebstrap"
 }
