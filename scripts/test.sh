@@ -26,8 +26,9 @@
 # of https://archive.apache.org/dist/zookeeper.
 # CARGO_TARGET_DIR as for cargo.
 # ZABKEEPER_COMMITS names the earlier releases to build and test beside this one:
-# 4124d8ca by default, and with --all also 709183c, 547e723 and 4b6048d4. Each takes a minute or two,
-# once. The run fails if one cannot be built. A copy without the git history leaves them out, except in CI.
+# 4124d8ca by default, and with --all also 709183c, 547e723, 4b6048d4 and d5149d83. Each takes a minute
+# or two, once. The run fails if one cannot be built. A copy without the git history leaves them out,
+# except in CI.
 # ZABKEEPER_FUZZ_ITERATIONS makes the fuzz run longer.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
@@ -91,7 +92,7 @@ target="$(cd "$target" && pwd)"
 
 get_tools() {
   local commits=4124d8ca
-  [ "$part" != all ] || commits="709183c 547e723 4b6048d4 $commits"
+  [ "$part" != all ] || commits="709183c 547e723 4b6048d4 $commits d5149d83"
   ensure_compiler
   ensure_rust
   [ "$part" = quick ] || get_usual_tools "$target" "${ZABKEEPER_COMMITS-$commits}"

@@ -31,6 +31,12 @@ fn release_4124d8ca_is_replaced_and_put_back_under_load() {
     replace_and_put_back("4124d8ca");
 }
 
+#[test]
+#[ignore = "a second release to build: scripts/test.sh --all"]
+fn release_d5149d83_is_replaced_and_put_back_under_load() {
+    replace_and_put_back("d5149d83");
+}
+
 fn replace_and_put_back(commit: &'static str) {
     let Some(release) = Release::zabkeeper(commit) else { return };
     let mut replacement = Replacement::start(ClusterSetup::new(&[Z; 3]), release);
@@ -99,6 +105,12 @@ fn data_of_release_4b6048d4_open_whole() {
 #[test]
 fn data_of_release_4124d8ca_open_whole() {
     open_data_of("4124d8ca");
+}
+
+#[test]
+#[ignore = "a second release to build: scripts/test.sh --all"]
+fn data_of_release_d5149d83_open_whole() {
+    open_data_of("d5149d83");
 }
 
 /// Several snapshots and logs, of servers that were all killed: none can get its tree from another
