@@ -5,7 +5,7 @@ use std::ffi::{c_char, c_int, c_uint, c_void};
 use libc::{AT_FDCWD, EINVAL, ENOSYS, ENXIO, S_IFDIR, S_IFREG};
 
 use super::sockets::{gather, receive_bytes, send_bytes};
-use super::{bytes, is_ours, replace, text};
+use super::{bytes, bytes_mut, is_ours, replace, text};
 use crate::kernel::descriptors::{Fd, Kind, eventfd_take};
 use crate::kernel::disk::{Disk, InodeId, View};
 use crate::kernel::files::{change, sync};
@@ -23,7 +23,7 @@ struct Listing {
 
 replace! {
     fn read(fd: Fd, start: *mut c_void, length: usize) -> isize => {
-        let (out, id) = (bytes(start, length), with(|kernel| kernel.object_of(fd))?);
+        let (out, id) = (bytes_mut(start, length), with(|kernel| kernel.object_of(fd))?);
         match kind_of(fd)? {
             Descriptor::Socket => receive_bytes(id, out, 0),
             Descriptor::File => with(|kernel| kernel.read_file(fd, None, out)).map(|count| count as isize),
@@ -74,7 +74,7 @@ replace! {
     };
     fn pread64(fd: Fd, start: *mut c_void, length: usize, offset: usize) -> isize => {
         step();
-        with(|kernel| kernel.read_file(fd, Some(offset), bytes(start, length))).map(|count| count as isize)
+        with(|kernel| kernel.read_file(fd, Some(offset), bytes_mut(start, length))).map(|count| count as isize)
     };
     fn pwrite64(fd: Fd, start: *const c_void, length: usize, offset: usize) -> isize => {
         change(|kernel| kernel.write_file(fd, Some(offset), bytes(start, length))).map(|count| count as isize)

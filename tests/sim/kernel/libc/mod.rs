@@ -96,19 +96,30 @@ unsafe fn text<'a>(text: *const c_char) -> &'a str {
 
 /// # Safety
 /// `start` points to `length` items, unless that is 0.
-unsafe fn items<'a, T>(start: *const T, length: usize) -> &'a mut [T] {
-    if length == 0 {
-        return &mut [];
-    }
-    // SAFETY: see above. Only buffers that the caller has lent for writing are written.
-    unsafe { std::slice::from_raw_parts_mut(start.cast_mut(), length) }
+unsafe fn items<'a, T>(start: *const T, length: usize) -> &'a [T] {
+    // SAFETY: see above.
+    if length == 0 { &[] } else { unsafe { std::slice::from_raw_parts(start, length) } }
+}
+
+/// # Safety
+/// As [`items`], and the caller has lent them for writing.
+unsafe fn items_mut<'a, T>(start: *mut T, length: usize) -> &'a mut [T] {
+    // SAFETY: see above.
+    if length == 0 { &mut [] } else { unsafe { std::slice::from_raw_parts_mut(start, length) } }
 }
 
 /// # Safety
 /// As [`items`].
-unsafe fn bytes<'a>(start: *const c_void, length: usize) -> &'a mut [u8] {
+unsafe fn bytes<'a>(start: *const c_void, length: usize) -> &'a [u8] {
     // SAFETY: see above.
     unsafe { items(start.cast(), length) }
+}
+
+/// # Safety
+/// As [`items_mut`].
+unsafe fn bytes_mut<'a>(start: *mut c_void, length: usize) -> &'a mut [u8] {
+    // SAFETY: see above.
+    unsafe { items_mut(start.cast(), length) }
 }
 
 fn nanos(time: &libc::timespec) -> Nanos {

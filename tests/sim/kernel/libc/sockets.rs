@@ -8,7 +8,7 @@ use libc::{
     POLLOUT, SOCK_NONBLOCK, SOL_SOCKET, addrinfo, sockaddr, sockaddr_in, socklen_t,
 };
 
-use super::{bytes, deadline, is_ours, items, nanos, replace, text};
+use super::{bytes, bytes_mut, deadline, is_ours, items, items_mut, nanos, replace, text};
 use crate::kernel::descriptors::{self, Fd, Kind, ObjectId, when_ready};
 use crate::kernel::host::crash_point;
 use crate::kernel::scheduler::{sleep, step};
@@ -114,16 +114,16 @@ replace! {
         send_bytes(object_of(fd)?, &gather((*message).msg_iov, (*message).msg_iovlen), flags)
     };
     fn recv(fd: Fd, start: *mut c_void, length: usize, flags: c_int) -> isize => {
-        receive_bytes(object_of(fd)?, bytes(start, length), flags)
+        receive_bytes(object_of(fd)?, bytes_mut(start, length), flags)
     };
 
     fn poll(fds: *mut libc::pollfd, count: usize, timeout_ms: c_int) -> c_int => {
         step();
-        Ok(descriptors::poll(items(fds, count), deadline(from_ms(timeout_ms))) as c_int)
+        Ok(descriptors::poll(items_mut(fds, count), deadline(from_ms(timeout_ms))) as c_int)
     };
     fn ppoll(fds: *mut libc::pollfd, count: usize, timeout: *const libc::timespec, signals: *const c_void) -> c_int => {
         step();
-        Ok(descriptors::poll(items(fds, count), deadline(timeout.as_ref().map(nanos))) as c_int)
+        Ok(descriptors::poll(items_mut(fds, count), deadline(timeout.as_ref().map(nanos))) as c_int)
     };
     fn epoll_create1(flags: c_int) -> c_int => with(|kernel| {
         let id = kernel.add_object(Kind::Epoll(Default::default()), false);
@@ -143,7 +143,7 @@ replace! {
     fn epoll_wait(fd: Fd, out: *mut libc::epoll_event, count: c_int, timeout_ms: c_int) -> c_int, if is_ours(fd) => {
         step();
         let ready = descriptors::epoll_wait(object_of(fd)?, deadline(from_ms(timeout_ms)));
-        let pairs = items(out, count as usize).iter_mut().zip(ready);
+        let pairs = items_mut(out, count as usize).iter_mut().zip(ready);
         let put = |(out, (events, u64)): (&mut _, _)| *out = libc::epoll_event { events: events as u32, u64 };
         Ok(pairs.map(put).count() as c_int)
     };
@@ -196,7 +196,7 @@ pub(super) unsafe fn gather(parts: *const libc::iovec, count: usize) -> Vec<u8> 
     let mut all = Vec::new();
     // SAFETY: see above.
     unsafe {
-        items(parts, count).iter().for_each(|one| all.extend(&*bytes(one.iov_base, one.iov_len)))
+        items(parts, count).iter().for_each(|one| all.extend(bytes(one.iov_base, one.iov_len)))
     };
     all
 }

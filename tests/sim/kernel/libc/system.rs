@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 
 use libc::{EAGAIN, ETIMEDOUT, clockid_t, pthread_attr_t, pthread_t, timespec};
 
-use super::{bytes, deadline, nanos, replace};
+use super::{bytes_mut, deadline, nanos, replace};
 use crate::kernel::descriptors::Kind;
 use crate::kernel::host::MONOTONIC_START;
 use crate::kernel::scheduler::{self, ThreadEntry};
@@ -70,14 +70,14 @@ replace! {
         Ok(clock_nanosleep(libc::CLOCK_MONOTONIC, 0, time, left))
     };
     fn getrandom(out: *mut c_void, length: usize, flags: c_uint) -> isize => {
-        with(|kernel| bytes(out, length).fill_with(|| kernel.rng.next() as u8));
+        with(|kernel| bytes_mut(out, length).fill_with(|| kernel.rng.next() as u8));
         Ok(length as isize)
     };
     fn getpid() -> c_int => Ok(with(|kernel| kernel.current_process()) as c_int + 100);
     fn uname(out: *mut libc::utsname) -> c_int => {
         out.write_bytes(0, 1);
         let name = with(|kernel| kernel.hosts[kernel.current_host()].name.clone());
-        bytes((*out).nodename.as_mut_ptr().cast(), name.len()).copy_from_slice(name.as_bytes());
+        bytes_mut((*out).nodename.as_mut_ptr().cast(), name.len()).copy_from_slice(name.as_bytes());
         Ok(0)
     };
     fn getrlimit64(resource: c_uint, out: *mut libc::rlimit64) -> c_int => {
