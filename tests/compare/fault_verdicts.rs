@@ -1,12 +1,23 @@
 //! The decisions of `zabkeeper compare faults`, without servers.
 
-use std::time::Duration;
-
 use clap::ValueEnum;
 use zabkeeper::compare::faults::case::{Case, Kind};
 use zabkeeper::compare::faults::catalog::{DEFAULT, draw};
 use zabkeeper::compare::faults::run::{Measure, Run};
-use zabkeeper::compare::faults::verdict::{Verdict, judge};
+use zabkeeper::compare::faults::settings::Settings;
+use zabkeeper::compare::faults::verdict::{Verdict, judge, violations};
+
+fn settings() -> Settings {
+    Settings::new(Default::default()).unwrap()
+}
+
+fn runs(measure: Measure, values: &[u64], also: &[(Measure, u64)]) -> Vec<Run> {
+    Vec::from_iter(values.iter().map(|value| {
+        let zeros = Measure::value_variants().iter().map(|measure| (*measure, 0));
+        let measures = zeros.chain([(measure, *value)]).chain(also.iter().copied()).collect();
+        Run { measures, ..Run::default() }
+    }))
+}
 
 /// The verdict of one measure, or `None` if it takes further runs. `also` is set in the judged runs.
 fn verdict(
@@ -16,15 +27,8 @@ fn verdict(
     values: &[u64],
     also: &[(Measure, u64)],
 ) -> Option<Verdict> {
-    let runs = |values: &[u64], also: &[(Measure, u64)]| {
-        Vec::from_iter(values.iter().map(|value| {
-            let zeros = Measure::value_variants().iter().map(|measure| (*measure, 0));
-            let measures = zeros.chain([(measure, *value)]).chain(also.iter().copied()).collect();
-            Run { measures, ..Run::default() }
-        }))
-    };
-    let (case, tick) = (case.parse().unwrap(), Duration::from_secs(2));
-    let findings = judge(&case, tick, &runs(control, &[]), &runs(values, also));
+    let (control, runs) = (runs(measure, control, &[]), runs(measure, values, also));
+    let findings = judge(&case.parse().unwrap(), &settings(), &control, &runs);
     findings.iter().find(|it| it.measure == measure && !it.is_open).map(|it| it.verdict)
 }
 
@@ -42,11 +46,18 @@ fn worse_must_repeat_against_every_run_of_the_control() {
 }
 
 #[test]
-fn lost_writes_are_never_taken_for_noise() {
-    let lost = |values| verdict("kill:leader:3s", Measure::LostWrites, &[0], values, &[]);
-    assert_eq!(lost(&[47, 0, 0]), None);
-    assert_eq!(lost(&[47, 0, 0, 1]), Some(Verdict::Worse));
-    assert_eq!(lost(&[47, 0, 0, 0, 0]), Some(Verdict::WorseOnce));
+fn one_violation_is_worse_unless_no_server_avoids_it() {
+    for measure in [Measure::LostWrites, Measure::MissedEvents, Measure::Crashes] {
+        let verdict = |case: &str, java: &[u64]| {
+            let (java, ours) = (runs(measure, java, &[]), runs(measure, &[0, 1, 0, 0, 0], &[]));
+            let finding = violations(&case.parse().unwrap(), &java, &ours)[0];
+            (finding.verdict, finding.reason.is_some())
+        };
+        assert_eq!(verdict("kill:all:3s", &[0; 5]), (Verdict::Worse, false));
+        assert_eq!(verdict("kill:all:3s", &[]), (Verdict::Worse, false));
+        assert_eq!(verdict("kill:all:3s", &[0, 9]), (Verdict::Same, true));
+        assert_eq!(verdict("empty-disk:all:3s", &[]).1, measure == Measure::LostWrites);
+    }
 }
 
 #[test]
@@ -62,8 +73,13 @@ fn worse_on_purpose_has_bounds() {
     assert_eq!(closed("cut:follower:3s", &moved), worse);
     assert_eq!(verdict("cut:leader:3s", Measure::Closed, &[7], &[15; 3], &with_idle), worse);
 
-    let lock = |ms| verdict("pause:leader:3s", Measure::DeadLockMs, &[7000; 3], &[ms; 3], &[]);
+    let lock = |ms| verdict("pause:leader:3s", Measure::LockReleaseMs, &[7000; 3], &[ms; 3], &[]);
     assert_eq!((lock(10_000), lock(17_000)), (on_purpose, worse));
+    let lock =
+        |ms| verdict("pause:leader:3s", Measure::LockReleaseMs, &[7000; 3], &[ms; 3], &moved);
+    assert_eq!((lock(17_000), lock(23_000)), (on_purpose, worse));
+    let wait = |ms| verdict("empty-disk:leader:3s", Measure::WriteGapMs, &[2000; 3], &[ms; 3], &[]);
+    assert_eq!((wait(12_000), wait(15_000)), (on_purpose, worse));
     let gap = |case, ms| verdict(case, Measure::WriteGapMs, &[7500; 3], &[ms; 3], &moved);
     assert_eq!(gap("kill:leader:forever,fsync=1200ms", 9700), on_purpose);
     assert_eq!(gap("kill:leader:forever,fsync=1200ms", 12_000), worse);
@@ -82,7 +98,7 @@ fn staying_down_is_not_better_than_losing_connections_in_each_round() {
     };
     let closed = |case: &str, control: Vec<Run>, judged: Vec<Run>| {
         let case = format!("{case}:8s,rounds=3").parse().unwrap();
-        let findings = judge(&case, Duration::from_secs(2), &control, &judged);
+        let findings = judge(&case, &settings(), &control, &judged);
         findings.iter().find(|it| it.measure == Measure::Closed).unwrap().verdict
     };
     assert_eq!(closed("stale-dns:all", runs(15, 70_000), runs(45, 9000)), Verdict::Same);

@@ -167,3 +167,23 @@ fn a_worse_server_fails_the_command_after_three_runs() {
     assert_eq!(right["verdict"], "worse", "{right}");
     assert!(right["runs"].as_array().unwrap().len() >= 3);
 }
+
+#[test]
+fn one_run_that_loses_writes_fails_the_command_and_keeps_its_logs() {
+    if !has_namespaces() {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let forgetful = r#"printf '%s\n' '#!/bin/sh' 'for it; do rm -rf "${it%/zoo.cfg}/data/version-2"; done' \
+        'exec "$REAL" "$@"' >forgetful; chmod +x forgetful"#;
+    assert!(
+        Command::new("sh").args(["-c", forgetful]).current_dir(&dir).status().unwrap().success()
+    );
+    let mut command = faults("--only right --case kill:all:0.3s --set syncLimit=2 --right");
+    command.arg(format!("zabkeeper:{}", dir.path().join("forgetful").display()));
+    command.env("REAL", env!("CARGO_BIN_EXE_zabkeeper")).env("TMPDIR", dir.path());
+    let right = &report(&mut command, 1)["cases"][0]["right"];
+    assert_eq!(right["measures"]["lost_writes"]["verdict"], "worse", "{right}");
+    let log = fs::read_to_string(format!("{}/1/log", right["kept_logs"][0].as_str().unwrap()));
+    assert!(log.unwrap().contains("New election"));
+}

@@ -64,7 +64,7 @@ pub struct FaultsArgs {
     /// Write a page with the matrix and the timelines to this file; "-" is standard output.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
-    /// Keep the servers' logs in this directory.
+    /// Keep the servers' logs of all runs in this directory. Those of a violation are always kept.
     #[arg(long, value_name = "DIR")]
     logs: Option<PathBuf>,
 }
@@ -96,7 +96,7 @@ pub(super) fn run(args: &FaultsArgs) -> anyhow::Result<bool> {
     }
     let runner = runner(args)?;
     let servers = runner.ensembles.iter().map(|it| Ok((*it, describe(args, *it)?)));
-    let servers = servers.collect::<anyhow::Result<_>>()?;
+    let servers: BTreeMap<_, _> = servers.collect::<anyhow::Result<_>>()?;
     ensure!(args.json.is_none() || args.json != args.html, "--json and --html name the same file");
     let (piped, files): (Vec<_>, _) =
         args.json.iter().chain(&args.html).partition(|it| *it == Path::new("-"));
@@ -110,19 +110,37 @@ pub(super) fn run(args: &FaultsArgs) -> anyhow::Result<bool> {
     }
 
     let began = Instant::now();
-    let outcomes = runner.run(&cases)?;
-    let report =
-        FaultReport { servers, settings: runner.settings, outcomes, took: began.elapsed() };
+    let report_of = |outcomes: Vec<_>| FaultReport {
+        servers: BTreeMap::clone(&servers),
+        settings: runner.settings.clone(),
+        cases_left: cases.len() - outcomes.len(),
+        outcomes,
+        took: began.elapsed(),
+    };
+    // So that Ctrl-C keeps the finished cases. The last call reports an error that persists.
+    let save = |outcomes| {
+        _ = write_reports(args, &report_of(outcomes), |path| path != "-" && path.is_file())
+    };
+    let report = report_of(runner.run(&cases, save)?);
     if piped.is_empty() {
         print(report.text());
     }
-    if let Some(path) = &args.json {
+    write_reports(args, &report, |_| true)?;
+    Ok(report.has_passed())
+}
+
+fn write_reports(
+    args: &FaultsArgs,
+    report: &FaultReport,
+    is_due: fn(&Path) -> bool,
+) -> anyhow::Result<()> {
+    if let Some(path) = args.json.as_deref().filter(|it| is_due(it)) {
         write(path, &format!("{}\n", report.to_json()))?;
     }
-    if let Some(path) = &args.html {
-        write(path, &fault_page(&report))?;
+    if let Some(path) = args.html.as_deref().filter(|it| is_due(it)) {
+        write(path, &fault_page(report))?;
     }
-    Ok(report.has_passed())
+    Ok(())
 }
 
 fn runner(args: &FaultsArgs) -> anyhow::Result<Runner> {

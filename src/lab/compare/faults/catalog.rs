@@ -11,6 +11,9 @@ use crate::common::split_mix::SplitMix64;
 pub const DEFAULT: &[&str] = &[
     "empty-disk:follower:3s+cut-quorum-port:leader:8s,before=down",
     "stuck-disk:leader:30s,before=down",
+    // The manual names these two as worse than with Java.
+    "pause:leader:3s+cut:follower:30s,voters=5",
+    "empty-disk:leader:0s,before=lagging",
     // From about 0.7 s on, TCP resumes only after 1.4 s. At 0.9 s that does not depend on chance.
     "cut:all:0.9s,rounds=2",
     "pause:leader:1.3s,rounds=2",

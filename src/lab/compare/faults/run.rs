@@ -7,6 +7,9 @@ use serde_json::{Value, from_value, json};
 
 use super::case::name;
 
+/// That of all clients.
+pub const SESSION_TIMEOUT_MS: i32 = 6000;
+
 /// A figure of a run. Less is better.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 #[value(rename_all = "snake_case")]
@@ -21,7 +24,8 @@ pub enum Measure {
     Away,
     Expired,
     TwoOwnersMs,
-    DeadLockMs,
+    #[value(name = "dead_lock_ms")]
+    LockReleaseMs,
     Errors,
     MissedEvents,
     Crashes,
@@ -49,7 +53,7 @@ pub const COMPARED: [(Measure, &str); 15] = [
     (Measure::Away, "away too long"),
     (Measure::Expired, "sessions expired"),
     (Measure::TwoOwnersMs, "two owners"),
-    (Measure::DeadLockMs, "dead client's lock"),
+    (Measure::LockReleaseMs, "dead client's lock"),
     (Measure::Errors, "errors"),
     (Measure::MissedEvents, "missed events"),
     (Measure::Crashes, "crashes"),
@@ -100,6 +104,11 @@ impl Run {
         };
         let mut clients = rows.filter(|spans| spans.iter().any(|(state, ..)| state == "served"));
         clients.all(|spans| spans.iter().any(is_away))
+    }
+
+    /// Whether something has happened that must never happen.
+    pub fn has_violation(&self) -> bool {
+        self.measures.iter().any(|(measure, value)| measure.is_violation() && *value > 0)
     }
 
     /// The value of a measure.

@@ -18,8 +18,8 @@ use serde_json::json;
 use super::case::{Case, Mix, name};
 use super::run::Run;
 use super::settings::Settings;
-use super::trial::STARTED;
-use super::verdict::{Finding, Verdict, judge, overall};
+use super::trial::{FAULTS_BEGIN, STARTED};
+use super::verdict::{Finding, Verdict, destroys_all_data, judge, overall, violations};
 use crate::compare::launch::fresh_dir;
 use crate::compare::launch::side_spec::ServerSpec;
 
@@ -44,13 +44,14 @@ pub struct Runner {
 }
 
 /// The result of a case.
+#[derive(Clone)]
 pub struct Outcome {
     pub case: Case,
     pub ensembles: BTreeMap<Ensemble, Series>,
 }
 
 /// The runs of one case on one ensemble.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Series {
     pub runs: Vec<Run>,
     /// Why a run of it or of the control is missing.
@@ -58,6 +59,8 @@ pub struct Series {
     /// Why runs failed before their fault, and were started again.
     pub retried: Vec<String>,
     pub findings: Vec<Finding>,
+    /// The servers' logs of each run with a violation.
+    pub kept_logs: Vec<PathBuf>,
 }
 
 /// What the trials share.
@@ -71,7 +74,7 @@ struct Shared {
 }
 
 impl Series {
-    /// `None` for the control, and without one.
+    /// `None` for the control. Without a control, only a violation gives one.
     pub fn verdict(&self) -> Option<Verdict> {
         let not_run = self.error.as_ref().map(|_| Verdict::NotRun);
         overall(&self.findings).max(not_run)
@@ -83,8 +86,12 @@ impl Series {
 }
 
 impl Runner {
-    /// Runs all cases, and reports the progress on standard error.
-    pub fn run(&self, cases: &[Case]) -> anyhow::Result<Vec<Outcome>> {
+    /// Runs all cases, and reports the progress on standard error. `on_case` gets the outcomes so far.
+    pub fn run(
+        &self,
+        cases: &[Case],
+        on_case: impl Fn(Vec<Outcome>) + Sync,
+    ) -> anyhow::Result<Vec<Outcome>> {
         let shared = Shared::new()?;
         let (queue, done) = (Mutex::new(cases.iter().enumerate()), Mutex::new(BTreeMap::new()));
         let next = || queue.lock().next();
@@ -97,6 +104,7 @@ impl Runner {
                 let verdicts: String = verdicts.collect();
                 let mut done = done.lock();
                 done.insert(index, outcome);
+                on_case(done.values().cloned().collect());
                 eprintln!("[{}/{}] {case}: done{verdicts}", done.len(), cases.len());
             }
         };
@@ -114,26 +122,9 @@ impl Runner {
         for number in 1.. {
             for ensemble in &due {
                 let series = ensembles.entry(*ensemble).or_default();
-                let attempt = || self.run_trial(shared, case, *ensemble, number);
-                // On a busy machine the wrong member may win the first election.
-                let run = attempt().or_else(|error| {
-                    series.retried.push(format!("{error:#}"));
-                    attempt()
-                });
-                match run {
-                    Ok(run) => series.runs.push(run),
-                    Err(error) => series.error = Some(format!("{error:#}")),
-                }
+                self.add_run(shared, case, (*ensemble, number), series);
             }
-            let mut all = ensembles.iter_mut();
-            if let Some((Ensemble::Left, control)) = all.next() {
-                for (_, series) in all {
-                    series.findings = judge(case, self.settings.tick, &control.runs, &series.runs);
-                    if control.error.is_some() {
-                        series.error.get_or_insert_with(|| "the control did not run".to_owned());
-                    }
-                }
-            }
+            self.judge_all(case, &mut ensembles);
             let is_due =
                 |it: &Series| it.is_open() || (it.error.is_none() && number < self.runs_min);
             let needs_control = ensembles.values().any(Series::is_open);
@@ -148,16 +139,60 @@ impl Runner {
         Outcome { case: case.clone(), ensembles }
     }
 
+    fn judge_all(&self, case: &Case, ensembles: &mut BTreeMap<Ensemble, Series>) {
+        let control = ensembles.get(&Ensemble::Left).cloned().unwrap_or_default();
+        let java = if matches!(self.left, ServerSpec::Java(_)) { &*control.runs } else { &[] };
+        for (_, series) in ensembles.range_mut(Ensemble::Right..) {
+            let mut compared = judge(case, &self.settings, &control.runs, &series.runs);
+            series.findings = violations(case, java, &series.runs);
+            compared.retain(|it| series.findings.iter().all(|other| other.measure != it.measure));
+            series.findings.extend(compared);
+            if control.error.is_some() {
+                series.error.get_or_insert_with(|| "the control did not run".to_owned());
+            }
+        }
+    }
+
+    fn add_run(
+        &self,
+        shared: &Shared,
+        case: &Case,
+        (ensemble, number): (Ensemble, usize),
+        series: &mut Series,
+    ) {
+        let top = self.logs.clone().unwrap_or_else(|| shared.mount_point.with_extension("logs"));
+        let logs = top.join(format!("{case}/{}-{number}", name(&ensemble)));
+        let attempt = || {
+            eprintln!("  {case}: {}, run {number}", name(&ensemble));
+            self.run_trial(shared, case, ensemble, &logs)
+        };
+        // On a busy machine the wrong member may win the first election.
+        let run = attempt().or_else(|error| {
+            series.retried.push(format!("{error:#}"));
+            attempt()
+        });
+        match run.flatten() {
+            Ok(run) => {
+                series.kept_logs.extend((run.has_violation() && logs.exists()).then_some(logs));
+                series.runs.push(run);
+            }
+            Err(error) => series.error = Some(format!("{error:#}")),
+        }
+    }
+
+    /// The outer error is one before the first fault. A later one may hide a violation, so it is final.
     fn run_trial(
         &self,
         shared: &Shared,
         case: &Case,
         ensemble: Ensemble,
-        number: usize,
-    ) -> anyhow::Result<Run> {
+        logs: &Path,
+    ) -> anyhow::Result<anyhow::Result<Run>> {
         let mut command = self.command(&shared.mount_point, case, ensemble)?;
-        if let Some(logs) = &self.logs {
-            command.arg("--logs").arg(logs.join(format!("{case}/{}-{number}", name(&ensemble))));
+        if self.logs.is_some() {
+            command.arg("--logs").arg(logs);
+        } else if ensemble != Ensemble::Left && !destroys_all_data(case) {
+            command.arg("--logs-after-violation").arg(logs);
         }
         let has_java = [(&self.left, Ensemble::Right), (&self.right, Ensemble::Left)].iter().any(
             |(server, absent_from)| {
@@ -165,7 +200,6 @@ impl Runner {
             },
         );
         let starting = has_java.then(|| shared.start.lock());
-        eprintln!("  {case}: {}, run {number}", name(&ensemble));
         let mut trial =
             command.spawn().context("cannot run unshare, which comes with util-linux")?;
         let (mut input, output) =
@@ -174,11 +208,13 @@ impl Runner {
         let mut lines = BufReader::new(output).lines().map_while(Result::ok);
         lines.find(|line| line == STARTED);
         drop(starting);
+        let has_fault = lines.any(|line| line == FAULTS_BEGIN);
         let run = lines.next().and_then(|line| Run::from_json(&line.parse().ok()?));
         let end = trial.wait_with_output()?;
         let why = String::from_utf8_lossy(&end.stderr);
         let why = why.trim().trim_start_matches("zabkeeper compare: ");
-        run.ok_or_else(|| anyhow!("{why} ({})", end.status))
+        let run = run.ok_or_else(|| anyhow!("{why} ({})", end.status));
+        if has_fault { Ok(run) } else { run.map(Ok) }
     }
 
     fn command(&self, dir: &Path, case: &Case, ensemble: Ensemble) -> anyhow::Result<Command> {

@@ -1,21 +1,22 @@
 //! Decides whether the runs of an ensemble are better or worse than those of the control.
 //!
 //! A run is worse in a measure if it exceeds every run of the control by more than a margin. An
-//! ensemble is worse if that happens [`WORSE_RUNS`] times in the same measure.
+//! ensemble is worse if that happens [`WORSE_RUNS`] times in the same measure. One violation is enough.
 
 use std::time::Duration;
 
-use super::case::{Case, PERIOD, Target};
-use super::run::{COMPARED, Measure, Run};
+use super::case::{Case, Kind, PERIOD, Target};
+use super::run::{COMPARED, Measure, Run, SESSION_TIMEOUT_MS};
+use super::settings::Settings;
 
 /// With two, chance alone would often do: elections and TCP's backoff have several usual outcomes.
 pub const WORSE_RUNS: usize = 3;
 /// A suspicion ends after so many runs without it.
 const CLEARING_RUNS: usize = 2;
-/// The same two numbers for a violation, which is often a race.
-const VIOLATION_RUNS: (usize, usize) = (2, 4);
 /// The default of `leaderChange.silenceTime`. A shorter fault must move no leader.
 const SILENCE_TIME: Duration = Duration::from_secs(1);
+const EMPTY_VOTER: &str = "an empty voter waits for a member that may have more data";
+
 /// The part of the manual that lists what is worse on purpose.
 pub const ON_PURPOSE_PAGE: &str = "docs/reference/differences.md#worse-on-purpose";
 
@@ -25,8 +26,6 @@ pub enum Verdict {
     Same,
     Better,
     WorseOnPurpose,
-    /// A violation that did not repeat.
-    WorseOnce,
     NotRun,
     Worse,
 }
@@ -37,7 +36,7 @@ pub struct Finding {
     pub measure: Measure,
     pub heading: &'static str,
     pub verdict: Verdict,
-    /// Why it is worse on purpose.
+    /// Why it is worse on purpose, or why a violation does not count.
     pub reason: Option<&'static str>,
     /// The runs that were worse without such a reason.
     pub worse_runs: usize,
@@ -52,33 +51,52 @@ impl Verdict {
             Verdict::Same => "same",
             Verdict::Better => "better",
             Verdict::WorseOnPurpose => "worse on purpose",
-            Verdict::WorseOnce => "worse once",
             Verdict::NotRun => "not run",
             Verdict::Worse => "worse",
         }
     }
 }
 
-/// Compares each measure. Empty if one side has no run.
-pub fn judge(case: &Case, tick: Duration, control: &[Run], runs: &[Run]) -> Vec<Finding> {
+/// The violations that occurred in any run. `java` has the runs of the control, if that is Java.
+pub fn violations(case: &Case, java: &[Run], runs: &[Run]) -> Vec<Finding> {
+    let finding = |(measure, heading): (Measure, _)| {
+        let count = |runs: &[Run]| runs.iter().filter(|run| run.get(measure) > 0).count();
+        let (verdict, reason) = match (count(runs), count(java)) {
+            (0, 0) => return None,
+            (0, _) => (Verdict::Better, None),
+            _ if measure == Measure::LostWrites && destroys_all_data(case) => {
+                (Verdict::Same, Some("the case destroys every copy"))
+            }
+            (_, 0) => (Verdict::Worse, None),
+            _ => (Verdict::Same, Some("it happens with Java too")),
+        };
+        let worse_runs = if verdict == Verdict::Worse { count(runs) } else { 0 };
+        Some(Finding { measure, heading, verdict, reason, worse_runs, is_open: false })
+    };
+    COMPARED.into_iter().filter(|it| it.0.is_violation()).filter_map(finding).collect()
+}
+
+/// Whether it empties the disks of all members.
+pub fn destroys_all_data(case: &Case) -> bool {
+    case.faults.iter().any(|it| (it.kind, it.target) == (Kind::EmptyDisk, Target::All))
+}
+
+/// Compares each measure. Empty if one side has no run. It leaves [`violations`] as the same.
+pub fn judge(case: &Case, settings: &Settings, control: &[Run], runs: &[Run]) -> Vec<Finding> {
     let finding = |(measure, heading)| {
         runs.first()?;
-        let limit = |value| with_margin(measure, value, tick);
+        let limit = |value| with_margin(measure, value, settings.tick);
         // A client that is back just after its timeout does not differ from one just before it.
         let clear = if measure == Measure::Away { Measure::ClearlyAway } else { measure };
         let best = control.iter().map(|run| run.get(clear)).min()?;
         let worst = control.iter().map(|run| run.get(measure)).max()?;
         let worst = worst.saturating_mul(rounds_to_count(case, control, measure));
         let above = runs.iter().filter(|run| run.get(clear) > limit(worst));
-        let reasons = Vec::from_iter(above.map(|it| purpose(case, tick, control, it, measure)));
+        let reasons = Vec::from_iter(above.map(|it| purpose(case, settings, control, it, measure)));
         let worse_runs = reasons.iter().filter(|reason| reason.is_none()).count();
         let reason = reasons.iter().find_map(|reason| *reason);
-        let (needed, clearing) =
-            if measure.is_violation() { VIOLATION_RUNS } else { (WORSE_RUNS, CLEARING_RUNS) };
-        let verdict = if worse_runs >= needed {
+        let verdict = if worse_runs >= WORSE_RUNS {
             Verdict::Worse
-        } else if worse_runs > 0 && measure.is_violation() {
-            Verdict::WorseOnce
         } else if reason.is_some() {
             Verdict::WorseOnPurpose
         } else if runs.iter().all(|run| limit(run.get(measure)) < best) {
@@ -87,7 +105,8 @@ pub fn judge(case: &Case, tick: Duration, control: &[Run], runs: &[Run]) -> Vec<
             Verdict::Same
         };
         let reason = reason.filter(|_| verdict == Verdict::WorseOnPurpose);
-        let is_open = (1..needed).contains(&worse_runs) && runs.len() - worse_runs < clearing;
+        let is_open =
+            (1..WORSE_RUNS).contains(&worse_runs) && runs.len() - worse_runs < CLEARING_RUNS;
         Some(Finding { measure, heading, verdict, reason, worse_runs, is_open })
     };
     COMPARED.into_iter().filter_map(finding).collect()
@@ -127,13 +146,12 @@ fn with_margin(measure: Measure, value: u64, tick: Duration) -> u64 {
         | Measure::TwoOwnersMs => value + value / 10 + 1000,
         Measure::WriteStallsMs => value + value / 2 + 2000,
         // Servers round an expiry up to their next tick.
-        Measure::DeadLockMs => value + tick.as_millis() as u64 + 500,
+        Measure::LockReleaseMs => value + tick.as_millis() as u64 + 500,
         // Whether a write is in flight at one moment is chance.
         Measure::Closed | Measure::ClosedAtOthersWithoutWrite | Measure::WritesInDoubt => {
             value + value / 3 + 1
         }
-        // If both lose data, the amount says only how fast they wrote before.
-        Measure::LostWrites => value * 3,
+        _ if measure.is_violation() => u64::MAX,
         _ => value + value / 3,
     }
 }
@@ -141,14 +159,15 @@ fn with_margin(measure: Measure, value: u64, tick: Duration) -> u64 {
 /// The documented reason for which a run may exceed the control in this measure.
 fn purpose(
     case: &Case,
-    tick: Duration,
+    settings: &Settings,
     control: &[Run],
     run: &Run,
     measure: Measure,
 ) -> Option<&'static str> {
     let worst = |measure| control.iter().map(|run| run.get(measure)).fold(0, u64::max);
-    let is_within =
-        |measure, more: u64| run.get(measure) <= with_margin(measure, worst(measure), tick) + more;
+    let is_within = |measure, more: u64| {
+        run.get(measure) <= with_margin(measure, worst(measure), settings.tick) + more
+    };
     let one_write_each = run.get(Measure::Writers) * u64::from(case.rounds);
     let lasting = case.faults.iter().filter(|fault| {
         fault.kind.ends_process() || fault.length.is_none_or(|length| length > SILENCE_TIME)
@@ -158,6 +177,10 @@ fn purpose(
     let has_failed_over = run.get(Measure::LeaderChanges) > 0
         && at_leader.iter().any(|it| it.target == Target::Leader || it.kind.ends_process());
     let is_cut_off = at_leader.iter().any(|fault| fault.kind.loses_packets());
+    let has_cut_follower =
+        case.faults.iter().any(|it| it.target == Target::Follower && it.kind.loses_packets());
+    let timeout_ms = u64::from(SESSION_TIMEOUT_MS.unsigned_abs());
+    let sync_limit_ms = settings.sync_limit.as_millis() as u64;
     let closing =
         "a failover closes connections at the sick member, and those with a write in flight";
     match measure {
@@ -175,8 +198,30 @@ fn purpose(
         {
             Some("a failover has the fsyncs that durability needs")
         }
-        Measure::DeadLockMs if is_within(measure, 3000) => {
+        Measure::LockReleaseMs if is_within(measure, 3000) => {
             Some("a dead client's lock may stay up to 3 s longer")
+        }
+        Measure::LockReleaseMs if has_failed_over && is_within(measure, 3000 + timeout_ms) => {
+            Some("a change of leader restarts a dead client's timeout once")
+        }
+        Measure::ReaderWaitMs
+            if has_failed_over && has_cut_follower && is_within(measure, timeout_ms) =>
+        {
+            Some("the old leader's clients may first try a member that is cut off")
+        }
+        Measure::WriteGapMs
+        | Measure::WriteStallsMs
+        | Measure::ReadGapMs
+        | Measure::ReaderWaitMs
+        | Measure::LockReleaseMs
+            if case.has(Kind::EmptyDisk) && is_within(measure, sync_limit_ms) =>
+        {
+            Some(EMPTY_VOTER)
+        }
+        Measure::Away
+            if case.has(Kind::EmptyDisk) && is_within(Measure::WriteGapMs, sync_limit_ms) =>
+        {
+            Some(EMPTY_VOTER)
         }
         _ => None,
     }

@@ -29,7 +29,7 @@ pub fn fault_page(report: &FaultReport) -> String {
     out += &format!(
         "<p class=\"verdict {class}\">{}</p>\n<p class=\"soft\">Each figure is the median of its \
          runs, and less is better. Worse means that {WORSE_RUNS} runs clearly exceeded every run of \
-         the control. For lost writes, missed events and crashes two suffice, and the highest figure \
+         the control. For lost writes, missed events and crashes one suffices, and the highest figure \
          is shown. A case's name leads to its timelines; <code>--case</code> runs it again.</p>\n",
         report.summary()
     );
@@ -135,6 +135,6 @@ fn class(verdict: Verdict) -> &'static str {
         Verdict::Same => "same",
         Verdict::Better => "better",
         Verdict::WorseOnPurpose => "purpose",
-        Verdict::WorseOnce | Verdict::NotRun | Verdict::Worse => "worse",
+        Verdict::NotRun | Verdict::Worse => "worse",
     }
 }

@@ -17,6 +17,8 @@ pub struct FaultReport {
     pub servers: BTreeMap<Ensemble, String>,
     pub settings: Settings,
     pub outcomes: Vec<Outcome>,
+    /// The cases that have yet to run.
+    pub cases_left: usize,
     pub took: Duration,
 }
 
@@ -24,7 +26,7 @@ impl FaultReport {
     /// Whether all cases ran, and none is worse.
     pub fn has_passed(&self) -> bool {
         let mut all = self.outcomes.iter().flat_map(|outcome| outcome.ensembles.values());
-        all.all(|series| series.verdict() < Some(Verdict::NotRun))
+        self.cases_left == 0 && all.all(|series| series.verdict() < Some(Verdict::NotRun))
     }
 
     /// For the terminal: the verdicts with the measures that differ. Without verdicts, all measures.
@@ -32,7 +34,8 @@ impl FaultReport {
         let mut out = String::new();
         for outcome in &self.outcomes {
             out += &format!("{}\n", outcome.case);
-            let has_verdicts = outcome.ensembles.values().any(|it| !it.findings.is_empty());
+            let has_verdicts =
+                outcome.ensembles.len() > 1 && outcome.ensembles.contains_key(&Ensemble::Left);
             for (ensemble, series) in &outcome.ensembles {
                 let (verdict, lines) = match series.verdict() {
                     Some(verdict) => (verdict.text(), remarks(outcome, series)),
@@ -62,6 +65,7 @@ impl FaultReport {
             "settings": self.settings.taken,
             "settings_left_out": self.settings.left_out,
             "cases": Vec::from_iter(self.outcomes.iter().map(case)),
+            "cases_left": self.cases_left,
             "passed": self.has_passed(),
             "took_ms": self.took.as_millis() as u64,
         })
@@ -90,6 +94,9 @@ impl FaultReport {
                 out += &format!("{}: {}. ", self.label(*ensemble), counts.join(", "));
             }
         }
+        if self.cases_left > 0 {
+            out += &format!("Cases that have not run: {}. ", self.cases_left);
+        }
         format!("{out}It took {} s.", self.took.as_secs())
     }
 }
@@ -106,13 +113,17 @@ pub(super) fn remarks(outcome: &Outcome, series: &Series) -> Vec<String> {
             Vec::from_iter(series.runs.iter().map(|run| measure.show(run.get(*measure)))).join(", ")
         };
         let verdict = match (verdict, reason) {
-            (_, Some(reason)) => format!("on purpose: {reason}; {ON_PURPOSE_PAGE}"),
+            (Verdict::WorseOnPurpose, Some(reason)) => {
+                format!("on purpose: {reason}; {ON_PURPOSE_PAGE}")
+            }
+            (_, Some(reason)) => (*reason).to_owned(),
             (Verdict::Same, _) if *worse_runs == 0 => return None,
             (Verdict::Same, _) => "not confirmed".to_owned(),
             _ => verdict.text().to_owned(),
         };
-        let control = values(outcome.ensembles.get(&Ensemble::Left)?);
-        Some(format!("{heading}: {} against {control} ({verdict})", values(series)))
+        let control = outcome.ensembles.get(&Ensemble::Left);
+        let against = control.map_or(String::new(), |it| format!(" against {}", values(it)));
+        Some(format!("{heading}: {}{against} ({verdict})", values(series)))
     };
     let is_cut_short = series.runs.iter().any(|run| !run.has_settled);
     let limit =
@@ -122,6 +133,7 @@ pub(super) fn remarks(outcome: &Outcome, series: &Series) -> Vec<String> {
         .findings
         .iter()
         .filter_map(remark)
+        .chain(series.kept_logs.iter().map(|dir| format!("the logs are in {}", dir.display())))
         .chain(limit)
         .chain(retried)
         .chain(series.error.clone())
@@ -132,15 +144,17 @@ fn series_json(series: &Series) -> Value {
     let finding = |it: &Finding| {
         let finding = json!({
             "verdict": it.verdict.text(),
+            "heading": it.heading,
             "worse_runs": it.worse_runs,
             "reason": it.reason,
-            "see": it.reason.map(|_| ON_PURPOSE_PAGE),
+            "see": (it.verdict == Verdict::WorseOnPurpose).then_some(ON_PURPOSE_PAGE),
         });
         (name(&it.measure), finding)
     };
     json!({
         "verdict": series.verdict().map(Verdict::text),
         "error": series.error,
+        "kept_logs": Vec::from_iter(series.kept_logs.iter().map(|dir| dir.to_string_lossy())),
         "retried": series.retried,
         "measures": Map::from_iter(series.findings.iter().map(finding)),
         "runs": Vec::from_iter(series.runs.iter().map(Run::to_json)),

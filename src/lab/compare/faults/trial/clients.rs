@@ -15,6 +15,7 @@ use super::history::{Entry, Event, Log, Role};
 use crate::client::{
     ClientError, EVENT_XID, NO_SESSION, PING_XID, RawConnection, Reply, new_session_request,
 };
+use crate::compare::faults::run::SESSION_TIMEOUT_MS;
 use crate::jute::Jute;
 use crate::proto::messages::{
     ConnectRequest, CreateRequest, GetChildrenRequest, GetChildrenResponse, GetDataRequest,
@@ -26,8 +27,6 @@ use crate::proto::{Acl, Code, CreateMode, OpCode, Zxid};
 pub(super) const OWNER: &str = "/owner";
 pub(super) const WRITES: &str = "/writes";
 pub(super) const LOCKS: &str = "/locks";
-
-const SESSION_TIMEOUT_MS: i32 = 6000;
 
 /// What the clients share. They run until the process ends.
 pub(super) struct Clients {

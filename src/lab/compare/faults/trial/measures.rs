@@ -75,7 +75,7 @@ impl Observation {
             (Measure::ClearlyAway, away(1000)),
             (Measure::Expired, count_of(Event::Expired)),
             (Measure::TwoOwnersMs, longest(overlaps.chain(self.stale_reads()))),
-            (Measure::DeadLockMs, longest(of(&[Role::Dead]).filter_map(|log| self.lock(log)))),
+            (Measure::LockReleaseMs, longest(of(&[Role::Dead]).filter_map(|log| self.lock(log)))),
             (Measure::Errors, count_of(Event::Error)),
             (Measure::MissedEvents, count_of(Event::MissedNotification)),
             (Measure::LeaderChanges, self.leader_changes),

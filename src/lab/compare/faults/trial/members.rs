@@ -100,6 +100,16 @@ impl Members {
         Ok(Members { all, network, disks: Disks::intercept()?, has_proxies, has_had_fault: false })
     }
 
+    /// The trial's own file system ends with it.
+    pub(super) fn copy_logs(&self, to: &Path) -> anyhow::Result<()> {
+        for member in &self.all {
+            let dir = to.join(member.host.id.to_string());
+            fs::create_dir_all(&dir)?;
+            fs::copy(member.log_dir.join("log"), dir.join("log"))?;
+        }
+        Ok(())
+    }
+
     /// Begins a fault at these members.
     pub(super) fn begin(&mut self, kind: Kind, ids: &[u8]) -> anyhow::Result<()> {
         self.has_had_fault = true;

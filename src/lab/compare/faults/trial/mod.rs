@@ -35,6 +35,8 @@ use crate::proto::{Acl, Code, CreateMode};
 
 /// The first line of a trial's output.
 pub const STARTED: &str = "started";
+/// The second one.
+pub const FAULTS_BEGIN: &str = "faults";
 
 const ROLES: [Role; 5] = [Role::Writer, Role::Writer, Role::Reader, Role::Holder, Role::Holder];
 const LAGGING_FSYNC: Duration = Duration::from_millis(2500);
@@ -57,6 +59,8 @@ pub struct TrialArgs {
     mount_point: PathBuf,
     #[arg(long)]
     logs: Option<PathBuf>,
+    #[arg(long)]
+    logs_after_violation: Option<PathBuf>,
 }
 
 struct Trial<'a> {
@@ -103,12 +107,17 @@ pub fn run(args: &TrialArgs) -> anyhow::Result<()> {
     trial.start_servers()?;
     console::print(&format!("{STARTED}\n"))?;
     trial.start_clients(args.extra_writers)?;
+    console::print(&format!("{FAULTS_BEGIN}\n"))?;
     let observation = trial.observe()?;
     // A write waits for the sync in flight, and then for its own.
     let fsync = trial.members.all.iter().map(|it| it.fsync).fold(Duration::ZERO, Duration::max);
     let mut run = observation.to_run(1000 + 2 * fsync.as_millis() as u64);
     run.measures.extend(trial.heal_and_inspect(&observation)?);
-    Ok(console::print(&format!("{}\n", run.to_json()))?)
+    console::print(&format!("{}\n", run.to_json()))?;
+    match &args.logs_after_violation {
+        Some(dir) if run.has_violation() => trial.members.copy_logs(dir),
+        _ => Ok(()),
+    }
 }
 
 impl Trial<'_> {
