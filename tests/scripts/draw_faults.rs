@@ -31,6 +31,25 @@ fn a_cell_has_the_median_and_the_verdict() {
 }
 
 #[test]
+fn a_time_has_the_colour_of_its_own_verdict() {
+    if crate::skip::lacks(&["jq"]) {
+        return;
+    }
+    let outcome = draw(
+        r#"{"servers": {"right": "zabkeeper 1"}, "cases": [{"case": "pause:leader:3s,voters=5",
+            "right": {"verdict": "worse on purpose", "runs": [], "measures": {
+                "write_gap_ms": {"verdict": "better"},
+                "closed": {"verdict": "worse on purpose", "heading": "connections closed"}}}}]}"#,
+    );
+    for part in
+        [">leader frozen for 3 s, 5 voters<", "#bfe6c8", ">better<", "purpose: connections closed<"]
+    {
+        assert!(outcome.stdout.contains(part), "{part}: {outcome:?}");
+    }
+    assert!(!outcome.stdout.contains("#fbe9b0"), "{outcome:?}");
+}
+
+#[test]
 fn another_file_gives_no_picture() {
     if crate::skip::lacks(&["jq"]) {
         return;
