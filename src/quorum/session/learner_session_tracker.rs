@@ -114,11 +114,14 @@ impl LearnerSessionTracker {
     /// timeout.
     pub fn attach(&self, id: SessionId, timeout_ms: i32) -> Arc<Session> {
         let now_ms = time::elapsed_ms();
+        // The commit of an upgrade holds this object. The activity of any other would go unreported.
+        let upgrading = self.upgradeable.upgrading_session(id);
         let mut held = self.held.lock();
         let session = match held.entry(id) {
             Entry::Occupied(entry) => Arc::clone(&entry.get().session),
             Entry::Vacant(entry) => {
-                let session = Arc::new(Session::new(id, timeout_ms, now_ms));
+                let session =
+                    upgrading.unwrap_or_else(|| Arc::new(Session::new(id, timeout_ms, now_ms)));
                 entry.insert(UsedSession::new(Arc::clone(&session)));
                 session
             }
@@ -165,14 +168,11 @@ impl SessionTracker for LearnerSessionTracker {
     }
 
     fn commit_session(&self, id: SessionId, _timeout_ms: i32) -> bool {
-        match self.upgradeable.finished_upgrading(id) {
-            Some(session) => {
-                crate::client_line!(Info, "Committing global session {id}");
-                self.hold(session);
-                true
-            }
-            None => false,
-        }
+        let Some(session) = self.upgradeable.upgrading_session(id) else { return false };
+        crate::client_line!(Info, "Committing global session {id}");
+        // In this order, so that `attach` finds it in one of both places.
+        self.hold(session);
+        self.upgradeable.finished_upgrading(id).is_some()
     }
 
     fn touch_session(&self, id: SessionId, timeout_ms: i32) -> bool {
@@ -325,6 +325,18 @@ mod tests {
         tracker.remove_session(SessionId(7));
         assert!(session.is_closing());
         assert_eq!(tracker.snapshot(), []);
+    }
+
+    #[test]
+    fn a_client_that_reconnects_during_its_upgrade_is_still_reported() {
+        let tracker = tracker(true, &[]);
+        let id = tracker.create_session(5000).id();
+        tracker.upgradeable().upgrade_session(id).unwrap();
+        let reconnected = tracker.attach(id, 5000);
+        assert!(tracker.commit_session(id, 5000));
+        tracker.snapshot();
+        reconnected.touch(time::elapsed_ms() + 1);
+        assert_eq!(tracker.snapshot(), [(id, 5000)]);
     }
 
     #[test]
