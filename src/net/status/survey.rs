@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::srvr;
-use super::verdict::{Ensemble, Reach, Role, STUCK_MS, Server};
+use super::verdict::{Ensemble, Reach, Role, STUCK_MS, Server, Timings};
 use crate::client::{ClientError, Endpoint, RawConnection, Security, ZooKeeper};
 use crate::common::config::QuorumServer;
 use crate::common::net::net_utils::HostPort;
@@ -68,6 +68,7 @@ impl Survey {
                 Some(again) if again.role == server.role => {
                     (server.zxid, server.timings) = (again.zxid, again.timings);
                     server.admin = again.admin;
+                    server.notice = again.notice.or(server.notice.take());
                 }
                 Some(again) if server.is_up() => {
                     let note = again.note.or(Some("its role has just changed".to_owned()));
@@ -124,6 +125,10 @@ impl Survey {
         visit.resolved = vec![address];
         if visit.server.role == Role::Standalone {
             visit.server.is_confirmed = true;
+        } else if matches!(visit.server.role, Role::Looking | Role::ReadOnly) {
+            // It may be Java's, and reset this connection. Only the notice is taken from it.
+            visit.server.notice =
+                self.srvr(&self.endpoint(&visit.place, address), Timings::ARGUMENT).notice;
         } else if visit.server.role.serves() {
             let argument = srvr::timings_argument(visit.server.version.as_deref());
             if self.security.has_tls() && !argument.is_empty() {

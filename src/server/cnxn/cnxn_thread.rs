@@ -20,6 +20,7 @@ use super::server_cnxn::ServerCnxn;
 use super::server_slot::{ServerSlot, Serving};
 use super::slow_clients::{self, STALL_TIMEOUT};
 use crate::common::net::wire::Wire;
+use crate::status::verdict::{Timings, notice_line};
 
 /// How long a client may take to receive the answer to a four-letter word, or its last reply before
 /// the connection closes.
@@ -143,7 +144,10 @@ fn greet(
     while frames.buffered().len() < 4 {
         fill_until(cnxn, frames, deadline)?;
     }
-    if let Some(answer) = server.answer_four_letter_word(cnxn, frames.buffered())? {
+    if let Some(mut answer) = server.answer_four_letter_word(cnxn, frames.buffered())? {
+        if frames.buffered().strip_prefix(b"srvr") == Some(Timings::ARGUMENT.as_bytes()) {
+            answer.extend(slot.notice().as_deref().map(notice_line));
+        }
         return Err(send_final_reply(open, frames, &answer));
     }
     if !server.is_running() {

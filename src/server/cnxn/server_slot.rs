@@ -60,6 +60,7 @@ pub struct ServerSlot {
     hold_timer: Mutex<Option<StoppableThread>>,
     /// See [`ServerSlot::refuse_new_clients`].
     is_stopping: AtomicBool,
+    notice: Mutex<Option<String>>,
     progress: ChangeSignal,
 }
 
@@ -169,6 +170,7 @@ impl ServerSlot {
             may_go_on: Condvar::new(),
             hold_timer: Mutex::new(Rank::Leaf, None),
             is_stopping: AtomicBool::new(false),
+            notice: Mutex::new(Rank::Leaf, None),
             progress,
         })
     }
@@ -252,6 +254,16 @@ impl ServerSlot {
     /// Sets it, before the first server.
     pub fn set_audit(&self, audit: Arc<ZkAuditProvider>) {
         assert!(self.audit.set(audit).is_ok(), "the process opens one audit log");
+    }
+
+    /// A sentence for `zabkeeper status`, which gets it with or without a server.
+    pub(super) fn notice(&self) -> Option<String> {
+        self.notice.lock().clone()
+    }
+
+    /// Sets it, or removes it.
+    pub fn set_notice(&self, notice: Option<String>) {
+        *self.notice.lock() = notice;
     }
 
     /// Whether there is no server.

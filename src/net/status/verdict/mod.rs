@@ -4,6 +4,7 @@
 //! known, no member may be stopped.
 
 mod admin_facts;
+mod notice;
 mod reach;
 mod server;
 mod sick;
@@ -17,6 +18,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub use admin_facts::{AdminFacts, AdminListener, limits_warning};
+pub use notice::notice_line;
 pub use reach::{Ports, Reach};
 pub use server::{Role, Server, lag, short_version, srvr_field};
 pub use slowness::{round_trip, slowness};
@@ -166,6 +168,8 @@ impl Ensemble {
         let mut lines = self.summary_of_members();
         lines.extend(self.warnings());
         lines.extend(self.tree().and_then(TreeSize::warning));
+        lines
+            .extend(self.servers.iter().filter_map(|it| Some(format!("{}.", it.notice.as_ref()?))));
         lines
     }
 

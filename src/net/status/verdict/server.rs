@@ -1,6 +1,7 @@
 //! What is known about one server, and how its answer to `srvr` is read.
 
 use super::admin_facts::AdminFacts;
+use super::notice;
 use super::reach::Reach;
 use super::timings::Timings;
 use super::tree_size::TreeSize;
@@ -81,6 +82,8 @@ pub struct Server {
     pub reach: Reach,
     /// Its admin port and its limits, if it tells them.
     pub admin: Option<AdminFacts>,
+    /// Why it waits in an election, or as a leader allows no early failover.
+    pub notice: Option<String>,
 }
 
 impl Server {
@@ -94,7 +97,11 @@ impl Server {
     #[must_use]
     pub fn of_srvr(answer: &str) -> Server {
         if answer.contains("not currently serving requests") {
-            return Server { role: Role::Looking, ..Server::default() };
+            return Server {
+                role: Role::Looking,
+                notice: notice::parse(answer),
+                ..Server::default()
+            };
         }
         let field = |name| srvr_field(answer, name);
         let role = field("Mode").map(Role::of_mode).unwrap_or_default();
@@ -111,6 +118,7 @@ impl Server {
             tree: field(TreeSize::FIELD).and_then(TreeSize::parse),
             timings: Timings::parse(answer),
             reach: Reach::parse(answer),
+            notice: notice::parse(answer),
             admin: AdminFacts::parse(answer),
             ..Server::default()
         }
