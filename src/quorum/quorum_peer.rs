@@ -26,11 +26,11 @@ use super::reconfiguration::{Activated, Reconfiguration};
 use super::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
 use super::zab::divergence::DivergenceState;
 use super::zab::election_replies::LookingVoter;
-use super::zab::known_histories::KnownHistories;
+use super::zab::known_histories::{KnownHistories, VoterHistory};
 use super::zab::learner_masters::LearnerMasters;
 use super::zab::role_history::{Outcome, RoleHistory};
 use super::zab::silence::{VoterReport, VoterReports};
-use super::zab::times::Times;
+use super::zab::times::{EMPTY_VOTER_ASK_MS, Times};
 use super::zab::{Membership, ServerState, Vote};
 use crate::common::config::{
     ClientAuth, LeaderPriority, LearnerType, QuorumSettings, ServerConfig,
@@ -351,6 +351,7 @@ impl QuorumPeer {
             let (leader, epoch) = (self.state.current_vote().id, self.epochs.current_epoch());
             self.history.begins_to_serve(leader, epoch, since_ms);
             *self.known_histories.lock() = KnownHistories::default();
+            self.server_slot.set_notice(None);
         }
         self.state.set_zab_state(state, &self.metrics);
         self.progress().notify();
@@ -400,12 +401,21 @@ impl QuorumPeer {
     }
 
     /// What votes have shown of the other voters' data.
-    pub fn known_histories(&self) -> KnownHistories {
-        let mut known = self.known_histories.lock().clone();
-        // By then Java's followers would have left such a leader.
-        let limit_ms = i64::try_from(self.sync_timeout_ms()).unwrap_or(i32::MAX.into());
-        known.forget_silent_leaders(time::elapsed_ms() + -limit_ms);
-        known
+    pub(crate) fn other_histories(&self) -> Vec<VoterHistory> {
+        if !self.abilities().remembers_histories {
+            return Vec::new();
+        }
+        // A voter has `syncLimit` to answer a question.
+        let limit_ms = (self.sync_timeout_ms() + EMPTY_VOTER_ASK_MS).cast_signed();
+        self.known_histories
+            .lock()
+            .of_other_voters(&self.membership(), time::elapsed_ms() + -limit_ms)
+    }
+
+    /// Called before each election.
+    pub(crate) fn start_election(&self) {
+        self.state.start_election();
+        self.known_histories.lock().look(time::elapsed_ms());
     }
 
     /// Sets the callback for voters that look for a leader while this server does not. A leader
@@ -590,19 +600,30 @@ impl ElectionPeer for QuorumPeer {
 
     fn report_voter(&self, sid: ServerId, report: VoterReport) {
         self.voter_reports.lock().insert(sid, report);
-        if self.abilities().remembers_histories {
-            let membership = QuorumPeer::membership(self);
-            self.known_histories.lock().hear(&membership, sid, &report.vote, report.at_ms);
+        let membership = QuorumPeer::membership(self);
+        // Its election may have yet to begin, and will count this vote.
+        let is_looking = self.state.server_state() == ServerState::Looking;
+        let mut known = self.known_histories.lock();
+        if is_looking {
+            known.look(report.at_ms);
         }
+        known.hear(&membership, sid, &report.vote, report.at_ms);
     }
 
     fn report_stopped(&self, sid: ServerId) {
         self.known_histories.lock().stopped(sid);
     }
 
-    fn awaited_history(&self) -> Option<(Zxid, ServerId)> {
-        let longest = self.known_histories().longest(&QuorumPeer::membership(self));
-        longest.filter(|(end, _)| *end > Zxid(0) && self.epochs.current_epoch() == Epoch(0))
+    fn awaited_histories(&self) -> Vec<VoterHistory> {
+        if self.epochs.current_epoch() == Epoch(0) { self.other_histories() } else { Vec::new() }
+    }
+
+    fn report_awaited_voter(&self, empty: ServerId, awaited: VoterHistory) {
+        let text = format!(
+            "Server {empty} has no data, and does not count for a quorum, because {awaited}"
+        );
+        crate::client_line!(Warn, "{text}");
+        self.server_slot.set_notice(Some(text));
     }
 
     fn expect_followers(&self, may_lead: bool) {

@@ -271,7 +271,7 @@ fn own_history(
 }
 
 fn look_for_leader(peer: &QuorumPeer, roles: &dyn Roles, history: OwnHistory) {
-    peer.state().start_election();
+    peer.start_election();
     match roles.look_for_leader(history) {
         Some(vote) => {
             peer.state().log();

@@ -7,7 +7,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::quorum_roles::QuorumRoles;
 use super::reload::Reloader;
@@ -145,14 +145,13 @@ fn initialize_and_run(args: impl IntoIterator<Item = String>) -> ExitCode {
                 Err(error) => return refuse(&error, &config.system_properties),
             };
             log::info!("Starting quorum peer, myid={}", settings.server_id);
-            let began = Instant::now();
             serve(
                 &config,
                 reloader,
                 agents,
                 None,
                 is_lost_tail_fatal(&membership.load()),
-                |process| start(process, settings, membership, began),
+                |process| start(process, settings, membership),
             )
         }
         None => {
@@ -227,7 +226,6 @@ fn start(
     process: ProcessResources<'_>,
     settings: QuorumSettings,
     membership: CurrentMembership,
-    began: Instant,
 ) -> Result<Member, StartFailure> {
     let ProcessResources { config, metrics, factory, admin, .. } = process;
     let quorum_auth = QuorumAuth::load(&settings.auth, &config.sasl, &config.system_properties);
@@ -292,7 +290,7 @@ fn start(
     }
     admin.process.set_member(Arc::clone(&peer) as _, factory.listeners());
     admin.process.data_is_loaded();
-    let roles = Arc::new(QuorumRoles::start(&peer, began.elapsed()).map_err(unexpected)?);
+    let roles = Arc::new(QuorumRoles::start(&peer).map_err(unexpected)?);
     let election = Arc::downgrade(&roles);
     peer.reconfiguration().set_on_reconfigured(Box::new(move || {
         if let Some(roles) = election.upgrade() {

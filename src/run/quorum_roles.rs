@@ -3,7 +3,6 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 
 use crate::persistence::FileSnap;
 use crate::quorum::election::{ElectionPeer, FastLeaderElection};
@@ -24,10 +23,10 @@ pub(super) struct QuorumRoles {
 }
 
 impl QuorumRoles {
-    /// Starts the threads of the election. `startup` is how long the process has run.
-    pub(super) fn start(peer: &Arc<QuorumPeer>, startup: Duration) -> io::Result<QuorumRoles> {
+    /// Starts the threads of the election.
+    pub(super) fn start(peer: &Arc<QuorumPeer>) -> io::Result<QuorumRoles> {
         let peer: Arc<dyn ElectionPeer> = Arc::clone(peer) as _;
-        Ok(QuorumRoles { election: FastLeaderElection::start(peer, startup)? })
+        Ok(QuorumRoles { election: FastLeaderElection::start(peer)? })
     }
 
     /// Called when another configuration becomes active.

@@ -9,9 +9,10 @@ use crate::common::config::QuorumSettings;
 use crate::common::net::resolver::Resolver;
 use crate::common::thread::ServerListener;
 use crate::link_security::LinkSecurity;
-use crate::proto::{ServerId, Zxid};
+use crate::proto::ServerId;
 use crate::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
 use crate::zab::election_replies::LookingVoter;
+use crate::zab::known_histories::VoterHistory;
 use crate::zab::silence::VoterReport;
 use crate::zab::{Membership, ServerState, Vote};
 
@@ -119,12 +120,17 @@ pub trait ElectionPeer: Send + Sync {
     }
     /// Called with each notification of a voter.
     fn report_voter(&self, _sid: ServerId, _report: VoterReport) {}
-    /// Called when a server that was connected refuses connections.
+    /// Called when a member refuses connections.
     fn report_stopped(&self, _sid: ServerId) {}
-    /// For a server that has never had a leader: the longest history that it has heard of, and whose it is.
-    fn awaited_history(&self) -> Option<(Zxid, ServerId)> {
-        None
+
+    /// For a server that has never had a leader: the other voters that may have data.
+    fn awaited_histories(&self) -> Vec<VoterHistory> {
+        Vec::new()
     }
+
+    /// Tells the operator why a voter without data waits.
+    fn report_awaited_voter(&self, _empty: ServerId, _awaited: VoterHistory) {}
+
     /// Opens the quorum port because this server may lead in a moment, or closes it again.
     fn expect_followers(&self, _may_lead: bool) {}
 

@@ -14,7 +14,6 @@ use super::notification::{self, NotificationMessage};
 use super::pacer::Pacer;
 use super::quorum_cnx_manager::QuorumCnxManager;
 use super::recv_worker::Message;
-use crate::common::config::LearnerType;
 use crate::common::log::client_lines::Shown;
 use crate::common::sync::circular_blocking_queue::{CircularBlockingQueue, Polled};
 use crate::common::sync::{Mutex, Rank};
@@ -106,22 +105,20 @@ enum Inbox {
 
 impl FastLeaderElection {
     /// Listens on the election port until the [shutdown](Self::shutdown). If no local address can
-    /// be bound, `peer`'s listener hears of it (code 14). `startup` is how long the process has run.
+    /// be bound, `peer`'s listener hears of it (code 14).
     ///
     /// Errors: the system refuses threads or file descriptors.
-    pub fn start(peer: Arc<dyn ElectionPeer>, startup: Duration) -> io::Result<Self> {
+    pub fn start(peer: Arc<dyn ElectionPeer>) -> io::Result<Self> {
         let settings = peer.election_settings();
         let core = ElectionCore::new(
             peer.my_id(),
             settings.min_notification_interval_ms,
             settings.max_notification_interval_ms,
-        )
-        .after_startup(u64::try_from(startup.as_millis()).unwrap_or(u64::MAX));
+        );
         let core = if peer.abilities().elects_quickly { core } else { core.like_java() };
         let inbox = Arc::new(CircularBlockingQueue::new(INBOX_CAPACITY));
-        let (absent, told) = (Arc::clone(&inbox), Arc::clone(&peer));
+        let absent = Arc::clone(&inbox);
         let on_lost = Box::new(move |sid| {
-            told.report_stopped(sid);
             absent.offer(Inbox::Lost(sid));
         });
         let manager = Arc::new(QuorumCnxManager::new(Arc::clone(&peer), on_lost)?);
@@ -222,19 +219,12 @@ fn warn_of_unproven(sid: ServerId, version: Zxid) {
     );
 }
 
-fn warn_of_awaited_history(end: Zxid, sid: ServerId) {
-    log::warn!(
-        "This server has no data, and votes for no server with less than server {sid} has ({end}). \
-         If those data are lost for good, run `zkServer.sh stop` on all servers, then start them"
-    );
-}
-
 impl Shared {
     fn view(&self) -> ElectionView {
         ElectionView {
             membership: self.peer.membership(),
             oracle: self.peer.oracle_says(),
-            awaited_history: self.peer.awaited_history(),
+            histories: self.peer.awaited_histories(),
         }
     }
 
@@ -250,7 +240,6 @@ impl Shared {
                 self.inbox.offer(item);
             }
         }
-        let began = Instant::now();
         let mut event = ElectionEvent::Start(history);
         let (mut wait_ms, mut deadline) = (0, None);
         let mut watch = Watch::begin(self.peer.my_id());
@@ -281,13 +270,6 @@ impl Shared {
                 Polled::Item(Inbox::Abandon) | Polled::Closed => return None,
                 Polled::TimedOut => {
                     log::info!("Notification time out: {wait_ms} ms");
-                    if began.elapsed() > PENDING_REPORT
-                        && history.last_logged_zxid == Zxid(0)
-                        && history.learner_type == LearnerType::Participant
-                        && let Some((end, sid)) = self.peer.awaited_history()
-                    {
-                        warn_of_awaited_history(end, sid);
-                    }
                     ElectionEvent::Timeout { has_delivered: self.manager.have_delivered() }
                 }
             };
@@ -296,8 +278,8 @@ impl Shared {
     }
 
     /// Waits for a message until `deadline`. Meanwhile says once a second which quorums a pending
-    /// configuration demands, and which newer one is not believed, because nothing else tells an
-    /// operator why the servers that are there elect nobody.
+    /// configuration demands, which newer one is not believed, and whom an empty voter waits for.
+    /// Nothing else tells an operator why the servers that are there elect nobody.
     fn poll_inbox(
         &self,
         core: &ElectionCore,
@@ -315,6 +297,9 @@ impl Shared {
                 let membership = self.peer.membership();
                 if let Some(text) = membership.quorum().pending_text("a leader", core.agreeing()) {
                     log::warn!("{text}");
+                }
+                if let Some(awaited) = core.awaited_voter(&self.view()) {
+                    self.peer.report_awaited_voter(self.peer.my_id(), awaited);
                 }
                 let unproven = self.gossip.lock().unproven(&membership);
                 if let Some((version, sid)) = unproven {

@@ -367,6 +367,9 @@ impl QuorumCnxManager {
                 if is_over { Attempt::Over } else { manager.initiate_connection(sid, &addresses) };
             // Do this before reporting it, so that a new attempt caused by the report can start.
             let is_retried = manager.attempt_ended(sid, outcome);
+            if outcome == Attempt::Refused && !is_retried && manager.is_known(sid) {
+                manager.peer.report_stopped(sid);
+            }
             match outcome {
                 Attempt::Refused if !is_retried && manager.was_connected(sid) => {
                     (manager.on_lost)(sid);

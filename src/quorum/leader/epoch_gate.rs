@@ -12,11 +12,17 @@ use crate::common::config::LearnerType;
 use crate::common::millis::ElapsedMs;
 use crate::common::sync::{Condvar, Mutex, MutexGuard, Rank};
 use crate::common::time;
+use crate::election::ElectionPeer as _;
 use crate::proto::{Epoch, ServerId, Zxid};
 use crate::quorum_peer::QuorumPeer;
 use crate::zab::election_replies::LookingVoter;
 use crate::zab::epoch::{EpochError, EpochNegotiation, EpochProgress, StateSummary};
 use crate::zab::times::LATE_FOLLOWER_MS;
+
+/// Nothing signals that a voter has been silent for `syncLimit`.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// A shorter wait of an empty voter is usual in a new ensemble.
+const EMPTY_VOTER_REPORT: Duration = Duration::from_millis(500);
 
 /// The state that the threads wait for.
 struct GateState {
@@ -221,7 +227,7 @@ impl EpochGate {
         if Instant::now() >= deadline {
             return Err(LearnerError::Timeout(what));
         }
-        self.has_changed.wait_until(beginning, deadline);
+        self.has_changed.wait_until(beginning, deadline.min(Instant::now() + POLL_INTERVAL));
         if beginning.is_over { Err(LearnerError::Stopped) } else { Ok(()) }
     }
 
@@ -262,24 +268,12 @@ impl EpochMaster for EpochGate {
 
     fn wait_for_epoch_ack(&self, sid: ServerId, summary: StateSummary) -> Result<(), LearnerError> {
         let (deadline, oracle) = (self.deadline(), self.peer.oracle().says());
-        let longest = self.peer.known_histories().longest(&self.peer.membership());
         let mut beginning = self.beginning.lock();
-        beginning.core.set_longest_known_history(longest.map(|(end, _)| end));
+        beginning.core.set_histories(self.peer.other_histories(), oracle);
         let acked = beginning.core.epoch_ack(sid, summary, oracle);
         self.count_followers(&mut beginning);
         self.has_changed.notify_all();
         acked?;
-        if let Some((end, owner)) = longest
-            && !beginning.core.is_election_finished()
-            && beginning.core.is_left_out_as_empty(sid)
-        {
-            crate::client_line!(
-                Warn,
-                "Server {sid} has no data, and does not count for a quorum, because server {owner} has \
-                 more than this server ({end}). If those data are lost for good, run `zkServer.sh \
-                 stop` on all servers, then start them"
-            );
-        }
         if beginning.core.is_not_restored(sid) {
             drop(beginning);
             crate::client_line!(
@@ -289,12 +283,20 @@ impl EpochMaster for EpochGate {
             );
             beginning = self.beginning.lock();
         }
+        let mut report_at = Some(Instant::now() + EMPTY_VOTER_REPORT);
         while !beginning.core.is_election_finished() {
             if beginning.core.is_restored_alone() {
                 return Err(EpochError::RestoredAlone.into());
             }
             self.wait(&mut beginning, deadline, "epoch to be acked by quorum")?;
+            beginning.core.set_histories(self.peer.other_histories(), oracle);
+            if let Some(awaited) = beginning.core.awaited_by(sid)
+                && report_at.take_if(|at| Instant::now() >= *at).is_some()
+            {
+                self.peer.report_awaited_voter(sid, awaited);
+            }
         }
+        self.has_changed.notify_all();
         Ok(())
     }
 

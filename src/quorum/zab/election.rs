@@ -32,9 +32,8 @@
 //! - A server that *yields* names no candidate at first, and so votes for any other with as much
 //!   history. It stands after all if it hears of none: after two timeouts, or one if a server has less.
 //!   It stands at once if those with less are a quorum, because one of them may have lost its disk.
-//! - A server without data votes for no candidate with less than the longest history that it has
-//!   heard of ([`known_histories`](super::known_histories)). After its start it first waits a moment
-//!   to hear all voters ([`first_votes`]).
+//! - A server without data votes for no candidate while another voter may have more
+//!   ([`known_histories`](super::known_histories)).
 //! - A server that has lost data does not count the votes for the history that it had. In Java it leads
 //!   with them, and can truncate the log of a voter that connects late.
 //! - A server that could not reach a winner ignores the votes for it for a while
@@ -43,7 +42,6 @@
 //!   for a worse one. That matters while a reconfiguration is pending, because then its vote counts.
 
 mod avoided;
-mod first_votes;
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,11 +50,10 @@ use std::sync::Arc;
 
 use self::avoided::Avoided;
 pub use self::avoided::Unreached;
-use self::first_votes::FirstVotes;
 use super::joint::JointQuorum;
-use super::known_histories::history_end;
+use super::known_histories::{VoterHistory, history_end};
 use super::membership::Membership;
-use super::times::FINALIZE_WAIT_MS;
+use super::times::{EMPTY_VOTER_ASK_MS, FINALIZE_WAIT_MS};
 use super::vote::{Candidate, ServerState, Vote, supersedes};
 use crate::common::config::LearnerType;
 use crate::proto::{Epoch, ServerId, Zxid};
@@ -77,8 +74,8 @@ pub struct ElectionView {
     pub membership: Arc<Membership>,
     /// The oracle's answer, which can let one of two voters go on alone.
     pub oracle: OracleSays,
-    /// For a server that has never had a leader: the longest history that it has heard of, and whose it is.
-    pub awaited_history: Option<(Zxid, ServerId)>,
+    /// For a server that has never had a leader: the other voters that may have data.
+    pub histories: Vec<VoterHistory>,
 }
 
 impl ElectionView {
@@ -98,7 +95,7 @@ impl ElectionView {
 }
 
 /// A server's own data for an election.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct OwnHistory {
     /// Whether it votes.
     pub learner_type: LearnerType,
@@ -201,7 +198,7 @@ fn is_leaders_own_vote(sid: ServerId, vote: &Vote, proposal: &Candidate) -> bool
     vote.state == ServerState::Leading && sid == vote.id && vote.candidate() == *proposal
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 enum Phase {
     /// Not in an election.
     Idle,
@@ -215,7 +212,7 @@ enum Phase {
 }
 
 /// The elections of a server.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct ElectionCore {
     my_id: ServerId,
     min_interval_ms: u64,
@@ -243,8 +240,8 @@ pub struct ElectionCore {
     /// The voters that have followed this server in vain since the last timeout.
     unreached_by: BTreeSet<ServerId>,
     avoided: Option<Avoided>,
-    /// Set while a server that has started without data waits to hear all voters.
-    first_votes: Option<FirstVotes>,
+    /// For a server without data: the votes that do not count while another voter may have more.
+    deferred: BTreeMap<ServerId, Vote>,
     /// Whether it elects with Java's timing.
     is_java: bool,
 }
@@ -284,7 +281,7 @@ impl ElectionCore {
             lagging: BTreeSet::new(),
             unreached_by: BTreeSet::new(),
             avoided: None,
-            first_votes: Some(FirstVotes::default()),
+            deferred: BTreeMap::new(),
             is_java: false,
         }
     }
@@ -293,13 +290,6 @@ impl ElectionCore {
     #[must_use]
     pub const fn like_java(mut self) -> Self {
         self.is_java = true;
-        self
-    }
-
-    /// Sets how long the process has run before its first election.
-    #[must_use]
-    pub fn after_startup(mut self, startup_ms: u64) -> Self {
-        self.first_votes = Some(FirstVotes::after_startup(startup_ms));
         self
     }
 
@@ -330,14 +320,34 @@ impl ElectionCore {
     /// Handles an event. Carry out the actions in order. After [`ElectionAction::Decided`] only
     /// [`ElectionEvent::Start`] has an effect.
     pub fn on_event(&mut self, view: &ElectionView, event: ElectionEvent) -> Vec<ElectionAction> {
+        let was_asking = self.phase == Phase::Looking && self.interval_ms <= EMPTY_VOTER_ASK_MS;
         let mut actions = self.handle(view, event);
-        if let Some(first_votes) = self.first_votes.take_if(|it| it.is_over(&view.membership)) {
-            for (sid, vote) in first_votes.into_deferred() {
+        for (sid, vote) in self.deferred.clone() {
+            if self.voter_with_more(view, &vote.candidate()).is_none() {
                 let notification = Notification { sid, vote };
                 actions.extend(self.handle(view, ElectionEvent::Notification(notification)));
             }
         }
+        // A voter counts as silent only if it is asked, so notifications must not delay the timeout.
+        if self.phase == Phase::Looking
+            && self.own_zxid() == Zxid(0)
+            && view.histories.iter().any(|it| !it.is_shown)
+        {
+            self.interval_ms = self.interval_ms.min(EMPTY_VOTER_ASK_MS);
+            actions.retain(|action| !matches!(action, ElectionAction::SetTimer { .. }));
+            if !was_asking
+                || matches!(event, ElectionEvent::Start(_) | ElectionEvent::Timeout { .. })
+            {
+                self.set_looking_timer(&mut actions);
+            }
+        }
         actions
+    }
+
+    /// The voter for which this server withholds its vote from the best candidate.
+    #[must_use]
+    pub fn awaited_voter(&self, view: &ElectionView) -> Option<VoterHistory> {
+        self.voter_with_more(view, &self.deferred.values().map(Vote::candidate).max()?)
     }
 
     fn handle(&mut self, view: &ElectionView, event: ElectionEvent) -> Vec<ElectionAction> {
@@ -347,11 +357,11 @@ impl ElectionCore {
             _ if self.phase == Phase::Idle => {}
             ElectionEvent::Timeout { has_delivered } => {
                 let waited_ms = self.interval_ms;
-                self.first_votes.iter_mut().for_each(|it| it.note_timeout(waited_ms));
                 self.timeout(view, has_delivered, &mut actions);
                 self.end_avoidance_if_due(view, waited_ms, &mut actions);
             }
             ElectionEvent::Lost(sid) => {
+                self.deferred.remove(&sid);
                 if self.history.has_served {
                     self.lost.insert(sid);
                 }
@@ -359,20 +369,15 @@ impl ElectionCore {
                     self.decide_proposal(view, &mut actions);
                 }
             }
-            // Such a vote hides the sender's own history, so it is none of the first votes either.
-            ElectionEvent::Notification(Notification { sid, vote })
-                if self.is_for_lost_history(&vote) =>
-            {
-                self.reject_vote_for_lost_history(view, sid, &vote, &mut actions);
-            }
             ElectionEvent::Notification(Notification { sid, vote }) => {
-                if self.first_votes.as_mut().is_some_and(|it| it.defers(sid, vote)) {
-                    self.withdraw_vote(view, sid);
-                    self.out_of_election.remove(&sid);
+                self.deferred.remove(&sid);
+                if self.is_for_lost_history(&vote) {
+                    self.reject_vote_for_lost_history(view, sid, &vote, &mut actions);
                     return actions;
                 }
                 let lacks_data = vote.state == ServerState::Looking
-                    && self.lacks_awaited_history(view, &vote.candidate());
+                    && self.voter_with_more(view, &vote.candidate()).is_some();
+                self.deferred.extend(lacks_data.then_some((sid, vote)));
                 if lacks_data
                     || self.avoided.as_mut().is_some_and(|avoided| avoided.holds_back(sid, vote))
                 {
@@ -386,7 +391,7 @@ impl ElectionCore {
                     self.out_of_election.remove(&sid);
                 }
                 self.notification(view, sid, &vote, &mut actions);
-                self.revoke_vote_for_too_little(view, &mut actions);
+                self.revoke_vote_for_stale_candidate(view, &mut actions);
             }
         }
         actions
@@ -402,22 +407,24 @@ impl ElectionCore {
         self.clock = self.clock.wrapping_add(1);
         self.phase = Phase::Looking;
         self.interval_ms = self.min_interval_ms;
-        self.received.clear();
-        self.out_of_election.clear();
-        self.agreeing.clear();
+        self.forget_votes();
         self.lost = history.silent.into_iter().collect();
         self.lagging.clear();
         self.unreached_by.clear();
         self.avoided = Avoided::new(history.avoids, self.my_id);
         let may_be_alone = view.has_quorum(&BTreeSet::from([self.my_id]));
-        if may_be_alone || (self.own_zxid(), history.current_epoch) != (Zxid(0), Epoch(0)) {
-            self.first_votes = None;
-        }
         self.yield_timeouts = if history.yields && !may_be_alone { YIELD_TIMEOUTS } else { 0 };
         self.proposal = self.own_candidate(view);
         self.broadcast(view, actions);
         self.count_votes(view, actions);
         self.set_looking_timer(actions);
+    }
+
+    fn forget_votes(&mut self) {
+        self.received.clear();
+        self.out_of_election.clear();
+        self.agreeing.clear();
+        self.deferred.clear();
     }
 
     fn timeout(
@@ -487,10 +494,7 @@ impl ElectionCore {
             }
             self.join_round_of(view, sid, vote, actions);
         }
-        // Frequent notifications must not prolong the wait of deferred votes.
-        if !self.first_votes.as_ref().is_some_and(FirstVotes::has_deferred) {
-            self.set_looking_timer(actions);
-        }
+        self.set_looking_timer(actions);
     }
 
     /// Whether the vote is for this server with more history than it has. The others still repeat its
@@ -519,25 +523,29 @@ impl ElectionCore {
         }
     }
 
-    /// Whether this server has no data, and knows a longer history than the candidate's.
-    fn lacks_awaited_history(&self, view: &ElectionView, candidate: &Candidate) -> bool {
-        self.own_zxid() == Zxid(0)
-            && view.membership.is_voter(candidate.id)
-            && view.awaited_history.is_some_and(|(end, owner)| {
-                owner != candidate.id && end > history_end(candidate.peer_epoch, candidate.zxid)
-            })
+    /// If this server has no data: a voter that may have more than the candidate.
+    fn voter_with_more(&self, view: &ElectionView, candidate: &Candidate) -> Option<VoterHistory> {
+        if self.own_zxid() != Zxid(0) || !view.membership.is_voter(candidate.id) {
+            return None;
+        }
+        let end = history_end(candidate.peer_epoch, candidate.zxid);
+        view.histories
+            .iter()
+            .copied()
+            .filter(|it| it.sid != candidate.id && it.end > end)
+            .max_by_key(|it| it.end)
     }
 
     /// News of a longer history may come without a vote that could replace ours. Then only a new round
     /// takes ours back.
-    fn revoke_vote_for_too_little(
+    fn revoke_vote_for_stale_candidate(
         &mut self,
         view: &ElectionView,
         actions: &mut Vec<ElectionAction>,
     ) {
         if self.phase != Phase::Idle
             && self.proposal.id != self.my_id
-            && self.lacks_awaited_history(view, &self.proposal)
+            && self.voter_with_more(view, &self.proposal).is_some()
         {
             self.restart_in_round(view, self.clock.wrapping_add(1), actions);
         }
@@ -865,7 +873,6 @@ impl ElectionCore {
 
     fn decide(&mut self, view: &ElectionView, vote: Vote, actions: &mut Vec<ElectionAction>) {
         assert_ne!(self.phase, Phase::Idle, "an election is decided once");
-        self.first_votes = None;
         let state = match self.history.learner_type {
             _ if vote.id == self.my_id => ServerState::Leading,
             LearnerType::Participant => ServerState::Following,
@@ -883,6 +890,7 @@ impl ElectionCore {
             answer.extend(view.membership.voters().iter().filter(|sid| is_early || !agrees(sid)));
             answer.remove(&self.my_id);
         }
+        self.forget_votes();
         actions.push(ElectionAction::Decided { vote, state, answer });
     }
 }

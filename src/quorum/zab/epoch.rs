@@ -30,7 +30,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::joint::JointQuorum;
-use super::known_histories::history_end;
+use super::known_histories::{VoterHistory, history_end};
 use crate::common::config::LearnerType;
 use crate::proto::{Epoch, ServerId, Zxid};
 use crate::verifier::OracleSays;
@@ -134,8 +134,9 @@ pub struct EpochNegotiation {
     not_restored: BTreeMap<ServerId, bool>,
     /// The voters that have promised the epoch without any data.
     empty: BTreeSet<ServerId>,
-    /// Whether a voter is known to have more history than the leader. Empty voters do not count then.
-    knows_longer_history: bool,
+    /// The voters that may have more history than the leader. Until they have promised the epoch, empty
+    /// voters do not count.
+    longer_histories: Vec<VoterHistory>,
     /// Whether a voter was refused because it has more history.
     has_better_candidate: bool,
     is_election_finished: bool,
@@ -171,7 +172,7 @@ impl EpochNegotiation {
             is_restored: false,
             not_restored: BTreeMap::new(),
             empty: BTreeSet::new(),
-            knows_longer_history: false,
+            longer_histories: Vec::new(),
             has_better_candidate: false,
             is_election_finished: false,
             new_leader: BTreeSet::new(),
@@ -190,15 +191,18 @@ impl EpochNegotiation {
         self.not_restored.contains_key(&sid)
     }
 
-    /// Notes the end of the longest history that another voter is known to have.
-    pub fn set_longest_known_history(&mut self, end: Option<Zxid>) {
+    /// Notes what the other voters may have. That can finish the election.
+    pub fn set_histories(&mut self, mut histories: Vec<VoterHistory>, oracle: OracleSays) {
         let StateSummary { current_epoch, last_zxid } = self.summary;
-        self.knows_longer_history = end > Some(history_end(current_epoch, last_zxid));
+        histories.retain(|it| it.end > history_end(current_epoch, last_zxid));
+        self.longer_histories = histories;
+        self.count_promises(oracle);
     }
 
-    /// Whether `sid` does not count, because it has no data and a longer history is known.
-    pub fn is_left_out_as_empty(&self, sid: ServerId) -> bool {
-        self.knows_longer_history && self.empty.contains(&sid)
+    /// If `sid` does not count because it has no data: the voter that it waits for.
+    pub fn awaited_by(&self, sid: ServerId) -> Option<VoterHistory> {
+        let awaited = self.longer_histories.iter().find(|it| !self.electing.contains(&it.sid));
+        awaited.copied().filter(|_| self.empty.contains(&sid))
     }
 
     /// Whether the epoch can never begin because too few voters were restored.
@@ -309,16 +313,20 @@ impl EpochNegotiation {
                 self.empty.extend((!has_data).then_some(sid));
             }
         }
+        self.count_promises(oracle);
+        Ok(self.is_election_finished)
+    }
+
+    fn count_promises(&mut self, oracle: OracleSays) {
         let mut counting = self.electing.clone();
-        counting.retain(|sid| !self.is_left_out_as_empty(*sid));
+        counting.retain(|sid| self.awaited_by(*sid).is_none());
         let is_restored_or_empty = |sid: &ServerId| {
             self.electing.contains(sid) && self.not_restored.get(sid) != Some(&true)
         };
         if !self.quorum.has_all_voters(is_restored_or_empty) {
             counting.retain(|sid| !self.not_restored.contains_key(sid));
         }
-        self.is_election_finished = self.has_leader_and_quorum(&counting, oracle);
-        Ok(self.is_election_finished)
+        self.is_election_finished |= self.has_leader_and_quorum(&counting, oracle);
     }
 
     /// Called when `sid` looks for a leader in a later round than the one that elected this leader.

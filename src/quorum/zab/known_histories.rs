@@ -1,15 +1,14 @@
-//! How far the history of each voter goes, as far as votes have shown.
+//! How far the history of each voter may go, as far as votes have shown.
 //!
-//! Any quorum has all committed transactions, unless one of its voters has lost its disk. So a voter
-//! without data must not help to elect a leader while a longer history is known. It votes for no such
-//! candidate ([`election`](super::election)), and such a winner does not count it
-//! ([`epoch`](super::epoch)); either rule suffices if the other server is Java's. Java has no such rule,
-//! but seldom needs one, because it waits `initLimit` for a slow winner.
+//! Any quorum has all committed transactions, unless one of its voters has lost its disk. So **a voter
+//! without data counts for a candidate only if no other voter may have more**. It withholds its vote
+//! ([`election`](super::election)), and a winner does not count it ([`epoch`](super::epoch)); either
+//! suffices if the other server is Java's. Java has no such rule.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
-use super::membership::Membership;
-use super::vote::{ServerState, Vote};
+use super::{Candidate, Membership, ServerState, Vote};
 use crate::common::millis::ElapsedMs;
 use crate::proto::{Epoch, ServerId, Zxid};
 
@@ -18,16 +17,38 @@ pub fn history_end(current_epoch: Epoch, last_zxid: Zxid) -> Zxid {
     last_zxid.max(Zxid::new(current_epoch, 0))
 }
 
+/// The most that another voter may have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct VoterHistory {
+    pub sid: ServerId,
+    pub end: Zxid,
+    /// Whether a vote has named that history as this voter's. It then counts even if the voter is gone.
+    pub is_shown: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum LastNews {
+    /// Nobody votes for less than it has. `None` if the vote says nothing about the voter's history.
+    Voted(Option<Candidate>, i64),
+    RefusesConnections,
+}
+
 /// What a server has heard about the other voters since it last began to serve.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct KnownHistories {
-    ends: BTreeMap<ServerId, Zxid>,
-    /// The voters that say that they lead, with the epoch and the time. Their votes do not show how far they
-    /// have come, so they count as ahead of everybody in that epoch.
-    leaders: BTreeMap<ServerId, (Epoch, ElapsedMs)>,
+    /// The history that votes have named for each candidate.
+    shown: BTreeMap<ServerId, Zxid>,
+    /// The start of this server's first election, and what it has heard of each voter since.
+    looking_since_ms: Option<i64>,
+    news: BTreeMap<ServerId, LastNews>,
 }
 
 impl KnownHistories {
+    /// Called before each election.
+    pub fn look(&mut self, now_ms: ElapsedMs) {
+        self.looking_since_ms.get_or_insert(now_ms.0);
+    }
+
     /// Notes the vote of the voter `sender`, with its state.
     pub fn hear(
         &mut self,
@@ -36,77 +57,139 @@ impl KnownHistories {
         vote: &Vote,
         now_ms: ElapsedMs,
     ) {
-        self.leaders.remove(&sender);
-        if vote.state == ServerState::Leading && vote.peer_epoch > Epoch(0) {
-            self.leaders.insert(sender, (vote.peer_epoch, now_ms));
-        }
-        if !membership.is_voter(vote.id) {
+        let (is_looking, has_candidate) =
+            (vote.state == ServerState::Looking, membership.is_voter(vote.id));
+        // A server with a role has transactions that its vote does not show. But if we have heard it choose
+        // that leader, they are later than the loss of our disk, and a quorum has the committed ones.
+        let is_repeated = matches!(self.news.get(&sender), Some(LastNews::Voted(Some(it), _)) if *it == vote.candidate());
+        let bound = (has_candidate && (is_looking || is_repeated)).then(|| vote.candidate());
+        self.note(sender, LastNews::Voted(bound, now_ms.0));
+        if !has_candidate {
             return;
         }
-        let is_looking = vote.state == ServerState::Looking;
-        // A leader that serves has transactions that its vote does not show.
         let end = if is_looking { vote.zxid } else { history_end(vote.peer_epoch, vote.zxid) };
-        let known = self.ends.entry(vote.id).or_insert(end);
-        *known = end.max(*known);
-        if is_looking && let Some(known) = self.ends.get_mut(&sender) {
-            // Nobody votes for less than it has, so the sender may have lost data since.
-            *known = history_end(vote.peer_epoch, vote.zxid).min(*known);
+        let shown = self.shown.entry(vote.id).or_insert(end);
+        *shown = end.max(*shown);
+        if is_looking && let Some(shown) = self.shown.get_mut(&sender) {
+            // The sender may have lost data since.
+            *shown = history_end(vote.peer_epoch, vote.zxid).min(*shown);
         }
     }
 
-    /// Called when a voter has stopped. If it has led, its followers may well have all that it had.
+    /// Called when nobody listens at a voter's election port.
     pub fn stopped(&mut self, sid: ServerId) {
-        self.leaders.remove(&sid);
+        self.note(sid, LastNews::RefusesConnections);
     }
 
-    /// The same for the leaders that have been silent since this time.
-    pub fn forget_silent_leaders(&mut self, since_ms: ElapsedMs) {
-        self.leaders.retain(|_, (_, heard_ms)| *heard_ms > since_ms);
+    /// The other voters that may have data. Of one that refuses connections, or has been silent since
+    /// `silent_since_ms`, only what was shown counts.
+    pub fn of_other_voters(
+        &self,
+        membership: &Membership,
+        silent_since_ms: ElapsedMs,
+    ) -> Vec<VoterHistory> {
+        let unheard = self.looking_since_ms.map(|since_ms| LastNews::Voted(None, since_ms));
+        let history = |sid| {
+            let possible = match self.news.get(&sid).copied().or(unheard) {
+                Some(LastNews::Voted(bound, at_ms)) if at_ms > silent_since_ms.0 => {
+                    Some(bound.map_or(Zxid(i64::MAX), |it| history_end(it.peer_epoch, it.zxid)))
+                }
+                _ => None,
+            };
+            let shown = self.shown.get(&sid).copied();
+            let end = shown.max(possible).filter(|end| *end > Zxid(0))?;
+            Some(VoterHistory { sid, end, is_shown: shown >= possible })
+        };
+        membership
+            .voters()
+            .into_iter()
+            .filter(|sid| *sid != membership.my_id())
+            .filter_map(history)
+            .collect()
     }
 
-    /// The end of the longest history of another voter, and that voter.
-    pub fn longest(&self, membership: &Membership) -> Option<(Zxid, ServerId)> {
-        self.of_other_voters(membership).max()
+    fn note(&mut self, sid: ServerId, news: LastNews) {
+        // What a server hears while it serves is out of date at its next election.
+        if self.looking_since_ms.is_some() {
+            self.news.insert(sid, news);
+        }
     }
+}
 
-    fn of_other_voters(&self, membership: &Membership) -> impl Iterator<Item = (Zxid, ServerId)> {
-        let leaders =
-            self.leaders.iter().map(|(sid, (epoch, _))| (Zxid::new(*epoch, u32::MAX.into()), *sid));
-        let all = self.ends.iter().map(|(sid, end)| (*end, *sid)).chain(leaders);
-        all.filter(|(_, sid)| *sid != membership.my_id() && membership.is_voter(*sid))
+/// Why an empty voter waits for this one, and what ends the wait.
+impl fmt::Display for VoterHistory {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let VoterHistory { sid, end, is_shown } = self;
+        if *is_shown {
+            write!(
+                f,
+                "server {sid} has more than the candidate ({end}). If those data are lost for good, run \
+                 `zkServer.sh stop` on all servers, then start them"
+            )
+        } else {
+            write!(
+                f,
+                "server {sid} may have more than the candidate. The wait ends when that server votes, is \
+                 stopped, or gives no answer within syncLimit"
+            )
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::ServerState::{Following, Leading, Looking};
     use super::*;
-    use crate::verifier::{QuorumVerifier, VerifierOptions};
+    use crate::zab::testing::voters;
+
+    const ANY: i64 = i64::MAX;
+
+    fn membership() -> Membership {
+        Membership::new(ServerId(1), voters(&[1, 2, 3], Zxid(0)))
+    }
+
+    /// Server 1 looks from the time 10 on, and hears these votes at 20.
+    fn after(votes: &[(i64, ServerState, (i64, i64))]) -> KnownHistories {
+        let mut known = KnownHistories::default();
+        known.look(ElapsedMs(10));
+        for (sender, state, (id, zxid)) in votes.iter().copied() {
+            let vote = Vote { state, ..Vote::looking(ServerId(id), Zxid(zxid), 1, Epoch(0)) };
+            known.hear(&membership(), ServerId(sender), &vote, ElapsedMs(20));
+        }
+        known
+    }
+
+    fn ends(known: &KnownHistories, silent_since_ms: i64) -> Vec<(i64, i64)> {
+        let others = known.of_other_voters(&membership(), ElapsedMs(silent_since_ms));
+        others.iter().map(|it| (it.sid.0, it.end.0)).collect()
+    }
 
     #[test]
-    fn a_history_is_known_until_its_owner_votes_for_less() {
-        let text = "server.1=h:1:2\nserver.2=h:3:4\nserver.3=h:5:6";
-        let config = QuorumVerifier::from_config_text(text, &VerifierOptions::default()).unwrap();
-        let membership = Membership::new(ServerId(1), config);
-        let mut known = KnownHistories::default();
-        let mut hear = |sender, state, (id, zxid, epoch)| {
-            let vote = Vote { state, ..Vote::looking(ServerId(id), Zxid(zxid), 1, Epoch(epoch)) };
-            known.hear(&membership, ServerId(sender), &vote, ElapsedMs(1));
-            known.longest(&membership).map(|(end, sid)| (end.0, sid.0))
-        };
-        use ServerState::{Following, Leading, Looking};
-        assert_eq!(hear(2, Looking, (1, 0x1_0000_0009, 1)), None);
-        assert_eq!(hear(2, Looking, (9, 0x1_0000_0009, 1)), None);
-        assert_eq!(hear(2, Looking, (3, 0x1_0000_0007, 1)), Some((0x1_0000_0007, 3)));
-        assert_eq!(hear(2, Looking, (2, 0x1_0000_0002, 1)), Some((0x1_0000_0007, 3)));
-        assert_eq!(hear(2, Following, (3, 0x1_0000_0007, 2)), Some((0x2_0000_0000, 3)));
-        assert_eq!(hear(3, Leading, (3, 0x1_0000_0007, 2)), Some((0x2_ffff_ffff, 3)));
-        assert_eq!(hear(3, Looking, (3, 0, 0)), Some((0x1_0000_0002, 2)));
-        hear(2, Leading, (2, 0x1_0000_0002, 3));
-        let mut stopped = known.clone();
-        stopped.stopped(ServerId(2));
-        known.forget_silent_leaders(ElapsedMs(1));
-        for known in [known, stopped] {
-            assert_eq!(known.longest(&membership), Some((Zxid(0x3_0000_0000), ServerId(2))));
+    fn a_voter_may_have_anything_until_it_votes_stops_or_stays_silent() {
+        let mut known = after(&[(2, Looking, (2, 0))]);
+        known.look(ElapsedMs(30));
+        assert_eq!((ends(&known, 9), ends(&known, 10)), (vec![(3, ANY)], vec![]));
+        known.stopped(ServerId(3));
+        assert_eq!(ends(&known, 9), []);
+    }
+
+    #[test]
+    fn a_vote_with_a_role_or_without_a_candidate_sets_no_bound() {
+        for vote in [(2, Following, (1, 4)), (2, Leading, (2, 0)), (2, Looking, (9, 4))] {
+            assert_eq!(
+                (ends(&after(&[vote]), 19), ends(&after(&[vote]), 20)),
+                (vec![(2, ANY)], vec![])
+            );
         }
+        assert_eq!(ends(&after(&[(2, Looking, (1, 4)), (2, Following, (1, 4))]), 19), [(2, 4)]);
+        assert_eq!(ends(&after(&[(2, Looking, (1, 4)), (2, Following, (1, 5))]), 19), [(2, ANY)]);
+    }
+
+    #[test]
+    fn a_history_that_was_shown_counts_until_its_owner_votes_for_less() {
+        let mut known = after(&[(2, Looking, (3, 7)), (2, Looking, (2, 2))]);
+        known.stopped(ServerId(3));
+        assert_eq!(ends(&known, 99), [(2, 2), (3, 7)]);
+        assert_eq!(ends(&after(&[(2, Looking, (3, 7)), (3, Looking, (3, 0))]), 0), [(2, 7)]);
     }
 }

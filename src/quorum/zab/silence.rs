@@ -10,7 +10,7 @@ use super::joint::JointQuorum;
 use super::times::Times;
 use super::vote::{ServerState, Vote};
 use crate::common::millis::ElapsedMs;
-use crate::proto::ServerId;
+use crate::proto::{Epoch, ServerId, Zxid};
 use crate::verifier::OracleSays;
 
 /// A voter's notification.
@@ -67,7 +67,11 @@ impl SilentLeader {
         // The sender of an older report may hear the leader again.
         for (sid, report) in reports.iter().filter(|(_, it)| now_ms - it.at_ms < times.answer_ms())
         {
-            let Vote { id, peer_epoch, state, .. } = report.vote;
+            let Vote { id, zxid, peer_epoch, state, .. } = report.vote;
+            // A voter without data could not help to elect another leader.
+            if *sid != own.id && (zxid, peer_epoch) == (Zxid(0), Epoch(0)) {
+                continue;
+            }
             if state == ServerState::Looking {
                 looking.insert(*sid);
                 agreeing.insert(*sid);

@@ -11,9 +11,8 @@ pub const LATE_FOLLOWER_MS: u64 = 2 * FINALIZE_WAIT_MS;
 pub const ISOLATED_AFTER_MS: u64 = 400;
 /// About the time that Java's members take to replace a leader.
 pub const JAVA_ELECTION_MS: i64 = 1000;
-/// How long a voter without data waits to hear all others, from the start of its process. These are
-/// three notification timeouts, and about the time that a JVM needs to start.
-pub const EMPTY_VOTER_WAIT_MS: u64 = 1400;
+/// The longest notification timeout of a voter without data, while it waits to hear all others.
+pub const EMPTY_VOTER_ASK_MS: u64 = 800;
 /// The pause between two questions of a server that hears nothing.
 pub const ASK_INTERVAL_MS: i64 = 200;
 /// How long the votes for a winner that could not be reached are ignored.

@@ -61,7 +61,7 @@ impl fmt::Display for ServerState {
 /// A server's choice of a leader.
 ///
 /// `==` compares all fields. [`Vote::agrees_with`] tells whether two votes are for the same leader.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Vote {
     /// The version of its notification; 0 for our own.
     pub version: i32,
@@ -136,7 +136,7 @@ impl fmt::Display for Vote {
 
 /// A proposed leader and its history. Ordered by epoch, then zxid, then id: the greater one is the
 /// better leader.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Candidate {
     /// The proposed leader.
     pub id: ServerId,

@@ -6,6 +6,7 @@ use std::process::Command;
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::netns::within;
 use crate::harness::scenarios::{create, read, start_with_leader_3};
+use crate::support::outcome::zabkeeper;
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
 use crate::support::tracer::Tracer;
 
@@ -93,8 +94,7 @@ fn a_voter_that_answers_late_is_not_passed_over() {
     for voters in [[Z, Z, Z], [Z, Z, J], [J, Z, Z]] {
         let Some(mut cluster) = lose_a_disk(ClusterSetup::new(&voters)) else { continue };
         cluster.node(3).pause();
-        // The empty voter counts its wait in these timeouts, so it outlasts a busy machine.
-        cluster.node_mut(2).add_property("zookeeper.fastleader.minNotificationInterval=600000");
+        cluster.node(2).set_conf("syncLimit", "1200");
         cluster.node_mut(1).add_property("zookeeper.fastleader.maxNotificationInterval=400");
         let votes = count(&cluster, 2, "n.leader:1");
         cluster.spawn(1);
@@ -223,6 +223,14 @@ fn lose_the_winner(voters: [Target; 3], witness: usize) -> Option<Cluster> {
     cluster.spawn(3 - witness);
     cluster.node(witness).await_log("If those data are lost for good");
     assert_eq!(cluster.leader(), None);
+    cluster.await_that("status says why", || {
+        let status =
+            zabkeeper(&format!("status {},{}", cluster.node(1).addr(), cluster.node(2).addr()));
+        status
+            .out
+            .contains("Server 2 has no data, and does not count for a quorum, because server 3")
+            .then_some(())
+    });
     Some(cluster)
 }
 
@@ -253,4 +261,88 @@ fn after_a_restart_the_others_go_on_and_the_cut_transactions_are_kept() {
         let dumps = String::from_utf8_lossy(&dumps.collect::<Vec<_>>().concat()).into_owned();
         assert!(dumps.contains(NODE), "{dumps}");
     });
+}
+
+/// Waits until an empty voter says that it waits, or `lagging` leads.
+fn await_decision(cluster: &Cluster, lagging: usize) {
+    cluster.await_that("a wait, or a leader", || {
+        let waits = (1..=3).any(|id| count(cluster, id, "may have more than the candidate") > 0);
+        (waits || cluster.node(lagging).mode().is_some()).then_some(())
+    });
+}
+
+#[test]
+fn an_empty_voter_does_not_help_to_replace_a_silent_leader() {
+    within(|| {
+        let mut cluster =
+            Cluster::prepare(&ClusterSetup::new(&[Z; 3]).conf("syncLimit=1200").hosts());
+        start_with_leader_3(&mut cluster);
+        cluster.node(3).await_log("Early failover is on");
+        let _after_the_heartbeat = cluster.node(1).session();
+        cluster.hosts().deafen(3, 1);
+        create(&mut cluster.node(3).session(), NODE, b"");
+        cluster.node(3).pause();
+        cluster.node_mut(2).kill();
+        fs::remove_dir_all(cluster.node(2).version_dir()).unwrap();
+        let questions = |cluster: &Cluster| count(cluster, 2, "n.sid:1, n.state:FOLLOWING");
+        let (before, leaders) = (questions(&cluster), count(&cluster, 1, "leading - broadcast"));
+        cluster.spawn(2);
+        cluster.await_that("seconds of questions, or a leader", || {
+            (questions(&cluster) > before + 15
+                || count(&cluster, 1, "leading - broadcast") > leaders)
+                .then_some(())
+        });
+        assert_eq!(count(&cluster, 1, "a quorum hears nothing"), 0, "{}", cluster.report());
+        cluster.hosts().heal();
+        cluster.node(3).resume();
+        assert_nothing_is_lost(&mut cluster);
+    });
+}
+
+/// Here the leader loses its disk, and voter 2, which has all writes, does not notice that it has gone.
+fn check_emptied_leader(voters: [Target; 3]) {
+    let setup =
+        ClusterSetup::new(&voters).conf("initLimit=8\nsyncLimit=1200\nleaderChange.silenceTime=0");
+    if !setup.is_possible() {
+        return;
+    }
+    let mut cluster = Cluster::prepare(&setup.hosts());
+    start_with_leader_3(&mut cluster);
+    cluster.node_mut(1).kill();
+    create(&mut cluster.node(3).session(), NODE, b"");
+    cluster.hosts().drop_from_port(2, cluster.node(3).quorum_port());
+    cluster.node_mut(3).kill();
+    fs::remove_dir_all(cluster.node(3).version_dir()).unwrap();
+    cluster.spawn(1);
+    cluster.spawn(3);
+    await_decision(&cluster, 1);
+    assert!(cluster.node(1).mode().is_none(), "{}", cluster.report());
+    cluster.hosts().open_port(2);
+    assert_nothing_is_lost(&mut cluster);
+}
+
+#[test]
+fn an_emptied_leader_waits_for_its_follower() {
+    within(|| check_emptied_leader([Z; 3]));
+}
+
+#[test]
+fn an_emptied_leader_waits_for_javas_follower() {
+    within(|| check_emptied_leader([J, J, Z]));
+}
+
+#[test]
+fn a_winner_does_not_count_an_emptied_leader_of_javas() {
+    within(|| check_emptied_leader([Z, Z, J]));
+}
+
+#[test]
+fn a_new_ensemble_starts_without_a_voter_that_stays_silent() {
+    let mut cluster = Cluster::prepare(&ClusterSetup::new(&[Z; 3]).conf("syncLimit=4"));
+    cluster.spawn(3);
+    cluster.node(3).await_log("Notification time out");
+    cluster.node(3).pause();
+    cluster.spawn(1);
+    cluster.spawn(2);
+    cluster.await_serving(&[1, 2]);
 }

@@ -219,7 +219,7 @@ impl Node {
         // With RUST_LOG=debug the tests tell what happened; the first to start one wins.
         let _ = env_logger::builder().format_timestamp_millis().is_test(true).try_init();
         let peer = Arc::new(peer);
-        let election = Arc::new(FastLeaderElection::start(peer.clone(), Duration::ZERO).unwrap());
+        let election = Arc::new(FastLeaderElection::start(peer.clone()).unwrap());
         Node { peer, election }
     }
 

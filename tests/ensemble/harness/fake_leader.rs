@@ -8,7 +8,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
-use std::time::Duration;
 
 use tempfile::TempDir;
 use zabkeeper::auth::{AclPolicy, AuthenticationHelper, ProviderRegistry};
@@ -132,8 +131,7 @@ impl Learner {
         std::thread::spawn(move || {
             let role = if is_observer { observer::observe } else { follower::follow };
             // It never listens, and has nobody to ask.
-            let election =
-                FastLeaderElection::start(Arc::clone(&peer) as _, Duration::ZERO).unwrap();
+            let election = FastLeaderElection::start(Arc::clone(&peer) as _).unwrap();
             let ended = (1..leaders).fold(role(&peer, &election, database), |ended, _| {
                 let (mut database, _) = ended?;
                 database.fast_forward().unwrap();

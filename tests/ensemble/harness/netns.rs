@@ -141,15 +141,31 @@ impl Hosts {
 
     /// Drops what arrives at a port of a host, as a firewall does.
     pub fn close_port(&self, id: usize, port: u16) {
+        self.drop_arriving(id, &format!("dport {port}"));
+    }
+
+    /// The same for what comes from this port of any other host.
+    pub fn drop_from_port(&self, id: usize, port: u16) {
+        self.drop_arriving(id, &format!("sport {port}"));
+    }
+
+    fn drop_arriving(&self, id: usize, selector: &str) {
         // The rule for local addresses would come first.
         ip(&format!("-n n{id} rule add pref 100 lookup local"));
-        ip(&format!("-n n{id} rule add pref 1 iif eth0 ipproto tcp dport {port} blackhole"));
+        ip(&format!("-n n{id} rule add pref 1 iif eth0 ipproto tcp {selector} blackhole"));
         ip(&format!("-n n{id} rule del pref 0"));
     }
 
     /// Undoes [`close_port`](Self::close_port).
     pub fn open_port(&self, id: usize) {
         ip(&format!("-n n{id} rule del pref 1"));
+    }
+
+    /// Resets the connection from a host to this port. Returns whether the kernel has done so.
+    pub fn reset_connection(&self, id: usize, port: u16) -> bool {
+        let mut ss =
+            self.host(id).enter(Command::new("ss").args(["-KHt", "dport", &port.to_string()]));
+        !ss.output().unwrap().stdout.is_empty()
     }
 
     /// Gives a host another address for other servers.

@@ -10,7 +10,7 @@ use crate::zab::times::AVOID_MS;
 use crate::zab::vote::{ServerState, Vote};
 
 /// The last three such candidates, which is a minority of seven voters.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct Unreached([Option<ServerId>; 3]);
 
 impl Unreached {
@@ -26,7 +26,7 @@ impl Unreached {
     }
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Avoided {
     candidates: Unreached,
     left_ms: u64,

@@ -65,7 +65,7 @@ fn replay(scenario: &str) -> String {
     let mut oracle = OracleSays::Nothing;
     let mut core = ElectionCore::new(ServerId(0), 200, 60_000);
     let mut history = core.history;
-    let mut awaited_history = None;
+    let mut histories = Vec::new();
     for line in scenario.lines().filter(|line| !line.starts_with('>')) {
         output += &format!("{line}\n");
         let (first, rest) = line.split_once(' ').unwrap_or((line, ""));
@@ -93,8 +93,10 @@ fn replay(scenario: &str) -> String {
                     history.learner_type = LearnerType::Observer;
                 }
             }
-            "awaits" => awaited_history = Some((Zxid(rest.parse().unwrap()), ServerId(3))),
-            "startup" => core = core.after_startup(rest.parse().unwrap()),
+            "awaits" => {
+                let end = Zxid(rest.parse().unwrap_or(i64::MAX));
+                histories = vec![VoterHistory { sid: ServerId(3), end, is_shown: rest != "any" }];
+            }
             "java" => core = core.like_java(),
             "yields" => history.yields = true,
             "avoids" => history.avoids.note(ServerId(rest.parse().unwrap()), false),
@@ -104,8 +106,11 @@ fn replay(scenario: &str) -> String {
                 if let Some(next) = &next {
                     membership = membership.with_last_seen(config(next, false));
                 }
-                let view =
-                    ElectionView { membership: Arc::new(membership), oracle, awaited_history };
+                let view = ElectionView {
+                    membership: Arc::new(membership),
+                    oracle,
+                    histories: histories.clone(),
+                };
                 let event = match rest {
                     "start" => ElectionEvent::Start(history),
                     "timeout" => ElectionEvent::Timeout { has_delivered: true },
@@ -235,27 +240,21 @@ fn an_empty_server_elects_nobody_with_less_than_it_has_heard_of() {
 }
 
 #[test]
-fn an_empty_server_votes_when_it_has_heard_all_voters_or_after_three_timeouts() {
-    let decision = |voters: &str, inputs: &[&str]| {
-        let start = format!("voters {voters}\nme 2 zxid 0 epoch 0\n< start");
-        let output = replay(&inputs.iter().fold(start, |text, input| format!("{text}\n< {input}")));
-        output.lines().find_map(|line| Some(line.strip_prefix("> decided ")?[..9].to_owned()))
-    };
-    let (lagging, late, timeout) =
-        ("1 LOOKING (1, 4, 1) round 1", "3 LOOKING (3, 9, 1) round 1", "timeout");
-    assert_eq!(decision("1 2 3", &[lagging, timeout, late, timeout]).unwrap(), "(3, 9, 1)");
-    assert_eq!(decision("1 2 3", &[lagging, timeout, timeout, timeout]), None);
-    assert_eq!(
-        decision("1 2 3", &[lagging, timeout, timeout, timeout, timeout]).unwrap(),
-        "(1, 4, 1)"
-    );
-    assert_eq!(decision("1 2 3", &["1 LOOKING (1, 0, 1) round 1", timeout]), None);
-    let alone = "1 2 3\nconfig group.1=1:2:3\nconfig weight.2=3";
-    assert_eq!(decision(alone, &[lagging, timeout]).unwrap(), "(1, 4, 1)");
-    // A quorum of empty voters must not win while a vote with data is deferred.
-    let empty = ["0 LOOKING (2, 0, 0) round 1", "1 LOOKING (2, 0, 0) round 1"];
-    assert_eq!(decision("0 1 2 3 4", &[empty[0], empty[1], timeout]).unwrap(), "(2, 0, 0)");
-    assert_eq!(decision("0 1 2 3 4", &[empty[0], empty[1], late, timeout]), None);
+fn an_empty_server_keeps_asking_and_votes_when_no_voter_can_have_more() {
+    for candidate in ["(1, 4, 1)", "(2, 0, 0)"] {
+        let (vote, timeouts) =
+            (format!("< 1 LOOKING {candidate} round 1\n"), "< timeout\n".repeat(5));
+        let waiting = format!(
+            "voters 1 2 3\nme 2 zxid 0 epoch 0\nawaits any\n< start\n{vote}{timeouts}{vote}"
+        );
+        let output = replay(&waiting);
+        assert!(
+            output.ends_with(&format!("> broadcast (2, 0, 0) round 1\n> timer 800\n{vote}")),
+            "{output}"
+        );
+        let output = replay(&format!("{waiting}awaits 0\n< timeout\n< timeout"));
+        assert!(output.contains(&format!("> decided {candidate}")), "{output}");
+    }
 }
 
 #[test]
@@ -281,24 +280,12 @@ fn a_server_is_not_elected_for_a_history_that_it_has_lost() {
 #[test]
 fn votes_for_a_lost_history_start_one_round_in_which_all_voters_are_heard() {
     let output = replay(
-        "voters 1 2 3\nme 1 zxid 0 epoch 0\n< start
+        "voters 1 2 3\nme 1 zxid 0 epoch 0\nawaits any\n< start
 < 2 LOOKING (1, 9, 1) round 4\n< 3 LOOKING (1, 9, 1) round 4
 < 2 LOOKING (2, 4, 1) round 5\n< timeout\n< 3 LOOKING (3, 9, 1) round 5\n< timeout",
     );
     assert!(output.contains("> broadcast (1, 0, 0) round 5"), "{output}");
     assert!(output.contains("> decided (3, 9, 1) round 5"), "{output}");
-}
-
-#[test]
-fn the_wait_of_an_empty_server_includes_its_startup() {
-    let timeouts_until_it_votes = |startup_ms: u64| {
-        let start = format!("voters 1 2 3\nme 2 zxid 0 epoch 0\nstartup {startup_ms}\n< start");
-        let timeouts = "\n< timeout".repeat(5);
-        let output = replay(&format!("{start}\n< 1 LOOKING (1, 4, 1) round 1{timeouts}"));
-        output.split_once("> broadcast (1, 4, 1)").unwrap().0.matches("< timeout").count()
-    };
-    let startups_ms = [0, 799, 800, 1200, 1400, u64::MAX];
-    assert_eq!(startups_ms.map(timeouts_until_it_votes), [3, 3, 2, 1, 1, 1]);
 }
 
 #[test]
@@ -376,7 +363,7 @@ impl World {
         let ids: Vec<String> = (1..=histories.len()).map(|id| id.to_string()).collect();
         let committed = config(&servers(&ids.join(" "), "participant"), false);
         let membership = Arc::new(Membership::new(ServerId(1), committed));
-        let view = ElectionView { membership, oracle: OracleSays::Nothing, awaited_history: None };
+        let view = ElectionView { membership, oracle: OracleSays::Nothing, histories: Vec::new() };
         let nodes = histories.iter().enumerate().map(|(n, (_, _, clock))| {
             let id = ServerId(n as i64 + 1);
             let mut core = ElectionCore::new(id, 200, 60_000);
