@@ -29,6 +29,10 @@ pub(crate) fn role_ends(
     if unfinished_ms > peer.times().quick_failover_ms() {
         return None;
     }
+    // Another leader may have served for a long time, so a waiting write could undo a later one.
+    if peer.server_slot().is_suspended() {
+        return None;
+    }
     let is_paused = peer.server_slot().is_holding();
     limits(peer, if is_paused { times.hand_over_ms } else { times.failure_ms }, heard_ms)
 }

@@ -465,7 +465,7 @@ impl LearnerHandler {
         early: Vec<Zxid>,
         reader: &mut PacketReader<Wire>,
     ) -> Result<(), LearnerError> {
-        let mut taken = ReceivedPackets { acks: early, count: 0, request_count: 0 };
+        let mut taken = ReceivedPackets { acks: early, ..ReceivedPackets::default() };
         let (mut follows, mut arrived): (bool, &[u8]) = (false, &[]);
         self.link.expect_packets(time::elapsed_ms());
         loop {
@@ -478,14 +478,8 @@ impl LearnerHandler {
                 let why = "it acknowledges too much that does not count yet".to_owned();
                 return Err(LearnerError::Protocol(why));
             }
-            if taken.request_count > 0 {
-                self.master.sessions().submit_learner_requests(
-                    &self.link,
-                    arrived,
-                    self.limits(),
-                )?;
-            }
-            (taken.count, taken.request_count) = (0, 0);
+            self.submit_in_order(arrived, &mut taken)?;
+            (taken.count, taken.request_count, taken.bytes) = (0, 0, 0);
             self.master.peer().progress().notify();
             arrived = reader.read_arrived(|packet| self.take(packet, &mut taken))?;
             let limit = self.master.peer().live_settings().sync_limit.int();
@@ -495,9 +489,31 @@ impl LearnerHandler {
         }
     }
 
+    /// A reconnection must not overtake a request. It would bring the session back to this learner, and
+    /// so admit an old write after those that the client has made elsewhere.
+    fn submit_in_order(
+        &self,
+        mut arrived: &[u8],
+        taken: &mut ReceivedPackets,
+    ) -> Result<(), LearnerError> {
+        let sessions = self.master.sessions();
+        let submit = |packets| match taken.request_count {
+            0 => Ok(()),
+            _ => sessions.submit_learner_requests(&self.link, packets, self.limits()),
+        };
+        for (bytes, session, timeout_ms) in taken.revalidations.drain(..) {
+            let earlier;
+            (earlier, arrived) = arrived.split_at(bytes);
+            submit(earlier)?;
+            sessions.revalidate_session(&self.link, session, timeout_ms);
+        }
+        submit(arrived)
+    }
+
     fn take(&self, packet: PacketRef<'_>, taken: &mut ReceivedPackets) -> Result<(), LearnerError> {
         let kind = PacketType::from_i32(packet.packet_type);
         taken.count += 1;
+        taken.bytes += packet.bytes.len();
         if kind == Some(PacketType::Ack) {
             taken.acks.push(packet.zxid);
             return Ok(());
@@ -522,7 +538,7 @@ impl LearnerHandler {
                 let mut input = Input::unbounded(data);
                 let session = SessionId(input.read_i64().map_err(malformed)?);
                 let timeout_ms = input.read_i32().map_err(malformed)?;
-                self.master.sessions().revalidate_session(&self.link, session, timeout_ms);
+                taken.revalidations.push((std::mem::take(&mut taken.bytes), session, timeout_ms));
             }
             Some(PacketType::Request) => taken.request_count += 1,
             // The leader's tree may have gone wrong, so hear the other voters before anything is
@@ -563,8 +579,13 @@ impl LearnerHandler {
     }
 }
 
-/// The packets that a learner has sent together, by kind. The order of the kinds does not matter.
+/// The packets that a learner has sent together.
+#[derive(Default)]
 struct ReceivedPackets {
+    /// Each with the bytes from the end of the one before to its own end, its session and its timeout.
+    revalidations: Vec<(usize, SessionId, i32)>,
+    /// The bytes after the last of these.
+    bytes: usize,
     acks: Vec<Zxid>,
     count: usize,
     /// These are decoded in the reader's buffer, after the acknowledgements have counted.

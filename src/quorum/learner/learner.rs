@@ -450,17 +450,20 @@ impl Learner<'_> {
                 self.peer.state().set_sync_mode(SyncMode::Diff);
             }
             LearnerAction::Truncate(zxid) => {
+                self.peer.roles().loses_log();
                 log::warn!("Truncating log to get in sync with the leader {zxid}");
                 self.peer.state().set_sync_mode(SyncMode::Trunc);
                 self.truncate(zxid)?;
             }
             LearnerAction::LoadSnapshot(zxid) => {
+                self.peer.roles().loses_log();
                 log::info!("Getting a snapshot from leader {zxid}");
                 self.peer.state().set_sync_mode(SyncMode::Snap);
                 self.tree_is_ahead = true;
                 self.database().deserialize_snapshot(reader, zxid)?;
             }
             LearnerAction::LoadNothing => {
+                self.peer.roles().loses_log();
                 log::info!("Getting the whole history from the leader");
                 self.tree_is_ahead = true;
                 self.database().start_from_nothing()?;

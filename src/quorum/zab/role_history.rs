@@ -169,6 +169,11 @@ impl RoleHistory {
         self.since.hold.is_some()
     }
 
+    /// Called before the log is cut or replaced, which may remove such moves.
+    pub fn loses_log(&mut self) {
+        self.since.hold = None;
+    }
+
     /// See [`Times::given_up`](super::times::Times::given_up).
     pub fn given_up(&self) -> u32 {
         self.since.given_up

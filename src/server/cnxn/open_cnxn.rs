@@ -42,6 +42,8 @@ impl OpenCnxn {
     pub(super) fn await_server(&mut self) -> Result<(), Disconnect> {
         if let Some(stopped) = self.serving.as_ref().filter(|it| !it.takes_packets()) {
             let next = self.slot.await_server(stopped).filter(|_| !self.cnxn.is_stale());
+            // Its client has given the waiting requests up, and may have written elsewhere since.
+            let next = next.filter(|it| it.is_same(stopped) || !self.cnxn.wire().has_hung_up());
             self.serving = Some(next.ok_or(Disconnect::NotRunning)?);
         }
         Ok(())

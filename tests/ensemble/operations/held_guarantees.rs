@@ -28,7 +28,7 @@ pub fn assert_cannot_write(cluster: &Administered, mut old: ZooKeeper, reader: u
 }
 
 /// Waits until the member has lost its leader, and lets it return.
-fn lose_leader_for_a_moment(
+pub fn lose_leader_for_a_moment(
     cluster: &mut Administered,
     id: usize,
     meanwhile: impl FnOnce(&Cluster),

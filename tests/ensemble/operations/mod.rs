@@ -13,6 +13,7 @@ pub mod hand_over_mixed;
 pub mod held_clients;
 mod held_guarantees;
 mod incidents;
+mod late_writes;
 pub mod leader_tool;
 pub mod metrics_page;
 pub mod page;

@@ -1,0 +1,122 @@
+//! A write that its client has given up does not run after a later one.
+
+use std::time::Duration;
+
+use zabkeeper::client::{RawConnection, ZooKeeper, resume_request};
+
+use super::held_guarantees::{lose_leader_for_a_moment, move_to};
+use super::sick_members::{await_early_failover, hang_disk, without_timeouts};
+use crate::harness::administered::Administered;
+use crate::harness::cluster::Cluster;
+use crate::harness::netns::within;
+use crate::harness::scenarios::{create, read, send_create, start_with_leader_3, try_create};
+use crate::support::TIMEOUT;
+use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
+use crate::support::tracer::Tracer;
+
+/// A new session at that member is ordered after all that it had to pass on.
+#[track_caller]
+fn assert_was_not_written(cluster: &Cluster, id: usize) {
+    let mut client = cluster.await_that("a session", || cluster.node(id).try_client(20_000).ok());
+    create(&mut client, "/barrier", b"");
+    assert_eq!(read(&mut client, "/late"), None, "{}", cluster.report());
+}
+
+fn send_in_vain(client: &mut ZooKeeper) {
+    send_create(client, "/late");
+    assert!(client.raw().stays_silent(Duration::from_millis(200)).unwrap());
+}
+
+/// The connection stays open, as it does if the client's host has failed.
+#[test]
+fn a_replaced_leader_carries_no_write_into_the_next_epoch() {
+    let mut cluster = Administered::start(&without_timeouts(&[Z; 3]), 3);
+    await_early_failover(&cluster, 3);
+    let mut old = cluster.client(3);
+    cluster.await_same_logs(&[1, 2, 3]);
+    cluster.node(3).pause();
+    let leader = cluster.await_leader(&[1, 2]);
+    send_in_vain(&mut old);
+    cluster.node(3).resume();
+    cluster.await_followers(leader);
+    assert_was_not_written(&cluster, 3);
+}
+
+#[test]
+fn a_held_write_is_dropped_if_its_client_has_closed_the_connection() {
+    let mut cluster = Administered::start(&without_timeouts(&[Z; 3]).links(), 3);
+    let [mut gone, mut waiting] = [1, 1].map(|id| cluster.client(id));
+    lose_leader_for_a_moment(&mut cluster, 1, |_| {
+        send_in_vain(&mut gone);
+        drop(gone);
+    });
+    create(&mut waiting, "/kept", b"");
+    assert_was_not_written(&cluster, 1);
+}
+
+fn check_abandoned_reconnection(voters: [Target; 3], failover: &str) {
+    let setup = without_timeouts(&voters).conf(&format!("failover={failover}")).hosts();
+    if !setup.is_possible() {
+        return;
+    }
+    let mut cluster = Cluster::prepare(&setup);
+    start_with_leader_3(&mut cluster);
+    let mut old = cluster.node(2).session();
+    cluster.hosts().separate(&[&[1, 3], &[2]]);
+    send_in_vain(&mut old);
+    let (session, timeout_ms) = (old.credentials(), old.connect_response().timeout_ms);
+    let mut in_vain = RawConnection::connect(cluster.node(2).addr(), TIMEOUT).unwrap();
+    in_vain.send_connect(&resume_request(session.id, &session.passwd, timeout_ms)).unwrap();
+    cluster.node(2).await_log("Revalidating client");
+    create(&mut move_to(&cluster, 1, &old), "/newer", b"");
+    // So that the leader reads both packets at once.
+    cluster.node(3).pause();
+    cluster.hosts().heal();
+    std::thread::sleep(Duration::from_millis(700));
+    cluster.node(3).resume();
+    assert_was_not_written(&cluster, 2);
+}
+
+#[test]
+fn an_abandoned_reconnection_admits_no_older_write() {
+    within(|| check_abandoned_reconnection([Z; 3], "fast"));
+}
+
+#[test]
+fn an_abandoned_reconnection_at_java_admits_no_older_write_with_javas_failover() {
+    within(|| check_abandoned_reconnection([Z, J, Z], "java"));
+}
+
+/// Only server 2 logs the move, and the leader, whose disk hangs, makes it cut that off again.
+#[test]
+fn a_follower_does_not_vouch_for_a_move_that_it_has_truncated() {
+    if !Tracer::is_possible() {
+        return;
+    }
+    within(|| {
+        let setup = without_timeouts(&[Z; 3]).conf("forceSync=yes\nleaderChange.silenceTime=0");
+        let mut cluster = Cluster::prepare(&setup.hosts());
+        start_with_leader_3(&mut cluster);
+        let (mut old, port) = (cluster.node(1).session(), cluster.node(3).quorum_port());
+        cluster.await_same_logs(&[1, 2, 3]);
+        let stuck = hang_disk(&cluster, 3);
+        cluster.hosts().deafen(3, 1);
+        let _new = move_to(&cluster, 2, &old);
+        let slow = Tracer::delay(
+            cluster.node(2).pid().unwrap(),
+            "fsync,fdatasync",
+            Duration::from_millis(300),
+        );
+        if !cluster.hosts().reset_connection(2, port) {
+            return crate::support::skip::skip("this kernel cannot reset a connection for `ss`");
+        }
+        cluster.node(2).await_log("Truncating log");
+        cluster.node(3).pause();
+        drop(stuck);
+        cluster.node_mut(3).kill();
+        drop(slow);
+        cluster.hosts().reset_connection(1, port);
+        cluster.await_leader(&[1, 2]);
+        assert!(try_create(&mut old, "/late", b"").is_err(), "{}", cluster.report());
+    });
+}
