@@ -9,7 +9,8 @@ usage() {
 Usage: scripts/bench-maintenance.sh [OPTION]...
 
   --rows LIST       of planned, rolling, killed, stale and latency, separated by commas (default: all)
-                    With a sick member, on demand: frozen, cut, disk, firewall, dns, proxies, busy
+                    With a sick member, on demand: frozen, owners, cut, disk, firewall, dns, proxies, busy
+                    owners is frozen with 300 owners of ephemeral znodes, and one that crashes each minute
   --minutes N       the length of busy (default 30)
   --nodes LIST      sizes of the ensembles (default 3,5)
   --only KIND       java or ours
@@ -28,7 +29,7 @@ root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 . "$root/scripts/lib/bench-common.sh"
 
 rows_usual=(planned rolling killed stale latency)
-rows_sick=(frozen cut disk firewall dns proxies busy)
+rows_sick=(frozen owners cut disk firewall dns proxies busy)
 rows_all=("${rows_usual[@]}" "${rows_sick[@]}")
 minutes=30
 rows=${rows_usual[*]} sizes='3 5' kinds='java ours' clients=1000 json=/dev/null parent=${TMPDIR:-/tmp}

@@ -68,6 +68,45 @@ endure_case() {
     tabulate "$row"
 }
 
+# start_owner NAME: a shell that owns an ephemeral znode until it is killed, or the pipe "owners" closes.
+start_owner() {
+    "$bin" cli -server "$OWNERS_SERVERS" -timeout 30000 7>&- >/dev/null 2>&1 \
+        < <(exec 7>&- 2>/dev/null && echo "create -e /owner-$1" && cat "$work/owners") &
+}
+
+await_owners() { # COUNT
+    local deadline=$((SECONDS + 120))
+    until (($("$bin" cli -server "$OWNERS_SERVERS" ls / 2>&1 | grep -o owner- | wc -l) == $1)); do
+        ((SECONDS < deadline)) || die "there are not $1 owners"
+        sleep 0.5
+    done
+}
+
+# One minute. The leader freezes after the crashed client has missed a ping, and before it expires.
+crash_owner_and_freeze_leader() {
+    await_owners 300
+    start_owner "crashes-$RUN"
+    await_owners 301
+    kill -KILL $!
+    sleep $((10 + (RUN - 1) % 20))
+    silence_leader pause
+    sleep $((SECONDS < 60 ? 60 - SECONDS : 0))
+}
+
+measure_owners() {
+    local number
+    start_cluster "$kind" "$size"
+    export OWNERS_SERVERS=$servers
+    mkfifo "$work/owners"
+    exec 7<>"$work/owners"
+    for ((number = 0; number < 300; number++)); do start_owner "$number"; done
+    await_owners 300
+    endure 'leader frozen, with a crashed owner' $((2 * ${faults[$kind]})) \
+        "$(as_command crash_owner_and_freeze_leader)"
+    exec 7>&-
+    rm "$work/owners"
+}
+
 measure_frozen() {
     start_cluster "$kind" "$size"
     endure 'leader frozen' "${faults[$kind]}" "$(as_command silence_leader pause)"

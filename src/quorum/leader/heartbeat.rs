@@ -13,13 +13,44 @@ use crate::common::sync::stop_signal::StopSignal;
 use crate::common::thread::{self, StoppableThread};
 use crate::common::time;
 use crate::extensions::{Extension, Heartbeat};
+use crate::metrics::MetricValue;
 use crate::verifier::OracleSays;
 use crate::zab::times::Delays;
+
+/// A reason why the early failover is off.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Obstacle {
+    #[error("this server's settings allow none")]
+    Settings,
+    #[error("a member answers no heartbeats")]
+    NoHeartbeats,
+    #[error("too many followers are missing, far away or have slow disks")]
+    NoQuorum,
+    #[error("readers would wait too long at a member that is far away or has a slow disk")]
+    SlowMember,
+    #[error("it would again prolong the ephemeral znodes of a client that seems dead")]
+    AbsentClient,
+}
+
+/// The gauge `early_failover_off`: 1 for the present reason, and 0 for the others.
+pub(super) fn gauge(leader: &Leader) -> Vec<(String, MetricValue)> {
+    let present = obstacle(leader);
+    let keys = [
+        (Obstacle::Settings, "settings"),
+        (Obstacle::NoHeartbeats, "no_heartbeats"),
+        (Obstacle::NoQuorum, "no_quorum"),
+        (Obstacle::SlowMember, "slow_member"),
+        (Obstacle::AbsentClient, "absent_client"),
+    ];
+    keys.map(|(it, key)| (key.to_owned(), MetricValue::Integer((present == Some(it)).into())))
+        .into()
+}
 
 /// `None` if `syncLimit` is the only limit, or the shorter one.
 pub(super) fn start(leader: &Arc<Leader>) -> io::Result<Option<StoppableThread>> {
     let interval = Duration::from_millis(leader.peer().times().heartbeat_ms().unsigned_abs());
     if interval.is_zero() {
+        report(leader, Some(Obstacle::Settings));
         return Ok(None);
     }
     let leader = Arc::clone(leader);
@@ -32,10 +63,7 @@ pub(super) fn start(leader: &Arc<Leader>) -> io::Result<Option<StoppableThread>>
                 let obstacle = obstacle(&leader);
                 beat(&leader, obstacle.is_none());
                 if last_obstacle.replace(obstacle) != Some(obstacle) {
-                    match obstacle {
-                        Some(why) => crate::client_line!(Info, "Early failover is off: {why}"),
-                        None => crate::client_line!(Info, "Early failover is on"),
-                    }
+                    report(&leader, obstacle);
                 }
             }
         }
@@ -43,20 +71,28 @@ pub(super) fn start(leader: &Arc<Leader>) -> io::Result<Option<StoppableThread>>
     StoppableThread::spawn("LeaderHeartbeat", thread::STACK_BYTES, body).map(Some)
 }
 
+fn report(leader: &Leader, obstacle: Option<Obstacle>) {
+    let notice = obstacle.map(|why| format!("Early failover is off: {why}"));
+    crate::client_line!(Info, "{}", notice.as_deref().unwrap_or("Early failover is on"));
+    leader.peer().server_slot().set_notice(notice);
+}
+
 /// Why the followers would not do better without this leader, if it fell silent now.
-fn obstacle(leader: &Leader) -> Option<&'static str> {
+fn obstacle(leader: &Leader) -> Option<Obstacle> {
     let (now_ms, silence_ms) = (time::elapsed_ms(), leader.peer().times().silence_ms);
     let answers = |link: &LearnerLink| {
         link.failover().lock().confirmed(now_ms).is_some_and(|it| now_ms - it.heard_ms < silence_ms)
     };
-    if !leader.learners.can_all_suspend() {
-        Some("a member answers no heartbeats")
+    if silence_ms == 0 {
+        Some(Obstacle::Settings)
+    } else if !leader.learners.can_all_suspend() {
+        Some(Obstacle::NoHeartbeats)
     } else if !can_be_replaced_quickly(leader, answers) {
-        Some("too many followers are missing, far away or have slow disks")
+        Some(Obstacle::NoQuorum)
     } else if leader.learners.all().iter().any(|link| !link.is_closed() && is_slow(leader, link)) {
-        Some("readers would wait too long at a member that is far away or has a slow disk")
-    } else if leader.sessions.has_overdue_lock() {
-        Some("it would prolong the ephemeral znodes of a client that seems dead")
+        Some(Obstacle::SlowMember)
+    } else if leader.sessions.has_unclaimed_lock() {
+        Some(Obstacle::AbsentClient)
     } else {
         None
     }

@@ -127,6 +127,7 @@ fn lead_with(
                 }
                 (Err(error), _) | (_, Err(error)) => (error.to_string(), Outcome::Lost),
             };
+            leader.peer().server_slot().set_notice(None);
             let (times, heard_ms) = (leader.learners.hold_times(), leader.quorum_heard_ms());
             server.hold_clients(client_hold::role_ends(leader.peer(), times, heard_ms));
             shut_down(leader, &mut acceptor, &why);

@@ -269,7 +269,7 @@ fn prepare_failover(leader: &Leader) {
     if let Some(ms) = followers.filter_map(|link| link.round_trips().current.get_ms()).max() {
         peer.roles().delays.round_trip_ms = ms.min(ROUND_TRIP_MS_MAX);
     }
-    leader.sessions.check_locks(peer.tick_time_ms());
+    leader.sessions.check_locks();
     if let Some(replaced) = leader.replaced.lock().as_mut() {
         let serving = links.iter().map(|link| link.sid()).chain([peer.my_id()]).collect();
         replaced.note_serving(&serving, time::elapsed_ms());

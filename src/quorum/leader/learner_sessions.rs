@@ -24,8 +24,10 @@ use crate::server::request_body::RequestBody;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::session::leader_session_tracker::{LeaderSessionTracker, RevalidationAnswer};
 use crate::tree::SESSION_MOVE_CXID;
-use crate::zab::expiry::is_overdue;
 use zabkeeper_store::session::{Owner, SessionTracker};
+
+/// It owns no session.
+const NO_LINK: Owner = Owner::Learner(u64::MAX);
 
 /// Asks a quorum whether this server still leads.
 type Confirm = Box<dyn Fn(Confirmed) + Send + Sync>;
@@ -39,6 +41,17 @@ struct Serving {
 }
 
 impl Serving {
+    /// Makes Prep refuse the request if its session is at another member. A move that is no transaction
+    /// takes effect at once, so a later one could bring the session back before Prep looks.
+    fn mark_if_moved(&self, request: &mut Request) {
+        let owner = self.tracker.session(request.session_id).map(|session| session.owner());
+        if request.body.is_write()
+            && owner.is_some_and(|it| it != Owner::Unclaimed && it != request.owner)
+        {
+            request.owner = NO_LINK;
+        }
+    }
+
     /// Delays the answer "expired" until a quorum has confirmed this leader. If it has been replaced without
     /// noticing, the session may live at its successor. The answer must not wait for the commit of
     /// closeSession: all later reconnections at that learner would wait for the disks too.
@@ -60,7 +73,7 @@ pub struct LearnerSessions {
     metrics: Arc<ServerMetrics>,
     /// False with `leaderChange.holdTime=0`, with which no member holds connections.
     logs_moves: bool,
-    has_overdue_lock: AtomicBool,
+    has_unclaimed_lock: AtomicBool,
     serving: Mutex<Option<Arc<Serving>>>,
 }
 
@@ -70,7 +83,7 @@ impl LearnerSessions {
         LearnerSessions {
             metrics: Arc::clone(metrics),
             logs_moves,
-            has_overdue_lock: AtomicBool::new(false),
+            has_unclaimed_lock: AtomicBool::new(false),
             serving: Mutex::new(Rank::Leaf, None),
         }
     }
@@ -136,27 +149,19 @@ impl LearnerSessions {
         ids
     }
 
-    /// Looks for a session with an ephemeral znode whose client seems dead. A failover would restart its
-    /// timeout, where Java's servers might only wait and then expire it.
-    pub fn check_locks(&self, tick_ms: i32) {
+    /// Looks for a session with an ephemeral znode whose client has not come to this leader. If it is dead,
+    /// another failover would restart its timeout a second time.
+    pub fn check_locks(&self) {
         let Some(serving) = self.serving() else { return };
-        let (ids, now_ms) = (self.lock_holders(), time::elapsed_ms());
-        let is_so = ids.into_iter().filter_map(|id| serving.tracker.session(id)).any(|session| {
-            let silent_ms = now_ms - session.deadline_ms() + i64::from(session.timeout_ms());
-            session.owner() == Owner::Unclaimed
-                || is_overdue(
-                    silent_ms,
-                    session.timeout_ms(),
-                    tick_ms,
-                    session.owner() == Owner::Me,
-                )
-        });
-        self.has_overdue_lock.store(is_so, Ordering::Relaxed);
+        let mut holders =
+            self.lock_holders().into_iter().filter_map(|id| serving.tracker.session(id));
+        let is_so = holders.any(|session| session.owner() == Owner::Unclaimed);
+        self.has_unclaimed_lock.store(is_so, Ordering::Relaxed);
     }
 
     /// The result of the last [`check_locks`](Self::check_locks).
-    pub fn has_overdue_lock(&self) -> bool {
-        self.has_overdue_lock.load(Ordering::Relaxed)
+    pub fn has_unclaimed_lock(&self) -> bool {
+        self.has_unclaimed_lock.load(Ordering::Relaxed)
     }
 
     /// The sessions, while the leader serves.
@@ -214,6 +219,9 @@ impl SessionMaster for LearnerSessions {
             decoded.push(Box::new(request.map_err(malformed)?));
         }
         if let Some(serving) = self.serving() {
+            if !self.logs_moves {
+                decoded.iter_mut().for_each(|request| serving.mark_if_moved(request));
+            }
             serving.server.intake().enqueue_all(decoded);
         }
         Ok(())

@@ -7,9 +7,6 @@ use super::times::JAVA_ELECTION_MS;
 use crate::common::millis::ElapsedMs;
 use crate::proto::ServerId;
 
-/// How late the ping of a living client may be. An early failover can add as much to a dead one's lock.
-const LATE_PING_MS: i32 = 500;
-
 /// What a leader knows of the member that has a session's connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SessionHome {
@@ -68,27 +65,10 @@ pub fn expires_at_ms(
     }
 }
 
-/// Whether a client that was last heard `silent_ms` ago has missed a ping. Clients send one after a third
-/// of their timeout. The leader hears its own clients at once, and learners report within half a tick.
-pub fn is_overdue(silent_ms: i64, timeout_ms: i32, tick_ms: i32, is_at_leader: bool) -> bool {
-    let report_ms = if is_at_leader { 0 } else { tick_ms / 2 };
-    silent_ms > i64::from(timeout_ms / 3) + i64::from(tick_ms.min(report_ms + LATE_PING_MS))
-}
-
 #[cfg(test)]
 mod tests {
     use super::SessionHome::{Lost, Serving, Unknown};
     use super::*;
-
-    #[test]
-    fn a_client_is_overdue_soon_after_its_ping_should_have_arrived() {
-        for (tick_ms, is_at_leader, last_ms) in
-            [(2000, true, 2500), (2000, false, 3500), (200, true, 2200)]
-        {
-            assert!(!is_overdue(last_ms, 6000, tick_ms, is_at_leader));
-            assert!(is_overdue(last_ms + 1, 6000, tick_ms, is_at_leader));
-        }
-    }
 
     #[test]
     fn only_sessions_that_may_have_an_unseen_connection_outlive_their_timeout() {

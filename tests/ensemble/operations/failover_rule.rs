@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use zabkeeper::client::{ClientError, PING_XID, ZooKeeper};
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::proto::Zxid;
 
 use super::held_guarantees::{assert_cannot_write, move_to};
@@ -16,6 +17,8 @@ use crate::harness::netns::within;
 use crate::harness::scenarios::{
     create, create_ephemeral, read, send_create, start_with_leader_3, stop_and_compare,
 };
+use crate::support::metrics_page::PROMETHEUS;
+use crate::support::outcome::zabkeeper;
 use crate::support::server::Target::{Java as J, Zabkeeper as Z};
 use crate::support::tracer::Tracer;
 use crate::support::{TIMEOUT, http};
@@ -247,7 +250,7 @@ fn a_long_loss_of_packets_within_sync_limit_ends_no_connection_to_the_leader() {
         start_with_leader_3(&mut cluster);
         if !Path::new("/proc/sys/net/ipv4/tcp_rto_max_ms").exists() {
             cluster.node(3).await_log("The pauses between TCP retransmissions are not limited");
-            return;
+            return crate::support::skip::skip("Linux before 6.15 cannot limit those pauses");
         }
         let (mut client, epoch) =
             (cluster.node(1).session(), cluster.node(1).epoch("currentEpoch"));
@@ -337,4 +340,33 @@ fn failover_java_is_turned_on_and_off_one_member_at_a_time() {
         cluster.await_serving(&[1, 2, 3]);
     }
     stop_and_compare(&mut cluster);
+}
+
+#[test]
+fn a_crashed_owner_allows_one_early_failover_and_status_says_why_there_is_no_second() {
+    let mut cluster = Administered::prepare(
+        &without_timeouts(&[Z; 3]).conf(&format!("metricsProvider.className={PROMETHEUS}")),
+    );
+    let ports = [1, 2, 3].map(|_| Port::claim().unwrap());
+    for (id, port) in (1..).zip(&ports) {
+        cluster.node(id).set_conf("metricsProvider.httpHost", "127.0.0.1");
+        cluster.node(id).set_conf("metricsProvider.httpPort", &port.number().to_string());
+    }
+    cluster.start_with_leader(3);
+    let mut silent = cluster.node(3).client(12_000);
+    create_ephemeral(&mut silent, "/lock");
+    // It misses its ping.
+    assert!(silent.raw().stays_silent(Duration::from_millis(5500)).unwrap());
+    cluster.node(3).pause();
+    let leader = cluster.await_leader(&[1, 2]);
+    cluster.node(3).resume();
+    cluster.await_that("the reason", || {
+        let status = zabkeeper(&format!("status {}", cluster.node(leader).addr())).out;
+        let page =
+            http::get(([127, 0, 0, 1], ports[leader - 1].number()).into(), "/metrics").text();
+        let is_reason = |line: &str| {
+            line.starts_with("early_failover_off{key=\"absent_client\"") && line.ends_with(" 1.0")
+        };
+        (status.contains("a client that seems dead") && page.lines().any(is_reason)).then_some(())
+    });
 }

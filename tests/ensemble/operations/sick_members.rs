@@ -47,7 +47,6 @@ fn a_frozen_leader_is_replaced_and_its_sessions_outlive_that() {
     let mut idle = [1, 2, 4].map(|id| cluster.client(id));
     let mut holder = cluster.node(3).client(2000);
     create_ephemeral(&mut holder, "/lock");
-    // An owner that seems dead would prevent an early failover.
     std::thread::spawn(move || {
         while holder.get("/lock", false).is_ok() {
             std::thread::sleep(Duration::from_millis(50));

@@ -39,7 +39,15 @@ fn random_clients_keep_their_guarantees_when_the_leader_is_killed() {
     // A busy machine may pause any process, so the whole round counts as disturbed.
     let disturbances = vec![began..Instant::now()];
     let tick = Duration::from_millis(200);
-    let violations = check(&history, &Conditions { disturbances, tick, sync_needs_quorum: true });
+    let violations = check(
+        &history,
+        &Conditions {
+            session_ends: Default::default(),
+            disturbances,
+            tick,
+            sync_needs_quorum: true,
+        },
+    );
     let texts: Vec<_> = violations.iter().map(ToString::to_string).collect();
     assert!(texts.is_empty(), "{}", texts.join("\n"));
     let counts = history.counts();

@@ -40,6 +40,7 @@ const EXPLAINED: &[(&str, &[&str])] = &[
             "memory_bytes",
             "rate_limits",
             "round_trip_seconds",
+            "early_failover_off",
             "top_address_per_second",
             "write_stage_seconds",
         ],
