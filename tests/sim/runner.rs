@@ -13,12 +13,14 @@ use rustix::thread::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity}
 
 use crate::kernel::trace::{self, REPORTER};
 use crate::kernel::{self, Kernel, MILLISECOND};
-use crate::world;
+use crate::world::{self, tally};
 
 /// A seed that takes more CPU time has a loop that never waits.
 const CPU_SECONDS_MAX: u64 = 120;
 /// So many seeds must reach each rare state.
 const LONG_SWEEP_SEEDS: usize = 2000;
+/// So many skips of a rule may be chance, even if it was never checked.
+const FEW_SKIPS: u64 = 10;
 /// `prctl` since Linux 6.17.
 const PR_FUTEX_HASH: i32 = 78;
 const PR_FUTEX_HASH_SET_SLOTS: usize = 1;
@@ -219,6 +221,7 @@ fn report_text(kernel: &Kernel, failure: Option<(&str, &str)>, has_tail: bool) -
     {
         text += &format!("{count} {name}\n");
     }
+    text.extend(tally::counts().iter().map(|(name, count)| format!("{count} {name}\n")));
     if let Some((rule, what)) = failure {
         text += &format!("\n{rule}\n{what}\n");
         let tail: Vec<_> =
@@ -255,7 +258,8 @@ impl Summary {
     pub fn is_clean(&self) -> bool {
         !self.reports.is_empty()
             && self.failures().next().is_none()
-            && self.frequent_excuses().is_empty()
+            && !self.has_frequent_excuses()
+            && self.mostly_skipped_rules().is_empty()
             && self.missing_states().is_empty()
     }
 
@@ -274,12 +278,29 @@ impl Summary {
         self.reports.iter().filter(|report| report.failure.is_some())
     }
 
-    /// The excuses that are needed more than once in 200 seeds. A bug has made their stall frequent.
-    fn frequent_excuses(&self) -> Vec<&str> {
-        let most = 2 + self.reports.len() as u64 / 200;
-        let counts = self.counts().into_iter();
-        counts
-            .filter(|(name, count)| name.starts_with("excused") && *count > most)
+    /// Whether all excuses together are needed more than once in 100 seeds. A bug has made a stall frequent.
+    fn has_frequent_excuses(&self) -> bool {
+        let excuses = self.counts().into_iter().filter(|(name, _)| name.starts_with("excused"));
+        excuses.map(|(_, count)| count).sum::<u64>() > 2 + self.reports.len() as u64 / 100
+    }
+
+    /// How often each rule was checked, and how often it was skipped.
+    fn rules(&self) -> BTreeMap<&str, (u64, u64)> {
+        let mut rules = BTreeMap::<&str, (u64, u64)>::new();
+        for (name, count) in self.counts() {
+            if let Some(rule) = name.strip_prefix(tally::CHECKED) {
+                rules.entry(rule).or_default().0 = count;
+            } else if let Some(rule) = name.strip_prefix(tally::SKIPPED) {
+                rules.entry(rule).or_default().1 = count;
+            }
+        }
+        rules
+    }
+
+    fn mostly_skipped_rules(&self) -> Vec<&str> {
+        let rules = self.rules().into_iter();
+        rules
+            .filter(|(_, (checked, skipped))| *skipped > FEW_SKIPS.max(*checked))
             .map(|it| it.0)
             .collect()
     }
@@ -297,8 +318,14 @@ impl Summary {
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let counts = self.counts();
-        for (name, count) in &counts {
+        let is_rule =
+            |name: &str| name.starts_with(tally::CHECKED) || name.starts_with(tally::SKIPPED);
+        for (name, count) in counts.iter().filter(|(name, _)| !is_rule(name)) {
             writeln!(f, "{count:>12} {name}")?;
+        }
+        writeln!(f, "\n{:>12} {:>8} rule", "checked", "skipped")?;
+        for (rule, (checked, skipped)) in self.rules() {
+            writeln!(f, "{checked:>12} {skipped:>8} {rule}")?;
         }
         let mut by_rule = BTreeMap::<&str, Vec<u64>>::new();
         for report in &self.reports {
@@ -309,8 +336,11 @@ impl fmt::Display for Summary {
         for (rule, seeds) in by_rule {
             writeln!(f, "failed {rule}: {seeds:?}")?;
         }
-        for name in self.frequent_excuses() {
-            writeln!(f, "failed, too often {name}")?;
+        if self.has_frequent_excuses() {
+            writeln!(f, "failed, too many excuses")?;
+        }
+        for rule in self.mostly_skipped_rules() {
+            writeln!(f, "failed, mostly skipped {rule}")?;
         }
         for name in self.missing_states() {
             writeln!(f, "failed, never reached {name}")?;

@@ -61,6 +61,15 @@ fn seeds_are_clean() -> bool {
         "checked quorum packets",
         "checked states of disks",
         "checks at rest",
+        "faults: emptied disk",
+        "faults at a step of the protocol",
+        "abandoned writes",
+        // These rules depend on the servers' log lines.
+        "checked: no-early-expiry",
+        "checked: silent-session-expires",
+        "checked: ephemeral-goes",
+        "checked: told-before-expiry",
+        "checked: no-needless-election",
         "comparisons with failover=java",
     ];
     let missing: Vec<_> = expected.iter().filter(is_missing).collect();

@@ -245,6 +245,7 @@ impl Soak<'_> {
         let history = round.finish(timeout)?;
         self.watch()?;
         let conditions = Conditions {
+            session_ends: Default::default(),
             disturbances: self.disturbances.clone(),
             tick: self.options.ticks(1),
             sync_needs_quorum: self.report.members.values().all(|member| !member.is_java),

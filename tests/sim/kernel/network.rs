@@ -14,6 +14,7 @@ use libc::{
 
 use super::descriptors::{Events, Kind, ObjectId};
 use super::host::HostId;
+use super::observer::Endpoint;
 use super::scheduler::Timer;
 use super::{Kernel, MICROSECOND, MILLISECOND, Nanos, SECOND, Sys};
 
@@ -217,6 +218,9 @@ impl Kernel {
         // A whole round trip, because both sides are connected at the same moment here.
         let target = self.route(id).unwrap_or(host);
         let round_trip = self.transit_time(host, target) + self.transit_time(target, host);
+        if round_trip > 2 * self.network.latency {
+            self.report_delay(id, self.now + round_trip);
+        }
         self.set_timer(self.now + round_trip, Timer::Network(NetworkEvent::Syn(id)));
     }
 
@@ -253,18 +257,32 @@ impl Kernel {
 
     /// The time of the next attempt after a lost packet.
     fn retransmission(&mut self, id: ObjectId, first_pause: Nanos) -> Nanos {
-        if !self.network.has_backoff {
-            return self.now + first_pause;
+        let mut pause = first_pause;
+        if self.network.has_backoff {
+            let double = |pause: &mut Nanos| *pause = RETRANSMISSION_MAX.min(2 * *pause);
+            pause = *self.network.backoffs.entry(id).and_modify(double).or_insert(first_pause);
         }
-        let double = |pause: &mut Nanos| *pause = RETRANSMISSION_MAX.min(2 * *pause);
-        self.now + *self.network.backoffs.entry(id).and_modify(double).or_insert(first_pause)
+        self.report_delay(id, self.now + pause);
+        self.now + pause
     }
 
-    /// Whether a connection is open at both ends, and waits for a retransmission.
-    pub fn is_backing_off(&self) -> bool {
-        self.network.backoffs.keys().any(|id| {
-            matches!(self.socket(*id).state, State::Connected(peer) if self.socket(peer).is_connected())
-        })
+    /// A socket's own end and the other one, if it has connected to a host.
+    fn ends(&self, id: ObjectId) -> Option<(Endpoint, Endpoint)> {
+        let (socket, remote) = (self.socket(id), self.socket(id).remote?);
+        let target = self.hosts.iter().position(|host| host.addresses.contains(remote.ip()))?;
+        Some(((socket.host, socket.local), (target, remote)))
+    }
+
+    fn report_delay(&mut self, id: ObjectId, until: Nanos) {
+        if let Some((from, to)) = self.ends(id) {
+            self.observe(|observer, _| observer.on_delay(from, to, until));
+        }
+    }
+
+    fn report_close(&mut self, id: ObjectId) {
+        if let Some((own, other)) = self.ends(id) {
+            self.observe(|observer, kernel| observer.on_close(kernel, own, other));
+        }
     }
 
     fn space(&self, id: ObjectId, peer: ObjectId) -> usize {
@@ -300,6 +318,9 @@ impl Kernel {
     fn transmit(&mut self, id: ObjectId, peer: ObjectId, segment: Segment) {
         let now = self.now;
         let arrival = now + self.transit_time(self.socket(id).host, self.socket(peer).host);
+        if arrival > now + self.network.latency {
+            self.report_delay(id, arrival);
+        }
         let in_flight = &mut self.socket_mut(id).in_flight;
         in_flight.push_back((now, arrival, segment));
         if in_flight.len() == 1 {
@@ -340,6 +361,7 @@ impl Kernel {
             State::Connected(peer) => {
                 socket.is_read_shut |= reads;
                 if writes && !std::mem::replace(&mut socket.is_write_shut, true) {
+                    self.report_close(id);
                     self.transmit(id, peer, Segment::Fin);
                 }
             }
@@ -353,6 +375,7 @@ impl Kernel {
     }
 
     pub(super) fn close_socket(&mut self, id: ObjectId) {
+        self.report_close(id);
         self.network.bound.retain(|bound| *bound != id);
         let socket = self.socket_mut(id);
         let resets = socket.options.resets_at_close || !socket.received.is_empty();
@@ -388,6 +411,7 @@ impl Kernel {
         let socket = self.socket_mut(id);
         if !matches!(socket.state, State::Closed) {
             (socket.state, socket.error) = (State::Closed, Some(error));
+            self.report_close(id);
             self.notify(id);
         }
     }
@@ -458,7 +482,10 @@ impl Kernel {
             NetworkEvent::Syn(id) => self.on_syn(id),
             NetworkEvent::Arrival(id) => self.on_arrival(id),
             NetworkEvent::Reset(id, from) => {
-                if !self.network.cuts.contains(&(from, self.socket(id).host)) {
+                if self.network.cuts.contains(&(from, self.socket(id).host)) {
+                    // The socket learns of the end only if it sends again.
+                    self.report_delay(id, self.now + RETRANSMISSION_MAX);
+                } else {
                     self.break_off(id, ECONNRESET);
                 }
             }
@@ -486,6 +513,7 @@ impl Kernel {
         self.network.backoffs.remove(&id);
         let is_listening = |id: &ObjectId| matches!(self.socket(*id).state, State::Listening(_));
         let Some(listener) = self.bound_to(target, remote).filter(is_listening) else {
+            self.observe(|observer, _| observer.on_refusal((target, remote)));
             if !self.network.has_proxies || !MEMBER_PORTS.contains(&remote.port()) {
                 return self.break_off(id, ECONNREFUSED);
             }

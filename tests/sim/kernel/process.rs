@@ -60,6 +60,10 @@ impl Kernel {
         self.processes[process].state
     }
 
+    pub fn paused_hosts(&self) -> impl Iterator<Item = HostId> {
+        self.processes.iter().filter(|it| it.state == ProcessState::Paused).map(|it| it.host)
+    }
+
     /// As SIGSTOP: its sockets go on taking data.
     pub fn pause(&mut self, process: ProcessId) {
         if self.state_of(process) == ProcessState::Running {

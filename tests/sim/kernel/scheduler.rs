@@ -206,7 +206,9 @@ impl Kernel {
                 }
             }
             let next = self.scheduler.timers.first_key_value().expect("all threads wait for ever");
-            self.now = next.0.0;
+            let until = next.0.0;
+            self.observe(|observer, kernel| observer.on_idle(kernel, until));
+            self.now = until;
         }
     }
 

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt::{Arguments, Write};
 use std::sync::OnceLock;
 
-use super::{Kernel, MICROSECOND, SECOND, SIMULATED, with};
+use super::host::HostId;
+use super::scheduler::{self, Waiter};
+use super::{Kernel, MICROSECOND, Nanos, SECOND, SIMULATED, with};
 
 /// Reports a run and ends the real process. It gets the broken rule and its description, if any.
 pub type Reporter = Box<dyn Fn(&mut Kernel, Option<(&str, &str)>) + Send + Sync>;
@@ -18,6 +20,9 @@ pub struct Trace {
     pub digest: u64,
     /// How often things have happened.
     pub counts: BTreeMap<&'static str, u64>,
+    /// The text that a thread waits for in [`await_line`], and the host that has logged it.
+    awaited: Option<(&'static str, Waiter)>,
+    logged_by: Option<HostId>,
 }
 
 impl Trace {
@@ -44,13 +49,23 @@ impl Kernel {
             .unwrap();
     }
 
+    /// Call it with each line that a process logs.
+    pub fn on_log(&mut self, line: &str) {
+        self.observe(|observer, kernel| observer.on_log(kernel, line));
+        if let Some((_, waiter)) = self.trace.awaited.take_if(|(part, _)| line.contains(*part)) {
+            self.trace.logged_by = Some(self.current_host());
+            self.wake(waiter);
+        }
+    }
+
     /// Ends the run because `rule` is broken.
     pub fn fail(&mut self, rule: &str, what: &str) -> ! {
         self.finish(Some((rule, what)))
     }
 
+    /// Ends the run, with the broken rule if there is one.
     #[expect(unsafe_code, reason = "exit")]
-    fn finish(&mut self, failure: Option<(&str, &str)>) -> ! {
+    pub fn finish(&mut self, failure: Option<(&str, &str)>) -> ! {
         SIMULATED.set(None);
         REPORTER.get().expect("a reporter")(self, failure);
         // Not `std`'s, which waits for ever if a simulated server has called it before.
@@ -66,6 +81,16 @@ macro_rules! note {
     };
 }
 pub(crate) use note;
+
+/// Waits for the next log line that contains `part`, and returns its host.
+pub fn await_line(part: &'static str, timeout: Nanos) -> Option<HostId> {
+    let host = scheduler::wait_for(Some(super::now() + timeout), |kernel, waiter| {
+        kernel.trace.awaited = Some((part, waiter));
+        kernel.trace.logged_by.take()
+    });
+    with(|kernel| kernel.trace.awaited = None);
+    host
+}
 
 pub fn count(name: &'static str) {
     with(|kernel| kernel.trace.count(name, 1));

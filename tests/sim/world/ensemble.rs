@@ -2,11 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::ops::Range;
 use std::thread::JoinHandle;
-use std::time::Instant;
 
 use super::fault::Fault;
+use super::lost_disks::LostDisks;
 use super::members::{Members, Sid};
 use super::procedures::steps;
 use super::server::{Server, ZOO_CFG};
@@ -28,8 +27,8 @@ pub struct Ensemble {
     pub joiners: BTreeMap<Sid, Members>,
     /// Whether one request has removed or moved a quorum of the voters.
     pub has_moved_a_quorum: bool,
-    /// The times in which clients may lose their sessions.
-    pub disturbances: Vec<Range<Instant>>,
+    /// Set while restarts may lose disks.
+    pub lost_disks: Option<LostDisks>,
     /// The clients that run during the faults.
     pub load: Option<super::load::Load>,
     /// Each with the time of its repair.
@@ -49,7 +48,7 @@ impl Ensemble {
             server.configure(&settings, &members);
             servers.insert(sid, server);
         }
-        let (proposed, joiners, disturbances, faults, restarts) = Default::default();
+        let (proposed, joiners, faults, restarts) = Default::default();
         Ensemble {
             settings,
             rng,
@@ -58,7 +57,7 @@ impl Ensemble {
             proposed,
             joiners,
             has_moved_a_quorum: false,
-            disturbances,
+            lost_disks: None,
             load: None,
             faults,
             restarts,
@@ -124,12 +123,10 @@ impl Ensemble {
         count(fault.name());
         fault.begin(&mut self.servers);
         self.faults.push((fault, kernel::now().saturating_add(time)));
-        self.disturb_if_faulty();
     }
 
     /// Ends the faults that `is_due` chooses.
     pub fn repair(&mut self, is_due: impl Fn(&Fault, Nanos) -> bool) {
-        self.disturb_if_faulty();
         let due: Vec<_> = self.faults.extract_if(.., |(fault, end)| is_due(fault, *end)).collect();
         for (fault, _) in due {
             note!("REPAIR {fault:?}");
@@ -148,21 +145,6 @@ impl Ensemble {
 
     pub fn release_faults(&mut self, ends: Vec<Nanos>) {
         self.faults.iter_mut().zip(ends).for_each(|((_, end), former)| *end = former);
-    }
-
-    /// Notes a disturbance of this moment. Those that follow each other closely are joined.
-    pub fn disturb(&mut self) {
-        let now = Instant::now();
-        match self.disturbances.last_mut() {
-            Some(last) if now - last.end < duration(self.settings.tick) => last.end = now,
-            _ => self.disturbances.push(now..now),
-        }
-    }
-
-    fn disturb_if_faulty(&mut self) {
-        if self.faults().any(Fault::is_disturbance) || kernel::with(|it| it.is_backing_off()) {
-            self.disturb();
-        }
     }
 
     /// Kills a server, which then stays down until it is enabled.
@@ -215,15 +197,16 @@ impl Ensemble {
             let server = self.servers.get_mut(&sid).unwrap();
             let is_due = self.restarts.get(&sid).is_none_or(|at| *at <= now);
             if server.is_enabled && server.process.is_none() && is_due && !is_held {
+                if let Some(disks) = &mut self.lost_disks {
+                    disks.before_start(server, &self.settings);
+                }
                 server.start(&self.settings);
-                self.disturb();
             }
         }
     }
 
     /// No crash, power failure or full disk may keep a server from starting.
     fn on_end(&mut self, sid: Sid, end: End) {
-        self.disturb();
         let server = self.servers.get_mut(&sid).unwrap();
         let End::Exited(code) = end else { return };
         if server.expected_exit.take_if(|expected| *expected == code).is_some() {

@@ -29,13 +29,17 @@ pub fn needs_an_observer(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> bool {
     ensemble.proposed.iter().chain([&ensemble.members]).any(|members| !members.is_quorum(&voters))
 }
 
-/// Whether `quorum` needs a voter that has never had data, while a server outside has a longer history
-/// than all of it. Its members cannot tell this from a lost disk, where serving would lose writes.
+/// Whether `quorum` needs a voter without data, while a server outside has a longer history, or runs with
+/// some data that it may not show. Its members cannot tell whether serving would lose writes.
 pub fn needs_an_empty_voter(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> bool {
     let history = |sid: &Sid| monitor::history_of(*sid);
     let with_data = quorum.iter().copied().filter(|sid| history(sid) != Some(Default::default()));
-    !ensemble.is_quorum(&with_data.collect())
-        && ensemble.enabled().iter().map(history).max() > quorum.iter().map(history).max()
+    let may_have_more = |sid: &Sid| {
+        let runs = ensemble.servers[sid].process.is_some() && !quorum.contains(sid);
+        history(sid)
+            > if runs { Some(Default::default()) } else { quorum.iter().filter_map(history).max() }
+    };
+    !ensemble.is_quorum(&with_data.collect()) && ensemble.enabled().iter().any(may_have_more)
 }
 
 /// A server with a fault outside of `quorum`, if that has a member with Java's timing.

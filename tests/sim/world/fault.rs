@@ -68,11 +68,6 @@ impl Fault {
         matches!(self, Fault::Killed(its) | Fault::Terminated(its) | Fault::PowerOff(its) if *its == sid)
     }
 
-    /// Whether it may cost clients their sessions. The end of a process counts by itself.
-    pub fn is_disturbance(&self) -> bool {
-        !matches!(self, Fault::SlowDisk(..) | Fault::Crash(..) | Fault::CrashAfter(..))
-    }
-
     /// Whether it concerns these servers themselves, or the links between them and to the clients.
     pub fn is_within(&self, sids: &BTreeSet<Sid>) -> bool {
         let has = |sid: &Sid| *sid == CLIENTS || sids.contains(sid);

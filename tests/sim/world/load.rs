@@ -1,9 +1,11 @@
 //! A round of the product's random clients, and the check of their guarantees.
 
+use std::time::Instant;
+
 use zabkeeper::workload::{self, Conditions, History, Plan, Round};
 
 use super::ensemble::Ensemble;
-use super::progress;
+use super::{monitor, progress};
 use crate::kernel::trace::{fail, note};
 use crate::kernel::{self, duration};
 
@@ -62,7 +64,6 @@ impl Load {
 
     /// The same if no member may serve.
     pub fn abandon(self, ensemble: &mut Ensemble) {
-        ensemble.disturb();
         let history = ensemble.run(move || self.round.abandon());
         check(ensemble, &history);
     }
@@ -70,7 +71,9 @@ impl Load {
 
 fn check(ensemble: &Ensemble, history: &History) {
     let conditions = Conditions {
-        disturbances: ensemble.disturbances.clone(),
+        // That turns the rules about time off. The monitor has them, with narrower exceptions.
+        disturbances: Vec::from([Instant::now() - duration(kernel::now())..Instant::now()]),
+        session_ends: monitor::session_ends(),
         tick: duration(ensemble.settings.tick),
         sync_needs_quorum: true,
     };

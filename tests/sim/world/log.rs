@@ -84,6 +84,7 @@ impl Log for TraceLog {
                 Level::Info => kernel.note(format_args!("{line}")),
                 level => kernel.note(format_args!("{level} {line}")),
             }
+            kernel.on_log(&line);
             let host = kernel.current_host();
             let trigger = &mut kernel.hosts[host].crashes_after_line;
             if let Some((_, crash)) = trigger.take_if(|(start, _)| line.starts_with(*start)) {

@@ -158,7 +158,6 @@ pub fn hand_over(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
         count("faults: hand-over");
         let server = admin::Admin::of(ensemble, leader);
         background(move || server.transfer_leadership(to));
-        ensemble.disturb();
     } else {
         ensemble.inject(Fault::Terminated(leader), time);
     }

@@ -6,10 +6,11 @@ mod control;
 mod ensemble;
 mod excuses;
 mod fault;
-mod held_connections;
+mod impatient_clients;
 mod java;
 mod load;
 pub mod log;
+mod lost_disks;
 mod maintenance;
 mod members;
 mod monitor;
@@ -27,12 +28,15 @@ mod settings;
 mod sick_member;
 mod starts;
 mod steady_clients;
+pub mod tally;
 mod trees;
 
 use churn::Churn;
 use ensemble::Ensemble;
 use fault::Fault;
+use impatient_clients::ImpatientClients;
 use load::Load;
+use lost_disks::LostDisks;
 use nemesis::Nemesis;
 use procedures::Procedure;
 use reconfig::Operator;
@@ -55,7 +59,7 @@ fn choose(rng: &mut Rng) -> (Settings, Plan) {
         0 => (Settings::usual(rng), Plan::Control(control::Case::choose(rng))),
         1..=3 => {
             let scenario = Scenario::choose(rng);
-            ((scenario.settings)(rng), Plan::Scenario(scenario))
+            ((scenario.settings)(rng).varied(rng), Plan::Scenario(scenario))
         }
         _ => {
             let (settings, procedure) = procedures::choose(rng);
@@ -101,9 +105,6 @@ fn run_random_faults(mut ensemble: Ensemble, procedure: Option<Procedure>) {
     }
     if procedure.is_none() && maintenance::fits(&ensemble) {
         maintenance::check(&mut ensemble);
-    }
-    if procedure.is_none() && held_connections::fits(&ensemble) && ensemble.rng.is_one_in(3) {
-        held_connections::check(&mut ensemble);
     }
     if procedure.is_none() && sick_member::fits(&ensemble) && ensemble.rng.is_one_in(2) {
         sick_member::check(&mut ensemble);
@@ -153,6 +154,10 @@ fn start(ensemble: &mut Ensemble) {
 /// Before a procedure it is short, and the members stay.
 fn disturb(ensemble: &mut Ensemble, has_procedure: bool) {
     let nemesis = Nemesis::new(&mut ensemble.rng, &[maintenance::hand_over]);
+    let clients = (!has_procedure).then(|| ImpatientClients::start(ensemble));
+    ensemble.lost_disks =
+        LostDisks::choose(&ensemble.settings, &mut ensemble.rng).filter(|_| !has_procedure);
+    let aiming_odds = ensemble.rng.pick(&[2, 4, 100]);
     let mut operator = Operator::default();
     let reconfig_odds = ensemble.rng.pick(&[1, 3]);
     let (fewest, most) = if has_procedure { (0, 3) } else { (3, 12) };
@@ -164,6 +169,8 @@ fn disturb(ensemble: &mut Ensemble, has_procedure: bool) {
         if ensemble.settings.has_reconfig && !has_procedure && ensemble.rng.is_one_in(reconfig_odds)
         {
             operator.change_members(ensemble);
+        } else if ensemble.rng.is_one_in(aiming_odds) {
+            nemesis::strike_at_steps(ensemble);
         } else {
             nemesis.strike(ensemble);
         }
@@ -173,5 +180,7 @@ fn disturb(ensemble: &mut Ensemble, has_procedure: bool) {
     }
     let time = ensemble.rng.below(ensemble.settings.ticks(6));
     ensemble.wait(time);
+    clients.into_iter().for_each(|clients| clients.finish(ensemble));
+    ensemble.lost_disks = None;
     operator.finish(ensemble);
 }

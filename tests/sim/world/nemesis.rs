@@ -9,7 +9,7 @@ use super::members::Sid;
 use super::{log, probe, progress};
 use crate::kernel::host::PlannedCrash;
 use crate::kernel::rng::Rng;
-use crate::kernel::trace::{count, note};
+use crate::kernel::trace::{await_line, count, note};
 use crate::kernel::{self, Nanos, SECOND, duration};
 
 /// Does something to a server, for a time.
@@ -52,6 +52,36 @@ const DELAYS: &[Kind] =
 const INTERRUPTIONS: &[Kind] =
     &[|_, _, _| {}, restart, restart, reset_connections, restart_all_twice];
 
+/// The faults that are aimed at steps of the protocol.
+const AIMED: &[Kind] = &[
+    restart,
+    restart,
+    |ensemble, sid, time| ensemble.inject(Fault::Killed(sid), time),
+    |ensemble, sid, time| ensemble.inject(Fault::PowerOff(sid), time / 8),
+    pause,
+    cut_from_servers,
+    cut_one_link,
+    |ensemble, sid, _| reset_links(ensemble, sid),
+    stuck_disk,
+];
+
+/// Parts of the log lines of those steps.
+const STEPS: &[&str] = &[
+    "New election",
+    "Notification: my state",
+    "About to leave FLE",
+    "Follower sid",
+    "leading - synchronization",
+    "Getting a",
+    "Truncating log",
+    "Learner received NEWLEADER",
+    "Have quorum of supporters",
+    "Learner received UPTODATE",
+    "Revalidating client",
+    "Expiring session",
+    "has been silent for",
+];
+
 pub struct Nemesis {
     kinds: Vec<Kind>,
 }
@@ -74,6 +104,27 @@ impl Nemesis {
         let most = ensemble.rng.pick(&times);
         let time = ensemble.rng.below(most);
         ensemble.rng.pick(&self.kinds)(ensemble, sid, time);
+    }
+}
+
+/// Two or three faults. Each later one comes at a step of the protocol, to that server or another one.
+pub fn strike_at_steps(ensemble: &mut Ensemble) {
+    let limit = ensemble.settings.ticks(ensemble.settings.sync_limit);
+    let mut target = probe::leader(ensemble);
+    for number in 0..ensemble.rng.between(2, 3) {
+        if number > 0 {
+            let (step, timeout) =
+                (ensemble.rng.pick(STEPS), ensemble.rng.below(limit.min(3 * SECOND)));
+            target = (0..8).find_map(|_| {
+                ensemble.wait(0);
+                await_line(step, timeout / 8).map(|host| host as Sid)
+            });
+            target.inspect(|_| count("faults at a step of the protocol"));
+        }
+        let sid =
+            target.filter(|_| ensemble.rng.is_one_in(2)).unwrap_or_else(|| any_server(ensemble));
+        let time = ensemble.rng.below(limit);
+        ensemble.rng.pick(AIMED)(ensemble, sid, time);
     }
 }
 
@@ -117,7 +168,6 @@ pub fn reset_links(ensemble: &mut Ensemble, sid: Sid) {
     for other in ensemble.servers.values().map(|it| it.host).filter(|other| *other != host) {
         kernel::with(|kernel| kernel.reset_between(host, other));
     }
-    ensemble.disturb();
 }
 
 fn any_server(ensemble: &mut Ensemble) -> Sid {
@@ -226,7 +276,6 @@ fn reset_connections(ensemble: &mut Ensemble, sid: Sid, _: Nanos) {
     count("faults: reset connections");
     let (host, odds) = (ensemble.servers[&sid].host, ensemble.rng.between(1, 4));
     kernel::with(|kernel| kernel.reset_connections(host, odds));
-    ensemble.disturb();
 }
 
 fn slow_disk(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
@@ -305,7 +354,6 @@ fn reset_until(ensemble: &mut Ensemble, sid: Sid, line: &str, timeout: Nanos) ->
     note!("FAULT resets all connections of zk{sid}");
     let (host, start) = (ensemble.servers[&sid].host, kernel::now());
     kernel::with(|kernel| kernel.reset_connections(host, 1));
-    ensemble.disturb();
     while kernel::now() < start + timeout {
         ensemble.wait(ensemble.settings.tick / 32);
         if log::has_logged(sid, start, line) {

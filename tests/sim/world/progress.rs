@@ -24,11 +24,10 @@ const CONNECT_TIMEOUT: Nanos = 5 * SECOND;
 
 /// The time within which a healthy quorum must take a write.
 ///
-/// A member may have just begun a wait that only a timeout ends: `initLimit` for each of the three
-/// steps of a leader, or `syncLimit`. The election that follows may have to give up a connection.
-/// It may choose a server that is then lost, which costs `initLimit` again.
+/// A member may have just begun a wait that only `initLimit` or `syncLimit` ends. The election that follows
+/// may have to give up a connection. It may choose a server that is then lost, which costs `initLimit` again.
 pub fn bound(settings: &Settings) -> Nanos {
-    settings.ticks(4 * settings.init_limit + 2 * settings.sync_limit) + 2 * CONNECT_TIMEOUT
+    settings.ticks(2 * settings.init_limit + settings.sync_limit) + CONNECT_TIMEOUT
 }
 
 /// Repairs a smallest quorum, and leaves all other faults as they are until it has taken a write.
@@ -43,6 +42,11 @@ pub fn check_quorum(ensemble: &mut Ensemble) {
         if !ensemble.is_quorum(&quorum) {
             quorum.insert(sid);
         }
+    }
+    // An empty voter cannot stand in for one that has more data.
+    let lost_disks = ensemble.lost_disks.take();
+    if excuses::needs_an_empty_voter(ensemble, &quorum) {
+        quorum.extend(ensemble.enabled());
     }
     ensemble.repair(|fault, _| fault.is_within(&quorum));
     let held = ensemble.hold_faults();
@@ -74,6 +78,7 @@ pub fn check_quorum(ensemble: &mut Ensemble) {
     }
     stopped.into_iter().for_each(|sid| ensemble.server(sid).is_enabled = true);
     ensemble.release_faults(held);
+    ensemble.lost_disks = lost_disks;
 }
 
 /// Repairs everything. Each member must then take a write.

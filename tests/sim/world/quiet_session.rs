@@ -1,6 +1,6 @@
 //! A client that only reads keeps its session, although its leader hears of it only through pings.
 //!
-//! The load hardly shows that: its writes reach the leader, and most faults excuse an expiry.
+//! The monitor has the rule. This adds the shortest timeout, and a reconfiguration on a slow disk.
 
 use zabkeeper::client::ClientError;
 use zabkeeper::proto::messages::ReconfigRequest;
@@ -8,16 +8,16 @@ use zabkeeper::proto::{Acl, CreateMode, Zxid};
 
 use super::ensemble::{Ensemble, background};
 use super::fault::Fault;
-use super::{log, probe, progress};
-use crate::kernel::trace::{count, fail};
-use crate::kernel::{self, Nanos, duration, scheduler};
+use super::{probe, progress};
+use crate::kernel::trace::count;
+use crate::kernel::{Nanos, duration, scheduler};
 
 /// Meanwhile a slow disk may take the files of a reconfiguration. Call it before any other fault.
 pub fn check(ensemble: &mut Ensemble) {
     count("quiet sessions");
     progress::check_all(ensemble);
     let (tick, sid) = (ensemble.settings.tick, ensemble.rng.pick(&ensemble.members.ids()));
-    let (server, since) = (ensemble.servers[&sid].address(), kernel::now());
+    let server = ensemble.servers[&sid].address();
     let reader = background(move || {
         probe::in_session(server, duration(2 * tick), |client| {
             // That makes a local session global.
@@ -27,11 +27,6 @@ pub fn check(ensemble: &mut Ensemble) {
                 if client.get("/quiet", false).is_err() {
                     break;
                 }
-            }
-            // A lost connection is no fault, and only after that may the session expire.
-            let line = format!("Expiring session {},", client.session_id());
-            if let Some((_, line)) = log::logged_since(since, &line).first() {
-                fail("quiet-session-lives", line);
             }
             Ok(())
         })

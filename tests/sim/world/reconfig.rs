@@ -60,15 +60,6 @@ impl Operator {
         let request = request(&old, &new, self.version.unwrap(), ensemble.rng.is_one_in(3));
         note!("RECONFIG {request:?}");
         count("requests to change the members");
-        // Sessions must outlive a change that concerns only observers.
-        if new
-            .lines
-            .iter()
-            .filter(|(_, line)| line.is_voter)
-            .ne(old.lines.iter().filter(|(_, line)| line.is_voter))
-        {
-            ensemble.disturb();
-        }
         ensemble.proposed.push(new);
         let timeout = timeout(ensemble);
         let is_aimed_at = !ensemble.rng.is_one_in(4);
@@ -206,7 +197,6 @@ fn read_members(client: &mut ZooKeeper) -> Result<Shown, ClientError> {
 fn stop_others(ensemble: &mut Ensemble) {
     for sid in ensemble.enabled() {
         if !ensemble.members.contains(sid) && !ensemble.settings.is_standalone() {
-            ensemble.disturb();
             ensemble.disable(sid);
         }
     }

@@ -47,6 +47,23 @@ const OPTIONS: &[(u64, &str, &[&str])] = &[
     (12, "session.passwordSecretPath", &[SECRET_FILE]),
 ];
 
+/// The options that change what scenarios expect: the times of a failover, the requests in flight, the kind of
+/// a synchronisation, and what a replay can know.
+const FIXED_IN_SCENARIOS: [&str; 11] = [
+    "serializeLastProcessedZxid.enabled",
+    // The simulated probes are data, so a lost one would delay the packets after it.
+    "tcpKeepAlive",
+    "leaderChange.",
+    "leader.max",
+    "shutdown.drainTime",
+    "observer.reconnectDelayMs",
+    "globalOutstandingLimit",
+    "request_throttle_max_requests",
+    "forceSnapshotSync",
+    "commitLogCount",
+    "closeSessionTxn.enabled",
+];
+
 /// `leader.priority.settleTime`, unless it is 0.
 pub const SETTLE_TICKS: u64 = 8;
 pub const ADMIN_PORT: u16 = 8181;
@@ -170,6 +187,25 @@ impl Settings {
         }
     }
 
+    /// Draws what a scenario does not depend on: options, the members' ids, and their spelling.
+    pub fn varied(mut self, rng: &mut Rng) -> Settings {
+        for (odds, key, values) in OPTIONS {
+            let is_fixed =
+                self.has_option(key) || FIXED_IN_SCENARIOS.iter().any(|it| key.starts_with(it));
+            if !is_fixed && rng.is_one_in(*odds) {
+                self.options.push(format!("{key}={}", rng.pick(values)));
+            }
+        }
+        let mut lines = Vec::from_iter(self.members.lines.values().copied());
+        rng.shuffle(&mut lines);
+        if rng.is_one_in(3) {
+            lines.iter_mut().for_each(|line| line.spelling = Spelling::FullName);
+        }
+        self.members.lines = (1..).zip(lines).collect();
+        self.data_log_dir = rng.pick(&["/zk/data", "/zk/log"]);
+        self
+    }
+
     /// Whether some servers may wait and elect as Java's do.
     pub fn has_javas_timing(&self) -> bool {
         self.has_java || self.java_failover != JavaFailover::Nobody
@@ -225,6 +261,20 @@ impl Settings {
 
     pub fn has_option(&self, key: &str) -> bool {
         self.options.iter().any(|line| line.starts_with(key))
+    }
+
+    /// `leaderChange.holdTime`.
+    pub fn hold_time(&self) -> Nanos {
+        let set = self.options.iter().find_map(|it| it.strip_prefix("leaderChange.holdTime="));
+        set.map_or(2000, |ms| ms.parse().unwrap()) * MILLISECOND
+    }
+
+    /// The one or two directories named `version-2`.
+    pub fn data_dirs(&self) -> Vec<String> {
+        let mut dirs =
+            ["/zk/data", self.data_log_dir].map(|dir| format!("{dir}/version-2")).to_vec();
+        dirs.dedup();
+        dirs
     }
 
     pub fn ticks(&self, count: u64) -> Nanos {

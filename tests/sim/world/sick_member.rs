@@ -9,7 +9,7 @@ use super::ensemble::Ensemble;
 use super::fault::Fault;
 use super::members::Sid;
 use super::settings::SETTLE_TICKS;
-use super::{log, nemesis, probe, progress, starts};
+use super::{nemesis, probe, progress, starts};
 use crate::kernel::trace::{count, fail};
 use crate::kernel::{self, Nanos, SECOND, duration};
 
@@ -29,13 +29,11 @@ pub fn check(ensemble: &mut Ensemble) {
     progress::check_all(ensemble);
     let Some(leader) = probe::leader(ensemble) else { return };
     let followers = Vec::from_iter(without(ensemble, leader));
-    let follower = ensemble.rng.pick(&followers);
-    match ensemble.rng.below(6) {
+    match ensemble.rng.below(5) {
         _ if ensemble.settings.has_priorities => check_preferred(ensemble),
         0 | 1 => check_silent_leader(ensemble, leader),
-        2 => check_silent_follower(ensemble, leader, follower),
-        3 => check_stuck_log(ensemble, leader),
-        4 => check_firewall(ensemble, leader, *followers.last().unwrap()),
+        2 => check_stuck_log(ensemble, leader),
+        3 => check_firewall(ensemble, leader, *followers.last().unwrap()),
         _ => check_dns(ensemble, leader),
     }
     ensemble.repair(|_, _| true);
@@ -48,19 +46,16 @@ fn check_silent_leader(ensemble: &mut Ensemble, leader: Sid) {
     let settings = ensemble.settings.clone();
     let (server, timeout) = (ensemble.servers[&leader].address(), settings.ticks(4));
     // A lock that an earlier check has abandoned would forbid an early failover.
-    for path in ["/lock", "/quiet"] {
-        let _mostly_missing = ensemble
-            .run(move || probe::in_session(server, duration(timeout), |it| it.delete(path, -1)));
-    }
+    let _mostly_missing = ensemble
+        .run(move || probe::in_session(server, duration(timeout), |it| it.delete("/quiet", -1)));
     // The leader looks at the locks each half tick, and all learners must have answered a heartbeat.
     ensemble.wait(settings.tick / 2 + SECOND / 2);
-    let Ok(holder) = ensemble.run(move || {
+    let Ok(_holder) = ensemble.run(move || {
         let mut client = probe::session(server, duration(timeout))?;
         client.create("/silent", None, &Acl::open_unsafe(), CreateMode::Ephemeral).map(|_| client)
     }) else {
         return;
     };
-    let since = kernel::now();
     match ensemble.rng.below(3) {
         0 => ensemble.inject(Fault::Paused(leader), LASTING),
         1 => ensemble.inject(Fault::PowerOff(leader), LASTING),
@@ -70,35 +65,9 @@ fn check_silent_leader(ensemble: &mut Ensemble, leader: Sid) {
     if settings.options.iter().any(|line| line == "leaderChange.silenceTime=0") {
         return progress::expect_write(ensemble, &others);
     }
-    starts::expect_soon(ensemble, "silent-leader", others.clone());
-    // Java's followers leave `syncLimit` after the last ping, and a session then gets its whole timeout.
-    let java_expires_at = since + settings.ticks(settings.sync_limit) + timeout - settings.tick;
-    ensemble.wait(java_expires_at.saturating_sub(kernel::now()));
-    let line = format!("Expiring session {},", holder.session_id());
-    let is_late = kernel::now() > java_expires_at + settings.tick / 4;
-    if let Some((_, line)) =
-        log::logged_since(since, &line).iter().find(|it| others.contains(&it.0) && !is_late)
-    {
-        fail("lock-margin", &format!("zk{leader} is still missing: {line}"));
-    }
-}
-
-/// A follower that is paused or hears nothing keeps its place until `syncLimit`, and starts no election.
-fn check_silent_follower(ensemble: &mut Ensemble, leader: Sid, follower: Sid) {
-    let time = 4 * SECOND;
-    if ensemble.settings.ticks(ensemble.settings.sync_limit - 1) <= time + SECOND {
-        return;
-    }
-    count("checked silent followers");
-    let (since, fault) = (
-        kernel::now(),
-        ensemble.rng.pick(&[Fault::Paused(follower), Fault::Cut(leader, follower)]),
-    );
-    ensemble.inject(fault, time);
-    ensemble.wait(time + SECOND);
-    if let Some((_, line)) = log::logged_since(since, "Peer state changed: looking").first() {
-        fail("no-needless-election", &format!("after {fault:?}: {line}"));
-    }
+    starts::expect_soon(ensemble, "silent-leader", others);
+    // The monitor checks when its session expires.
+    ensemble.wait(settings.ticks(settings.sync_limit) + timeout);
 }
 
 /// The others write at once, and another one leads within `syncLimit`.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use super::ensemble::Ensemble;
 use super::fault::Fault;
 use super::members::Sid;
-use super::{java, probe, progress};
+use super::{java, monitor, probe, progress};
 use crate::kernel::trace::{count, fail};
 use crate::kernel::{self, MILLISECOND, Nanos, SECOND, duration};
 
@@ -62,8 +62,16 @@ fn others(ensemble: &Ensemble, sid: Sid) -> Option<BTreeSet<Sid>> {
 /// threads, which grow with `tickTime`, and for the pauses between attempts.
 pub fn expect_soon(ensemble: &mut Ensemble, rule: &str, sids: BTreeSet<Sid>) {
     let since = kernel::now();
+    // A proxy hides that a server is stopped, so empty voters wait for its silence.
+    let is_empty = |sid: &Sid| monitor::history_of(*sid).is_none_or(|it| it == Default::default());
+    let waits = kernel::with(|it| it.network.has_proxies)
+        && ensemble.faults().next().is_some()
+        && sids.iter().any(is_empty);
+    let silence =
+        if waits { ensemble.settings.ticks(ensemble.settings.sync_limit) + SECOND } else { 0 };
     progress::expect_write(ensemble, &sids);
-    let bound = 3 * SECOND + ensemble.settings.ticks(2) + java::delay_since(ensemble, since);
+    let bound =
+        3 * SECOND + ensemble.settings.ticks(2) + silence + java::delay_since(ensemble, since);
     let (taken, bound) = (duration(kernel::now() - since), duration(bound));
     if taken > bound {
         fail(rule, &format!("the first write through {sids:?} took {taken:?}, over {bound:?}"));

@@ -7,11 +7,11 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
 use zabkeeper::client::{ClientError, ZooKeeper};
-use zabkeeper::proto::{SessionId, Stat};
+use zabkeeper::proto::Stat;
 
 use super::ensemble::{Ensemble, background};
 use super::members::Sid;
-use super::{log, probe};
+use super::probe;
 use crate::kernel::rng::Rng;
 use crate::kernel::trace::{fail, note};
 use crate::kernel::{self, MILLISECOND, Nanos, SECOND, duration, scheduler};
@@ -28,7 +28,6 @@ pub struct SteadyClients {
 /// What one client has noticed.
 #[derive(Clone)]
 pub struct Record {
-    pub session: SessionId,
     pub writes: bool,
     pub answers: Vec<Answer>,
     /// The server of each connection that has ended.
@@ -78,14 +77,9 @@ impl SteadyClients {
 
     fn add(&mut self, ensemble: &mut Ensemble, sids: &[Sid], timeout: Nanos, writes: bool) {
         let zk = probe::lock_holder(ensemble, sids[0], timeout);
-        let (session, answers, closed_at) = (zk.session_id(), Vec::new(), Vec::new());
-        let record = Arc::new(Mutex::new(Record {
-            session,
-            writes,
-            answers,
-            closed_at,
-            has_expired: false,
-        }));
+        let (answers, closed_at) = (Vec::new(), Vec::new());
+        let record =
+            Arc::new(Mutex::new(Record { writes, answers, closed_at, has_expired: false }));
         let client = Client {
             zk,
             servers: sids.iter().map(|sid| (*sid, ensemble.servers[sid].address())).collect(),
@@ -121,22 +115,6 @@ impl SteadyClients {
                 let (sid, from, to) = (slow.sid, duration(slow.asked_at), duration(slow.at));
                 fail(rule, &format!("a client of zk{sid} has waited from {from:?} to {to:?}"));
             }
-        }
-    }
-}
-
-impl Record {
-    /// The session must have lived for this time after the last request that was answered.
-    pub fn expect_margin(&self, margin: Nanos) {
-        if let (Some(last), Some(expiry)) =
-            (self.answers.last(), log::expiry_since(0, self.session))
-            && expiry < last.asked_at + margin
-        {
-            let (sid, answer, expiry) = (last.sid, duration(last.asked_at), duration(expiry));
-            fail(
-                "lock-margin",
-                &format!("zk{sid} answers at {answer:?}, with an expiry at {expiry:?}"),
-            );
         }
     }
 }

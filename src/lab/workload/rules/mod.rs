@@ -26,6 +26,6 @@ pub fn check(history: &History, conditions: &Conditions) -> Vec<Violation> {
     order::check(history, &mut verdict);
     tree::check(history, &facts, &mut verdict);
     watches::check(history, &facts, &mut verdict);
-    sessions::check(history, &facts, &mut verdict);
+    sessions::check(history, &facts, &conditions.session_ends, &mut verdict);
     verdict.violations
 }

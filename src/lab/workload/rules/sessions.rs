@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::facts::{Fact, Facts, Property};
 use super::order::reads_after_sync;
 use super::verdict::{Rule, Verdict};
-use crate::proto::{Code, CreateMode};
+use crate::proto::{Code, CreateMode, SessionId, Zxid};
 use crate::workload::history::{Answer, History, Operation, Request};
 
 /// A silent session gets this time and some ticks beyond its timeout, for a busy machine.
@@ -33,7 +33,12 @@ struct Life<'a> {
     has_local_sessions: bool,
 }
 
-pub(super) fn check<'a>(history: &'a History, facts: &Facts<'a>, verdict: &mut Verdict) {
+pub(super) fn check<'a>(
+    history: &'a History,
+    facts: &Facts<'a>,
+    ends: &BTreeMap<SessionId, Zxid>,
+    verdict: &mut Verdict,
+) {
     let ops = &history.log.operations;
     let mut sessions: BTreeMap<_, Vec<&Operation>> = BTreeMap::new();
     for op in ops.iter().filter(|op| !op.is_read_only) {
@@ -47,7 +52,7 @@ pub(super) fn check<'a>(history: &'a History, facts: &Facts<'a>, verdict: &mut V
     synced.sort_by_key(|(sync, ..)| std::cmp::Reverse(sync.sent));
     synced.dedup_by(|earlier, kept| earlier.2.zxid >= kept.2.zxid);
     synced.reverse();
-    for ops in sessions.into_values() {
+    for ((_, session), ops) in sessions {
         let Some(Request::Connect { timeout }) = ops.first().map(|op| &op.request) else {
             continue;
         };
@@ -56,6 +61,9 @@ pub(super) fn check<'a>(history: &'a History, facts: &Facts<'a>, verdict: &mut V
         let life = Life { ops, timeout: *timeout, ephemerals, has_local_sessions };
         life.check_ephemerals_stay(verdict);
         life.check_ephemerals_go(&synced, verdict);
+        if let Some(end) = ends.get(&session) {
+            life.check_known_end(*end, verdict);
+        }
         life.check_early_expiry(verdict);
         life.check_silences(&writes, verdict);
     }
@@ -136,6 +144,19 @@ impl<'a> Life<'a> {
                 shown.push(left.last_seen.op);
                 let what = format!("{} exists after the end of its session", left.path);
                 verdict.report(Rule::EphemeralGoes, what, &shown);
+            }
+        }
+    }
+
+    fn check_known_end(&self, end: Zxid, verdict: &mut Verdict) {
+        for Ephemeral { path, last_seen, gone, .. } in &self.ephemerals {
+            if last_seen.to >= end {
+                let what = format!("{path} exists after {end} has closed its session");
+                verdict.report(Rule::EphemeralGoes, what, &[last_seen.op]);
+            }
+            if let Some(gone) = gone.filter(|gone| gone.from < end) {
+                let what = format!("{path} is missing before {end} closes its session");
+                verdict.report(Rule::EphemeralStays, what, &[gone.op]);
             }
         }
     }

@@ -112,6 +112,7 @@ impl Script {
             has_read_only_servers: true,
         };
         let conditions = Conditions {
+            session_ends: Default::default(),
             disturbances: self.is_disturbed.then(|| start..start + TIMEOUT).into_iter().collect(),
             tick: TIMEOUT / 10,
             sync_needs_quorum: !self.is_java,

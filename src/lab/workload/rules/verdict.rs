@@ -1,9 +1,11 @@
 //! The rules, the conditions under which they hold, and the list of violations.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
+use crate::proto::{SessionId, Zxid};
 use crate::workload::history::{History, Operation};
 
 const VIOLATIONS_PER_RULE: usize = 5;
@@ -14,6 +16,8 @@ pub struct Conditions {
     /// The times when links were cut or slow, processes paused, killed or starting, or members
     /// changed. Slow disks are no disturbances.
     pub disturbances: Vec<Range<Instant>>,
+    /// The transactions that have closed sessions, as far as the caller has seen them.
+    pub session_ends: BTreeMap<SessionId, Zxid>,
     /// The servers' `tickTime`.
     pub tick: Duration,
     /// True if all servers are zabkeeper's. Java's leader may answer a sync or call a session expired

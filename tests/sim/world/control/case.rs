@@ -17,7 +17,7 @@ const SILENCE_MS: u64 = 1000;
 pub struct Case {
     kind: Kind,
     target: Target,
-    length_ms: u64,
+    pub length_ms: u64,
     rounds: u64,
     /// Between two rounds.
     pause_ms: u64,

@@ -32,25 +32,23 @@ pub enum Measure {
     ReaderWaitAtOthersMs,
     /// The longest time for which a reader has still got a value that was replaced.
     StaleReadMs,
-    DeadLockMs,
+    LockReleaseMs,
     Closed,
     ClosedReadersAtOthers,
     ExpiredSessions,
-    LostWrites,
 }
 
 impl Measure {
-    pub const ALL: [Measure; 10] = [
+    pub const ALL: [Measure; 9] = [
         Measure::WriteGapMs,
         Measure::ReadGapMs,
         Measure::ReaderWaitMs,
         Measure::ReaderWaitAtOthersMs,
         Measure::StaleReadMs,
-        Measure::DeadLockMs,
+        Measure::LockReleaseMs,
         Measure::Closed,
         Measure::ClosedReadersAtOthers,
         Measure::ExpiredSessions,
-        Measure::LostWrites,
     ];
 }
 
@@ -65,8 +63,11 @@ impl Run {
             // The measures at the other members still count.
             Measure::Closed if has_failed_over => return false,
             Measure::ReaderWaitMs if case.cuts_leader_off() => return false,
-            // A leader without a quorum expires nobody, where Java's also expires living clients.
-            Measure::DeadLockMs if has_saved_sessions => return false,
+            // A leader without a quorum expires nobody, where Java's also expires living clients. The
+            // next leader restarts the timeout.
+            Measure::LockReleaseMs if has_saved_sessions || has_failed_over => {
+                control + case.length_ms + (case.timeout() + self.tick) / MILLISECOND + 3500
+            }
             Measure::WriteGapMs
             | Measure::ReadGapMs
             | Measure::ReaderWaitMs
@@ -76,9 +77,9 @@ impl Run {
                 control + (control / 10 + 1000).max(syncs + 500)
             }
             Measure::StaleReadMs => control + control / 10 + 1000,
-            Measure::DeadLockMs => control + self.tick / MILLISECOND + 500 + 3000,
+            Measure::LockReleaseMs => control + self.tick / MILLISECOND + 500 + 3000,
             Measure::Closed | Measure::ClosedReadersAtOthers => control + control / 3 + 1,
-            Measure::ExpiredSessions | Measure::LostWrites => control + control / 3,
+            Measure::ExpiredSessions => control + control / 3,
         };
         self.get(measure) > limit
     }
@@ -91,7 +92,7 @@ impl Run {
             Measure::ReaderWaitMs => self.reader_wait_ms(|_| true),
             Measure::ReaderWaitAtOthersMs => self.reader_wait_ms(is_other),
             Measure::StaleReadMs => self.stale_read_ms(),
-            Measure::DeadLockMs => self.dead_lock / MILLISECOND,
+            Measure::LockReleaseMs => self.dead_lock / MILLISECOND,
             Measure::Closed => self.records.iter().map(|it| it.closed_at.len() as u64).sum(),
             Measure::ClosedReadersAtOthers => {
                 self.clients(false).flat_map(|it| &it.closed_at).filter(|sid| is_other(sid)).count()
@@ -99,11 +100,6 @@ impl Run {
             }
             Measure::ExpiredSessions => {
                 self.records.iter().filter(|it| it.has_expired).count() as u64
-            }
-            Measure::LostWrites => {
-                let writes = self.answers(true);
-                let versions = BTreeSet::from_iter(writes.iter().map(|it| it.stat.version));
-                (writes.len() - versions.len()) as u64
             }
         }
     }

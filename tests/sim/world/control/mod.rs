@@ -4,6 +4,8 @@
 mod case;
 mod measures;
 
+use std::collections::BTreeSet;
+
 pub use case::Case;
 use measures::{Measure, Run};
 
@@ -12,7 +14,7 @@ use super::fault::Fault;
 use super::procedures::steps;
 use super::settings::JavaFailover;
 use super::steady_clients::SteadyClients;
-use super::{log, probe, progress};
+use super::{log, monitor, probe, progress};
 use crate::kernel::trace::{count, fail, note};
 use crate::kernel::{self, Nanos, SECOND};
 
@@ -68,6 +70,11 @@ fn run(ensemble: &mut Ensemble, case: &Case, failover: JavaFailover) -> Run {
     let records = clients.finish(ensemble);
     let writes = records.iter().filter(|it| it.writes).flat_map(|it| &it.answers);
     let next_write = writes.filter(|it| it.asked_at > expired_at).map(|it| it.at).min();
+    let answers = records.iter().filter(|it| it.writes).flat_map(|it| &it.answers);
+    let mut versions = BTreeSet::new();
+    if let Some(version) = answers.map(|it| it.stat.version).find(|it| !versions.insert(*it)) {
+        fail("no-lost-write", &format!("two acknowledged writes have the version {version}"));
+    }
     let freed_at = next_write.unwrap_or_else(kernel::now);
     Run {
         records,
@@ -83,11 +90,13 @@ fn run(ensemble: &mut Ensemble, case: &Case, failover: JavaFailover) -> Run {
 fn start_empty(ensemble: &mut Ensemble, failover: JavaFailover) {
     let members = ensemble.members.ids();
     members.iter().for_each(|sid| ensemble.inject(Fault::PowerOff(*sid), Nanos::MAX));
+    monitor::stop();
     members.iter().for_each(|sid| steps::empty(ensemble, *sid));
     members.iter().for_each(|sid| ensemble.set_round_trip(*sid, 0));
     ensemble.repair(|_, _| true);
     ensemble.use_usual_machines();
     ensemble.settings.java_failover = failover;
+    monitor::start(ensemble);
     steps::start(ensemble, &members);
     progress::check_all(ensemble);
 }

@@ -39,6 +39,8 @@ pub fn check_at_rest(ensemble: &mut Ensemble) {
     if let Err((rule, what)) = verdict {
         fail(rule, &what);
     }
+    let voter = ensemble.members.voters().first().copied().unwrap_or(1);
+    super::with(|monitor, kernel| monitor.at_rest(kernel, voter));
     // A Java-like leader puts wrong digests into its transactions.
     let parts = if ensemble.settings.has_java { &WRONG_TREE[2..] } else { &WRONG_TREE[..] };
     kernel::with(|kernel| {

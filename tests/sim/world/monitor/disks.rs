@@ -27,12 +27,14 @@ pub struct Durable {
 pub struct Disks {
     log_dir: String,
     servers: BTreeMap<Sid, (Durable, Logs)>,
+    /// The ends of the disks that were lost. Their acknowledgements were true.
+    lost: Vec<(Sid, Zxid)>,
 }
 
 impl Disks {
     pub fn new(settings: &Settings) -> Disks {
         let log_dir = format!("{}/version-2", settings.data_log_dir);
-        Disks { log_dir, servers: BTreeMap::new() }
+        Disks { log_dir, servers: BTreeMap::new(), lost: Vec::new() }
     }
 
     pub fn of(&self, sid: Sid) -> Durable {
@@ -40,7 +42,8 @@ impl Disks {
     }
 
     pub fn ends(&self) -> Vec<(Sid, Zxid)> {
-        self.servers.iter().map(|(sid, (durable, _))| (*sid, durable.end)).collect()
+        let present = self.servers.iter().map(|(sid, (durable, _))| (*sid, durable.end));
+        present.chain(self.lost.iter().copied()).collect()
     }
 
     /// A Java-like server leaves no file that tells, so it may have.
@@ -49,7 +52,20 @@ impl Disks {
         activated >= version || activated == Zxid(0)
     }
 
-    pub fn refresh(&mut self, sid: Sid, disk: &Disk, history: &mut History) -> Verdict {
+    /// The server has another disk, for which no rule about changes holds.
+    pub fn replace(&mut self, sid: Sid, disk: &Disk, history: &mut History) -> Verdict {
+        history.forget_leader(sid);
+        self.lost.extend(self.servers.remove(&sid).map(|(durable, _)| (sid, durable.end)));
+        self.read(sid, disk, history).map(drop)
+    }
+
+    /// Returns the old state and the new one.
+    fn read(
+        &mut self,
+        sid: Sid,
+        disk: &Disk,
+        history: &mut History,
+    ) -> Verdict<(Durable, Durable)> {
         let (durable, logs) = self.servers.entry(sid).or_default();
         let new = Durable {
             end: logs.end(disk, &self.log_dir, history)?.unwrap_or(durable.end),
@@ -59,7 +75,11 @@ impl Disks {
             activated_config: Zxid(stored::number(disk, "activatedConfig")?),
             next_config: version_in(&java::text(disk, java::NEXT)),
         };
-        let old = std::mem::replace(durable, new);
+        Ok((std::mem::replace(durable, new), new))
+    }
+
+    pub fn refresh(&mut self, sid: Sid, disk: &Disk, history: &mut History) -> Verdict {
+        let (old, new) = self.read(sid, disk, history)?;
         let Durable { end, current_epoch: epoch, .. } = new;
         require!(
             new.accepted_epoch >= old.accepted_epoch && epoch >= old.current_epoch,

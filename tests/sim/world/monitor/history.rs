@@ -5,16 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use zabkeeper::proto::{Epoch, OpCode, Txn, TxnLogEntry, Zxid};
+use zabkeeper::proto::{Epoch, Txn, TxnLogEntry, Zxid};
 
 use super::disks::Durable;
 use super::{Verdict, require};
 use crate::world::members::{Line, Members, Sid, Spelling};
 use crate::world::settings::Settings;
 
-/// The offsets of two fields in the header of a transaction.
+/// The offset of the zxid in the header of a transaction.
 const ZXID_AT: usize = 12;
-const TYPE_AT: usize = 28;
 
 /// The last durable transaction of each disk. A server has several if its disk was replaced.
 pub type Ends = [(Sid, Zxid)];
@@ -34,6 +33,8 @@ pub struct History {
     pub established: Epoch,
     /// Those that have occurred, and are not counted yet.
     pub rare_states: Vec<&'static str>,
+    /// The new transactions, for the rules about clients.
+    pub unchecked: Vec<TxnLogEntry>,
     pub has_java: bool,
     /// Whether a leader has taken members from `.dynamic.next`, with a transaction that is lost.
     /// The history does not tell the quorums then, so nothing more is checked.
@@ -53,6 +54,7 @@ impl History {
             committed_in: Epoch(0),
             established: Epoch(0),
             rare_states: Vec::new(),
+            unchecked: Vec::new(),
             has_java: settings.has_java,
             has_unlogged_config: false,
         }
@@ -95,6 +97,26 @@ impl History {
         *self.configs.keys().rfind(|version| self.has(end, **version)).unwrap()
     }
 
+    pub fn members_at(&self, end: Zxid) -> &Members {
+        &self.configs[&self.config_at(end)]
+    }
+
+    /// Whether these servers are a quorum of all members that may count in this epoch.
+    pub fn is_quorum(&self, epoch: Epoch, sids: &BTreeSet<Sid>) -> bool {
+        let ends = [self.committed, Zxid::new(epoch, u32::MAX.into())];
+        let is_quorum = |members: &Members| members.lines.is_empty() || members.is_quorum(sids);
+        !sids.is_empty() && ends.iter().all(|end| is_quorum(self.members_at(*end)))
+    }
+
+    /// With a new disk, a server is not the one that has led its epochs.
+    pub fn forget_leader(&mut self, sid: Sid) {
+        self.epochs.values_mut().filter(|it| it.0 == sid).for_each(|it| it.0 = 0);
+    }
+
+    pub fn committed(&self) -> Zxid {
+        self.committed
+    }
+
     /// What the leader of this epoch must know to be committed.
     pub fn committed_for(&self, epoch: Epoch) -> Zxid {
         if self.committed_in <= epoch { self.committed } else { Zxid(0) }
@@ -106,12 +128,14 @@ impl History {
         let checksum = crc32fast::hash(bytes);
         if let Some(known) = self.checksums.insert(zxid, checksum) {
             require!(known == checksum, "one-content-per-zxid", "{zxid} was another transaction");
-        } else if bytes[TYPE_AT..].starts_with(&(OpCode::Reconfig as i32).to_be_bytes()) {
-            let Txn::Reconfig(txn) = TxnLogEntry::decode(bytes).unwrap().txn else {
-                unreachable!()
-            };
-            self.configs.insert(zxid, members_in(&String::from_utf8_lossy(&txn.data.unwrap())));
+            return Ok(zxid);
         }
+        let entry = TxnLogEntry::decode(bytes).unwrap();
+        if let Txn::Reconfig(txn) = &entry.txn {
+            self.configs
+                .insert(zxid, members_in(&String::from_utf8_lossy(txn.data.as_ref().unwrap())));
+        }
+        self.unchecked.push(entry);
         Ok(zxid)
     }
 
@@ -203,11 +227,13 @@ impl History {
         let holders = ends.iter().filter(|(_, end)| self.has(*end, zxid));
         let holders = BTreeSet::from_iter(holders.map(|(sid, _)| *sid));
         let members = &self.configs[&config];
-        if zxid == Zxid(0) || members.is_quorum(&holders) {
-            return Ok(());
-        }
-        let voters = members.voters();
-        Err((rule, format!("{zxid} is durable on {holders:?}, no quorum of {voters:?} ({config})")))
+        require!(
+            zxid == Zxid(0) || members.is_quorum(&holders),
+            rule,
+            "{zxid} is durable on {holders:?}, no quorum of {:?} ({config})",
+            members.voters()
+        );
+        Ok(())
     }
 }
 

@@ -12,7 +12,7 @@ use crate::world::rare;
 #[derive(Default)]
 pub struct Link {
     is_follower: bool,
-    epoch: Epoch,
+    pub epoch: Epoch,
     /// The last transaction that the learner has or was sent.
     proposed: Zxid,
     /// The last of those that it need not be sent a commit for.

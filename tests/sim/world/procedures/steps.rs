@@ -17,8 +17,6 @@ use crate::world::nemesis::Nemesis;
 use crate::world::server::Server;
 use crate::world::{probe, progress};
 
-pub const SNAPSHOT_DIR: &str = "/zk/data/version-2";
-
 /// Whole paths with their content.
 pub type Files = Vec<(String, Vec<u8>)>;
 
@@ -174,17 +172,10 @@ pub fn tool(ensemble: &mut Ensemble, sid: Sid, line: &str, code: u8) {
     }
 }
 
-fn data_dirs(ensemble: &Ensemble) -> Vec<String> {
-    let mut dirs =
-        vec![SNAPSHOT_DIR.into(), format!("{}/version-2", ensemble.settings.data_log_dir)];
-    dirs.dedup();
-    dirs
-}
-
 /// Everything below `version-2`.
 pub fn data_files(ensemble: &Ensemble, sid: Sid) -> Files {
     let files = |dir: &String| ensemble.servers[&sid].disk(|disk| disk.files(dir));
-    data_dirs(ensemble).iter().flat_map(files).collect()
+    ensemble.settings.data_dirs().iter().flat_map(files).collect()
 }
 
 pub fn put_files(ensemble: &Ensemble, sid: Sid, files: &Files) {
@@ -206,9 +197,10 @@ pub fn find(bytes: &[u8], text: &str) -> Option<usize> {
 pub fn empty(ensemble: &mut Ensemble, sid: Sid) {
     ensemble.disable(sid);
     note!("empties zk{sid}");
-    for dir in data_dirs(ensemble) {
+    for dir in ensemble.settings.data_dirs() {
         ensemble.server(sid).disk(|disk| disk.delete(&dir));
     }
+    crate::world::monitor::on_lost_disk(sid);
 }
 
 /// Adds the host `zkN`, unless it is there.

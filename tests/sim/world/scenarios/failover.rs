@@ -15,8 +15,7 @@ const SILENT_FAILOVER_MAX: Nanos = 2500 * MILLISECOND;
 /// An answer that has waited for no timer.
 const PROMPT: Nanos = 200 * MILLISECOND;
 
-/// Once the next leader serves, the old one and its learners answer nothing. Their clients have a whole
-/// timeout to notice.
+/// The leader and some of its learners are cut off with their clients. The monitor checks what those get.
 pub fn replaced_leader(ensemble: &mut Ensemble, Roles { leader, followers }: &Roles) {
     let (timeout, is_paused) = (ensemble.settings.ticks(2), ensemble.rng.is_one_in(3));
     let mut minority = vec![*leader];
@@ -33,25 +32,14 @@ pub fn replaced_leader(ensemble: &mut Ensemble, Roles { leader, followers }: &Ro
         ensemble.inject(Fault::Paused(*leader), SILENT_FAILOVER_MAX);
     }
     ensemble.wait(SILENT_FAILOVER_MAX);
-    let Some((_, replaced_at)) = log::leaders_since(since).pop() else {
+    if log::leaders_since(since).is_empty() {
         fail("silent-leader", &format!("nobody has replaced zk{leader}"));
-    };
+    }
     if let Some(sid) = minority.iter().find(|sid| Admin::of(ensemble, **sid).is_ready()) {
-        fail("replaced-leader-is-silent", &format!("zk{sid} says that it is ready"));
+        fail("replaced-leader-is-not-ready", &format!("zk{sid} says that it is ready"));
     }
-    ensemble.wait(timeout);
-    for record in clients.finish(ensemble) {
-        // A pause may come between a read and its answer.
-        let is_late = |asked_at, at| asked_at > since && at > replaced_at;
-        if let Some(late) = record.answers.iter().find(|it| is_late(it.asked_at, it.at)) {
-            let (sid, time) = (late.sid, duration(late.at - replaced_at));
-            fail(
-                "replaced-leader-is-silent",
-                &format!("zk{sid} answers {time:?} into the next epoch"),
-            );
-        }
-        record.expect_margin(timeout);
-    }
+    ensemble.wait(3 * timeout);
+    clients.finish(ensemble);
 }
 
 /// The others are no quorum without the leader, so it goes on answering reads.

@@ -13,12 +13,10 @@ use super::fault::Fault;
 use super::members::{Sid, Spelling};
 use super::procedures::steps;
 use super::settings::Settings;
-use super::{
-    held_connections, maintenance, monitor, progress, replaced_leader, sick_member, trees,
-};
+use super::{maintenance, monitor, progress, replaced_leader, sick_member, trees};
 use crate::kernel::rng::Rng;
 use crate::kernel::trace::count;
-use crate::kernel::{Nanos, SECOND};
+use crate::kernel::{self, MICROSECOND, Nanos, SECOND};
 
 /// Far longer than any scenario.
 const LASTING: Nanos = 100_000 * SECOND;
@@ -60,7 +58,6 @@ const SCENARIOS: &[Scenario] = &[
     // These also come before random faults, but few of those seeds have settings that fit.
     scenario("scenarios: sick member", with_names, |ensemble, _| sick_member::check(ensemble)),
     scenario("scenarios: maintenance", with_quick_tick, |ensemble, _| maintenance::check(ensemble)),
-    scenario("scenarios: held connections", with_quick_tick, |ensemble, _| held_connections::check(ensemble)),
     scenario("scenarios: late sync", Settings::usual, |ensemble, _| replaced_leader::check(ensemble)),
 ];
 
@@ -80,6 +77,10 @@ impl Scenario {
     pub fn run(self, ensemble: &mut Ensemble) {
         count(self.name);
         ensemble.use_usual_machines();
+        let (latency, sync_time) =
+            (ensemble.rng.between(50, 1000), ensemble.rng.between(200, 4000));
+        kernel::with(|kernel| kernel.network.latency = latency * MICROSECOND);
+        ensemble.set_sync_time(sync_time * MICROSECOND);
         monitor::start(ensemble);
         progress::check_all(ensemble);
         let leader = steps::leader(ensemble);

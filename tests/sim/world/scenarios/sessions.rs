@@ -13,8 +13,6 @@ use crate::world::{log, nemesis, rare};
 
 /// A reconnection takes a few round trips.
 const MOVE_MAX: Nanos = 300 * MILLISECOND;
-/// A little more than `leaderChange.holdTime`.
-const HOLD_MAX: Nanos = 2100 * MILLISECOND;
 /// The most that a leader adds to a timeout.
 const EXTENSION_MAX: Nanos = 3 * SECOND;
 
@@ -81,9 +79,7 @@ pub fn lose_a_move(ensemble: &mut Ensemble, Roles { leader, followers }: &Roles)
     }
     let pause = ensemble.rng.below(2 * SECOND);
     ensemble.wait(pause);
-    if moved.is_ok() && ensemble.run(move || old.set("/", None, -1)).is_ok() {
-        fail("no-write-after-move", &format!("zk{from} writes for a session that is at zk{to}"));
-    }
+    let _judged_by_the_monitor = ensemble.run(move || old.set("/", None, -1));
 }
 
 /// An expiry is rounded up to a tick, and a long one would hide a delay.
@@ -159,10 +155,7 @@ pub fn held_watch(ensemble: &mut Ensemble, Roles { leader, followers }: &Roles) 
     ensemble.inject(Fault::Killed(*leader), LASTING);
     if ensemble.rng.is_one_in(3) {
         stop_disks(ensemble);
-        if watcher.raw().stays_silent(duration(HOLD_MAX)).unwrap() {
-            fail("told-before-expiry", &format!("zk{} still holds its client", followers[0]));
-        }
-        return;
+        return ensemble.wait(2 * ensemble.settings.hold_time());
     }
     ensemble.wait(SECOND);
     let (_, after) = watcher

@@ -1,0 +1,124 @@
+//! The promise about lost disks: acknowledged writes survive while a voter that has them runs, and can be
+//! reached within `syncLimit`. The rules of the history check it. This module knows when it does not apply.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use zabkeeper::proto::Epoch;
+
+use super::facts::Facts;
+use crate::kernel::{Kernel, MILLISECOND, Nanos};
+use crate::world::members::Sid;
+use crate::world::tally;
+
+pub const RULE: &str = "writes-survive-lost-disks";
+/// The rules that need a quorum to remember its promises and transactions.
+const NEED_MEMORY: [&str; 5] = [
+    "leader-has-committed",
+    "leader-has-last-epoch",
+    "one-leader-per-epoch",
+    "one-history",
+    "committed-is-not-truncated",
+];
+
+/// What it would mean to lose a server's disk now.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Loss {
+    /// Each quorum has another voter with all that it has.
+    Harmless,
+    /// Some voters have that. A quorum without them must wait, which it can tell only from an empty disk.
+    Survivable,
+    Fatal,
+}
+
+#[derive(Default)]
+pub struct LostDisks {
+    /// For each empty voter after a survivable loss: the voters with its data, and for how long it could not
+    /// reach each.
+    copies: BTreeMap<Sid, BTreeMap<Sid, Nanos>>,
+    /// Until when a packet between the election ports of two servers is late.
+    delayed_until: BTreeMap<(Sid, Sid), Nanos>,
+    /// Whether an empty voter has been out of reach of all copies.
+    is_void: bool,
+}
+
+pub fn judge(facts: &Facts, sid: Sid) -> Loss {
+    let (members, copies) = (&facts.settings.members, copies_of(facts, sid));
+    if !members.lines[&sid].is_voter
+        || !members.is_quorum(&(&BTreeSet::from_iter(members.voters()) - &copies))
+    {
+        Loss::Harmless
+    } else if copies.is_empty() {
+        Loss::Fatal
+    } else {
+        Loss::Survivable
+    }
+}
+
+fn copies_of(facts: &Facts, sid: Sid) -> BTreeSet<Sid> {
+    let lost = facts.disks.of(sid);
+    let has_as_much = |other: &Sid| {
+        let disk = facts.disks.of(*other);
+        disk.accepted_epoch >= lost.accepted_epoch
+            && (disk.current_epoch, disk.end) >= (lost.current_epoch, lost.end)
+    };
+    facts
+        .settings
+        .members
+        .voters()
+        .into_iter()
+        .filter(|it| *it != sid)
+        .filter(has_as_much)
+        .collect()
+}
+
+impl LostDisks {
+    /// Call it before the monitor forgets the disk.
+    pub fn on_loss(&mut self, facts: &Facts, sid: Sid) {
+        self.on_refusal(sid);
+        if judge(facts, sid) == Loss::Survivable {
+            let copies = copies_of(facts, sid).into_iter().map(|copy| (copy, 0));
+            self.copies.entry(sid).or_insert(copies.collect());
+        }
+    }
+
+    pub fn on_delay(&mut self, one: Sid, other: Sid, until: Nanos) {
+        for pair in [(one, other), (other, one)] {
+            let known = self.delayed_until.entry(pair).or_default();
+            *known = until.max(*known);
+        }
+    }
+
+    /// Nobody listens at this server's election port.
+    pub fn on_refusal(&mut self, sid: Sid) {
+        self.copies.values_mut().for_each(|copies| _ = copies.remove(&sid));
+    }
+
+    pub fn on_idle(&mut self, kernel: &Kernel, facts: &Facts, until: Nanos) {
+        let (now, network) = (kernel.now, &kernel.network);
+        // The rest is for connecting and asking.
+        let limit = facts.settings.ticks(facts.settings.sync_limit) * 3 / 4;
+        let has_dns = !network.is_dns_down && network.lookup_time <= MILLISECOND;
+        let is_away = |sid: Sid| {
+            facts.roles.paused_until(sid) > now
+                || !has_dns
+                || !network.names.contains_key(&format!("zk{sid}"))
+        };
+        for (empty, copies) in &mut self.copies {
+            copies.retain(|copy, unreachable| {
+                let is_delayed = self.delayed_until.get(&(*empty, *copy)) > Some(&now);
+                if is_delayed || is_away(*empty) || is_away(*copy) {
+                    *unreachable += until - now;
+                }
+                *unreachable < limit
+            });
+            self.is_void |= copies.is_empty();
+        }
+        let has_data = |sid: &Sid, _: &mut _| facts.disks.of(*sid).current_epoch > Epoch(0);
+        self.copies.extract_if(.., has_data).for_each(|_| tally::checked(RULE));
+    }
+
+    /// Whether no server could have kept this rule.
+    pub fn explains(&self, rule: &str) -> bool {
+        self.is_void && NEED_MEMORY.contains(&rule)
+    }
+}

@@ -1,0 +1,24 @@
+//! How often each rule was checked, and how often an exception took its place.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+
+/// The prefixes of a rule's two counts in a report.
+pub const CHECKED: &str = "checked: ";
+pub const SKIPPED: &str = "skipped: ";
+
+/// Never contended, because one thread runs at a time.
+static COUNTS: Mutex<BTreeMap<(&str, &str), u64>> = Mutex::new(BTreeMap::new());
+
+pub fn checked(rule: &'static str) {
+    *COUNTS.lock().unwrap().entry((rule, CHECKED)).or_default() += 1;
+}
+
+pub fn skipped(rule: &'static str) {
+    *COUNTS.lock().unwrap().entry((rule, SKIPPED)).or_default() += 1;
+}
+
+pub fn counts() -> Vec<(String, u64)> {
+    let counts = COUNTS.lock().unwrap();
+    counts.iter().map(|((rule, prefix), count)| (format!("{prefix}{rule}"), *count)).collect()
+}
