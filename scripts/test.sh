@@ -120,9 +120,10 @@ fi
 
 if [ "$part" = all ]; then
   [[ " $* " == *" -- "* ]] || set -- "$@" --
-  # Three ignored tests are no part of any run. The reason of each has its command.
+  # Four ignored tests are no part of any run. The reason of each has its command.
   set -- "$@" --include-ignored --skip=corpus_is_written_when_asked_for \
-    --skip=the_transcript_of_the_environment --skip=a_connection_with_tls_1_2_lasts
+    --skip=the_transcript_of_the_environment --skip=a_connection_with_tls_1_2_lasts \
+    --skip=one_more_fault_in_each_search
 else
   # Java's answers are recorded, so only blessing needs its server.
   [ -n "${ZABKEEPER_BLESS:-}" ] || export ZABKEEPER_TEST_TARGETS="${ZABKEEPER_TEST_TARGETS:-zabkeeper}"

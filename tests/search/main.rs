@@ -1,0 +1,50 @@
+//! Searches all orders of events in the elections of three voters, up to the start of the next epoch.
+//! `docs/internals/testing.md` says what that covers.
+//!
+//! `voter` drives the shipped state machines, `ensemble` has the steps and the rules, and `search` visits
+//! the states.
+#![expect(clippy::unwrap_used, clippy::panic, reason = "a test: failing is its work")]
+
+mod ensemble;
+mod search;
+mod voter;
+
+use ensemble::Start;
+use voter::Guards;
+
+fn cold_starts() -> Vec<Start> {
+    (0..3).map(|lagging| Start::Cold { lagging }).collect()
+}
+
+fn serving_starts() -> Vec<Start> {
+    let roles = [(2, 0), (2, 1), (1, 0), (1, 2), (0, 1), (0, 2)];
+    roles.map(|(leader, lagging)| Start::Serving { leader, lagging }).to_vec()
+}
+
+#[test]
+fn a_new_ensemble_in_any_order() {
+    search::run(&[Start::New], Guards::All, 0);
+}
+
+#[test]
+fn a_cold_start_with_one_fault() {
+    search::run(&cold_starts(), Guards::OnlyEmpty, 1);
+}
+
+#[test]
+fn a_serving_ensemble_with_two_faults() {
+    search::run(&serving_starts(), Guards::All, 2);
+}
+
+#[test]
+fn an_empty_voter_of_javas_with_two_faults() {
+    search::run(&serving_starts()[..2], Guards::OnlyWithData, 2);
+}
+
+#[test]
+#[ignore = "needs optimisation: cargo test --profile sim --test search -- --ignored"]
+fn one_more_fault_in_each_search() {
+    search::run(&[Start::New], Guards::All, 1);
+    search::run(&cold_starts(), Guards::OnlyEmpty, 2);
+    search::run(&serving_starts(), Guards::OnlyEmpty, 3);
+}

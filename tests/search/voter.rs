@@ -1,0 +1,294 @@
+//! One voter: the shipped state machines, and what their threads do with the results.
+//!
+//! The clock stands still, so nobody is silent for `syncLimit`. Shorter timers may fire at any step.
+
+use std::sync::{Arc, LazyLock};
+
+use zabkeeper::common::config::LearnerType;
+use zabkeeper::common::millis::ElapsedMs;
+use zabkeeper::proto::{Epoch, ServerId, Zxid};
+use zabkeeper::quorum::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
+use zabkeeper::quorum::zab::election::{
+    ElectionAction, ElectionCore, ElectionEvent, ElectionView, OwnHistory, Unreached,
+};
+use zabkeeper::quorum::zab::election_replies::{OwnElectionState, react};
+use zabkeeper::quorum::zab::epoch::{EpochNegotiation, EpochProgress, StateSummary};
+use zabkeeper::quorum::zab::known_histories::{KnownHistories, VoterHistory};
+use zabkeeper::quorum::zab::silence::{self, SilentLeader, VoterReport};
+use zabkeeper::quorum::zab::times::Times;
+use zabkeeper::quorum::zab::{Membership, ServerState, Vote};
+
+const NOW: ElapsedMs = ElapsedMs(0);
+
+static MEMBERSHIPS: LazyLock<[Arc<Membership>; 3]> = LazyLock::new(|| {
+    let text = String::from_iter((1..=3).map(|id| format!("server.{id}=host{id}:2888:3888\n")));
+    let config =
+        Arc::new(QuorumVerifier::from_config_text(&text, &VerifierOptions::default()).unwrap());
+    [0, 1, 2].map(|index| Arc::new(Membership::new(sid(index), Arc::clone(&config))))
+});
+
+pub fn sid(index: usize) -> ServerId {
+    ServerId(index as i64 + 1)
+}
+
+pub fn index(sid: ServerId) -> usize {
+    sid.0 as usize - 1
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub struct Disk {
+    pub accepted_epoch: Epoch,
+    pub current_epoch: Epoch,
+    pub last_zxid: Zxid,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Message {
+    pub vote: Vote,
+    pub hears_nothing: bool,
+}
+
+/// The newest message for each voter.
+pub type Outbox = [Option<Message>; 3];
+
+/// What a winner has been told. Its negotiation is replayed from these.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Packet {
+    FollowerInfo(ServerId, Epoch),
+    AckEpoch(ServerId, Epoch, Zxid),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Stage {
+    Stopped,
+    Looking,
+    Elected,
+    /// A follower has sent FOLLOWERINFO and ACKEPOCH.
+    Promised,
+    Serving,
+    /// A follower hears nothing from its leader, and asks the others.
+    Asking,
+}
+
+/// The voters that apply the rule for an empty one. Java's do not, so either side has to suffice.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Guards {
+    All,
+    OnlyEmpty,
+    OnlyWithData,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct Voter {
+    index: usize,
+    pub disk: Disk,
+    pub stage: Stage,
+    /// With its state.
+    pub vote: Vote,
+    core: ElectionCore,
+    known: KnownHistories,
+    pub guards: Guards,
+    has_served: bool,
+    packets: Vec<Packet>,
+}
+
+impl Voter {
+    pub fn stopped(index: usize, disk: Disk, guards: Guards) -> Voter {
+        Voter {
+            guards,
+            index,
+            disk,
+            stage: Stage::Stopped,
+            vote: Vote::looking(sid(index), disk.last_zxid, 0, disk.current_epoch),
+            core: ElectionCore::new(sid(index), 200, 200),
+            known: KnownHistories::default(),
+            has_served: false,
+            packets: Vec::new(),
+        }
+    }
+
+    /// After the first election of a new ensemble.
+    pub fn serving(index: usize, disk: Disk, leader: usize, guards: Guards) -> Voter {
+        let mut voter = Voter::stopped(index, disk, guards);
+        voter.look(None, &mut Outbox::default());
+        let state = if index == leader { ServerState::Leading } else { ServerState::Following };
+        voter.vote = Vote { state, ..Vote::looking(sid(leader), Zxid(0), 1, Epoch(0)) };
+        voter.serve(disk);
+        voter
+    }
+
+    pub fn leads(&self) -> bool {
+        self.vote.state == ServerState::Leading
+    }
+
+    pub fn leader(&self) -> Option<usize> {
+        (self.vote.state == ServerState::Following).then(|| index(self.vote.id))
+    }
+
+    /// `silent` is a leader that it has left for its silence.
+    pub fn look(&mut self, silent: Option<ServerId>, out: &mut Outbox) {
+        let mut avoids = Unreached::default();
+        silent.inspect(|leader| avoids.note(*leader, false));
+        (self.stage, self.packets) = (Stage::Looking, Vec::new());
+        if self.remembers_histories() {
+            self.known.look(NOW);
+        }
+        let history = OwnHistory {
+            learner_type: LearnerType::Participant,
+            last_logged_zxid: self.disk.last_zxid,
+            current_epoch: self.disk.current_epoch,
+            committed: None,
+            has_served: self.has_served,
+            yields: false,
+            avoids,
+            silent,
+        };
+        self.elect(ElectionEvent::Start(history), out);
+    }
+
+    pub fn time_out(&mut self, out: &mut Outbox) {
+        self.elect(ElectionEvent::Timeout { has_delivered: true }, out);
+    }
+
+    pub fn find_stopped(&mut self, other: usize, out: &mut Outbox) {
+        self.known.stopped(sid(other));
+        self.elect(ElectionEvent::Lost(sid(other)), out);
+    }
+
+    pub fn report_silence(&mut self, out: &mut Outbox) {
+        self.stage = Stage::Asking;
+        *out = [Some(Message { vote: self.vote, hears_nothing: true }); 3];
+    }
+
+    pub fn receive(&mut self, from: usize, message: Message, out: &mut Outbox) {
+        let (membership, vote) = (self.membership(), Vote { version: 2, ..message.vote });
+        if self.remembers_histories() {
+            self.known.hear(membership, sid(from), &vote, NOW);
+        }
+        let (clock, proposal) = (self.core.clock(), self.core.proposal());
+        let own =
+            OwnElectionState { state: self.vote.state, current_vote: self.vote, clock, proposal };
+        let reaction = react(membership, &own, sid(from), Some(vote.state), vote, None);
+        let has_news = message.hears_nothing && silence::has_news(&self.vote, &vote);
+        out[from] = reaction.answer.or(has_news.then_some(self.vote)).map(plain);
+        if let Some(notification) = reaction.deliver {
+            self.elect(ElectionEvent::Notification(notification), out);
+        } else if self.stage == Stage::Asking && self.leaves_after(from, message) {
+            self.look(Some(self.vote.id), out);
+        }
+    }
+
+    /// A follower connects, and both go as far as they can. Returns false if it refuses the epoch.
+    pub fn connect(&mut self, leader: &mut Voter) -> bool {
+        let (me, Disk { accepted_epoch, current_epoch, last_zxid }) = (sid(self.index), self.disk);
+        if leader.stage == Stage::Serving {
+            self.serve(leader.disk);
+        } else {
+            leader.packets.push(Packet::FollowerInfo(me, accepted_epoch));
+            let epoch = leader.negotiate().epoch().unwrap();
+            let current_epoch = if accepted_epoch == epoch { Epoch(-1) } else { current_epoch };
+            leader.packets.push(Packet::AckEpoch(me, current_epoch, last_zxid));
+            (leader.disk.accepted_epoch, self.disk.accepted_epoch) = (epoch, epoch);
+            self.stage = Stage::Promised;
+        }
+        accepted_epoch <= leader.disk.accepted_epoch
+    }
+
+    /// Whether a quorum has promised its epoch, so that its history replaces all others.
+    pub fn begins_epoch(&self) -> bool {
+        !self.packets.is_empty() && self.negotiate().is_election_finished()
+    }
+
+    fn negotiate(&self) -> EpochNegotiation {
+        let (me, Disk { current_epoch, last_zxid, .. }) = (sid(self.index), self.disk);
+        let (own, oracle) = (StateSummary { current_epoch, last_zxid }, OracleSays::Nothing);
+        let mut negotiation =
+            EpochNegotiation::new(me, own, Arc::clone(self.membership().quorum()));
+        negotiation.set_histories(self.histories(), oracle);
+        for packet in &self.packets {
+            match *packet {
+                Packet::FollowerInfo(sid, accepted) => {
+                    let progress = negotiation.follower_info(sid, accepted, oracle).unwrap();
+                    if let EpochProgress::WriteAcceptedEpoch(_) = progress {
+                        negotiation.accepted_epoch_written();
+                        negotiation.epoch_ack(me, own, oracle).unwrap();
+                    }
+                }
+                Packet::AckEpoch(sid, current_epoch, last_zxid) => {
+                    // An error ends only that connection.
+                    let _ = negotiation.epoch_ack(
+                        sid,
+                        StateSummary { current_epoch, last_zxid },
+                        oracle,
+                    );
+                }
+            }
+        }
+        negotiation
+    }
+
+    fn serve(&mut self, disk: Disk) {
+        (self.disk, self.stage, self.has_served) = (disk, Stage::Serving, true);
+        self.vote = self.vote.with_peer_epoch(disk.current_epoch);
+        self.known = KnownHistories::default();
+    }
+
+    /// Whether it leaves its leader if this report comes promptly, and is repeated.
+    fn leaves_after(&self, from: usize, Message { vote, hears_nothing }: Message) -> bool {
+        let times = Times { silence_ms: 1000, ..Times::default() };
+        let mut leader = SilentLeader::new(times, NOW);
+        [times.silence_ms, times.leave_ms()].map(ElapsedMs).into_iter().any(|at_ms| {
+            let reports = [(sid(from), VoterReport { at_ms, vote, hears_nothing })].into();
+            let own = (sid(self.index), &self.vote);
+            leader.judge(own, &reports, self.membership().quorum(), at_ms).is_some()
+        })
+    }
+
+    fn elect(&mut self, event: ElectionEvent, out: &mut Outbox) {
+        let view = ElectionView {
+            membership: Arc::clone(self.membership()),
+            oracle: OracleSays::Nothing,
+            histories: if self.disk.current_epoch == Epoch(0) {
+                self.histories()
+            } else {
+                Vec::new()
+            },
+        };
+        for action in self.core.on_event(&view, event) {
+            match action {
+                ElectionAction::Broadcast(vote) => {
+                    (self.vote, *out) = (vote, [Some(plain(vote)); 3])
+                }
+                ElectionAction::Answer { sid, vote } => out[index(sid)] = Some(plain(vote)),
+                ElectionAction::Reconnect | ElectionAction::SetTimer { .. } => {}
+                ElectionAction::Decided { vote, state, answer } => {
+                    (self.vote, self.stage) = (Vote { state, ..vote }, Stage::Elected);
+                    answer.into_iter().for_each(|sid| out[index(sid)] = Some(plain(self.vote)));
+                    let own = Packet::FollowerInfo(vote.id, self.disk.accepted_epoch);
+                    self.packets.extend(self.leads().then_some(own));
+                }
+            }
+        }
+    }
+
+    fn remembers_histories(&self) -> bool {
+        self.guards
+            != if self.disk.current_epoch == Epoch(0) {
+                Guards::OnlyWithData
+            } else {
+                Guards::OnlyEmpty
+            }
+    }
+
+    fn histories(&self) -> Vec<VoterHistory> {
+        self.known.of_other_voters(self.membership(), NOW + -1)
+    }
+
+    fn membership(&self) -> &'static Arc<Membership> {
+        &MEMBERSHIPS[self.index]
+    }
+}
+
+pub fn plain(vote: Vote) -> Message {
+    Message { vote, hears_nothing: false }
+}
