@@ -546,7 +546,9 @@ mod tests {
         const BATCH: [u8; 4000] = [1; 4000];
         const MEASURED: u64 = 32;
         for has_other_reader in [false, true] {
-            let dir = tempfile::tempdir().unwrap();
+            // TMPDIR may be a tmpfs, for which the kernel counts nothing.
+            let dir =
+                tempfile::tempdir_in(std::env::current_exe().unwrap().parent().unwrap()).unwrap();
             let path = dir.path().join("f");
             let mut file = MappedFile::create(&path, 16 << 20).unwrap();
             file.append(&[1; 16], 0).unwrap();
@@ -561,7 +563,11 @@ mod tests {
                 file.append(&BATCH, 0).unwrap();
             }
             file.sync().unwrap();
-            let Some(before) = dirtied_bytes() else { return };
+            let Some(before) = dirtied_bytes().filter(|bytes| *bytes > 0) else {
+                // Not `eprintln!`, which the test runner captures.
+                let why = b"SKIPPED: the kernel counts no writes in the target directory\n";
+                return io::Write::write_all(&mut io::stderr(), why).unwrap();
+            };
             for _ in 0..MEASURED {
                 file.append(&BATCH, 0).unwrap();
                 file.sync().unwrap();
@@ -570,7 +576,10 @@ mod tests {
             // Two pages of the file, and some of the file system's own.
             // SAFETY: the call only returns a number.
             let pages = each / unsafe { libc::sysconf(libc::_SC_PAGESIZE) } as u64;
-            assert!(pages <= 8, "{each} bytes for each batch; other reader: {has_other_reader}");
+            assert!(
+                (1..=8).contains(&pages),
+                "{each} bytes for each batch; other reader: {has_other_reader}"
+            );
         }
     }
 
