@@ -26,7 +26,7 @@ top="${script%/*/*}"
 # shellcheck source=scripts/lib/progress.sh
 . "$top/scripts/lib/progress.sh"
 
-usual=(checks packages tests java-releases images faults install)
+usual=(checks packages tests java-releases images faults seeds mutants long-tls install)
 steps=("${usual[@]}" applications kubernetes arm64)
 declare -A purposes=(
   [checks]="formatting, lints, documentation and cargo deny"
@@ -35,6 +35,9 @@ declare -A purposes=(
   [java-releases]="migrations from Java 3.4 to 3.9"
   [images]="the images and the service, with the archive's binary"
   [faults]="compare faults, with the archive's binary"
+  [seeds]="5,000 new seeds of the simulator, and the deeper search of elections"
+  [mutants]="the deliberate bugs of the simulator and of the comparison"
+  [long-tls]="2^24 records over one TLS 1.2 connection"
   [install]="cargo install --git"
   [applications]="Kafka, HBase, BookKeeper and Helix"
   [kubernetes]="the Helm chart on a cluster"
@@ -64,6 +67,19 @@ run_step() { # STEP
     java-releases) scripts/test-java-releases.sh ;;
     images) with_packaged_binary scripts/test-kubernetes.sh images systemd ;;
     faults) compare_faults ;;
+    seeds)
+      { ensure_compiler && ensure_rust; } || cannot_run "no C compiler or Rust"
+      scripts/simulate.sh --seeds 5000 --from "$(date +%s)0000"
+      cargo test --locked --profile sim --test search -- --ignored
+      ;;
+    mutants)
+      scripts/simulate-mutants.sh
+      scripts/compare-mutants.sh
+      ;;
+    long-tls)
+      { ensure_compiler && ensure_rust; } || cannot_run "no C compiler or Rust"
+      cargo test --locked --release --test standalone tls_1_2_lasts -- --ignored
+      ;;
     install) install_from_git ;;
     applications) with_packaged_binary scripts/test-applications.sh ;;
     kubernetes)
@@ -119,10 +135,9 @@ compare_faults() {
   [ -s "$json" ] || return 1
   # Where the control has run, the machine is not why another ensemble has not.
   jq -r '.cases[] | .case as $case
-    | if .left.error then "could not run: \($case): \(.left.error)"
+    | if .left.error and all(.right, .mixed; .verdict != "worse") then "could not run: \($case): \(.left.error)"
       else ("right", "mixed") as $side | .[$side] | "\($case), \($side): \(.error // .verdict)" as $text
-        | if .error or .verdict == "worse" then "failed: \($text)"
-          elif .verdict == "worse once" then "note: \($text)" else empty end
+        | if .error or .verdict == "worse" then "failed: \($text)" else empty end
       end' "$json"
   if ! grep -q '^failed: ' "$log" && grep -q '^could not run: ' "$log"; then return "$could_not_run"; fi
   return "$status"
@@ -186,7 +201,6 @@ record() { # EXIT_CODE
     *) echo FAILED ;;
   esac
   if (($1 != 0)); then grep -a -E '^(failed:|FAILED|could not run:) ' "$log" || tail -n 3 "$log"; fi
-  grep -a '^note: .*worse once$' "$log" || true
   [ -z "$gaps" ] || sed -E 's/^(zabkeeper setup:|==) //' <<<"$gaps"
 }
 
