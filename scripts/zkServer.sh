@@ -9,6 +9,7 @@
 # - JMX variables are accepted and have no effect. Lines about JMX are printed only when asked for.
 # - "start" prints the machine's limits to stderr when they are too low for 10,000 connections.
 # - A server that belongs to another user counts as running, and "stop" says that it cannot end it.
+# - A pid file counts only if its process is a server, so "stop" signals no other program.
 # - "start" appends to the log, which Java's empties. The server limits its size.
 # - "--help" explains the commands.
 # - "check-config" shows the settings that a start would have, and what is wrong with them.
@@ -162,18 +163,50 @@ warn_about_limits() {
 }
 
 is_running() { # PID
-  case "$1" in
-    '' | *[!0-9]*) return 1 ;;
-  esac
   # A process of another user cannot be signalled.
   kill -0 "$1" 2>/dev/null || [ -d "/proc/$1" ]
+}
+
+# Whether a process is a server, ours or Java's. The pid file survives a crash of the machine, and
+# after the boot any program, or one of its threads, may have that number.
+is_server() { # PID
+  local word previous='' is_found='' configs=() config directory
+  [[ "$1" =~ ^[1-9][0-9]*$ ]] && grep -qsx "Tgid:[[:space:]]*$1" "/proc/$1/status" || return 1
+  while IFS= read -r -d '' word; do
+    if [ -n "$is_found" ]; then
+      [[ "$word" != /* ]] || configs+=("$word")
+    elif [[ "$word" == org.apache.zookeeper.server.*Main ]]; then
+      is_found=1
+    elif [ "$word" = server ]; then
+      case "${previous##*/}" in
+        zabkeeper* | "$(basename -- "${ZABKEEPER_BIN:-${ZABKEEPER:-zabkeeper}}")") is_found=1 ;;
+      esac
+    elif [[ "$word" == -Dzookeeper.log.file=zookeeper-*-server-* ]]; then
+      is_found=1 # Java's script passes it to any main class.
+    fi
+    previous="$word"
+  done 2>/dev/null <"/proc/$1/cmdline"
+  [ -n "$is_found" ] || return 1
+  # Another server of this machine has the number in a pid file of its own, which is newer.
+  for config in "${configs[@]}"; do
+    [ -f "$config" ] && [ -r "$config" ] || continue
+    directory="$(cfg_directory dataDir "$config")"
+    if [ "$directory/zookeeper_server.pid" -nt "$ZOOPIDFILE" ] &&
+      [ "$(read_pid "$directory/zookeeper_server.pid")" = "$1" ]; then
+      return 1
+    fi
+  done
+}
+
+read_pid() { # FILE
+  head -c 64 "$1" | tr -d '[:space:]\0'
 }
 
 do_start() {
   local pid
   echo -n "Starting zookeeper ... "
-  if [ -f "$ZOOPIDFILE" ] && is_running "$(cat "$ZOOPIDFILE")"; then
-    echo "already running as process $(cat "$ZOOPIDFILE")."
+  if [ -f "$ZOOPIDFILE" ] && pid="$(read_pid "$ZOOPIDFILE")" && is_server "$pid"; then
+    echo "already running as process $pid."
     exit 1
   fi
   if [ -z "$config_is_readable" ]; then
@@ -226,7 +259,18 @@ do_stop() {
     echo "no zookeeper to stop (could not find file $ZOOPIDFILE)"
     return 0
   fi
-  pid="$(cat "$ZOOPIDFILE")"
+  if [ ! -r "$ZOOPIDFILE" ]; then
+    echo "FAILED TO STOP"
+    echo "This user cannot read $ZOOPIDFILE." >&2
+    return 1
+  fi
+  pid="$(read_pid "$ZOOPIDFILE")"
+  if ! is_server "$pid"; then
+    echo "$ZOOPIDFILE is stale: it does not name this server's process. Nothing was signalled." >&2
+    rm -f "$ZOOPIDFILE"
+    echo STOPPED # As Java's script says for a process that is gone.
+    return 0
+  fi
   if ! kill "$pid" && is_running "$pid"; then
     echo "FAILED TO STOP"
     return 1

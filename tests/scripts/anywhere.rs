@@ -156,7 +156,9 @@ fn a_server_of_another_user_is_neither_started_twice_nor_taken_for_ended() {
         return;
     }
     let installation = Installation::new();
-    let mut server = Command::new("sleep").arg("600").spawn().unwrap();
+    let mut server = Command::new("sh");
+    server.args(["-s", "org.apache.zookeeper.server.quorum.QuorumPeerMain"]);
+    let mut server = server.stdin(std::process::Stdio::piped()).spawn().unwrap();
     let pid_file = installation.home.path().join("my data/zookeeper_server.pid");
     fs::write(&pid_file, server.id().to_string()).unwrap();
     let logs = installation.home.path().join("my server/logs");

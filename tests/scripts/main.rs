@@ -284,6 +284,29 @@ fn a_pid_file_of_a_process_that_is_gone_does_not_hinder_a_start() {
 }
 
 #[test]
+fn a_stale_pid_file_neither_hinders_a_start_nor_gets_another_process_signalled() {
+    let (operator, neighbour) = (Operator::new(), Operator::new());
+    neighbour.expect(&["start"], 0, "Starting zookeeper ... STARTED\n");
+    let mut daemon = Command::new("sh");
+    let mut daemon = daemon.args(["-s", "server"]).stdin(Stdio::piped()).spawn().unwrap();
+    fs::create_dir(operator.path("data")).unwrap();
+    let leave_behind = |pid: &str| {
+        fs::write(operator.pid_file(), pid).unwrap();
+        fs::File::open(operator.pid_file()).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+    };
+    let other_server = fs::read_to_string(neighbour.pid_file()).unwrap();
+    for pid in [&daemon.id().to_string(), &other_server, "", "\0\0\0"] {
+        leave_behind(pid);
+        let outcome = operator.expect(&["stop"], 0, "Stopping zookeeper ... STOPPED\n");
+        assert!(outcome.stderr.contains("is stale") && !operator.pid_file().exists(), "{pid}");
+    }
+    leave_behind(&daemon.id().to_string());
+    operator.expect(&["start"], 0, "Starting zookeeper ... STARTED\n");
+    neighbour.wait_until_it_serves();
+    assert!(daemon.wait().unwrap().success(), "only the end of its input has ended it");
+}
+
+#[test]
 fn stop_without_a_server_is_no_error() {
     let operator = Operator::new();
     let none = format!(
