@@ -44,6 +44,16 @@ pub trait Disk: Send + Sync + fmt::Debug {
     /// makes none.
     fn list(&self, dir: &Path) -> io::Result<Vec<String>>;
 
+    /// As `list`, for a caller that needs the directories too, which a simulated disk leaves out.
+    fn list_with_dirs(&self, dir: &Path) -> io::Result<Vec<String>> {
+        self.list(dir)
+    }
+
+    /// Removes a directory if it is empty.
+    fn remove_if_empty(&self, dir: &Path) {
+        let _ = dir; // One that stays does no harm.
+    }
+
     /// Whether a file or directory of this name exists.
     fn exists(&self, path: &Path) -> bool;
 

@@ -32,6 +32,7 @@ mod purge_txn_log;
 mod read_ahead;
 pub mod real_disk;
 mod replaced;
+mod replaced_sets;
 mod restore_marks;
 #[cfg(any(test, feature = "testing"))]
 pub mod sim_disk;
@@ -67,7 +68,8 @@ pub use log_survey::{LogSurvey, survey_log};
 pub use log_tail::{LogRecord, LogTail};
 pub use options::snap_log_options;
 pub use purge_txn_log::{RETAIN_COUNT_MIN, purge, purge_with};
-pub use replaced::{REPLACED_DIR, REPLACING_DIR};
+pub use replaced::REPLACING_DIR;
+pub use replaced_sets::{REPLACED_DIR, replaced_sets};
 pub use restore_marks::{begin_restore, check_restored, end_restore, restored_at};
 pub use snap_stream::SnapReader;
 pub use snapshot_check::SnapshotCheck;

@@ -120,6 +120,10 @@ impl Disk for RealDisk {
         Ok(names)
     }
 
+    fn remove_if_empty(&self, dir: &Path) {
+        let _ = fs::remove_dir(dir); // Fails while there are files.
+    }
+
     fn exists(&self, path: &Path) -> bool {
         path.exists()
     }

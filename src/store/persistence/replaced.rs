@@ -1,10 +1,8 @@
 //! Replaces a learner's files with its leader's history (`ZKDatabase.truncateLog`).
 //!
-//! Nothing is deleted. Old files move into the folder `replaced` beside them, where recovery does
-//! not look. (After a snapshot from the leader, Java leaves old files in place.) Logs are of no use
-//! without their snapshot, so the folder's content goes all together: when a snapshot from the
-//! leader brings other files, or when a purge finds all of it older than the snapshots that it keeps. A cut of the
-//! log only adds to the folder: it copies the transactions after the cut into logs of their own.
+//! Nothing is deleted. Old files move into the [folder `replaced`](mod@super::replaced_sets) beside them,
+//! where recovery does not look. (After a snapshot from the leader, Java leaves old files in place.)
+//! A cut of the log copies the transactions after the cut into logs of their own in that folder.
 //!
 //! A snapshot that replaces everything is first written into the folder `replacing`, where recovery
 //! does not look either. When it is complete, a plan beside it lists all files in place, with their
@@ -39,7 +37,7 @@
 
 use std::collections::HashSet;
 use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use super::disk::{Disk, read_full};
@@ -50,15 +48,17 @@ use super::file_names::{
 use super::file_snap::FileSnap;
 use super::file_txn_log::{FileTxnLog, TxnLogOptions};
 use super::file_txn_snap_log::FileTxnSnapLog;
+use super::replaced_sets::{REPLACED_DIR, free_name, next_set_number};
 use crate::proto::Zxid;
 
-/// The folder, inside `version-2`.
-pub const REPLACED_DIR: &str = "replaced";
 /// The folder of a snapshot that has not taken its place yet.
 pub const REPLACING_DIR: &str = "replacing";
 /// The plan, in that folder: lines for the new snapshot, and for all files that were in place when
 /// it was complete.
 const PLAN_FILE: &str = "plan";
+/// Begins the plan's line with the number that the content of `replaced` gets. So a crash cannot
+/// split those files between two folders.
+const PLAN_SET_PREFIX: &str = "replaced ";
 /// The reader ignores anything beyond this size, which is enough for a million files.
 const PLAN_MAX_BYTES: u64 = 64 << 20;
 /// Other programs that take part in an ensemble change these files, even if they log nothing.
@@ -83,7 +83,7 @@ impl FileTxnSnapLog {
     /// Copies the transactions after `zxid` into the folder, durably. After the loss of another server's
     /// disk they may be the last copy of acknowledged writes.
     ///
-    /// Each log gets a copy of its own. So if a crash interrupts the cut, the next attempt overwrites
+    /// Each log gets a copy of its own. So if a crash interrupts the cut, the next attempt repeats
     /// only the copies of logs that are still there.
     fn keep_log_after(&self, zxid: Zxid) -> Result<(), PersistenceError> {
         let (disk, folder) = (self.disk(), self.data_log_dir().join(REPLACED_DIR));
@@ -103,23 +103,29 @@ impl FileTxnSnapLog {
                 disk.create_dir_all(&folder).at("create", &folder)?;
                 let path = folder.join(make_log_name(last));
                 log::info!("Keeping the transactions that are cut off in {}", path.display());
-                unless_purged(disk.as_ref(), &path, disk.remove(&path)).at("remove", &path)?;
+                if disk.exists(&path) {
+                    disk.rename(&path, &free_name(disk.as_ref(), &path)).at("rename", &path)?;
+                }
             }
             copy.append(&entry)?;
         }
         copy.close()
     }
 
-    /// Removes the files that were set aside earlier, durably.
-    fn remove_replaced(&self) -> Result<(), PersistenceError> {
-        let disk = self.disk().as_ref();
-        let old = find_replaced(disk, self.data_log_dir(), self.snap_dir())?;
-        for ZxidFile { path, .. } in &old {
-            unless_purged(disk, path, disk.remove(path)).at("remove", path)?;
+    /// Moves the files that were set aside earlier into the folder that the plan names, durably.
+    fn number_replaced(&self, plan: &str) -> Result<(), PersistenceError> {
+        let (disk, log_dir, snap_dir) =
+            (self.disk().as_ref(), self.data_log_dir(), self.snap_dir());
+        let planned =
+            plan.lines().find_map(|line| line.strip_prefix(PLAN_SET_PREFIX)?.parse().ok());
+        // The plans of earlier releases have no number.
+        let number = planned.map_or_else(|| next_set_number(disk, log_dir, snap_dir), Ok)?;
+        for (dir, prefix) in [(log_dir, LOG_FILE_PREFIX), (snap_dir, SNAPSHOT_FILE_PREFIX)] {
+            let folder = dir.join(REPLACED_DIR);
+            let files = sort_data_dir(disk, &folder, prefix)?;
+            move_files(disk, &folder, &folder.join(number.to_string()), &files)?;
         }
-        let mut folders: Vec<&Path> = old.iter().filter_map(|file| file.path.parent()).collect();
-        folders.dedup();
-        folders.into_iter().try_for_each(|folder| disk.sync_dir(folder).at("sync", folder))
+        Ok(())
     }
 
     /// Cuts off everything after `zxid` in the log, durably. Does nothing if there is nothing to
@@ -196,6 +202,8 @@ impl FileTxnSnapLog {
             disk.sync_file(&newest.path).at("sync", &newest.path)?;
         }
         let mut lines = vec![name_and_length(disk, &new.path).at("stat", &new.path)?];
+        let number = next_set_number(disk, self.data_log_dir(), self.snap_dir())?;
+        lines.push(format!("{PLAN_SET_PREFIX}{number}"));
         lines.extend(self.in_place()?);
         let (path, temporary) = (folder.join(PLAN_FILE), folder.join("plan.tmp"));
         let write = || {
@@ -255,7 +263,7 @@ impl FileTxnSnapLog {
         };
         if disk.exists(&from) {
             log::info!("{} takes the place of all others", to.display());
-            self.remove_replaced()?;
+            self.number_replaced(&plan)?;
             keep_same_name(disk, self.snap_dir(), &to)?;
             disk.rename(&from, &to).at("rename", &from)?;
         }
@@ -348,45 +356,37 @@ fn keep_same_name(disk: &dyn Disk, dir: &Path, path: &Path) -> Result<(), Persis
     disk.sync_dir(&folder).at("sync", &folder)
 }
 
-/// The files that were set aside from these directories: logs, then snapshots.
-pub(super) fn find_replaced(
-    disk: &dyn Disk,
-    log_dir: &Path,
-    snap_dir: &Path,
-) -> Result<Vec<ZxidFile>, PersistenceError> {
-    let mut files = Vec::new();
-    for (dir, prefix) in [(log_dir, LOG_FILE_PREFIX), (snap_dir, SNAPSHOT_FILE_PREFIX)] {
-        let folder = dir.join(REPLACED_DIR);
-        if disk.exists(&folder) {
-            files.extend(sort_data_dir(disk, &folder, prefix)?);
-        }
-    }
-    Ok(files)
-}
-
 /// Moves `files` of `dir` into its folder of replaced files.
 fn set_aside(
     disk: &dyn Disk,
     dir: &Path,
     files: impl IntoIterator<Item = ZxidFile>,
 ) -> Result<(), PersistenceError> {
-    let mut files = files.into_iter().peekable();
-    if files.peek().is_none() {
-        return Ok(());
-    }
-    let folder = dir.join(REPLACED_DIR);
-    disk.create_dir_all(&folder).at("create", &folder)?;
+    move_files(disk, dir, &dir.join(REPLACED_DIR), &Vec::from_iter(files))
+}
+
+/// Moves `files` of `dir` into `folder` in their order, durably, and overwrites nothing.
+fn move_files(
+    disk: &dyn Disk,
+    dir: &Path,
+    folder: &Path,
+    files: &[ZxidFile],
+) -> Result<(), PersistenceError> {
+    let Some(first) = files.first() else { return Ok(()) };
+    disk.create_dir_all(folder).at("create", folder)?;
+    let (first, more) = (first.path.display(), files.len() - 1);
+    log::info!("Setting {first} and {more} more files aside in {}", folder.display());
     for ZxidFile { path, .. } in files {
-        let to: PathBuf = folder.join(path.file_name().unwrap_or_default());
-        log::info!("Setting {} aside as {}", path.display(), to.display());
-        unless_purged(disk, &path, disk.rename(&path, &to)).at("rename", &path)?;
+        let to = free_name(disk, &folder.join(path.file_name().unwrap_or_default()));
+        unless_purged(disk, path, disk.rename(path, &to)).at("rename", path)?;
     }
-    disk.sync_dir(&folder).at("sync", &folder)?;
+    disk.sync_dir(folder).at("sync", folder)?;
     disk.sync_dir(dir).at("sync", dir)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::path::PathBuf;
     use std::sync::Arc;
 
     use super::super::file_snap::Sessions;
@@ -502,7 +502,7 @@ mod tests {
     }
 
     #[test]
-    fn replaced_files_go_all_together_and_only_for_new_ones() {
+    fn replaced_files_stay_together_when_new_ones_come() {
         let (disk, mut store) = database(&[3]);
         let aside = || names(&disk, "/data/version-2/replaced");
         replace(&mut store, 20).unwrap();
@@ -513,6 +513,51 @@ mod tests {
         assert_eq!(aside(), ["log.1", "log.19", "log.6", "snapshot.0", "snapshot.3"]);
         replace(&mut store, 30).unwrap();
         assert_eq!(aside(), ["log.15", "snapshot.14"]);
+        replace(&mut store, 40).unwrap();
+        assert_eq!(names(&disk, "/data/version-2/replaced/1").len(), 5);
+        assert_eq!(names(&disk, "/data/version-2/replaced/2"), ["log.15", "snapshot.14"]);
+    }
+
+    #[test]
+    fn a_cut_overwrites_no_replaced_file() {
+        let (disk, mut store) = database(&[8]);
+        replace(&mut store, 4).unwrap();
+        (5..=8).for_each(|zxid| store.append(&entry(zxid)).unwrap());
+        save(&store, 8);
+        store.truncate_history(Zxid(5)).unwrap();
+        let kept = ["log.1", "log.6", "log.6.1", "snapshot.0", "snapshot.8", "snapshot.8.1"];
+        assert_eq!(names(&disk, "/data/version-2/replaced"), kept);
+    }
+
+    #[test]
+    fn a_power_failure_neither_loses_nor_splits_earlier_replaced_files() {
+        let prepare = || {
+            let (disk, mut store) = database(&[3]);
+            replace(&mut store, 20).unwrap();
+            (disk, store)
+        };
+        let check = |disk: &SimDisk, zxids: &[i64]| {
+            let disk = disk.after_kill();
+            recover(&disk).unwrap();
+            let folder = if zxids.len() == 30 { "replaced/1" } else { "replaced" };
+            for name in ["log.1", "log.6", "snapshot.0", "snapshot.3"] {
+                assert!(
+                    disk.exists(&Path::new("/data/version-2").join(folder).join(name)),
+                    "{name}"
+                );
+            }
+        };
+        at_every_call(prepare, |store| drop(replace(store, 30)), check);
+    }
+
+    #[test]
+    fn a_purge_limits_the_files_of_a_member_that_gets_one_snapshot_after_another() {
+        let (disk, mut store) = database(&[3]);
+        (2..=6).for_each(|round| replace(&mut store, 10 * round).unwrap());
+        let mut remove = |path: PathBuf| disk.remove(&path).unwrap();
+        purge_with(store.disk(), store.snap_dir(), store.snap_dir(), 3, &mut remove).unwrap();
+        let count = |set| names(&disk, &format!("/data/version-2/replaced{set}")).len();
+        assert_eq!(["/1", "/2", "/3", "/4", ""].map(count), [0, 0, 0, 1, 1]);
     }
 
     #[test]

@@ -219,6 +219,14 @@ impl Disk for SimDisk {
         Ok(inside.filter_map(|path| Some(path.file_name()?.to_str()?.to_owned())).collect())
     }
 
+    fn list_with_dirs(&self, dir: &Path) -> io::Result<Vec<String>> {
+        let mut names = self.list(dir)?;
+        let state = self.0.lock();
+        let inside = state.dirs.iter().filter(|path| path.parent() == Some(dir));
+        names.extend(inside.filter_map(|path| Some(path.file_name()?.to_str()?.to_owned())));
+        Ok(names)
+    }
+
     fn exists(&self, path: &Path) -> bool {
         let state = self.0.lock();
         state.names.contains_key(path) || state.dirs.contains(path)
