@@ -81,6 +81,8 @@ fi
 
 # The binary takes the -D settings from these. The operator's files need not export them.
 export SERVER_JVMFLAGS CLIENT_JVMFLAGS JVMFLAGS
+# It warns of such files in any other directory.
+export ZABKEEPER_SOURCED_DIR="$ZOOCFGDIR"
 
 ZOO_LOG_DIR="${ZOO_LOG_DIR:-$ZOOKEEPER_PREFIX/logs}"
 

@@ -7,6 +7,7 @@
 
 mod agents;
 mod contradictions;
+mod env_files;
 mod files;
 mod finding;
 mod java_process;
@@ -171,6 +172,10 @@ fn local_findings(
     findings.extend(files::check(configuration, file.map(Path::new)));
     findings.extend(logins::check(configuration));
     findings.extend(launcher_variables::check(&configuration.server.system_properties, line));
+    let unread = file.map(Path::new).map(env_files::unread).unwrap_or_default();
+    findings.extend(
+        unread.iter().filter_map(|it| it.check(&configuration.server.system_properties, line)),
+    );
     findings.extend(log_files::check(&configuration.server, file.map(Path::new)));
     findings.extend(limits::check(configuration.server.connections.max_cnxns));
     findings

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use super::env_files::{self, VARIABLES};
 use super::finding::{Finding, error, note, warning};
 use super::java_process::JavaProcess;
 use super::log_files;
@@ -17,9 +18,6 @@ use crate::common::config::{
 };
 use crate::common::text::properties;
 use crate::persistence::VERSION_DIR;
-
-/// The variables, other than those with flags, that change what both servers do.
-const VARIABLES: [&str; 3] = ["TZ", "KRB5_CONFIG", "KRB5CCNAME"];
 
 /// Our side and Java's.
 pub(super) struct Replacement<'a> {
@@ -44,7 +42,7 @@ impl Replacement<'_> {
             let ours = std::env::var(name).ok();
             if let Some(value) = java.environment.get(name).filter(|it| ours.as_ref() != Some(it)) {
                 let keep = self.in_java_env(&format!("export {name}"), "", value);
-                findings.push(warning(lost(&format!("the variable {name}"), &keep)));
+                findings.push(warning(self.lost(name, &format!("the variable {name}"), &keep)));
             }
         }
         if java.has_file_changed {
@@ -95,7 +93,8 @@ impl Replacement<'_> {
                     Some(key) => self.in_file(key, value),
                     None => self.as_flag(&format!("-D{name}={}", shown(name, value))),
                 };
-                (lost(&format!("-D{name}"), &keep), is_protection)
+                let flag = format!("-D{name}");
+                (self.lost(&flag, &flag, &keep), is_protection)
             }
         };
         Some(if is_protection { error(text) } else { warning(text) })
@@ -146,7 +145,7 @@ impl Replacement<'_> {
         }
         let hidden = format!("{}={HIDDEN}", agent.name);
         let keep = self.as_flag(if is_secret_key(flag) { &hidden } else { flag });
-        vec![warning(lost(&format!("{} at {address}", agent.name), &keep))]
+        vec![warning(self.lost(flag, &format!("{} at {address}", agent.name), &keep))]
     }
 
     fn log(&self) -> Vec<Finding> {
@@ -165,7 +164,11 @@ impl Replacement<'_> {
         {
             let path = java.directory.join(directory);
             let keep = self.in_java_env("ZOO_LOG_DIR", "", &path.to_string_lossy());
-            findings.push(warning(lost(&format!("the log directory {directory}"), &keep)));
+            findings.push(warning(self.lost(
+                "ZOO_LOG_DIR",
+                &format!("the log directory {directory}"),
+                &keep,
+            )));
         }
         let is_audited =
             server.audit.is_enabled || java.flags.system.boolean("zookeeper.audit.enable", false);
@@ -186,6 +189,17 @@ impl Replacement<'_> {
             });
         }
         findings
+    }
+
+    /// A setting that a file has already must not be added: Java does not start with an agent twice.
+    fn lost(&self, name: &str, what: &str, place_and_line: &str) -> String {
+        match env_files::unread(self.file).iter().find(|file| file.sets(name)) {
+            Some(file) => format!(
+                "Java's server has {what}, which would be lost. It is in {}, which only zkServer.sh reads",
+                file.path.display()
+            ),
+            None => lost(what, place_and_line),
+        }
     }
 
     fn in_file(&self, key: &str, value: &str) -> String {

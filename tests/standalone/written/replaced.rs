@@ -140,6 +140,28 @@ fn check_config_names_the_agents_of_the_running_server() {
     follow_advice(&home, &findings);
     let findings = script_findings(&home);
     assert!(findings.contains("is served") && !findings.contains("be lost"), "{findings}");
+    let (findings, _) = home.findings();
+    check_line(&findings, &["would be lost", "java.env, which only zkServer.sh reads"]);
+    assert!(!findings.contains("add to"), "{findings}");
+}
+
+#[test]
+fn settings_in_files_that_only_the_script_reads_are_not_lost_in_silence() {
+    let mut home = Home::new();
+    home.configure("dataDir=./data");
+    let flags = "-Dzookeeper.enforce.auth.enabled=true -Dzookeeper.enforce.auth.schemes=digest";
+    let unused = "# JVMFLAGS=-Djute.maxbuffer=1\r\nCLIENT_JVMFLAGS=-Djute.maxbuffer=2";
+    home.write("java.env", format!("\u{feff}SERVER_JVMFLAGS=\"{flags} -Xmx1g\"\r\n{unused}"));
+    home.write("zookeeper-env.sh", "export TZ=UTC\n. /dev/null\n");
+    let (findings, code) = home.findings();
+    check_line(&findings, &["error: ", "java.env is not read", "-Dzookeeper.enforce.auth.enabled"]);
+    check_line(&findings, &["warning: ", "zookeeper-env.sh is not read", "TZ", "other files"]);
+    assert!(code == 2 && !findings.contains("maxbuffer"), "{findings}");
+    assert!(!script_findings(&home).contains("is not read"));
+    let _server = home.spawn();
+    home.check_logged(&["java.env is not read"]);
+    home.environment = vec![("SERVER_JVMFLAGS", flags.into())];
+    assert!(!home.findings().0.contains("java.env"));
 }
 
 #[test]
