@@ -146,6 +146,10 @@ pub(super) struct ShipArgs {
     /// The folder of the backup.
     #[arg(long, value_name = "DIR")]
     pub(super) to: Option<PathBuf>,
+    /// Begin a new backup with the oldest state that the server still has, not with its newest
+    /// snapshot. This includes the files in version-2/replaced.
+    #[arg(long, conflicts_with = "keep")]
+    pub(super) from_oldest: bool,
     /// Go on until the process is ended. After SIGTERM, make a last copy and exit.
     #[arg(long)]
     pub(super) follow: bool,

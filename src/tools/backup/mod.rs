@@ -62,10 +62,10 @@ use crate::common::config::Configuration;
 use crate::common::os::atomic_file::write_atomically;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::time;
-use crate::persistence::VERSION_DIR;
 use crate::persistence::disk::Disk;
 use crate::persistence::file_names::find_logs;
 use crate::persistence::real_disk::RealDisk;
+use crate::persistence::{VERSION_DIR, replaced_sets};
 
 const LOCK_FILE: &str = "lock";
 /// The priority of the copying process, from -20 to 19: the server comes first, on the processor and
@@ -139,6 +139,12 @@ fn ship(args: &ShipArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
     for history in &lost {
         out.note(&history.why);
     }
+    if args.from_oldest {
+        if !store.numbers()?.is_empty() {
+            return Err(wrong("--from-oldest needs a new folder, and --to has a backup"));
+        }
+        ship_from_oldest(&source, &dir, out)?;
+    }
     let mut shipper = Shipper::new(source, store, keep_ms);
     if args.follow {
         follow(&mut shipper, &dir, args, out)?;
@@ -169,6 +175,32 @@ fn ship(args: &ShipArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
     record_success(&shipper, args)?;
     let is_sound = lost.is_empty() && !shipper.has_given_up();
     Ok(if is_sound { ExitCode::ExecutionFinished } else { ExitCode::UnexpectedError })
+}
+
+/// Copies each set of replaced files, and then the files in place.
+fn ship_from_oldest(
+    source: &SourceDirectories,
+    dir: &Path,
+    out: &mut Output,
+) -> Result<(), BackupError> {
+    let SourceDirectories { disk, log_dir, snap_dir } = source;
+    let sets = replaced_sets(disk.as_ref(), log_dir, snap_dir)?;
+    let replaced = sets.iter().map(|set| SourceDirectories {
+        disk: Arc::clone(disk),
+        log_dir: log_dir.join(set),
+        snap_dir: snap_dir.join(set),
+    });
+    for source in replaced.chain([source.clone()]) {
+        if source.snapshots()?.is_empty() && !find_logs(disk.as_ref(), &source.log_dir)?.is_empty()
+        {
+            let logs = source.log_dir.display();
+            out.note(&format!("The logs in {logs} have no snapshot. txn-log-toolkit prints them"));
+        }
+        let shipped =
+            Shipper::new(source, open(dir.to_owned()), None).ship_all(time::wall_ms().0)?;
+        shipped.notes.iter().for_each(|note| out.note(note));
+    }
+    Ok(())
 }
 
 /// Polls until SIGTERM. A failure, such as a full disk, ends nothing: the next poll tries again.

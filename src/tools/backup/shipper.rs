@@ -97,6 +97,23 @@ impl Shipper {
         }
     }
 
+    /// Copies all states of the source into new histories, from its oldest snapshot on.
+    pub(super) fn ship_all(mut self, now_ms: i64) -> Result<PollReport, BackupError> {
+        let (mut poll, mut last) = (PollReport::default(), Zxid(-1));
+        while self.source.snapshots()?.iter().any(|file| file.zxid > last)
+            && self.begin(Some(last), &mut poll)?
+        {
+            let outcome = self.ship_log(&mut poll)?;
+            let Some(history) = &mut self.history else { break };
+            history.cover(&self.store, now_ms)?;
+            history.save(&self.store)?;
+            let ShipOutcome::Gap(why) = outcome else { break };
+            poll.notes.push(why);
+            last = history.last();
+        }
+        Ok(poll)
+    }
+
     /// The history being written.
     pub(super) fn history(&self) -> Option<&OpenHistory> {
         self.history.as_ref()
@@ -302,7 +319,7 @@ impl Shipper {
         let mut snapshots = self.source.snapshots()?;
         snapshots.retain(|file| last.is_none_or(|last| file.zxid > last));
         let number = self.store.next_folder()?;
-        if number == 1 {
+        if number == 1 && last.is_none() {
             snapshots.reverse();
         }
         for file in snapshots {

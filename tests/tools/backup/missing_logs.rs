@@ -57,6 +57,34 @@ fn a_backup_without_any_log_names_the_option_for_the_log_directory() {
 }
 
 #[test]
+fn a_backup_from_the_oldest_state_finds_what_a_leader_has_replaced() {
+    let (old, dir) = (directory(&[1, 2, 3]), TempDir::new().unwrap());
+    let data = dir.path().to_str().unwrap();
+    fs::create_dir_all(format!("{data}/version-2/replaced")).unwrap();
+    fs::rename(old.path().join("version-2"), format!("{data}/version-2/replaced/1")).unwrap();
+    let newer = directory(&Vec::from_iter(1..=0x13));
+    fs::rename(newer.path().join("version-2/log.1"), format!("{data}/version-2/log.1")).unwrap();
+    fs::copy(golden().join("snapshot.f"), format!("{data}/version-2/snapshot.f")).unwrap();
+    for (name, option) in [("usual", &[][..]), ("rescue", &["--from-oldest"])] {
+        let (backup, new) = (format!("{data}/{name}"), format!("{data}/new"));
+        notes(&[&["backup", "--data-dir", data, "--to", &backup], option].concat());
+        notes(&["backup", "verify", "--tree", &backup]);
+        let restored = attempt(&[
+            "restore",
+            "--from",
+            &backup,
+            "--before-zxid",
+            "0x3",
+            "--subtree",
+            "/a",
+            "--to-data-dir",
+            &new,
+        ]);
+        assert_eq!(restored.status.success(), name == "rescue", "{restored:?}");
+    }
+}
+
+#[test]
 fn a_partial_restore_warns_if_the_end_of_an_epoch_is_missing() {
     for (zxids, warns) in [([1, 2, 4], true), ([1, 2, 3], false)] {
         let dir = directory(&zxids);
