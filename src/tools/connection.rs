@@ -26,7 +26,7 @@ use crate::common::text::krb5_conf;
 /// The default of `--timeout` for questions about a server's state.
 pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The default for work in a session. A new configuration has to reach a quorum of its own.
-const WORK_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const WORK_TIMEOUT: Duration = Duration::from_secs(30);
 const TIMEOUT_MAX: Duration = Duration::from_secs(86_400);
 const SESSION_TIMEOUT_MS: i32 = 10_000;
 /// The flags that take a value. `secure` is the only other one.

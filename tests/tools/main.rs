@@ -14,6 +14,7 @@ mod guide;
 mod logs;
 mod members;
 mod membership;
+mod outage;
 mod readme;
 mod repair;
 mod sasl;

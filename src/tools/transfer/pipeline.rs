@@ -1,9 +1,11 @@
 //! A session with many requests in flight, on one thread.
 
+use std::time::{Duration, Instant};
+
 use super::own_login;
 use crate::ToolError;
 use crate::client::{ClientError, Reply, ZooKeeper, request_frame};
-use crate::connection::{Connector, Servers};
+use crate::connection::{Connector, Servers, WORK_TIMEOUT};
 use crate::jute::{Input, Jute};
 use crate::proto::messages::{GetAclRequest, GetChildrenRequest, GetDataRequest, ReplyHeader};
 use crate::proto::{Code, OpCode};
@@ -11,6 +13,7 @@ use crate::proto::{Code, OpCode};
 /// The most weight in flight. It fits the buffers of the sockets, so this thread never waits to send
 /// while the server waits for it to receive.
 const WINDOW_BYTES: usize = 64 << 10;
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// The xid and the operation, which count for `jute.maxbuffer`.
 pub(super) const HEADER_BYTES: usize = 8;
 
@@ -96,12 +99,17 @@ impl Pipeline {
         })
     }
 
-    /// For requests that change nothing. Repeats them once in a new session, because a session
-    /// expires while the other end of a pipe is slow.
+    /// For requests that change nothing. Repeats them in a new session until the timeout, because
+    /// nobody serves during an election, and a session expires while the other end of a pipe is slow.
     pub(crate) fn read(&mut self, requests: &[Request]) -> Result<Replies, ToolError> {
         self.exchange(requests).or_else(|_| {
-            self.connect()?;
-            self.write(requests)
+            let deadline = Instant::now() + self.connector.timeout.unwrap_or(WORK_TIMEOUT);
+            loop {
+                match self.connect().and_then(|()| self.write(requests)) {
+                    Err(_) if Instant::now() < deadline => std::thread::sleep(RETRY_PAUSE),
+                    outcome => return outcome,
+                }
+            }
         })
     }
 
