@@ -206,7 +206,8 @@ fn take_path(fields: &mut Fields, key: &str) -> Result<String, String> {
     let Some(Value::String(path)) = fields.remove(key) else {
         return Err(format!("\"{key}\" must be a string"));
     };
-    validate_path(&path).map_err(|error| error.to_string())?;
+    validate_path(&path)
+        .map_err(|error| crate::output::visible(&error.to_string()).into_owned())?;
     Ok(path)
 }
 
