@@ -97,6 +97,37 @@ impl ConnectionArgs {
 
     /// The servers that the command has `named` in its own way, or else those of the flag or variable.
     pub(crate) fn servers(&self, named: Option<&Servers>) -> Result<Servers, ToolError> {
+        self.choose(named).inspect(|servers| self.warn_of_other_login(servers, HostPort::eq))
+    }
+
+    /// The same for named admin ports, of which only the hosts can be compared with the variable.
+    pub(crate) fn admin_servers(&self, named: &Servers) -> Result<Servers, ToolError> {
+        self.choose(Some(named)).inspect(|it| self.warn_of_other_login(it, |a, b| a.host == b.host))
+    }
+
+    /// The variables belong together, so their login is probably not meant for other servers.
+    pub(crate) fn warn_of_other_login(
+        &self,
+        servers: &Servers,
+        is_same: impl Fn(&HostPort, &HostPort) -> bool,
+    ) {
+        let Ok(Some(own)) = options::parsed_variable(options::SERVERS, Servers::from_str) else {
+            return;
+        };
+        if servers.hosts.iter().any(|host| own.hosts.iter().any(|own| is_same(own, host))) {
+            return;
+        }
+        for (flag, name) in [(&self.auth_file, options::AUTH_FILE), (&self.sasl, options::SASL)] {
+            if flag.is_none() && options::variable(name).is_some() {
+                eprintln!(
+                    "Warning: the login of {name} goes to {servers}, but {} is {own}",
+                    options::SERVERS
+                );
+            }
+        }
+    }
+
+    fn choose(&self, named: Option<&Servers>) -> Result<Servers, ToolError> {
         let servers = match (named, &self.servers) {
             (Some(_), Some(_)) => {
                 Err("the servers are named twice: leave out --servers".to_owned())

@@ -102,6 +102,7 @@ impl Transfer {
                     continue;
                 }
             };
+            eprintln!("Target: {server}");
             let failed = |why| ToolError::unexpected(format!("{server}: {why}"));
             let answer = member.run(Method::Post, &command, TRANSFER_TIMEOUT);
             let answer =

@@ -201,3 +201,36 @@ fn a_found_admin_port_gets_the_password_only_with_the_tls_that_was_asked_for() {
         }
     }
 }
+
+#[test]
+fn a_mistake_does_not_reach_the_ensemble_of_a_leftover_variable() {
+    let (server, mut client, bob) = start(&[]);
+    let at = server.connect_string();
+    let run = |line: &str| {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", line, BINARY]).current_dir(server.dir());
+        Outcome::of(shell.env("ZABKEEPER_SERVERS", &at).env("ZABKEEPER_AUTH_FILE", &bob))
+    };
+    for line in [
+        r#"eval "$("$0" cluster env --dir none)" && "$0" cli -q deleteall /app"#,
+        r#"eval "$("$0" cluster env --dir)" && "$0" cli -q deleteall /app"#,
+        r#"echo deleteall /app | "$0" cli --servers"#,
+        r#""$0" cli "-server other" deleteall /app"#,
+        r#""$0" cli deleteall /app -server other"#,
+        r#"printf 'digest a:b\ndigest c:d' >two; "$0" cli --auth-file two delete /app"#,
+    ] {
+        let outcome = run(line);
+        assert!(
+            outcome.code != Some(0) && client.get("/app", false).is_ok(),
+            "{line}: {outcome:?}"
+        );
+    }
+    assert_eq!(run(r#""$0" cli -q set /app x"#).err, format!("Target: {at}\n"));
+    let other = Port::claim().unwrap();
+    for line in ["cli --servers AT whoami", "export --servers AT", "diff AT AT"] {
+        let line = format!("\"$0\" {}", line.replace("AT", &at));
+        let warned = run(&format!("ZABKEEPER_SERVERS={} {line}", other.addr()));
+        assert!(warned.err.contains("the login of ZABKEEPER_AUTH_FILE goes to"), "{warned:?}");
+        assert!(!run(&line).err.contains("Warning"));
+    }
+}

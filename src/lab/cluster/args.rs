@@ -289,7 +289,13 @@ impl CommandLine {
         let command = with_exit_codes(CommandLine::command()).mut_subcommands(with_exit_codes);
         let (args, warnings) = without_unused(&command, args.collect());
         warnings.iter().for_each(warn);
-        let matches = command.no_binary_name(true).get_matches_from(args);
+        let matches =
+            command.no_binary_name(true).try_get_matches_from(&args).unwrap_or_else(|error| {
+                if error.use_stderr() && args.iter().any(|arg| arg == "env") {
+                    super::credentials::print_failed_variables();
+                }
+                error.exit()
+            });
         let line = CommandLine::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
         line.with_trailing_dir()
     }

@@ -105,11 +105,19 @@ pub(super) fn shell_variables(dir: &Directory, cluster: &Cluster) -> String {
             options::CERT if cluster.has_tls => dir.file(CLIENT_CERTIFICATE),
             options::KEY if cluster.has_tls => dir.file(CLIENT_KEY),
             options::SASL if cluster.has_sasl => dir.file(CLIENT_LOGIN),
-            _ => return format!("unset {name};\n"),
+            // An empty one counts as unset, and fish has no `unset`.
+            _ => return format!("export {name}=;\n"),
         };
         format!("export {name}={};\n", for_shell(&value))
     };
     options::OF_AN_ENSEMBLE.map(line).concat()
+}
+
+/// What a failed `env` prints. `eval` of no output would succeed, and the next command would go to
+/// the ensemble of earlier variables.
+pub(super) fn print_failed_variables() {
+    let cleared = options::OF_AN_ENSEMBLE.map(|name| format!("{name}=")).join(" ");
+    let _ = crate::common::os::console::print(&format!("export {cleared}; false\n")); // It fails anyway.
 }
 
 /// How this command connects to the nodes.

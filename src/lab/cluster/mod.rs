@@ -47,11 +47,15 @@ pub fn syntax() -> clap::Command {
 /// Runs the command with the arguments after `cluster`.
 pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
     let CommandLine { dir, command } = CommandLine::read(args);
+    let is_env = matches!(command, args::Command::Env);
     match Directory::new(dir).and_then(|dir| commands::execute(&dir, command)) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
             eprintln!("zabkeeper cluster: {error}");
+            if is_env {
+                credentials::print_failed_variables();
+            }
             ExitCode::from(error.exit_code())
         }
     }

@@ -54,6 +54,8 @@ Commands (`exit` is `quit`):
 pub(super) struct MyCommandOptions {
     /// `-server`
     pub server: String,
+    /// Whether the servers are those of the variable, which may be left over from other work.
+    pub is_from_variable: bool,
     /// `-timeout`, in milliseconds or with a unit.
     pub timeout: Option<String>,
     /// TLS and who asks.
@@ -80,11 +82,13 @@ pub(super) struct MyCommandOptions {
 
 impl MyCommandOptions {
     /// Reads the arguments of the process. As in Java an unknown option is skipped,
-    /// unless [`MyCommandOptions::is_strict`], [`is_about_connection`] or [`asks_not_to_write`].
+    /// unless [`MyCommandOptions::is_strict`], [`is_about_connection`] or [`asks_not_to_write`],
+    /// or the servers come from the variable.
     /// The error is a message.
     pub(super) fn parse(args: &[String]) -> Result<MyCommandOptions, String> {
         let mut options = MyCommandOptions {
             server: variable(SERVERS).unwrap_or_else(|| "localhost:2181".to_owned()),
+            is_from_variable: variable(SERVERS).is_some(),
             timeout: None,
             connection: ConnectionArgs::default(),
             read_only: false,
@@ -156,18 +160,26 @@ impl MyCommandOptions {
             ConnectionArgs::extract(&connection).map_err(|it| it.to_string())?;
         options.command = tokens.cloned().collect();
         match mistake {
-            Some(mistake) if options.is_strict() => Err(mistake),
+            Some(mistake) if options.is_strict() || options.is_from_variable => Err(mistake),
             _ => Ok(options),
         }
     }
 
     fn set(&mut self, name: &str, value: String) {
         match name {
-            "server" | "servers" => self.server = value,
+            "server" | "servers" => (self.server, self.is_from_variable) = (value, false),
             "timeout" => self.timeout = Some(value),
             "history" => self.history = Some(value),
             _ => self.client_configuration = Some(value),
         }
+    }
+
+    /// Whether it may change data: by its command, or by those on standard input.
+    pub(super) fn may_write(&self) -> bool {
+        let writes = |name: &String| {
+            ["create", "set", "del", "reconfig"].iter().any(|it| name.starts_with(it))
+        };
+        self.command.first().is_none_or(writes)
     }
 
     /// Whether an option for scripts is given. No script for Java's shell has one, so every mistake

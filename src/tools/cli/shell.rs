@@ -84,6 +84,12 @@ fn run_commands(
     }
     options.warnings.iter().for_each(|warning| report.out.complain(warning));
     report.chatter(format_args!("Connecting to {}", options.server));
+    if options.format != Format::Java && options.is_from_variable && options.may_write() {
+        report.out.note(&format!("Target: {}", options.server));
+    }
+    if let Ok(servers) = options.server.parse() {
+        options.connection.warn_of_other_login(&servers, PartialEq::eq);
+    }
     report.out.flush();
     let is_typed =
         options.command.is_empty() && io::stdin().is_terminal() && io::stdout().is_terminal();

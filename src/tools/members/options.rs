@@ -47,10 +47,9 @@ impl AdminOptions {
     /// The `named` members, or else all that the servers know. Prints the warnings.
     pub(crate) fn members(&self, named: Option<&Hosts>) -> Result<Members, ToolError> {
         let given = named.map(|hosts| Servers { hosts: hosts.0.clone(), chroot: String::new() });
-        let servers = self.connection.servers(given.as_ref())?;
-        let members = match named {
-            Some(_) => self.named(&servers)?,
-            None => self.find(&servers, self.connection.load()?)?,
+        let members = match &given {
+            Some(given) => self.named(&self.connection.admin_servers(given)?)?,
+            None => self.find(&self.connection.servers(None)?, self.connection.load()?)?,
         };
         members.warnings.iter().for_each(|warning| eprintln!("Warning: {}", visible(warning)));
         Ok(members)

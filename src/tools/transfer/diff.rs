@@ -63,6 +63,10 @@ fn diff(args: &DiffArgs, report: &mut Report<'_>) -> Result<(), ToolError> {
     // Kerberos may restart the process, which would lose what was read from a pipe.
     let connects = is_ensemble(&args.first) || args.second.as_deref().is_none_or(is_ensemble);
     let connector = connects.then(|| args.connection.load()).transpose()?;
+    let named = std::iter::once(&args.first).chain(&args.second).filter(|it| is_ensemble(it));
+    for servers in named.filter_map(|text| text.parse().ok()) {
+        args.connection.warn_of_other_login(&servers, PartialEq::eq);
+    }
     let first = Operand::open(&args.first, true)?;
     let second = match &args.second {
         Some(second) => Operand::open(second, false)?,

@@ -70,13 +70,15 @@ fn import(args: &ImportArgs, report: &mut Report<'_>) -> Result<(String, Value),
     let input = Copying { input: WithProgress::new(file.try_clone()?)?, copy: copy.as_ref() };
     let reader = ExportReader::new(&args.file, input)?;
     let top = servers.path(args.to.as_ref().unwrap_or(&reader.root));
+    report.out.note(&format!("Target: {servers}"));
     let pipeline = Pipeline::open(connector, &servers)?;
-    let writer = Writer::check(pipeline, plan(reader, &top), args.overwrite, |step, _| {
-        if let Some(action) = step.action().filter(|_| args.dry_run) {
-            report.change(action, &step.node.path);
-        }
-        Ok(())
-    });
+    let writer =
+        Writer::check(pipeline, plan(reader, &top), args.overwrite, args.counters, |step, _| {
+            if let Some(action) = step.action().filter(|_| args.dry_run) {
+                report.change(action, &step.node.path);
+            }
+            Ok(())
+        });
     let writer =
         writer.map_err(|error| ToolError::unexpected(format!("{error}. Nothing was written")))?;
     let (outcome, counts) = if args.dry_run {

@@ -117,6 +117,12 @@ pub fn file(flag: Option<&Path>, name: &str) -> Option<PathBuf> {
 pub fn read_auth_file(file: &Path) -> Result<(String, String), String> {
     let text = text_file::read(file).map_err(|error| error.to_string())?;
     let text = text.trim();
+    if text.contains(['\n', '\r']) {
+        return Err(format!(
+            "{}: expected `digest user:PASSWORD` or another single login, not several lines",
+            file.display()
+        ));
+    }
     let (scheme, credentials) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
     // The scheme of a provider that Java has loaded may have capitals.
     let known = ["digest", "ip", "x509"].into_iter().find(|it| it.eq_ignore_ascii_case(scheme));
