@@ -185,8 +185,8 @@ fn an_interrupted_import_of_a_read_only_tree_can_be_repeated() {
     let mut site = Site::start(Target::Zabkeeper, &[]);
     let pair = |n| [(format!("/app/{n:04}"), 1), (format!("/app/{n:04}/x"), 1)];
     let whole = export_of((0..2600).flat_map(pair), "world:anyone:r");
-    // Only the server knows that it lacks the scheme of the last node.
-    site.save("failing", whole.replace("world:anyone:r\"]}\n{\"end", "none:x:r\"]}\n{\"end"));
+    // Only the server knows that the id of the last node is malformed.
+    site.save("failing", whole.replace("world:anyone:r\"]}\n{\"end", "ip:x:r\"]}\n{\"end"));
     site.save("whole", &whole);
     site.run("import failing").assert_refused("Cannot create /app/2599/x");
     assert!(site.has("/app/0000/x"));
@@ -202,10 +202,7 @@ fn an_import_without_a_login_admits_nobody_else_meanwhile() {
         // The large child fills a request, so the parent is written before the failure.
         let children = [("/app/a".to_owned(), 100_000), ("/app/b".to_owned(), 1)];
         let whole = export_of(children, OPEN).replacen(OPEN, "ip:192.0.2.1:r", 1);
-        site.save(
-            "failing",
-            whole.replace("world:anyone:cdrwa\"]}\n{\"end", "none:x:r\"]}\n{\"end"),
-        );
+        site.save("failing", whole.replace("world:anyone:cdrwa\"]}\n{\"end", "ip:x:r\"]}\n{\"end"));
         site.save("whole", &whole);
         site.run_as("", "import failing").assert_refused("Cannot create /app/b");
         assert!(site.has("/app/a"));
@@ -266,4 +263,41 @@ fn a_partial_restore_takes_few_transactions_and_keeps_the_kinds_of_nodes() {
     assert_eq!(site.run(&format!("diff {to}/app")).done(), "");
     empty.zk.delete("/app/box/ttl", -1).unwrap();
     wait_until(TIMEOUT, || (!empty.has("/app/box")).then_some(())).expect("it is a container");
+}
+
+#[test]
+fn an_imported_queue_goes_on_counting_above_its_children() {
+    for target in both_targets() {
+        let mut site = Site::start(*target, &[]);
+        let queue = |numbers: [u32; 2], acl| {
+            export_of(numbers.map(|it| (format!("/app/job-{it:010}"), 0)), acl)
+        };
+        site.save("open", queue([2, 1500], OPEN));
+        site.save("closed", queue([2, 1500], "world:anyone:cr"));
+        site.save("far", queue([2, 2_000_000_000], OPEN));
+        site.run("import far").assert_refused("/app by 1999999999");
+        assert!(!site.has("/app"));
+        let left = site.run("import open --counters=leave");
+        assert!(left.err.contains("stay too low: /app by 1499"), "{left:?}");
+        assert!(left.err.contains(&format!("Target: {}", site.server.addr())), "{left:?}");
+        for (file, top) in [("open", "/app"), ("closed", "/closed")] {
+            for _ in 0..2 {
+                site.run(&format!("import {file} --to {top}")).done();
+            }
+            site.run(&format!("diff {file} $ZABKEEPER_SERVERS{top}")).done();
+            let (prefix, mode) = (format!("{top}/job-"), CreateMode::PersistentSequential);
+            let next = site.zk.create(&prefix, None, &Acl::open_unsafe(), mode).unwrap();
+            assert_eq!(next, format!("{prefix}0000001501"));
+        }
+    }
+}
+
+#[test]
+fn a_dry_run_finds_a_scheme_that_the_server_lacks() {
+    for target in both_targets() {
+        let site = Site::start(*target, &[]);
+        site.save("sasl", export_of([], "sasl:kafka:cdrwa"));
+        let tried = site.run("import sasl --dry-run");
+        assert!(tried.code == Some(1) && tried.err.contains("lacks its scheme"), "{tried:?}");
+    }
 }

@@ -11,6 +11,7 @@ use crate::common::config;
 use crate::common::time_zone;
 use crate::connection::{ConnectionArgs, Servers};
 use crate::proto::Zxid;
+use crate::transfer::counters::CounterArgs;
 
 const BACKUP_HELP: &str = "\
 Example:
@@ -177,7 +178,7 @@ pub(crate) struct RestoreArgs {
     pub(super) from: PathBuf,
     /// The server's dataDir. Its folder version-2 must be empty or missing.
     #[arg(long, value_name = "DIR", required_unless_present_any = ["to_server", "servers"])]
-    #[arg(conflicts_with_all = ["servers", "secure", "ca", "cert", "key", "auth_file", "sasl", "timeout"])]
+    #[arg(conflicts_with_all = ["servers", "secure", "ca", "cert", "key", "auth_file", "sasl", "timeout", "counters"])]
     pub(super) to_data_dir: Option<PathBuf>,
     /// The server's dataLogDir, if it is another directory.
     #[arg(long, value_name = "DIR", requires = "to_data_dir")]
@@ -206,6 +207,8 @@ pub(crate) struct RestoreArgs {
         conflicts_with = "to_data_dir"
     )]
     pub(super) to_server: Option<Servers>,
+    #[command(flatten)]
+    pub(super) counters: CounterArgs,
     /// Write nothing. Check the backup and the target, and print what would be done; with
     /// --to-server node by node.
     #[arg(long)]

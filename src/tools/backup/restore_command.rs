@@ -111,10 +111,11 @@ impl Restore<'_> {
                 "{path} did not exist at that time; `backup log` shows when it did"
             )));
         }
+        report.out.note(&format!("Target: {servers}"));
         let pipeline = Pipeline::open(connector, &servers)?;
         let (counts, kept) = match args.dry_run {
-            true => to_server::preview(&tree, path, pipeline, report)?,
-            false => (to_server::write(&tree, path, pipeline)?, 0),
+            true => to_server::preview(&tree, path, pipeline, args.counters, report)?,
+            false => (to_server::write(&tree, path, pipeline, args.counters)?, 0),
         };
         let (counts, nodes) = counts.summary()?;
         let ephemerals = to_server::ephemerals(&tree, path);

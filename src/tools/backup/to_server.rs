@@ -6,6 +6,7 @@
 use crate::ToolError;
 use crate::common::progress::Progress;
 use crate::proto::EphemeralType;
+use crate::transfer::counters::CounterArgs;
 use crate::transfer::node::{Kind, Node, ancestors, child_path};
 use crate::transfer::pipeline::{Pipeline, Request, found};
 use crate::transfer::plan::{Counts, Plan};
@@ -15,9 +16,14 @@ use crate::tree::quotas::PROC_ZOOKEEPER;
 use crate::tree::{DataTree, NodeRef};
 
 /// Writes a node and everything below it. May be repeated after a failure.
-pub(super) fn write(tree: &DataTree, top: &str, pipeline: Pipeline) -> Result<Counts, ToolError> {
+pub(super) fn write(
+    tree: &DataTree,
+    top: &str,
+    pipeline: Pipeline,
+    counters: CounterArgs,
+) -> Result<Counts, ToolError> {
     let mut progress = progress(tree, top);
-    let writer = Writer::check(pipeline, plan(tree, top), true, move |_, _| {
+    let writer = Writer::check(pipeline, plan(tree, top), true, counters, move |_, _| {
         progress.add(1);
         Ok(())
     })?;
@@ -30,10 +36,11 @@ pub(super) fn preview(
     tree: &DataTree,
     top: &str,
     pipeline: Pipeline,
+    counters: CounterArgs,
     report: &mut Report<'_>,
 ) -> Result<(Counts, u64), ToolError> {
     let (mut progress, mut kept) = (progress(tree, top), 0);
-    let writer = Writer::check(pipeline, plan(tree, top), true, |step, pipeline| {
+    let writer = Writer::check(pipeline, plan(tree, top), true, counters, |step, pipeline| {
         let path = &step.node.path;
         if let Some(action) = step.action() {
             report.change(action, path);

@@ -6,6 +6,7 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use clap::Parser;
 use serde_json::{Value, json};
 
+use super::counters::CounterArgs;
 use super::export_file::{self, ExportReader, WithProgress};
 use super::node::{Kind, Node, ancestors, below, moved, parse_path};
 use super::pipeline::Pipeline;
@@ -30,8 +31,8 @@ Exit codes: 0 imported, or the dry run found no obstacle; 1 not imported, or onl
 /// Write an export into any ZooKeeper ensemble.
 ///
 /// Checks the whole file and the existing nodes before the first write. Deletes nothing, and can be
-/// run again after an interruption. New nodes are persistent, with new versions, times and sequence
-/// counters. Missing nodes above the subtree are created with an open ACL.
+/// run again after an interruption. New nodes are persistent, with new versions and times.
+/// Missing nodes above the subtree are created with an open ACL.
 #[derive(Debug, Parser)]
 #[command(name = "zabkeeper import", after_help = HELP)]
 pub(crate) struct ImportArgs {
@@ -44,6 +45,8 @@ pub(crate) struct ImportArgs {
     /// Replace the data and ACLs of existing nodes that differ.
     #[arg(long)]
     overwrite: bool,
+    #[command(flatten)]
+    counters: CounterArgs,
     /// Write nothing, and print what would be done, node by node.
     #[arg(long)]
     dry_run: bool,
@@ -90,12 +93,11 @@ fn import(args: &ImportArgs, report: &mut Report<'_>) -> Result<(String, Value),
     };
     let (text, nodes) = counts.summary()?;
     report.out.note(
-        "An export has no ephemeral nodes. New nodes are persistent, with new versions, times and \
-         sequence counters",
+        "An export has no ephemeral nodes. New nodes are persistent, with new versions and times",
     );
     Ok((
         format!("{outcome} {top}: {text}"),
-        json!({"path": top, "dry_run": args.dry_run, "nodes": nodes}),
+        json!({"servers": servers.to_string(), "path": top, "dry_run": args.dry_run, "nodes": nodes}),
     ))
 }
 

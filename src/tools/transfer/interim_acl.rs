@@ -28,21 +28,22 @@ pub(super) enum Identity {
 }
 
 impl Identity {
-    /// Whether it is known to need no entry of its own to create children.
-    pub(super) fn may_create(self, acl: &[Acl]) -> bool {
+    /// Whether it is known to need no entry of its own for this permission.
+    pub(super) fn may(self, acl: &[Acl], permission: i32) -> bool {
         let Identity::Anonymous(Some(ip)) = self else { return matches!(self, Identity::Super) };
         let is_own = |id: &str| {
             id.parse() == Ok(ip) || id.parse::<IpNet>().is_ok_and(|net| net.contains(&ip))
         };
-        let mut granting = acl.iter().filter(|entry| entry.perms & perms::CREATE != 0);
+        let mut granting = acl.iter().filter(|entry| entry.perms & permission != 0);
         granting.any(|entry| &*entry.id.scheme == "ip" && is_own(&entry.id.id))
     }
 
-    /// `None` if it would have to admit others too.
-    pub(super) fn interim_acl(self, acl: &[Acl]) -> Option<Vec<Acl>> {
+    /// `None` if it would have to admit others too. Only raising a counter `deletes` children.
+    pub(super) fn interim_acl(self, acl: &[Acl], deletes: bool) -> Option<Vec<Acl>> {
         let writer = match self {
-            _ if is_open(acl) => None,
+            _ if is_open(acl) && (!deletes || allows_anyone(acl, perms::DELETE)) => None,
             Identity::Super => None,
+            Identity::LoggedIn if deletes => Some(Acl { perms: perms::ALL, ..writer_entry() }),
             Identity::LoggedIn => Some(writer_entry()),
             Identity::Anonymous(_) => return None,
         };

@@ -7,12 +7,14 @@
 //! | [`export_file`] | the format |
 //! | [`walk`] | reads a subtree from a server |
 //! | [`plan`] | compares nodes with a server's, before any write |
+//! | [`counters`] | finds the sequence counters that have to rise |
 //! | [`writer`], [`interim_acl`] | write the differences |
 //! | [`pipeline`] | a session with many requests in flight |
 //! | [`node`] | a node, and the order of paths |
 //!
 //! All of them pass nodes on in the order of [`node::compare_paths`], so none holds a whole tree.
 
+pub(crate) mod counters;
 pub(crate) mod diff;
 pub(crate) mod export;
 mod export_file;

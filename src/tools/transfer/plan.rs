@@ -5,12 +5,12 @@ use std::iter::Peekable;
 use serde_json::{Value, json};
 
 use super::interim_acl::{is_interim_of, is_open};
-use super::node::{Node, below, is_masked, is_same_acl};
+use super::node::{Node, allows_anyone, below, is_masked, is_same_acl};
 use super::pipeline::{LOGIN_ADVICE, Pipeline, Request, found};
 use crate::ToolError;
 use crate::client::Reply;
-use crate::proto::Code;
 use crate::proto::messages::{GetAclResponse, GetDataResponse};
+use crate::proto::{Acl, Code, perms};
 
 const BATCH_NODES: usize = 5000;
 const BATCH_BYTES: usize = 4 << 20;
@@ -31,6 +31,8 @@ pub(crate) struct Present {
     pub(super) has_other_data: bool,
     pub(super) has_other_acl: bool,
     pub(crate) has_children: bool,
+    /// The number of its next sequential child.
+    pub(super) counter: Option<u64>,
     is_empty: bool,
     /// An interrupted run has left it with an interim ACL.
     is_unfinished: bool,
@@ -84,6 +86,10 @@ impl Step {
             has_other_data: !has_same_length,
             has_other_acl: !is_hidden && !is_same_acl(&acl, &self.node.acl),
             has_children: stat.num_children > 0,
+            // The cversion that clients see also counts the deleted children.
+            counter: Some(u64::from(
+                stat.cversion.wrapping_add(stat.num_children).cast_unsigned() / 2,
+            )),
             is_empty: stat.data_length == 0,
             is_unfinished,
             is_hidden,
@@ -168,7 +174,8 @@ impl<'a> Plan<'a> {
         pipeline: &mut Pipeline,
     ) -> Result<Option<Vec<Step>>, ToolError> {
         let mut steps = self.read_nodes()?;
-        if steps.iter().any(|step| !is_open(&step.node.acl)) {
+        let is_closed = |acl: &[Acl]| !is_open(acl) || !allows_anyone(acl, perms::DELETE);
+        if steps.iter().any(|step| is_closed(&step.node.acl)) {
             pipeline.ensure_login()?;
         }
         let unknown = Vec::from_iter(steps.iter_mut().filter(|step| !self.is_missing(&step.node)));

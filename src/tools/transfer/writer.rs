@@ -1,15 +1,20 @@
 //! Writes nodes into a server in two passes: the first finds what stands in the way, the second sends
-//! multis. Deletes nothing, and can be repeated after an interruption.
+//! multis. Deletes no node of others, and can be repeated after an interruption.
 
+use std::collections::BTreeSet;
+
+use super::counters::{CounterArgs, Counters, Shortfalls};
 use super::interim_acl::{ADDED_BYTES, Identity, writer_entry};
-use super::node::{Kind, Node, allows_anyone, below};
+use super::node::{Kind, Node, allows_anyone, below, child_path};
 use super::pipeline::{HEADER_BYTES, Pipeline, Request, refusal};
 use super::plan::{Counts, Plan, Step};
 use crate::ToolError;
 use crate::client::ClientError;
 use crate::common::progress::Progress;
 use crate::jute::Buffer;
-use crate::proto::messages::{CreateRequest, CreateTtlRequest, SetAclRequest, SetDataRequest};
+use crate::proto::messages::{
+    CreateRequest, CreateTtlRequest, DeleteRequest, SetAclRequest, SetDataRequest,
+};
 use crate::proto::multi::{MultiOp, MultiOperationRecord, MultiResponse, MultiResult};
 use crate::proto::{Acl, Code, CreateMode, OpCode, perms};
 use crate::tree::quotas::CONFIG_NODE;
@@ -19,6 +24,8 @@ const MULTI_BYTES: usize = 64 << 10;
 /// Before each operation of a multi, and after the last.
 const MULTI_HEADER_BYTES: usize = 9;
 const STAT_BYTES: usize = 68;
+/// The child that is created and deleted to raise a sequence counter.
+const COUNTER_CHILD: &str = "zabkeeper-import";
 
 /// A write whose first pass has found no obstacle.
 pub(crate) struct Writer {
@@ -31,6 +38,9 @@ pub(crate) struct Writer {
     identity: Option<Identity>,
     /// The ancestors of the next node that have an interim ACL, each with its own.
     unfinished: Vec<SetAclRequest>,
+    shortfalls: Shortfalls,
+    /// The ancestors of the next node that are among those.
+    uncounted: Vec<String>,
 }
 
 impl Writer {
@@ -39,19 +49,25 @@ impl Writer {
         mut pipeline: Pipeline,
         mut plan: Plan<'_>,
         may_overwrite: bool,
+        counter_args: CounterArgs,
         mut visit: impl FnMut(&Step, &mut Pipeline) -> Result<(), ToolError>,
     ) -> Result<Writer, ToolError> {
         let (mut conflicts, mut first_conflict) = (0, None);
         let (mut wanted_bytes, mut needed_bytes, mut largest) = (0, 0, String::new());
+        let (mut counters, mut schemes) = (Counters::default(), BTreeSet::new());
         while let Some(steps) = plan.next_batch(&mut pipeline)? {
             for step in steps {
                 visit(&step, &mut pipeline)?;
+                counters.add(&step);
                 let node = &step.node;
                 if step.overwrites() && !may_overwrite {
                     conflicts += 1;
                     first_conflict.get_or_insert_with(|| node.path.clone());
                 }
                 if step.action().is_some() {
+                    for entry in node.acl.iter().filter(|it| schemes.insert(it.id.scheme.clone())) {
+                        check_scheme(&mut pipeline, entry, &node.path)?;
+                    }
                     wanted_bytes = wanted_bytes.max(create_bytes(node)).max(MULTI_BYTES);
                     let bytes = set_data_bytes(node).max(create_bytes(node) - node.data_len());
                     if bytes > needed_bytes {
@@ -66,6 +82,11 @@ impl Writer {
                  --dry-run lists them, and --overwrite replaces them"
             )));
         }
+        let (shortfalls, note) = counters.finish(counter_args)?;
+        if let Some(note) = note {
+            eprintln!("{note}");
+            wanted_bytes = wanted_bytes.max(MULTI_BYTES);
+        }
         let request_bytes_max = if pipeline.accepts(wanted_bytes)? {
             wanted_bytes
         } else if pipeline.accepts(needed_bytes)? {
@@ -76,7 +97,16 @@ impl Writer {
             )));
         };
         let (planned, identity, unfinished) = (plan.counts, None, Vec::new());
-        Ok(Writer { pipeline, may_overwrite, planned, request_bytes_max, identity, unfinished })
+        Ok(Writer {
+            pipeline,
+            may_overwrite,
+            planned,
+            request_bytes_max,
+            identity,
+            unfinished,
+            shortfalls,
+            uncounted: Vec::new(),
+        })
     }
 
     /// The second pass, over the same nodes.
@@ -86,6 +116,9 @@ impl Writer {
             while let Some(steps) = plan.next_batch(&mut self.pipeline)? {
                 self.write_batch(steps)?;
                 progress.advance(plan.counts.total());
+            }
+            while let Some(parent) = self.uncounted.pop() {
+                self.raise_counter(&parent)?;
             }
             let last = std::mem::take(&mut self.unfinished);
             self.set_acls(&last)
@@ -100,7 +133,7 @@ impl Writer {
     /// the repetition of what has failed.
     fn write_batch(&mut self, steps: Vec<Step>) -> Result<(), ToolError> {
         let (mut new_data, mut new_acls) = (Vec::new(), Vec::new());
-        let (mut creates, mut finished) = (Vec::new(), Vec::new());
+        let (mut creates, mut filled, mut finished) = (Vec::new(), Vec::new(), Vec::new());
         for step in steps {
             let node = &step.node;
             if step.overwrites() && !self.may_overwrite {
@@ -110,6 +143,12 @@ impl Writer {
                 self.unfinished.pop_if(|it| below(&it.path, &node.path).is_none())
             {
                 finished.push(left);
+            }
+            while let Some(left) = self.uncounted.pop_if(|it| below(it, &node.path).is_none()) {
+                filled.push(left);
+            }
+            if self.shortfalls.contains_key(&node.path) {
+                self.uncounted.push(node.path.clone());
             }
             match step.present {
                 // setData has no ACL, so it carries more data than any create.
@@ -131,20 +170,50 @@ impl Writer {
         self.send_multis(new_data)?;
         self.set_acls(&new_acls)?;
         self.send_multis(creates)?;
+        filled.iter().try_for_each(|parent| self.raise_counter(parent))?;
         self.set_acls(&finished)
     }
 
+    /// Creates and deletes a child in the same multi, so that no client finds it and no interruption
+    /// leaves it. This follows the other children, because an emptied container would be removed.
+    fn raise_counter(&mut self, parent: &str) -> Result<(), ToolError> {
+        let path = child_path(parent, COUNTER_CHILD);
+        let child = Node { path, data: None, acl: Acl::open_unsafe(), kind: Kind::Persistent };
+        let delete =
+            MultiOp::Delete(DeleteRequest { path: child.path.as_str().into(), version: -1 });
+        let pair = [create(&child, None, child.acl.clone()), delete];
+        let pairs_max =
+            (self.request_bytes_max.min(MULTI_BYTES) / (2 * create_bytes(&child))).max(1);
+        let mut left = self.shortfalls.remove(parent).unwrap_or(0);
+        let mut progress = Progress::of_nodes(left);
+        while left > 0 {
+            let pairs = left.min(pairs_max as u64);
+            let ops = Vec::from_iter((0..pairs).flat_map(|_| pair.clone()));
+            self.send_packed(&[MultiOperationRecord { ops }]).map_err(|error| {
+                ToolError::unexpected(format!(
+                    "The sequence counter of {parent} is too low: {error}"
+                ))
+            })?;
+            progress.add(pairs);
+            left -= pairs;
+        }
+        Ok(())
+    }
+
     fn first_acl(&mut self, Step { node, has_children, .. }: &Step) -> Result<Vec<Acl>, ToolError> {
-        let is_final = !has_children
-            || allows_anyone(&node.acl, perms::CREATE)
-            || self.identity()?.may_create(&node.acl);
+        let deletes = self.shortfalls.contains_key(&node.path);
+        let mut may = |permission| -> Result<bool, ToolError> {
+            Ok(allows_anyone(&node.acl, permission) || self.identity()?.may(&node.acl, permission))
+        };
+        let is_final = !has_children || may(perms::CREATE)? && (!deletes || may(perms::DELETE)?);
         if is_final { Ok(node.acl.clone()) } else { self.interim_acl(node) }
     }
 
     fn interim_acl(&mut self, node: &Node) -> Result<Vec<Acl>, ToolError> {
         self.unfinished.push(set_acl(node, node.acl.clone()));
         let refused = || refusal("write below", &node.path, &ClientError::Code(Code::NoAuth));
-        self.identity()?.interim_acl(&node.acl).ok_or_else(refused)
+        let deletes = self.shortfalls.contains_key(&node.path);
+        self.identity()?.interim_acl(&node.acl, deletes).ok_or_else(refused)
     }
 
     /// Java before 3.7 has no whoAmI. So this asks with a setACL that has to fail, for a version that
@@ -176,13 +245,20 @@ impl Writer {
     }
 
     fn send_multis(&mut self, ops: Vec<MultiOp>) -> Result<(), ToolError> {
-        let multis = pack(ops, self.request_bytes_max.min(MULTI_BYTES));
+        self.send_packed(&pack(ops, self.request_bytes_max.min(MULTI_BYTES)))
+    }
+
+    fn send_packed(&mut self, multis: &[MultiOperationRecord]) -> Result<(), ToolError> {
         let mut replies = self.pipeline.write(&Vec::from_iter(multis.iter().map(request_of)))?;
-        for multi in &multis {
+        for multi in multis {
             let reply = replies.take();
             let refused = |op: &MultiOp, error: ClientError| {
-                let is_set = op.op_code() == OpCode::SetData;
-                refusal(if is_set { "set the data of" } else { "create" }, op.path(), &error)
+                let action = match op.op_code() {
+                    OpCode::SetData => "set the data of",
+                    OpCode::Delete => "delete",
+                    _ => "create",
+                };
+                refusal(action, op.path(), &error)
             };
             let results = match multi.ops.as_slice() {
                 [] => continue,
@@ -200,6 +276,19 @@ impl Writer {
             }
         }
         Ok(())
+    }
+}
+
+/// Fails if the server lacks the scheme of this entry. Asks as [`Writer::identity`] does, and so leaves
+/// out the schemes that servers have by default.
+fn check_scheme(pipeline: &mut Pipeline, entry: &Acl, path: &str) -> Result<(), ToolError> {
+    if ["world", "auth", "digest", "ip"].contains(&&*entry.id.scheme) {
+        return Ok(());
+    }
+    let probe = SetAclRequest { path: CONFIG_NODE.into(), acl: vec![entry.clone()], version: -2 };
+    match pipeline.read(&[Request::new(OpCode::SetAcl, &probe)])?.take().code() {
+        Some(code @ Code::InvalidAcl) => Err(refusal("write", path, &ClientError::Code(code))),
+        _ => Ok(()),
     }
 }
 

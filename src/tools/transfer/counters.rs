@@ -1,0 +1,137 @@
+//! Finds the parents whose sequence counter would stay at or below the number of a child. Pure.
+//!
+//! A counter is the number of children that were ever created. If it names an existing child, each
+//! sequential create fails, and a failed one does not advance it. A client can raise a counter only
+//! by creating and deleting a child for each step.
+
+use std::collections::BTreeMap;
+
+use clap::{Args, ValueEnum};
+
+use super::node::below;
+use super::plan::Step;
+use crate::ToolError;
+
+const SEQUENCE_DIGITS: usize = 10;
+/// More steps than these take minutes, and make hundreds of megabytes of log.
+const STEPS_MAX: u64 = 1_000_000;
+const PARENTS_SHOWN: usize = 20;
+
+/// The option of the commands that write.
+#[derive(Debug, Clone, Copy, Args)]
+pub(crate) struct CounterArgs {
+    /// What to do with the sequence counter of a parent of sequential nodes. By default it is raised
+    /// above their numbers, and the command refuses if that takes more than a million steps in all.
+    #[arg(long, value_name = "ACTION", ignore_case = true)]
+    counters: Option<Action>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Action {
+    /// Raise it, however long that takes.
+    Raise,
+    /// Leave it. Sequential creates below that parent may then fail.
+    Leave,
+}
+
+/// The missing steps, by the path of the parent.
+pub(super) type Shortfalls = BTreeMap<String, u64>;
+
+/// Takes the steps of a plan in their order.
+#[derive(Default)]
+pub(super) struct Counters {
+    /// The ancestors of the next node.
+    open: Vec<Parent>,
+    shortfalls: Shortfalls,
+}
+
+struct Parent {
+    path: String,
+    /// After the missing children are created; `None` if the ACL hides it.
+    counter: Option<u64>,
+    needed: u64,
+}
+
+impl Counters {
+    pub(super) fn add(&mut self, step: &Step) {
+        let path = &step.node.path;
+        self.close(|parent| below(&parent.path, path).is_none());
+        if let Some(parent) = self.open.last_mut() {
+            parent.counter = parent.counter.map(|it| it + u64::from(step.present.is_none()));
+            parent.needed = parent.needed.max(sequence_number(path).map_or(0, |it| it + 1));
+        }
+        if step.has_children && !step.is_ancestor {
+            let counter = step.present.map_or(Some(0), |present| present.counter);
+            self.open.push(Parent { path: path.clone(), counter, needed: 0 });
+        }
+    }
+
+    fn close(&mut self, is_complete: impl Fn(&mut Parent) -> bool) {
+        while let Some(Parent { path, counter, needed }) = self.open.pop_if(&is_complete) {
+            let short = counter.filter(|counter| *counter < needed);
+            self.shortfalls.extend(short.map(|counter| (path, needed - counter)));
+        }
+    }
+
+    /// The counters to raise, and a sentence about them. Errors: that would take too long.
+    pub(super) fn finish(
+        mut self,
+        args: CounterArgs,
+    ) -> Result<(Shortfalls, Option<String>), ToolError> {
+        self.close(|_| true);
+        let mut largest = Vec::from_iter(&self.shortfalls);
+        largest.sort_by_key(|(_, steps)| std::cmp::Reverse(**steps));
+        let shown = largest.iter().take(PARENTS_SHOWN).map(|(path, by)| format!("{path} by {by}"));
+        let mut list = Vec::from_iter(shown).join(", ");
+        if largest.len() > PARENTS_SHOWN {
+            list += &format!(", and {} more", largest.len() - PARENTS_SHOWN);
+        }
+        match (self.shortfalls.values().sum::<u64>(), args.counters) {
+            (0, _) => Ok((self.shortfalls, None)),
+            (_, Some(Action::Leave)) => {
+                let text =
+                    "Warning: sequential creates may fail, because these counters stay too low";
+                Ok((Shortfalls::new(), Some(format!("{text}: {list}"))))
+            }
+            (steps, None) if steps > STEPS_MAX => Err(ToolError::unexpected(format!(
+                "Sequence counters must rise above the numbers of their children: {list}. That takes \
+                 {steps} creates and deletes. --counters=raise allows it; use --counters=leave if \
+                 nobody creates sequential nodes there"
+            ))),
+            _ => Ok((self.shortfalls, Some(format!("Sequence counters to raise: {list}")))),
+        }
+    }
+}
+
+/// The number that a server may have appended to this name.
+fn sequence_number(path: &str) -> Option<u64> {
+    let digits = path.get(path.len().checked_sub(SEQUENCE_DIGITS)?..)?;
+    let number =
+        digits.parse::<i32>().ok().filter(|_| digits.bytes().all(|it| it.is_ascii_digit()))?;
+    // Some UUIDs and hashes end with ten digits, and so do all times in milliseconds.
+    let word = path.rsplit(|it: char| !it.is_ascii_alphanumeric()).next()?;
+    let is_id = [12, 13, 16, 19, 32, 40, 64].contains(&word.len())
+        && word.bytes().all(|it| it.is_ascii_hexdigit());
+    u64::try_from(number).ok().filter(|number| !is_id || *number < STEPS_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ids_and_times_are_no_sequence_numbers() {
+        for (path, number) in [
+            ("/q/job-0000000007", Some(7)),
+            ("/q/2000000000", Some(2_000_000_000)),
+            ("/q/ab0000000007", Some(7)),
+            ("/q/job-000000007", None),
+            ("/q/job-9999999999", None),
+            ("/q/1760123456789", None),
+            ("/q/123e4567-e89b-12d3-a456-4f0614174000", None),
+            ("/é000000007", None),
+        ] {
+            assert_eq!(sequence_number(path), number, "{path}");
+        }
+    }
+}
