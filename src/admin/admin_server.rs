@@ -37,6 +37,7 @@ const TLS_HANDSHAKE: u8 = 0x16;
 pub struct AdminServer {
     http: HttpServer,
     commands: Arc<Commands>,
+    instance: String,
 }
 
 impl AdminServer {
@@ -102,7 +103,10 @@ impl AdminServer {
         };
         let commands = Arc::new(commands);
         let http = HttpServer::start("AdminServer", listener, limits, Arc::clone(&commands) as _)?;
-        let server = AdminServer { http, commands };
+        // The nanosecond of its start is unique enough, and need be no secret.
+        let instance =
+            format!("{:x}", std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos());
+        let server = AdminServer { http, commands, instance };
         log::info!("Started AdminServer on {place}, listening at {}", server.address());
         Ok(Some(server))
     }
@@ -120,6 +124,7 @@ impl AdminServer {
             takes_plain: !admin.force_https,
             takes_tls: self.commands.tls.is_some(),
             command_url: admin.command_url.clone(),
+            instance: Some(self.instance.clone()),
         }
     }
 

@@ -64,7 +64,7 @@ pub(super) struct Command {
 /// All commands, sorted by name. As in Java, some report their errors with the status 200.
 pub(super) const COMMANDS: &[Command] = &[
     post("close_session", &[], Fallible(limits::close_session)).authorized(),
-    get("configuration", &["conf", "config"], Report(configuration)),
+    get("configuration", &["conf", "config"], Fallible(configuration)),
     get("connection_stat_reset", &["crst"], Report(reset_connection_stats)),
     get("connections", &["cons"], Report(all_connections)).long(),
     get("dirs", &[], Report(dirs)),
@@ -241,8 +241,8 @@ fn system_properties(context: Context<'_>, _: &Request<'_>, json: &mut Json) -> 
     Ok(())
 }
 
-/// `ZooKeeperServerConf.toMap`.
-fn configuration(server: &ZooKeeperServer, json: &mut Json) {
+/// `ZooKeeperServerConf.toMap`. Java has no `instance`, so only a caller that asks gets it.
+fn configuration(server: &ZooKeeperServer, request: &mut Request<'_>, json: &mut Json) -> Done {
     let conf = ConfReport::new(server);
     json.key("client_port").integer(conf.client_port);
     json.key("data_dir").text(&conf.data_dir);
@@ -253,6 +253,12 @@ fn configuration(server: &ZooKeeperServer, json: &mut Json) {
     json.key("max_session_timeout").integer(conf.max_session_timeout_ms);
     json.key("server_id").integer(conf.server_id.0);
     json.key("client_port_listen_backlog").integer(conf.client_port_listen_backlog);
+    let listener = server.live_settings().admin_listener.load();
+    let instance = listener.as_deref().and_then(|listener| listener.instance.as_deref());
+    if let Some(instance) = instance.filter(|_| request.parameter("instance").is_some()) {
+        json.key("instance").text(instance);
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -66,7 +66,8 @@ impl AdminClient {
         timeout: Duration,
     ) -> Result<Answer, NoAnswer> {
         let target = format!("{}/{command}", self.command_url);
-        let identity = (!PUBLIC.contains(&command)).then_some(("Authorization", &*self.identity));
+        let name = command.split('?').next().unwrap_or(command);
+        let identity = (!PUBLIC.contains(&name)).then_some(("Authorization", &*self.identity));
         let (host, body) = (self.address.to_string(), (method == Method::Post).then_some(&[][..]));
         let request =
             HttpRequest { target: &target, host: &host, headers: identity.as_slice(), body };

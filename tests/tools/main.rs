@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test: failing is its work")]
 
 mod addresses;
+mod admin_ports;
 mod backup;
 mod command_line;
 mod connection;

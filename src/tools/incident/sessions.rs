@@ -33,7 +33,7 @@ const SEQUENCE_DIGITS: usize = 10;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct Sessions {
-    /// The same as --servers
+    /// The same as --servers, or admin ports. With admin ports, --owner also needs --servers
     #[arg(value_name = "HOST[:PORT]")]
     hosts: Option<Servers>,
     /// Only the owner of this ephemeral node, or the owners of this node's children
@@ -48,7 +48,11 @@ pub(super) struct Sessions {
 
 impl Sessions {
     pub(super) fn run(self, out: &mut Output) -> Result<bool, ToolError> {
-        let servers = self.options.connection.servers(self.hosts.as_ref())?;
+        // Beside --servers, the hosts can only be admin ports.
+        let has_both = self.hosts.is_some()
+            && self.owner.is_some()
+            && self.options.connection.servers.is_some();
+        let servers = self.options.connection.servers(self.hosts.as_ref().filter(|_| !has_both))?;
         let connector = self.options.connection.load()?;
         let owned = match &self.owner {
             Some(path) => {
@@ -56,7 +60,11 @@ impl Sessions {
             }
             None => None,
         };
-        let members = self.options.find(&servers, connector)?;
+        let members = match &self.hosts {
+            Some(hosts) if has_both => self.options.named(hosts)?,
+            Some(hosts) => self.options.find_or_named(hosts, connector)?,
+            None => self.options.find(&servers, connector)?,
+        };
         members.warnings.iter().for_each(|warning| out.note(&format!("Warning: {warning}")));
         let (mut connected, mut is_whole) = (Vec::new(), !members.may_lack_some);
         for (member, answer) in members.all.iter().zip(members.each(connections)) {

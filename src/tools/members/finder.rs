@@ -10,7 +10,7 @@ use zabkeeper_net::status::survey::in_parallel;
 use zabkeeper_net::status::verdict::{AdminListener, Ensemble, Role, Server};
 
 use super::member::{Member, Members};
-use crate::admin_client::{ANONYMOUS, AdminClient, Method};
+use crate::admin_client::{ANONYMOUS, AdminClient, Answer, Method};
 use crate::client::{Endpoint, Security};
 use crate::common::net::host_and_port::{ADMIN_PORT, client_address};
 use crate::common::net::net_utils::HostPort;
@@ -63,13 +63,13 @@ impl Finder {
         let admin = match (&place, &server.admin) {
             (None, _) => Err(server.note.clone().unwrap_or_else(|| "it does not serve".to_owned())),
             (Some(place), Some(facts)) => match &facts.listener {
-                Some(listener) => {
-                    self.told(place, listener).and_then(|it| checked(it, Some(facts.id)))
-                }
+                Some(listener) => self
+                    .told(place, listener)
+                    .and_then(|it| checked(it, Some(facts.id), listener.instance.as_deref())),
                 None => Err(OFF.to_owned()),
             },
             (Some(place), None) => usual_address(place, ensemble)
-                .and_then(|address| checked(self.anonymous(address), server.id).ok())
+                .and_then(|address| checked(self.anonymous(address), server.id, None).ok())
                 .ok_or_else(|| not_found(server)),
         };
         let endpoint = place.and_then(|place| Endpoint::resolve(&place.host, place.port).ok());
@@ -145,10 +145,19 @@ fn usual_address(own: &HostPort, ensemble: &Ensemble) -> Option<HostPort> {
 }
 
 /// Where ports are forwarded, another server may answer at the number that a member knows.
-fn checked(client: AdminClient, id: Option<ServerId>) -> Result<AdminClient, String> {
-    let answer = client.run(Method::Get, "configuration", client.timeout);
-    let why = match answer.map(|answer| answer.get("server_id").and_then(Value::as_i64)) {
-        Ok(Some(found)) if id.is_none_or(|id| id.0 == found) => return Ok(client),
+/// Most ensembles have the same ids, so the `instance` must fit too. Java and older releases have none.
+fn checked(
+    client: AdminClient,
+    id: Option<ServerId>,
+    instance: Option<&str>,
+) -> Result<AdminClient, String> {
+    let is_member = |answer: &Answer| {
+        let found = answer.get("server_id").and_then(Value::as_i64);
+        found.is_some_and(|found| id.is_none_or(|id| id.0 == found))
+            && answer.get("instance").and_then(Value::as_str) == instance
+    };
+    let why = match client.run(Method::Get, "configuration?instance=true", client.timeout) {
+        Ok(answer) if is_member(&answer) => return Ok(client),
         Ok(_) => "the answer is not this member's. If ports are forwarded, name them".to_owned(),
         Err(why) if client.security.has_tls() => format!("{why} (for another CA see --admin-ca)"),
         Err(why) => why.to_string(),

@@ -72,7 +72,26 @@ impl AdminOptions {
         Ok(finder.find())
     }
 
-    fn named(&self, servers: &Servers) -> Result<Members, ToolError> {
+    /// The same, unless none of the addresses is a port for clients and one is an admin port.
+    pub(crate) fn find_or_named(
+        &self,
+        servers: &Servers,
+        connector: Connector,
+    ) -> Result<Members, ToolError> {
+        let found = self.find(servers, connector)?;
+        if found.all.iter().any(|it| !matches!(it.server.role, Role::Down | Role::Unknown)) {
+            return Ok(found);
+        }
+        let answers = |member: &Member| member.get("configuration").is_ok();
+        Ok(self
+            .named(servers)
+            .ok()
+            .filter(|named| named.each(answers).contains(&true))
+            .unwrap_or(found))
+    }
+
+    /// The members with these admin ports.
+    pub(crate) fn named(&self, servers: &Servers) -> Result<Members, ToolError> {
         install_network(CLIENT_VARIABLES);
         let choice = self.connection.tls.choice().map_err(ToolError::usage)?;
         let security = match self.admin_tls()? {

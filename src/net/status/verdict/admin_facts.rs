@@ -29,6 +29,8 @@ pub struct AdminListener {
     pub takes_tls: bool,
     /// `admin.commandURL`.
     pub command_url: String,
+    /// Tells it from every other admin server, which may have the same id and port. From 0.4.0 on.
+    pub instance: Option<String>,
 }
 
 impl AdminFacts {
@@ -37,7 +39,7 @@ impl AdminFacts {
         let field = |name| answer.lines().find_map(|line| line.strip_prefix(name));
         Some(AdminFacts {
             id: ServerId(field("Server id: ")?.parse().ok()?),
-            listener: AdminListener::parse(field("Admin server: ")?),
+            listener: AdminListener::parse(field("Admin server: ")?, field("Admin instance: ")),
             rate_limits: field("Rate limits: ")?.parse().ok()?,
             tls_addresses: answer
                 .lines()
@@ -55,13 +57,14 @@ impl AdminFacts {
 }
 
 impl AdminListener {
-    fn parse(text: &str) -> Option<AdminListener> {
+    fn parse(text: &str, instance: Option<&str>) -> Option<AdminListener> {
         let mut words = text.split_whitespace();
         let (address, protocols) = (words.next()?.parse().ok()?, words.next()?);
         let [takes_plain, takes_tls] =
             ["http", "https"].map(|name| protocols.split(',').any(|it| it == name));
         let command_url = words.next().unwrap_or_default().to_owned();
-        Some(AdminListener { address, takes_plain, takes_tls, command_url })
+        let instance = instance.map(str::to_owned);
+        Some(AdminListener { address, takes_plain, takes_tls, command_url, instance })
     }
 }
 
@@ -73,6 +76,9 @@ impl fmt::Display for AdminFacts {
             writeln!(f, "TLS address: {id}={address}")?;
         }
         let Some(listener) = &self.listener else { return writeln!(f, "Admin server: off") };
+        if let Some(instance) = &listener.instance {
+            writeln!(f, "Admin instance: {instance}")?;
+        }
         let protocols = match (listener.takes_plain, listener.takes_tls) {
             (true, true) => "http,https",
             (false, true) => "https",
