@@ -81,6 +81,10 @@ impl Reloader {
             .cloned()
             .collect();
         refuse_mistakes(file, &read, &changed)?;
+        // Without the super user, nobody might be allowed to reload the corrected file.
+        if super_digest::KEYS.iter().any(|key| changed.contains(*key)) {
+            admin.super_digest.check(&new.auth)?;
+        }
 
         // First what can fail.
         let switches_admin = is_signal

@@ -30,6 +30,14 @@ impl SuperDigest {
         new
     }
 
+    /// Fails if no password fits the value. A wrong file can be corrected without a reload.
+    pub(super) fn check(&self, settings: &AuthSettings) -> Result<(), String> {
+        let value =
+            settings.super_digest.as_ref().map(|it| it.reveal()).filter(|it| !it.is_empty());
+        let checked = value.map_or(Ok(()), |value| self.provider.algorithm().check_digest(value));
+        checked.map_err(|why| format!("{}: {why}", KEYS[0]))
+    }
+
     /// How often [`SuperDigest::poll`] is due; `None` without a file.
     pub(super) fn poll_interval(&self) -> Option<Duration> {
         self.path().map(|_| POLL_INTERVAL)
@@ -60,14 +68,13 @@ impl SuperDigest {
         let text = text_file::read(path).map_err(|error| error.to_string())?;
         let algorithm = self.provider.algorithm();
         let secret_length = |text: &str| text.split_once(':').map_or(0, |(_, secret)| secret.len());
-        let hash_length = secret_length(&algorithm.generate_digest("user:password"));
         match Vec::from_iter(text.split_whitespace()).as_slice() {
             [scheme, login]
                 if scheme.eq_ignore_ascii_case("digest") && secret_length(login) > 0 =>
             {
                 Ok(algorithm.generate_digest(login))
             }
-            [digest] if secret_length(digest) == hash_length => Ok((*digest).to_owned()),
+            [digest] if algorithm.check_digest(digest).is_ok() => Ok((*digest).to_owned()),
             _ => Err(format!("{}: expected `user:HASH` or `digest user:PASSWORD`", path.display())),
         }
     }

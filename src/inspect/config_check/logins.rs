@@ -4,10 +4,22 @@
 use std::path::Path;
 
 use super::finding::{Finding, warning};
+use crate::auth::DigestAlgorithm;
 use crate::common::config::Configuration;
 use crate::sasl::{gssapi, login};
 
 pub(super) fn check(configuration: &Configuration) -> Vec<Finding> {
+    check_jaas(configuration).into_iter().chain(check_super_digest(configuration)).collect()
+}
+
+fn check_super_digest(configuration: &Configuration) -> Option<Finding> {
+    let auth = &configuration.server.auth;
+    let digest = auth.super_digest.as_ref().map(|it| it.reveal()).filter(|it| !it.is_empty())?;
+    let why = DigestAlgorithm::from_name(&auth.digest_alg).ok()?.check_digest(digest).err()?;
+    Some(warning(format!("DigestAuthenticationProvider.superDigest: {why}")))
+}
+
+fn check_jaas(configuration: &Configuration) -> Vec<Finding> {
     let (sasl, properties) = (&configuration.server.sasl, &configuration.server.system_properties);
     let logins = match login::read_configuration(sasl, properties) {
         Ok(Some(logins)) => logins,

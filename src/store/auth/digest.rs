@@ -69,6 +69,16 @@ impl DigestAlgorithm {
         }
     }
 
+    /// Fails unless `id` has the form of [`generate_digest`](Self::generate_digest). No password fits
+    /// any other. The error does not show it, because it may be a password.
+    pub fn check_digest(self, id: &str) -> Result<(), &'static str> {
+        let hash = id.split_once(':').and_then(|(_, hash)| STANDARD.decode(hash).ok());
+        match hash.is_some_and(|hash| hash.len() == self.digest(&[]).len()) {
+            true => Ok(()),
+            false => Err("it is not user:base64(hash(user:password)), so no password fits it"),
+        }
+    }
+
     /// The id of a user: `user:password` becomes `user:base64(hash(user:password))`.
     #[must_use]
     pub fn generate_digest(self, id_password: &str) -> String {

@@ -148,3 +148,12 @@ fn the_super_user_changes_without_a_restart() {
     }
     assert!(!server.server.log().contains("bob:"), "{}", server.server.log_tail());
 }
+
+#[test]
+fn a_super_user_that_no_password_fits_is_not_applied() {
+    let server = start(Target::Zabkeeper, &[]);
+    append(&server, "DigestAuthenticationProvider.superDigest=super:new-password");
+    server.run("reload", "").assert_refused("no password fits");
+    let checked = zabkeeper(&format!("check-config {}", conf(&server).display())).out;
+    assert!(checked.contains("no password fits") && !checked.contains("new-password"), "{checked}");
+}
