@@ -182,3 +182,26 @@ fn the_commands_record_print_and_replay() {
     let (code, _) = compare(&["replay", "r.json", "--left", "zabkeeper", "--right", "zabkeeper"]);
     assert_eq!(code, Some(1), "a file that is no recording");
 }
+
+#[test]
+fn a_replay_without_the_recorded_znodes_does_not_pass() {
+    let server = Server::start(&zabkeeper(), &setup()).unwrap();
+    act(server.addr()).unwrap();
+    let file = server.dir().join("recording");
+    let proxy = RecordingProxy::start("127.0.0.1:0", server.addr(), &file).unwrap();
+    let mut client = ZooKeeper::connect(proxy.addr(), 20_000, SOON).unwrap();
+    client.get("/r", false).unwrap();
+    (0..20).for_each(|_| _ = client.ping().unwrap());
+    client.close().unwrap();
+    proxy.shutdown().unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
+    let output =
+        command.args(["compare", "replay", "--left", "zabkeeper"]).arg(file).output().unwrap();
+    let text = String::from_utf8(output.stdout).unwrap();
+    assert!(
+        text.contains("only 0 of 1 replies") && text.contains("Nothing was compared"),
+        "{text}"
+    );
+    assert_eq!(output.status.code(), Some(1));
+    assert!(command.arg("--min-as-recorded=0").output().unwrap().status.success());
+}

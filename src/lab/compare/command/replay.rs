@@ -11,7 +11,7 @@ use super::report::publish;
 use super::sides::SidesArgs;
 use crate::compare::launch::Setup;
 use crate::compare::launch::side_spec::side_info;
-use crate::compare::recording::replay::{Replayed, replay_on_both};
+use crate::compare::recording::replay::{AS_RECORDED_PERCENT, Replayed, replay_on_both};
 use crate::compare::recording::script::{Replay, replay_of};
 use crate::compare::recording::{End, RecordingReader};
 use crate::compare::report::{Difference, Report, Row};
@@ -33,6 +33,10 @@ pub struct ReplayArgs {
     /// System property for them.
     #[arg(long, value_name = "KEY=VALUE")]
     pub property: Vec<String>,
+    /// Fail unless this share of the replies has the recorded error code.
+    #[arg(long, value_name = "PERCENT", default_value_t = AS_RECORDED_PERCENT)]
+    #[arg(value_parser = clap::value_parser!(u8).range(..=100))]
+    pub min_as_recorded: u8,
     /// Write the result as JSON to this file; "-" is standard output.
     #[arg(long, value_name = "FILE")]
     pub json: Option<PathBuf>,
@@ -79,6 +83,14 @@ pub(super) fn run(args: &ReplayArgs) -> anyhow::Result<bool> {
     let replayed = replay_on_both(&replay, &left, &right)?;
     report.took_ms = begun.elapsed().as_millis() as u64;
     fill(&mut report, &file, &replay, &replayed, args);
+    eprintln!("{file}: {} of {} replies are as recorded", replayed.as_recorded, replayed.recorded);
+    if let Err(why) = replayed.check_as_recorded(args.min_as_recorded) {
+        eprintln!("{file}: {why}. Both servers need the data on which it was recorded");
+        if report.is_equal() {
+            report.rows =
+                vec![Row { kind: "replay".into(), name: file, skipped: why, ..Row::default() }];
+        }
+    }
     publish(&report, args.json.as_deref())
 }
 

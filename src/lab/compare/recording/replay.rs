@@ -20,6 +20,25 @@ pub struct Replayed {
     pub recorded: usize,
 }
 
+/// The share of the replies that must be as recorded. Clients that were not recorded change some.
+pub const AS_RECORDED_PERCENT: u8 = 90;
+
+impl Replayed {
+    /// Fails if so few replies are as recorded that equal answers prove nothing: two servers without
+    /// the application's znodes agree on every NoNode.
+    pub fn check_as_recorded(&self, percent: u8) -> Result<(), String> {
+        let Replayed { as_recorded, recorded, .. } = *self;
+        match as_recorded * 100 >= recorded.max(1) * usize::from(percent) {
+            true => Ok(()),
+            false if recorded == 0 => Err("the recording has no reply about a znode".to_owned()),
+            false => Err(format!(
+                "only {as_recorded} of {recorded} replies are as recorded, and --min-as-recorded asks \
+                 for {percent} %"
+            )),
+        }
+    }
+}
+
 /// Replays the recording on both servers at the same time.
 pub fn replay_on_both(replay: &Replay, left: &Side, right: &Side) -> anyhow::Result<Replayed> {
     let script = &replay.script;

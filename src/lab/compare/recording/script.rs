@@ -306,7 +306,10 @@ impl ReplayConverter {
         connection.unread = 0;
         let at = connection.waiting.iter().position(|(xid, _)| *xid == header.xid);
         let op = at.map(|at| connection.waiting.remove(at).1).unwrap_or_default();
-        self.answers.entry((name(id), header.xid)).or_default().push(header.err);
+        // The others succeed on any data, so they would hide a replay on the wrong ones.
+        if header.xid >= 0 && op != OpCode::CloseSession.as_i32() {
+            self.answers.entry((name(id), header.xid)).or_default().push(header.err);
+        }
         self.zxids.reply(header.zxid.0, makes_transaction(op));
     }
 
