@@ -16,7 +16,7 @@ use crate::persistence::real_disk::RealDisk;
 use crate::persistence::{ScanError, TxnLogIterator, describe_position};
 use crate::proto::{Txn, TxnHeader, Zxid};
 
-/// Prints the damage. The exit code is 0 if a server would start.
+/// Prints the damage. The exit code is 0 if there are transactions, and a server would start.
 pub(super) fn verify(log: &Path, out: &mut Output) -> Result<ExitCode, ToolError> {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
     let mut txns = TxnLogIterator::of_file(&disk, log);
@@ -50,6 +50,9 @@ pub(super) fn verify(log: &Path, out: &mut Output) -> Result<ExitCode, ToolError
             "{range}, then, from offset {} on, remains of a crash, which a server cuts off",
             tail.offset
         )),
+    }
+    if count == 0 {
+        return Err(ToolError::unexpected("Nothing was verified: the file has no transaction"));
     }
     Ok(ExitCode::ExecutionFinished)
 }

@@ -143,7 +143,9 @@ fn usual_stderr(line: &str) -> &'static str {
 #[test]
 fn other_spellings_give_the_same() {
     let dir = TempDir::new().unwrap();
-    fs::create_dir(dir.path().join("data")).unwrap();
+    fs::create_dir_all(dir.path().join("data/version-2")).unwrap();
+    let snapshot = include_bytes!("../golden/storage/plain/snapshot.0");
+    fs::write(dir.path().join("data/version-2/snapshot.0"), snapshot).unwrap();
     for (usual, others) in [
         ("--help", &["help", "-h"][..]),
         ("version", &["-V", "--version", "version -Dname=value"]),
@@ -276,4 +278,31 @@ fn the_doctor_keeps_the_order_of_its_servers() {
     let json: serde_json::Value = serde_json::from_str(&out).unwrap();
     let dirs = [0, 1, 2].map(|index| json["servers"][index]["dataDir"].as_str().unwrap());
     assert_eq!(dirs, ["first", "./data", "last"]);
+}
+
+#[test]
+fn no_check_passes_on_empty_missing_or_unrelated_input() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::create_dir(dir.path().join("folder")).unwrap();
+    std::fs::write(dir.path().join("empty"), "").unwrap();
+    std::fs::write(dir.path().join("text"), "hello\n").unwrap();
+    for command in [
+        "doctor X",
+        "check-config X",
+        "membership show X",
+        "backup verify --tree X",
+        "backup log X",
+        "restore --dry-run --from X --to-data-dir X.new",
+        "txn-log-toolkit --verify X",
+        "diff X X",
+        "snapshot-comparer -b 1 -n 1 -l X -r X",
+        "compare replay --left zabkeeper X",
+        "compare report --json X",
+    ] {
+        for input in ["folder", "empty", "text", "missing", "."] {
+            let line = command.replace('X', dir.path().join(input).to_str().unwrap());
+            let outcome = crate::support::outcome::zabkeeper(&line);
+            assert!(matches!(outcome.code, Some(1..=5)), "{line}: {outcome:?}");
+        }
+    }
 }

@@ -56,7 +56,7 @@ Examples:
 Exit codes:
   0  all is well
   1  something is damaged
-  2  wrong arguments
+  2  wrong arguments, or the directories hold nothing to check
   5  nothing is damaged, but acknowledged transactions may be missing";
 
 /// The number of times that `--set-aside` checks again.
@@ -114,6 +114,16 @@ pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
         Ok(diagnosis) => diagnosis,
         Err(error) => return console::fail(error, ExitCode::InvalidInvocation),
     };
+    // Only a zoo.cfg tells a new server from a wrong path.
+    let has_conf = !args.conf.is_empty() || args.servers.iter().any(|it| Path::new(it).is_file());
+    let is_empty = diagnosis.servers.iter().all(|(server, _)| server.contents.is_empty());
+    if is_empty && !has_conf && diagnosis.severity() == Severity::Note {
+        let names = args.servers.join(", ");
+        let text = format!(
+            "Nothing was checked: {names} has no log or snapshot. For a new server, name its zoo.cfg"
+        );
+        return console::fail(text, ExitCode::InvalidInvocation);
+    }
     let mut folders = Vec::new();
     // Without some files others may turn out not to be needed, either.
     for _ in 0..ROUNDS_MAX {
