@@ -116,3 +116,25 @@ fn a_refused_login_is_named() {
     let flags = [&format!("\"-D{login}\""), "-Dzookeeper.sasl.clientconfig=UnknownPeer"];
     check(&server.connect_string(), &flags, &[], "SASL: ");
 }
+
+#[test]
+fn a_list_that_is_too_long_names_the_limit() {
+    let setup = Setup::new(&["replyMaxBytes=512KB"], &[]);
+    let server = TestServer::start(Target::Zabkeeper, &setup);
+    let mut zk =
+        zabkeeper::client::ZooKeeper::connect(server.addr(), 20_000, crate::support::TIMEOUT)
+            .unwrap();
+    let (acl, mode) =
+        (zabkeeper::proto::Acl::open_unsafe(), zabkeeper::proto::CreateMode::Persistent);
+    zk.create("/locks", None, &acl, mode).unwrap();
+    for letter in ["a", "b", "c"] {
+        zk.create(&format!("/locks/{}", letter.repeat(900_000)), None, &acl, mode).unwrap();
+    }
+    for command in ["ls", "ls -R", "deleteall"] {
+        let outcome = crate::support::outcome::zabkeeper(&format!(
+            "cli -server {} {command} /locks",
+            server.addr()
+        ));
+        assert!(outcome.err.contains("replyMaxBytes"), "{command}: {}", outcome.err);
+    }
+}

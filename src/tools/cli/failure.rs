@@ -158,6 +158,11 @@ impl KeeperException {
                      connected and synced",
                 );
             }
+            // Only zabkeeper limits a reply. A reconfiguration has no path, and other causes.
+            Code::MarshallingError if self.path.as_ref().is_some_and(|path| !path.is_empty()) => {
+                let advice = "A long list of children needs a higher replyMaxBytes on the server";
+                return format!("{}\n{advice}", self.message());
+            }
             _ => return self.message(),
         };
         format!("{text}{}", self.path.as_deref().unwrap_or("null"))
