@@ -1,10 +1,11 @@
 //! `ExporterConfig`: the YAML file of jmx_exporter (`JmxCollector.loadConfig`). Pure.
 
 use serde_json::{Map, Value};
+use zabkeeper_net::sasl::java_regex;
 
 use super::exporter_page::Sample;
 use super::exporter_rule::{self, Rule};
-use super::java_regex::{self, Replacement};
+use super::replacement::Replacement;
 use super::yaml;
 use crate::common::text::java_number::parse_double;
 use crate::jolokia::{BeanServer, ObjectName};

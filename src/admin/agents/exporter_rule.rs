@@ -4,7 +4,7 @@ use regex::Regex;
 use serde_json::Value;
 
 use super::exporter_page::Sample;
-use super::java_regex::Replacement;
+use super::replacement::Replacement;
 use crate::common::text::java_number::{java_double, parse_double};
 use crate::jolokia::ObjectName;
 

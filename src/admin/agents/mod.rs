@@ -7,8 +7,8 @@ mod exporter;
 mod exporter_config;
 mod exporter_page;
 mod exporter_rule;
-mod java_regex;
 mod jolokia_agent;
+mod replacement;
 mod yaml;
 
 pub use agent::Agent;

@@ -8,7 +8,7 @@ use std::str::Chars;
 use regex::{Regex, RegexBuilder, escape};
 
 /// A compiled expression may use this much memory.
-const REGEX_BYTES_MAX: usize = 1 << 20;
+const REGEX_BYTES_MAX: usize = 10 << 20;
 
 /// Java's names for the classes of POSIX, which have only ASCII characters.
 const POSIX_CLASSES: [&str; 13] = [
@@ -17,7 +17,7 @@ const POSIX_CLASSES: [&str; 13] = [
 ];
 
 /// Errors: the expression is malformed, or needs something that the crate lacks.
-pub(super) fn compile(expression: &str) -> Result<Regex, String> {
+pub fn compile(expression: &str) -> Result<Regex, String> {
     build(&translate(expression)?)
 }
 

@@ -12,7 +12,7 @@ mod client_authentication;
 pub mod digest_md5;
 pub mod gssapi;
 pub mod jaas;
-mod java_regex;
+pub mod java_regex;
 pub mod kerberos_name;
 pub mod login;
 

@@ -1,34 +1,6 @@
-//! Patterns and replacements of `java.util.regex`, for the crate `regex`. Pure.
+//! Replacements of `java.util.regex`, for the crate `regex`. Pure.
 
 use regex::{Captures, Regex};
-
-/// Compiles a pattern. Errors: it is wrong, or needs backtracking, as a lookahead does.
-pub(super) fn compile(pattern: &str) -> Result<Regex, String> {
-    let (mut translated, mut rest) = (String::new(), pattern);
-    while let Some((plain, escaped)) = rest.split_once('\\') {
-        translated.push_str(plain);
-        let mut chars = escaped.chars();
-        let letter = chars.next().ok_or("it ends with a backslash")?;
-        rest = chars.as_str();
-        match letter {
-            // Java's classes are ASCII, and so they also compile to far smaller automata.
-            'w' => translated.push_str("[[:word:]]"),
-            'd' => translated.push_str("[0-9]"),
-            // With the backslash, these would be word boundaries.
-            '<' | '>' => translated.push(letter),
-            'Q' => {
-                let (literal, after) = rest.split_once("\\E").unwrap_or((rest, ""));
-                translated.push_str(&regex::escape(literal));
-                rest = after;
-            }
-            _ => translated.extend(['\\', letter]),
-        }
-    }
-    Regex::new(&(translated + rest)).map_err(|error| {
-        let text = error.to_string();
-        text.rsplit("error: ").next().unwrap_or(&text).to_owned()
-    })
-}
 
 /// A text with references to groups: `$1`, `${name}` (`Matcher.appendReplacement`).
 pub(super) struct Replacement(Vec<Part>);
