@@ -59,3 +59,16 @@ fn a_relative_path_of_the_configuration_is_no_warning() {
     let out = home.run(&["server", "zoo.cfg"]).out;
     assert!(out.contains("configuration from: zoo.cfg") && !out.contains("Prepend"), "{out}");
 }
+
+#[test]
+fn a_time_that_javas_failover_turns_off_is_not_called_malformed() {
+    let home = Home::new();
+    home.write("data/myid", "1");
+    let ports = [(); 2].map(|()| zabkeeper::common::net::reserved_port::Port::claim().unwrap());
+    let member = format!("server.1={}:{}", ports[0].addr(), ports[1].number());
+    let member = format!("standaloneEnabled=false\n{member}\ninitLimit=5\nsyncLimit=2");
+    home.configure(&format!("dataDir=./data\n{member}\nfailover=java\nshutdown.drainTime=5s"));
+    let (findings, _) = home.findings();
+    assert!(findings.contains("no effect with failover=java"), "{findings}");
+    assert!(!findings.contains("counts as"), "{findings}");
+}

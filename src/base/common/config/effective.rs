@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::config_option::{ConfigOption, Status};
 use super::jvm_properties;
+use super::maintenance_settings::OFF_WITH_JAVA_FAILOVER;
 use super::misreading::misread;
 use super::options::{OPTIONS, chooses_the_mode, find, rows};
 use super::quorum_peer_config::Configuration;
@@ -309,6 +310,12 @@ impl Report<'_> {
             Status::InEffect if self.is_idle(option) => not_needed("only in an ensemble"),
             Status::InEffect => {
                 let value = self.values.get(option.key).cloned().flatten();
+                // Then the value says nothing about how the text was read.
+                let is_turned_off = OFF_WITH_JAVA_FAILOVER.contains(&option.key)
+                    && self.values.get("failover").is_some_and(|it| it.as_deref() == Some("java"));
+                if is_turned_off && misread(option, text, None).is_none() {
+                    return not_needed("no effect with failover=java");
+                }
                 let counts = in_option_syntax(option, value);
                 misread(option, text, counts.as_deref()).map_or(Effect::InEffect, Effect::Mistake)
             }

@@ -56,6 +56,10 @@ impl ShownValue for Failover {
     }
 }
 
+/// The options that `failover=java` turns off.
+pub(super) const OFF_WITH_JAVA_FAILOVER: [&str; 4] =
+    ["leader.priority", "leaderChange.holdTime", "leaderChange.silenceTime", "shutdown.drainTime"];
+
 impl MaintenanceSettings {
     /// Applies `failover=java`. It overrides the other options, so that one line suffices in an incident.
     pub(super) fn apply_failover(&mut self, reader: &mut Reader<'_>) {
@@ -63,12 +67,13 @@ impl MaintenanceSettings {
             return;
         }
         let priority = std::mem::replace(&mut self.leader_priority, LeaderPriority::Normal);
-        for (key, was_on) in [
-            ("leader.priority", priority != LeaderPriority::Normal),
-            ("leaderChange.holdTime", std::mem::take(&mut self.hold_time_ms) > 0),
-            ("leaderChange.silenceTime", std::mem::take(&mut self.silence_time_ms) > 0),
-            ("shutdown.drainTime", std::mem::take(&mut self.drain_time_ms) > 0),
-        ] {
+        let were_on = [
+            priority != LeaderPriority::Normal,
+            std::mem::take(&mut self.hold_time_ms) > 0,
+            std::mem::take(&mut self.silence_time_ms) > 0,
+            std::mem::take(&mut self.drain_time_ms) > 0,
+        ];
+        for (key, was_on) in OFF_WITH_JAVA_FAILOVER.into_iter().zip(were_on) {
             if was_on && reader.system.get(&format!("zookeeper.{key}")).is_some() {
                 reader.warn(format!("{key} has no effect with failover=java"));
             }
