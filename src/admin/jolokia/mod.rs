@@ -62,12 +62,17 @@ fn answer(
     body: &[u8],
 ) -> Response {
     let now = time::wall_ms();
+    let parameter = |name: &str| request.parameter(name).map(str::to_owned);
     let answer = if request.method() == "POST" {
         let refusal = authorizer.authorize(request).err().map(|(_, why)| why);
-        protocol::answer_body(&Beans::new(process, refusal, request.end_signal()), body, now)
+        protocol::answer_body(
+            &Beans::new(process, refusal, request.end_signal()),
+            body,
+            &parameter,
+            now,
+        )
     } else {
         let beans = Beans::new(process, Some("Writing needs a POST"), request.end_signal());
-        let parameter = |name: &str| request.parameter(name).map(str::to_owned);
         protocol::answer_path(&beans, path, &parameter, now)
     };
     Response::new(200, "text/plain;charset=utf-8", answer.to_string())

@@ -129,27 +129,51 @@ pub(super) fn answer_path(
         }
         _ => {}
     }
-    if let Some(depth) = parameter("maxDepth").and_then(|depth| depth.parse::<u64>().ok()) {
-        request.insert("config".to_owned(), json!({ "maxDepth": depth }));
-    }
     let mut beans_left = BEANS_MAX;
     // Links must not change anything.
-    answer(beans, &Value::Object(request), &mut beans_left, false, now)
+    answer(beans, &with_options(Value::Object(request), parameter), &mut beans_left, false, now)
+}
+
+/// Adds the options of the URL to a request. Its own `config` wins.
+fn with_options(mut request: Value, parameter: &dyn Fn(&str) -> Option<String>) -> Value {
+    let depth = parameter("maxDepth").and_then(|depth| depth.parse::<u64>().ok()).map(Value::from);
+    for (name, value) in
+        [("maxDepth", depth), ("ignoreErrors", parameter("ignoreErrors").map(Value::from))]
+    {
+        if let (Some(value), Some(request)) = (value, request.as_object_mut())
+            && let Value::Object(config) = request.entry("config").or_insert_with(|| json!({}))
+        {
+            config.entry(name).or_insert(value);
+        }
+    }
+    request
+}
+
+fn ignores_errors(request: &Value) -> bool {
+    let is_on =
+        |text: &str| ["true", "yes", "on", "1"].iter().any(|on| text.eq_ignore_ascii_case(on));
+    request
+        .pointer("/config/ignoreErrors")
+        .is_some_and(|it| it == true || it.as_str().is_some_and(is_on))
 }
 
 /// Answers the body of a POST: one request, or a list of them.
-pub(super) fn answer_body(beans: &dyn BeanServer, body: &[u8], now: WallMs) -> Value {
+pub(super) fn answer_body(
+    beans: &dyn BeanServer,
+    body: &[u8],
+    parameter: &dyn Fn(&str) -> Option<String>,
+    now: WallMs,
+) -> Value {
     let refuse = |text: String| failed(None, &Failure::bad_request(text), now);
     let mut beans_left = BEANS_MAX;
+    let mut answer_one =
+        |request| answer(beans, &with_options(request, parameter), &mut beans_left, true, now);
     match serde_json::from_slice(body) {
         Ok(Value::Array(requests)) if requests.len() > REQUESTS_MAX => {
             refuse(format!("{} requests are too many: send {REQUESTS_MAX}", requests.len()))
         }
-        Ok(Value::Array(requests)) => {
-            let answers = requests.iter();
-            answers.map(|request| answer(beans, request, &mut beans_left, true, now)).collect()
-        }
-        Ok(request @ Value::Object(_)) => answer(beans, &request, &mut beans_left, true, now),
+        Ok(Value::Array(requests)) => requests.into_iter().map(answer_one).collect(),
+        Ok(request @ Value::Object(_)) => answer_one(request),
         Ok(_) => refuse("The body must be an object or a list of objects".to_owned()),
         Err(error) => refuse(format!("The body is no JSON: {error}")),
     }
@@ -243,6 +267,7 @@ fn read(beans: &dyn BeanServer, request: &Value, beans_left: &mut usize) -> Resu
     let name = name_of(request.get("mbean").and_then(Value::as_str))?;
     let wanted: Option<Vec<&str>> = match request.get("attribute") {
         None | Some(Value::Null) => None,
+        Some(Value::Array(names)) if names.is_empty() => None,
         Some(Value::String(one)) => Some(vec![one]),
         Some(Value::Array(names)) => Some(names.iter().filter_map(Value::as_str).collect()),
         Some(_) => return Err(Failure::bad_request("attribute must be a text or a list of texts")),
@@ -256,6 +281,12 @@ fn read(beans: &dyn BeanServer, request: &Value, beans_left: &mut usize) -> Resu
         let mut values = Map::new();
         for wanted in wanted.iter().flatten() {
             let found = attributes.iter().find(|attribute| attribute.name == *wanted);
+            if found.is_none() && !is_one && ignores_errors(request) {
+                let Failure { class, text, .. } = Failure::no_attribute(wanted);
+                values
+                    .insert((*wanted).to_owned(), format!("ERROR: {text} (class {class})").into());
+                continue;
+            }
             let found = found.ok_or_else(|| Failure::no_attribute(wanted))?;
             if is_one {
                 return inner(found.value.clone(), request.get("path"));
@@ -525,7 +556,7 @@ mod tests {
     }
 
     fn post(body: &Value) -> Value {
-        let answer = answer_body(&two(), body.to_string().as_bytes(), WallMs(7000));
+        let answer = answer_body(&two(), body.to_string().as_bytes(), &|_| None, WallMs(7000));
         match answer {
             Value::Array(answers) => answers.iter().map(outcome).collect(),
             one => outcome(&one),
@@ -544,6 +575,27 @@ mod tests {
         assert_eq!([get("/read/d:name0=b"), get("/read/e:*")], [missing.clone(), missing]);
         let missing = json!([404, "javax.management.AttributeNotFoundException"]);
         assert_eq!(get("/read/d:name0=a/X"), missing);
+    }
+
+    /// As Jolokia 1.7.2 answers.
+    #[test]
+    fn errors_are_ignored_on_request_and_an_empty_list_means_all() {
+        let error =
+            "ERROR: No such attribute: X (class javax.management.AttributeNotFoundException)";
+        let partial = json!({ "N": 5, "X": error });
+        assert_eq!(get("/read/d:name0=a/N,X?ignoreErrors=true"), partial);
+        assert_eq!(get("/read/d:name0=a/X?ignoreErrors=true")[0], 404);
+        let mut read = json!({ "type": "read", "mbean": "d:name0=a", "attribute": ["N", "X"] });
+        assert_eq!(post(&read)[0], 404);
+        let in_url = |name: &str| (name == "ignoreErrors").then(|| "true".to_owned());
+        assert_eq!(
+            answer_body(&two(), read.to_string().as_bytes(), &in_url, WallMs(0))["value"],
+            partial
+        );
+        read["config"] = json!({ "ignoreErrors": true });
+        assert_eq!(post(&read), partial);
+        read["attribute"] = json!([]);
+        assert_eq!(post(&read), json!({ "N": 5, "T": "t" }));
     }
 
     #[test]
