@@ -133,6 +133,36 @@ fn assert_same(tree: &DataTree, expected: &DataTree) {
         lines.collect::<Vec<_>>().join("\n")
     };
     assert_eq!(show(tree), show(expected));
+    assert_eq!(listed(tree), listed(expected));
+}
+
+/// All names, in the order in which clients get them.
+fn listed(tree: &DataTree) -> Vec<String> {
+    let (mut left, mut names) = (Vec::from_iter(tree.node("/")), Vec::new());
+    while let Some(node) = left.pop() {
+        names.extend(node.child_nodes().map(|child| child.name().to_owned()));
+        left.extend(node.child_nodes());
+    }
+    names
+}
+
+#[test]
+fn the_children_of_one_multi_have_the_same_order_after_a_load() {
+    let txn = |word: &str| match word.strip_prefix('-') {
+        Some(path) => Txn::Delete(DeleteTxn { path: path.into() }),
+        None => {
+            let (path, acl) = (word.into(), Acl::open_unsafe());
+            Txn::Create(CreateTxn { path, data: None, acl, ephemeral: false, parent_cversion: -1 })
+        }
+    };
+    let mut history = History::new();
+    for multi in ["/z", "/c /a /e /a/2 /a/1 /x -/x /b /d -/c /a/3", "/0"] {
+        history.apply(SessionId(1), Txn::Multi(multi.split(' ').map(txn).collect()));
+    }
+    let loaded = DataTree::load(options(), &mut &history.tree.serialize()[..]).unwrap();
+    for tree in [&history.tree, &loaded] {
+        assert_eq!(listed(tree).join(" "), "0 e d b a z zookeeper config quota 3 2 1");
+    }
 }
 
 /// Checks that a snapshot and the transactions after it give the tree.

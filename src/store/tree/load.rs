@@ -129,6 +129,7 @@ impl DataTree {
         let acl_bytes = tree.load_acls(reader, bytes_max)?;
         tree.load_nodes(reader, acl_bytes, bytes_max)?;
         tree.index_loaded()?;
+        tree.nodes.sort_loaded();
         // The root counts again, as "/": Compat, see `approximate_data_size`.
         tree.node_data_size += 1 + tree.at(NodeId::ROOT).data_len() as i64;
         tree.setup_quota();

@@ -4,6 +4,8 @@
 //! path by walking from the node up to the root. That saves the strings, and growth never copies
 //! nodes.
 
+mod child_order;
+
 use std::sync::{Arc, Weak};
 
 use super::contents::{ContentId, Contents, Data};
@@ -28,6 +30,9 @@ pub(super) struct NodeHashMap {
     live: usize,
     /// Nodes freed while a walk was open. The walk still needs their links.
     lingering: Vec<NodeId>,
+    /// New nodes that may not have their place in the order of children yet.
+    unplaced: Vec<NodeId>,
+    is_in_multi: bool,
     walks: WalkToken,
     /// The answers for nodes that do not exist. No id given out here names one.
     nothing: DataNode,
@@ -50,6 +55,8 @@ impl NodeHashMap {
             unindexed: Slabs::default(),
             live: 1,
             lingering: Vec::new(),
+            unplaced: Vec::new(),
+            is_in_multi: false,
             walks: Arc::new(()),
             nothing,
             nothing_more: Extras::default(),
@@ -214,11 +221,12 @@ impl NodeHashMap {
         to_text(path)
     }
 
-    /// Adds a node as the newest child of `parent`. The path must be new; `hash` is its hash.
+    /// Adds a node as a child of `parent`. The path must be new; `hash` is its hash.
     pub(super) fn insert(&mut self, parent: NodeId, new: NewNode<'_>, hash: PathHash) -> NodeId {
         debug_assert_eq!(self.unindexed.len(), 0, "loaded nodes are indexed before any other");
         let id = self.link(parent, new);
         self.index.insert(hash, id.0);
+        self.place(id);
         id
     }
 
@@ -404,10 +412,15 @@ mod tests {
     }
 
     fn insert(store: &mut NodeHashMap, path: &str) -> NodeId {
+        insert_at(store, path, 1)
+    }
+
+    fn insert_at(store: &mut NodeHashMap, path: &str, czxid: i64) -> NodeId {
         let (parent, name) = path.rsplit_once('/').unwrap();
         let parent = store.find(parent).unwrap();
         let hash = store.hash(path);
-        store.insert(parent, node(name), hash)
+        let stat = StatPersisted { czxid: Zxid(czxid), ..STAT };
+        store.insert(parent, NewNode { stat: &stat, ..node(name) }, hash)
     }
 
     fn children(store: &NodeHashMap, id: NodeId) -> Vec<&str> {
@@ -497,8 +510,7 @@ mod tests {
                 let has_parent = parent.is_empty() || model.contains_key(parent);
                 let has_children = model.keys().any(|key| key.starts_with(&below));
                 if *create && has_parent && !model.contains_key(&path) {
-                    let id = insert(&mut store, &path);
-                    store.node_mut(id).czxid = Zxid(number as i64);
+                    insert_at(&mut store, &path, number as i64);
                     model.insert(path, number);
                 } else if !create && !has_children && model.remove(&path).is_some() {
                     let (id, hash) = (store.find(&path).unwrap(), store.hash(&path));

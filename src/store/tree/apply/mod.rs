@@ -102,6 +102,7 @@ impl DataTree {
         result.multi.reserve_exact(txns.len());
         let failed = txns.iter().any(|txn| matches!(txn, Txn::Error(_)));
         let mut after_error = false;
+        self.nodes.begin_multi();
         for txn in txns {
             let part = match txn {
                 Txn::Error(_) => {
@@ -117,6 +118,7 @@ impl DataTree {
             }
             result.multi.push(part);
         }
+        self.nodes.end_multi();
         result
     }
 
