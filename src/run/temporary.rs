@@ -34,7 +34,7 @@ maxClientCnxns=0
 ";
 
 /// Each counts unless the user sets it.
-const PROPERTIES: [(&str, &str); 8] = [
+const PROPERTIES: [(&str, &str); 9] = [
     ("zookeeper.admin.serverAddress", "127.0.0.1"),
     ("zookeeper.admin.serverPort", "0"),
     ("zookeeper.4lw.commands.whitelist", "*"),
@@ -43,6 +43,8 @@ const PROPERTIES: [(&str, &str); 8] = [
     ("zookeeper.preAllocSize", "256"),
     ("zookeeper.forceSync", "no"),
     ("zookeeper.log.level", "WARN"),
+    // It would warn of the open ACL of an empty tree.
+    ("zookeeper.log.level.AdminServer", "ERROR"),
 ];
 
 /// The directory of a temporary server, which is removed when this is dropped.

@@ -64,3 +64,10 @@ fn it_never_takes_the_data_of_a_configuration() {
     let refused = zabkeeper("server --temporary zoo.cfg");
     assert!(refused.code == Some(2) && refused.err.contains("takes only -D"), "{refused:?}");
 }
+
+#[test]
+fn it_warns_of_the_users_settings_but_not_of_its_own() {
+    let log = zabkeeper("server --temporary -Dzookeeper.skipACL=yes").err;
+    assert!(log.contains("skipACL=yes"), "{log}");
+    assert!(!["forceSync", "dataDir", "Everybody"].iter().any(|it| log.contains(it)), "{log}");
+}

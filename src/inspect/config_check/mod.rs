@@ -187,6 +187,11 @@ pub fn log_warnings(configuration: &Configuration, args: &[String], line: &Comma
     let file = if let [file] = args { Some(file.as_str()) } else { None };
     let options = effective_options(configuration, &written(file, line));
     let mut findings = local_findings(configuration, file, line, &options);
+    // Only a temporary server has no arguments, and it is meant to lose its data.
+    if args.is_empty() {
+        findings
+            .retain(|it| !it.text.starts_with("forceSync=no") && !it.text.starts_with("dataDir="));
+    }
     findings.extend(parts::check_certificates(configuration, time::wall_ms()));
     findings.retain(|finding| finding.severity != Severity::Note);
     for finding in findings.iter().take(LOGGED_FINDINGS_MAX) {
