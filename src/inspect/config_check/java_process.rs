@@ -6,6 +6,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use super::release_defaults::{ReleaseLine, release_of_jar};
 use crate::common::config::jvm_flags::JvmFlags;
 use crate::common::os::procfs::{self, Process};
 use crate::common::text::properties;
@@ -15,6 +16,8 @@ const CONFIGURATION_BYTES_MAX: u64 = 1 << 20;
 
 pub(super) struct JavaProcess {
     pub(super) id: u32,
+    /// By the name of its jar.
+    pub(super) release: Option<ReleaseLine>,
     /// From its arguments, their files, and the variables that a JVM reads.
     pub(super) flags: JvmFlags,
     pub(super) environment: BTreeMap<String, String>,
@@ -58,6 +61,7 @@ impl JavaProcess {
                 == Some(true);
         Some(JavaProcess {
             id,
+            release: release(&process, arguments),
             flags,
             environment,
             directory,
@@ -67,6 +71,13 @@ impl JavaProcess {
             unread,
         })
     }
+}
+
+/// An open file has its real name, also if the class path has a wildcard or a link.
+fn release(process: &Process, arguments: &[String]) -> Option<ReleaseLine> {
+    let mut open = process.descriptors().into_iter().flatten().flat_map(fs::read_link);
+    open.find_map(|file| release_of_jar(file.to_str()?.trim_end_matches(" (deleted)")))
+        .or_else(|| arguments.iter().flat_map(|it| it.split(':')).find_map(release_of_jar))
 }
 
 /// Only the same user and root may read these.

@@ -19,6 +19,7 @@ mod member_certificate;
 mod names;
 mod parts;
 mod ports;
+mod release_defaults;
 mod replacement;
 mod report;
 

@@ -8,6 +8,7 @@ use super::env_files::{self, VARIABLES};
 use super::finding::{Finding, error, note, warning};
 use super::java_process::JavaProcess;
 use super::log_files;
+use super::release_defaults::{self, LostDefault};
 use crate::admin::Agent;
 use crate::command_line::CommandLine;
 use crate::common::config::effective::{Effect, EffectiveOption, Source};
@@ -36,6 +37,7 @@ impl Replacement<'_> {
             |what| warning(format!("cannot compare all of Java's server (process {id}): {what}"));
         let mut findings: Vec<Finding> = java.unread.iter().map(unread).collect();
         findings.extend(self.settings());
+        findings.extend(self.defaults());
         findings.extend(java.flags.agents.iter().flat_map(|flag| self.agent(flag)));
         findings.extend(self.log());
         for name in VARIABLES {
@@ -52,6 +54,19 @@ impl Replacement<'_> {
         }
         findings.push(note(format!("compared with the running Java server: process {id}")));
         findings
+    }
+
+    fn defaults(&self) -> Vec<Finding> {
+        let Some(release @ (major, minor)) = self.java.release else {
+            return vec![note("no jar tells Java's release, so the defaults of 3.9 are assumed")];
+        };
+        let finding = |LostDefault { key, value, what, is_grave }| {
+            let what = format!("{what} (the default of {major}.{minor})");
+            let text = lost(&what, &self.in_file(key, &value.to_string()));
+            if is_grave { error(text) } else { warning(text) }
+        };
+        let defaults = release_defaults::lost(release, &self.java.flags.system, self.configuration);
+        defaults.into_iter().map(finding).collect()
     }
 
     fn settings(&self) -> Vec<Finding> {

@@ -253,3 +253,25 @@ fn the_first_advice_for_a_flag_that_java_ignores_is_to_remove_it() {
     home.environment.push(("JVMFLAGS", "-Dquorum.auth.enableSasl=true".to_owned()));
     home.check_refused(2, &["members ignore it and run without this protection, so remove it"]);
 }
+
+#[test]
+fn check_config_knows_the_defaults_of_the_running_release() {
+    for (version, line) in [
+        ("3.10.0", Some(["error: ", "zoo.cfg: admin.enableServer=false"])),
+        ("3.9.7", None),
+        ("3.8.6", Some(["warning: ", "zoo.cfg: admin.restore.enabled=false"])),
+        ("3.4.14", Some(["error: ", "zoo.cfg: admin.enableServer=false"])),
+    ] {
+        let home = Home::new();
+        home.configure("dataDir=./data");
+        let jars = format!("zookeeper-jute-1.2.3.jar:lib/zookeeper-{version}.jar:conf");
+        let _server = stand_in(&home, &["-cp", &jars]);
+        if let Some(line) = line {
+            let (findings, _) = home.findings();
+            check_line(&findings, &line);
+            follow_advice(&home, &findings);
+        }
+        let (findings, _) = home.findings();
+        assert!(findings.contains("compared with") && !findings.contains("be lost"), "{findings}");
+    }
+}
