@@ -197,7 +197,8 @@ fn clients_need_certificates(config: &ServerConfig) -> bool {
 /// A failure does not stop the start, because a server without TLS for clients needs no `ssl.*`.
 fn load_client_trust(config: &ServerConfig) -> Option<TlsContext> {
     const EFFECT: &str = "Certificates at the admin port give no x509 ids";
-    if config.tls.trust_store_location.is_none() {
+    if config.tls.trust_store_location.is_none() && config.tls.server_trust_store_location.is_none()
+    {
         log::info!("{EFFECT}: ssl.trustStore.location is not set");
         return None;
     }

@@ -76,10 +76,7 @@ impl Resources {
 
 fn load(settings: &TlsSettings) -> Option<Arc<TlsContext>> {
     // A pipe can be read only once, and the port needs it.
-    let stores = [&settings.key_store_location, &settings.trust_store_location];
-    let passwords = [&settings.key_store_password_path, &settings.trust_store_password_path];
-    let mut paths = stores.into_iter().chain(passwords).flatten();
-    let has_only_files = paths.all(|path| path.is_file() || path.as_os_str().is_empty());
+    let has_only_files = settings.files().all(|path| path.is_file());
     // The port reports wrong files.
     has_only_files.then(|| TlsContext::load_for_client(settings).ok().map(Arc::new)).flatten()
 }

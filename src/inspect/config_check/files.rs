@@ -92,6 +92,11 @@ fn secret_files(configuration: &Configuration) -> Vec<(&'static str, PathBuf, &'
             "the private key",
         );
         add(
+            key("ssl.client.keyStore.location", "ssl.quorum.client.keyStore.location"),
+            tls.client_key_store_location.as_deref(),
+            "the private key",
+        );
+        add(
             key("ssl.keyStore.passwordPath", "ssl.quorum.keyStore.passwordPath"),
             key_store_password_path.as_deref(),
             "a password",

@@ -17,10 +17,7 @@ pub(super) fn check(
     let Some((quorum, me)) = configuration.quorum.as_ref().zip(me) else { return Vec::new() };
     let tls = &quorum.tls;
     // A pipe can be read only once, and the server needs it.
-    let stores = [&tls.key_store_location, &tls.trust_store_location];
-    let passwords = [&tls.key_store_password_path, &tls.trust_store_password_path];
-    let mut paths = stores.into_iter().chain(passwords).flatten();
-    let has_only_files = paths.all(|path| path.is_file() || path.as_os_str().is_empty());
+    let has_only_files = tls.files().all(|path| path.is_file());
     let has_tls = quorum.ssl_quorum || quorum.port_unification;
     if !(has_tls && tls.hostname_verification && has_only_files) {
         return Vec::new();

@@ -39,12 +39,7 @@ pub(super) fn check(configuration: &Configuration, now: WallMs) -> Vec<Finding> 
 /// Returns the findings about key and trust stores alone. Uses no network.
 pub(super) fn check_certificates(configuration: &Configuration, now: WallMs) -> Vec<Finding> {
     // A pipe can be read only once, and the server needs it.
-    let has_only_files = |tls: &&TlsSettings| {
-        let stores = [&tls.key_store_location, &tls.trust_store_location];
-        let passwords = [&tls.key_store_password_path, &tls.trust_store_password_path];
-        let mut paths = stores.into_iter().chain(passwords).flatten();
-        paths.all(|path| path.is_file() || path.as_os_str().is_empty())
-    };
+    let has_only_files = |tls: &&TlsSettings| tls.files().all(|path| path.is_file());
     let mut findings = Vec::new();
     for settings in tls_in_use(configuration).into_iter().filter(has_only_files) {
         let is_member = settings.side == TlsSide::Quorum

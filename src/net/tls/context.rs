@@ -26,7 +26,9 @@ use super::cipher_suites::Offer;
 use super::key_entry::KeyEntry;
 use super::key_exchange::{ALL_GROUPS, FAST_GROUPS};
 use super::key_manager::{KEYS_OF_SUITES, KeyManager};
-use super::key_store::{load_key_store, load_trust_store};
+use super::key_store::{
+    load_client_key_store, load_key_store, load_server_trust_store, load_trust_store,
+};
 use super::peer_certificate::Purpose;
 use super::peer_host::PeerHost;
 use super::revocation::RevocationChecker;
@@ -136,8 +138,12 @@ impl TlsContext {
         let address = wire.peer_addr()?.ip().to_canonical();
         let host = PeerHost::of_client(&self.settings, address, members);
         let identity = self.current.load_full();
-        let verifier =
-            self.verifier(&identity, self.settings.client_auth, host, wire.end_signal().clone());
+        let verifier = self.verifier(
+            &identity.accepting_trust,
+            self.settings.client_auth,
+            host,
+            wire.end_signal().clone(),
+        );
         Ok((identity, verifier))
     }
 
@@ -168,7 +174,7 @@ impl TlsContext {
         let address = address.to_canonical();
         let host = PeerHost::of_server(&self.settings, address, host);
         let identity = self.current.load_full();
-        let verifier = self.verifier(&identity, ClientAuth::None, host, end);
+        let verifier = self.verifier(&identity.trust, ClientAuth::None, host, end);
         let config = identity.client_config(Arc::clone(&verifier));
         let session = ClientConnection::new(config.into(), ServerName::from(address));
         Ok((session.map_err(io::Error::other)?, verifier))
@@ -178,7 +184,8 @@ impl TlsContext {
     pub fn first_to_expire(&self) -> Option<Validity> {
         self.poll_for_changes();
         let identity = self.current.load();
-        let own = identity.keys.0.iter().flat_map(KeyEntry::chain);
+        let own =
+            identity.keys.0.iter().chain(&identity.connecting_keys.0).flat_map(KeyEntry::chain);
         own.filter_map(validity).min_by_key(|one| one.until)
     }
 
@@ -219,12 +226,12 @@ impl TlsContext {
 
     fn verifier(
         &self,
-        identity: &Identity,
+        trust: &Arc<TrustManager>,
         client_auth: ClientAuth,
         host: Option<PeerHost>,
         end: StopSignal,
     ) -> Arc<PeerVerifier> {
-        let trust = Arc::clone(&identity.trust);
+        let trust = Arc::clone(trust);
         Arc::new(PeerVerifier::new(trust, self.revocation.clone(), client_auth, host, end))
     }
 }
@@ -252,6 +259,10 @@ struct Identity {
     client: ConfigBuilder<ClientConfig, WantsVerifier>,
     keys: Arc<KeyManager>,
     trust: Arc<TrustManager>,
+    /// The same as `keys`, unless `client.keyStore` is set.
+    connecting_keys: Arc<KeyManager>,
+    /// The same as `trust`, unless `server.trustStore` is set.
+    accepting_trust: Arc<TrustManager>,
 }
 
 impl Identity {
@@ -272,9 +283,14 @@ impl Identity {
             )));
         }
         let trusted = load_trust_store(settings)?;
+        let (connecting, accepted) =
+            (load_client_key_store(settings)?, load_server_trust_store(settings)?);
+        for warning in connecting.iter().flat_map(|store| &store.warnings) {
+            warn!("{prefix}client.keyStore: {warning}");
+        }
         // Between servers both sides need it.
-        let needs_trust =
-            settings.client_auth != ClientAuth::None || settings.side == TlsSide::Quorum;
+        let needs_trust = settings.client_auth != ClientAuth::None && accepted.is_none()
+            || settings.side == TlsSide::Quorum;
         if needs_trust && trusted.is_none() {
             return Err(TlsError(format!(
                 "{prefix}trustStore.location is not set; certificates of others are checked with it \
@@ -286,14 +302,20 @@ impl Identity {
             let builder = ServerConfig::builder_with_provider(provider(offer, groups));
             builder.with_protocol_versions(&offer.versions).map_err(unusable)
         };
+        let (keys, trust) =
+            (Arc::new(keys), Arc::new(TrustManager::new(trusted.unwrap_or_default())));
         Ok(Identity {
             fast_server: server(&FAST_GROUPS)?,
             server: server(&ALL_GROUPS)?,
             client: ClientConfig::builder_with_provider(provider(offer, &ALL_GROUPS))
                 .with_protocol_versions(&offer.versions)
                 .map_err(unusable)?,
-            keys: Arc::new(keys),
-            trust: Arc::new(TrustManager::new(trusted.unwrap_or_default())),
+            connecting_keys: connecting
+                .map_or(Arc::clone(&keys), |it| Arc::new(KeyManager(it.entries))),
+            accepting_trust: accepted
+                .map_or(Arc::clone(&trust), |it| Arc::new(TrustManager::new(it))),
+            keys,
+            trust,
         })
     }
 
@@ -311,7 +333,7 @@ impl Identity {
 
     fn client_config(&self, verifier: Arc<PeerVerifier>) -> ClientConfig {
         let builder = self.client.clone().dangerous().with_custom_certificate_verifier(verifier);
-        let mut config = builder.with_client_cert_resolver(Arc::clone(&self.keys) as _);
+        let mut config = builder.with_client_cert_resolver(Arc::clone(&self.connecting_keys) as _);
         config.resumption = Resumption::disabled();
         config.enable_sni = false; // Java sends none between servers.
         config
@@ -331,19 +353,13 @@ fn provider(offer: &Offer, groups: &[&'static dyn SupportedKxGroup]) -> Arc<Cryp
 type FileState = Option<(u64, u64, u64, i64, i64, i64, i64)>;
 
 fn file_states(settings: &TlsSettings) -> Vec<FileState> {
-    let files: [&Option<PathBuf>; 4] = [
-        &settings.key_store_location,
-        &settings.key_store_password_path,
-        &settings.trust_store_location,
-        &settings.trust_store_password_path,
-    ];
     let state = |path: &PathBuf| {
         let file = fs::metadata(path).ok()?;
         let (modified, changed) =
             ((file.mtime(), file.mtime_nsec()), (file.ctime(), file.ctime_nsec()));
         Some((file.dev(), file.ino(), file.size(), modified.0, modified.1, changed.0, changed.1))
     };
-    files.into_iter().flatten().map(state).collect()
+    settings.files().map(state).collect()
 }
 
 #[cfg(test)]

@@ -8,7 +8,9 @@ use rustls::version::TLS13;
 
 use super::cipher_suites::Offer;
 use super::key_manager::{KEYS_OF_SUITES, KeyManager};
-use super::key_store::{load_key_store, load_trust_store};
+use super::key_store::{
+    load_client_key_store, load_key_store, load_server_trust_store, load_trust_store,
+};
 use super::path_rules;
 use super::peer_certificate::{PeerCertificate, Purpose};
 use super::peer_host::PeerHost;
@@ -28,6 +30,39 @@ pub struct Diagnosis {
     pub warnings: Vec<String>,
 }
 
+/// `client.keyStore` and `server.trustStore`, which both concern the certificate of the connecting side.
+struct SplitStores {
+    keys: Option<KeyManager>,
+    trust: Option<TrustManager>,
+}
+
+impl SplitStores {
+    fn load(settings: &TlsSettings) -> SplitStores {
+        SplitStores {
+            keys: load_client_key_store(settings).ok().flatten().map(|it| KeyManager(it.entries)),
+            trust: load_server_trust_store(settings).ok().flatten().map(TrustManager::new),
+        }
+    }
+
+    /// The keys that are shown for this purpose, what checks them, and the issuers that it asks for.
+    fn choose<'a>(
+        &'a self,
+        purpose: Purpose,
+        keys: &'a KeyManager,
+        trust: &'a TrustManager,
+    ) -> (&'a KeyManager, &'a TrustManager, Vec<&'a [u8]>) {
+        if purpose == Purpose::Accept {
+            return (keys, trust, Vec::new());
+        }
+        let trust = self.trust.as_ref().unwrap_or(trust);
+        (
+            self.keys.as_ref().unwrap_or(keys),
+            trust,
+            trust.subjects().iter().map(AsRef::as_ref).collect(),
+        )
+    }
+}
+
 /// `is_member`: other servers with a trust store like this one check the own certificates, in both
 /// directions. Leaves out what [`TlsContext::load`](super::context::TlsContext::load) refuses, and
 /// the dates of the own certificates.
@@ -42,10 +77,10 @@ pub fn diagnose(settings: &TlsSettings, is_member: bool) -> Diagnosis {
     let trust = TrustManager::new(load_trust_store(settings).ok().flatten().unwrap_or_default());
     let keys = KeyManager(store.entries);
     let tls_1_2 = || offer.suites.iter().filter(|suite| suite.tls13().is_none());
-    let issuers: Vec<&[u8]> = trust.subjects().iter().map(AsRef::as_ref).collect();
+    let split = SplitStores::load(settings);
     for &purpose in &[Purpose::Accept, Purpose::Connect][..1 + usize::from(is_member)] {
-        let issuers = if purpose == Purpose::Connect { issuers.as_slice() } else { &[] };
-        let Some(entry) = keys.choose(purpose, &schemes(), issuers, None) else {
+        let (keys, trust, issuers) = split.choose(purpose, &keys, &trust);
+        let Some(entry) = keys.choose(purpose, &schemes(), &issuers, None) else {
             break;
         };
         let name = format!("{prefix}keyStore: the certificate of {}", entry.validity.owner);
@@ -94,16 +129,16 @@ pub fn diagnose(settings: &TlsSettings, is_member: bool) -> Diagnosis {
 pub fn diagnose_host(settings: &TlsSettings, host: &str, address: IpAddr) -> Vec<String> {
     let Ok(Some(store)) = load_key_store(settings) else { return Vec::new() };
     let trust = TrustManager::new(load_trust_store(settings).ok().flatten().unwrap_or_default());
-    let issuers: Vec<&[u8]> = trust.subjects().iter().map(AsRef::as_ref).collect();
+    let split = SplitStores::load(settings);
     let keys = KeyManager(store.entries);
     let as_server = PeerHost::of_server(settings, address, host);
     let as_client = PeerHost::of_client(settings, address, vec![host.to_owned()]);
     let as_client = as_client.filter(|_| settings.client_auth != ClientAuth::None);
-    let directions =
-        [(Purpose::Accept, &[][..], as_server), (Purpose::Connect, &issuers, as_client)];
+    let directions = [(Purpose::Accept, as_server), (Purpose::Connect, as_client)];
     let (mut warnings, mut refused) = (Vec::new(), None);
-    for (purpose, issuers, peer) in directions {
-        let Some((entry, peer)) = keys.choose(purpose, &schemes(), issuers, None).zip(peer) else {
+    for (purpose, peer) in directions {
+        let (keys, _, issuers) = split.choose(purpose, &keys, &trust);
+        let Some((entry, peer)) = keys.choose(purpose, &schemes(), &issuers, None).zip(peer) else {
             continue;
         };
         let der = entry.chain().first();

@@ -76,6 +76,32 @@ pub fn load_trust_store(
     options.load(parse_trust_store)
 }
 
+/// As [`load_key_store`], for the keys that only the connecting side shows.
+pub(super) fn load_client_key_store(settings: &TlsSettings) -> Result<Option<KeyStore>, TlsError> {
+    let options = StoreOptions {
+        name: &format!("{}client.keyStore", settings.side.prefix()),
+        location: settings.client_key_store_location.as_deref(),
+        password: settings.client_key_store_password.as_ref(),
+        password_path: settings.client_key_store_password_path.as_deref(),
+        type_name: settings.client_key_store_type.as_deref(),
+    };
+    options.load(parse_key_store)
+}
+
+/// As [`load_trust_store`], for the certificates that only the accepting side trusts.
+pub(super) fn load_server_trust_store(
+    settings: &TlsSettings,
+) -> Result<Option<Vec<CertificateDer<'static>>>, TlsError> {
+    let options = StoreOptions {
+        name: &format!("{}server.trustStore", settings.side.prefix()),
+        location: settings.server_trust_store_location.as_deref(),
+        password: settings.server_trust_store_password.as_ref(),
+        password_path: settings.server_trust_store_password_path.as_deref(),
+        type_name: settings.server_trust_store_type.as_deref(),
+    };
+    options.load(parse_trust_store)
+}
+
 /// The types of files that Java knows without further libraries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StoreType {

@@ -58,6 +58,9 @@ impl AdminSettings {
             client_auth: if self.need_client_auth { ClientAuth::Need } else { ClientAuth::None },
             // Operators come from anywhere.
             client_hostname_verification: Some(false),
+            // Java's admin server uses neither.
+            client_key_store_location: None,
+            server_trust_store_location: None,
             ..TlsSettings::read(reader, TlsSide::Quorum)?
         }))
     }

@@ -75,6 +75,7 @@ impl TlsArgs {
         }
         settings.key_file = file(self.key.as_deref(), KEY);
         if let Some(cert) = file(self.cert.as_deref(), CERT) {
+            settings.client_key_store_location = None; // It would win over the flag.
             (settings.key_store_type, settings.key_store_location) =
                 (store_type(&cert), Some(cert));
         } else if settings.key_file.is_some() {

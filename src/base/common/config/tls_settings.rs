@@ -187,6 +187,26 @@ tls_options! {
     /// JKS, PEM or PKCS12
     trust_store_type: Option<String> = None => "trustStore.type",
         shown "by extension (.jks .pem .p12)";
+    /// replaces keyStore on the side that connects, as in Java 3.10
+    client_key_store_location: Option<PathBuf> = None => "client.keyStore.location", shown "empty";
+    /// the password of that file
+    client_key_store_password: Option<Password> = None => "client.keyStore.password", shown "empty";
+    /// a file with this password, which wins over the value
+    client_key_store_password_path: Option<PathBuf> = None => "client.keyStore.passwordPath",
+        shown "empty";
+    /// JKS, PEM or PKCS12
+    client_key_store_type: Option<String> = None => "client.keyStore.type",
+        shown "by extension (.jks .pem .p12)";
+    /// replaces trustStore on the side that accepts, as in Java 3.10
+    server_trust_store_location: Option<PathBuf> = None => "server.trustStore.location", shown "empty";
+    /// the password of that file
+    server_trust_store_password: Option<Password> = None => "server.trustStore.password", shown "empty";
+    /// a file with this password, which wins over the value
+    server_trust_store_password_path: Option<PathBuf> = None => "server.trustStore.passwordPath",
+        shown "empty";
+    /// JKS, PEM or PKCS12
+    server_trust_store_type: Option<String> = None => "server.trustStore.type",
+        shown "by extension (.jks .pem .p12)";
     /// check the peer's host name
     hostname_verification: bool = true => "hostnameVerification", shown "true";
     /// the accepting side checks the host name as well
@@ -229,6 +249,21 @@ options! {
 }
 
 impl TlsSettings {
+    /// The stores, and the files with their passwords.
+    pub fn files(&self) -> impl Iterator<Item = &PathBuf> {
+        let files = [
+            &self.key_store_location,
+            &self.key_store_password_path,
+            &self.trust_store_location,
+            &self.trust_store_password_path,
+            &self.client_key_store_location,
+            &self.client_key_store_password_path,
+            &self.server_trust_store_location,
+            &self.server_trust_store_password_path,
+        ];
+        files.into_iter().flatten().filter(|path| !path.as_os_str().is_empty())
+    }
+
     /// Whether the accepting side checks host names.
     #[must_use]
     pub fn verifies_client_names(&self) -> bool {

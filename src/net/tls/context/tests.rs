@@ -281,3 +281,19 @@ fn tls_1_3_changes_its_keys_at_the_limit_and_loses_no_byte() {
         assert!(received == frame, "round {round}");
     }
 }
+
+#[test]
+fn each_direction_may_have_a_store_of_its_own() {
+    let (folder, second) = (tempfile::tempdir().unwrap(), named("rsa_2048"));
+    let mut own = TlsSettings::new(TlsSide::Client);
+    second.store(folder.path(), &[&second.chain[0]], &mut own);
+    let usual = context(TlsSide::Client, "both", |_| ());
+    let split = context(TlsSide::Client, "both", |settings| {
+        settings.client_key_store_location = own.key_store_location.clone();
+        settings.server_trust_store_location = own.trust_store_location.clone();
+    });
+    let shown = [&second, &named("both")].map(|it| Ok(it.chain[0].to_vec()));
+    assert_eq!(meet(&split, &split, "localhost"), shown);
+    let [accepted, _] = meet(&split, &usual, "localhost");
+    assert!(accepted.is_err(), "trustStore must no longer admit clients");
+}
