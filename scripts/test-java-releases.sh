@@ -4,7 +4,7 @@
 #
 #   scripts/test-java-releases.sh [VERSION...]
 #
-# VERSION is 3.4.14, 3.5.9, 3.6.3, 3.7.2, 3.8.0, 3.8.6, 3.9.5, 3.9.6 or 3.9.7; all of them by default.
+# VERSION is 3.4.14, 3.5.9, 3.6.3, 3.7.2, 3.8.0, 3.8.6, 3.9.5, 3.9.6, 3.9.7 or 3.10.0; all by default.
 # The exit code is 0 only if each has been tested and has passed.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
@@ -13,7 +13,7 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 # shellcheck source=scripts/lib/setup-releases.sh
 . scripts/lib/setup-releases.sh
 
-known=(3.4.14 3.5.9 3.6.3 3.7.2 3.8.0 3.8.6 3.9.5 3.9.6 3.9.7)
+known=(3.4.14 3.5.9 3.6.3 3.7.2 3.8.0 3.8.6 3.9.5 3.9.6 3.9.7 3.10.0)
 [ "$#" -gt 0 ] || set -- "${known[@]}"
 for version in "$@"; do
   if ! printf '%s\n' "${known[@]}" | grep -Fqx -- "$version"; then

@@ -8,6 +8,8 @@ use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::release::Release;
 use crate::harness::replacement::{Replacement, prepare, request};
 use crate::harness::scenarios::{create, read, start_with_leader_3, stop_and_compare};
+use crate::security::tls_and_sasl::secured;
+use crate::support::certificates::Certificates;
 use crate::support::server::Target::Java;
 
 #[test]
@@ -59,9 +61,17 @@ fn java_3_9_6_is_replaced_and_put_back_under_load() {
 }
 
 #[test]
-#[ignore = "the newest release: scripts/test.sh --all"]
+#[ignore = "the newest release of the ported line: scripts/test.sh --all"]
 fn java_3_9_7_is_replaced_and_put_back_under_load() {
     replace_and_put_back("3.9.7", setup());
+}
+
+/// Each kind leads the other on the way. The members insist on TLS and SASL.
+#[test]
+#[ignore = "the newest release: scripts/test.sh --all"]
+fn java_3_10_0_is_replaced_and_put_back_securely_under_load() {
+    let certificates = Certificates::new("both");
+    replace_and_put_back("3.10.0", secured(setup(), &certificates));
 }
 
 /// A long tick, so that a starting JVM on a busy machine causes no election.
