@@ -402,8 +402,8 @@ fn register_gauges(gauges: &Gauges, leader: &Arc<Leader>) {
     add("last_proposal_size", |leader| leader.broadcast.proposal_stats().sizes().last.into());
     add("max_proposal_size", |leader| leader.broadcast.proposal_stats().sizes().max.into());
     add("min_proposal_size", |leader| leader.broadcast.proposal_stats().sizes().min.into());
-    let leader = Arc::downgrade(leader);
-    gauges.register_set("early_failover_off", move || {
+    let (own_gauges, leader) = (&leader.peer().metrics().own_gauges, Arc::downgrade(leader));
+    own_gauges.register_set("early_failover_off", move || {
         leader.upgrade().map_or_else(Vec::new, |it| super::heartbeat::gauge(&it))
     });
 }
