@@ -17,7 +17,7 @@ impl WallMs {
 }
 
 /// A time of the monotonic clock: milliseconds since an unspecified start. Durations are bare numbers.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct ElapsedMs(pub i64);
 
 impl ElapsedMs {

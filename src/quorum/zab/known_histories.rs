@@ -29,7 +29,7 @@ pub struct VoterHistory {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 enum LastNews {
     /// Nobody votes for less than it has. `None` if the vote says nothing about the voter's history.
-    Voted(Option<Candidate>, i64),
+    Voted(Option<Candidate>, ElapsedMs),
     RefusesConnections,
 }
 
@@ -39,14 +39,14 @@ pub struct KnownHistories {
     /// The history that votes have named for each candidate.
     shown: BTreeMap<ServerId, Zxid>,
     /// The start of this server's first election, and what it has heard of each voter since.
-    looking_since_ms: Option<i64>,
+    looking_since_ms: Option<ElapsedMs>,
     news: BTreeMap<ServerId, LastNews>,
 }
 
 impl KnownHistories {
     /// Called before each election.
     pub fn look(&mut self, now_ms: ElapsedMs) {
-        self.looking_since_ms.get_or_insert(now_ms.0);
+        self.looking_since_ms.get_or_insert(now_ms);
     }
 
     /// Notes the vote of the voter `sender`, with its state.
@@ -63,7 +63,7 @@ impl KnownHistories {
         // that leader, they are later than the loss of our disk, and a quorum has the committed ones.
         let is_repeated = matches!(self.news.get(&sender), Some(LastNews::Voted(Some(it), _)) if *it == vote.candidate());
         let bound = (has_candidate && (is_looking || is_repeated)).then(|| vote.candidate());
-        self.note(sender, LastNews::Voted(bound, now_ms.0));
+        self.note(sender, LastNews::Voted(bound, now_ms));
         if !has_candidate {
             return;
         }
@@ -91,7 +91,7 @@ impl KnownHistories {
         let unheard = self.looking_since_ms.map(|since_ms| LastNews::Voted(None, since_ms));
         let history = |sid| {
             let possible = match self.news.get(&sid).copied().or(unheard) {
-                Some(LastNews::Voted(bound, at_ms)) if at_ms > silent_since_ms.0 => {
+                Some(LastNews::Voted(bound, at_ms)) if at_ms > silent_since_ms => {
                     Some(bound.map_or(Zxid(i64::MAX), |it| history_end(it.peer_epoch, it.zxid)))
                 }
                 _ => None,
