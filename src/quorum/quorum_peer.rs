@@ -611,7 +611,9 @@ impl ElectionPeer for QuorumPeer {
     }
 
     fn report_stopped(&self, sid: ServerId) {
-        self.known_histories.lock().stopped(sid);
+        if QuorumPeer::membership(self).is_voter(sid) {
+            self.known_histories.lock().stopped(sid);
+        }
     }
 
     fn awaited_histories(&self) -> Vec<VoterHistory> {

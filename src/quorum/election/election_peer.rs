@@ -120,7 +120,7 @@ pub trait ElectionPeer: Send + Sync {
     }
     /// Called with each notification of a voter.
     fn report_voter(&self, _sid: ServerId, _report: VoterReport) {}
-    /// Called when a member refuses connections.
+    /// Called when a server refuses connections.
     fn report_stopped(&self, _sid: ServerId) {}
 
     /// For a server that has never had a leader: the other voters that may have data.

@@ -367,7 +367,7 @@ impl QuorumCnxManager {
                 if is_over { Attempt::Over } else { manager.initiate_connection(sid, &addresses) };
             // Do this before reporting it, so that a new attempt caused by the report can start.
             let is_retried = manager.attempt_ended(sid, outcome);
-            if outcome == Attempt::Refused && !is_retried && manager.is_known(sid) {
+            if outcome == Attempt::Refused && !is_retried {
                 manager.peer.report_stopped(sid);
             }
             match outcome {
@@ -591,7 +591,7 @@ impl QuorumCnxManager {
         let delay = {
             let mut state = self.state.lock();
             let Some(link) = state.links.get_mut(&sid) else { return };
-            if link.connection.is_some() || link.retries >= RETRIES_MAX {
+            if link.connection.is_some() || link.retries > RETRIES_MAX {
                 return;
             }
             if link.is_connecting {
@@ -599,6 +599,11 @@ impl QuorumCnxManager {
                 return;
             }
             link.retries += 1;
+            if link.retries > RETRIES_MAX {
+                drop(state);
+                // That is how a proxy refuses for a server that does not listen.
+                return self.peer.report_stopped(sid);
+            }
             Duration::from_millis(1 << link.retries.min(RETRY_DOUBLINGS))
         };
         self.initiate_connection_async(sid, None, delay);

@@ -535,7 +535,7 @@ fn a_leader_that_is_left_before_its_epoch_begins_gives_up_at_once() {
 /// One of three is down, so nobody else can follow.
 #[test]
 fn a_leader_whose_only_follower_restarts_before_its_epoch_looks_again() {
-    let mut cluster = Cluster::prepare(&three().links().tick(4_000));
+    let mut cluster = Cluster::prepare(&three().links().tick(4_000).conf("syncLimit=1"));
     for _ in 0..2 {
         cluster.cut_quorum_ports(true);
         [1, 2].into_iter().for_each(|id| cluster.spawn(id));

@@ -62,7 +62,7 @@ fn others(ensemble: &Ensemble, sid: Sid) -> Option<BTreeSet<Sid>> {
 /// threads, which grow with `tickTime`, and for the pauses between attempts.
 pub fn expect_soon(ensemble: &mut Ensemble, rule: &str, sids: BTreeSet<Sid>) {
     let since = kernel::now();
-    // A proxy hides that a server is stopped, so empty voters wait for its silence.
+    // A proxy can hide that a server is stopped, so empty voters wait for its silence.
     let is_empty = |sid: &Sid| monitor::history_of(*sid).is_none_or(|it| it == Default::default());
     let waits = kernel::with(|it| it.network.has_proxies)
         && ensemble.faults().next().is_some()
