@@ -37,6 +37,11 @@ fn a_serving_ensemble_with_two_faults() {
 }
 
 #[test]
+fn the_usual_leader_with_three_faults() {
+    search::run(&serving_starts()[..2], Guards::OnlyEmpty, 3);
+}
+
+#[test]
 fn an_empty_voter_of_javas_with_two_faults() {
     search::run(&serving_starts()[..2], Guards::OnlyWithData, 2);
 }
