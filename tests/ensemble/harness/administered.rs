@@ -55,10 +55,9 @@ impl Administered {
         cluster
     }
 
-    /// Starts `leader` and the server before it, and then the rest.
+    /// Starts a quorum that elects `leader`, and then the rest.
     pub fn start_with_leader(&mut self, leader: usize) {
-        self.spawn(leader);
-        self.spawn(leader - 1);
+        self.spawn_quorum_of(leader);
         self.await_leader(&[leader]);
         self.start_all();
     }

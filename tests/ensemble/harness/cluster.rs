@@ -243,6 +243,13 @@ impl Cluster {
         cluster
     }
 
+    /// Starts `leader`, and as many servers with lower ids as a new ensemble needs. Links accept connections
+    /// for a server that is down, so then it would wait for each.
+    pub fn spawn_quorum_of(&mut self, leader: usize) {
+        let lowest = if self.setup.has_links { 1 } else { leader.div_ceil(2) };
+        (lowest..=leader).rev().for_each(|id| self.spawn(id));
+    }
+
     /// Makes the links and writes the configurations.
     fn connect(&mut self) {
         let mut addresses = Vec::new();

@@ -44,8 +44,7 @@ pub fn send_create(client: &mut ZooKeeper, path: &str) {
 
 /// Starts 3 and 2, then the rest: 3 leads.
 pub fn start_with_leader_3(cluster: &mut Cluster) {
-    cluster.spawn(3);
-    cluster.spawn(2);
+    cluster.spawn_quorum_of(3);
     cluster.await_leader(&[3]);
     cluster.start_all();
 }
