@@ -86,7 +86,7 @@ pub fn process_connect_request(
 }
 
 /// Binds the session `id` that a client asks for, and answers its connect request. Returns false if
-/// there is no such session; the connection then ends after the answer.
+/// there is no such session, or the client has given up. The connection then ends after any answer.
 fn attach(
     server: &ZooKeeperServer,
     cnxn: &Arc<ServerCnxn>,
@@ -98,6 +98,11 @@ fn attach(
         send_connect_response(server, cnxn, None);
         return false;
     };
+    if cnxn.wire().has_hung_up() {
+        // Its client may have written elsewhere since, so requests sent with this one must not run.
+        cnxn.set_stale();
+        return false;
+    }
     bind_session(server.cnxns(), cnxn, Arc::clone(&session));
     if session.is_closing() {
         // The final processor may have looked for the session's connection before this one was
