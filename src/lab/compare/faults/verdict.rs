@@ -67,8 +67,10 @@ pub fn violations(case: &Case, java: &[Run], runs: &[Run]) -> Vec<Finding> {
             _ if measure == Measure::LostWrites && destroys_all_data(case) => {
                 (Verdict::Same, Some("the case destroys every copy"))
             }
-            (_, 0) => (Verdict::Worse, None),
-            _ => (Verdict::Same, Some("it happens with Java too")),
+            (_, 1..) if measure != Measure::Crashes => {
+                (Verdict::Same, Some("it happens with Java too"))
+            }
+            _ => (Verdict::Worse, None),
         };
         let worse_runs = if verdict == Verdict::Worse { count(runs) } else { 0 };
         Some(Finding { measure, heading, verdict, reason, worse_runs, is_open: false })
