@@ -80,3 +80,25 @@ impl Handshakes {
         open.iter().for_each(|one| close(&one.wire));
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::net::{TcpListener, TcpStream};
+
+    use super::*;
+
+    #[test]
+    fn halt_ends_a_handshake_that_has_outlasted_another() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let [slow, quick] = [(); 2]
+            .map(|()| Wire::new(TcpStream::connect(listener.local_addr().unwrap()).unwrap()));
+        let (handshakes, timeout) = (Handshakes::default(), Duration::from_secs(1));
+        let exchange = |_| {
+            handshakes.run(&quick, false, timeout, |_| Ok(()))?;
+            handshakes.halt();
+            Ok(())
+        };
+        handshakes.run(&slow, false, timeout, exchange).unwrap();
+        assert_eq!((slow.has_hung_up(), quick.has_hung_up()), (true, false));
+    }
+}

@@ -122,6 +122,15 @@ mod tests {
     use crate::proto::{Epoch, Zxid};
     use crate::zab::testing::joint;
 
+    #[test]
+    fn a_follower_answers_a_report_of_silence_only_if_its_leader_is_later() {
+        let vote = |epoch| Vote {
+            state: ServerState::Following,
+            ..Vote::looking(ServerId(5), Zxid(7), 1, Epoch(epoch))
+        };
+        assert_eq!([2, 3, 4].map(|epoch| has_news(&vote(epoch), &vote(3))), [false, false, true]);
+    }
+
     /// When server 1 of five leaves server 5. From `from_ms` on it has these reports of the servers 2 to 5:
     /// `n` hears nothing, `o` said so long ago, `e` said so of an earlier epoch, `f` follows or leads,
     /// `l` looks, `r` has a later leader.

@@ -176,6 +176,12 @@ mod tests {
         Candidate { id: ServerId(id), zxid: Zxid(zxid), peer_epoch: Epoch(peer_epoch) }
     }
 
+    #[test]
+    fn only_a_leader_without_an_election_is_designated() {
+        assert!(Vote::designated(ServerId(1), Zxid(7)).is_designated());
+        assert!(!Vote::looking(ServerId(1), Zxid(7), 1, Epoch(0)).is_designated());
+    }
+
     fn verifier(text: &str) -> QuorumVerifier {
         QuorumVerifier::from_config_text(text, &VerifierOptions::default()).unwrap()
     }

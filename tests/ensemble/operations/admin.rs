@@ -35,6 +35,25 @@ fn a_member_shows_its_client_port_only_with_the_members_of_its_file() {
     }
 }
 
+#[test]
+fn each_member_names_its_leader_which_can_reset_the_counts_of_its_observers() {
+    let setup = ClusterSetup::new(&[Zabkeeper; 3]).observers(&[Zabkeeper]);
+    let (mut cluster, ports) = administered(&setup);
+    start_with_leader_3(&mut cluster);
+    cluster.await_serving(&[1, 2, 3, 4]);
+    let ask = |id: usize, command: &str| -> Value {
+        serde_json::from_slice(&get(ports[id - 1].addr(), &format!("/commands/{command}")).content)
+            .unwrap()
+    };
+    cluster.ids().for_each(|id| assert_eq!(ask(id, "leader")["leader_id"], 3));
+    let mut client = cluster.node(4).session();
+    create(&mut client, "/node", b"");
+    let requests = || ask(3, "observers")["observers"][0]["requests"].as_i64().unwrap();
+    assert!(requests() > 0);
+    ask(3, "orst");
+    assert_eq!(requests(), 0);
+}
+
 /// Two voters and an observer; then the observer alone.
 #[test]
 fn each_role_has_its_probes_and_the_beans_of_java() {

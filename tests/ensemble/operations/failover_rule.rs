@@ -342,9 +342,9 @@ fn failover_java_is_turned_on_and_off_one_member_at_a_time() {
     stop_and_compare(&mut cluster);
 }
 
-#[test]
-fn a_crashed_owner_allows_one_early_failover_and_status_says_why_there_is_no_second() {
-    let mut cluster = Administered::prepare(
+/// Three voters, and their ports for metrics.
+fn prepare_with_metrics() -> (Administered, [Port; 3]) {
+    let cluster = Administered::prepare(
         &without_timeouts(&[Z; 3]).conf(&format!("metricsProvider.className={PROMETHEUS}")),
     );
     let ports = [1, 2, 3].map(|_| Port::claim().unwrap());
@@ -352,6 +352,37 @@ fn a_crashed_owner_allows_one_early_failover_and_status_says_why_there_is_no_sec
         cluster.node(id).set_conf("metricsProvider.httpHost", "127.0.0.1");
         cluster.node(id).set_conf("metricsProvider.httpPort", &port.number().to_string());
     }
+    (cluster, ports)
+}
+
+/// Waits until the leader's gauge has this key, and `status` this text.
+fn await_reason(cluster: &Cluster, ports: &[Port], leader: usize, key: &str, text: &str) {
+    cluster.await_that(key, || {
+        let status = zabkeeper(&format!("status {}", cluster.node(leader).addr())).out;
+        let page =
+            http::get(([127, 0, 0, 1], ports[leader - 1].number()).into(), "/metrics").text();
+        let start = format!("early_failover_off{{key=\"{key}\"");
+        let is_reason = |line: &str| line.starts_with(&start) && line.ends_with(" 1.0");
+        (status.contains(text) && page.lines().any(is_reason)).then_some(())
+    });
+}
+
+#[test]
+fn the_leader_says_why_the_early_failover_is_off() {
+    let (mut cluster, ports) = prepare_with_metrics();
+    cluster.start_with_leader(3);
+    cluster.node_mut(1).kill();
+    await_reason(&cluster, &ports, 3, "no_quorum", "too many followers are missing");
+    cluster.node(1).set_conf("leaderChange.silenceTime", "0");
+    cluster.start_node(1);
+    await_reason(&cluster, &ports, 3, "no_heartbeats", "answers no heartbeats");
+    cluster.transfer("--to 1");
+    await_reason(&cluster, &ports, 1, "settings", "settings allow none");
+}
+
+#[test]
+fn a_crashed_owner_allows_one_early_failover_and_status_says_why_there_is_no_second() {
+    let (mut cluster, ports) = prepare_with_metrics();
     cluster.start_with_leader(3);
     let mut silent = cluster.node(3).client(12_000);
     create_ephemeral(&mut silent, "/lock");
@@ -360,13 +391,5 @@ fn a_crashed_owner_allows_one_early_failover_and_status_says_why_there_is_no_sec
     cluster.node(3).pause();
     let leader = cluster.await_leader(&[1, 2]);
     cluster.node(3).resume();
-    cluster.await_that("the reason", || {
-        let status = zabkeeper(&format!("status {}", cluster.node(leader).addr())).out;
-        let page =
-            http::get(([127, 0, 0, 1], ports[leader - 1].number()).into(), "/metrics").text();
-        let is_reason = |line: &str| {
-            line.starts_with("early_failover_off{key=\"absent_client\"") && line.ends_with(" 1.0")
-        };
-        (status.contains("a client that seems dead") && page.lines().any(is_reason)).then_some(())
-    });
+    await_reason(&cluster, &ports, leader, "absent_client", "a client that seems dead");
 }

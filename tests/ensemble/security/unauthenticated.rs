@@ -1,7 +1,7 @@
 //! Unauthenticated peers at the port for learners, which is open to everybody without TLS or SASL
 //! between servers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use zabkeeper::proto::{Acl, CreateMode, Zxid};
@@ -37,6 +37,10 @@ fn unauthenticated_peers_with_follower_ids_neither_stop_writes_nor_fill_the_log(
     let lines_max = 102 + started.elapsed().as_millis() as usize / 100;
     client.close().unwrap();
     let log = cluster.node(leader).log().split_off(before);
+    // Each duplicate is reported with the real server's own address.
+    let reported =
+        log.lines().filter_map(|line| line.split_once(" is connected from ")?.1.split(',').next());
+    assert_eq!(BTreeSet::from_iter(reported).len(), followers.len());
     let mut kinds: BTreeMap<String, usize> = BTreeMap::new();
     for line in log.lines() {
         let kind = line.chars().filter(|c| c.is_alphabetic()).collect();
