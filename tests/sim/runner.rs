@@ -263,15 +263,15 @@ impl Summary {
             && self.missing_states().is_empty()
     }
 
-    /// The rare states that a long sweep has not reached. Their checks have then proved nothing.
+    /// The rare states and rules that a long sweep has not reached. Their checks have then proved nothing.
     fn missing_states(&self) -> Vec<&str> {
         let (is_long, counts) = (self.reports.len() >= LONG_SWEEP_SEEDS, self.counts());
         // The monitor counts some of them.
         let is_whole = !self.is_filtered && std::env::var_os("SIM_GLOBAL_ONLY").is_none();
-        world::rare::ALL
-            .into_iter()
-            .filter(|it| is_long && is_whole && !counts.contains_key(it))
-            .collect()
+        let rules = self.rules();
+        let states = world::rare::ALL.into_iter().filter(|it| !counts.contains_key(it));
+        let promises = tally::PROMISES.into_iter().filter(|it| !rules.contains_key(it));
+        states.chain(promises).filter(|_| is_long && is_whole).collect()
     }
 
     fn failures(&self) -> impl Iterator<Item = &Report> {

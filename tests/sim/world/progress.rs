@@ -46,6 +46,7 @@ pub fn check_quorum(ensemble: &mut Ensemble) {
     // An empty voter cannot stand in for one that has more data.
     let lost_disks = ensemble.lost_disks.take();
     if excuses::needs_an_empty_voter(ensemble, &quorum) {
+        count("quorums with an empty voter that were repaired in whole");
         quorum.extend(ensemble.enabled());
     }
     ensemble.repair(|fault, _| fault.is_within(&quorum));

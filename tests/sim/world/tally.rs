@@ -22,3 +22,17 @@ pub fn counts() -> Vec<(String, u64)> {
     let counts = COUNTS.lock().unwrap();
     counts.iter().map(|((rule, prefix), count)| (format!("{prefix}{rule}"), *count)).collect()
 }
+
+/// The rules that apply only after certain lines in the servers' logs. Another wording would switch them off.
+pub const PROMISES: [&str; 10] = [
+    "ephemeral-goes",
+    "kept-connection-writes",
+    "lock-margin",
+    "no-early-expiry",
+    "no-late-write",
+    "no-needless-election",
+    "replaced-leader-is-silent",
+    "silent-session-expires",
+    "told-before-expiry",
+    "writes-survive-lost-disks",
+];
