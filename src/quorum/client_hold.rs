@@ -1,13 +1,29 @@
 //! Decides whether a member holds its clients' connections when a role ends, and whether they go on
 //! in the next one. [`hold_times`](crate::zab::hold_times) has the rules.
 
+use std::io;
+use std::sync::Arc;
+
 use crate::common::millis::ElapsedMs;
+use crate::common::thread::{self, StoppableThread};
 use crate::common::time;
+use crate::pauses;
 use crate::proto::Epoch;
 use crate::quorum_peer::QuorumPeer;
 use crate::server::cnxn::hold::HoldLimits;
 use crate::zab::ServerState;
 use crate::zab::hold_times::HoldTimes;
+
+/// Starts the thread that notices the [`pauses`] of this process.
+pub(crate) fn watch_pauses(peer: &Arc<QuorumPeer>) -> io::Result<StoppableThread> {
+    let peer = Arc::clone(peer);
+    StoppableThread::spawn("PauseWatch", thread::STACK_BYTES, move |stop| {
+        peer.note_running();
+        while !stop.wait_for(pauses::INTERVAL) {
+            peer.note_running();
+        }
+    })
+}
 
 /// Holds the clients for up to `hold_ms` while the present role ends in order: requests in flight are
 /// still answered. Returns false if clients are not held. `heard_ms` is when the leader was last
@@ -47,6 +63,11 @@ pub(crate) fn role_begins(peer: &QuorumPeer, epoch: Epoch, times: Option<HoldTim
 
 fn limits(peer: &QuorumPeer, allowed_ms: i32, heard_ms: ElapsedMs) -> Option<HoldLimits> {
     let hold_ms = peer.times().hold_ms.min(allowed_ms.into());
-    let (until_ms, tick_ms) = (time::elapsed_ms() + hold_ms, peer.tick_time_ms().into());
-    (hold_ms > 0 && peer.is_running()).then_some(HoldLimits { until_ms, heard_ms, tick_ms })
+    // A request that came while this process stood still has already waited.
+    let (until_ms, tick_ms) = (peer.note_running() + hold_ms, peer.tick_time_ms().into());
+    (until_ms > time::elapsed_ms() && peer.is_running()).then_some(HoldLimits {
+        until_ms,
+        heard_ms,
+        tick_ms,
+    })
 }

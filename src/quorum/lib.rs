@@ -23,6 +23,7 @@ pub mod message_tracker;
 mod number_file;
 pub mod oracle;
 pub mod packet_stream;
+mod pauses;
 pub mod peer_history;
 pub mod peer_state;
 pub mod quorum_database;

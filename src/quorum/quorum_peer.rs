@@ -18,6 +18,7 @@ use super::epoch_files::EpochFiles;
 use super::link_security::LinkSecurity;
 use super::membership::{CurrentMembership, verifier_options};
 use super::oracle::Oracle;
+use super::pauses::Pauses;
 use super::peer_history::PeerHistory;
 use super::peer_state::{PeerState, ZabState};
 use super::quorum_database::QuorumDatabase;
@@ -35,6 +36,7 @@ use super::zab::{Membership, ServerState, Vote};
 use crate::common::config::{
     ClientAuth, LeaderPriority, LearnerType, QuorumSettings, ServerConfig,
 };
+use crate::common::millis::ElapsedMs;
 use crate::common::net::net_utils::{HostPort, MultipleAddresses};
 use crate::common::net::resolver::{Origin, Resolver};
 use crate::common::net::retransmission;
@@ -111,6 +113,7 @@ pub struct QuorumPeer {
     on_looking_voter: Mutex<Option<OnLookingVoter>>,
     voter_reports: Mutex<VoterReports>,
     known_histories: Mutex<KnownHistories>,
+    pauses: Mutex<Pauses>,
     roles: Mutex<RoleHistory>,
     early_listeners: EarlyListeners,
     metrics: Arc<ServerMetrics>,
@@ -159,6 +162,7 @@ impl QuorumPeer {
             on_looking_voter: Mutex::new(Rank::Leaf, None),
             voter_reports: Mutex::new(Rank::Leaf, VoterReports::new()),
             known_histories: Mutex::new(Rank::Leaf, KnownHistories::default()),
+            pauses: Mutex::new(Rank::Leaf, Pauses::default()),
             roles: Mutex::new(Rank::Leaf, RoleHistory::default()),
             early_listeners: EarlyListeners::new(),
             metrics: parts.metrics,
@@ -393,6 +397,11 @@ impl QuorumPeer {
     /// The servers that this one may observe.
     pub fn learner_masters(&self) -> &Mutex<LearnerMasters> {
         &self.learner_masters
+    }
+
+    /// See [`Pauses::note_running`].
+    pub(crate) fn note_running(&self) -> ElapsedMs {
+        self.pauses.lock().note_running(time::elapsed_ms())
     }
 
     /// What each voter has last said at the election port.

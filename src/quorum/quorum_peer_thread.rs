@@ -121,6 +121,7 @@ fn run(
     roles: &Arc<dyn Roles>,
 ) -> Result<(), CriticalError> {
     log::debug!("Starting quorum peer");
+    let _pause_watch = crate::client_hold::watch_pauses(peer)?;
     let mut has_log = peer.is_sync_enabled();
     // The last transaction that this process has served. After a start nothing tells what is committed.
     let mut committed = None;

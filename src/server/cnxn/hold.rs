@@ -48,7 +48,9 @@ pub(super) fn close_when_due(cnxns: &CnxnTable, limits: HoldLimits, stop: &StopS
             }
         }
         let Some(next_ms) = next_ms else { return true };
-        if stop.wait_for(Duration::from_millis((next_ms - now_ms).unsigned_abs())) {
+        let is_stopped = stop.wait_for(Duration::from_millis((next_ms - now_ms).unsigned_abs()));
+        // After a pause of the process the next role may be ready before this thread wakes up.
+        if is_stopped && time::elapsed_ms() < next_ms {
             return false;
         }
     }

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use zabkeeper::client::{RawConnection, ZooKeeper, resume_request};
+use zabkeeper::proto::messages::CreateRequest;
+use zabkeeper::proto::{Acl, OpCode};
 
 use super::held_guarantees::{lose_leader_for_a_moment, move_to};
 use super::sick_members::{await_early_failover, hang_disk, without_timeouts};
@@ -52,6 +54,45 @@ fn a_held_write_is_dropped_if_its_client_has_closed_the_connection() {
     });
     create(&mut waiting, "/kept", b"");
     assert_was_not_written(&cluster, 1);
+}
+
+#[test]
+fn a_frozen_follower_carries_no_write_into_the_next_epoch() {
+    let setup = without_timeouts(&[Z; 5]).conf("leaderChange.holdTime=1000");
+    let mut cluster = Administered::start(&setup, 5);
+    let [mut old, mut idle] = [1, 1].map(|id| cluster.client(id));
+    cluster.await_same_logs(&[1, 2, 3, 4, 5]);
+    cluster.node(1).pause();
+    cluster.node_mut(5).kill();
+    send_create(&mut old, "/late");
+    assert!(old.raw().stays_silent(Duration::from_millis(1200)).unwrap());
+    cluster.await_leader(&[2, 3, 4]);
+    cluster.node(1).resume();
+    assert_was_not_written(&cluster, 1);
+    // The write may have been read just before the role ended. This shows that nothing was held.
+    assert!(idle.exists("/", false).is_err());
+}
+
+#[test]
+fn a_write_sent_with_an_abandoned_reconnection_is_dropped() {
+    let cluster = Administered::start(&without_timeouts(&[Z; 3]), 3);
+    let old = cluster.client(1);
+    cluster.await_same_logs(&[1, 2, 3]);
+    cluster.node(2).pause();
+    let (session, timeout_ms) = (old.credentials(), old.connect_response().timeout_ms);
+    let mut in_vain = RawConnection::connect(cluster.node(2).addr(), TIMEOUT).unwrap();
+    in_vain.send_connect(&resume_request(session.id, &session.passwd, timeout_ms)).unwrap();
+    let request = CreateRequest {
+        path: "/late".into(),
+        data: Some(b"lost".as_slice().into()),
+        acl: Acl::open_unsafe(),
+        flags: 0,
+    };
+    in_vain.send_request(1, OpCode::Create.as_i32(), &request).unwrap();
+    drop(in_vain);
+    cluster.node(2).resume();
+    cluster.node(2).await_log("Revalidating client");
+    assert_was_not_written(&cluster, 2);
 }
 
 fn check_abandoned_reconnection(voters: [Target; 3], failover: &str) {

@@ -9,8 +9,11 @@ use zabkeeper::proto::{Code, OpCode, Txn, TxnHeader, TxnLogEntry, Zxid};
 use super::connections::{Connection, Reply};
 use super::facts::Facts;
 use super::{Verdict, require};
-use crate::kernel::{Nanos, duration};
+use crate::kernel::{MILLISECOND, Nanos, duration};
 use crate::world::tally;
+
+/// A server does not notice a pause of this length.
+const UNNOTICED_PAUSE: Nanos = 500 * MILLISECOND;
 
 #[derive(Default)]
 pub struct Holds {
@@ -93,7 +96,8 @@ fn check_wait_for_next_role(
         return Ok(());
     };
     let arrival = |sent: Nanos| sent.max(roles.delayed_until(connection.client)) + facts.slack();
-    let hold_ends = arrival(sent_at).max(roles.paused_until(server)) + facts.settings.hold_time();
+    let unnoticed = if roles.paused_until(server) > sent_at { UNNOTICED_PAUSE } else { 0 };
+    let hold_ends = arrival(sent_at) + unnoticed + facts.settings.hold_time();
     require!(
         connection.closed_by_client.is_none_or(|at| arrival(at) > began_at)
             && began_at <= hold_ends + facts.slack(),
