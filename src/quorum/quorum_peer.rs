@@ -621,7 +621,8 @@ impl ElectionPeer for QuorumPeer {
 
     fn report_stopped(&self, sid: ServerId) {
         if QuorumPeer::membership(self).is_voter(sid) {
-            self.known_histories.lock().stopped(sid);
+            let was_heard = self.voter_reports.lock().contains_key(&sid);
+            self.known_histories.lock().refused(sid, was_heard);
         }
     }
 
@@ -629,12 +630,11 @@ impl ElectionPeer for QuorumPeer {
         if self.epochs.current_epoch() == Epoch(0) { self.other_histories() } else { Vec::new() }
     }
 
-    fn report_awaited_voter(&self, empty: ServerId, awaited: VoterHistory) {
-        let text = format!(
-            "Server {empty} has no data, and does not count for a quorum, because {awaited}"
-        );
-        crate::client_line!(Warn, "{text}");
-        self.server_slot.set_notice(Some(text));
+    fn report_awaited_voter(&self, empty: ServerId, awaited: Option<VoterHistory>) {
+        let text = awaited.map(|why| {
+            format!("Server {empty} has no data, and does not count for a quorum, because {why}")
+        });
+        self.server_slot.set_notice(text.inspect(|text| crate::client_line!(Warn, "{text}")));
     }
 
     fn expect_followers(&self, may_lead: bool) {

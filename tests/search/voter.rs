@@ -151,7 +151,7 @@ impl Voter {
     }
 
     pub fn find_stopped(&mut self, other: usize, out: &mut Outbox) {
-        self.known.stopped(sid(other));
+        self.known.refused(sid(other), true);
         self.elect(ElectionEvent::Lost(sid(other)), out);
     }
 

@@ -128,8 +128,8 @@ pub trait ElectionPeer: Send + Sync {
         Vec::new()
     }
 
-    /// Tells the operator why a voter without data waits.
-    fn report_awaited_voter(&self, _empty: ServerId, _awaited: VoterHistory) {}
+    /// Tells the operator why a voter without data waits, or that it no longer does.
+    fn report_awaited_voter(&self, _empty: ServerId, _awaited: Option<VoterHistory>) {}
 
     /// Opens the quorum port because this server may lead in a moment, or closes it again.
     fn expect_followers(&self, _may_lead: bool) {}

@@ -298,9 +298,7 @@ impl Shared {
                 if let Some(text) = membership.quorum().pending_text("a leader", core.agreeing()) {
                     log::warn!("{text}");
                 }
-                if let Some(awaited) = core.awaited_voter(&self.view()) {
-                    self.peer.report_awaited_voter(self.peer.my_id(), awaited);
-                }
+                self.peer.report_awaited_voter(self.peer.my_id(), core.awaited_voter(&self.view()));
                 let unproven = self.gossip.lock().unproven(&membership);
                 if let Some((version, sid)) = unproven {
                     warn_of_unproven(sid, version);

@@ -293,7 +293,7 @@ impl EpochMaster for EpochGate {
             if let Some(awaited) = beginning.core.awaited_by(sid)
                 && report_at.take_if(|at| Instant::now() >= *at).is_some()
             {
-                self.peer.report_awaited_voter(sid, awaited);
+                self.peer.report_awaited_voter(sid, Some(awaited));
             }
         }
         self.has_changed.notify_all();

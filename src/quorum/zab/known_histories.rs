@@ -30,7 +30,10 @@ pub struct VoterHistory {
 enum LastNews {
     /// Nobody votes for less than it has. `None` if the vote says nothing about the voter's history.
     Voted(Option<Candidate>, ElapsedMs),
-    RefusesConnections,
+    /// It has stopped, or it can never lead.
+    CannotWin,
+    /// It refuses connections and was never heard, so it may be loading its data.
+    NotListening,
 }
 
 /// What a server has heard about the other voters since it last began to serve.
@@ -63,7 +66,15 @@ impl KnownHistories {
         // that leader, they are later than the loss of our disk, and a quorum has the committed ones.
         let is_repeated = matches!(self.news.get(&sender), Some(LastNews::Voted(Some(it), _)) if *it == vote.candidate());
         let bound = (has_candidate && (is_looking || is_repeated)).then(|| vote.candidate());
-        self.note(sender, LastNews::Voted(bound, now_ms));
+        // Two empty voters that cannot lead would wait for each other's candidate for ever.
+        let config = membership.committed();
+        let cannot_win = is_looking
+            && !has_candidate
+            && (!config.is_voter(sender) || config.weight(sender) == 0);
+        self.note(
+            sender,
+            if cannot_win { LastNews::CannotWin } else { LastNews::Voted(bound, now_ms) },
+        );
         if !has_candidate {
             return;
         }
@@ -76,12 +87,13 @@ impl KnownHistories {
         }
     }
 
-    /// Called when nobody listens at a voter's election port.
-    pub fn stopped(&mut self, sid: ServerId) {
-        self.note(sid, LastNews::RefusesConnections);
+    /// Called when nobody listens at a voter's election port. `was_heard` says whether this process has
+    /// ever had a vote from it.
+    pub fn refused(&mut self, sid: ServerId, was_heard: bool) {
+        self.note(sid, if was_heard { LastNews::CannotWin } else { LastNews::NotListening });
     }
 
-    /// The other voters that may have data. Of one that refuses connections, or has been silent since
+    /// The other voters that may have data. Of one that has stopped, or has been silent since
     /// `silent_since_ms`, only what was shown counts.
     pub fn of_other_voters(
         &self,
@@ -89,8 +101,11 @@ impl KnownHistories {
         silent_since_ms: ElapsedMs,
     ) -> Vec<VoterHistory> {
         let unheard = self.looking_since_ms.map(|since_ms| LastNews::Voted(None, since_ms));
+        // A new ensemble does not wait for members that have yet to start.
+        let is_new = self.shown.values().all(|end| *end <= Zxid(0));
         let history = |sid| {
-            let possible = match self.news.get(&sid).copied().or(unheard) {
+            let news = self.news.get(&sid).filter(|it| is_new || **it != LastNews::NotListening);
+            let possible = match news.copied().or(unheard) {
                 Some(LastNews::Voted(bound, at_ms)) if at_ms > silent_since_ms => {
                     Some(bound.map_or(Zxid(i64::MAX), |it| history_end(it.peer_epoch, it.zxid)))
                 }
@@ -129,8 +144,8 @@ impl fmt::Display for VoterHistory {
         } else {
             write!(
                 f,
-                "server {sid} may have more than the candidate. The wait ends when that server votes, is \
-                 stopped, or gives no answer within syncLimit"
+                "server {sid} may have more than the candidate. The wait ends when that server votes, \
+                 or gives no answer within syncLimit"
             )
         }
     }
@@ -169,8 +184,17 @@ mod tests {
         let mut known = after(&[(2, Looking, (2, 0))]);
         known.look(ElapsedMs(30));
         assert_eq!((ends(&known, 9), ends(&known, 10)), (vec![(3, ANY)], vec![]));
-        known.stopped(ServerId(3));
+        known.refused(ServerId(3), true);
         assert_eq!(ends(&known, 9), []);
+    }
+
+    #[test]
+    fn only_a_new_ensemble_does_not_wait_for_a_voter_that_may_be_starting() {
+        for (zxid, expected) in [(0, vec![]), (4, vec![(2, 4), (3, ANY)])] {
+            let mut known = after(&[(2, Looking, (2, zxid))]);
+            known.refused(ServerId(3), false);
+            assert_eq!(ends(&known, 9), expected);
+        }
     }
 
     #[test]
@@ -188,7 +212,7 @@ mod tests {
     #[test]
     fn a_history_that_was_shown_counts_until_its_owner_votes_for_less() {
         let mut known = after(&[(2, Looking, (3, 7)), (2, Looking, (2, 2))]);
-        known.stopped(ServerId(3));
+        known.refused(ServerId(3), true);
         assert_eq!(ends(&known, 99), [(2, 2), (3, 7)]);
         assert_eq!(ends(&after(&[(2, Looking, (3, 7)), (3, Looking, (3, 0))]), 0), [(2, 7)]);
     }

@@ -346,3 +346,34 @@ fn a_new_ensemble_starts_without_a_voter_that_stays_silent() {
     cluster.spawn(2);
     cluster.await_serving(&[1, 2]);
 }
+
+/// A server opens its election port only after it has loaded its data.
+#[test]
+fn a_voter_that_starts_last_is_not_passed_over() {
+    for voters in [[Z, Z, Z], [Z, J, Z], [J, Z, J]] {
+        let Some(mut cluster) = lose_a_disk_unnoticed(ClusterSetup::new(&voters)) else { continue };
+        cluster.node_mut(3).kill();
+        for id in [1, 2] {
+            cluster.node(id).set_conf("syncLimit", "1200");
+            cluster.spawn(id);
+        }
+        cluster.await_that("the wait, or a leader", || {
+            let is_logged = |text| count(&cluster, 1, text) + count(&cluster, 2, text) > 0;
+            (is_logged("server 3 may have more") || is_logged("leading - broadcast")).then_some(())
+        });
+        cluster.spawn(3);
+        assert_nothing_is_lost(&mut cluster);
+    }
+}
+
+#[test]
+fn a_new_ensemble_starts_with_two_voters_that_cannot_lead() {
+    let weights = "group.1=1:2:3:4:5\nweight.4=0\nweight.5=0";
+    let mut cluster = Cluster::prepare(&ClusterSetup::new(&[Z; 5]).conf(weights));
+    for id in [5, 4] {
+        cluster.spawn(id);
+        cluster.node(id).await_log("New election");
+    }
+    (1..=3).for_each(|id| cluster.spawn(id));
+    cluster.await_serving(&[1, 2, 3, 4, 5]);
+}

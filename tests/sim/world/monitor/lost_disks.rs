@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use zabkeeper::proto::Epoch;
+use zabkeeper::proto::{Epoch, Zxid};
 
 use super::facts::Facts;
 use crate::kernel::{Kernel, MILLISECOND, Nanos};
@@ -30,11 +30,19 @@ pub enum Loss {
     Fatal,
 }
 
+/// A voter that has the data of a lost disk.
+#[derive(Default)]
+struct Holder {
+    /// For how long the empty voter could not reach it.
+    unreachable: Nanos,
+    has_voted: bool,
+    refuses_connections: bool,
+}
+
 #[derive(Default)]
 pub struct LostDisks {
-    /// For each empty voter after a survivable loss: the voters with its data, and for how long it could not
-    /// reach each.
-    copies: BTreeMap<Sid, BTreeMap<Sid, Nanos>>,
+    /// For each empty voter after a survivable loss: the voters with its data.
+    copies: BTreeMap<Sid, BTreeMap<Sid, Holder>>,
     /// Until when a packet between the election ports of two servers is late.
     delayed_until: BTreeMap<(Sid, Sid), Nanos>,
     /// Whether an empty voter has been out of reach of all copies.
@@ -74,9 +82,9 @@ fn copies_of(facts: &Facts, sid: Sid) -> BTreeSet<Sid> {
 impl LostDisks {
     /// Call it before the monitor forgets the disk.
     pub fn on_loss(&mut self, facts: &Facts, sid: Sid) {
-        self.on_refusal(sid);
+        self.copies.values_mut().for_each(|copies| _ = copies.remove(&sid));
         if judge(facts, sid) == Loss::Survivable {
-            let copies = copies_of(facts, sid).into_iter().map(|copy| (copy, 0));
+            let copies = copies_of(facts, sid).into_iter().map(|copy| (copy, Holder::default()));
             self.copies.entry(sid).or_insert(copies.collect());
         }
     }
@@ -88,9 +96,22 @@ impl LostDisks {
         }
     }
 
-    /// Nobody listens at this server's election port.
-    pub fn on_refusal(&mut self, sid: Sid) {
-        self.copies.values_mut().for_each(|copies| _ = copies.remove(&sid));
+    pub fn on_vote(&mut self, sid: Sid) {
+        for holder in self.copies.values_mut().filter_map(|copies| copies.get_mut(&sid)) {
+            (holder.has_voted, holder.refuses_connections) = (true, false);
+        }
+    }
+
+    /// Nobody listens at this server's election port. It may still start in time, unless it has stopped
+    /// since the loss, or the others look like a new ensemble.
+    pub fn on_refusal(&mut self, facts: &Facts, sid: Sid) {
+        let members = &facts.settings.members;
+        let empty = members.voters().into_iter().filter(|it| facts.disks.of(*it).end <= Zxid(0));
+        let looks_new = members.is_quorum(&empty.collect());
+        for copies in self.copies.values_mut() {
+            copies.retain(|copy, holder| *copy != sid || !(holder.has_voted || looks_new));
+            copies.entry(sid).and_modify(|holder| holder.refuses_connections = true);
+        }
     }
 
     pub fn on_idle(&mut self, kernel: &Kernel, facts: &Facts, until: Nanos) {
@@ -104,9 +125,9 @@ impl LostDisks {
                 || !network.names.contains_key(&format!("zk{sid}"))
         };
         for (empty, copies) in &mut self.copies {
-            copies.retain(|copy, unreachable| {
+            copies.retain(|copy, Holder { unreachable, refuses_connections, .. }| {
                 let is_delayed = self.delayed_until.get(&(*empty, *copy)) > Some(&now);
-                if is_delayed || is_away(*empty) || is_away(*copy) {
+                if is_delayed || *refuses_connections || is_away(*empty) || is_away(*copy) {
                     *unreachable += until - now;
                 }
                 *unreachable < limit
@@ -114,7 +135,16 @@ impl LostDisks {
             self.is_void |= copies.is_empty();
         }
         let has_data = |sid: &Sid, _: &mut _| facts.disks.of(*sid).current_epoch > Epoch(0);
-        self.copies.extract_if(.., has_data).for_each(|_| tally::checked(RULE));
+        for (_, copies) in self.copies.extract_if(.., has_data) {
+            if copies.is_empty() { tally::skipped(RULE) } else { tally::checked(RULE) }
+        }
+        // Once all voters serve under one leader, the loss explains nothing more.
+        if self.is_void && self.copies.is_empty() {
+            let voters = facts.settings.members.voters().into_iter();
+            let leaders =
+                BTreeSet::from_iter(voters.map(|sid| Some(facts.roles.leader_of(sid)?.0)));
+            self.is_void = leaders.len() > 1 || leaders.contains(&None);
+        }
     }
 
     /// Whether no server could have kept this rule.

@@ -129,6 +129,7 @@ impl Monitor {
         let verdict = stream.read(port, bytes, |message| match message {
             Message::Notification(bytes) => {
                 kernel.trace.count("checked votes", 1);
+                self.lost_disks.on_vote(sender);
                 let Facts { history, disks, .. } = &mut self.facts;
                 let sender = (sender, kernel.current_process());
                 self.votes.on_notification(sender, receiver, bytes, history, disks)
@@ -205,7 +206,7 @@ impl Observer for Monitor {
 
     fn on_refusal(&mut self, (host, address): Endpoint) {
         if Port::of(address) == Some(Port::Election) {
-            self.lost_disks.on_refusal(host as Sid);
+            self.lost_disks.on_refusal(&self.facts, host as Sid);
         }
     }
 
