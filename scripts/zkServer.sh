@@ -189,7 +189,7 @@ is_server() { # PID
   [ -n "$is_found" ] || return 1
   # Another server of this machine has the number in a pid file of its own, which is newer.
   for config in "${configs[@]}"; do
-    [ -f "$config" ] && [ -r "$config" ] || continue
+    [[ -f "$config" && -r "$config" ]] || continue
     directory="$(cfg_directory dataDir "$config")"
     if [ "$directory/zookeeper_server.pid" -nt "$ZOOPIDFILE" ] &&
       [ "$(read_pid "$directory/zookeeper_server.pid")" = "$1" ]; then

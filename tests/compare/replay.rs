@@ -191,7 +191,7 @@ fn a_replay_without_the_recorded_znodes_does_not_pass() {
     let proxy = RecordingProxy::start("127.0.0.1:0", server.addr(), &file).unwrap();
     let mut client = ZooKeeper::connect(proxy.addr(), 20_000, SOON).unwrap();
     client.get("/r", false).unwrap();
-    (0..20).for_each(|_| _ = client.ping().unwrap());
+    (0..20).for_each(|_| client.ping().unwrap());
     client.close().unwrap();
     proxy.shutdown().unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
