@@ -3,11 +3,12 @@
 use anyhow::Context;
 
 use super::script::Replay;
-use crate::client::Endpoint;
+use crate::client::{EVENT_XID, Endpoint};
 use crate::compare::drive::driver::Driver;
-use crate::compare::drive::transcript::Transcript;
+use crate::compare::drive::transcript::{Seen, Transcript};
 use crate::compare::launch::side::Side;
 use crate::compare::verdict::difference::{self, Compared};
+use crate::proto::Zxid;
 
 /// The result of a replay.
 #[derive(Debug)]
@@ -55,6 +56,17 @@ pub fn replay_on_both(replay: &Replay, left: &Side, right: &Side) -> anyhow::Res
     });
     let (mut left, mut right) = transcripts.context("the thread of one side has died")?;
     let (as_recorded, recorded) = replay.as_recorded(&left);
+    // Java before 3.9 sends no zxid with an event.
+    if event_zxids(&mut left).all(|zxid| *zxid == Zxid::NONE) {
+        event_zxids(&mut right).for_each(|zxid| *zxid = Zxid::NONE);
+    }
     let compared = difference::compare(script, &mut left, &mut right);
     Ok(Replayed { compared, as_recorded, recorded })
+}
+
+fn event_zxids(transcript: &mut Transcript) -> impl Iterator<Item = &mut Zxid> {
+    transcript.entries.iter_mut().filter_map(|entry| match &mut entry.seen {
+        Seen::Packet(packet) if packet.header.xid == EVENT_XID => Some(&mut packet.header.zxid),
+        _ => None,
+    })
 }
