@@ -13,13 +13,14 @@
 # - "start" appends to the log, which Java's empties. The server limits its size.
 # - "--help" explains the commands.
 # - "check-config" shows the settings that a start would have, and what is wrong with them.
+# - "rehearse" tries the migration from Java with these settings.
 
 ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 # shellcheck source=scripts/zkEnv.sh
 . "$ZOOBINDIR/zkEnv.sh"
 
 usage() {
-  echo "Usage: $0 [--config <conf-dir>] {start|start-foreground|stop|version|restart|status|print-cmd|check-config}" >&2
+  echo "Usage: $0 [--config <conf-dir>] {start|start-foreground|stop|version|restart|status|print-cmd|check-config|rehearse}" >&2
 }
 
 print_help() {
@@ -35,6 +36,8 @@ Usage: $0 [--config DIR] COMMAND [CONFIG]
   print-cmd         print the command that starts it
   check-config      show the settings, and what is wrong with them. The options of
                     "zabkeeper check-config" may follow, such as --all and --json
+  rehearse          try the migration from Java on copies of the data. The options of
+                    "zabkeeper rehearse" may follow, such as --recording FILE
 
 CONFIG is a path, or the name of a file in DIR; by default $ZOOCFG.
 
@@ -414,13 +417,13 @@ name_log_directory() {
 }
 
 # Changes nothing.
-do_check_config() { # [OPTION...]
+do_check() { # COMMAND [OPTION...]
   if [ -n "${ZOO_DATADIR_AUTOCREATE_DISABLE:-}" ]; then
     server_flags+=("-Dzookeeper.datadir.autocreate=false")
   fi
   name_log_directory
   require_binary || exit 2
-  exec "$ZABKEEPER_BIN" check-config "$ZOOCFG" "${server_flags[@]}" "$@"
+  exec "$ZABKEEPER_BIN" "$1" "$ZOOCFG" "${server_flags[@]}" "${@:2}"
 }
 
 command="${1:-}"
@@ -440,7 +443,7 @@ case "$command" in
     require_binary || exit 1
     exec "$ZABKEEPER_BIN" version 2>/dev/null
     ;;
-  start | start-foreground | stop | restart | status | print-cmd | check-config) ;;
+  start | start-foreground | stop | restart | status | print-cmd | check-config | rehearse) ;;
   *)
     # Java's script ends with exit code 0 here too.
     usage
@@ -449,18 +452,20 @@ case "$command" in
 esac
 
 describe_jmx
-if [ "$command" = check-config ]; then
-  # The configuration is the first argument that is no option.
-  config='' options=()
+if [ "$command" = check-config ] || [ "$command" = rehearse ]; then
+  # The configuration is the first argument that is neither an option nor its value.
+  config='' options=() previous=''
   for argument in "${@:2}"; do
-    if [ -z "$config" ] && [[ "$argument" != -* ]]; then
+    if [[ -z "$config" && "$argument" != -* &&
+      ! "$previous" =~ ^--(recording|min-as-recorded|from|java|work-dir)$ ]]; then
       config="$argument"
     else
       options+=("$argument")
     fi
+    previous="$argument"
   done
   choose_config "$config"
-  do_check_config "${options[@]}"
+  do_check "$command" "${options[@]}"
 fi
 choose_config "${2:-}"
 check_data_directories

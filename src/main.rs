@@ -13,7 +13,7 @@ use zabkeeper::common::os::{console, exit_code};
 use zabkeeper::inspect::{config_check, doctor, membership_tool};
 use zabkeeper::run::quorum_peer_main;
 use zabkeeper::server::version;
-use zabkeeper::{bench, cluster, compare, soak, tools};
+use zabkeeper::{bench, cluster, compare, rehearse, soak, tools};
 use zabkeeper_allocator as _;
 
 type Args = std::vec::IntoIter<OsString>;
@@ -29,6 +29,7 @@ const COMMANDS: &[(&str, &[Row])] = &[
         ("server", "Run a server", |_, args| quorum_peer_main::run(lossy(args)).into()),
         ("cluster", "Run an ensemble on this machine (zkCluster.sh)", |_, args| cluster::run(args)),
         ("check-config", "Show the effective settings, and what is wrong", |_, args| config_check::run(lossy(args)).into()),
+        ("rehearse", "Try the migration from Java on copies of a server's data", |_, args| rehearse::run(args)),
     ]),
     ("Read and move data", &[
         ("cli", "The ZooKeeper shell (zkCli.sh)", |_, args| tools::cli::run(args, &version::full())),
@@ -164,7 +165,7 @@ fn print_completions(args: Args) -> ExitCode {
     let mut known = tools::syntax();
     known.extend([bench::syntax(), cluster::syntax(), compare::syntax(), soak::syntax()]);
     known.extend([config_check::syntax(), doctor::syntax(), membership_tool::syntax()]);
-    known.push(Completions::command());
+    known.extend([rehearse::syntax(), Completions::command()]);
     let mut program = Command::new("zabkeeper").subcommands(commands().map(|(name, about, _)| {
         let syntax = known.iter().find(|command| command.get_name() == *name).cloned();
         let with_files = || Command::new(*name).arg(clap::Arg::new("FILE").num_args(0..));

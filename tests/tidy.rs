@@ -32,6 +32,7 @@ const LAYERS: &[(&str, &str)] = &[
     ("lab/soak", "workload fault"),
     ("lab/bench", "fault"),
     ("lab/compare", "cluster fault"),
+    ("lab/rehearse", "cluster fault compare"),
 ];
 
 /// Longer than this, a file asks to be split.

@@ -5,10 +5,11 @@ pub mod bench;
 pub mod cluster;
 pub mod compare;
 pub mod fault;
+pub mod rehearse;
 pub mod soak;
 pub mod workload;
 
 use zabkeeper_base::{common, jute, metrics, proto};
 use zabkeeper_loadgen as loadgen;
 use zabkeeper_net::{client, status};
-use zabkeeper_store::tree;
+use zabkeeper_store::{auth, persistence, tree};

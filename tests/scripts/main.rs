@@ -475,7 +475,7 @@ fn version_and_usage_need_no_configuration() {
     operator.expect(&["version"], 0, "Apache ZooKeeper, version 3.9.4\n");
     for arguments in [&[][..], &["begin"]] {
         let outcome = operator.expect(arguments, 0, "");
-        let usage = "[--config <conf-dir>] {start|start-foreground|stop|version|restart|status|print-cmd|check-config}\n";
+        let usage = "[--config <conf-dir>] {start|start-foreground|stop|version|restart|status|print-cmd|check-config|rehearse}\n";
         assert!(outcome.stderr.starts_with("Usage: ") && outcome.stderr.ends_with(usage));
     }
 }

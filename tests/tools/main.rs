@@ -17,6 +17,7 @@ mod members;
 mod membership;
 mod outage;
 mod readme;
+mod rehearse;
 mod repair;
 mod sasl;
 mod scripts;

@@ -115,7 +115,13 @@ fn examine(file: &str, line: &CommandLine) -> Report {
         let (_, refusals) = read(file, &line.system);
         let findings = refusals.into_iter().map(error).collect();
         let subject = "no configuration".to_owned();
-        return Report { file: file.to_owned(), subject, options: Vec::new(), findings };
+        return Report {
+            file: file.to_owned(),
+            subject,
+            options: Vec::new(),
+            java_process: None,
+            findings,
+        };
     }
     let (configuration, mut refusals) = read(file, &line.system);
     refusals.extend(configuration.refused_jvm_properties());
@@ -138,7 +144,8 @@ fn examine(file: &str, line: &CommandLine) -> Report {
     findings.extend(ports::taken(&listeners, &own));
     findings.extend(agents::check(&line.agents, &listeners, &own));
     let running = own.process(&listeners);
-    if let Some(java) = &running.and_then(JavaProcess::read) {
+    let java = running.and_then(JavaProcess::read);
+    if let Some(java) = &java {
         let (configuration, options) = (&configuration, &options);
         findings.extend(Replacement { file: own.file, configuration, options, line, java }.check());
     } else if running.is_none() && configuration.server.data_dir.join(VERSION_DIR).exists() {
@@ -156,7 +163,7 @@ fn examine(file: &str, line: &CommandLine) -> Report {
             format!("server {id} of an ensemble of {}", members.len())
         }
     };
-    Report { file: file.to_owned(), subject, options, findings }
+    Report { file: file.to_owned(), subject, options, java_process: java.map(|it| it.id), findings }
 }
 
 /// The findings that need neither DNS, nor a port, nor a key store. `file` is `None` for the short

@@ -15,6 +15,8 @@ pub(super) struct Report {
     /// of 3`.
     pub(super) subject: String,
     pub(super) options: Vec<EffectiveOption>,
+    /// The Java server that was compared.
+    pub(super) java_process: Option<u32>,
     /// The worst first.
     pub(super) findings: Vec<Finding>,
 }
@@ -66,6 +68,7 @@ impl Report {
         let report = json!({
             "file": self.file,
             "server": self.subject,
+            "javaProcess": self.java_process,
             "options": self.options.iter().map(option_json).collect::<Vec<Value>>(),
             "findings": findings.collect::<Vec<Value>>(),
         });
@@ -155,6 +158,7 @@ mod tests {
         let line = |line| Source::File { path: "zoo.cfg".to_owned(), line };
         let unknown = Effect::Mistake("unknown".to_owned());
         Report {
+            java_process: None,
             file: "zoo.cfg".to_owned(),
             subject: "standalone server".to_owned(),
             options: vec![

@@ -54,6 +54,15 @@ impl JavaServer {
         jars.map(JavaServer::Jars)
     }
 
+    /// These jars on this JVM.
+    pub(crate) fn of_jars(java: PathBuf, jars: &[PathBuf]) -> JavaServer {
+        let class_path = Vec::from_iter(jars.iter().map(|jar| jar.to_string_lossy())).join(":");
+        // Debian's links have no version in their names.
+        let real = jars.iter().flat_map(fs::canonicalize);
+        let names = real.filter_map(|jar| Some(jar.file_name()?.to_str()?.to_owned())).collect();
+        JavaServer::Jars(Jars { java, home: None, class_path, options: Vec::new(), names })
+    }
+
     /// The directory of an unpacked release.
     pub fn home(&self) -> Option<&Path> {
         let JavaServer::Jars(jars) = self else { return None };

@@ -57,6 +57,29 @@ pub(super) fn unshare_network() -> io::Result<()> {
     Ok(unsafe { unshare_unsafe(UnshareFlags::NEWNET) }?)
 }
 
+/// Gives the calling thread, and all that it starts later, a network with only a loopback device.
+/// Without privileges that takes a user namespace, and so a process with one thread.
+pub(crate) fn isolate_network() -> io::Result<()> {
+    if unshare_network().is_err() {
+        let (user, group) =
+            (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
+        // SAFETY: only `UnshareFlags::FILES` could invalidate descriptors.
+        unsafe { unshare_unsafe(UnshareFlags::NEWUSER | UnshareFlags::NEWNET) }?;
+        let own = crate::common::os::procfs::Process::own();
+        std::fs::write(own.path("setgroups"), "deny")?;
+        std::fs::write(own.path("uid_map"), format!("{user} {user} 1"))?;
+        std::fs::write(own.path("gid_map"), format!("{group} {group} 1"))?;
+    }
+    let socket = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::DGRAM, None)?;
+    // SAFETY: all fields are integers or raw pointers, for which zero is valid.
+    let mut request: libc::ifreq = unsafe { std::mem::zeroed() };
+    [request.ifr_name[0], request.ifr_name[1]] = b"lo".map(|letter| letter as libc::c_char);
+    request.ifr_ifru.ifru_flags = libc::IFF_UP as libc::c_short;
+    // SAFETY: this request reads one `ifreq`.
+    checked(unsafe { libc::ioctl(socket.as_raw_fd(), libc::SIOCSIFFLAGS, &raw mut request) })
+        .map(drop)
+}
+
 /// Creates the device `tun0` in the calling thread's namespace. A read or write is one IP packet.
 pub(super) fn open_tun() -> io::Result<File> {
     let device = File::options().read(true).write(true).open("/dev/net/tun")?;

@@ -7,5 +7,6 @@ mod network;
 mod proxy;
 
 pub use disks::Disks;
+pub(crate) use kernel::isolate_network;
 pub use network::{CLIENTS, Host, Loss, Network, delay_loopback};
 pub use proxy::Proxy;

@@ -90,6 +90,7 @@ fn restore(
     let state = [
         ("history", json!(number)),
         ("zxid", json!(last.to_string())),
+        ("bytes", json!(restore.point.bytes())),
         ("dry_run", json!(args.dry_run)),
     ];
     Ok((text, Value::from_iter(state.into_iter().chain(target))))

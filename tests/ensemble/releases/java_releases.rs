@@ -1,7 +1,8 @@
 //! Releases of each line of Java's server, beside zabkeeper: the table of `docs/start/migrate.md`.
 //! `scripts/test-java-releases.sh` selects the tests by the version in their names.
 
-use zabkeeper::client::operation;
+use zabkeeper::client::{ZooKeeper, operation};
+use zabkeeper::compare::recording::proxy::RecordingProxy;
 use zabkeeper::proto::OpCode;
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
@@ -9,7 +10,9 @@ use crate::harness::release::Release;
 use crate::harness::replacement::{Replacement, prepare, request};
 use crate::harness::scenarios::{create, read, start_with_leader_3, stop_and_compare};
 use crate::security::tls_and_sasl::secured;
+use crate::support::TIMEOUT;
 use crate::support::certificates::Certificates;
+use crate::support::outcome::zabkeeper;
 use crate::support::server::Target::Java;
 
 #[test]
@@ -155,4 +158,37 @@ fn java_3_4_14_as_leader_drops_a_newer_request_and_other_sessions_go_on() {
     let mut other = cluster.node(1).session();
     create(&mut other, "/plain", b"");
     assert_eq!(read(&mut other, "/with-stat"), None);
+}
+
+#[test]
+#[ignore = "an older release: scripts/test.sh --all"]
+fn java_3_4_14_is_rehearsed() {
+    rehearse("3.4.14", setup().conf("snapshot.trust.empty=true"));
+}
+
+#[test]
+#[ignore = "the newest release: scripts/test.sh --all"]
+fn java_3_10_0_is_rehearsed() {
+    rehearse("3.10.0", setup());
+}
+
+/// On a member, with a recording that has a watch event.
+fn rehearse(version: &'static str, setup: ClusterSetup) {
+    let Some(release) = Release::java(version) else { return };
+    let mut cluster = prepare(setup, &release);
+    start_with_leader_3(&mut cluster);
+    let node = cluster.node(2);
+    create(&mut node.session(), "/app", b"1");
+    let file = node.conf_path().with_file_name("app.zkrec");
+    let proxy = RecordingProxy::start("127.0.0.1:0", node.addr(), &file).unwrap();
+    let mut client = ZooKeeper::connect(proxy.addr(), 20_000, TIMEOUT).unwrap();
+    client.get("/app", true).unwrap();
+    client.set("/app", None, 0).unwrap();
+    client.close().unwrap();
+    proxy.shutdown().unwrap();
+    let line =
+        format!("rehearse {} --recording {} --json", node.conf_path().display(), file.display());
+    let report = zabkeeper(&line).json();
+    assert_eq!(report["servers"]["java"]["version"], version);
+    assert_eq!(report["steps"]["replay"]["counts"]["as_recorded"], 2);
 }

@@ -156,10 +156,7 @@ fn every_server_is_replaced_and_put_back_as_the_guide_says() {
     for id in [1, 2, 3] {
         let operator = &operators[id - 1];
         operator.must("look", &format!("Server {id} may be stopped."));
-        let (code, text) = operator.follow("check");
-        // The test's directory is a temporary one, which is worth a warning.
-        assert!(code == 1 && text.contains("the server of this file runs"), "{code} {text}");
-        operator.must("data", "transactions from ");
+        operator.must("rehearse", "READY: ");
         cluster.node_mut(id).stop();
         operator.must("doctor", "transactions from ");
         write_elsewhere(&cluster, id);

@@ -22,6 +22,7 @@ use rustix::process::Signal;
 use crate::client::{Endpoint, Security, four_letter_word};
 use crate::cluster::JavaServer;
 use crate::common::net::reserved_port::Port;
+use crate::common::text::properties::escape_value;
 use crate::status::verdict::srvr_field;
 pub use error::LaunchError;
 use process::Process;
@@ -40,6 +41,9 @@ const START_MAX: Duration = Duration::from_secs(60);
 const ASK_MAX: Duration = Duration::from_secs(2);
 /// How long a server may take to end after SIGTERM.
 const STOP_MAX: Duration = Duration::from_secs(20);
+
+/// What an isolated server still needs to find its programs and files.
+const KEPT_VARIABLES: [&str; 5] = ["PATH", "JAVA_HOME", "LD_LIBRARY_PATH", "LANG", "LC_ALL"];
 
 /// The kind of server.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -205,6 +209,8 @@ pub struct Server {
     other_ports: Vec<Port>,
     dir: PathBuf,
     owns_dir: bool,
+    /// See [`Server::isolated`].
+    is_isolated: bool,
     running: Option<Process>,
     /// The settings with which this program connects to it.
     security: Security,
@@ -230,9 +236,18 @@ impl Server {
             other_ports: Vec::new(),
             dir: dir.to_owned(),
             owns_dir: false,
+            is_isolated: false,
             running: None,
             security: Security::default(),
         }
+    }
+
+    /// A stopped server that owns `dir`, beside a real installation. It gets neither this process's
+    /// variables nor its release's log settings, which may name that installation's ports and files.
+    pub(crate) fn isolated(dir: &Path, implementation: &Implementation, setup: &Setup) -> Server {
+        let mut server = Server::on_dir(dir, implementation, setup);
+        (server.owns_dir, server.is_isolated) = (true, true);
+        server
     }
 
     /// The kind of this server.
@@ -267,7 +282,6 @@ impl Server {
     }
 
     /// The process id while it runs.
-    #[cfg(any(test, feature = "testing"))]
     pub fn pid(&self) -> Option<u32> {
         self.running.as_ref().map(Process::id)
     }
@@ -287,8 +301,13 @@ impl Server {
 
     /// Starts a stopped server with the same data, and waits until it serves.
     pub fn restart(&mut self) -> Result<(), LaunchError> {
+        self.restart_within(START_MAX)
+    }
+
+    /// The same with another time limit.
+    pub(crate) fn restart_within(&mut self, limit: Duration) -> Result<(), LaunchError> {
         self.spawn()?;
-        let deadline = Instant::now() + START_MAX;
+        let deadline = Instant::now() + limit;
         loop {
             if let Some(status) = self.ended() {
                 return Err(self.dead(format!("exit status {status}")));
@@ -299,7 +318,7 @@ impl Server {
             }
             if Instant::now() > deadline {
                 self.kill();
-                return Err(self.dead(format!("no answer to srvr in {} s", START_MAX.as_secs())));
+                return Err(self.dead(format!("no answer to srvr in {} s", limit.as_secs())));
             }
             // Answering slows down a server that starts.
             std::thread::sleep(Duration::from_millis(40));
@@ -321,7 +340,7 @@ impl Server {
         let mut text = format!(
             "clientPort={port}\nclientPortAddress=127.0.0.1\ndataDir={}\ntickTime={tick}\n\
              admin.enableServer=false\n",
-            data.display(),
+            escape_value(&data.to_string_lossy()),
         );
         let mut setup = self.setup.clone();
         self.setup.protection.configure(&mut setup.conf, &mut setup.properties)?;
@@ -348,7 +367,7 @@ impl Server {
         }
         // Without a configuration Log4j logs only errors. Apache's releases bring one for Logback.
         if let Implementation::Java(java) = &self.implementation
-            && java.home().is_some_and(|home| !home.join(LOG4J_FILE).exists())
+            && (self.is_isolated || java.home().is_some_and(|home| !home.join(LOG4J_FILE).exists()))
         {
             let file = self.dir.join(LOG4J_FILE);
             fs::write(&file, LOG4J_SETTINGS).map_err(io(&file))?;
@@ -358,6 +377,12 @@ impl Server {
         let log = File::options().create(true).append(true).open(&path).map_err(io(&path))?;
         let copy = log.try_clone().map_err(io(&path))?;
         let mut command = self.implementation.command(&conf, &setup);
+        for (name, _) in std::env::vars_os().filter(|_| self.is_isolated) {
+            let is_own = command.get_envs().any(|(own, _)| own == name);
+            if !is_own && !KEPT_VARIABLES.iter().any(|kept| name == *kept) {
+                command.env_remove(name);
+            }
+        }
         command.current_dir(&self.dir).stdin(Stdio::null()).stdout(copy).stderr(log);
         let leaves = self.owns_dir.then_some(&*self.dir);
         let process = Process::spawn(&mut command, leaves)

@@ -36,7 +36,6 @@ impl Process {
     }
 
     /// The process id.
-    #[cfg(any(test, feature = "testing"))]
     pub fn id(&self) -> u32 {
         self.child.id()
     }

@@ -39,6 +39,10 @@ pub struct Replay {
     pub connections: usize,
     /// Descriptions of parts that could not be converted.
     pub left_out: Vec<String>,
+    /// The ids of the recorded sessions.
+    pub sessions: BTreeSet<i64>,
+    /// The last transaction before the first answered request.
+    pub start_zxid: Option<i64>,
     /// The recorded error codes by connection and xid, in order.
     pub answers: BTreeMap<(String, i32), Vec<i32>>,
 }
@@ -127,6 +131,8 @@ struct ReplayConverter {
 #[derive(Default)]
 struct Zxids {
     has_begun: bool,
+    /// See [`Replay::start_zxid`].
+    start: Option<i64>,
     transactions: i64,
     /// The number of transactions at each zxid in a reply.
     known: BTreeMap<i64, i64>,
@@ -147,6 +153,8 @@ impl Zxids {
         if zxid <= 0 {
             return;
         }
+        let before = zxid - i64::from(is_transaction);
+        self.start = Some(self.start.map_or(before, |start| start.min(before)));
         if is_transaction && self.of_writes.insert(zxid) {
             self.transactions += 1;
         }
@@ -381,6 +389,8 @@ impl ReplayConverter {
             script: Script { steps: self.steps },
             connections: self.connections.len(),
             left_out: self.left_out,
+            sessions: self.sessions.into_keys().collect(),
+            start_zxid: self.zxids.start,
             answers: self.answers,
         }
     }

@@ -1,0 +1,64 @@
+//! The command line of `zabkeeper rehearse`.
+
+use std::path::PathBuf;
+
+use clap::Parser;
+
+use crate::compare::recording::replay::AS_RECORDED_PERCENT;
+
+const HELP: &str = "\
+Examples:
+  zabkeeper rehearse /etc/zookeeper/conf/zoo.cfg --recording app.zkrec
+  zabkeeper rehearse zoo.cfg --from /backup/zk1 --java /opt/apache-zookeeper-3.8.6-bin
+
+Exit codes:
+  0  ready
+  1  not ready
+  2  the rehearsal could not run, or wrong arguments";
+
+/// Rehearse the migration of a Java server, on copies of its data.
+///
+/// Checks the configuration and the files, loads them into your Java release and into zabkeeper,
+/// compares every znode, and lets Java read what zabkeeper has written. Run it as the server's user,
+/// while Java runs. It only reads the server's files.
+#[derive(Debug, Parser)]
+#[command(name = "zabkeeper rehearse", no_binary_name = true, after_help = HELP)]
+pub(super) struct RehearseArgs {
+    /// The server's zoo.cfg
+    pub conf: PathBuf,
+    /// Also replay this file of `zabkeeper compare record`, on the data as they were when it began
+    #[arg(long, value_name = "FILE")]
+    pub recording: Option<PathBuf>,
+    /// The share of its replies that must have the recorded error code
+    #[arg(long, value_name = "PERCENT", default_value_t = AS_RECORDED_PERCENT)]
+    #[arg(requires = "recording", value_parser = clap::value_parser!(u8).range(1..=100))]
+    pub min_as_recorded: u8,
+    /// Take the data from this folder of `zabkeeper backup`, on any machine
+    #[arg(long, value_name = "DIR")]
+    pub from: Option<PathBuf>,
+    /// An unpacked Java release. By default that of the running server, or else ZOOKEEPER_HOME
+    #[arg(long, value_name = "HOME")]
+    pub java: Option<PathBuf>,
+    /// Where the copies are kept meanwhile. By default TMPDIR
+    #[arg(long, value_name = "DIR")]
+    pub work_dir: Option<PathBuf>,
+    /// Do without a network namespace. All users of this machine can then connect to the copies
+    #[arg(long)]
+    pub shared_network: bool,
+    /// Print one JSON object, for scripts
+    #[arg(long)]
+    pub json: bool,
+    /// A system property, as for the server
+    #[arg(short = 'D', value_name = "NAME=VALUE")]
+    properties: Vec<String>,
+    /// The private directory, which the supervisor passes to its child.
+    #[arg(long, hide = true)]
+    pub inside: Option<PathBuf>,
+}
+
+impl RehearseArgs {
+    /// The properties, as other commands take them.
+    pub(super) fn flags(&self) -> Vec<String> {
+        self.properties.iter().map(|property| format!("-D{property}")).collect()
+    }
+}

@@ -1,0 +1,93 @@
+//! What the process of the running Java server shows: its release, its flags and its open logs.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::Read;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, ensure};
+
+use crate::cluster::JavaServer;
+use crate::common::config::jvm_flags::JvmFlags;
+use crate::common::config::parse_bytes;
+use crate::common::os::procfs::Process;
+use crate::persistence::file_names::find_logs;
+use crate::persistence::real_disk::RealDisk;
+use crate::proto::file::TXNLOG_MAGIC;
+
+pub(super) struct LiveJava {
+    process: Process,
+    directory: PathBuf,
+    class_path: String,
+    pub flags: JvmFlags,
+}
+
+impl LiveJava {
+    pub(super) fn read(id: u32) -> anyhow::Result<LiveJava> {
+        let process = Process::with_id(id);
+        let directory = fs::read_link(process.path("cwd"))
+            .with_context(|| format!("run this as the user of Java's server, process {id}"))?;
+        let words = |file| Vec::from_iter(process.text(file).split('\0').map(str::to_owned));
+        let (arguments, variables) = (words("cmdline"), words("environ"));
+        let pairs = variables.iter().filter_map(|variable| variable.split_once('='));
+        let environment =
+            BTreeMap::from_iter(pairs.map(|(name, it)| (name.to_owned(), it.to_owned())));
+        // `check-config` reports the flags that cannot be read.
+        let (flags, _) = JvmFlags::of_jvm(&arguments, &environment, &directory);
+        let is_option =
+            |word: &String| ["-cp", "-classpath", "--class-path", "-jar"].contains(&&**word);
+        let named = arguments.iter().rposition(is_option).and_then(|at| arguments.get(at + 1));
+        let class_path = named.or(environment.get("CLASSPATH")).cloned().unwrap_or_default();
+        Ok(LiveJava { process, directory, class_path, flags })
+    }
+
+    /// Its JVM and its jars. The directories of its class path stay out, because their settings name
+    /// the live server's log files.
+    pub(super) fn release(&self) -> anyhow::Result<JavaServer> {
+        // Otherwise any user could make root run a program.
+        ensure!(
+            self.process.status().number("Uid:") == Process::own().status().number("Uid:"),
+            "Java's server belongs to another user. Run this as that user, or name the release with --java"
+        );
+        let mut jars = Vec::new();
+        for entry in self.class_path.split(':').map(|entry| self.directory.join(entry)) {
+            match entry.parent().filter(|_| entry.ends_with("*")) {
+                Some(dir) => jars
+                    .extend(fs::read_dir(dir).into_iter().flatten().flatten().map(|it| it.path())),
+                None => jars.push(entry),
+            }
+        }
+        jars.retain(|jar| jar.extension().is_some_and(|it| it == "jar") && jar.is_file());
+        let java = fs::read_link(self.process.path("exe"))?;
+        ensure!(
+            java.is_file() && !jars.is_empty(),
+            "the JVM or the jars of the running server cannot be found. Name the release with --java"
+        );
+        Ok(JavaServer::of_jars(java, &jars))
+    }
+
+    /// Its `-Xmx`.
+    pub(super) fn heap_bytes(&self) -> Option<u64> {
+        let size = self.flags.ignored.iter().rev().find_map(|flag| flag.strip_prefix("-Xmx"))?;
+        u64::try_from(parse_bytes(size).or_else(|| parse_bytes(&format!("{size}B")))?).ok()
+    }
+
+    /// A transaction log that it writes, and that is no longer in `log_dir`. No file shows that loss.
+    pub(super) fn lost_log(&self, log_dir: &Path) -> Option<PathBuf> {
+        let identity = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
+        let is_written_log = |link: &PathBuf| {
+            let mut magic = [0; 4];
+            link.is_file()
+                && fs::symlink_metadata(link).is_ok_and(|link| link.mode() & 0o200 != 0)
+                && File::open(link).and_then(|mut file| file.read_exact(&mut magic)).is_ok()
+                && magic == TXNLOG_MAGIC.to_be_bytes()
+        };
+        self.process.descriptors()?.filter(is_written_log).find_map(|link| {
+            let open = identity(&link)?;
+            let logs = find_logs(&RealDisk, log_dir).ok()?;
+            let is_there = logs.iter().rev().any(|log| identity(&log.path) == Some(open));
+            fs::read_link(link).ok().filter(|_| !is_there)
+        })
+    }
+}
