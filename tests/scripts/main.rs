@@ -264,8 +264,9 @@ fn a_server_is_started_asked_and_stopped() {
 
 #[test]
 fn a_second_start_is_refused() {
-    let operator = Operator::new();
+    let mut operator = Operator::new();
     operator.expect(&["start"], 0, "Starting zookeeper ... STARTED\n");
+    operator.set("ZABKEEPER_BIN", "/bin/false"); // An upgrade may name another binary.
     let pid = fs::read_to_string(operator.pid_file()).unwrap();
     let refused = format!("Starting zookeeper ... already running as process {pid}.\n");
     operator.expect(&["start"], 1, &refused);
