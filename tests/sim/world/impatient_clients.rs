@@ -35,13 +35,14 @@ struct Client {
 }
 
 impl ImpatientClients {
-    pub fn start(ensemble: &mut Ensemble) -> ImpatientClients {
+    /// Their number is one of `counts`.
+    pub fn start(ensemble: &mut Ensemble, counts: &[u8]) -> ImpatientClients {
         let (servers, stop) =
             (ensemble.addresses(ensemble.enabled()), Arc::<AtomicBool>::default());
         let (rng, tick) = (&mut ensemble.rng, ensemble.settings.tick);
-        let threads = (0..rng.pick(&[0, 1, 3])).map(|_| {
+        let threads = (0..rng.pick(counts)).map(|_| {
             let (servers, stop) = (servers.clone(), Arc::clone(&stop));
-            let patience = tick / rng.pick(&[2, 4, 8]);
+            let patience = rng.pick(&[tick / 8, tick / 4, tick / 2, 4 * tick]);
             let client =
                 Client { servers, rng: rng.fork(), tick, patience, xid: 0, old: None, stop };
             background(move || client.run())

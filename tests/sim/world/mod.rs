@@ -109,6 +109,9 @@ fn run_random_faults(mut ensemble: Ensemble, procedure: Option<Procedure>) {
     if procedure.is_none() && sick_member::fits(&ensemble) && ensemble.rng.is_one_in(2) {
         sick_member::check(&mut ensemble);
     }
+    if procedure.is_none() && !ensemble.settings.is_standalone() && ensemble.rng.is_one_in(8) {
+        disturb_sessions(&mut ensemble);
+    }
     ensemble.load = Some(Load::start(&mut ensemble, "/load"));
     let churn =
         (procedure.is_none() && ensemble.rng.is_one_in(2)).then(|| Churn::start(&mut ensemble));
@@ -151,10 +154,19 @@ fn start(ensemble: &mut Ensemble) {
     }
 }
 
+/// The other faults end too many sessions and roles for the rules about moves and held connections.
+fn disturb_sessions(ensemble: &mut Ensemble) {
+    progress::check_all(ensemble);
+    let clients = ImpatientClients::start(ensemble, &[12]);
+    (0..10).for_each(|_| nemesis::strike_at_links(ensemble));
+    clients.finish(ensemble);
+    progress::check_all(ensemble);
+}
+
 /// Before a procedure it is short, and the members stay.
 fn disturb(ensemble: &mut Ensemble, has_procedure: bool) {
     let nemesis = Nemesis::new(&mut ensemble.rng, &[maintenance::hand_over]);
-    let clients = (!has_procedure).then(|| ImpatientClients::start(ensemble));
+    let clients = (!has_procedure).then(|| ImpatientClients::start(ensemble, &[0, 1, 3]));
     ensemble.lost_disks =
         LostDisks::choose(&ensemble.settings, &mut ensemble.rng).filter(|_| !has_procedure);
     let aiming_odds = ensemble.rng.pick(&[2, 4, 100]);

@@ -52,6 +52,15 @@ const DELAYS: &[Kind] =
 const INTERRUPTIONS: &[Kind] =
     &[|_, _, _| {}, restart, restart, reset_connections, restart_all_twice];
 
+/// Those that only disturb the links between servers.
+const LINKS: &[Kind] = &[
+    cut_from_servers,
+    cut_from_servers,
+    slow_link,
+    |ensemble, sid, _| reset_links(ensemble, sid),
+    keep_from_joining,
+];
+
 /// The faults that are aimed at steps of the protocol.
 const AIMED: &[Kind] = &[
     restart,
@@ -125,6 +134,22 @@ pub fn strike_at_steps(ensemble: &mut Ensemble) {
             target.filter(|_| ensemble.rng.is_one_in(2)).unwrap_or_else(|| any_server(ensemble));
         let time = ensemble.rng.below(limit);
         ensemble.rng.pick(AIMED)(ensemble, sid, time);
+    }
+}
+
+/// A fault that ends within `syncLimit`, so that sessions and most connections outlive it.
+pub fn strike_at_links(ensemble: &mut Ensemble) {
+    let (sid, tick) = (any_server(ensemble), ensemble.settings.tick);
+    let time = ensemble.rng.below(ensemble.settings.ticks(ensemble.settings.sync_limit));
+    ensemble.rng.pick(LINKS)(ensemble, sid, time);
+    ensemble.wait(time + tick);
+}
+
+/// It loses its leader, and then reaches only the other members.
+fn keep_from_joining(ensemble: &mut Ensemble, sid: Sid, time: Nanos) {
+    if let Some(leader) = probe::leader(ensemble).filter(|leader| *leader != sid) {
+        reset_links(ensemble, sid);
+        cut_both_ways(ensemble, sid, leader, time);
     }
 }
 

@@ -114,7 +114,7 @@ impl LostDisks {
         }
     }
 
-    pub fn on_idle(&mut self, kernel: &Kernel, facts: &Facts, until: Nanos) {
+    pub fn on_idle(&mut self, kernel: &mut Kernel, facts: &Facts, until: Nanos) {
         let (now, network) = (kernel.now, &kernel.network);
         // The rest is for connecting and asking.
         let limit = facts.settings.ticks(facts.settings.sync_limit) * 3 / 4;
@@ -136,7 +136,12 @@ impl LostDisks {
         }
         let has_data = |sid: &Sid, _: &mut _| facts.disks.of(*sid).current_epoch > Epoch(0);
         for (_, copies) in self.copies.extract_if(.., has_data) {
-            if copies.is_empty() { tally::skipped(RULE) } else { tally::checked(RULE) }
+            match copies.is_empty() {
+                true => kernel
+                    .trace
+                    .count("lost disks whose copies were all stopped or out of reach", 1),
+                false => tally::checked(RULE),
+            }
         }
         // Once all voters serve under one leader, the loss explains nothing more.
         if self.is_void && self.copies.is_empty() {
