@@ -11,6 +11,7 @@ Usage: scripts/bench-storage.sh [OPTION]...
                       snapshot  the admin command writes 200 MB to that disk; also beside writes
                       kills     the space in use after 40 kills with one write each
                       million   start, failover, and writes during snapshots, with a million nodes
+                      rehearse  `zabkeeper rehearse` beside Java with that tree, and with a tenth
   --only KIND       java or ours
   --collector NAME  G1 (default) or Parallel
   --pairs N         repetitions (default 1)
@@ -28,12 +29,14 @@ root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 # shellcheck source=scripts/lib/bench-common.sh
 . "$root/scripts/lib/bench-common.sh"
 
-rows_all=(follower snapshot kills million)
+rows_all=(follower snapshot kills million rehearse)
 rows=${rows_all[*]} pairs=1 duration=10 parent=${TMPDIR:-/tmp} markdown='' json='' only=''
 follower_mb=1000 snapshot_mb=200 kills=40 nodes=1000000 rounds=5 rate=2000
 make_quick() { follower_mb=5 snapshot_mb=5 kills=3 nodes=2000 rounds=1 rate=100 duration=1; }
 own_option() { return 1; }
 parse_options "$@"
+# A rehearsal needs both kinds.
+[[ -z $only || $rows != "${rows_all[*]}" ]] || rows=${rows% rehearse}
 for tool in strace curl; do
     command -v "$tool" >/dev/null || die "$tool is needed"
 done
@@ -45,7 +48,7 @@ needs_admin=yes JAVA_OPTS=${JAVA_OPTS:--Xmx2g}
 . "$root/scripts/lib/bench-method.sh"
 find_zabkeeper
 make_work
-if [[ $only != ours ]] && wants follower; then choose_java; fi
+if { [[ $only != ours ]] && wants follower; } || wants rehearse; then choose_java; fi
 
 # start_slow ID: starts a node whose syncs take 50 ms more. The tracer ends with the node.
 start_slow() {
@@ -140,6 +143,19 @@ measure_million() {
         await_write $((leader % 3 + 1)) "$began"
         record million 'start to first write' ms less "$kind" "$(figure '.latency_us.max / 1000')"
         zk_cluster status --wait 60 >/dev/null
+    done
+}
+
+measure_rehearse() {
+    local count began
+    for count in $((nodes / 10)) "$nodes"; do
+        start_cluster java 1
+        run_bench create --count "$count" --keep --servers "$servers"
+        began=$EPOCHREALTIME
+        report=$("$bin" rehearse "$cluster/1/zoo.cfg" --work-dir "$work" --json) ||
+            die "the rehearsal has failed: $report"
+        record rehearse "$count nodes" s less "$kind" "$(figure "$EPOCHREALTIME - $began")"
+        record rehearse "$count nodes, own memory" MiB less "$kind" "$(figure '.own_peak_bytes / 1048576')"
     done
 }
 
