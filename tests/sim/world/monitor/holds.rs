@@ -6,7 +6,7 @@ use std::net::SocketAddrV4;
 
 use zabkeeper::proto::{Code, OpCode, Txn, TxnHeader, TxnLogEntry, Zxid};
 
-use super::connections::{Connection, Reply};
+use super::connections::Connection;
 use super::facts::Facts;
 use super::{Verdict, require};
 use crate::kernel::{MILLISECOND, Nanos, duration};
@@ -27,11 +27,12 @@ impl Holds {
         let header = &entry.header;
         let TxnHeader { client_id: session, cxid, zxid, .. } = *header;
         let senders = facts.connections.of(session).filter(|it| it.writes.contains_key(&cxid));
-        let connection = match Vec::from_iter(senders)[..] {
-            [only] if is_change(entry) => only,
-            // It has failed, is the server's own, or its client uses xids again.
-            _ => return Ok(()),
-        };
+        // Otherwise it is the server's own, or its client uses xids again.
+        let [connection] = Vec::from_iter(senders)[..] else { return Ok(()) };
+        check_kept_connection(facts, connection, &entry.txn)?;
+        if !is_change(entry) {
+            return Ok(());
+        }
         let what = format!("write {cxid} of {session} at zk{} ({zxid})", connection.server);
         let earlier = self.executed.entry(connection.client).or_default().insert(cxid, zxid);
         require!(earlier.is_none(), "write-runs-once", "{what} was {earlier:?} before");
@@ -111,20 +112,22 @@ fn check_wait_for_next_role(
 }
 
 /// A connection that has outlived a role can write, unless its session has moved.
-pub fn check_reply(facts: &Facts, connection: &Connection, reply: &Reply) -> Verdict {
+/// The client cannot tell, because a refusal closes its connection without a reply.
+fn check_kept_connection(facts: &Facts, connection: &Connection, txn: &Txn) -> Verdict {
     let (rule, server) = ("kept-connection-writes", connection.server);
-    if reply.code == Code::SessionMoved {
+    let is_refused = matches!(txn, Txn::Error(error) if error.err == Code::SessionMoved.as_i32());
+    if is_refused {
         tally::checked("no-write-after-move");
     }
-    let is_kept = connection.accepted_at < facts.roles.latest(server).map(|role| role.began_at);
-    if !is_kept || !reply.request.xid.is_some_and(|xid| connection.writes.contains_key(&xid)) {
+    let began_at = facts.roles.latest(server).map(|role| role.began_at);
+    if connection.accepted_at >= began_at || connection.closed_by_server.is_some() {
         return Ok(());
     }
-    if reply.code == Code::SessionMoved && !facts.connections.is_sole_home(connection) {
+    if is_refused && !facts.connections.is_sole_home(connection) {
         tally::skipped(rule);
         return Ok(());
     }
-    require!(reply.code != Code::SessionMoved, rule, "zk{server} refuses {:?}", connection.session);
+    require!(!is_refused, rule, "{:?} at zk{server} is refused", connection.session);
     Ok(())
 }
 

@@ -111,7 +111,6 @@ impl Monitor {
             }
             self.sessions.on_reply(&self.facts, connection, &reply);
             self.silences.check_reply(&self.facts, connection, &reply)?;
-            holds::check_reply(&self.facts, connection, &reply)?;
         }
         Ok(())
     }
