@@ -140,6 +140,12 @@ fn beside_java_it_passes_until_a_security_flag_or_the_open_log_is_lost() {
     assert_eq!(site.shell(files), before);
     site.zk.get("/app/lock", false).unwrap();
 
+    site.shell("truncate -s 16 data/version-2/log.1");
+    site.assert_not_ready(
+        "-Djute.maxbuffer=5000",
+        &["files: Java writes to", "the same -Djute.maxbuffer"],
+    );
+
     site.shell("rm java.env data/version-2/log.1");
     let lost_flag = "configuration: Java's server has -Dzookeeper.enforce.auth.enabled";
     site.assert_not_ready("", &[lost_flag, "files: Java writes to"]);
@@ -201,6 +207,7 @@ fn a_recording_must_be_of_these_data_which_may_come_from_a_backup() {
     let before = site.shell("rm -r data; ls -lR backup");
     let text = site.run(&mut site.command("--from backup --recording app.zkrec"), 0);
     assert!(text.contains("3 as recorded") && text.contains("the configuration: run"), "{text}");
+    assert!(text.contains("READY for these files only"), "{text}");
     assert_eq!(site.shell("ls -lR backup"), before);
 }
 

@@ -73,6 +73,18 @@ impl LiveJava {
         u64::try_from(parse_bytes(size).or_else(|| parse_bytes(&format!("{size}B")))?).ok()
     }
 
+    /// A log in `log_dir` that is shorter than what it has written, as after logrotate's `copytruncate`.
+    pub(super) fn truncated_log(&self, log_dir: &Path) -> Option<PathBuf> {
+        let logs = find_logs(&RealDisk, &log_dir.canonicalize().ok()?).ok()?;
+        self.process.descriptors()?.find_map(|link| {
+            let path =
+                fs::read_link(&link).ok().filter(|path| logs.iter().any(|it| it.path == *path))?;
+            let info = self.process.text(&format!("fdinfo/{}", link.file_name()?.display()));
+            let position: u64 = info.lines().next()?.strip_prefix("pos:")?.trim().parse().ok()?;
+            (fs::metadata(&path).ok()?.len() < position).then_some(path)
+        })
+    }
+
     /// A transaction log that it writes, and that is no longer in `log_dir`. No file shows that loss.
     pub(super) fn lost_log(&self, log_dir: &Path) -> Option<PathBuf> {
         let identity = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));

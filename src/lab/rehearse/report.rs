@@ -65,6 +65,8 @@ pub(super) struct Report {
     steps: Vec<(Step, Findings)>,
     pub starts: Vec<Start>,
     pub not_checked: Vec<String>,
+    /// Whether the files and settings were compared with a running Java server.
+    pub is_beside_java: bool,
     /// Why the rehearsal could not go on. It says nothing about the migration.
     refusal: Option<String>,
 }
@@ -115,6 +117,10 @@ impl Report {
             (Some(why), _) => {
                 format!("NOT READY. The rehearsal has ended early: {}\n", visible(why))
             }
+            (None, 0) if !self.is_beside_java => {
+                "READY for these files only. No running Java server was compared, so a lost flag or a \
+                 lost newest log would not show.\n".to_owned()
+            }
             (None, 0) => {
                 "READY: zabkeeper reads these data as Java does, and Java reads them back.\n"
                     .to_owned()
@@ -140,7 +146,10 @@ impl Report {
         let mut text = String::new();
         for (title, lines) in [
             ("Steps", aligned(&steps, |_| false)),
-            ("Start time and memory", aligned(&Vec::from_iter(starts), |column| column > 0)),
+            (
+                "Start time at a low priority, and memory",
+                aligned(&Vec::from_iter(starts), |column| column > 0),
+            ),
             ("Not checked", self.all_not_checked()),
             ("Warnings", self.lines(|found| &found.warnings)),
             ("To change", self.lines(|found| &found.problems)),
@@ -178,6 +187,7 @@ impl Report {
         });
         json!({
             "ready": self.exit_code() == 0,
+            "beside_java": self.is_beside_java,
             "error": self.refusal,
             "steps": Value::from_iter(steps),
             "servers": Value::from_iter(starts),

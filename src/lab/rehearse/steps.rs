@@ -1,5 +1,6 @@
 //! The steps of a rehearsal, in their order. An error in a step fails it; any other is a refusal.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
@@ -77,6 +78,8 @@ pub(super) fn run(args: &RehearseArgs, work: &Path, report: &mut Report) -> anyh
 /// Returns the running Java server, if there is one.
 fn check_configuration(
     args: &RehearseArgs,
+    flags: &SystemProperties,
+    keys: &BTreeMap<String, String>,
     report: &mut Report,
 ) -> anyhow::Result<Option<LiveJava>> {
     if args.from.is_some() {
@@ -87,7 +90,13 @@ fn check_configuration(
     let (mut found, process) = commands::check_config(&args.conf, &args.flags())?;
     let live = process.map(LiveJava::read).transpose()?;
     match &live {
-        Some(live) => found.counts.push(("flags", live.flags.system.iter().count() as u64)),
+        Some(live) => {
+            found.counts.push(("flags", live.flags.system.iter().count() as u64));
+            found.problems.extend(
+                Settings::new(flags, keys).mismatches(&Settings::new(&live.flags.system, keys)),
+            );
+            report.is_beside_java = true;
+        }
         None => report
             .not_checked
             .push("Java's flags, and its open log: no Java server runs here".into()),
@@ -120,7 +129,7 @@ impl<'a> Rehearsal<'a> {
         let keys = keys.ok().filter(|keys| keys.contains_key("dataDir"));
         let keys = keys.with_context(|| format!("{conf} is no zoo.cfg with a dataDir"))?;
         let flags = JvmFlags::read(SERVER_VARIABLES, args.flags())?.system;
-        let live = check_configuration(args, report)?;
+        let live = check_configuration(args, &flags, &keys, report)?;
         let source = Source::find(args, &flags, work)?;
         let java = match (&args.java, &live) {
             (None, Some(live)) => Implementation::Java(live.release()?),
@@ -164,9 +173,12 @@ impl<'a> Rehearsal<'a> {
         };
         let mut found = commands::doctor(server, &self.args.flags())?;
         found.problems.extend(unread.map(|error| format!("{error:#}")));
-        if let Some(log) = self.live.as_ref().and_then(|live| live.lost_log(&files.log_dir)) {
+        let lost = |live: &LiveJava| {
+            live.lost_log(&files.log_dir).or_else(|| live.truncated_log(&files.log_dir))
+        };
+        if let Some(log) = self.live.as_ref().and_then(lost) {
             found.problems.push(format!(
-                "Java writes to {}, which is gone from its directory. Any restart of this server \
+                "Java writes to {}, which was removed or truncated. Any restart of this server \
                  loses those transactions. Keep it running until its next snapshot",
                 log.display()
             ));
@@ -226,7 +238,9 @@ impl<'a> Rehearsal<'a> {
     /// The data as they were when the recording began.
     fn state_before(&self, recording: &Recording, report: &mut Report) -> anyhow::Result<State> {
         const FOREIGN: &str = "the recording is of another ensemble, or older than the files";
-        let files = self.directories(Some(recording.start)).context(FOREIGN)?;
+        let files = self
+            .directories(Some(recording.start))
+            .context("no data from the start of the recording")?;
         if !recording.is_logged_in(&files)? {
             let is_local = self
                 .java

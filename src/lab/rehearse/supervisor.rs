@@ -9,17 +9,18 @@ use std::process::{Command, Stdio};
 
 use anyhow::Context;
 use rustix::process::{self, Pid, Signal, WaitOptions};
-use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM};
+use signal_hook::consts::{SIGCHLD, SIGINT, SIGQUIT, SIGTERM};
 use signal_hook::iterator::Signals;
 
 use super::args::RehearseArgs;
 
-/// Waits for the end of this process, which closes the pipe, in case that is a SIGKILL.
+/// Waits for the end of this process, which closes the pipe, in case a signal kills it.
 const WATCHDOG: &str = r#"read -r _; kill -9 -"$1"; rm -rf "$2"; sleep 1; rm -rf "$2""#;
 
 /// `words` are the arguments as they were given. Returns the exit code.
 pub(super) fn run(args: &RehearseArgs, words: &[OsString]) -> anyhow::Result<u8> {
-    let mut signals = Signals::new([SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM])?;
+    // SIGHUP is left to the watchdog, so that `nohup` works.
+    let mut signals = Signals::new([SIGCHLD, SIGINT, SIGQUIT, SIGTERM])?;
     // The servers become our children when theirs is killed, so that we can wait for them.
     process::set_child_subreaper(Some(process::getpid()))?;
     let parent = std::path::absolute(args.work_dir.clone().unwrap_or_else(std::env::temp_dir))?;
