@@ -10,6 +10,7 @@ use super::release_defaults::{ReleaseLine, release_of_jar};
 use crate::common::config::jvm_flags::JvmFlags;
 use crate::common::os::procfs::{self, Process};
 use crate::common::text::properties;
+use crate::proto::file::TXNLOG_MAGIC;
 
 /// A real configuration is shorter.
 const CONFIGURATION_BYTES_MAX: u64 = 1 << 20;
@@ -109,5 +110,12 @@ fn written_files(process: &Process) -> BTreeSet<PathBuf> {
     };
     let links = process.descriptors().into_iter().flatten().filter(is_written);
     let links = links.filter(|link| !link.ends_with("1") && !link.ends_with("2"));
-    links.filter_map(|link| fs::read_link(link).ok()).collect()
+    links.filter(|link| !is_txn_log(link)).filter_map(|link| fs::read_link(link).ok()).collect()
+}
+
+/// One that was moved out of its directory must not be taken for a log of text.
+fn is_txn_log(file: &Path) -> bool {
+    let mut magic = [0; 4];
+    let read = fs::File::open(file).and_then(|mut it| io::Read::read_exact(&mut it, &mut magic));
+    read.is_ok() && magic == TXNLOG_MAGIC.to_be_bytes()
 }
