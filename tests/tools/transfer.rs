@@ -277,6 +277,9 @@ fn an_imported_queue_goes_on_counting_above_its_children() {
         site.save("far", queue([2, 2_000_000_000], OPEN));
         site.run("import far").assert_refused("/app by 1999999999");
         assert!(!site.has("/app"));
+        site.save("times", queue([1_700_000_000, 1_700_000_060], OPEN));
+        let times = site.run("import times --to /runs");
+        assert!(times.code == Some(0) && times.err.contains("look like times"), "{times:?}");
         let left = site.run("import open --counters=leave");
         assert!(left.err.contains("stay too low: /app by 1499"), "{left:?}");
         assert!(left.err.contains(&format!("Target: {}", site.server.addr())), "{left:?}");

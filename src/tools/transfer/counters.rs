@@ -11,10 +11,13 @@ use clap::{Args, ValueEnum};
 use super::node::below;
 use super::plan::Step;
 use crate::ToolError;
+use crate::common::millis::WallMs;
 
 const SEQUENCE_DIGITS: usize = 10;
 /// More steps than these take minutes, and make hundreds of megabytes of log.
 const STEPS_MAX: u64 = 1_000_000;
+/// Numbers from here until now may be times in seconds. It is the year 2011.
+const OLDEST_TIME_S: u64 = 1_300_000_000;
 const PARENTS_SHOWN: usize = 20;
 
 /// The option of the commands that write.
@@ -43,6 +46,9 @@ pub(super) struct Counters {
     /// The ancestors of the next node.
     open: Vec<Parent>,
     shortfalls: Shortfalls,
+    now_s: u64,
+    /// The first parent whose numbers were all taken for times.
+    with_times: Option<String>,
 }
 
 struct Parent {
@@ -50,35 +56,62 @@ struct Parent {
     /// After the missing children are created; `None` if the ACL hides it.
     counter: Option<u64>,
     needed: u64,
+    has_only_times: bool,
 }
 
 impl Counters {
+    pub(super) fn new(args: CounterArgs, now_ms: WallMs) -> Counters {
+        // With --counters=raise no number is a time.
+        let now_s =
+            if args.counters == Some(Action::Raise) { 0 } else { now_ms.0.unsigned_abs() / 1000 };
+        Counters { now_s, ..Counters::default() }
+    }
+
     pub(super) fn add(&mut self, step: &Step) {
         let path = &step.node.path;
         self.close(|parent| below(&parent.path, path).is_none());
         if let Some(parent) = self.open.last_mut() {
             parent.counter = parent.counter.map(|it| it + u64::from(step.present.is_none()));
-            parent.needed = parent.needed.max(sequence_number(path).map_or(0, |it| it + 1));
+            if let Some(number) = sequence_number(path) {
+                parent.needed = parent.needed.max(number + 1);
+                parent.has_only_times &= (OLDEST_TIME_S..=self.now_s).contains(&number);
+            }
         }
         if step.has_children && !step.is_ancestor {
             let counter = step.present.map_or(Some(0), |present| present.counter);
-            self.open.push(Parent { path: path.clone(), counter, needed: 0 });
+            self.open.push(Parent { path: path.clone(), counter, needed: 0, has_only_times: true });
         }
     }
 
     fn close(&mut self, is_complete: impl Fn(&mut Parent) -> bool) {
-        while let Some(Parent { path, counter, needed }) = self.open.pop_if(&is_complete) {
+        while let Some(Parent { path, counter, needed, has_only_times }) =
+            self.open.pop_if(&is_complete)
+        {
             let short = counter.filter(|counter| *counter < needed);
+            if short.is_some() && has_only_times {
+                self.with_times.get_or_insert(path);
+                continue;
+            }
             self.shortfalls.extend(short.map(|counter| (path, needed - counter)));
         }
     }
 
-    /// The counters to raise, and a sentence about them. Errors: that would take too long.
+    /// The counters to raise, and sentences about them. Errors: that would take too long.
     pub(super) fn finish(
         mut self,
         args: CounterArgs,
-    ) -> Result<(Shortfalls, Option<String>), ToolError> {
+    ) -> Result<(Shortfalls, Vec<String>), ToolError> {
         self.close(|_| true);
+        let times = self.with_times.take().map(|path| {
+            format!(
+                "Warning: numbers that look like times, as below {path}, raise no sequence counter"
+            )
+        });
+        let (shortfalls, note) = self.decide(args)?;
+        Ok((shortfalls, times.into_iter().chain(note).collect()))
+    }
+
+    fn decide(self, args: CounterArgs) -> Result<(Shortfalls, Option<String>), ToolError> {
         let mut largest = Vec::from_iter(&self.shortfalls);
         largest.sort_by_key(|(_, steps)| std::cmp::Reverse(**steps));
         let shown = largest.iter().take(PARENTS_SHOWN).map(|(path, by)| format!("{path} by {by}"));
@@ -95,8 +128,8 @@ impl Counters {
             }
             (steps, None) if steps > STEPS_MAX => Err(ToolError::unexpected(format!(
                 "Sequence counters must rise above the numbers of their children: {list}. That takes \
-                 {steps} creates and deletes. --counters=raise allows it; use --counters=leave if \
-                 nobody creates sequential nodes there"
+                 {steps} creates and deletes. Use --counters=leave if nobody creates sequential \
+                 nodes there, or else --counters=raise"
             ))),
             _ => Ok((self.shortfalls, Some(format!("Sequence counters to raise: {list}")))),
         }

@@ -54,7 +54,8 @@ impl Writer {
     ) -> Result<Writer, ToolError> {
         let (mut conflicts, mut first_conflict) = (0, None);
         let (mut wanted_bytes, mut needed_bytes, mut largest) = (0, 0, String::new());
-        let (mut counters, mut schemes) = (Counters::default(), BTreeSet::new());
+        let (mut counters, mut schemes) =
+            (Counters::new(counter_args, crate::common::time::wall_ms()), BTreeSet::new());
         while let Some(steps) = plan.next_batch(&mut pipeline)? {
             for step in steps {
                 visit(&step, &mut pipeline)?;
@@ -82,9 +83,9 @@ impl Writer {
                  --dry-run lists them, and --overwrite replaces them"
             )));
         }
-        let (shortfalls, note) = counters.finish(counter_args)?;
-        if let Some(note) = note {
-            eprintln!("{note}");
+        let (shortfalls, notes) = counters.finish(counter_args)?;
+        notes.iter().for_each(|note| eprintln!("{note}"));
+        if !shortfalls.is_empty() {
             wanted_bytes = wanted_bytes.max(MULTI_BYTES);
         }
         let request_bytes_max = if pipeline.accepts(wanted_bytes)? {
