@@ -87,6 +87,7 @@ crash_owner_and_freeze_leader() {
     await_owners 300
     start_owner "crashes-$RUN"
     await_owners 301
+    disown $! # Otherwise bash reports its death.
     kill -KILL $!
     sleep $((10 + (RUN - 1) % 20))
     silence_leader pause
