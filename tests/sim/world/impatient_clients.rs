@@ -25,8 +25,7 @@ struct Client {
     servers: Vec<SocketAddr>,
     rng: Rng,
     tick: Nanos,
-    /// How long it waits for an answer.
-    patience: Nanos,
+    answer_timeout: Nanos,
     /// Xids go on across connections, as in Java's client.
     xid: i32,
     /// A connection that it has left open.
@@ -42,9 +41,9 @@ impl ImpatientClients {
         let (rng, tick) = (&mut ensemble.rng, ensemble.settings.tick);
         let threads = (0..rng.pick(counts)).map(|_| {
             let (servers, stop) = (servers.clone(), Arc::clone(&stop));
-            let patience = rng.pick(&[tick / 8, tick / 4, tick / 2, 4 * tick]);
+            let answer_timeout = rng.pick(&[tick / 8, tick / 4, tick / 2, 4 * tick]);
             let client =
-                Client { servers, rng: rng.fork(), tick, patience, xid: 0, old: None, stop };
+                Client { servers, rng: rng.fork(), tick, answer_timeout, xid: 0, old: None, stop };
             background(move || client.run())
         });
         ImpatientClients { threads: threads.collect(), stop }
@@ -65,7 +64,7 @@ impl Client {
             let mut home = session.ok().map(|zk| (server, zk));
             while let Some((server, mut zk)) = home.take() {
                 self.write_for_a_while(&mut zk);
-                // Otherwise it starts anew, as a process that has crashed.
+                // Otherwise it starts again, as a process that has crashed.
                 if !self.stop.load(Ordering::Relaxed) && !self.rng.is_one_in(3) {
                     home = self.reconnect(server, zk);
                 }
@@ -86,7 +85,7 @@ impl Client {
     fn write(&mut self, zk: &mut ZooKeeper) -> bool {
         self.xid += 1;
         let request = SetDataRequest { path: "/".into(), data: None, version: -1 };
-        let sent = zk.raw().set_timeout(duration(self.patience));
+        let sent = zk.raw().set_timeout(duration(self.answer_timeout));
         let reply = sent.and_then(|()| zk.raw().call(self.xid, OpCode::SetData, &request));
         reply.inspect_err(|_| count("abandoned writes")).is_ok_and(|it| it.code() == Some(Code::Ok))
     }
@@ -103,7 +102,7 @@ impl Client {
             if attempt > 0 || self.rng.is_one_in(2) {
                 server = self.rng.pick(&self.servers);
             }
-            match session.move_to(server, self.patience) {
+            match session.move_to(server, self.answer_timeout) {
                 Ok(zk) => return Some((server, zk)),
                 Err(ClientError::SessionExpired) => break,
                 Err(_) => count("abandoned attempts to connect"),
