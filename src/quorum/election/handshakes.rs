@@ -83,15 +83,16 @@ impl Handshakes {
 
 #[cfg(test)]
 mod tests {
-    use std::net::{TcpListener, TcpStream};
+    use std::net::TcpListener;
 
     use super::*;
 
     #[test]
     fn halt_ends_a_handshake_that_has_outlasted_another() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let [slow, quick] = [(); 2]
-            .map(|()| Wire::new(TcpStream::connect(listener.local_addr().unwrap()).unwrap()));
+        let [slow, quick] = [(); 2].map(|()| {
+            Wire::connect(&listener.local_addr().unwrap(), Duration::from_secs(60)).unwrap()
+        });
         let (handshakes, timeout) = (Handshakes::default(), Duration::from_secs(1));
         let exchange = |_| {
             handshakes.run(&quick, false, timeout, |_| Ok(()))?;
