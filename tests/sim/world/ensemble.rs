@@ -235,6 +235,9 @@ impl Ensemble {
             // It died between its data and its configuration file, and these share too few voters.
             count("servers that ask whose data they have after a quorum has moved");
             self.choose_data(sid);
+        } else if code == 2 && lacked_names_of_members(sid) {
+            // The manual promises this refusal. The next start has to succeed without a command.
+            count("excused: without DNS a server cannot compare two spellings of the members");
         } else {
             fail("no-exit", &format!("zk{sid} has exited with {code}"));
         }
@@ -253,6 +256,14 @@ impl Ensemble {
 
 fn asks_whose_data(sid: Sid) -> bool {
     super::log::has_logged(sid, 0, "cannot tell which ensemble")
+}
+
+fn lacked_names_of_members(sid: Sid) -> bool {
+    super::log::has_logged(
+        sid,
+        kernel::now().saturating_sub(10 * kernel::SECOND),
+        "DNS has no address for",
+    )
 }
 
 /// Whether DNS has failed its last attempt to bind the election port. As in Java, it gives up after
