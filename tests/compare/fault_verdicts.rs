@@ -55,7 +55,12 @@ fn one_violation_is_worse_unless_no_server_avoids_it() {
         };
         assert_eq!(verdict("kill:all:3s", &[0; 5]), (Verdict::Worse, false));
         assert_eq!(verdict("kill:all:3s", &[]), (Verdict::Worse, false));
-        assert_eq!(verdict("kill:all:3s", &[0, 9]), (Verdict::Same, true));
+        let shared = if measure == Measure::Crashes {
+            (Verdict::Worse, false)
+        } else {
+            (Verdict::Same, true)
+        };
+        assert_eq!(verdict("kill:all:3s", &[0, 9]), shared);
         assert_eq!(verdict("empty-disk:all:3s", &[]).1, measure == Measure::LostWrites);
     }
 }
