@@ -10,7 +10,8 @@ use super::release_defaults::{ReleaseLine, release_of_jar};
 use crate::common::config::jvm_flags::JvmFlags;
 use crate::common::os::procfs::{self, Process};
 use crate::common::text::properties;
-use crate::proto::file::TXNLOG_MAGIC;
+use crate::persistence::FileContent;
+use crate::persistence::real_disk::RealDisk;
 
 /// A real configuration is shorter.
 const CONFIGURATION_BYTES_MAX: u64 = 1 << 20;
@@ -115,7 +116,5 @@ fn written_files(process: &Process) -> BTreeSet<PathBuf> {
 
 /// One that was moved out of its directory must not be taken for a log of text.
 fn is_txn_log(file: &Path) -> bool {
-    let mut magic = [0; 4];
-    let read = fs::File::open(file).and_then(|mut it| io::Read::read_exact(&mut it, &mut magic));
-    read.is_ok() && magic == TXNLOG_MAGIC.to_be_bytes()
+    matches!(FileContent::of(&RealDisk, file), Ok(FileContent::Log))
 }

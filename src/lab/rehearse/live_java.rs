@@ -1,8 +1,7 @@
 //! What the process of the running Java server shows: its release, its flags and its open logs.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::Read;
+use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
@@ -12,9 +11,9 @@ use crate::cluster::JavaServer;
 use crate::common::config::jvm_flags::JvmFlags;
 use crate::common::config::parse_bytes;
 use crate::common::os::procfs::Process;
+use crate::persistence::FileContent;
 use crate::persistence::file_names::find_logs;
 use crate::persistence::real_disk::RealDisk;
-use crate::proto::file::TXNLOG_MAGIC;
 
 pub(super) struct LiveJava {
     process: Process,
@@ -89,11 +88,9 @@ impl LiveJava {
     pub(super) fn lost_log(&self, log_dir: &Path) -> Option<PathBuf> {
         let identity = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
         let is_written_log = |link: &PathBuf| {
-            let mut magic = [0; 4];
             link.is_file()
                 && fs::symlink_metadata(link).is_ok_and(|link| link.mode() & 0o200 != 0)
-                && File::open(link).and_then(|mut file| file.read_exact(&mut magic)).is_ok()
-                && magic == TXNLOG_MAGIC.to_be_bytes()
+                && matches!(FileContent::of(&RealDisk, link), Ok(FileContent::Log))
         };
         self.process.descriptors()?.filter(is_written_log).find_map(|link| {
             let open = identity(&link)?;
