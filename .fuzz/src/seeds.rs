@@ -9,7 +9,7 @@ use zabkeeper::proto::quorum::QuorumAuthPacket;
 use zabkeeper::proto::txn::*;
 use zabkeeper::proto::{Acl, Epoch, OpCode, ServerId, SessionId, TxnLogEntry, Zxid};
 use zabkeeper::quorum::election::notification;
-use zabkeeper::quorum::packet_stream::PacketType;
+use zabkeeper::quorum::links::packet_stream::PacketType;
 use zabkeeper::quorum::zab::Vote;
 
 use super::adler;

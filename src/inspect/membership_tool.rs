@@ -29,12 +29,14 @@ use crate::persistence::disk::Disk;
 use crate::persistence::real_disk::RealDisk;
 use crate::persistence::{PersistenceError, VERSION_DIR};
 use crate::proto::{Epoch, Zxid};
-use crate::quorum::activated_config::ActivatedConfig;
-use crate::quorum::config_files::ConfigFiles;
-use crate::quorum::epoch_files::EpochFiles;
-use crate::quorum::logged_config;
+use crate::quorum::membership::config_files::ConfigFiles;
 use crate::quorum::membership::{CurrentMembership, verifier_options};
-use crate::quorum::start_members::{MemberFiles, StartMembers, StartMembersError, StartRecord};
+use crate::quorum::storage::epoch_files::EpochFiles;
+use crate::quorum::storage::guards::activated_config::ActivatedConfig;
+use crate::quorum::storage::guards::logged_config;
+use crate::quorum::storage::guards::start_members::{
+    MemberFiles, StartMembers, StartMembersError, StartRecord,
+};
 use crate::quorum::verifier::QuorumVerifier;
 use crate::quorum::zab::Membership;
 

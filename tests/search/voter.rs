@@ -7,15 +7,15 @@ use std::sync::{Arc, LazyLock};
 use zabkeeper::common::config::LearnerType;
 use zabkeeper::common::millis::ElapsedMs;
 use zabkeeper::proto::{Epoch, ServerId, Zxid};
+use zabkeeper::quorum::failover::silence::{self, SilentLeader, VoterReport};
+use zabkeeper::quorum::failover::times::Times;
+use zabkeeper::quorum::guards::known_histories::{KnownHistories, VoterHistory};
 use zabkeeper::quorum::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
 use zabkeeper::quorum::zab::election::{
     ElectionAction, ElectionCore, ElectionEvent, ElectionView, OwnHistory, Unreached,
 };
 use zabkeeper::quorum::zab::election_replies::{OwnElectionState, react};
 use zabkeeper::quorum::zab::epoch::{EpochNegotiation, EpochProgress, StateSummary};
-use zabkeeper::quorum::zab::known_histories::{KnownHistories, VoterHistory};
-use zabkeeper::quorum::zab::silence::{self, SilentLeader, VoterReport};
-use zabkeeper::quorum::zab::times::Times;
 use zabkeeper::quorum::zab::{Membership, ServerState, Vote};
 
 const NOW: ElapsedMs = ElapsedMs(0);

@@ -23,8 +23,8 @@ use zabkeeper::proto::txn::{CreateSessionTxn, CreateTxn, ErrorTxn, SetDataTxn};
 use zabkeeper::proto::{
     Acl, Code, CreateMode, OpCode, ServerId, SessionId, Txn, TxnHeader, TxnLogEntry, Zxid,
 };
-use zabkeeper::quorum::commit_processor::{Commit, CommitProcessor};
-use zabkeeper::quorum::txn_logger::TxnLogger;
+use zabkeeper::quorum::chain::commit_processor::{Commit, CommitProcessor};
+use zabkeeper::quorum::chain::txn_logger::TxnLogger;
 use zabkeeper::server::answer::connect::finish_session_init;
 use zabkeeper::server::chain::final_request_processor::FinalRequestProcessor;
 use zabkeeper::server::chain::prep_request_processor;

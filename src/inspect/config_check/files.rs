@@ -13,7 +13,7 @@ use crate::common::config::{Configuration, ServerConfig, TlsSettings, TlsSide};
 use crate::persistence::VERSION_DIR;
 use crate::persistence::file_names::{is_log_file_name, is_snapshot_file_name};
 use crate::proto::Zxid;
-use crate::quorum::epoch_files::StartEpochs;
+use crate::quorum::storage::epoch_files::StartEpochs;
 
 /// The permission bits of other users than the owner and its group.
 const OTHERS_READ: u32 = 0o004;

@@ -11,7 +11,7 @@ use crate::common::millis::WallMs;
 use crate::common::time::java_date;
 use crate::metrics::ServerMetrics;
 use crate::quorum::auth::QuorumAuth;
-use crate::quorum::link_security::LinkSecurity;
+use crate::quorum::links::link_security::LinkSecurity;
 use crate::quorum::membership::CurrentMembership;
 use crate::sasl::ClientAuthentication;
 use crate::server::cnxn::client_tls::ClientTls;

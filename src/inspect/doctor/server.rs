@@ -8,7 +8,7 @@ use super::unread::other_folders;
 use crate::common::os::memory;
 use crate::persistence::TxnLogIterator;
 use crate::proto::{Epoch, ServerId, Zxid};
-use crate::quorum::epoch_files::StartEpochs;
+use crate::quorum::storage::epoch_files::StartEpochs;
 
 /// The number of times to read files that change meanwhile.
 const READINGS_MAX: u32 = 5;

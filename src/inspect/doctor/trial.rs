@@ -19,7 +19,7 @@ use crate::persistence::{
     TrialChange, TrialDisk,
 };
 use crate::proto::{Epoch, Zxid};
-use crate::quorum::epoch_files::StartEpochs;
+use crate::quorum::storage::epoch_files::StartEpochs;
 use crate::server::state::restore;
 use crate::tree::quotas::CONFIG_NODE;
 

@@ -8,12 +8,12 @@ use crate::auth::QuorumAuth;
 use crate::common::config::QuorumSettings;
 use crate::common::net::resolver::Resolver;
 use crate::common::thread::ServerListener;
-use crate::link_security::LinkSecurity;
+use crate::failover::silence::VoterReport;
+use crate::guards::known_histories::VoterHistory;
+use crate::links::link_security::LinkSecurity;
 use crate::proto::ServerId;
 use crate::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
 use crate::zab::election_replies::LookingVoter;
-use crate::zab::known_histories::VoterHistory;
-use crate::zab::silence::VoterReport;
 use crate::zab::{Membership, ServerState, Vote};
 
 /// Settings of elections and of the connections they use.
@@ -135,7 +135,7 @@ pub trait ElectionPeer: Send + Sync {
     fn expect_followers(&self, _may_lead: bool) {}
 
     /// Called once in an election if no quorum has answered within
-    /// [`ISOLATED_AFTER_MS`](crate::zab::times::ISOLATED_AFTER_MS).
+    /// [`ISOLATED_AFTER_MS`](crate::failover::times::ISOLATED_AFTER_MS).
     fn report_isolated(&self) {}
     /// Called at the beginning and at the end of each connection with another server.
     fn report_link(&self, _sid: ServerId, _is_open: bool) {}

@@ -19,15 +19,15 @@ use crate::common::sync::circular_blocking_queue::{CircularBlockingQueue, Polled
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 use crate::common::time;
+use crate::failover::silence::{self, VoterReport};
+use crate::failover::times::ISOLATED_AFTER_MS;
+use crate::guards::config_gossip::{ConfigGossip, Gossip};
 use crate::proto::{ServerId, Zxid};
 use crate::verifier::QuorumVerifier;
-use crate::zab::config_gossip::{ConfigGossip, Gossip};
 use crate::zab::election::{
     ElectionAction, ElectionCore, ElectionEvent, ElectionView, Notification, OwnHistory,
 };
 use crate::zab::election_replies::{OwnElectionState, react};
-use crate::zab::silence::{self, VoterReport};
-use crate::zab::times::ISOLATED_AFTER_MS;
 use crate::zab::{Candidate, Membership, ServerState, Vote};
 
 /// The number of notifications that may wait for the electing thread. The oldest are dropped.

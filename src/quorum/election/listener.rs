@@ -15,11 +15,11 @@ use rustix::event::{PollFd, PollFlags};
 
 use super::election_peer::ElectionPeer;
 use super::initial_message::{InitialMessage, Progress};
-use super::sockets::wait;
 use crate::common::net::net_utils::HostPort;
 use crate::common::net::wire::Wire;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::thread::OwnedThread;
+use crate::links::sockets::wait;
 
 /// The maximal number of connections without a first message. The oldest is dropped if there are
 /// more.

@@ -14,7 +14,6 @@ mod peer_queue;
 mod quorum_cnx_manager;
 mod recv_worker;
 mod send_worker;
-pub(super) mod sockets;
 
 pub use election_peer::{ElectionPeer, ElectionSettings};
 pub use fast_leader_election::FastLeaderElection;

@@ -23,11 +23,11 @@ pub const CURRENT_VERSION: i32 = 2;
 
 /// Our servers add this line to a configuration that a reconfiguration has made, if they know that it
 /// was committed. Java's servers may have put one into effect that was not, so their claim alone is
-/// not enough (see [`config_gossip`](crate::zab::config_gossip)). For them this line is a
+/// not enough (see [`config_gossip`](crate::guards::config_gossip)). For them this line is a
 /// comment.
 const VOUCH: &str = "\n# committed by a quorum";
 
-/// A learner adds this line to [ask](crate::zab::silence) whether others hear its leader. It comes
+/// A learner adds this line to [ask](crate::failover::silence) whether others hear its leader. It comes
 /// first, because earlier releases look for `VOUCH` at the end.
 const SILENCE: &str = "\n# the leader is silent";
 

@@ -1,9 +1,9 @@
 //! `AckRequestProcessor`: acknowledges the transactions on the leader's own disk.
 
 use super::leader::Leader;
+use crate::chain::txn_logger::SyncedTxn;
 use crate::common::time;
 use crate::proto::Zxid;
-use crate::txn_logger::SyncedTxn;
 use crate::zab::proposals::AckSource;
 
 /// Called by the SyncThread with transactions that have become durable.

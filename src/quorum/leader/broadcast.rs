@@ -13,23 +13,23 @@ use crossbeam_channel::Sender;
 use super::forwarding::{Forwarding, Receivers};
 use super::learner_link::LearnerLink;
 use super::out_packet::OutPacket;
-use crate::commit_processor::{Commit, CommitProcessor};
+use crate::chain::commit_processor::{Commit, CommitProcessor};
 use crate::common::sync::{Condvar, Mutex, MutexGuard, Rank};
 use crate::common::time;
-use crate::packet_stream::PacketType;
+use crate::failover::successor::{Cause, Refusal};
+use crate::guards::ack_connections::AckStatus;
+use crate::guards::unconfirmed_syncs::{NumberedSync, UnconfirmedSyncs};
+use crate::links::packet_stream::PacketType;
+use crate::membership::reconfiguration::Activated;
+use crate::peer::quorum_peer::QuorumPeer;
 use crate::proto::{ServerId, SessionId, Txn, TxnLogEntry, Zxid};
-use crate::quorum_peer::QuorumPeer;
-use crate::reconfiguration::Activated;
 use crate::server::state::committed_log::CommittedLog;
 use crate::server::state::server_stats::BufferStats;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::verifier::OracleSays;
 use crate::zab::JointQuorum;
-use crate::zab::ack_connections::AckStatus;
 use crate::zab::proposals::{AckSource, Forward, ProposalAction, Proposals};
-use crate::zab::successor::{Cause, Refusal};
 use crate::zab::sync_plan::LeaderHistory;
-use crate::zab::unconfirmed_syncs::{NumberedSync, UnconfirmedSyncs};
 
 /// Events that wake the leading thread before its next tick.
 #[derive(Debug, Clone)]

@@ -13,11 +13,11 @@ use crate::common::millis::ElapsedMs;
 use crate::common::sync::{Condvar, Mutex, MutexGuard, Rank};
 use crate::common::time;
 use crate::election::ElectionPeer as _;
+use crate::failover::times::LATE_FOLLOWER_MS;
+use crate::peer::quorum_peer::QuorumPeer;
 use crate::proto::{Epoch, ServerId, Zxid};
-use crate::quorum_peer::QuorumPeer;
 use crate::zab::election_replies::LookingVoter;
 use crate::zab::epoch::{EpochError, EpochNegotiation, EpochProgress, StateSummary};
-use crate::zab::times::LATE_FOLLOWER_MS;
 
 /// Nothing signals that a voter has been silent for `syncLimit`.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);

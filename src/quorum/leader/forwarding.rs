@@ -10,11 +10,11 @@ use std::sync::Arc;
 use super::learner_link::LearnerLink;
 use super::learner_master::{LearnerError, SyncBegin};
 use crate::common::sync::Mutex;
+use crate::guards::divergence::TreeDigest;
 use crate::proto::Zxid;
 use crate::server::state::committed_log::CommittedLog;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::tree::SnapshotWalk;
-use crate::zab::divergence::TreeDigest;
 use crate::zab::sync_plan::{LeaderHistory, SyncOptions, SyncPacket, SyncPlan, plan, txns};
 
 /// The state that every new proposal, commit or learner changes: the history, and the learners that

@@ -11,27 +11,27 @@ use std::sync::Arc;
 use crossbeam_channel::{Receiver, unbounded};
 
 use super::broadcast::LeaderEvent;
-use super::heartbeat;
+use super::failover::heartbeat;
 use super::lead_loop::LeadLoop;
 use super::leader::Leader;
 use super::leader_zookeeper_server;
 use super::learner_cnx_acceptor::{self, LearnerCnxAcceptor};
 use super::learner_master::{EpochMaster, LearnerError};
 use super::txn_log_source::TxnLogSource;
-use crate::client_hold;
 use crate::common::time;
-use crate::config_writer::ConfigWriter;
-use crate::peer_state::ZabState;
+use crate::failover::expiry::ReplacedLeader;
+use crate::failover::hold_times::HoldTimes;
+use crate::failover::role_memory::Outcome;
+use crate::peer::config_writer::ConfigWriter;
+use crate::peer::failover::client_hold;
+use crate::peer::peer_state::ZabState;
+use crate::peer::quorum_peer::QuorumPeer;
+use crate::peer::quorum_peer_thread::{RoleResult, restored_alone};
 use crate::persistence::PersistenceError;
 use crate::proto::Zxid;
-use crate::quorum_database::QuorumDatabase;
-use crate::quorum_peer::QuorumPeer;
-use crate::quorum_peer_thread::{RoleResult, restored_alone};
 use crate::server::running_server::NotStarted;
+use crate::storage::quorum_database::QuorumDatabase;
 use crate::zab::epoch::{EpochError, StateSummary};
-use crate::zab::expiry::ReplacedLeader;
-use crate::zab::hold_times::HoldTimes;
-use crate::zab::role_history::Outcome;
 
 /// Leads until the role ends. Returns the database with all threads joined and the log closed.
 /// `ask_voters` asks at the election ports whether there is a later leader.

@@ -8,24 +8,24 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::{Receiver, never, select_biased};
 
 use super::broadcast::LeaderEvent;
-use super::hand_over::{self, RunningHandOver};
-use super::heartbeat;
+use super::failover::hand_over::{self, RunningHandOver};
+use super::failover::heartbeat;
 use super::leader::Leader;
 use super::learner_cnx_acceptor::LearnerCnxAcceptor;
 use super::learner_link::LearnerLink;
 use super::learner_master::LearnerMaster;
+use crate::chain::txn_logger::LogLag;
 use crate::common::millis::ElapsedMs;
 use crate::common::time;
-use crate::config_writer::ConfigWriter;
+use crate::failover::role_memory::Outcome;
+use crate::failover::silence::with_later_leader;
+use crate::failover::successor::{Cause, Refusal, is_epoch_ending};
+use crate::failover::times::ROUND_TRIP_MS_MAX;
+use crate::guards::divergence::MISMATCHES_IN_A_ROW;
+use crate::peer::config_writer::ConfigWriter;
 use crate::proto::{ServerId, Zxid};
 use crate::server::state::zookeeper_server::ZooKeeperServer;
-use crate::txn_logger::LogLag;
 use crate::verifier::OracleSays;
-use crate::zab::divergence::MISMATCHES_IN_A_ROW;
-use crate::zab::role_history::Outcome;
-use crate::zab::silence::with_later_leader;
-use crate::zab::successor::{Cause, Refusal, is_epoch_ending};
-use crate::zab::times::ROUND_TRIP_MS_MAX;
 
 /// The time for the last replies and packets to leave after a reconfiguration has ended the role.
 const LAST_REPLIES_TIMEOUT: Duration = Duration::from_secs(1);

@@ -11,8 +11,9 @@ use std::sync::atomic::{AtomicI32, AtomicI64, AtomicU64, Ordering};
 use crossbeam_channel::Sender;
 
 use super::broadcast::{Broadcast, LeaderEvent, SyncFrom};
-use super::duplicate_sids;
 use super::epoch_gate::EpochGate;
+use super::guards::duplicate_sids;
+use super::guards::tree_poll::TreePoll;
 use super::learner_link::{LAG_BYTES_MAX, LearnerLink};
 use super::learner_master::{
     EpochMaster, LearnerError, LearnerMaster, SessionMaster, SyncBegin, SyncMaster,
@@ -20,28 +21,27 @@ use super::learner_master::{
 use super::learner_sessions::LearnerSessions;
 use super::learner_sync_throttler::{LearnerSyncThrottler, SyncType};
 use super::learners::Learners;
-use super::tree_poll::TreePoll;
 use super::txn_log_source::TxnLogSource;
+use crate::chain::commit_processor::CommitProcessor;
 use crate::client_line;
-use crate::commit_processor::CommitProcessor;
 use crate::common::millis::ElapsedMs;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
+use crate::failover::expiry::ReplacedLeader;
+use crate::failover::lease::{Confirmed, Lease};
+use crate::guards::ack_connections::AckStatus;
+use crate::guards::divergence::{TreeDigest, TreeVote};
+use crate::guards::unconfirmed_syncs::NumberedSync;
 use crate::metrics::ServerMetrics;
+use crate::peer::quorum_peer::QuorumPeer;
 use crate::proto::{ServerId, Zxid};
-use crate::quorum_database::QuorumDatabase;
-use crate::quorum_peer::QuorumPeer;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::session::leader_session_tracker::LeaderSessionTracker;
+use crate::storage::quorum_database::QuorumDatabase;
 use crate::tree::SnapshotWalk;
-use crate::zab::ack_connections::AckStatus;
-use crate::zab::divergence::{TreeDigest, TreeVote};
 use crate::zab::epoch::StateSummary;
-use crate::zab::expiry::ReplacedLeader;
-use crate::zab::lease::{Confirmed, Lease};
 use crate::zab::sync_plan::{SyncOptions, SyncPacket};
-use crate::zab::unconfirmed_syncs::NumberedSync;
 use zabkeeper_store::session::Owner;
 
 /// The reason to leave a learner that acknowledges what it cannot have. Nothing that it says is worth

@@ -16,19 +16,22 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use super::ack_request_processor;
-use super::hand_over;
+use super::failover::hand_over;
 use super::leader::Leader;
 use super::learner_link::LearnerLink;
 use super::proposal_request_processor::ProposalRequestProcessor;
 use super::to_be_applied_request_processor::ToBeAppliedRequestProcessor;
-use crate::commit_processor::CommitProcessor;
+use crate::chain::commit_processor::CommitProcessor;
+use crate::chain::txn_logger::TxnLogger;
 use crate::common::millis::ElapsedMs;
 use crate::common::thread::ServerListener;
 use crate::common::time;
+use crate::failover::expiry::{SessionHome, expires_at_ms};
+use crate::failover::successor::Cause;
 use crate::metrics::{Gauges, MetricValue};
+use crate::peer::quorum_peer::QuorumPeer;
 use crate::persistence::FileTxnSnapLog;
 use crate::proto::{Code, ServerId, SessionId, Zxid};
-use crate::quorum_peer::QuorumPeer;
 use crate::server::answer::connect::finish_session_init;
 use crate::server::chain::final_request_processor::FinalRequestProcessor;
 use crate::server::chain::prep_request_processor;
@@ -45,9 +48,6 @@ use crate::server::state::server_role::{Revalidation, ServerRole, shared_outstan
 use crate::server::state::server_stats::BufferSizes;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::session::leader_session_tracker::LeaderSessionTracker;
-use crate::txn_logger::TxnLogger;
-use crate::zab::expiry::{SessionHome, expires_at_ms};
-use crate::zab::successor::Cause;
 use zabkeeper_store::session::{
     Owner, Session, SessionExpirer, SessionTracker, SessionTrackerSettings, SessionTrackerThread,
 };
@@ -404,6 +404,6 @@ fn register_gauges(gauges: &Gauges, leader: &Arc<Leader>) {
     add("min_proposal_size", |leader| leader.broadcast.proposal_stats().sizes().min.into());
     let (own_gauges, leader) = (&leader.peer().metrics().own_gauges, Arc::downgrade(leader));
     own_gauges.register_set("early_failover_off", move || {
-        leader.upgrade().map_or_else(Vec::new, |it| super::heartbeat::gauge(&it))
+        leader.upgrade().map_or_else(Vec::new, |it| super::failover::heartbeat::gauge(&it))
     });
 }

@@ -20,10 +20,10 @@ use crate::common::net::wire::Wire;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread, StoppableThread};
-use crate::election::sockets::listen;
-use crate::message_tracker::MessageTracker;
+use crate::links::message_tracker::MessageTracker;
+use crate::links::sockets::listen;
+use crate::peer::quorum_peer::QuorumPeer;
 use crate::proto::ServerId;
-use crate::quorum_peer::QuorumPeer;
 
 /// The maximal number of learners and connections without an introduction.
 const HANDLERS_MAX: usize = 512;

@@ -18,8 +18,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 
-use super::duplicate_sid_probe::DuplicateSidProbe;
-use super::failover_state::FailoverState;
+use super::failover::failover_state::FailoverState;
+use super::guards::duplicate_sid_probe::DuplicateSidProbe;
 use super::out_packet::OutPacket;
 use super::round_trips::RoundTrips;
 use crate::client_line;
@@ -30,14 +30,14 @@ use crate::common::net::send_queue::{Outgoing, SendQueue, Sent};
 use crate::common::net::wire::Wire;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
-use crate::extensions::Extension;
-use crate::message_tracker::MessageTracker;
+use crate::guards::divergence::TreeVote;
+use crate::links::extensions::Extension;
+use crate::links::message_tracker::MessageTracker;
+use crate::links::packet_stream::PacketType;
 use crate::metrics::ServerMetrics;
-use crate::packet_stream::PacketType;
 use crate::proto::{ServerId, TxnLogEntry, Zxid};
 use crate::server::report::ObserverReport;
 use crate::zab::answers_in_order::AnswersInOrder;
-use crate::zab::divergence::TreeVote;
 use crate::zab::proposals::AckSource;
 use crate::zab::sync_limit_check::SyncLimitCheck;
 
@@ -575,7 +575,7 @@ mod tests {
     use crate::common::net::wire;
     use crate::common::waiting::wait_until;
     use crate::jute::Limits;
-    use crate::packet_stream::PacketReader;
+    use crate::links::packet_stream::PacketReader;
     use crate::proto::txn::{SetDataTxn, TxnHeader};
     use crate::proto::{OpCode, SessionId, Txn};
 

@@ -11,13 +11,13 @@ use super::learner_sync_throttler::{LearnerSyncThrottler, SyncThrottleError};
 use super::learners::Learners;
 use super::txn_log_source::TxnLogSource;
 use crate::common::config::LearnerType;
+use crate::guards::divergence::{TreeDigest, TreeVote};
 use crate::jute::{JuteError, Limits};
 use crate::metrics::ServerMetrics;
+use crate::peer::quorum_peer::QuorumPeer;
 use crate::proto::{Epoch, ServerId, SessionId, Zxid};
-use crate::quorum_peer::QuorumPeer;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::tree::SnapshotWalk;
-use crate::zab::divergence::{TreeDigest, TreeVote};
 use crate::zab::epoch::{EpochError, StateSummary};
 use crate::zab::sync_plan::{SnapReason, SyncPacket, SyncPackets};
 

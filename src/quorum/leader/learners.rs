@@ -1,6 +1,6 @@
 //! The connections to a leader, from learners and from servers that have not introduced themselves
 //! yet (Java: `learners` and `followerCounter` of `Leader`). Several may have the id of one server, see
-//! [`ack_connections`](crate::zab::ack_connections).
+//! [`ack_connections`](crate::guards::ack_connections).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,11 +9,11 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use super::learner_link::LearnerLink;
 use super::out_packet::OutPacket;
 use crate::common::sync::{Mutex, Rank};
-use crate::extensions::{Extension, LearnerTraits};
+use crate::failover::hold_times::HoldTimes;
+use crate::links::extensions::{Extension, LearnerTraits};
+use crate::links::packet_stream::PacketType;
 use crate::metrics::ServerMetrics;
-use crate::packet_stream::PacketType;
 use crate::proto::ServerId;
-use crate::zab::hold_times::HoldTimes;
 use zabkeeper_store::session::Owner;
 
 /// The leader itself has number 0 (`AckSource::leader`).

@@ -2,15 +2,11 @@
 
 mod ack_request_processor;
 mod broadcast;
-pub(super) mod duplicate_sid_probe;
-mod duplicate_sids;
 mod ensemble;
 mod epoch_gate;
-mod failover_state;
+pub(crate) mod failover;
 pub(super) mod forwarding;
-mod hand_over;
-pub(super) mod hand_over_steps;
-mod heartbeat;
+pub(crate) mod guards;
 mod lead;
 mod lead_loop;
 #[expect(clippy::module_inception, reason = "the file is named for Java's class")]
@@ -30,7 +26,6 @@ mod sync_follower;
 #[cfg(test)]
 mod tests;
 mod to_be_applied_request_processor;
-pub(super) mod tree_poll;
 pub(super) mod txn_log_source;
 
 pub use lead::lead;

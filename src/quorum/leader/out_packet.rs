@@ -9,7 +9,7 @@ use std::sync::Arc;
 use crate::common::gather_buffer::{COPIED_BYTES_MAX, GatherBuffer};
 use crate::common::millis::ElapsedMs;
 use crate::jute::{Jute, OutputExt};
-use crate::packet_stream::PacketType;
+use crate::links::packet_stream::PacketType;
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{SessionId, TxnLogEntry, Zxid};
 

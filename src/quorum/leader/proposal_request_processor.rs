@@ -9,18 +9,18 @@
 //! - A sync of the leader's own client waits for all proposals so far, like that of a learner's client.
 //!   In Java it waits for those of its session only, and a learner's client may know of a write that a
 //!   sync here does not show.
-//! - A sync also waits until a quorum has [confirmed](crate::zab::unconfirmed_syncs) the leader.
+//! - A sync also waits until a quorum has [confirmed](crate::guards::unconfirmed_syncs) the leader.
 
 use std::sync::Arc;
 
 use super::broadcast::SyncFrom;
 use super::leader::Leader;
-use crate::commit_processor::CommitProcessor;
+use crate::chain::commit_processor::CommitProcessor;
+use crate::chain::txn_logger::TxnLogger;
 use crate::proto::{OpCode, TxnLogEntry};
 use crate::server::chain::request_processor::RequestProcessor;
 use crate::server::request::Request;
 use crate::server::request_body::RequestBody;
-use crate::txn_logger::TxnLogger;
 
 /// The stage after the preparing one.
 pub(super) struct ProposalRequestProcessor {

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use super::leader::Leader;
-use crate::commit_processor::Applier;
+use crate::chain::commit_processor::Applier;
 use crate::server::chain::final_request_processor::FinalRequestProcessor;
 use crate::server::chain::request_processor::ToApply;
 use crate::session::leader_session_tracker::LeaderSessionTracker;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::learner;
 use crate::election::FastLeaderElection;
-use crate::quorum_database::QuorumDatabase;
-use crate::quorum_peer::QuorumPeer;
-use crate::quorum_peer_thread::RoleResult;
+use crate::peer::quorum_peer::QuorumPeer;
+use crate::peer::quorum_peer_thread::RoleResult;
+use crate::storage::quorum_database::QuorumDatabase;
 use crate::zab::learner_sync::LearnerKind;
 
 /// Follows the leader of the current vote until the role ends (`followLeader`), on the peer's

@@ -12,8 +12,8 @@ use super::leader_link::Encoded;
 use super::leader_queries::LeaderQueries;
 use crate::common::time;
 use crate::jute::{Jute, OutputExt};
+use crate::links::packet_stream::PacketType;
 use crate::metrics::WriteStage;
-use crate::packet_stream::PacketType;
 use crate::proto::OpCode;
 use crate::server::chain::request_processor::RequestProcessor;
 use crate::server::request::Request;
@@ -109,7 +109,7 @@ mod tests {
     use super::*;
     use crate::common::millis::ElapsedMs;
     use crate::jute::Limits;
-    use crate::packet_stream::PacketReader;
+    use crate::links::packet_stream::PacketReader;
     use crate::proto::messages::{ExistsRequest, SyncRequest};
     use crate::proto::{Id, SessionId, Zxid};
     use crate::server::request_body::RequestBody;

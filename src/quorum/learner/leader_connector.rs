@@ -10,7 +10,7 @@ use crate::common::net::net_utils::MultipleAddresses;
 use crate::common::net::resolver::{Origin, Resolver};
 use crate::common::net::wire::Wire;
 use crate::common::sync::stop_signal::StopSignal;
-use crate::connector::Connector;
+use crate::links::connector::Connector;
 
 /// The number of attempts before giving up, without the early ones.
 const TRIES_MAX: u32 = 5;

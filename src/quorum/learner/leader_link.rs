@@ -18,8 +18,8 @@ use crate::common::net::wire::Wire;
 use crate::common::sync::Rank;
 use crate::common::thread::{self, OwnedThread, ServerListener};
 use crate::jute::{Jute, OutputExt};
-use crate::message_tracker::MessageTracker;
-use crate::packet_stream::PacketType;
+use crate::links::message_tracker::MessageTracker;
+use crate::links::packet_stream::PacketType;
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{ServerId, Zxid};
 
@@ -212,7 +212,7 @@ pub(super) mod tests {
     use crate::common::os::exit_code::ExitCode;
     use crate::common::waiting::wait_until;
     use crate::jute::Limits;
-    use crate::packet_stream::PacketReader;
+    use crate::links::packet_stream::PacketReader;
     use crate::proto::Epoch;
 
     struct NoListener;

@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use crate::extensions::decode_tree_digest;
 use crate::jute::{Buffer, Input, JuteError};
-use crate::packet_stream::PacketType;
+use crate::links::extensions::decode_tree_digest;
+use crate::links::packet_stream::PacketType;
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{ServerId, SessionId, TxnLogEntry};
 use crate::zab::learner_sync::LeaderPacket;

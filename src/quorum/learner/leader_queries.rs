@@ -8,7 +8,7 @@ use super::leader_link::LeaderLink;
 use crate::common::sync::{Mutex, Rank};
 use crate::jute::OutputExt;
 use crate::leader::learner_link::LearnerLink;
-use crate::packet_stream::PacketType;
+use crate::links::packet_stream::PacketType;
 use crate::proto::{SessionId, TxnLogEntry, Zxid};
 use crate::server::cnxn::server_cnxn::ServerCnxn;
 use crate::zab::pending_queries::{PendingQueries, Requester};

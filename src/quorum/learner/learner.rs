@@ -14,14 +14,14 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::failover::quorum_loss_watch::QuorumLossWatch;
+use super::failover::silence_watch::SilenceWatch;
+use super::guards::tree_check::{ToLeader, TreeCheck, TreeDiffers};
 use super::leader_link::{LeaderLink, LearnerSender};
 use super::leader_packet;
 use super::leader_queries::LeaderStep;
 use super::learner_zookeeper_server::LearnerZooKeeperServer;
-use super::quorum_loss_watch::QuorumLossWatch;
-use super::silence_watch::SilenceWatch;
-use super::tree_check::{ToLeader, TreeCheck, TreeDiffers};
-use crate::client_hold;
+use crate::chain::txn_logger::LogLag;
 use crate::common::config::QuorumServer;
 use crate::common::log::rate_logger::RateLogger;
 use crate::common::millis::{ElapsedMs, WallMs};
@@ -29,32 +29,32 @@ use crate::common::net::wire::Wire;
 use crate::common::sync::stop_signal::StopHook;
 use crate::common::thread::StoppableThread;
 use crate::common::time;
-use crate::config_writer::ConfigWriter;
 use crate::election::FastLeaderElection;
-use crate::extensions::Extension;
+use crate::failover::hold_times::HoldTimes;
+use crate::failover::role_memory::Outcome;
 use crate::jute::{Jute, JuteError};
-use crate::leader::duplicate_sid_probe::is_probe;
-use crate::packet_stream::{PacketReader, PacketType};
-use crate::peer_state::{SyncMode, ZabState};
+use crate::leader::guards::duplicate_sid_probe::is_probe;
+use crate::links::extensions::Extension;
+use crate::links::packet_stream::{PacketReader, PacketType};
+use crate::peer::config_writer::ConfigWriter;
+use crate::peer::failover::client_hold;
+use crate::peer::peer_state::{SyncMode, ZabState};
+use crate::peer::quorum_peer::QuorumPeer;
+use crate::peer::quorum_peer_thread::{RoleResult, restored_alone};
 use crate::persistence::PersistenceError;
 use crate::proto::quorum::{LearnerInfo, QuorumPacket};
 use crate::proto::{Epoch, ServerId, TxnLogEntry, Zxid};
-use crate::quorum_database::{DatabaseError, QuorumDatabase};
-use crate::quorum_peer::QuorumPeer;
-use crate::quorum_peer_thread::{RoleResult, restored_alone};
 use crate::server::answer::audit_helper::add_deleted_ephemerals;
 use crate::server::audit::AuditLines;
 use crate::server::state::count_writes::CountWrites;
 use crate::server::state::zk_database::ZkDatabase;
-use crate::txn_logger::LogLag;
+use crate::storage::quorum_database::{DatabaseError, QuorumDatabase};
 use crate::verifier::QuorumVerifier;
 use crate::zab::epoch::StateSummary;
-use crate::zab::hold_times::HoldTimes;
 use crate::zab::learner_sync::{
     LeaderPacket, LearnerAction, LearnerKind, LearnerStart, LearnerSync, LearnerSyncError,
     PROTOCOL_VERSION,
 };
-use crate::zab::role_history::Outcome;
 
 /// The number of packets to handle together.
 const BATCH_MAX: usize = 1000;

@@ -3,9 +3,10 @@
 //! [`learner`] drives the state machine of [`zab::learner_sync`](super::zab::learner_sync) on the
 //! peer's thread. While it serves, [`LearnerZooKeeperServer`] has the chain.
 
+mod failover;
 pub mod follower;
 mod follower_request_processor;
-mod hand_over;
+mod guards;
 mod leader_connector;
 mod leader_link;
 pub mod leader_packet;
@@ -19,10 +20,7 @@ pub mod observer;
 mod observer_master;
 mod observer_master_sync;
 mod proposed_paths;
-mod quorum_loss_watch;
 mod send_ack_request_processor;
-mod silence_watch;
-mod tree_check;
 
 pub use leader_link::{LeaderLink, LearnerSender};
 pub use learner_zookeeper_server::LearnerZooKeeperServer;

@@ -13,10 +13,10 @@ use super::learner;
 use super::observer_master::at_port;
 use crate::common::config::QuorumServer;
 use crate::election::FastLeaderElection;
-use crate::peer_state::ZabState;
-use crate::quorum_database::QuorumDatabase;
-use crate::quorum_peer::QuorumPeer;
-use crate::quorum_peer_thread::RoleResult;
+use crate::peer::peer_state::ZabState;
+use crate::peer::quorum_peer::QuorumPeer;
+use crate::peer::quorum_peer_thread::RoleResult;
+use crate::storage::quorum_database::QuorumDatabase;
 use crate::zab::learner_sync::LearnerKind;
 
 /// Observes until the role ends (`observeLeader`). Otherwise like

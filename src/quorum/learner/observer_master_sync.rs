@@ -9,9 +9,10 @@ use super::follower_request_processor::is_for_leader;
 use super::observer_master::{ObserverMaster, State};
 use crate::client_line;
 use crate::common::config::LearnerType;
-use crate::extensions::Extension;
+use crate::guards::divergence::{TreeDigest, TreeVote};
 use crate::jute::{Input, Limits};
 use crate::leader::forwarding::{Forwarding, Receivers};
+use crate::leader::guards::tree_poll::tell_confirmed;
 use crate::leader::learner_link::LearnerLink;
 use crate::leader::learner_master::{
     EpochMaster, LearnerError, LearnerMaster, SessionMaster, SyncBegin, SyncMaster, malformed,
@@ -19,16 +20,15 @@ use crate::leader::learner_master::{
 use crate::leader::learner_sync_throttler::LearnerSyncThrottler;
 use crate::leader::learners::Learners;
 use crate::leader::out_packet::OutPacket;
-use crate::leader::tree_poll::tell_confirmed;
 use crate::leader::txn_log_source::TxnLogSource;
+use crate::links::extensions::Extension;
+use crate::links::packet_stream::{PacketRef, PacketType, request_packets};
 use crate::metrics::ServerMetrics;
-use crate::packet_stream::{PacketRef, PacketType, request_packets};
+use crate::peer::quorum_peer::QuorumPeer;
 use crate::proto::{Epoch, OpCode, ServerId, SessionId, Zxid};
-use crate::quorum_peer::QuorumPeer;
 use crate::server::state::committed_log::CommittedLog;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::tree::SnapshotWalk;
-use crate::zab::divergence::{TreeDigest, TreeVote};
 use crate::zab::epoch::StateSummary;
 use crate::zab::pending_queries::Requester;
 use crate::zab::sync_plan::{LeaderHistory, SyncOptions, SyncPacket};

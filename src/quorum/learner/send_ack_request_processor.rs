@@ -3,9 +3,9 @@
 //! one write.
 
 use super::leader_link::LeaderLink;
+use crate::chain::txn_logger::SyncedTxn;
 use crate::common::time;
 use crate::metrics::ServerMetrics;
-use crate::txn_logger::SyncedTxn;
 use crate::zab::learner_sync::{LearnerAction, LearnerKind, LearnerSync};
 
 /// Called by the SyncThread with transactions that have become durable. An observer acknowledges

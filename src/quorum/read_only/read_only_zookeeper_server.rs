@@ -9,9 +9,9 @@ use std::sync::Arc;
 
 use super::read_only_request_processor;
 use crate::common::thread::ServerListener;
+use crate::peer::quorum_peer::QuorumPeer;
 use crate::persistence::FileSnap;
 use crate::proto::{ServerId, SessionId};
-use crate::quorum_peer::QuorumPeer;
 use crate::server::chain::final_request_processor::FinalRequestProcessor;
 use crate::server::chain::stage::Stage;
 use crate::server::report::QuorumConf;

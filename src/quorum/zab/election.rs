@@ -33,7 +33,7 @@
 //!   history. It stands after all if it hears of none: after two timeouts, or one if a server has less.
 //!   It stands at once if those with less are a quorum, because one of them may have lost its disk.
 //! - A server without data votes for no candidate while another voter may have more
-//!   ([`known_histories`](super::known_histories)).
+//!   ([`known_histories`](crate::guards::known_histories)).
 //! - A server that has lost data does not count the votes for the history that it had. In Java it leads
 //!   with them, and can truncate the log of a voter that connects late.
 //! - A server that could not reach a winner ignores the votes for it for a while
@@ -41,21 +41,19 @@
 //! - A server that cannot lead does not vote for itself. With its id and history it would never vote
 //!   for a worse one. That matters while a reconfiguration is pending, because then its vote counts.
 
-mod avoided;
-
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-use self::avoided::Avoided;
-pub use self::avoided::Unreached;
 use super::joint::JointQuorum;
-use super::known_histories::{VoterHistory, history_end};
 use super::membership::Membership;
-use super::times::{EMPTY_VOTER_ASK_MS, FINALIZE_WAIT_MS};
 use super::vote::{Candidate, ServerState, Vote, supersedes};
 use crate::common::config::LearnerType;
+use crate::failover::avoided::Avoided;
+pub use crate::failover::avoided::Unreached;
+use crate::failover::times::{EMPTY_VOTER_ASK_MS, FINALIZE_WAIT_MS};
+use crate::guards::known_histories::{VoterHistory, history_end};
 use crate::proto::{Epoch, ServerId, Zxid};
 use crate::verifier::OracleSays;
 

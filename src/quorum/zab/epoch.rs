@@ -30,8 +30,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::joint::JointQuorum;
-use super::known_histories::{VoterHistory, history_end};
 use crate::common::config::LearnerType;
+use crate::guards::known_histories::{VoterHistory, history_end};
 use crate::proto::{Epoch, ServerId, Zxid};
 use crate::verifier::OracleSays;
 

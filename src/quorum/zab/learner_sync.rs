@@ -46,10 +46,10 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::divergence::TreeDigest;
 use super::epoch::StateSummary;
-use super::history_cut::HistoryCut;
 use crate::common::config::LearnerType;
+use crate::guards::divergence::TreeDigest;
+use crate::guards::history_cut::HistoryCut;
 use crate::jute::Buffer;
 use crate::proto::{Epoch, ServerId, SessionId, TxnLogEntry, Zxid};
 use crate::verifier::QuorumVerifier;

@@ -23,9 +23,9 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use super::ack_connections::{AckConnections, AckStatus};
 use super::joint::JointQuorum;
 use crate::common::net::net_utils::MultipleAddresses;
+use crate::guards::ack_connections::{AckConnections, AckStatus};
 use crate::proto::{ServerId, Txn, TxnLogEntry, Zxid};
 use crate::verifier::OracleSays;
 
@@ -53,7 +53,7 @@ pub enum ProposalAction<S> {
         designated_leader: ServerId,
     },
     /// Everything before this sync is committed. Answer it before the next commit, or as soon as it
-    /// is [confirmed](super::unconfirmed_syncs).
+    /// is [confirmed](crate::guards::unconfirmed_syncs).
     AnswerSync(S),
 }
 

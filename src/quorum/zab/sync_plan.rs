@@ -30,7 +30,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::divergence::TreeDigest;
+use crate::guards::divergence::TreeDigest;
 use crate::proto::{TxnLogEntry, Zxid};
 
 /// The leader's history at one moment.

@@ -26,7 +26,7 @@ use zabkeeper::common::thread::ServerListener;
 use zabkeeper::proto::{Epoch, ServerId, Zxid};
 use zabkeeper::quorum::auth::QuorumAuth;
 use zabkeeper::quorum::election::{ElectionPeer, ElectionSettings, FastLeaderElection};
-use zabkeeper::quorum::link_security::LinkSecurity;
+use zabkeeper::quorum::links::link_security::LinkSecurity;
 use zabkeeper::quorum::verifier::{QuorumVerifier, VerifierOptions};
 use zabkeeper::quorum::zab::election::OwnHistory;
 use zabkeeper::quorum::zab::election_replies::LookingVoter;

@@ -8,7 +8,7 @@ use std::time::Instant;
 use zabkeeper::jute::{Limits, OutputExt};
 use zabkeeper::proto::quorum::QuorumPacket;
 use zabkeeper::proto::{Epoch, OpCode, Zxid};
-use zabkeeper::quorum::packet_stream::{PacketReader, PacketType, PacketWriter};
+use zabkeeper::quorum::links::packet_stream::{PacketReader, PacketType, PacketWriter};
 
 use crate::support::{TIMEOUT, wait_until};
 

@@ -14,7 +14,7 @@ use zabkeeper::jute::Input;
 use zabkeeper::proto::messages::SetDataRequest;
 use zabkeeper::proto::txn::SetDataTxn;
 use zabkeeper::proto::{Epoch, OpCode, SessionId, Txn, TxnHeader, TxnLogEntry, Zxid};
-use zabkeeper::quorum::packet_stream::PacketType;
+use zabkeeper::quorum::links::packet_stream::PacketType;
 
 use crate::harness::cluster::{Cluster, ClusterSetup, Node};
 use crate::harness::fake_leader::Leader;

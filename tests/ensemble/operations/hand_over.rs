@@ -10,7 +10,7 @@ use zabkeeper::client::{Endpoint, Security, ZooKeeper};
 use zabkeeper::common::config::{TlsSettings, TlsSide};
 use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::proto::Zxid;
-use zabkeeper::quorum::packet_stream::PacketType;
+use zabkeeper::quorum::links::packet_stream::PacketType;
 
 use crate::harness::administered::{Administered, SESSION_TIMEOUT_MS, patient};
 use crate::harness::fake_learner::{FakeLearner, is};

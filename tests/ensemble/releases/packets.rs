@@ -3,8 +3,8 @@
 use zabkeeper::common::config::LeaderPriority;
 use zabkeeper::common::millis::ElapsedMs;
 use zabkeeper::proto::{Epoch, ServerId, SessionId, Zxid};
-use zabkeeper::quorum::extensions::{Extension, Heartbeat, HeartbeatAck, LearnerTraits};
-use zabkeeper::quorum::zab::hold_times::HoldTimes;
+use zabkeeper::quorum::failover::hold_times::HoldTimes;
+use zabkeeper::quorum::links::extensions::{Extension, Heartbeat, HeartbeatAck, LearnerTraits};
 
 fn bytes(hex: &str) -> Vec<u8> {
     let hex = hex.replace(' ', "");

@@ -6,7 +6,7 @@ use zabkeeper::jute::OutputExt;
 use zabkeeper::proto::messages::ReconfigRequest;
 use zabkeeper::proto::txn::CreateTxn;
 use zabkeeper::proto::{Epoch, OpCode, Txn, TxnLogEntry, Zxid};
-use zabkeeper::quorum::packet_stream::PacketType;
+use zabkeeper::quorum::links::packet_stream::PacketType;
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::fake_leader::{Leader, Learner, entry};

@@ -7,7 +7,7 @@ use std::{fs, iter};
 use zabkeeper::client::{ClientError, ZooKeeper};
 use zabkeeper::proto::messages::{DeleteRequest, SyncRequest};
 use zabkeeper::proto::{OpCode, Zxid};
-use zabkeeper::quorum::packet_stream::PacketType;
+use zabkeeper::quorum::links::packet_stream::PacketType;
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::fake_learner::{FakeLearner, is};

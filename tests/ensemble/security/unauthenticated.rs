@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use zabkeeper::proto::{Acl, CreateMode, Zxid};
-use zabkeeper::quorum::packet_stream::PacketType;
+use zabkeeper::quorum::links::packet_stream::PacketType;
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::fake_learner::FakeLearner;

@@ -87,10 +87,11 @@ impl LogLevels {
             return root;
         }
         let module = public_path(module);
+        let released = released_path(&module);
         let counts = |name: &str| !is_audit || name.contains("audit") || name.contains("Audit");
         let fitting =
             self.rules.iter().filter(|(name, _)| counts(name)).filter_map(|(name, level)| {
-                specificity(name, &module).map(|specificity| (specificity, *level))
+                Some((specificity(name, &module).max(specificity(name, &released))?, *level))
             });
         fitting.max_by_key(|(specificity, _)| *specificity).map_or(root, |(_, level)| level)
     }
@@ -112,6 +113,16 @@ fn public_path(module: &str) -> String {
     ];
     let inner = starts.iter().find_map(|start| module.strip_prefix(start));
     inner.map_or_else(|| module.to_owned(), |inner| format!("zabkeeper::{inner}"))
+}
+
+/// Users' settings also name the modules of `quorum` without the folders that only group them.
+fn released_path(module: &str) -> String {
+    const GROUPS: [&str; 7] =
+        ["chain", "failover", "guards", "links", "membership", "peer", "storage"];
+    if !module.starts_with("zabkeeper::quorum::") {
+        return module.to_owned();
+    }
+    GROUPS.iter().fold(module.to_owned(), |path, group| path.replace(&format!("::{group}::"), "::"))
 }
 
 /// How precisely `name` names the logger of `module`; `None` if it does not.
@@ -218,6 +229,20 @@ mod tests {
         }
         let cnxn = "zabkeeper_server::cnxn::cnxn_thread";
         check("org.apache.zookeeper.server.NIOServerCnxn=warn", cnxn, LevelFilter::Warn);
+    }
+
+    #[test]
+    fn a_module_of_quorum_keeps_its_released_name() {
+        for (name, module) in [
+            ("quorum_peer_thread", "peer::quorum_peer_thread"),
+            ("start_members", "storage::guards::start_members::origin"),
+            ("leader::heartbeat", "leader::failover::heartbeat"),
+            ("leader::failover", "leader::failover::heartbeat"),
+        ] {
+            let rules = format!("info,zabkeeper::quorum::{name}=debug");
+            check(&rules, &format!("zabkeeper_quorum::{module}"), LevelFilter::Debug);
+            check(&rules, "zabkeeper_quorum::leader::lead", LevelFilter::Info);
+        }
     }
 
     #[test]

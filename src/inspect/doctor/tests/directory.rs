@@ -18,7 +18,7 @@ use crate::persistence::{
 };
 use crate::proto::txn::CreateTxn;
 use crate::proto::{Acl, Epoch, OpCode, SessionId, Txn, TxnDigest, TxnHeader, TxnLogEntry, Zxid};
-use crate::quorum::epoch_files::EpochFiles;
+use crate::quorum::storage::epoch_files::EpochFiles;
 use crate::quorum::verifier::{QuorumVerifier, VerifierOptions};
 use crate::server::state::restore;
 use crate::tree::{DataTree, NoWatches, TreeOptions};

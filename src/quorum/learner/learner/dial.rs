@@ -8,15 +8,15 @@ use std::time::{Duration, Instant};
 use super::{Connected, FollowError, Learner};
 use crate::common::config::QuorumServer;
 use crate::common::net::wire::Wire;
+use crate::failover::role_memory::Outcome;
+use crate::failover::times::Times;
+use crate::learner::failover::quorum_loss_watch::QuorumLossWatch;
 use crate::learner::leader_connector::{ConnectSettings, connect_to_leader};
 use crate::learner::leader_link::LeaderLink;
-use crate::learner::quorum_loss_watch::QuorumLossWatch;
-use crate::message_tracker::MessageTracker;
-use crate::packet_stream::{PacketReader, link_limits};
+use crate::links::message_tracker::MessageTracker;
+use crate::links::packet_stream::{PacketReader, link_limits};
 use crate::proto::quorum::QuorumPacket;
 use crate::zab::learner_sync::{LearnerKind, LearnerSync};
-use crate::zab::role_history::Outcome;
-use crate::zab::times::Times;
 
 /// The pauses after connections that end before the leader's first packet. A proxy accepts them although
 /// the leader does not listen yet.

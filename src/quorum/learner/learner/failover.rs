@@ -8,9 +8,9 @@ use super::{FollowError, Learner};
 use crate::common::millis::ElapsedMs;
 use crate::common::net::wire::Wire;
 use crate::common::time;
-use crate::extensions::{Extension, LearnerTraits};
+use crate::links::extensions::{Extension, LearnerTraits};
+use crate::peer::failover::quorum_port::try_ports;
 use crate::proto::ServerId;
-use crate::quorum_port::try_ports;
 use crate::zab::learner_sync::LearnerKind;
 
 impl Learner<'_> {

@@ -1,7 +1,7 @@
 //! The rules for the packets between a learner and its leader or observer master.
 
 use zabkeeper::proto::{Epoch, Zxid};
-use zabkeeper::quorum::packet_stream::{PacketRef, PacketType};
+use zabkeeper::quorum::links::packet_stream::{PacketRef, PacketType};
 
 use super::disks::{Disks, Durable};
 use super::history::{History, version_in};

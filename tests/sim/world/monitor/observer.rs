@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
 
 use zabkeeper::proto::{SessionId, Zxid};
-use zabkeeper::quorum::extensions::Extension;
-use zabkeeper::quorum::packet_stream::{PacketRef, PacketType};
+use zabkeeper::quorum::links::extensions::Extension;
+use zabkeeper::quorum::links::packet_stream::{PacketRef, PacketType};
 
 use super::Verdict;
 use super::facts::Facts;

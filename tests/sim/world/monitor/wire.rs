@@ -3,7 +3,7 @@
 use std::net::SocketAddrV4;
 
 use zabkeeper::jute::JuteError;
-use zabkeeper::quorum::packet_stream::{PacketRef, PacketType, packets};
+use zabkeeper::quorum::links::packet_stream::{PacketRef, PacketType, packets};
 
 use super::Verdict;
 

@@ -1,0 +1,219 @@
+//! How far the history of each voter may go, as far as votes have shown.
+//!
+//! Any quorum has all committed transactions, unless one of its voters has lost its disk. So **a voter
+//! without data counts for a candidate only if no other voter may have more**. It withholds its vote
+//! ([`election`](crate::zab::election)), and a winner does not count it ([`epoch`](crate::zab::epoch)); either
+//! suffices if the other server is Java's. Java has no such rule.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use crate::common::millis::ElapsedMs;
+use crate::proto::{Epoch, ServerId, Zxid};
+use crate::zab::{Candidate, Membership, ServerState, Vote};
+
+/// The end of a history. The start of an epoch counts, although no log has it.
+pub fn history_end(current_epoch: Epoch, last_zxid: Zxid) -> Zxid {
+    last_zxid.max(Zxid::new(current_epoch, 0))
+}
+
+/// The most that another voter may have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct VoterHistory {
+    pub sid: ServerId,
+    pub end: Zxid,
+    /// Whether a vote has named that history as this voter's. It then counts even if the voter is gone.
+    pub is_shown: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum LastNews {
+    /// Nobody votes for less than it has. `None` if the vote says nothing about the voter's history.
+    Voted(Option<Candidate>, ElapsedMs),
+    /// It has stopped, or it can never lead.
+    CannotWin,
+    /// It refuses connections and was never heard, so it may be loading its data.
+    NotListening,
+}
+
+/// What a server has heard about the other voters since it last began to serve.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub struct KnownHistories {
+    /// The history that votes have named for each candidate.
+    shown: BTreeMap<ServerId, Zxid>,
+    /// The start of this server's first election, and what it has heard of each voter since.
+    looking_since_ms: Option<ElapsedMs>,
+    news: BTreeMap<ServerId, LastNews>,
+}
+
+impl KnownHistories {
+    /// Called before each election.
+    pub fn look(&mut self, now_ms: ElapsedMs) {
+        self.looking_since_ms.get_or_insert(now_ms);
+    }
+
+    /// Notes the vote of the voter `sender`, with its state.
+    pub fn hear(
+        &mut self,
+        membership: &Membership,
+        sender: ServerId,
+        vote: &Vote,
+        now_ms: ElapsedMs,
+    ) {
+        let (is_looking, has_candidate) =
+            (vote.state == ServerState::Looking, membership.is_voter(vote.id));
+        // A server with a role has transactions that its vote does not show. But if we have heard it choose
+        // that leader, they are later than the loss of our disk, and a quorum has the committed ones.
+        let is_repeated = matches!(self.news.get(&sender), Some(LastNews::Voted(Some(it), _)) if *it == vote.candidate());
+        let bound = (has_candidate && (is_looking || is_repeated)).then(|| vote.candidate());
+        // Two empty voters that cannot lead would wait for each other's candidate for ever.
+        let config = membership.committed();
+        let cannot_win = is_looking
+            && !has_candidate
+            && (!config.is_voter(sender) || config.weight(sender) == 0);
+        self.note(
+            sender,
+            if cannot_win { LastNews::CannotWin } else { LastNews::Voted(bound, now_ms) },
+        );
+        if !has_candidate {
+            return;
+        }
+        let end = if is_looking { vote.zxid } else { history_end(vote.peer_epoch, vote.zxid) };
+        let shown = self.shown.entry(vote.id).or_insert(end);
+        *shown = end.max(*shown);
+        if is_looking && let Some(shown) = self.shown.get_mut(&sender) {
+            // The sender may have lost data since.
+            *shown = history_end(vote.peer_epoch, vote.zxid).min(*shown);
+        }
+    }
+
+    /// Called when nobody listens at a voter's election port. `was_heard` says whether this process has
+    /// ever had a vote from it.
+    pub fn refused(&mut self, sid: ServerId, was_heard: bool) {
+        self.note(sid, if was_heard { LastNews::CannotWin } else { LastNews::NotListening });
+    }
+
+    /// The other voters that may have data. Of one that has stopped, or has been silent since
+    /// `silent_since_ms`, only what was shown counts.
+    pub fn of_other_voters(
+        &self,
+        membership: &Membership,
+        silent_since_ms: ElapsedMs,
+    ) -> Vec<VoterHistory> {
+        let unheard = self.looking_since_ms.map(|since_ms| LastNews::Voted(None, since_ms));
+        // A new ensemble does not wait for members that have yet to start.
+        let is_new = self.shown.values().all(|end| *end <= Zxid(0));
+        let history = |sid| {
+            let news = self.news.get(&sid).filter(|it| is_new || **it != LastNews::NotListening);
+            let possible = match news.copied().or(unheard) {
+                Some(LastNews::Voted(bound, at_ms)) if at_ms > silent_since_ms => {
+                    Some(bound.map_or(Zxid(i64::MAX), |it| history_end(it.peer_epoch, it.zxid)))
+                }
+                _ => None,
+            };
+            let shown = self.shown.get(&sid).copied();
+            let end = shown.max(possible).filter(|end| *end > Zxid(0))?;
+            Some(VoterHistory { sid, end, is_shown: shown >= possible })
+        };
+        membership
+            .voters()
+            .into_iter()
+            .filter(|sid| *sid != membership.my_id())
+            .filter_map(history)
+            .collect()
+    }
+
+    fn note(&mut self, sid: ServerId, news: LastNews) {
+        // What a server hears while it serves is out of date at its next election.
+        if self.looking_since_ms.is_some() {
+            self.news.insert(sid, news);
+        }
+    }
+}
+
+/// Why an empty voter waits for this one, and what ends the wait.
+impl fmt::Display for VoterHistory {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let VoterHistory { sid, end, is_shown } = self;
+        if *is_shown {
+            write!(
+                f,
+                "server {sid} has more than the candidate ({end}). If those data are lost for good, run \
+                 `zkServer.sh stop` on all servers, then start them"
+            )
+        } else {
+            write!(
+                f,
+                "server {sid} may have more than the candidate. The wait ends when that server votes, \
+                 or gives no answer within syncLimit"
+            )
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ServerState::{Following, Leading, Looking};
+    use super::*;
+    use crate::zab::testing::voters;
+
+    const ANY: i64 = i64::MAX;
+
+    fn membership() -> Membership {
+        Membership::new(ServerId(1), voters(&[1, 2, 3], Zxid(0)))
+    }
+
+    /// Server 1 looks from the time 10 on, and hears these votes at 20.
+    fn after(votes: &[(i64, ServerState, (i64, i64))]) -> KnownHistories {
+        let mut known = KnownHistories::default();
+        known.look(ElapsedMs(10));
+        for (sender, state, (id, zxid)) in votes.iter().copied() {
+            let vote = Vote { state, ..Vote::looking(ServerId(id), Zxid(zxid), 1, Epoch(0)) };
+            known.hear(&membership(), ServerId(sender), &vote, ElapsedMs(20));
+        }
+        known
+    }
+
+    fn ends(known: &KnownHistories, silent_since_ms: i64) -> Vec<(i64, i64)> {
+        let others = known.of_other_voters(&membership(), ElapsedMs(silent_since_ms));
+        others.iter().map(|it| (it.sid.0, it.end.0)).collect()
+    }
+
+    #[test]
+    fn a_voter_may_have_anything_until_it_votes_stops_or_stays_silent() {
+        let mut known = after(&[(2, Looking, (2, 0))]);
+        known.look(ElapsedMs(30));
+        assert_eq!((ends(&known, 9), ends(&known, 10)), (vec![(3, ANY)], vec![]));
+        known.refused(ServerId(3), true);
+        assert_eq!(ends(&known, 9), []);
+    }
+
+    #[test]
+    fn only_a_new_ensemble_does_not_wait_for_a_voter_that_may_be_starting() {
+        for (zxid, expected) in [(0, vec![]), (4, vec![(2, 4), (3, ANY)])] {
+            let mut known = after(&[(2, Looking, (2, zxid))]);
+            known.refused(ServerId(3), false);
+            assert_eq!(ends(&known, 9), expected);
+        }
+    }
+
+    #[test]
+    fn a_vote_with_a_role_or_without_a_candidate_sets_no_bound() {
+        for vote in [(2, Following, (1, 4)), (2, Leading, (2, 0)), (2, Looking, (9, 4))] {
+            assert_eq!(
+                (ends(&after(&[vote]), 19), ends(&after(&[vote]), 20)),
+                (vec![(2, ANY)], vec![])
+            );
+        }
+        assert_eq!(ends(&after(&[(2, Looking, (1, 4)), (2, Following, (1, 4))]), 19), [(2, 4)]);
+        assert_eq!(ends(&after(&[(2, Looking, (1, 4)), (2, Following, (1, 5))]), 19), [(2, ANY)]);
+    }
+
+    #[test]
+    fn a_history_that_was_shown_counts_until_its_owner_votes_for_less() {
+        let mut known = after(&[(2, Looking, (3, 7)), (2, Looking, (2, 2))]);
+        known.refused(ServerId(3), true);
+        assert_eq!(ends(&known, 99), [(2, 2), (3, 7)]);
+        assert_eq!(ends(&after(&[(2, Looking, (3, 7)), (3, Looking, (3, 0))]), 0), [(2, 7)]);
+    }
+}

@@ -1,0 +1,9 @@
+//! The rules of the guards: what zabkeeper adds to the [port](crate::zab) so that no data are lost
+//! and no election stalls. They are always on, and as pure as the port's rules.
+
+pub mod ack_connections;
+pub mod config_gossip;
+pub mod divergence;
+pub mod history_cut;
+pub mod known_histories;
+pub mod unconfirmed_syncs;

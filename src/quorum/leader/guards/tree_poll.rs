@@ -1,0 +1,133 @@
+//! Collects the voters' verdicts on their leader's tree, and acts on them.
+//! [`divergence`](crate::guards::divergence) has the rule.
+
+use std::sync::Arc;
+
+use crate::common::sync::{Mutex, Rank};
+use crate::common::time;
+use crate::guards::divergence::{TreeDigest, TreeVote, TreeVotes};
+use crate::leader::learner_link::LearnerLink;
+use crate::leader::learners::Learners;
+use crate::leader::out_packet::OutPacket;
+use crate::links::extensions::encode_tree_digest;
+use crate::links::packet_stream::PacketType;
+use crate::metrics::ServerMetrics;
+use crate::peer::quorum_peer::QuorumPeer;
+use crate::proto::quorum::QuorumPacket;
+use crate::proto::{ServerId, Zxid};
+use crate::server::state::zk_database::ZkDatabase;
+
+/// The votes on the leader's tree in one leadership.
+pub(crate) struct TreePoll {
+    peer: Arc<QuorumPeer>,
+    db: Arc<ZkDatabase>,
+    /// Whether the tree was changed without a transaction before this leadership. Then nobody may
+    /// compare it.
+    has_changed_tree: bool,
+    votes: Mutex<TreeVotes>,
+}
+
+/// The consequences of a vote.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct TreeVerdict {
+    /// A quorum has the leader's tree.
+    pub is_confirmed: bool,
+    /// A quorum has another tree, so the leader must let another server lead.
+    pub steps_down: bool,
+}
+
+impl TreePoll {
+    /// Starts without votes.
+    pub(crate) fn new(
+        peer: &Arc<QuorumPeer>,
+        db: &Arc<ZkDatabase>,
+        has_changed_tree: bool,
+    ) -> TreePoll {
+        let votes = Mutex::new(Rank::Leaf, TreeVotes::default());
+        TreePoll { peer: Arc::clone(peer), db: Arc::clone(db), has_changed_tree, votes }
+    }
+
+    /// Forgets the vote of `sid`, which has reconnected and may have another tree.
+    pub(crate) fn forget(&self, sid: ServerId) {
+        self.votes.lock().forget(sid);
+    }
+
+    fn is_confirmed(&self, votes: &TreeVotes) -> bool {
+        let (my_id, is_copied) = (self.peer.my_id(), self.peer.epochs().is_tree_copied());
+        votes.is_confirmed(my_id, is_copied, self.peer.membership().quorum())
+    }
+
+    /// The current digest for learners to compare their trees with.
+    pub(crate) fn digest(&self) -> Option<TreeDigest> {
+        let now = self.db.tree().digest_now().filter(|_| self.peer.abilities().compares_trees)?;
+        Some(TreeDigest {
+            zxid: now.zxid,
+            version: match self.has_changed_tree {
+                true => TreeDigest::NOT_COMPARED,
+                false => now.digest_version,
+            },
+            digest: now.digest,
+            is_confirmed: self.is_confirmed(&self.votes.lock()),
+        })
+    }
+
+    /// Called when a learner has compared its tree. Once a quorum has the leader's tree, tells all
+    /// `learners`.
+    pub(crate) fn compared(
+        &self,
+        learners: &Learners,
+        link: &LearnerLink,
+        vote: TreeVote,
+    ) -> TreeVerdict {
+        let membership = self.peer.membership();
+        let is_voter = link.is_participant()
+            && !link.sid_probe().is_extra()
+            && membership.quorum().is_voter(link.sid());
+        if self.has_changed_tree {
+            return TreeVerdict::default();
+        }
+        link.set_tree_vote(vote);
+        let mut votes = self.votes.lock();
+        if is_voter {
+            votes.vote(link.sid(), vote);
+        }
+        let is_outvoted = is_voter && votes.is_outvoted(membership.quorum());
+        let is_confirmed = self.is_confirmed(&votes);
+        drop(votes);
+        if is_confirmed && vote != TreeVote::Differs {
+            if is_voter {
+                self.peer.epochs().confirm_copied_tree();
+                learners.all().iter().for_each(|link| tell_confirmed(link, self.peer.metrics()));
+            } else {
+                tell_confirmed(link, self.peer.metrics());
+            }
+        }
+        let steps_down =
+            is_outvoted && self.peer.divergence().lock().steps_down(time::elapsed_ms());
+        TreeVerdict { is_confirmed, steps_down }
+    }
+}
+
+/// Tells a learner that has compared its tree that a quorum has its master's, once.
+pub(crate) fn tell_confirmed(link: &LearnerLink, metrics: &ServerMetrics) {
+    match link.take_tree_vote() {
+        // It will reconnect and take the tree.
+        Some(TreeVote::Differs) => link.close(),
+        // A copy gets its vote back, and an observer master tells its observers.
+        Some(TreeVote::Agrees | TreeVote::Copied) => {
+            link.send(OutPacket::Other(confirmation()), metrics);
+        }
+        None => {}
+    }
+}
+
+/// It carries no digest to compare.
+fn confirmation() -> QuorumPacket {
+    let tree = TreeDigest {
+        zxid: Zxid(0),
+        version: TreeDigest::NOT_COMPARED,
+        digest: 0,
+        is_confirmed: true,
+    };
+    PacketType::TreeDigest.packet(Zxid(0), Some(encode_tree_digest(&tree).into()))
+}

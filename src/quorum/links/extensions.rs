@@ -1,0 +1,261 @@
+//! What zabkeeper adds to the packets between a leader and its learners.
+//! `docs/internals/extensions.md` has the layouts.
+//!
+//! A release only appends fields. So a reader ignores further bytes, and gets `None` for those of a later
+//! release than the sender's. Times are ms, and a negative one counts as 0.
+
+use super::packet_stream::PacketType;
+use crate::common::config::LeaderPriority;
+use crate::common::millis::ElapsedMs;
+use crate::failover::hold_times::HoldTimes;
+use crate::guards::divergence::TreeDigest;
+use crate::jute::{Input, JuteError, OutputExt};
+use crate::proto::quorum::QuorumPacket;
+use crate::proto::{Epoch, ServerId, SessionId, Zxid};
+
+/// What follows Java's fields in FOLLOWERINFO and OBSERVERINFO. Java's leaders do not read it.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct LearnerTraits {
+    /// Since 0.2.0, which knows hand-overs.
+    pub priority: Option<LeaderPriority>,
+    pub is_stopping: bool,
+    /// Since 0.2.1: its `leaderChange.holdTime`.
+    pub hold_ms: Option<i32>,
+    /// How much is left of `syncLimit` for a silent leader that it has left.
+    pub old_leader_ms: i64,
+    pub current_epoch: Option<Epoch>,
+    /// Since 0.3.0, which knows `TryPorts`. See
+    /// [`vouches_for_moves`](crate::failover::role_memory::RoleMemory::vouches_for_moves).
+    pub vouches_for_moves: Option<bool>,
+    pub answers_heartbeats: bool,
+}
+
+impl LearnerTraits {
+    pub fn decode(data: &[u8]) -> LearnerTraits {
+        let (mut input, mut traits) = (Input::unbounded(data), LearnerTraits::default());
+        let mut read = || {
+            traits.priority = Some(LeaderPriority::from_u8(input.read_u8().ok()?)?);
+            traits.is_stopping = input.read_bool().ok()?;
+            traits.hold_ms = Some(input.read_i32().ok()?.max(0));
+            let old_leader_ms = read_ms(&mut input).ok()?;
+            traits.current_epoch = Some(Epoch(input.read_i64().ok()?));
+            traits.old_leader_ms = old_leader_ms;
+            traits.vouches_for_moves = Some(input.read_bool().ok()?);
+            input.read_bool().ok()
+        };
+        traits.answers_heartbeats = read() == Some(true);
+        traits
+    }
+
+    /// Appends the fields up to the first missing one.
+    pub fn encode(&self, out: &mut Vec<u8>) {
+        let Some(priority) = self.priority else { return };
+        out.extend([priority as u8, self.is_stopping.into()]);
+        let Some(hold_ms) = self.hold_ms else { return };
+        out.put_i32(hold_ms);
+        let Some(epoch) = self.current_epoch else { return };
+        put_ms(out, self.old_leader_ms);
+        out.put_i64(epoch.0);
+        let Some(vouches) = self.vouches_for_moves else { return };
+        out.extend([vouches, self.answers_heartbeats].map(u8::from));
+    }
+}
+
+/// A leader's sign of life. See [`lease`](crate::failover::lease).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Heartbeat {
+    /// The leader's `leaderChange.silenceTime`.
+    pub silence_ms: i64,
+    /// By the leader's clock.
+    pub sent_ms: ElapsedMs,
+    /// Between the leader and this learner.
+    pub round_trip_ms: i64,
+    /// Whether the learners may replace the leader before `syncLimit`.
+    pub may_replace: bool,
+    /// Whether that may have happened, so that the learner has to stop answering too.
+    pub suspends: bool,
+    /// The leader and its learners. The next leader waits for them before it expires their sessions.
+    pub members: Vec<ServerId>,
+}
+
+/// A learner's answer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct HeartbeatAck {
+    /// That of the last heartbeat.
+    pub sent_ms: ElapsedMs,
+    /// How long after that heartbeat it has heard the leader last.
+    pub heard_after_ms: i64,
+    pub fsync_ms: i64,
+    /// The age of its fsync in flight.
+    pub unfinished_ms: i64,
+    /// Whether all of its own observers answer heartbeats.
+    pub can_suspend: bool,
+}
+
+/// The packets about a change of leader.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Extension {
+    /// From a leader: try to connect to these voters.
+    TryPorts(Vec<ServerId>),
+    /// The answer for each one that it has reached.
+    Reached(ServerId),
+    /// From a leader: hold the clients, and wait this long for their requests in flight.
+    Pause {
+        timeout_ms: Option<i64>,
+    },
+    /// The answer, when nothing is in flight.
+    Paused {
+        is_stopping: bool,
+    },
+    /// The end of a hand-over: this server leads next, and has all up to the proposal `last`.
+    NextLeader {
+        next: ServerId,
+        last: Zxid,
+        by_operator: bool,
+    },
+    /// From a leader that logs the moves of sessions, before UPTODATE and with each change.
+    HoldTimes(HoldTimes),
+    /// From a learner: the connections that it has kept, each with the move of its session to it.
+    KeptSessions(Vec<(SessionId, Zxid)>),
+    /// `None` from 0.2.1, whose leader goes on answering when it is replaced.
+    Heartbeat(Option<Heartbeat>),
+    HeartbeatAck(HeartbeatAck),
+}
+
+impl Extension {
+    /// `None` for a packet of another type.
+    pub fn decode(packet_type: i32, zxid: Zxid, data: &[u8]) -> Result<Option<Self>, JuteError> {
+        let input = &mut Input::unbounded(data);
+        let Some(packet_type) = PacketType::from_i32(packet_type) else { return Ok(None) };
+        Ok(Some(match packet_type {
+            PacketType::TryPorts => {
+                Self::TryPorts(read_all(input, |it| it.read_i64().map(ServerId))?)
+            }
+            PacketType::Reached => Self::Reached(ServerId(input.read_i64()?)),
+            PacketType::Pause => Self::Pause { timeout_ms: read_ms(input).ok() },
+            PacketType::Paused => Self::Paused { is_stopping: input.read_bool()? },
+            PacketType::NextLeader => Self::NextLeader {
+                next: ServerId(input.read_i64()?),
+                last: zxid,
+                by_operator: input.read_bool().is_ok_and(|it| it),
+            },
+            PacketType::HoldTimes => Self::HoldTimes(HoldTimes {
+                failure_ms: input.read_i32()?.max(0),
+                hand_over_ms: input.read_i32()?.max(0),
+                has_all_moves: input.read_bool().is_ok_and(|it| it),
+            }),
+            PacketType::KeptSessions => Self::KeptSessions(read_all(input, |it| {
+                Ok((SessionId(it.read_i64()?), Zxid(it.read_i64()?)))
+            })?),
+            PacketType::Heartbeat if data.len() <= 4 => Self::Heartbeat(None),
+            PacketType::Heartbeat => Self::Heartbeat(Some(Heartbeat {
+                silence_ms: read_ms(input)?,
+                sent_ms: ElapsedMs(input.read_i64()?),
+                round_trip_ms: read_ms(input)?,
+                may_replace: input.read_bool()?,
+                suspends: input.read_bool()?,
+                members: read_sids(input)?,
+            })),
+            PacketType::HeartbeatAck => Self::HeartbeatAck(HeartbeatAck {
+                sent_ms: ElapsedMs(input.read_i64()?),
+                heard_after_ms: read_ms(input)?,
+                fsync_ms: read_ms(input)?,
+                unfinished_ms: read_ms(input)?,
+                can_suspend: input.read_bool()?,
+            }),
+            _ => return Ok(None),
+        }))
+    }
+
+    pub fn packet(&self) -> QuorumPacket {
+        let (mut out, mut zxid) = (Vec::new(), Zxid::NONE);
+        let packet_type = match self {
+            Self::TryPorts(sids) => {
+                sids.iter().for_each(|sid| out.put_i64(sid.0));
+                PacketType::TryPorts
+            }
+            Self::Reached(sid) => {
+                out.put_i64(sid.0);
+                PacketType::Reached
+            }
+            Self::Pause { timeout_ms } => {
+                timeout_ms.iter().for_each(|ms| put_ms(&mut out, *ms));
+                PacketType::Pause
+            }
+            Self::Paused { is_stopping } => {
+                out.put_bool(*is_stopping);
+                PacketType::Paused
+            }
+            Self::NextLeader { next, last, by_operator } => {
+                zxid = *last;
+                out.put_i64(next.0);
+                out.put_bool(*by_operator);
+                PacketType::NextLeader
+            }
+            Self::HoldTimes(times) => {
+                out.put_i32(times.failure_ms);
+                out.put_i32(times.hand_over_ms);
+                out.put_bool(times.has_all_moves);
+                PacketType::HoldTimes
+            }
+            Self::KeptSessions(claims) => {
+                claims.iter().flat_map(|(id, zxid)| [id.0, zxid.0]).for_each(|it| out.put_i64(it));
+                PacketType::KeptSessions
+            }
+            Self::Heartbeat(None) => PacketType::Heartbeat,
+            Self::Heartbeat(Some(beat)) => {
+                put_ms(&mut out, beat.silence_ms);
+                out.put_i64(beat.sent_ms.0);
+                put_ms(&mut out, beat.round_trip_ms);
+                out.extend([beat.may_replace, beat.suspends].map(u8::from));
+                out.put_count(beat.members.len());
+                beat.members.iter().for_each(|sid| out.put_i64(sid.0));
+                PacketType::Heartbeat
+            }
+            Self::HeartbeatAck(ack) => {
+                out.put_i64(ack.sent_ms.0);
+                for ms in [ack.heard_after_ms, ack.fsync_ms, ack.unfinished_ms] {
+                    put_ms(&mut out, ms);
+                }
+                out.put_bool(ack.can_suspend);
+                PacketType::HeartbeatAck
+            }
+        };
+        packet_type.packet(zxid, Some(out.into()))
+    }
+}
+
+/// The data of the packet `TreeDigest`.
+pub fn encode_tree_digest(tree: &TreeDigest) -> Vec<u8> {
+    let mut data = Vec::with_capacity(13);
+    data.put_i32(tree.version);
+    data.put_i64(tree.digest as i64);
+    data.put_bool(tree.is_confirmed);
+    data
+}
+
+pub fn decode_tree_digest(zxid: Zxid, data: &[u8]) -> Result<TreeDigest, JuteError> {
+    let mut input = Input::unbounded(data);
+    let (version, digest) = (input.read_i32()?, input.read_i64()? as u64);
+    Ok(TreeDigest { zxid, version, digest, is_confirmed: input.read_bool()? })
+}
+
+fn read_all<T>(
+    input: &mut Input<'_>,
+    read: impl Fn(&mut Input<'_>) -> Result<T, JuteError>,
+) -> Result<Vec<T>, JuteError> {
+    std::iter::from_fn(|| (!input.is_empty()).then(|| read(input))).collect()
+}
+
+/// A count and that many ids, so that a later release can add fields after them.
+fn read_sids(input: &mut Input<'_>) -> Result<Vec<ServerId>, JuteError> {
+    (0..input.read_i32()?).map(|_| input.read_i64().map(ServerId)).collect()
+}
+
+fn read_ms(input: &mut Input<'_>) -> Result<i64, JuteError> {
+    Ok(input.read_i32()?.max(0).into())
+}
+
+fn put_ms(out: &mut Vec<u8>, ms: i64) {
+    out.put_i32(ms.try_into().unwrap_or(i32::MAX));
+}

@@ -1,0 +1,388 @@
+//! The files `currentEpoch` and `acceptedEpoch` beside the snapshots (Java: `loadDataBase`,
+//! `readLongFromFile` and `writeLongToFile` of `QuorumPeer`).
+//!
+//! `acceptedEpoch` is the highest epoch that a leader proposed and this server promised to follow.
+//! `currentEpoch` is the epoch of the last leader that it synchronised with. Both are decimal text.
+//! A new value is durable, including the directory entry, before it takes effect.
+//!
+//! Deliberate differences at the start (ZOOKEEPER-1653, 2307, 4269): a crash between logging a
+//! transaction, writing `currentEpoch` and writing `acceptedEpoch` leaves files that disagree. Java
+//! refuses to start with some of them. This server raises the lower value, because the logged
+//! transactions came from a leader whose epoch a quorum had accepted.
+//!
+//! The empty file `copiedTree` is our own, and Java ignores it. It says that this tree was copied
+//! from a leader whose tree no quorum had confirmed, so it proves nothing when trees are compared.
+
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+
+use super::number_file::{self, TMP_EXTENSION, at, check_temporary_name};
+use crate::common::os::atomic_file::sync_dir;
+use crate::common::thread;
+use crate::persistence::file_names::{SNAPSHOT_FILE_PREFIX, sort_data_dir};
+use crate::persistence::real_disk::RealDisk;
+use crate::persistence::restored_at;
+use crate::proto::{Epoch, Zxid};
+use crate::storage::guards::activated_config::ActivatedConfig;
+
+const CURRENT_EPOCH_FILE: &str = "currentEpoch";
+const ACCEPTED_EPOCH_FILE: &str = "acceptedEpoch";
+const COPIED_TREE_FILE: &str = "copiedTree";
+
+/// The two epochs of a server. Only the peer's thread writes them; any thread may read them.
+pub struct EpochFiles {
+    snap_dir: PathBuf,
+    /// Updated after the file is durable.
+    current: AtomicI64,
+    accepted: AtomicI64,
+    /// Whether the file `copiedTree` exists.
+    is_tree_copied: AtomicBool,
+    activated_config: ActivatedConfig,
+    /// The epoch of the restore that made the directory.
+    restored: Option<Epoch>,
+}
+
+impl EpochFiles {
+    /// Reads the files in `snap_dir`, and creates or repairs them by the last logged zxid.
+    ///
+    /// Errors: a file holds no number, or cannot be read or written.
+    pub fn load(snap_dir: &Path, last_logged: Zxid) -> io::Result<EpochFiles> {
+        let StartEpochs { current, accepted, restored } = StartEpochs::read(snap_dir, last_logged)?;
+        match (current.in_file, accepted.in_file) {
+            (None, None) => create(snap_dir, current.at_start, accepted.at_start)?,
+            _ => repair(snap_dir, last_logged, current, accepted)?,
+        }
+        Ok(EpochFiles {
+            snap_dir: snap_dir.to_owned(),
+            current: AtomicI64::new(current.at_start.0),
+            accepted: AtomicI64::new(accepted.at_start.0),
+            is_tree_copied: AtomicBool::new(snap_dir.join(COPIED_TREE_FILE).exists()),
+            activated_config: ActivatedConfig::load(snap_dir)?,
+            restored,
+        })
+    }
+
+    /// The epoch of the leader that this server last synchronised with.
+    pub fn current_epoch(&self) -> Epoch {
+        Epoch(self.current.load(Ordering::Acquire))
+    }
+
+    /// Whether the data were restored from a backup, and no leader has taken them over since.
+    pub fn is_just_restored(&self) -> bool {
+        self.restored == Some(self.current_epoch())
+    }
+
+    /// The highest epoch that this server has promised to follow.
+    pub fn accepted_epoch(&self) -> Epoch {
+        Epoch(self.accepted.load(Ordering::Acquire))
+    }
+
+    /// Writes `currentEpoch`. After an error the old value stays valid in memory; after a restart
+    /// it may be either one.
+    pub fn set_current_epoch(&self, epoch: Epoch) -> io::Result<()> {
+        assert!(epoch >= self.current_epoch(), "currentEpoch would fall to {epoch}");
+        write(&self.snap_dir, CURRENT_EPOCH_FILE, epoch.0)?;
+        self.current.store(epoch.0, Ordering::Release);
+        Ok(())
+    }
+
+    /// Writes `acceptedEpoch`. See [`set_current_epoch`](Self::set_current_epoch).
+    pub fn set_accepted_epoch(&self, epoch: Epoch) -> io::Result<()> {
+        assert!(epoch >= self.accepted_epoch(), "acceptedEpoch would fall to {epoch}");
+        write(&self.snap_dir, ACCEPTED_EPOCH_FILE, epoch.0)?;
+        self.accepted.store(epoch.0, Ordering::Release);
+        Ok(())
+    }
+
+    /// The newest configuration that is known to be committed.
+    pub fn activated_config(&self) -> &ActivatedConfig {
+        &self.activated_config
+    }
+
+    /// Whether the tree was copied from a leader whose tree no quorum has confirmed.
+    pub fn is_tree_copied(&self) -> bool {
+        self.is_tree_copied.load(Ordering::Acquire)
+    }
+
+    /// Called when a quorum has this tree, which then is no longer a mere copy.
+    pub fn confirm_copied_tree(&self) {
+        if let Err(error) = self.set_tree_copied(false) {
+            // The tree just stays without a vote for longer.
+            crate::client_line!(Warn, "{error}");
+        }
+    }
+
+    /// Creates or removes `copiedTree`, durably.
+    pub fn set_tree_copied(&self, is_copied: bool) -> io::Result<()> {
+        if self.is_tree_copied() == is_copied {
+            return Ok(());
+        }
+        let path = self.snap_dir.join(COPIED_TREE_FILE);
+        if is_copied {
+            fs::File::create(&path).map_err(|error| at(&path, &error))?;
+        } else {
+            remove(&path)?;
+        }
+        sync_dir(&self.snap_dir)?;
+        self.is_tree_copied.store(is_copied, Ordering::Release);
+        Ok(())
+    }
+}
+
+/// The epochs with which a server starts. Reading them changes no file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StartEpochs {
+    /// `currentEpoch`.
+    pub current: StartEpoch,
+    /// `acceptedEpoch`.
+    pub accepted: StartEpoch,
+    restored: Option<Epoch>,
+}
+
+/// One of them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StartEpoch {
+    /// The content of the file; `None` if there is none.
+    pub in_file: Option<Epoch>,
+    /// The epoch that the server starts with, and writes into the file.
+    pub at_start: Epoch,
+}
+
+impl StartEpoch {
+    /// Whether a start changes the file's value.
+    pub fn is_changed(self) -> bool {
+        self.in_file != Some(self.at_start)
+    }
+}
+
+impl StartEpochs {
+    /// Reads the files in `snap_dir`. Errors: a file holds no number, or cannot be read.
+    pub fn read(snap_dir: &Path, last_logged: Zxid) -> io::Result<StartEpochs> {
+        for name in [CURRENT_EPOCH_FILE, ACCEPTED_EPOCH_FILE] {
+            check_temporary_name(snap_dir, name)?;
+        }
+        let epoch_of_zxid = last_logged.epoch();
+        let in_file = read(snap_dir, CURRENT_EPOCH_FILE)?.map(Epoch);
+        let left_over = read(snap_dir, &format!("{CURRENT_EPOCH_FILE}{TMP_EXTENSION}"));
+        // An unreadable temporary file is from an unfinished write.
+        let at_start = start_epoch(in_file, left_over.ok().flatten().map(Epoch), epoch_of_zxid);
+        let current = StartEpoch { in_file, at_start };
+        let in_file = read(snap_dir, ACCEPTED_EPOCH_FILE)?.map(Epoch);
+        let at_start = in_file.unwrap_or(epoch_of_zxid).max(current.at_start);
+        let accepted = StartEpoch { in_file, at_start };
+        ActivatedConfig::read(snap_dir)?;
+        let restored =
+            restored_at(&RealDisk, snap_dir).map_err(io::Error::other)?.map(|last| last.epoch());
+        Ok(StartEpochs { current, accepted, restored })
+    }
+}
+
+/// The current epoch at the start: the file's, unless the log has a later one. In that case it is
+/// the value in the temporary file, if a crash prevented its rename and it matches
+/// (ZOOKEEPER-4269).
+fn start_epoch(in_file: Option<Epoch>, left_over: Option<Epoch>, epoch_of_zxid: Epoch) -> Epoch {
+    match in_file {
+        Some(epoch) if epoch >= epoch_of_zxid => epoch,
+        Some(_) => left_over.unwrap_or(epoch_of_zxid).max(epoch_of_zxid),
+        None => epoch_of_zxid,
+    }
+}
+
+/// Writes both files at the same time. Each takes one fsync more than in Java, which an empty voter on a
+/// slow disk would otherwise add to its start. Either file may be missing after a crash.
+fn create(snap_dir: &Path, current: Epoch, accepted: Epoch) -> io::Result<()> {
+    let create = |name, epoch: Epoch| {
+        log_default(name, epoch);
+        write(snap_dir, name, epoch.0)
+    };
+    let (accepted, current) = thread::run_beside(
+        "EpochFileWriter",
+        thread::STACK_BYTES,
+        || create(ACCEPTED_EPOCH_FILE, accepted),
+        || create(CURRENT_EPOCH_FILE, current),
+    )?;
+    current.and(accepted)
+}
+
+/// Writes each file that is missing, is too old, or may not be durable.
+fn repair(
+    snap_dir: &Path,
+    last_logged: Zxid,
+    current: StartEpoch,
+    accepted: StartEpoch,
+) -> io::Result<()> {
+    match current.in_file {
+        Some(epoch) if epoch == current.at_start => {}
+        Some(epoch) => log::warn!(
+            "The current epoch, {epoch:#x}, is older than the last zxid, {last_logged}. Setting \
+                 current epoch to {:#x}",
+            current.at_start
+        ),
+        None => log_default(CURRENT_EPOCH_FILE, current.at_start),
+    }
+    // The last process may have ended while it synced the file. A transaction of that epoch in a log
+    // came later, but a leader's snapshot is stored before the file.
+    let snapshots = sort_data_dir(&RealDisk, snap_dir, SNAPSHOT_FILE_PREFIX);
+    let newest_snapshot = snapshots.map_err(io::Error::other)?.last().map(|file| file.zxid);
+    let is_logged = last_logged.epoch() == current.at_start && newest_snapshot < Some(last_logged);
+    if current.is_changed() || (current.at_start > Epoch(0) && !is_logged) {
+        write(snap_dir, CURRENT_EPOCH_FILE, current.at_start.0)?;
+    }
+    remove_left_over(snap_dir)?;
+    match accepted.in_file {
+        Some(epoch) if epoch == accepted.at_start => {}
+        Some(epoch) => log::warn!(
+            "The accepted epoch, {epoch:#x} is less than the current epoch, {:#x}. \
+                 Setting accepted epoch to {:#x}",
+            current.at_start,
+            accepted.at_start
+        ),
+        None => log_default(ACCEPTED_EPOCH_FILE, accepted.at_start),
+    }
+    // The last process may have ended while it synced this promise.
+    if accepted.is_changed() || accepted.at_start > current.at_start {
+        write(snap_dir, ACCEPTED_EPOCH_FILE, accepted.at_start.0)?;
+    }
+    Ok(())
+}
+
+/// After another crash the file could confirm a history that does not exist.
+fn remove_left_over(snap_dir: &Path) -> io::Result<()> {
+    remove(&snap_dir.join(format!("{CURRENT_EPOCH_FILE}{TMP_EXTENSION}")))
+}
+
+/// Removes a file if it exists.
+fn remove(path: &Path) -> io::Result<()> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(at(path, &error)),
+        _ => Ok(()),
+    }
+}
+
+fn log_default(name: &str, epoch: Epoch) {
+    log::info!(
+        "{name} not found! Creating with a reasonable default of {epoch}. This should only happen \
+         when you are upgrading your installation"
+    );
+}
+
+/// The number in a file; `None` if the file is missing.
+fn read(dir: &Path, name: &str) -> io::Result<Option<i64>> {
+    Ok(number_file::read(dir, name)?.map(|(number, _)| number))
+}
+
+fn write(dir: &Path, name: &str, number: i64) -> io::Result<()> {
+    number_file::overwrite(dir, name, number)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// From `[currentEpoch, currentEpoch.tmp, acceptedEpoch]` and the epoch of the last zxid follow
+    /// the two epochs, in memory and in the files.
+    fn check(files: [Option<&str>; 3], epoch_of_zxid: i64, expected: Option<(i64, i64)>) {
+        let dir = tempfile::tempdir().unwrap();
+        let names = ["currentEpoch", "currentEpoch.tmp", "acceptedEpoch"];
+        for (name, text) in names.iter().zip(files) {
+            if let Some(text) = text {
+                fs::write(dir.path().join(name), text).unwrap();
+            }
+        }
+        let loaded = EpochFiles::load(dir.path(), Zxid::new(Epoch(epoch_of_zxid), 7));
+        let actual = loaded
+            .as_ref()
+            .ok()
+            .map(|epochs| (epochs.current_epoch().0, epochs.accepted_epoch().0));
+        assert_eq!(actual, expected, "{files:?}, {epoch_of_zxid}");
+        if let Some((current, accepted)) = expected {
+            let first = |name| read(dir.path(), name).unwrap();
+            assert_eq!(first(names[0]), Some(current));
+            assert_eq!(first(names[2]), Some(accepted));
+        }
+    }
+
+    #[test]
+    fn agreeing_files_are_taken_as_they_are() {
+        check([Some("3"), None, Some("4")], 3, Some((3, 4)));
+        check([Some("3\n"), None, Some("3\r\nx")], 1, Some((3, 3)));
+        // The remains of an unfinished write do not count.
+        check([Some("3"), Some("9"), Some("9")], 3, Some((3, 9)));
+    }
+
+    #[test]
+    fn a_left_over_does_not_count_at_a_later_start_either() {
+        let dir = tempfile::tempdir().unwrap();
+        for (name, text) in
+            [("currentEpoch", "3"), ("currentEpoch.tmp", "9"), ("acceptedEpoch", "9")]
+        {
+            fs::write(dir.path().join(name), text).unwrap();
+        }
+        EpochFiles::load(dir.path(), Zxid::new(Epoch(3), 1)).unwrap();
+        let epochs = EpochFiles::load(dir.path(), Zxid::new(Epoch(4), 1)).unwrap();
+        assert_eq!(epochs.current_epoch(), Epoch(4));
+    }
+
+    #[test]
+    fn the_current_epoch_is_written_again_unless_a_log_proves_it_durable() {
+        // A write leaves the newline out.
+        for (snapshot, expected) in [("snapshot.300000006", "3\n"), ("snapshot.300000007", "3")] {
+            let dir = tempfile::tempdir().unwrap();
+            let file = dir.path().join("currentEpoch");
+            fs::write(&file, "3\n").unwrap();
+            fs::write(dir.path().join(snapshot), "").unwrap();
+            EpochFiles::load(dir.path(), Zxid::new(Epoch(3), 7)).unwrap();
+            assert_eq!(fs::read_to_string(file).unwrap(), expected, "{snapshot}");
+        }
+    }
+
+    #[test]
+    fn missing_files_are_made_from_the_log() {
+        check([None, None, None], 0, Some((0, 0)));
+        check([None, None, None], 5, Some((5, 5)));
+        check([Some("6"), None, None], 5, Some((6, 6)));
+    }
+
+    #[test]
+    fn epochs_older_than_the_log_are_raised_and_the_start_goes_on() {
+        check([Some("3"), None, Some("5")], 5, Some((5, 5)));
+        check([Some("3"), None, Some("3")], 5, Some((5, 5)));
+        check([Some("3"), Some("6"), Some("6")], 5, Some((6, 6)));
+        check([Some("3"), Some("4"), Some("6")], 5, Some((5, 6)));
+        check([Some("3"), Some(""), Some("6")], 5, Some((5, 6)));
+        // ZOOKEEPER-2307.
+        check([Some("4"), None, Some("3")], 4, Some((4, 4)));
+    }
+
+    #[test]
+    fn damaged_files_stop_the_start() {
+        check([Some(""), None, Some("3")], 3, None);
+        check([Some("3"), None, Some("x")], 3, None);
+    }
+
+    #[test]
+    fn directories_in_the_place_of_files_stop_the_start() {
+        for name in ["currentEpoch", "currentEpoch.tmp", "acceptedEpoch", "acceptedEpoch.tmp"] {
+            let dir = tempfile::tempdir().unwrap();
+            fs::create_dir(dir.path().join(name)).unwrap();
+            let error = EpochFiles::load(dir.path(), Zxid(0)).err().unwrap().to_string();
+            assert!(error.contains(name), "{error}");
+        }
+    }
+
+    #[test]
+    fn new_epochs_are_in_the_files_before_they_count() {
+        let dir = tempfile::tempdir().unwrap();
+        let epochs = EpochFiles::load(dir.path(), Zxid(0)).unwrap();
+        epochs.set_accepted_epoch(Epoch(8)).unwrap();
+        epochs.set_current_epoch(Epoch(7)).unwrap();
+        let file = |name| fs::read_to_string(dir.path().join(name)).unwrap();
+        assert_eq!((file("currentEpoch"), file("acceptedEpoch")), ("7".into(), "8".into()));
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 2);
+        fs::remove_dir_all(dir.path()).unwrap();
+        assert!(epochs.set_current_epoch(Epoch(9)).is_err());
+        assert_eq!((epochs.current_epoch(), epochs.accepted_epoch()), (Epoch(7), Epoch(8)));
+    }
+}
