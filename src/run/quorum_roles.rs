@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use crate::persistence::FileSnap;
+use crate::quorum::election::election_core::ElectionStart;
 use crate::quorum::election::{ElectionPeer, FastLeaderElection};
 use crate::quorum::leader;
 use crate::quorum::learner::{follower, observer};
@@ -13,7 +14,6 @@ use crate::quorum::peer::quorum_peer_thread::{RoleResult, Roles};
 use crate::quorum::read_only;
 use crate::quorum::storage::quorum_database::QuorumDatabase;
 use crate::quorum::zab::Vote;
-use crate::quorum::zab::election::OwnHistory;
 use crate::server::running_server::Service;
 use crate::server::state::zk_database::ZkDatabase;
 
@@ -41,8 +41,8 @@ impl QuorumRoles {
 }
 
 impl Roles for QuorumRoles {
-    fn look_for_leader(&self, history: OwnHistory) -> Option<Vote> {
-        self.election.look_for_leader(history)
+    fn look_for_leader(&self, start: ElectionStart) -> Option<Vote> {
+        self.election.look_for_leader(start)
     }
 
     fn skip_election(&self) {

@@ -7,13 +7,13 @@ use std::sync::{Arc, LazyLock};
 use zabkeeper::common::config::LearnerType;
 use zabkeeper::common::millis::ElapsedMs;
 use zabkeeper::proto::{Epoch, ServerId, Zxid};
+use zabkeeper::quorum::election::election_core::{ElectionCore, ElectionEvent, ElectionStart};
+use zabkeeper::quorum::failover::avoided::Unreached;
 use zabkeeper::quorum::failover::silence::{self, SilentLeader, VoterReport};
 use zabkeeper::quorum::failover::times::Times;
 use zabkeeper::quorum::guards::known_histories::{KnownHistories, VoterHistory};
 use zabkeeper::quorum::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
-use zabkeeper::quorum::zab::election::{
-    ElectionAction, ElectionCore, ElectionEvent, ElectionView, OwnHistory, Unreached,
-};
+use zabkeeper::quorum::zab::election::{ElectionAction, ElectionView, OwnHistory, Rounds};
 use zabkeeper::quorum::zab::election_replies::{OwnElectionState, react};
 use zabkeeper::quorum::zab::epoch::{EpochNegotiation, EpochProgress, StateSummary};
 use zabkeeper::quorum::zab::{Membership, ServerState, Vote};
@@ -100,7 +100,7 @@ impl Voter {
             disk,
             stage: Stage::Stopped,
             vote: Vote::looking(sid(index), disk.last_zxid, 0, disk.current_epoch),
-            core: ElectionCore::new(sid(index), 200, 200),
+            core: ElectionCore::new(Rounds::new(sid(index), 200, 200), true),
             known: KnownHistories::default(),
             has_served: false,
             packets: Vec::new(),
@@ -133,17 +133,20 @@ impl Voter {
         if self.remembers_histories() {
             self.known.look(NOW);
         }
-        let history = OwnHistory {
+        let own = OwnHistory {
             learner_type: LearnerType::Participant,
             last_logged_zxid: self.disk.last_zxid,
             current_epoch: self.disk.current_epoch,
+        };
+        let start = ElectionStart {
+            own,
             committed: None,
             has_served: self.has_served,
             yields: false,
             avoids,
             silent,
         };
-        self.elect(ElectionEvent::Start(history), out);
+        self.elect(ElectionEvent::Start(start), out);
     }
 
     pub fn time_out(&mut self, out: &mut Outbox) {
@@ -165,7 +168,7 @@ impl Voter {
         if self.remembers_histories() {
             self.known.hear(membership, sid(from), &vote, NOW);
         }
-        let (clock, proposal) = (self.core.clock(), self.core.proposal());
+        let (clock, proposal) = (self.core.rounds.logical_clock, self.core.rounds.proposal);
         let own =
             OwnElectionState { state: self.vote.state, current_vote: self.vote, clock, proposal };
         let reaction = react(membership, &own, sid(from), Some(vote.state), vote, None);
@@ -245,16 +248,11 @@ impl Voter {
     }
 
     fn elect(&mut self, event: ElectionEvent, out: &mut Outbox) {
-        let view = ElectionView {
-            membership: Arc::clone(self.membership()),
-            oracle: OracleSays::Nothing,
-            histories: if self.disk.current_epoch == Epoch(0) {
-                self.histories()
-            } else {
-                Vec::new()
-            },
-        };
-        for action in self.core.on_event(&view, event) {
+        let view =
+            ElectionView { membership: Arc::clone(self.membership()), oracle: OracleSays::Nothing };
+        let others =
+            if self.disk.current_epoch == Epoch(0) { self.histories() } else { Vec::new() };
+        for action in self.core.on_event(&view, &others, event) {
             match action {
                 ElectionAction::Broadcast(vote) => {
                     (self.vote, *out) = (vote, [Some(plain(vote)); 3])

@@ -1,5 +1,5 @@
-//! Runs elections (Java: `FastLeaderElection`). The electing thread runs the rounds of
-//! `zab::election`. `WorkerReceiver` answers other servers, during elections and between them.
+//! Runs elections (Java: `FastLeaderElection`). The electing thread feeds an
+//! [`ElectionCore`]. `WorkerReceiver` answers other servers, during elections and between them.
 //!
 //! Different from Java: there is no `WorkerSender`, because sending never blocks.
 
@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
+use super::election_core::{ElectionCore, ElectionEvent, ElectionStart};
 use super::election_peer::ElectionPeer;
 use super::notification::{self, NotificationMessage};
 use super::pacer::Pacer;
@@ -24,11 +25,9 @@ use crate::failover::times::ISOLATED_AFTER_MS;
 use crate::guards::config_gossip::{ConfigGossip, Gossip};
 use crate::proto::{ServerId, Zxid};
 use crate::verifier::QuorumVerifier;
-use crate::zab::election::{
-    ElectionAction, ElectionCore, ElectionEvent, ElectionView, Notification, OwnHistory,
-};
+use crate::zab::election::{ElectionAction, ElectionView, Notification, Rounds};
 use crate::zab::election_replies::{OwnElectionState, react};
-use crate::zab::{Candidate, Membership, ServerState, Vote};
+use crate::zab::{Membership, ServerState, Vote};
 
 /// The number of notifications that may wait for the electing thread. The oldest are dropped.
 const INBOX_CAPACITY: usize = 1000;
@@ -62,7 +61,7 @@ struct Shared {
     /// latest message for a server counts, so an outdated answer must not replace a newer vote. In
     /// Java that can lose a vote. Sending only puts the message into a queue; logging and
     /// connecting happen without the lock.
-    published: Mutex<(i64, Candidate)>,
+    published: Mutex<Vote>,
     /// The newer configurations that other servers have named.
     gossip: Mutex<ConfigGossip>,
     /// Answers to servers that no configuration names.
@@ -110,19 +109,20 @@ impl FastLeaderElection {
     /// Errors: the system refuses threads or file descriptors.
     pub fn start(peer: Arc<dyn ElectionPeer>) -> io::Result<Self> {
         let settings = peer.election_settings();
-        let core = ElectionCore::new(
+        let rounds = Rounds::new(
             peer.my_id(),
             settings.min_notification_interval_ms,
             settings.max_notification_interval_ms,
         );
-        let core = if peer.abilities().elects_quickly { core } else { core.like_java() };
+        let published = rounds.get_vote();
+        let core = ElectionCore::new(rounds, peer.abilities().elects_quickly);
         let inbox = Arc::new(CircularBlockingQueue::new(INBOX_CAPACITY));
         let absent = Arc::clone(&inbox);
         let on_lost = Box::new(move |sid| {
             absent.offer(Inbox::Lost(sid));
         });
         let manager = Arc::new(QuorumCnxManager::new(Arc::clone(&peer), on_lost)?);
-        let published = (core.clock(), core.proposal());
+
         let gossip = ConfigGossip::new(peer.are_peers_authenticated());
         let shared = Arc::new(Shared {
             peer,
@@ -153,9 +153,9 @@ impl FastLeaderElection {
     /// Returns `None` if the server shuts down, a new configuration was adopted (call again), or
     /// the peer is not looking.
     #[must_use]
-    pub fn look_for_leader(&self, history: OwnHistory) -> Option<Vote> {
+    pub fn look_for_leader(&self, start: ElectionStart) -> Option<Vote> {
         let mut core = self.shared.core.lock().take()?;
-        let vote = self.shared.look_for_leader(&mut core, history);
+        let vote = self.shared.look_for_leader(&mut core, start);
         *self.shared.core.lock() = Some(core);
         vote
     }
@@ -221,18 +221,14 @@ fn warn_of_unproven(sid: ServerId, version: Zxid) {
 
 impl Shared {
     fn view(&self) -> ElectionView {
-        ElectionView {
-            membership: self.peer.membership(),
-            oracle: self.peer.oracle_says(),
-            histories: self.peer.awaited_histories(),
-        }
+        ElectionView { membership: self.peer.membership(), oracle: self.peer.oracle_says() }
     }
 
-    fn look_for_leader(&self, core: &mut ElectionCore, history: OwnHistory) -> Option<Vote> {
+    fn look_for_leader(&self, core: &mut ElectionCore, start: ElectionStart) -> Option<Vote> {
         log::info!(
             "New election. My id = {}, proposed zxid={}",
             self.peer.my_id(),
-            history.last_logged_zxid
+            start.own.last_logged_zxid
         );
         // Servers that were down some time ago may be running now.
         for item in self.inbox.drain() {
@@ -240,11 +236,11 @@ impl Shared {
                 self.inbox.offer(item);
             }
         }
-        let mut event = ElectionEvent::Start(history);
+        let mut event = ElectionEvent::Start(start);
         let (mut wait_ms, mut deadline) = (0, None);
         let mut watch = Watch::begin(self.peer.my_id());
         while self.peer.is_running() && self.peer.server_state() == ServerState::Looking {
-            let actions = core.on_event(&self.view(), event);
+            let actions = core.on_event(&self.view(), &self.peer.awaited_histories(), event);
             let leads = |action: &ElectionAction| {
                 matches!(action, ElectionAction::Decided { state: ServerState::Leading, .. })
             };
@@ -295,10 +291,13 @@ impl Shared {
             if now >= watch.next_report {
                 watch.next_report = now + PENDING_REPORT;
                 let membership = self.peer.membership();
-                if let Some(text) = membership.quorum().pending_text("a leader", core.agreeing()) {
+                if let Some(text) =
+                    membership.quorum().pending_text("a leader", &core.rounds.vote_set)
+                {
                     log::warn!("{text}");
                 }
-                self.peer.report_awaited_voter(self.peer.my_id(), core.awaited_voter(&self.view()));
+                let awaited = core.awaited(&self.view(), &self.peer.awaited_histories());
+                self.peer.report_awaited_voter(self.peer.my_id(), awaited);
                 let unproven = self.gossip.lock().unproven(&membership);
                 if let Some((version, sid)) = unproven {
                     warn_of_unproven(sid, version);
@@ -331,7 +330,7 @@ impl Shared {
         let mut unconnected = Vec::new();
         let mut reconnects = false;
         let mut published = self.published.lock();
-        *published = (core.clock(), core.proposal());
+        *published = core.rounds.get_vote();
         for action in actions {
             match action {
                 ElectionAction::Broadcast(vote) => {
@@ -366,9 +365,7 @@ impl Shared {
     ) -> Vec<ServerId> {
         self.peer.set_current_vote(*vote);
         self.peer.set_server_state(state);
-        if !self.peer.abilities().elects_quickly {
-            answer.clear();
-        }
+
         answer.extend(self.inbox.drain().into_iter().filter_map(|item| match item {
             Inbox::Notification(Notification { sid, vote }) => {
                 (vote.state == ServerState::Looking).then_some(sid)
@@ -478,11 +475,9 @@ impl Shared {
 
     fn answer_silence(&self, sid: ServerId, asked: &Vote) {
         let published = self.published.lock();
-        let own = match (self.peer.server_state(), *published) {
-            (ServerState::Looking, (clock, Candidate { id, zxid, peer_epoch })) => {
-                Vote::looking(id, zxid, clock, peer_epoch)
-            }
-            (state, _) => Vote { state, ..self.peer.current_vote() },
+        let own = match self.peer.server_state() {
+            ServerState::Looking => *published,
+            state => Vote { state, ..self.peer.current_vote() },
         };
         let unconnected = silence::has_news(&own, asked).then(|| self.queue(&[sid], &own));
         drop(published);
@@ -541,9 +536,7 @@ impl Shared {
             warn_of_unproven(reporter, version);
         }
         let published = self.published.lock();
-        let (clock, Candidate { id, zxid, peer_epoch }) = *published;
-        let vote = Vote::looking(id, zxid, clock, peer_epoch);
-        self.manager.ask(config, &self.encode(&vote));
+        self.manager.ask(config, &self.encode(&published));
         drop(published);
         self.manager.dial(config);
     }
@@ -580,7 +573,7 @@ impl Shared {
     ) {
         let vote = &received.vote;
         let published = self.published.lock();
-        let (clock, proposal) = *published;
+        let (clock, proposal) = (published.election_epoch, published.candidate());
         let state = self.peer.server_state();
         let own =
             OwnElectionState { state, current_vote: self.peer.current_vote(), clock, proposal };

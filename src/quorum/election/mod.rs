@@ -1,6 +1,7 @@
 //! Elections (Java: `FastLeaderElection`, `QuorumCnxManager`): the threads and sockets around the
 //! pure rules of `zab::election`.
 
+pub mod election_core;
 mod election_peer;
 mod fast_leader_election;
 mod handshakes;

@@ -3,6 +3,7 @@
 //! the reasons.
 
 pub mod avoided;
+pub(crate) mod election;
 pub mod expiry;
 pub mod hand_over;
 pub mod hold_times;
@@ -11,3 +12,4 @@ pub mod role_memory;
 pub mod silence;
 pub mod successor;
 pub mod times;
+pub(crate) mod yielding;

@@ -1,8 +1,7 @@
 //! The times of a change of leader. They follow from the settings and from measured delays.
 //! `docs/internals/leader-change.md` lists them.
 
-/// How long a quorum waits for a better vote (Java: `finalizeWait`).
-pub const FINALIZE_WAIT_MS: u64 = 200;
+use crate::zab::election::FINALIZE_WAIT_MS;
 /// How long a winner waits after the news that a voter is elsewhere. Java's servers may have just
 /// started their wait for a better vote. If they hear of none, they come after it.
 pub const LATE_FOLLOWER_MS: u64 = 2 * FINALIZE_WAIT_MS;
@@ -11,8 +10,6 @@ pub const LATE_FOLLOWER_MS: u64 = 2 * FINALIZE_WAIT_MS;
 pub const ISOLATED_AFTER_MS: u64 = 400;
 /// About the time that Java's members take to replace a leader.
 pub const JAVA_ELECTION_MS: i64 = 1000;
-/// The longest notification timeout of a voter without data, while it waits to hear all others.
-pub const EMPTY_VOTER_ASK_MS: u64 = 800;
 /// The pause between two questions of a server that hears nothing.
 pub const ASK_INTERVAL_MS: i64 = 200;
 /// How long the votes for a winner that could not be reached are ignored.

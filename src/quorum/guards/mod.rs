@@ -4,6 +4,8 @@
 pub mod ack_connections;
 pub mod config_gossip;
 pub mod divergence;
+pub mod election;
 pub mod history_cut;
 pub mod known_histories;
 pub mod unconfirmed_syncs;
+pub(crate) mod worse_votes;

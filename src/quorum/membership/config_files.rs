@@ -336,7 +336,7 @@ mod tests {
         assert_eq!(start(&disk), (0x1_0000_0006, 0x1_0000_0006));
     }
 
-    /// `tests/golden/quorum/membership/config_files` has what `writeDynamicConfig` and `editStaticConfig` of Java
+    /// `tests/golden/quorum/config_files` has what `writeDynamicConfig` and `editStaticConfig` of Java
     /// 3.9.4 make of `before.cfg` and `members`.
     #[test]
     fn goldens_of_java_are_reproduced() {

@@ -24,6 +24,7 @@ use crate::common::os::exit_code::ExitCode;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::thread::{self, CriticalError, OwnedThread, StoppableThread};
 use crate::common::time;
+use crate::election::election_core::ElectionStart;
 use crate::failover::role_memory::{Next, Outcome};
 use crate::persistence::{FileSnap, VERSION_DIR};
 use crate::proto::{Epoch, Zxid};
@@ -42,7 +43,7 @@ const ELECTION_PAUSE: Duration = Duration::from_millis(10);
 /// The roles, as the thread runs them.
 pub trait Roles: Send + Sync {
     /// Looks for a leader and sets the server's state; `None` if the election was interrupted.
-    fn look_for_leader(&self, history: OwnHistory) -> Option<Vote>;
+    fn look_for_leader(&self, start: ElectionStart) -> Option<Vote>;
     /// Takes the place of [`look_for_leader`](Self::look_for_leader) when the state and the leader are
     /// set already.
     fn skip_election(&self);
@@ -220,9 +221,9 @@ fn run_election(
     peer.metrics().looking_count.increment();
     // The last election may have brought a new configuration.
     peer.reconfiguration().apply_config();
-    let history = own_history(peer, &database, committed);
+    let start = election_start(peer, &database, committed);
     if !peer.config().connections.readonlymode_enabled {
-        look_for_leader(peer, &**roles, history);
+        look_for_leader(peer, &**roles, start);
         return Ok(database);
     }
     let (stop, (give_back, given_back)) = (StopSignal::default(), bounded(1));
@@ -237,7 +238,7 @@ fn run_election(
         stop,
         thread::spawn_critical(name, stack_bytes, peer.listener(), body)?,
     );
-    look_for_leader(peer, &**roles, history);
+    look_for_leader(peer, &**roles, start);
     drop(read_only);
     let why = "the read-only server has failed";
     given_back.try_recv().map_err(|_| CriticalError::new(ExitCode::UnexpectedError, why))
@@ -245,11 +246,11 @@ fn run_election(
 
 /// A server that does not stand for election offers no history, so that any other wins. It still
 /// reports its true history to a leader.
-fn own_history(
+fn election_start(
     peer: &QuorumPeer,
     database: &QuorumDatabase,
     committed: Option<Zxid>,
-) -> OwnHistory {
+) -> ElectionStart {
     let is_candidate = peer.divergence().lock().stands_for_election();
     let (last_logged_zxid, current_epoch) = match is_candidate {
         true => (database.last_logged_zxid(), peer.epochs().current_epoch()),
@@ -258,11 +259,10 @@ fn own_history(
     let is_last_resort = peer.settings().maintenance.leader_priority == LeaderPriority::LastResort;
     let mut roles = peer.roles();
     let (yields, silent) = roles.elects();
-    OwnHistory {
+    let learner_type = peer.membership().learner_type();
+    ElectionStart {
+        own: OwnHistory { learner_type, last_logged_zxid, current_epoch },
         silent,
-        learner_type: peer.membership().learner_type(),
-        last_logged_zxid,
-        current_epoch,
         committed: committed.map(|zxid| database.last_txn_up_to(zxid)),
         has_served: roles.has_served(),
         yields: yields || is_last_resort || peer.server_slot().is_stopping(),
@@ -271,9 +271,9 @@ fn own_history(
     }
 }
 
-fn look_for_leader(peer: &QuorumPeer, roles: &dyn Roles, history: OwnHistory) {
+fn look_for_leader(peer: &QuorumPeer, roles: &dyn Roles, start: ElectionStart) {
     peer.start_election();
-    match roles.look_for_leader(history) {
+    match roles.look_for_leader(start) {
         Some(vote) => {
             peer.state().log();
             peer.state().set_current_vote(vote);
@@ -372,8 +372,8 @@ mod tests {
     }
 
     impl Roles for Script {
-        fn look_for_leader(&self, history: OwnHistory) -> Option<Vote> {
-            let zxid = history.last_logged_zxid;
+        fn look_for_leader(&self, start: ElectionStart) -> Option<Vote> {
+            let zxid = start.own.last_logged_zxid;
             self.trace.lock().unwrap().push(format!("looks with {zxid}"));
             let Some(next) = self.roles.lock().unwrap().pop() else {
                 self.peer.shutdown().stop();

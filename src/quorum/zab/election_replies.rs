@@ -75,11 +75,10 @@ pub fn react(
         let is_lagging = is_sender_looking && vote.election_epoch < own.clock;
         let is_left_out = config_version > own_version
             && config.is_some_and(|config| !config.is_voter(membership.my_id()));
-        let Candidate { id, zxid, peer_epoch } = own.proposal;
+
         return Reaction {
             deliver: Some(Notification { sid, vote: Vote { state, ..vote } }),
-            answer: (is_lagging && !is_left_out)
-                .then(|| Vote::looking(id, zxid, own.clock, peer_epoch)),
+            answer: (is_lagging && !is_left_out).then(|| own.proposal.vote_in(own.clock)),
             ..Reaction::default()
         };
     }

@@ -24,4 +24,4 @@ mod vote;
 
 pub use joint::JointQuorum;
 pub use membership::Membership;
-pub use vote::{Candidate, ServerState, Vote};
+pub use vote::{Candidate, ServerState, Vote, total_order_predicate};

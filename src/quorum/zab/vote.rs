@@ -145,6 +145,13 @@ pub struct Candidate {
     pub peer_epoch: Epoch,
 }
 
+impl Candidate {
+    /// The vote for it of a server that is looking.
+    pub const fn vote_in(self, round: i64) -> Vote {
+        Vote::looking(self.id, self.zxid, round, self.peer_epoch)
+    }
+}
+
 impl Ord for Candidate {
     fn cmp(&self, other: &Self) -> Ordering {
         let key = |candidate: &Self| (candidate.peer_epoch, candidate.zxid, candidate.id);
@@ -158,10 +165,13 @@ impl PartialOrd for Candidate {
     }
 }
 
-/// Whether `new` replaces `current`: it must be better, and its weight must not be 0 (Java:
-/// `totalOrderPredicate`).
+/// Whether `new` replaces `current`: it must be better, and its weight must not be 0.
 #[must_use]
-pub(super) fn supersedes(verifier: &QuorumVerifier, new: &Candidate, current: &Candidate) -> bool {
+pub fn total_order_predicate(
+    verifier: &QuorumVerifier,
+    new: &Candidate,
+    current: &Candidate,
+) -> bool {
     verifier.weight(new.id) != 0 && new > current
 }
 
@@ -190,7 +200,11 @@ mod tests {
     fn epoch_counts_before_zxid_before_id() {
         let three = verifier("server.1=h:1:2\nserver.2=h:1:2\nserver.3=h:1:2");
         let check = |new: Candidate, current: Candidate, expected| {
-            assert_eq!(supersedes(&three, &new, &current), expected, "{new:?} {current:?}");
+            assert_eq!(
+                total_order_predicate(&three, &new, &current),
+                expected,
+                "{new:?} {current:?}"
+            );
         };
         check(candidate(2, 0, 1), candidate(1, 9, 3), true);
         check(candidate(1, 9, 1), candidate(1, 8, 3), true);
@@ -204,8 +218,8 @@ mod tests {
     fn a_server_of_weight_zero_is_never_better() {
         let verifier =
             verifier("server.1=h:1:2\nserver.2=h:1:2\ngroup.1=1:2\nweight.1=1\nweight.2=0");
-        assert!(!supersedes(&verifier, &candidate(9, 9, 2), &candidate(1, 1, 1)));
-        assert!(supersedes(&verifier, &candidate(9, 9, 1), &candidate(1, 1, 2)));
+        assert!(!total_order_predicate(&verifier, &candidate(9, 9, 2), &candidate(1, 1, 1)));
+        assert!(total_order_predicate(&verifier, &candidate(9, 9, 1), &candidate(1, 1, 2)));
     }
 
     #[test]
@@ -247,7 +261,7 @@ mod tests {
             a in any_candidate(), b in any_candidate(), c in any_candidate(),
         ) {
             let three = verifier("server.1=h:1:2\nserver.2=h:1:2\nserver.3=h:1:2");
-            let better = |x, y| supersedes(&three, x, y);
+            let better = |x, y| total_order_predicate(&three, x, y);
             // As in Java, written out.
             let java = a.peer_epoch > b.peer_epoch
                 || (a.peer_epoch == b.peer_epoch

@@ -25,6 +25,7 @@ use zabkeeper::common::os::exit_code::ExitCode;
 use zabkeeper::common::thread::ServerListener;
 use zabkeeper::proto::{Epoch, ServerId, Zxid};
 use zabkeeper::quorum::auth::QuorumAuth;
+use zabkeeper::quorum::election::election_core::ElectionStart;
 use zabkeeper::quorum::election::{ElectionPeer, ElectionSettings, FastLeaderElection};
 use zabkeeper::quorum::links::link_security::LinkSecurity;
 use zabkeeper::quorum::verifier::{QuorumVerifier, VerifierOptions};
@@ -142,16 +143,16 @@ impl TestPeer {
         self
     }
 
-    pub fn history(&self) -> OwnHistory {
-        OwnHistory {
+    pub fn history(&self) -> ElectionStart {
+        let own = OwnHistory {
             learner_type: self.membership().learner_type(),
             last_logged_zxid: Zxid(self.zxid.load(Ordering::SeqCst)),
             current_epoch: Epoch(self.epoch.load(Ordering::SeqCst)),
+        };
+        ElectionStart {
+            own,
             has_served: self.has_served.load(Ordering::SeqCst),
-            committed: None,
-            yields: false,
-            avoids: Default::default(),
-            silent: None,
+            ..Default::default()
         }
     }
 }
