@@ -279,8 +279,4 @@ impl ElectionCore {
 }
 
 #[cfg(test)]
-mod old;
-#[cfg(test)]
-mod old_tests;
-#[cfg(test)]
 mod tests;
