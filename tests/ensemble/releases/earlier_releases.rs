@@ -27,12 +27,12 @@ fn release_4b6048d4_is_replaced_and_put_back_under_load() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn release_4124d8ca_is_replaced_and_put_back_under_load() {
     replace_and_put_back("4124d8ca");
 }
 
 #[test]
-#[ignore = "a second release to build: scripts/test.sh --all"]
 fn release_d5149d83_is_replaced_and_put_back_under_load() {
     replace_and_put_back("d5149d83");
 }
@@ -61,6 +61,12 @@ fn release_4b6048d4_is_replaced_and_put_back_between_reconfigurations() {
 #[ignore = "a long story: scripts/test.sh --all"]
 fn release_4124d8ca_is_replaced_and_put_back_between_reconfigurations() {
     replace_between_reconfigurations("4124d8ca");
+}
+
+#[test]
+#[ignore = "a long story: scripts/test.sh --all"]
+fn release_d5149d83_is_replaced_and_put_back_between_reconfigurations() {
+    replace_between_reconfigurations("d5149d83");
 }
 
 /// At the second upgrade the data directories have files of both releases, and the earlier one has
@@ -103,12 +109,12 @@ fn data_of_release_4b6048d4_open_whole() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn data_of_release_4124d8ca_open_whole() {
     open_data_of("4124d8ca");
 }
 
 #[test]
-#[ignore = "a second release to build: scripts/test.sh --all"]
 fn data_of_release_d5149d83_open_whole() {
     open_data_of("d5149d83");
 }
