@@ -46,14 +46,18 @@ impl Release {
         Some(Release { target, version, dir })
     }
 
+    /// The program of a release of zabkeeper.
+    pub fn binary(&self) -> PathBuf {
+        self.dir.join("zabkeeper")
+    }
+
     /// A command that starts its server.
     pub fn command(&self, conf: &Path, properties: &[String]) -> Command {
         match self.target {
             Target::Java => self.java_command(conf, properties),
             Target::Zabkeeper => {
                 let setup = Setup { properties: properties.to_vec(), ..Setup::default() };
-                let binary = self.dir.join("zabkeeper");
-                Implementation::Zabkeeper { binary }.command(conf, &setup)
+                Implementation::Zabkeeper { binary: self.binary() }.command(conf, &setup)
             }
         }
     }

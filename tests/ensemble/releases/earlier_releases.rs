@@ -1,11 +1,17 @@
 //! Earlier releases of zabkeeper: they serve in one ensemble with this one, and their data open whole.
 
-use crate::harness::cluster::ClusterSetup;
+use std::fs;
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::release::Release;
 use crate::harness::replacement::{
     Replacement, SESSION_TIMEOUT_MS, assert_everywhere, prepare, read_nodes, resume, write_nodes,
 };
 use crate::harness::scenarios::{await_same_members, create, lines, reconfigure};
+use crate::support::outcome::Outcome;
 use crate::support::server::Target::Zabkeeper as Z;
 
 #[test]
@@ -139,5 +145,40 @@ fn open_data_of(commit: &'static str) {
         cluster.start_all();
         resume(&cluster, 1, &client.credentials());
         assert_everywhere(&cluster, &written);
+    }
+}
+
+#[test]
+fn an_export_and_a_backup_of_release_d5149d83_open_whole() {
+    let Some(release) = Release::zabkeeper("d5149d83") else { return };
+    let dir = TempDir::new().unwrap();
+    let run = |mut command: Command, args: &[&str]| {
+        command.args(args).current_dir(&dir).env("XDG_STATE_HOME", dir.path());
+        Outcome::of(&mut command).done()
+    };
+    let earlier = |args: &[&str]| run(Command::new(release.binary()), args);
+    let current = |args: &[&str]| run(Command::new(env!("CARGO_BIN_EXE_zabkeeper")), args);
+
+    let mut source = prepare(ClusterSetup::new(&[Z]), &release);
+    source.start_all();
+    let node = source.node(1);
+    let mut client = node.session();
+    write_nodes(&mut client, "/kept", true);
+    create(&mut client, "/kept/größe", &[0, 255]);
+    let export = earlier(&["export", "/kept", "--servers", &node.addr().to_string()]);
+    fs::write(dir.path().join("export"), export).unwrap();
+    earlier(&["backup", "--conf", node.conf_path().to_str().unwrap(), "--to", "backup"]);
+    // Neither way brings back ephemeral znodes or stats.
+    client.close().unwrap();
+    let content = |cluster: &Cluster| {
+        let nodes = read_nodes(&mut cluster.node(1).session());
+        Vec::from_iter(nodes.into_iter().map(|(path, (data, acl, _))| (path, data, acl)))
+    };
+
+    for line in ["import export --servers", "restore --from backup --subtree /kept --to-server"] {
+        let setup = ClusterSetup::new(&[Z]).property("zookeeper.extendedTypesEnabled=true");
+        let target = Cluster::start(&setup);
+        current(&Vec::from_iter(format!("{line} {}", target.node(1).addr()).split(' ')));
+        assert_eq!(content(&target), content(&source), "{line}");
     }
 }
