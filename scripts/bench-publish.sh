@@ -9,7 +9,8 @@ Usage: scripts/bench-publish.sh [OPTION]...
 
   --dir DIR         directory for 12 GB of data, removed afterwards (default: below TMPDIR); its disk is
                     what is measured
-  --baseline FILE   a second zabkeeper binary to measure, such as the last release
+  --baseline FILE   a second zabkeeper binary to measure, such as the last release. Its figures are
+                    printed and kept in the JSON; the page has their column only with --out
   --sections LIST   measure these again: server, ensemble, zone, failover, memory
                     (default: those that the JSON lacks for these binaries and options)
   --out DIR         write the JSON, the page and the chart below DIR, and not into docs/
@@ -28,7 +29,7 @@ These give no complete run, and so need --out:
 Java and the binary are found as by bench-vs-java.sh, but the default is the packages' build,
 target/dist/zabkeeper. It needs jq, openssl, iproute2 and user namespaces.
 
-Example: scripts/bench-publish.sh --dir /var/tmp --baseline /usr/bin/zabkeeper
+Example: scripts/bench-publish.sh --dir /var/tmp
 EOF
 }
 
@@ -82,9 +83,10 @@ replace() {
 }
 
 render() { # JSON
-    local jq=(jq -r -L "$root/scripts/lib")
+    local jq=(jq -r -L "$root/scripts/lib") filter=without_baseline
+    [[ -n $renders_only || $out -ef $root/docs ]] || filter=.
     replace "$out/reference/benchmarks.md" "${jq[@]}" --rawfile text "$root/docs/reference/benchmarks.md" \
-        'include "page"; page($text)' "$1"
+        "include \"page\"; $filter | page(\$text)" "$1"
     replace "$out/images/benchmark.svg" "${jq[@]}" 'include "chart"; chart' "$1"
     say "written: $out/reference/benchmarks.md, $out/images/benchmark.svg"
 }
@@ -151,4 +153,5 @@ for section in ${sections:-${sections_all[*]}}; do
     "${place[@]}" "$root/scripts/bench-publish.sh" "$@" --inner-section "$section" || failed+=" $section"
 done
 [[ ! -e $json ]] || render "$json"
+[[ ! -e $json || -z $baseline ]] || jq -r -L "$root/scripts/lib" 'include "page"; all_tables' "$json"
 [[ -z $failed ]] || die "failed:$failed; the same command measures what is missing"

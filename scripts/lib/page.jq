@@ -58,6 +58,12 @@ def section_table($section): published($section) | select(length > 0)
         | transpose | map(select(any(.[1:][]; . != ""))) | transpose | table(1)),
     (footnotes | "", .);
 
+def all_tables: (.sections | keys_unsorted[]) as $section | "", headings[$section], "", section_table($section);
+
+# The manual describes one release.
+def without_baseline: .run.baseline = ""
+    | .sections[].medians[] |= (del(.baseline) | (.unsteady, .trouble) -= ["baseline"]);
+
 def run_table: def collector($section; $what): .sections[$section].collector | values | "\(.) for \($what)";
     ([["", "this run"], ["machine", .run.machine], ["zabkeeper", .run.ours],
         ["build", .run.build // ""], ["baseline", .run.baseline],
