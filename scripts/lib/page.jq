@@ -30,7 +30,7 @@ def titles: [
     ["start-snapshot", "start to first read", "start, a million znodes", "ms"],
     ["idle-rss", "resident memory", "memory, empty", "MiB"],
     ["rss-million", "resident memory", "memory, a million znodes", "MiB"],
-    ["least-heap", "resident memory", "the same with Java's least heap", "MiB"],
+    ["least-heap", "resident memory", "a million znodes, Java's least heap", "MiB"],
     ["least-heap", "heap", "that heap", "MiB"],
     ["rss-deleted", "resident memory", "a minute after their deletion", "MiB"]];
 
@@ -43,12 +43,18 @@ def rounded: if . < 999.5 then number else
 def factor: (. * 10 | round) as $tenths
     | if $tenths >= 100 then "\(round) ×" else "\($tenths / 10 | floor).\($tenths % 10) ×" end;
 
+# These say more about the heap that Java may fill than about what it needs, so they get no gain.
+def depends_on_heap: .row == "rss-million" or .row == "rss-deleted";
+
 # The summaries of a section that are published. A gain above 1 is in zabkeeper's favour.
 def published($section): (.sections[$section].medians // []) as $all
     | def find($row; $metric): $all[] | select(.row == $row and .metric == $metric);
-    [titles[] as [$row, $metric, $title, $unit] | find($row; $metric) | . + {$title, $unit,
+    # zabkeeper has no heap to choose.
+    def with_our_memory: (select(.row == "least-heap") | find("rss-million"; .metric) as $ours
+        | .ours = $ours.ours | .range.ours = $ours.range.ours) // .;
+    [titles[] as [$row, $metric, $title, $unit] | find($row; $metric) | with_our_memory | . + {$title, $unit,
         cpu: (find($row; "CPU per operation") // null),
-        gain: (if .java > 0 and .ours > 0 | not then null
+        gain: (if depends_on_heap or (.java > 0 and .ours > 0 | not) then null
             elif .better == "more" then .ours / .java else .java / .ours end)}];
 
 def section_table($section): published($section) | select(length > 0)
