@@ -25,7 +25,7 @@ def chart:
         | select(length > 0) | $heading.value, .[]] as $lines
     | [$lines | map(objects | (.unsteady, .trouble) -= ["baseline", "limit"]) | footnotes] as $notes
     | (76 + line_height * ($lines | length)) as $bottom
-    | ($bottom + line_height * (($notes | length) + 1)) as $height
+    | ($bottom + line_height * (($notes | length) + 2)) as $height
     | "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"\(width)\" height=\"\($height)\" viewBox=\"0 0 \(width) \($height)\">",
     "<style>
 svg { --back: #fff; --text: #1f2328; --soft: #59636e; font: 13px Helvetica, Arial, sans-serif }
@@ -41,6 +41,6 @@ rect { fill: var(--back) } text { fill: var(--text) } line { stroke: var(--text)
     ($lines | to_entries[] | (76 + line_height * .key) as $y | .value
         | if type == "string" then text("bold"; 16; $y) else bar($y) end),
     "<line x1=\"\(x_of(1))\" x2=\"\(x_of(1))\" y1=\"62\" y2=\"\($bottom - 14)\"/>",
-    ($notes + [.run.machine] | to_entries[] | ($bottom + 6 + line_height * .key) as $y | .value
+    ($notes + ["zabkeeper \(.run.ours), build: \(build)", .run.machine] | to_entries[] | ($bottom + 6 + line_height * .key) as $y | .value
         | text("soft"; 16; $y)),
     "</svg>";

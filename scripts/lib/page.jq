@@ -70,9 +70,12 @@ def all_tables: (.sections | keys_unsorted[]) as $section | "", headings[$sectio
 def without_baseline: .run.baseline = ""
     | .sections[].medians[] |= (del(.baseline) | (.unsteady, .trouble) -= ["baseline"]);
 
+# Runs before 0.4.0 name no build, because there was only one.
+def build: .run.build // "fully optimised";
+
 def run_table: def collector($section; $what): .sections[$section].collector | values | "\(.) for \($what)";
     ([["", "this run"], ["machine", .run.machine], ["zabkeeper", .run.ours],
-        ["build", .run.build // ""], ["baseline", .run.baseline],
+        ["build", build], ["baseline", .run.baseline],
         ["Java", ([.sections[].java] - [""] | unique | join("; "))],
         ["collector", ([collector("server"; "one server"), collector("ensemble"; "three")] | join(", "))],
         ["samples", "\(.run.pairs) of \(.run.duration) s each; [the JSON](benchmarks.json) has more measures"]]
