@@ -20,7 +20,7 @@ Usage: scripts/bench-ensemble-vs-java.sh [OPTION]...
   --collector NAME  G1 or Parallel (default: the one that is faster in a trial)
   --list            name the rows and stop
 
-Java is found as bench-vs-java.sh finds it: ZK_JAVA, ZOOKEEPER_HOME, 3.9.7 or Debian's package.
+Java is found as bench-vs-java.sh finds it: ZK_JAVA, ZOOKEEPER_HOME, 3.10.0 or Debian's package.
 ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built when missing.
 EOF
 }

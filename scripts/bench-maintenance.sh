@@ -19,7 +19,7 @@ Usage: scripts/bench-maintenance.sh [OPTION]...
   --dir DIR         directory for data, removed afterwards (default: below TMPDIR)
   --json FILE       write all reports, with each run's figures, one a line
 
-Java is found as bench-vs-java.sh finds it: ZK_JAVA, ZOOKEEPER_HOME, 3.9.7 or Debian's package.
+Java is found as bench-vs-java.sh finds it: ZK_JAVA, ZOOKEEPER_HOME, 3.10.0 or Debian's package.
 ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built when missing.
 EOF
 }

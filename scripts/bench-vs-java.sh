@@ -25,7 +25,7 @@ Usage: scripts/bench-vs-java.sh [OPTION]...
 Java is found by, in this order:
   ZK_JAVA           a launcher, called as: $ZK_JAVA server CONF (JAVA_OPTS has the heap size)
   ZOOKEEPER_HOME    a directory with lib/*.jar
-  ZooKeeper 3.9.7, which is fetched into target/releases unless ZABKEEPER_NO_INSTALL is set
+  ZooKeeper 3.10.0, which is fetched into target/releases unless ZABKEEPER_NO_INSTALL is set
   /usr/share/java/zookeeper.jar (Debian's package)
 ZABKEEPER or ZABKEEPER_BIN is the binary; by default target/release/zabkeeper, built when missing.
 

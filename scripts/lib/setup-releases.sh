@@ -117,7 +117,7 @@ fetch_java_release() { # VERSION
 }
 
 # The release beside which speed is measured.
-measured_release=3.9.7
+measured_release=3.10.0
 
 # Replaces the ported release in ZOOKEEPER_HOME by that one with the same libraries, if it can be had.
 prefer_measured_release() { # TARGET_DIR
