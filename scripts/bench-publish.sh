@@ -16,7 +16,8 @@ Usage: scripts/bench-publish.sh [OPTION]...
   --out DIR         write the JSON, the page and the chart below DIR, and not into docs/
   --render          measure nothing; write the page and the chart from the JSON in docs/
   --pairs N         samples of each server in each row (default 3)
-  --duration S      seconds per sample (default 2)
+  --duration S      seconds per sample. The default is 2, but the README's rates, get8 and set1, get
+                    a minute in all for each server
   --warmup-limit S  the longest warm-up of a new ensemble (default 90); one server gets half of that,
                     and each row a fifth
   --collector NAME  G1 or Parallel (default: the one that is faster in a trial)
@@ -59,10 +60,13 @@ own_option() {
     *) return 1 ;;
     esac
 }
+long_total=60
 for option in "$@"; do
+    [[ ! $option =~ ^--(duration|quick)$ ]] || long_total=0
     [[ ! $option =~ ^--(json|markdown)$ ]] || other_option "$option"
 done
 parse_options "$@"
+long_duration=$(jq -n "[$duration, ($long_total / $pairs | ceil)] | max")
 [[ $only != limit ]] || die "--only: java or ours"
 [[ $warmup_limit =~ ^[1-9][0-9]*$ ]] || die "--warmup-limit: not a number: $warmup_limit"
 [[ -z $baseline || -f $baseline && -x $baseline ]] || die "--baseline: no such binary: $baseline"
@@ -96,7 +100,8 @@ describe_run() {
     jq -n --arg machine "$(machine)" --arg ours "$(version_of "$bin")" --arg build "$(build_of "$bin")" \
         --arg baseline "${baseline:+$(version_of "$baseline")}" --arg rows "$rows" --arg only "$only" \
         --argjson pairs "$pairs" --argjson duration "$duration" --argjson nodes "$million" \
-        '{$machine, $ours, $build, $baseline, $pairs, $duration, $nodes, $rows, $only}'
+        --argjson long_duration "$long_duration" \
+        '{$machine, $ours, $build, $baseline, $pairs, $duration, $long_duration, $nodes, $rows, $only}'
 }
 
 # The sections that the JSON has of this run. Those of another binary or machine do not count.

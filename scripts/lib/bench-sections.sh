@@ -49,6 +49,10 @@ in_turns() {
 # disk's latency, which can double for seconds on a shared host.
 in_short_turns() { pairs=$((pairs * 3)) duration=$(jq -n "$duration / 3") "$@"; }
 
+# in_long_turns COMMAND...: for the README's rates. A short sample can miss every snapshot and every
+# garbage collection, so these are long, and both are counted.
+in_long_turns() { duration=$long_duration counts_pauses=1 "$@"; }
+
 # row ROW LOAD BARE_LOAD [ARG]...: LOAD is a function and its first arguments, and BARE_LOAD the options
 # of the bare server, if there is one. Both get the other arguments.
 row() {
@@ -65,7 +69,11 @@ sample() {
         # Each new load makes a JVM compile again.
         ((pair > 1)) || warmup=auto:$row_limit
         select_servers "${dir_of[$kind]}"
-        $2 "${@:4}" --warmup "$warmup" --duration "$duration"
+        if [[ -n ${counts_pauses:-} ]]; then
+            count_pauses "$1" "$warmup" $2 "${@:4}"
+        else
+            $2 "${@:4}" --warmup "$warmup" --duration "$duration"
+        fi
         purge
     fi
     read -r rate cpu p50 p99 unit < <(figure \
@@ -74,6 +82,29 @@ sample() {
     record "$1" 'CPU per operation' us less "$kind" "$cpu"
     record "$1" p50 us less "$kind" "$p50"
     record "$1" p99 us less "$kind" "$p99"
+}
+
+# count_pauses ROW WARMUP LOAD...: takes a sample, and records the snapshots and collections of all
+# its servers. The warm-up is a run of its own, so that its pauses do not count.
+count_pauses() {
+    local snapshots collections warmup_flaws=''
+    if [[ $2 == auto:* ]]; then
+        "${@:3}" --warmup "$2" --duration 0
+        warmup_flaws=$flaws
+    fi
+    snapshots=$(snapshot_count) collections=$(collection_count)
+    "${@:3}" --warmup 0.3 --duration "$duration"
+    flaws+=$warmup_flaws
+    record "$1" snapshots count more "$kind" $(($(snapshot_count) - snapshots))
+    [[ $kind != java ]] || record "$1" collections count more java $(($(collection_count) - collections))
+}
+
+snapshot_count() { find "$server_dir" -path '*/version-2/snapshot.*' | wc -l; }
+
+# The lines of -verbose:gc, since Java 9 and before it.
+collection_count() {
+    find "$server_dir" -maxdepth 2 -type f \( -name server.log -o -name log \) -exec cat {} + |
+        awk '/Pause (Young|Full)|\[(Full )?GC (pause|\()/ { n++ } END { print n + 0 }'
 }
 
 # The next sample must not pay for the files of this one.
@@ -98,7 +129,7 @@ section_server() {
     in_short_turns row writers 'at_all set' 'set --one-thread' --window 1
     in_short_turns row single 'at_all set' set --sessions 1 --window 1
     row set8 'at_all set' 'set --one-thread'
-    row get8 'at_all get' 'get --one-thread'
+    in_long_turns row get8 'at_all get' 'get --one-thread'
     row watch-recursive 'at_all watch --mode recursive' 'recursive-watch --one-thread'
     # More at a time than Java's backlog of 50 would measure lost SYNs.
     row connect 'at_all connect' 'connect --one-thread' --sessions 32
@@ -117,7 +148,7 @@ section_server() {
 section_ensemble() {
     start_warm 3 "$warmup_limit"
     row mixed1 'at_all mixed' 'mixed --one-thread' --window 1
-    row set1 'at_all set' 'set --one-thread' --window 1
+    in_long_turns row set1 'at_all set' 'set --one-thread' --window 1
     row ten 'at_all set' 'set --one-thread' --sessions 10 --window 1
     row rate 'at_all set' 'set --one-thread' --rate 1000 --window 0
     # The logs of this row would fill the disk in a long warm-up, and it runs the code of set1.

@@ -110,7 +110,7 @@ start_server() {
     } >"$dir/zoo.cfg"
     local command=("$(binary_of "$kind")" server)
     if [[ $kind == java ]]; then
-        find_java "-Xmx$heap" "-XX:+Use$(collector_name)GC" -XX:+ExitOnOutOfMemoryError
+        find_java "-Xmx$heap" "-XX:+Use$(collector_name)GC" -verbose:gc -XX:+ExitOnOutOfMemoryError
         command=("${java_command[@]}")
     fi
     started=$EPOCHREALTIME started_kind=$kind
@@ -207,7 +207,7 @@ zk_cluster() { in_cluster_environment "$root/scripts/zkCluster.sh" "$@" --dir "$
 in_cluster_environment() {
     local nodes_binary=$bin
     [[ ! -e $cluster.binary ]] || nodes_binary=$(<"$cluster.binary")
-    ZABKEEPER_BIN=$nodes_binary JAVA_OPTS="${JAVA_OPTS:--Xmx1g} -XX:+Use$(collector_name)GC" "$@"
+    ZABKEEPER_BIN=$nodes_binary JAVA_OPTS="${JAVA_OPTS:--Xmx1g} -XX:+Use$(collector_name)GC -verbose:gc" "$@"
 }
 
 remove_cluster() {

@@ -23,6 +23,7 @@ def summary: def of($kind): .[] | select(.kind == $kind);
     (reduce .[] as $one ({}; .[$one.kind] += [$one.value])) as $samples
     | (.[0] | {row, metric, unit, better, java: null, ours: null, limit: null})
     + ($samples | map_values(median))
+    + (if .[0].unit == "count" then {total: ($samples | map_values(add))} else {} end)
     + {ratio: ([of("java") as $java | of("ours") | select(.pair == $java.pair and $java.value != 0)
             | .value / $java.value] | median),
        range: ($samples | map_values([min, max])),

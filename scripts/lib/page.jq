@@ -73,12 +73,23 @@ def without_baseline: .run.baseline = ""
 # Runs before 0.4.0 name no build, because there was only one.
 def build: .run.build // "fully optimised";
 
+# A line for each row with long samples, with what happened during them.
+def long_samples: .run as $run | .sections | to_entries[] | .key as $section | .value.medians as $all
+    | $all[] | select(.metric == "snapshots") | .row as $row
+    | ["\(headings[$section] | ascii_downcase), \(first(titles[] | select(.[0] == $row))[2])",
+        (["\($run.pairs) samples of \($run.long_duration) s",
+            (.total.java as $snapshots | $all[] | select(.row == $row and .metric == "collections")
+                | "Java: \($snapshots) snapshots and \(.total.java) garbage collections in all"),
+            (.total.ours | values | "zabkeeper: \(.) snapshots")] | join("; "))];
+
 def run_table: def collector($section; $what): .sections[$section].collector | values | "\(.) for \($what)";
     ([["", "this run"], ["machine", .run.machine], ["zabkeeper", .run.ours],
         ["build", build], ["baseline", .run.baseline],
         ["Java", ([.sections[].java] - [""] | unique | join("; "))],
         ["collector", ([collector("server"; "one server"), collector("ensemble"; "three")] | join(", "))],
-        ["samples", "\(.run.pairs) of \(.run.duration) s each; [the JSON](benchmarks.json) has more measures"]]
+        long_samples,
+        [if .run.long_duration then "other samples" else "samples" end,
+            "\(.run.pairs) of \(.run.duration) s each; [the JSON](benchmarks.json) has more measures"]]
         | map(select(.[1] != "")) | table(2)),
     "", "![zabkeeper's gain over Java in the tables below](../images/benchmark.svg)";
 
