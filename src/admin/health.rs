@@ -263,7 +263,7 @@ mod tests {
             ("follower", member("following - broadcast", serving("follower"))),
             ("observer", member("observing - broadcast", serving("observer"))),
             ("looks for a leader", member("looking", None)),
-            ("agrees on the epoch, or is synchronised", member("following - discovery", None)),
+            ("is still synchronising with a leader", member("following - discovery", None)),
             ("serves read-only clients", member("looking", Some(read_only))),
             (
                 "leader that a quorum has not answered lately",
