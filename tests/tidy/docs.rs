@@ -250,25 +250,25 @@ fn first_literal_argument(text: &str, line: usize, call: &str) -> Option<String>
     is_first.then(|| fixed.trim_end_matches(|c: char| c.is_ascii_digit()).to_owned())
 }
 
-/// Rows like "| CVE-… | … | `file`, `test` |" in `docs/reference/security.md`. The file has a
-/// comment with the number.
+/// Each row of `docs/reference/security.md` needs a line in `vulnerabilities.tsv`: the number, a
+/// file and a test in it. That file has a comment with the number.
 #[test]
 fn published_vulnerabilities_have_their_tests() {
-    let text = fs::read_to_string(root().join("docs/reference/security.md")).unwrap();
-    let (mut count, mut findings) = (0, Vec::new());
-    for row in text.lines().filter(|line| line.starts_with("| CVE-")) {
-        let cells: Vec<&str> = row.split('|').map(str::trim).collect();
-        let [_, number, .., tests, _] = cells.as_slice() else { panic!("{row}") };
-        let tokens: Vec<&str> = tests.split('`').skip(1).step_by(2).collect();
-        for test in tokens.chunks(2) {
-            let [file, name] = test else { panic!("{row}") };
-            let text = fs::read_to_string(root().join(file)).unwrap_or_default();
-            if !text.contains(name) || !text.contains(number) {
-                findings.push(format!("{number}: {file}: {name}"));
-            }
+    let read = |path: &str| fs::read_to_string(root().join(path)).unwrap_or_default();
+    let (page, tests) =
+        (read("docs/reference/security.md"), read("tests/tidy/vulnerabilities.tsv"));
+    let (mut tested, mut findings) = (BTreeSet::new(), Vec::new());
+    for line in tests.lines() {
+        let [number, file, name] = Vec::from_iter(line.split('\t'))[..] else { panic!("{line}") };
+        let text = read(file);
+        if !text.contains(name) || !text.contains(number) {
+            findings.push(format!("{number}: {file}: {name}"));
         }
-        count += usize::from(!tokens.is_empty());
+        tested.insert(number);
     }
-    assert!(count > 8, "the table was not found");
-    report("vulnerabilities without a test", &findings);
+    let rows = page.lines().filter(|line| line.starts_with("| CVE-"));
+    let listed: BTreeSet<&str> = rows.filter_map(|row| row.split(' ').nth(1)).collect();
+    assert!(listed.len() > 8, "the table was not found");
+    findings.extend(listed.symmetric_difference(&tested).map(ToString::to_string));
+    report("vulnerabilities without a test, or without a row", &findings);
 }
