@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures ensembles of Java ZooKeeper and of zabkeeper in turn on this machine, started by
-# zkCluster.sh, with fresh data directories. docs/reference/benchmarks.md says what each row means.
+# zkCluster.sh, with fresh data directories. docs/reference/benchmarks.md has the method.
 set -euo pipefail
 
 usage() {
@@ -19,6 +19,10 @@ Usage: scripts/bench-ensemble-vs-java.sh [OPTION]...
   --only KIND       java, ours or limit: no pairs, only this one
   --collector NAME  G1 or Parallel (default: the one that is faster in a trial)
   --list            name the rows and stop
+
+The method and the names of loads are those of bench-vs-java.sh. zabkeeper postpones its snapshot in the
+bulk loads create8 and multi1-bulk. A follower catches up on 500,000 transactions in the row lagging, and
+on a million znodes in the row empty.
 
 Java is found as bench-vs-java.sh finds it: ZK_JAVA, ZOOKEEPER_HOME, 3.10.0 or Debian's package.
 ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built when missing.

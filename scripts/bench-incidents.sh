@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures top, limit and du at three nodes of zabkeeper with 10,000 sessions, and prints tables in
-# Markdown. docs/reference/benchmarks.md has the method.
+# Markdown.
 set -euo pipefail
 
 usage() {
@@ -12,6 +12,9 @@ Usage: scripts/bench-incidents.sh [OPTION]...
   --duration S      seconds per run (default 3)
   --quick           a hundredth of the sizes, and one pair: a check, not a measurement
   --dir DIR         directory for data, removed afterwards (default: below TMPDIR)
+
+Beside 10,000 idle sessions, one client floods while 100 others send 2,000 requests a second. The tables
+say when top shows that client first, and the others' p99 with and without a limit of a tenth of its rate.
 
 It needs jq, and the address ::1.
 ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built when missing.

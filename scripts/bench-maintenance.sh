@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures what clients notice of maintenance, at ensembles of Java ZooKeeper and of zabkeeper on this
-# machine, and prints a table in Markdown. docs/reference/benchmarks.md has the method.
+# machine, and prints a table in Markdown.
 # shellcheck disable=SC2016 # Programs of jq, and commands for another shell.
 set -euo pipefail
 
@@ -18,6 +18,20 @@ Usage: scripts/bench-maintenance.sh [OPTION]...
   --quick           few runs: a check, not a measurement
   --dir DIR         directory for data, removed afterwards (default: below TMPDIR)
   --json FILE       write all reports, with each run's figures, one a line
+
+Each client writes its own znode, and reads and watches its neighbour's. Without a connection, it tries
+another server once a second. The write gap is the longest time in which no write was answered. A write is
+in doubt if its connection ended before the reply. An event is missed if a read shows the change first.
+
+  planned           The leader hands over. Java's cannot, so it is restarted.
+  rolling, killed   All members are restarted in turn, or the leader is killed.
+  stale             The leader is paused until its successor has committed a write, and then gets sync
+                    and a read.
+  frozen, cut       The leader gets SIGSTOP, or loses its traffic to the other members.
+  disk              Each fdatasync of one member hangs for 8 s.
+  firewall          The leader is killed while a follower's ports drop packets.
+  dns, proxies      It is killed while names do not resolve, or while proxies accept for the members.
+  busy              Elections are counted under full load, beside twice as many busy loops as cores.
 
 Java is found as bench-vs-java.sh finds it: ZK_JAVA, ZOOKEEPER_HOME, 3.10.0 or Debian's package.
 ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built when missing.

@@ -12,6 +12,7 @@ Usage: scripts/bench-transfer.sh [OPTION]...
   --quick           2,000 znodes: a check, not a measurement
   --dir DIR         directory for data, removed afterwards (default: below TMPDIR)
 
+It measures the time and peak memory of import, export, diff and restore --to-server.
 It prints a table in Markdown, and needs GNU time and jq.
 ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built when missing.
 EOF

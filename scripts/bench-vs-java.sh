@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures Java ZooKeeper and zabkeeper in turn on this machine, with fresh data directories, and
-# the machine's bare limits beside them. docs/reference/benchmarks.md says what each row means.
+# the machine's bare limits beside them. docs/reference/benchmarks.md has the method.
 set -euo pipefail
 
 usage() {
@@ -21,6 +21,22 @@ Usage: scripts/bench-vs-java.sh [OPTION]...
   --tls-client-auth none (default) or need: whether the servers ask for a certificate in these rows
   --collector NAME  G1 or Parallel (default: the one that is faster in a trial)
   --list            name the rows and stop
+
+Each pair has fresh servers, which are warmed up until they are steady. The ratio is the median of the
+pairs' ratios, and snapshots are counted from the start of the warm-up. A digit in a load's name is the
+number of requests in flight. These rows need more explanation:
+  create8, create32 bulk loads, in which zabkeeper postpones its snapshot
+  churn8            create and delete in turn, on a tree of 100,000 znodes
+  set-half          p99 of setData at half the rate that Java reached in set8
+  children          getChildren of 1,000 names
+  watch             one-shot watches of 100 sessions on one znode
+  idle-sessions     10,000 sessions that only ping
+  reconnect         the time until all of those are back after their connections broke
+  start-log         a start with a million znodes in logs; Java gets a heap of 2 GiB
+  rss-million       the memory of that tree; Java gets a heap of 1,500 MiB
+  snapshot-stall    latency of 2,000 setData a second while that tree is snapshotted
+  tls-unfinished    p99 of getData beside 2,000 unfinished handshakes
+  browse            p99 of getData beside a user of the admin page
 
 Java is found by, in this order:
   ZK_JAVA           a launcher, called as: $ZK_JAVA server CONF (JAVA_OPTS has the heap size)

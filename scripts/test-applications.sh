@@ -11,6 +11,17 @@
 # --replay   no story: records the program's traffic, and compares both servers' answers to it
 # --only     java or zabkeeper: leaves out the run on the other one
 #
+# A figure is the median of five samples, by the method of docs/reference/benchmarks.md, without TLS or SASL:
+#
+# kafka       the time from the deletion of /controller until the next controller has started, with 2,000
+#             and 20,000 partitions of one replica. After a crash, the session timeout comes on top
+# bookkeeper  the rate at which 10,000 ledgers are created and closed, 100 at a time. The servers' CPU time
+#             includes their deletion
+# helix       the time to rebalance 2,000 partitions off one of three participants, and back
+#
+# Program and servers share one machine, so the servers' CPU time delays the program. Expect smaller gains
+# where the ensemble has its own machines and Java servers have run for long.
+#
 # Example: scripts/test-applications.sh --short --only zabkeeper kafka
 #
 # The exit code is 0 if all runs have passed, 1 if one has failed, and 2 without a verdict. A failed run

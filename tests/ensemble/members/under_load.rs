@@ -3,7 +3,14 @@
 //!
 //! `ZABKEEPER_ROUNDS` sets how often everything is repeated. With more than one round this is a check
 //! for releases: if `ZABKEEPER_TEST_BINARY` names a release build, the longest outage counts, too.
-//! `docs/reference/benchmarks.md` has the command.
+//! This changes the members 350 times, and fails if a write to an ensemble of zabkeeper waits more
+//! than 100 ms:
+//!
+//! ```sh
+//! cargo build --release
+//! ZABKEEPER_ROUNDS=50 ZABKEEPER_TEST_BINARY=$PWD/target/release/zabkeeper \
+//!     cargo test --test ensemble members::under_load -- --nocapture --test-threads 1
+//! ```
 
 use std::env;
 use std::time::Duration;
