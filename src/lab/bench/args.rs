@@ -13,7 +13,22 @@ use crate::loadgen::watch::WatchMode;
 ///
 /// The default is a closed loop: every session keeps --window requests in flight. --rate makes an
 /// open loop: requests start on a fixed schedule, and a latency counts from the scheduled moment,
-/// so a stalled server cannot hide the requests that it kept from being sent.
+/// so a stalled server cannot hide the requests that it kept from being sent. Measure throughput
+/// without --rate, and latency with it.
+///
+/// With --server-pid the report has the servers' CPU time and context switches per operation,
+/// threads, and resident memory. A mapped log counts as resident but is page cache, so the anonymous
+/// part is shown too. Without that option, --warmup auto sees only the rate, in windows of 15 s. The
+/// longest stall is the longest time in which no session got an answer. An unanswered request counts
+/// as a problem for the exit code.
+///
+/// The generator's own cost is in the report as well. One thread drives all sessions with epoll and
+/// requests that were encoded beforehand. A single session with window 1 uses blocking calls, as a
+/// simple client does. No TLS session is ever resumed.
+///
+/// Linux has about 28,000 ports for connections between two addresses. For more sessions, name one
+/// server by several: --servers 127.0.0.1:2181,127.0.0.2:2181. Both sides need a file descriptor for
+/// each session, and the server needs `maxClientCnxns=0`.
 #[derive(Debug, Parser)]
 #[command(name = "zabkeeper bench", version, after_help = after_help("get --servers zk1:2181"))]
 pub struct BenchArgs {

@@ -1,5 +1,5 @@
 //! `zabkeeper bench`: loads any ZooKeeper server, and measures the machine's own limits.
-//! `docs/reference/benchmarks.md` explains its use and its figures.
+//! `docs/reference/benchmarks.md` has the method and the published figures.
 //!
 //! The loops that send requests at full speed are in [`zabkeeper_loadgen`]. This module has the command
 //! line, the measurements of outages, and the [`Report`](report::Report).
