@@ -9,6 +9,24 @@
 #
 # Example: scripts/test-kubernetes.sh lint images
 #
+# It runs Kubernetes 1.34 with one node, kube-proxy, and CoreDNS 1.8 with a
+# cache of 30 s. It needs root, Debian 12 and micromamba, and no registry. Twelve sessions of Java's
+# client write all the time, and check that no acknowledged write is lost.
+#
+# It covers these cases:
+#
+# - an installation, rolling upgrades, an upgrade from the chart of 0.2.1, and the refusal of unsafe
+#   upgrades,
+# - the loss of the leader's pod, of all pods at once, and of a volume,
+# - growing from three members to five and back, and an observer,
+# - renewed certificates with SASL and backups, and TLS only between the members,
+# - a migration from Java and back, pod by pod, and the adoption of Java's volumes,
+# - 100,000 znodes of 100 bytes and 1,000 clients, within a memory limit of 128 MiB.
+#
+# The step rollouts prints the longest time without an acknowledged write in each of five upgrades.
+# Its sessions connect through the Service, and pause for 20 ms after each write. The steps
+# member_tls, upgrades, rendered, migration and memory run without the DNS cache.
+#
 # All containers run in namespaces of their own, without a route to this machine or beyond, and end with
 # the script. The exit code is 0 if all steps have passed, 1 if one has failed, and 2 without a verdict.
 # A failed run keeps its directory, with the logs.
