@@ -21,6 +21,24 @@
 //!
 //! Start with [`state::zookeeper_server`]. [`running_server`] starts and ends a server of any role,
 //! and [`standalone`] is the simplest one.
+//!
+//! # Copies of a large value
+//!
+//! Three servers without TLS copy the value of a 10 KB `setData` 8 times in user space if the client is
+//! at a follower, and 6 times if it is at the leader.
+//!
+//! | Thread | At a follower | At the leader | Copies into |
+//! | --- | ---: | ---: | --- |
+//! | `Cnxn-` | 2 | 1 | the decoded request; on a follower also the body that is forwarded |
+//! | `LearnerHandler-` | 1 | 0 | the decoded request |
+//! | `ProcessThread` | 1 | 1 | the transaction's encoding, which is sent and logged from there |
+//! | `QuorumPeer` of two followers | 4 | 4 | the transaction's encoding; the value that the tree keeps |
+//!
+//! `proto` gives each value a buffer of its own, so a transaction cannot share its packet's buffer.
+//!
+//! To count them, start the servers with an `LD_PRELOAD` library whose `memcpy` and `memmove` log the
+//! size and the thread's name for each call of at least 9,000 bytes. Send 200 `setData` of 10,000
+//! bytes, one at a time, and divide the sum of the sizes by 2,000,000. A debug build is enough.
 
 pub mod answer;
 pub mod audit;
