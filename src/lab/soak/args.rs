@@ -10,10 +10,31 @@ Examples:
   zabkeeper soak --hours 0.1
   zabkeeper soak --hours 8 --java 2,3 --dir /data/soak
 
-Java's server is found as for `zabkeeper cluster`, whose variables all apply. Ctrl-C ends the run
-with the verdict so far.
+In each round, random clients work through two faults: a kill, a pause, a partition, a server that
+joins and leaves, or a reconnect storm. Kills, pauses and partitions hit the leader, any member, or
+all but one. Servers take a snapshot every 250 to 500 writes. zabkeeper purges every 10 seconds;
+Java members are purged with purge-txn-log after each round. A run fails if
 
-Exit codes: 0 passed; 1 failed, and the files stay; 2 wrong usage, a failed set-up, or no round done.";
+  - the clients' history breaks a guarantee of order, atomicity, watches, ephemerals or sessions,
+  - writes do not resume, or a member does not serve, within 60 ticks and 10 seconds after a fault,
+  - the members differ after a round, or the tree does not return to its size,
+  - a server ends by itself, or logs a panic or a digest mismatch (except Java's harmless ones after
+    a snapshot),
+  - a kind of fault, a snapshot or a purge never happened, although the run was long enough,
+  - memory, descriptors, threads or the data directory grow.
+
+Growth is judged from one sample after each round, and needs 20 rounds. The lowest sample of the
+last quarter may exceed the highest of the second by 24 descriptors, 24 threads, 4 MiB and 10% of
+memory, and 4 MiB and 25% of data. A restart would hide a leak, so the first zabkeeper server is
+never killed. For the others, only the data directory is judged. The growth of Java servers is only
+reported. The servers' text logs are not counted, and grow with the run.
+
+A soak has 3 to 7 servers, of which at least one must be zabkeeper. Java's server is found as for
+`zabkeeper cluster`, whose variables all apply. --seed repeats the faults, but not their timing.
+Ctrl-C and SIGTERM give the verdict so far. The servers end with the soak, also if it is killed.
+
+Exit codes: 0 PASSED; 1 FAILED, and the files stay, with the violation and the seed in verdict.txt;
+2 wrong usage, a failed set-up, no round done, or a partition that the Java release does not support.";
 
 /// Runs a local cluster under load, with kills, pauses, partitions, reconfigurations, snapshots,
 /// purges and reconnect storms. Checks the guarantees and the growth of the servers, and ends with

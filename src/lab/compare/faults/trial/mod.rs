@@ -2,6 +2,19 @@
 //!
 //! It reads the user's settings as a line of JSON. It prints [`STARTED`] when the servers serve, and
 //! at the end the run as a line of JSON. Its threads and servers end with it.
+//!
+//! A relay acknowledges the bytes that it holds back, so it hides TCP's retransmission delays.
+//! A trial therefore gives each member a network namespace
+//! whose only device is a TUN. One thread carries the IP packets between the devices, and drops or
+//! delays them. Names come from a hosts file for each member, so a failing lookup fails at once.
+//!
+//! The servers inherit a seccomp filter that reports each `fsync` and `fdatasync` to a thread of the
+//! command, which lets the call continue after the delay. Every call gets the whole delay, although a
+//! real disk may be faster when nothing has changed. The soak's `--stuck-disks` uses the same filter.
+//!
+//! Each trial is the first process of a PID namespace, and keeps its data on a tmpfs of its own. It exits
+//! when the pipe from the command closes, and the kernel then removes everything. Several trials go on at
+//! once, but only one at a time starts its JVMs.
 
 mod clients;
 mod history;
