@@ -1,11 +1,9 @@
-//! Keeps the tables of docs/reference/compare.md and docs/reference/differences.md equal to those of the code.
-//! `ZABKEEPER_BLESS=1` writes them.
+//! Keeps the table of docs/reference/differences.md equal to that of the code.
+//! `ZABKEEPER_BLESS=1` writes it.
 
 use std::fmt::Write;
 use std::path::Path;
 
-use zabkeeper::compare::data_dirs::CASES;
-use zabkeeper::compare::report::shown_by;
 use zabkeeper::compare::verdict::deliberate::TABLE;
 
 /// The document with `table` after the mark of this name, up to the next heading.
@@ -17,21 +15,9 @@ fn with_table(text: &str, name: &str, table: &str) -> String {
 }
 
 fn deliberate() -> String {
-    let mut table = String::from("| difference | what and why | shown by |\n| --- | --- | --- |\n");
+    let mut table = String::from("| difference | what and why |\n| --- | --- |\n");
     for one in TABLE {
-        let scenario = match shown_by(one) {
-            name if name.is_empty() => "–".into(),
-            name => format!("`{name}`"),
-        };
-        writeln!(table, "| `{}` | {} | {scenario} |", one.id, one.reason).unwrap();
-    }
-    table
-}
-
-fn cases() -> String {
-    let mut table = String::from("| case | what is handed over |\n| --- | --- |\n");
-    for case in CASES {
-        writeln!(table, "| `{}` | {} |", case.name, case.about).unwrap();
+        writeln!(table, "| `{}` | {} |", one.id, one.reason).unwrap();
     }
     table
 }
@@ -50,5 +36,4 @@ fn check(document: &str, name: &str, table: &str) {
 #[test]
 fn the_tables_of_the_documents_are_those_of_the_code() {
     check("reference/differences.md", "DELIBERATE", &deliberate());
-    check("reference/compare.md", "CASES", &cases());
 }
