@@ -49,12 +49,13 @@ fn table(options: &[&ConfigOption]) -> String {
             None if option.status == Status::Scripts => "env".to_owned(),
             None => "file".to_owned(),
             Some(name) if name == *key => "-DKEY".to_owned(),
-            Some(name) if name == format!("zookeeper.{key}") => "file, -D".to_owned(),
+            Some(name) if name == format!("zookeeper.{key}") => String::new(),
             Some(name) => format!("file, `-D{name}`"),
         };
         let scope = if option.scope == "ensemble" { " (E)" } else { "" };
         let (default, meaning) = (cell(&option.default), cell(option.meaning));
-        writeln!(text, "| `{key}`{scope} | {default} | {meaning} | {kind} | {place} |").unwrap();
+        let row = format!("| `{key}`{scope} | {default} | {meaning} | {kind} | {place}");
+        writeln!(text, "{} |", row.trim_end()).unwrap();
     }
     text
 }
