@@ -43,11 +43,10 @@ const MOVED: [&str; 9] = [
 const PAGE_KB_MAX: usize = 15;
 
 /// The pages with another limit, in KB. The long ones are read by search.
-const OTHER_PAGE_KB_MAX: [(&str, usize); 8] = [
+const OTHER_PAGE_KB_MAX: [(&str, usize); 7] = [
     ("README.md", 7),
     ("ARCHITECTURE.md", 19),
     ("docs/RUNBOOK.md", 8),
-    ("docs/internals/quorum-differences.md", 17),
     ("docs/reference/benchmarks.md", 16),
     ("docs/reference/commands.md", 20),
     ("docs/reference/differences.md", 34),
