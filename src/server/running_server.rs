@@ -11,12 +11,16 @@
 //!
 //! The shutdown:
 //! 1. The clients, who are closed or held. First wake the threads that wait for admission, or their
-//!    connections would not end.
+//!    connections would not end. Nobody may get answers from a stale tree, so a leader does this
+//!    before it disconnects its learners, which may soon commit writes under a new leader.
 //! 2. The services, because they send requests.
 //! 3. The intake, then the chain, first stage first. Each stage finishes its requests before the
-//!    next one ends. So all proposals are logged, and all commits are applied.
+//!    next one ends. So all proposals are logged, and all commits are applied. A quorum of other disks
+//!    can commit a transaction before this server has logged it, so a dropped queue would leave a
+//!    hole in the log.
 //! 4. The current snapshot is paused. Until the next role serves, the tree includes transactions that
-//!    were logged but perhaps never committed, and a snapshot must not hold those.
+//!    were logged but perhaps never committed, and a snapshot must not hold those. A standalone
+//!    server waits for the snapshot instead.
 //! 5. The gauges. The log is returned.
 //!
 //! A failed start ends in the same order, and returns the log as well.
