@@ -222,7 +222,7 @@ impl Report {
 
 /// The scenario, the case of the data directories, or the command that shows a deliberate difference;
 /// empty if none does.
-pub fn shown_by(entry: &deliberate::Deliberate) -> String {
+fn shown_by(entry: &deliberate::Deliberate) -> String {
     if !entry.scenario.is_empty() {
         return entry.scenario.to_owned();
     }
