@@ -26,7 +26,7 @@
 # of https://archive.apache.org/dist/zookeeper.
 # CARGO_TARGET_DIR as for cargo.
 # ZABKEEPER_COMMITS names the earlier releases to build and test beside this one:
-# 4124d8ca by default, and with --all also 709183c, 547e723, 4b6048d4 and d5149d83. Each takes a minute
+# d5149d83 by default, and with --all also 709183c, 547e723, 4b6048d4 and 4124d8ca. Each takes a minute
 # or two, once. The run fails if one cannot be built. A copy without the git history leaves them out,
 # except in CI.
 # ZABKEEPER_FUZZ_ITERATIONS makes the fuzz run longer.
@@ -91,8 +91,8 @@ mkdir -p "$target"
 target="$(cd "$target" && pwd)"
 
 get_tools() {
-  local commits=4124d8ca
-  [ "$part" != all ] || commits="709183c 547e723 4b6048d4 $commits d5149d83"
+  local commits=d5149d83
+  [ "$part" != all ] || commits="709183c 547e723 4b6048d4 4124d8ca $commits"
   ensure_compiler
   ensure_rust
   [ "$part" = quick ] || get_usual_tools "$target" "${ZABKEEPER_COMMITS-$commits}"
