@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures three nodes of zabkeeper at a usual size and at ten times that: CPU time per operation, and
-# memory per item. docs/reference/benchmarks.md has the method.
+# memory per item.
 set -euo pipefail
 
 usage() {
@@ -10,6 +10,9 @@ Usage: scripts/bench-growth.sh [OPTION]...
   --duration S      seconds per run (default 5)
   --quick           a hundredth of the sizes: a check, not a measurement
   --dir DIR         directory for data, removed afterwards (default: below TMPDIR)
+
+It measures CPU time per operation and memory per item, at a usual size and at ten times that: of znodes,
+children, watches, sessions and values.
 
 It prints a table in Markdown, and needs jq. A large run opens 10,000 sessions.
 ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built when missing.

@@ -20,7 +20,7 @@ Usage: scripts/bench-storage.sh [OPTION]...
   --dir DIR         directory for 6 GB of data, removed afterwards (default: below TMPDIR)
   --markdown FILE   write the table; --json FILE: write all figures
 
-Java is found as bench-vs-java.sh finds it: ZK_JAVA, ZOOKEEPER_HOME, 3.9.7 or Debian's package.
+Java is found as bench-vs-java.sh finds it: ZK_JAVA, ZOOKEEPER_HOME, 3.10.0 or Debian's package.
 ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built when missing.
 END
 }

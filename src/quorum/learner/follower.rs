@@ -12,7 +12,7 @@ use crate::zab::learner_sync::LearnerKind;
 /// Follows the leader of the current vote until the role ends (`followLeader`), on the peer's
 /// thread. Returns the database with all threads of the role joined and the log closed.
 ///
-/// Errors end the process: the disk has failed, or the tree is not that of a Java leader.
+/// Errors end the process: the disk has failed.
 pub fn follow(
     peer: &Arc<QuorumPeer>,
     election: &FastLeaderElection,

@@ -17,13 +17,15 @@ options! {
         /// after each leadership that it has lost
         settle_time_ms: i32 = 120_000 => "leader.priority.settleTime", kind "duration", note "ms", by milliseconds;
         /// fast or java. With java, elections, reconnections, expiry and shutdown have Java's timing,
-        /// whatever leader.priority and the next three options say
+        /// whatever leader.priority, leaderChange.holdTime, leaderChange.silenceTime and
+        /// shutdown.drainTime say
         failover: Failover = Failover::Fast => "failover", shown "fast";
         /// how long a member without a leader keeps its clients' connections; the lowest
         /// value among the voters counts. 0 = close them at
         /// once, as Java does
         hold_time_ms: i32 = 2000 => "leaderChange.holdTime", kind "duration", note "ms", by milliseconds;
-        /// a leader is replaced if a quorum hears nothing from it for this long; at least 200 ms.
+        /// if a quorum hears nothing from the leader for this long, it replaces that leader half a
+        /// second later; at least 200 ms.
         /// 0 = after syncLimit, as in Java
         silence_time_ms: i32 = 1000 => "leaderChange.silenceTime", kind "duration", note "ms", by silence_time;
         /// on SIGTERM a member closes its clients' connections gradually, within this time; 0 = all
