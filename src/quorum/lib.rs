@@ -1,9 +1,9 @@
 //! The ensemble: elections, the leader and its learners (Java: `o.a.z.server.quorum`).
 //!
-//! [`verifier`] defines quorums, [`zab`] has the pure state machines, and [`election`] finds a
-//! leader.
+//! It has three parts. Folders named `guards` protect data, and those named `failover` make a change of
+//! leader quick. All else is the port of Java's classes. The pure rules of the three are in [`zab`],
+//! [`guards`] and [`failover`]. `docs/internals/tour.md` walks through the port.
 
-pub mod abilities;
 pub mod auth;
 pub mod chain;
 pub mod election;

@@ -9,8 +9,9 @@ use zabkeeper::common::millis::ElapsedMs;
 use zabkeeper::proto::{Epoch, ServerId, Zxid};
 use zabkeeper::quorum::election::election_core::{ElectionCore, ElectionEvent, ElectionStart};
 use zabkeeper::quorum::failover::avoided::Unreached;
-use zabkeeper::quorum::failover::silence::{self, SilentLeader, VoterReport};
+use zabkeeper::quorum::failover::silence::{self, Asking, VoterReport};
 use zabkeeper::quorum::failover::times::Times;
+use zabkeeper::quorum::guards::epoch::EpochGuards;
 use zabkeeper::quorum::guards::known_histories::{KnownHistories, VoterHistory};
 use zabkeeper::quorum::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
 use zabkeeper::quorum::zab::election::{ElectionAction, ElectionView, OwnHistory, Rounds};
@@ -207,23 +208,23 @@ impl Voter {
         let (own, oracle) = (StateSummary { current_epoch, last_zxid }, OracleSays::Nothing);
         let mut negotiation =
             EpochNegotiation::new(me, own, Arc::clone(self.membership().quorum()));
-        negotiation.set_histories(self.histories(), oracle);
+        let mut guards = EpochGuards::default();
+        let mut promise = |negotiation: &mut EpochNegotiation, sid, summary| {
+            guards.note_ack(negotiation, sid, summary);
+            let _ = negotiation.wait_for_epoch_ack(sid, summary); // An error ends only that connection.
+            guards.count(negotiation, &self.histories(), oracle);
+        };
         for packet in &self.packets {
             match *packet {
                 Packet::FollowerInfo(sid, accepted) => {
-                    let progress = negotiation.follower_info(sid, accepted, oracle).unwrap();
+                    let progress = negotiation.get_epoch_to_propose(sid, accepted, oracle).unwrap();
                     if let EpochProgress::WriteAcceptedEpoch(_) = progress {
                         negotiation.accepted_epoch_written();
-                        negotiation.epoch_ack(me, own, oracle).unwrap();
+                        promise(&mut negotiation, me, own);
                     }
                 }
                 Packet::AckEpoch(sid, current_epoch, last_zxid) => {
-                    // An error ends only that connection.
-                    let _ = negotiation.epoch_ack(
-                        sid,
-                        StateSummary { current_epoch, last_zxid },
-                        oracle,
-                    );
+                    promise(&mut negotiation, sid, StateSummary { current_epoch, last_zxid });
                 }
             }
         }
@@ -239,7 +240,7 @@ impl Voter {
     /// Whether it leaves its leader if this report comes promptly, and is repeated.
     fn leaves_after(&self, from: usize, Message { vote, hears_nothing }: Message) -> bool {
         let times = Times { silence_ms: 1000, ..Times::default() };
-        let mut leader = SilentLeader::new(times, NOW);
+        let mut leader = Asking::new(times, NOW);
         [times.silence_ms, times.leave_ms()].map(ElapsedMs).into_iter().any(|at_ms| {
             let reports = [(sid(from), VoterReport { at_ms, vote, hears_nothing })].into();
             let own = (sid(self.index), &self.vote);

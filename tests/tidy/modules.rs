@@ -1,4 +1,4 @@
-//! Rules for imports within a layer: no circles, and floors in `server` and `compare`.
+//! Rules for imports within a layer: no circles, and floors in `server`, `quorum` and `compare`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -9,7 +9,8 @@ const CRATES_OF_ONE_LAYER: [&str; 7] =
     ["server", "admin", "quorum", "inspect", "tools", "loadgen", "allocator"];
 
 /// The layers with floors, the lowest first. Each module sees its own floor and those below it.
-const FLOORS: &[(&str, &[&[&str]])] = &[("server", SERVER_FLOORS), ("compare", COMPARE_FLOORS)];
+const FLOORS: &[(&str, &[&[&str]])] =
+    &[("server", SERVER_FLOORS), ("quorum", QUORUM_FLOORS), ("compare", COMPARE_FLOORS)];
 
 const SERVER_FLOORS: &[&[&str]] = &[
     &["audit", "live_settings", "request_body", "restore_request", "version"],
@@ -24,6 +25,24 @@ const SERVER_FLOORS: &[&[&str]] = &[
     &["chain"],
     &["held_clients"],
     &["running_server", "server_cnxn_factory", "standalone"],
+];
+
+/// The port's rules, `zab`, come first, so that they can be read without our additions.
+const QUORUM_FLOORS: &[&[&str]] = &[
+    &["zab"],
+    &["guards"],
+    &["failover"],
+    &["membership"],
+    &["auth"],
+    &["links"],
+    &["storage"],
+    &["chain"],
+    &["session"],
+    &["election"],
+    &["peer"],
+    &["leader"],
+    &["learner"],
+    &["read_only"],
 ];
 
 const COMPARE_FLOORS: &[&[&str]] = &[

@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use crate::abilities::Abilities;
 use crate::auth::QuorumAuth;
 use crate::common::config::QuorumSettings;
 use crate::common::net::resolver::Resolver;
@@ -97,8 +96,9 @@ pub trait ElectionPeer: Send + Sync {
     /// Called at the end of an election with the result of `look_for_leader`. Comes before
     /// `set_server_state`, so that nobody receives an old vote with the new state.
     fn set_current_vote(&self, vote: Vote);
-    fn abilities(&self) -> Abilities {
-        Abilities::ALL
+    /// False with `failover=java`.
+    fn has_quick_failover(&self) -> bool {
+        true
     }
     /// Whether this server knows that the configuration was committed. It may have it from files that
     /// another program has written.

@@ -115,7 +115,7 @@ impl FastLeaderElection {
             settings.max_notification_interval_ms,
         );
         let published = rounds.get_vote();
-        let core = ElectionCore::new(rounds, peer.abilities().elects_quickly);
+        let core = ElectionCore::new(rounds, peer.has_quick_failover());
         let inbox = Arc::new(CircularBlockingQueue::new(INBOX_CAPACITY));
         let absent = Arc::clone(&inbox);
         let on_lost = Box::new(move |sid| {
@@ -468,7 +468,7 @@ impl Shared {
             return;
         }
         self.react(&membership, sid, &received, config.as_deref());
-        if hears_nothing && membership.is_member(sid) && self.peer.abilities().elects_quickly {
+        if hears_nothing && membership.is_member(sid) && self.peer.has_quick_failover() {
             self.answer_silence(sid, &received.vote);
         }
     }

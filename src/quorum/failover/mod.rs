@@ -4,6 +4,7 @@
 
 pub mod avoided;
 pub(crate) mod election;
+pub(crate) mod epoch;
 pub mod expiry;
 pub mod hand_over;
 pub mod hold_times;

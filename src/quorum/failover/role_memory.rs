@@ -54,7 +54,7 @@ pub enum Next {
 }
 
 /// What has happened since the server last began to serve.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 struct SinceServing {
     /// The roles that have ended before they served.
     failed_roles: u32,
@@ -64,7 +64,7 @@ struct SinceServing {
     hold: Option<HoldTimes>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct RoleMemory {
     /// The last measurements.
     pub delays: Delays,

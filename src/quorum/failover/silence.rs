@@ -35,9 +35,9 @@ pub enum Silence {
     Replaced(ServerId),
 }
 
-/// One silence of a learner's leader.
+/// A learner that asks the voters about its leader, during one silence.
 #[derive(Debug)]
-pub struct SilentLeader {
+pub struct Asking {
     times: Times,
     since_ms: ElapsedMs,
     /// Since when a quorum hears nothing.
@@ -46,9 +46,9 @@ pub struct SilentLeader {
     answered_ms: Option<ElapsedMs>,
 }
 
-impl SilentLeader {
-    pub fn new(times: Times, since_ms: ElapsedMs) -> SilentLeader {
-        SilentLeader { times, since_ms, agreed_ms: None, answered_ms: None }
+impl Asking {
+    pub fn new(times: Times, since_ms: ElapsedMs) -> Asking {
+        Asking { times, since_ms, agreed_ms: None, answered_ms: None }
     }
 
     /// The verdict of `my_id`, which hears nothing from the leader of its vote `own`.
@@ -138,8 +138,7 @@ mod tests {
         let vote =
             |state, epoch| Vote { state, ..Vote::looking(ServerId(5), Zxid(7), 1, Epoch(epoch)) };
         let (own, quorum) = (vote(ServerState::Following, 3), joint(&[1, 2, 3, 4, 5]));
-        let mut leader =
-            SilentLeader::new(Times { silence_ms: 1000, ..Times::default() }, ElapsedMs(0));
+        let mut leader = Asking::new(Times { silence_ms: 1000, ..Times::default() }, ElapsedMs(0));
         (from_ms..10_000).step_by(100).find(|now_ms| {
             let report = |letter| VoterReport {
                 at_ms: ElapsedMs(if letter == 'o' { 0 } else { *now_ms }),

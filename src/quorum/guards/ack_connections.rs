@@ -29,7 +29,24 @@
 
 use std::collections::BTreeMap;
 
-use crate::proto::ServerId;
+use crate::proto::{ServerId, Zxid};
+use crate::zab::proposals::Proposals;
+
+/// The source of an acknowledgement.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct AckSource {
+    /// The server.
+    pub sid: ServerId,
+    /// Its connection; numbers are never used twice.
+    pub connection: u64,
+}
+
+impl AckSource {
+    /// The leader itself, which needs no connection.
+    pub const fn leader(sid: ServerId) -> AckSource {
+        AckSource { sid, connection: 0 }
+    }
+}
 
 /// The ACK connection of each server.
 #[derive(Debug, Default)]
@@ -60,6 +77,39 @@ pub enum AckStatus {
 }
 
 impl AckConnections {
+    pub fn counts(&self, from: AckSource) -> bool {
+        from == AckSource::leader(from.sid) || self.is_ack_connection(from.sid, from.connection)
+    }
+
+    /// Called when a learner gets a history that ends with `last`. It may cut off later transactions, so its
+    /// earlier ACKs of those must not help to commit them.
+    pub fn on_sync<S>(&mut self, proposals: &mut Proposals<S>, to: AckSource, last: Zxid) {
+        if self.starts(to.sid, to.connection) {
+            proposals.forget_acks(to.sid, last);
+        }
+    }
+
+    /// [`follows`](Self::follows) for a learner that has acknowledged `last_ack`. If this becomes its ACK
+    /// connection, the ACKs over others stop counting. Everything outstanding was sent over this one too.
+    pub fn on_following<S>(
+        &mut self,
+        proposals: &mut Proposals<S>,
+        from: AckSource,
+        (answered, duplicate): (u64, u64),
+        last_ack: Option<Zxid>,
+    ) -> AckStatus {
+        let committed = proposals.last_committed();
+        if proposals.oldest_outstanding().is_some() && last_ack <= Some(committed) {
+            return AckStatus::Silent;
+        }
+        let counted_before = self.counts(from);
+        let status = self.follows(from.sid, from.connection, answered, duplicate);
+        if status == AckStatus::Counts && !counted_before {
+            proposals.forget_acks(from.sid, committed);
+        }
+        status
+    }
+
     /// Whether this is the server's ACK connection.
     pub fn is_ack_connection(&self, sid: ServerId, connection: u64) -> bool {
         self.0.get(&sid).is_some_and(|acking| acking.connection == connection)
@@ -146,8 +196,58 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::verifier::OracleSays::Nothing;
+    use crate::zab::testing::{entry, joint};
 
     const SID: ServerId = ServerId(1);
+    const FIRST: AckSource = AckSource { sid: SID, connection: 10 };
+    const SECOND: AckSource = AckSource { sid: SID, connection: 20 };
+
+    /// Server 1 of three has acknowledged the proposals 1 and 2.
+    fn acknowledged() -> Proposals<()> {
+        let mut proposals = Proposals::new(Zxid(0));
+        for zxid in [1, 2] {
+            proposals.propose(entry(zxid), &joint(&[1, 2, 3]).into()).unwrap();
+        }
+        assert_eq!(committed_with(&mut proposals, SID), Zxid(0));
+        proposals
+    }
+
+    fn committed_with(proposals: &mut Proposals<()>, sid: ServerId) -> Zxid {
+        proposals.process_acks(sid, &[Zxid(1), Zxid(2)], Nothing, &mut Vec::new());
+        proposals.last_committed()
+    }
+
+    #[test]
+    fn what_a_learner_cuts_off_must_be_acknowledged_again() {
+        let (mut connections, mut proposals) = (following(), acknowledged());
+        connections.on_sync(&mut proposals, SECOND, Zxid(1));
+        assert_eq!(committed_with(&mut proposals, ServerId(2)), Zxid(1), "this one it has kept");
+        assert!(connections.counts(SECOND) && !connections.counts(FIRST));
+        assert_eq!(committed_with(&mut proposals, SID), Zxid(2));
+    }
+
+    #[test]
+    fn a_connection_that_has_ended_acknowledges_nothing_more() {
+        let mut connections = following();
+        connections.ends(SID, 9);
+        assert!(connections.counts(FIRST));
+        connections.ends(SID, 10);
+        assert!(!connections.counts(FIRST) && connections.counts(AckSource::leader(ServerId(3))));
+    }
+
+    #[test]
+    fn another_connection_takes_over_with_only_what_it_has_acknowledged() {
+        let (mut connections, mut proposals) = (following(), acknowledged());
+        let mut status =
+            |it: &mut AckConnections, last| it.on_following(&mut proposals, SECOND, (0, 0), last);
+        assert_eq!(status(&mut connections, Some(Zxid(1))), AckStatus::Extra);
+        connections.ends(SID, 10);
+        assert_eq!(status(&mut connections, None), AckStatus::Silent);
+        assert_eq!(status(&mut connections, Some(Zxid(0))), AckStatus::Silent);
+        assert_eq!(status(&mut connections, Some(Zxid(1))), AckStatus::Counts);
+        assert_eq!(committed_with(&mut proposals, ServerId(2)), Zxid(0));
+    }
 
     /// Server 1 follows over connection 10.
     fn following() -> AckConnections {

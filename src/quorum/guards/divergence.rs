@@ -22,9 +22,10 @@
 //!   and have no consequences.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use crate::common::millis::ElapsedMs;
-use crate::proto::{ServerId, Zxid};
+use crate::proto::{ServerId, TxnLogEntry, Zxid};
 use crate::verifier::OracleSays;
 use crate::zab::JointQuorum;
 
@@ -44,6 +45,21 @@ impl TreeDigest {
     /// The version of a digest that must not be compared, because the leader has changed its tree
     /// without a transaction.
     pub const NOT_COMPARED: i32 = 0;
+
+    /// After how many of the `entries` of its synchronisation a learner has this tree; `None` if it never has.
+    /// Its history then ends with `last`.
+    pub fn position(&self, entries: &[Arc<TxnLogEntry>], last: Zxid) -> Option<usize> {
+        // At the start of an epoch the tree is that of the epoch before.
+        let is_end =
+            |zxid: Zxid| zxid == self.zxid || (self.zxid.counter() == 0 && zxid < self.zxid);
+        let applied = entries.iter().take_while(|entry| entry.zxid() <= self.zxid);
+        let is_same = match (applied.clone().last(), entries.first()) {
+            (Some(entry), _) => is_end(entry.zxid()),
+            (None, Some(first)) => first.zxid().follows(self.zxid),
+            (None, None) => is_end(last),
+        };
+        is_same.then(|| applied.count())
+    }
 }
 
 /// The minimal time between two replacements of a member's files, and between two times that it
@@ -66,7 +82,7 @@ pub enum DivergenceAction {
 }
 
 /// A member's knowledge about its tree, which lasts from one role to the next.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Copy, Default)]
 pub struct DivergenceState {
     wants_snapshot: bool,
     abstentions: u32,
@@ -91,7 +107,7 @@ impl DivergenceState {
     }
 
     /// Called when the server leads or follows, so that it no longer needs a snapshot.
-    pub fn serves(&mut self) {
+    pub fn history_accepted(&mut self) {
         self.wants_snapshot = false;
     }
 
@@ -246,7 +262,7 @@ mod tests {
             DivergenceAction::TakeSnapshot
         );
         assert!(divergence.wants_snapshot());
-        divergence.serves();
+        divergence.history_accepted();
         let again = divergence.tree_differs(true, true, ElapsedMs(REPAIR_INTERVAL_MS - 1));
         assert!(matches!(again, DivergenceAction::LogOnly(_)));
         assert!(!divergence.wants_snapshot());

@@ -2,7 +2,7 @@
 //!
 //! Any quorum has all committed transactions, unless one of its voters has lost its disk. So **a voter
 //! without data counts for a candidate only if no other voter may have more**. It withholds its vote
-//! ([`election`](super::election)), and a winner does not count it ([`epoch`](crate::zab::epoch)); either
+//! ([`election`](super::election)), and a winner does not count it ([`epoch`](super::epoch)); either
 //! suffices if the other server is Java's. Java has no such rule.
 
 use std::collections::BTreeMap;

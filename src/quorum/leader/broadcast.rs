@@ -17,7 +17,7 @@ use crate::chain::commit_processor::{Commit, CommitProcessor};
 use crate::common::sync::{Condvar, Mutex, MutexGuard, Rank};
 use crate::common::time;
 use crate::failover::successor::{Cause, Refusal};
-use crate::guards::ack_connections::AckStatus;
+use crate::guards::ack_connections::{AckConnections, AckSource, AckStatus};
 use crate::guards::unconfirmed_syncs::{NumberedSync, UnconfirmedSyncs};
 use crate::links::packet_stream::PacketType;
 use crate::membership::reconfiguration::Activated;
@@ -28,7 +28,7 @@ use crate::server::state::server_stats::BufferStats;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::verifier::OracleSays;
 use crate::zab::JointQuorum;
-use crate::zab::proposals::{AckSource, Forward, ProposalAction, Proposals};
+use crate::zab::proposals::{Forward, ProposalAction, Proposals};
 use crate::zab::sync_plan::LeaderHistory;
 
 /// Events that wake the leading thread before its next tick.
@@ -70,6 +70,7 @@ pub(super) type Confirmed = Box<dyn FnOnce() + Send>;
 pub(crate) struct State {
     peer: Arc<QuorumPeer>,
     proposals: Proposals<NumberedSync<SyncFrom>>,
+    ack_connections: AckConnections,
     /// The syncs that `proposals` has released.
     syncs: UnconfirmedSyncs<SyncFrom>,
     /// What waits for a quorum's confirmation, and for no proposal.
@@ -111,7 +112,7 @@ impl State {
         if !self.awaits_confirmation() {
             return (Vec::new(), Vec::new());
         }
-        let (membership, followers) = (self.peer.membership(), self.proposals.ack_connections());
+        let (membership, followers) = (self.peer.membership(), &self.ack_connections);
         (
             self.syncs.take_confirmed(membership.quorum(), followers),
             self.confirmations.take_confirmed(membership.quorum(), followers),
@@ -159,6 +160,7 @@ impl Broadcast {
             peer: Arc::clone(peer),
             // A removed server can still be elected, and then has no address.
             proposals: proposals.with_leader(peer.my_id(), me.unwrap_or_default()),
+            ack_connections: AckConnections::default(),
             syncs: UnconfirmedSyncs::new(peer.my_id()),
             confirmations: UnconfirmedSyncs::new(peer.my_id()),
             forwarding: Arc::default(),
@@ -330,13 +332,15 @@ impl Broadcast {
         let mut state = self.state.lock();
         // The oracle replaces a missing follower, so it is ignored while there is one.
         let oracle = if state.forwarding.is_empty() { oracle } else { OracleSays::Nothing };
+        let counted = if state.ack_connections.counts(from) { zxids } else { &[] };
         let proposals = &mut state.proposals;
         let every = i64::from(self.peer.settings().leader.ack_logging_frequency);
         for entry in sampled(zxids, every).filter_map(|zxid| proposals.outstanding(*zxid)) {
             let latency_ms = time::wall_ms().saturating_sub(entry.header.time);
             self.peer.metrics().ack_latency.add(&from.sid.to_string(), latency_ms);
         }
-        let future = proposals.ack_all(from, zxids, oracle, &mut actions);
+        let future = zxids.iter().filter(|zxid| **zxid > proposals.last_proposed()).count();
+        proposals.process_acks(from.sid, counted, oracle, &mut actions);
         self.carry_out(state, actions);
         future
     }
@@ -371,13 +375,12 @@ impl Broadcast {
         if !state.awaits_confirmation() && state.proposals.pending_sync_count() == 0 {
             return;
         }
-        let State { proposals, syncs, confirmations, forwarding, .. } = &mut *state;
+        let State { ack_connections, syncs, confirmations, forwarding, .. } = &mut *state;
         if forwarding.is_empty() {
             syncs.oracle_answered(probe, oracle);
             confirmations.oracle_answered(probe, oracle);
             return self.carry_out(state, Vec::new());
         }
-        let ack_connections = proposals.ack_connections();
         let mut followers = Vec::clone(forwarding);
         followers.retain(|link| ack_connections.is_following(link.sid(), link.id()));
         drop(state);
@@ -388,7 +391,7 @@ impl Broadcast {
     pub fn revalidate_outstanding(&self, oracle: OracleSays) {
         let mut actions = Vec::new();
         let mut state = self.state.lock();
-        state.proposals.revalidate_outstanding(oracle, &mut actions);
+        state.proposals.try_to_commit(oracle, &mut actions);
         self.carry_out(state, actions);
     }
 
@@ -494,7 +497,7 @@ impl Broadcast {
     /// that got them first would forget the pending configuration because of the older one.
     pub fn queue_new_leader(&self, link: &LearnerLink, zxid: Zxid) {
         let state = self.state.lock();
-        if !self.peer.abilities().marks_committed_configs {
+        if !self.peer.has_guards() {
             let text = self.peer.membership().last_seen().to_string().into_bytes();
             let packet = PacketType::NewLeader.packet(zxid, Some(text.into()));
             return link.queue([OutPacket::Other(packet)]);
@@ -519,8 +522,7 @@ impl Broadcast {
     pub fn await_answer(&self, link: &LearnerLink, deadline: Instant) -> Option<u64> {
         let mut state = self.state.lock();
         loop {
-            let ack_connections = state.proposals.ack_connections();
-            let acking = ack_connections.to_probe(link.sid(), link.id())?;
+            let acking = state.ack_connections.to_probe(link.sid(), link.id())?;
             if Instant::now() >= deadline {
                 return Some(acking);
             }
@@ -531,14 +533,14 @@ impl Broadcast {
     /// The ACK connection of the server of `link`, if somebody has answered there since `link`
     /// came.
     pub fn other_ack_connection(&self, link: &LearnerLink) -> Option<u64> {
-        self.state.lock().proposals.ack_connections().other(link.sid(), link.id())
+        self.state.lock().ack_connections.other(link.sid(), link.id())
     }
 
     /// Called when a learner has answered a probe.
     pub fn answered(&self, link: &LearnerLink) {
         let mut state = self.state.lock();
         let answered = link.sid_probe().answered();
-        state.proposals.ack_connections().answered(link.sid(), link.id(), answered);
+        state.ack_connections.answered(link.sid(), link.id(), answered);
         self.carry_out(state, Vec::new());
         self.has_answered.notify_all();
     }
@@ -546,9 +548,9 @@ impl Broadcast {
     /// Called when a voter has all of its history, and has acknowledged `last_ack`. Returns whether its
     /// acknowledgements count.
     pub fn follows(&self, link: &LearnerLink, last_ack: Option<Zxid>) -> AckStatus {
-        let mut state = self.state.lock();
-        let (answered, duplicate) = (link.sid_probe().answered(), link.sid_probe().newest());
-        let status = state.proposals.follows(link.ack_source(), answered, duplicate, last_ack);
+        let State { proposals, ack_connections, .. } = &mut *self.state.lock();
+        let probes = (link.sid_probe().answered(), link.sid_probe().newest());
+        let status = ack_connections.on_following(proposals, link.ack_source(), probes, last_ack);
         match status {
             AckStatus::Counts => link.sid_probe().set_extra(false),
             AckStatus::Extra => link.sid_probe().set_extra(true),
@@ -562,7 +564,7 @@ impl Broadcast {
         let mut state = self.state.lock();
         Arc::make_mut(&mut state.forwarding).retain(|other| other.id() != link.id());
         Arc::make_mut(&mut state.observing).retain(|other| other.id() != link.id());
-        state.proposals.stop_forwarding(link.ack_source());
+        state.ack_connections.ends(link.sid(), link.id());
     }
 }
 
@@ -571,20 +573,20 @@ impl Receivers for State {
         &'a self,
         committed: &'a CommittedLog,
         last_processed: Zxid,
-    ) -> Option<LeaderHistory<'a>> {
-        Some(LeaderHistory {
+    ) -> LeaderHistory<'a> {
+        LeaderHistory {
             base: self.proposals.base(),
             last_processed,
             committed: committed.proposals(),
             to_be_applied: self.proposals.to_be_applied(),
-        })
+        }
     }
 
     fn start_forwarding(&mut self, link: &Arc<LearnerLink>, last_seen: Zxid) {
-        let State { proposals, forwarding, observing, .. } = self;
-        let before =
-            proposals.start_forwarding(link.ack_source(), last_seen, link.is_participant());
-        if !proposals.ack_connections().is_ack_connection(link.sid(), link.id()) {
+        let State { proposals, ack_connections, forwarding, observing, .. } = self;
+        ack_connections.on_sync(proposals, link.ack_source(), last_seen);
+        let before = proposals.start_forwarding(last_seen, link.is_participant());
+        if !ack_connections.counts(link.ack_source()) {
             link.sid_probe().set_extra(true);
         }
         // The link's own thread, which starts later, will send them.

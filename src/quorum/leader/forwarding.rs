@@ -8,25 +8,24 @@
 use std::sync::Arc;
 
 use super::learner_link::LearnerLink;
-use super::learner_master::{LearnerError, SyncBegin};
+use super::learner_master::{SyncBegin, SyncTxns};
 use crate::common::sync::Mutex;
 use crate::guards::divergence::TreeDigest;
 use crate::proto::Zxid;
 use crate::server::state::committed_log::CommittedLog;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::tree::SnapshotWalk;
-use crate::zab::sync_plan::{LeaderHistory, SyncOptions, SyncPacket, SyncPlan, plan, txns};
+use crate::zab::sync_plan::{LeaderHistory, SyncOptions, SyncPackets, SyncPlan, sync_follower};
 
 /// The state that every new proposal, commit or learner changes: the history, and the learners that
 /// receive the rest of it. The lock of rank 30 guards it.
 pub(crate) trait Receivers {
-    /// The history at this moment; `None` before the epoch has begun. `last_processed` is that of the
-    /// tree.
+    /// The history at this moment. `last_processed` is that of the tree.
     fn history<'a>(
         &'a self,
         committed: &'a CommittedLog,
         last_processed: Zxid,
-    ) -> Option<LeaderHistory<'a>>;
+    ) -> LeaderHistory<'a>;
 
     /// Makes the learner a receiver of everything after `last_seen`.
     fn start_forwarding(&mut self, link: &Arc<LearnerLink>, last_seen: Zxid);
@@ -48,18 +47,17 @@ impl<R: Receivers> Forwarding<'_, R> {
         peer: Zxid,
         options: SyncOptions,
         digest: impl Fn() -> Option<TreeDigest>,
-    ) -> Result<SyncBegin, LearnerError> {
+    ) -> SyncBegin {
         // Hold both locks: nothing may be committed, applied or proposed between the plan and the cut.
         let committed = self.db.committed_log().read();
         let mut receivers = self.receivers.lock();
-        let Some(history) = receivers.history(&committed, self.db.last_processed_zxid()) else {
-            return Err(LearnerError::Stopped);
-        };
+        let history = receivers.history(&committed, self.db.last_processed_zxid());
         let (min, max, last) = (history.min(), history.max(), history.last_processed);
-        let begin = match plan(peer, &history, options) {
+        let begin = match sync_follower(peer, &history, options) {
             SyncPlan::Packets(packets) => {
                 receivers.start_forwarding(link, packets.last);
-                SyncBegin::Packets(packets, digest())
+                let SyncPackets { start, entries, last } = packets;
+                SyncBegin::Packets(start, SyncTxns { entries, last, tree: digest() })
             }
             SyncPlan::TxnLog => SyncBegin::TxnLog,
             SyncPlan::Snapshot(reason) => {
@@ -74,7 +72,7 @@ impl<R: Receivers> Forwarding<'_, R> {
              lastProcessedZxid={last} peerLastZxid={peer}",
             link.sid()
         );
-        Ok(begin)
+        begin
     }
 
     /// Begins a snapshot, and queues everything that follows it for the learner.
@@ -95,12 +93,12 @@ impl<R: Receivers> Forwarding<'_, R> {
         link: &Arc<LearnerLink>,
         last: Zxid,
         digest: impl Fn() -> Option<TreeDigest>,
-    ) -> Option<Vec<SyncPacket>> {
+    ) -> Option<SyncTxns> {
         let committed = self.db.committed_log().read();
         let mut receivers = self.receivers.lock();
-        let rest = receivers.history(&committed, self.db.last_processed_zxid())?.join(last)?;
+        let rest = receivers.history(&committed, self.db.last_processed_zxid()).join(last)?;
         let last = rest.last().map_or(last, |entry| entry.zxid());
         receivers.start_forwarding(link, last);
-        Some(txns(&rest, last, digest()).collect())
+        Some(SyncTxns { entries: rest, last, tree: digest() })
     }
 }

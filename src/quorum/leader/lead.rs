@@ -12,15 +12,12 @@ use crossbeam_channel::{Receiver, unbounded};
 
 use super::broadcast::LeaderEvent;
 use super::failover::heartbeat;
+use super::failover::leader::LeaderFailover;
 use super::lead_loop::LeadLoop;
 use super::leader::Leader;
 use super::leader_zookeeper_server;
 use super::learner_cnx_acceptor::{self, LearnerCnxAcceptor};
 use super::learner_master::{EpochMaster, LearnerError};
-use super::txn_log_source::TxnLogSource;
-use crate::common::time;
-use crate::failover::expiry::ReplacedLeader;
-use crate::failover::hold_times::HoldTimes;
 use crate::failover::role_memory::Outcome;
 use crate::peer::config_writer::ConfigWriter;
 use crate::peer::failover::client_hold;
@@ -31,7 +28,7 @@ use crate::persistence::PersistenceError;
 use crate::proto::Zxid;
 use crate::server::running_server::NotStarted;
 use crate::storage::quorum_database::QuorumDatabase;
-use crate::zab::epoch::{EpochError, StateSummary};
+use crate::zab::epoch::StateSummary;
 
 /// Leads until the role ends. Returns the database with all threads joined and the log closed.
 /// `ask_voters` asks at the election ports whether there is a later leader.
@@ -43,7 +40,7 @@ pub fn lead(
     let taken_ms = peer.state().end_election(peer.metrics());
     log::info!("LEADING - LEADER ELECTION TOOK - {taken_ms} MS");
     peer.set_zab_state(ZabState::Discovery);
-    let has_changed_tree = database.kill_dead_sessions()?;
+    let has_changed_tree = database.kill_dead_sessions()?; // `loadData`
     database.db.tree_mut().begin_comparing();
 
     let (sender, events) = unbounded();
@@ -51,8 +48,7 @@ pub fn lead(
         current_epoch: peer.epochs().current_epoch(),
         last_zxid: database.last_logged_zxid(),
     };
-    let source = TxnLogSource::new(&database.snap_log, peer.config().storage.snapshot_size_factor);
-    let leader = Leader::new(peer, &database, source, summary, has_changed_tree, sender);
+    let leader = Leader::new(peer, &database, summary, has_changed_tree, sender);
     let ended = Arc::clone(&leader);
     let _hook = peer.shutdown().on_stop(move || ended.end("the server shuts down"));
     let listening = Arc::clone(&leader);
@@ -86,14 +82,12 @@ fn lead_with(
             shut_down(leader, &mut acceptor, "the epoch could not be written");
             return Err(epoch_error(&database, error).into());
         }
-        Err(LearnerError::Epoch(error @ EpochError::RestoredAlone)) => {
-            shut_down(leader, &mut acceptor, &error.to_string());
-            return Err(restored_alone(leader.peer()));
-        }
         Err(error) => {
             shut_down(leader, &mut acceptor, &error.to_string());
-            let is_unreached =
-                leader.peer().abilities().elects_quickly && !leader.epoch.was_reached();
+            if let LearnerError::RestoredAlone = error {
+                return Err(restored_alone(leader.peer()));
+            }
+            let is_unreached = leader.epoch.is_unreached();
             if is_unreached && leader.peer().is_running() {
                 log::warn!(
                     "No follower has come. Can the others connect to this server's quorum port?"
@@ -103,6 +97,7 @@ fn lead_with(
             return Ok((database, Outcome::NoQuorum { has_timed_out, is_unreached }));
         }
     };
+    // `startZkServer`, and then the loop of pings.
     let start = initial_zxid(leader, start);
     database.begin_epoch(start);
     database.show_config();
@@ -113,7 +108,7 @@ fn lead_with(
         shut_down(leader, &mut acceptor, &error.to_string());
         return Err(error.into());
     }
-    let times = leader.sessions.logs_moves().then(|| leader.learners.hold_times());
+    let times = leader.sessions.logs_moves().then(|| leader.holds.times());
     client_hold::role_begins(leader.peer(), start.epoch(), times);
     let (log, next) = match leader_zookeeper_server::start(leader, start, database.snap_log) {
         Ok(mut server) => {
@@ -128,7 +123,7 @@ fn lead_with(
                 (Err(error), _) | (_, Err(error)) => (error.to_string(), Outcome::Lost),
             };
             leader.peer().server_slot().set_notice(None);
-            let (times, heard_ms) = (leader.learners.hold_times(), leader.quorum_heard_ms());
+            let (times, heard_ms) = (leader.holds.times(), leader.quorum_heard_ms());
             server.hold_clients(client_hold::role_ends(leader.peer(), times, heard_ms));
             shut_down(leader, &mut acceptor, &why);
             (server.shutdown(), next)
@@ -142,16 +137,16 @@ fn lead_with(
     Ok((database, next))
 }
 
-/// Waits until a quorum has the history. Returns the zxid before the first one of the epoch.
+/// The three waits of `lead`, after which a quorum has the history.
+/// Returns the zxid before the first one of the epoch.
 fn begin_epoch(leader: &Leader, summary: StateSummary) -> Result<Zxid, LearnerError> {
     let peer = leader.peer();
-    let epoch = leader.epoch.own_epoch_to_propose()?;
+    let epoch = leader.epoch.get_own_epoch_to_propose()?;
     peer.reconfiguration().begin_epoch(epoch);
     leader.broadcast.begin(Zxid::new(epoch, 0));
     let start = leader.epoch.epoch_begins();
     leader.epoch.wait_for_epoch_ack(peer.my_id(), summary)?;
-    allow_holds(leader);
-    note_replaced_leader(leader);
+    leader.failover.iter().for_each(LeaderFailover::on_epoch_acked);
     peer.epochs().set_current_epoch(epoch)?;
     let addresses = peer.membership().me().map(|server| server.addr.to_string());
     peer.state().set_leader(peer.my_id(), addresses.unwrap_or_default());
@@ -177,34 +172,6 @@ fn begin_epoch(leader: &Leader, summary: StateSummary) -> Result<Zxid, LearnerEr
     let _ = peer.activate_committed(&pending); // `None` if nothing was pending.
     peer.epochs().activated_config().sync()?;
     Ok(start)
-}
-
-/// Called when a quorum has promised the epoch. None of its members has more history than this server.
-fn allow_holds(leader: &Leader) {
-    let peer = leader.peer();
-    let vouches = peer.roles().vouches_for_moves();
-    // A designated leader has all proposals of the last one.
-    let has_all_moves = peer.state().current_vote().is_designated()
-        || (vouches && leader.learners.do_all_voters_vouch());
-    if leader.sessions.logs_moves() {
-        let hold_ms = peer.settings().maintenance.hold_time_ms;
-        let times = HoldTimes { failure_ms: hold_ms, hand_over_ms: hold_ms, has_all_moves };
-        leader.learners.allow_hold(times, peer.metrics());
-    }
-}
-
-/// This server may have restarted, so that only its followers know of a silent leader before it.
-fn note_replaced_leader(leader: &Leader) {
-    let peer = leader.peer();
-    // A wrong syncLimit at one member must not count for days.
-    let left_ms = leader.learners.old_leader_ms().min(peer.init_timeout_ms().cast_signed());
-    let told = (left_ms > 0).then(|| ReplacedLeader {
-        until_ms: time::elapsed_ms() + left_ms,
-        members: peer.membership().committed().all_members().keys().copied().collect(),
-        all_joined_ms: None,
-    });
-    let known = peer.roles().replaced_leader();
-    *leader.replaced.lock() = known.or(told);
 }
 
 /// For tests with a nearly exhausted counter: starts the epoch with a higher one.

@@ -9,19 +9,11 @@ use crossbeam_channel::{Receiver, never, select_biased};
 
 use super::broadcast::LeaderEvent;
 use super::failover::hand_over::{self, RunningHandOver};
-use super::failover::heartbeat;
+use super::failover::lead_loop::{HandOverSlot, LeadFailover};
 use super::leader::Leader;
 use super::learner_cnx_acceptor::LearnerCnxAcceptor;
-use super::learner_link::LearnerLink;
 use super::learner_master::LearnerMaster;
-use crate::chain::txn_logger::LogLag;
-use crate::common::millis::ElapsedMs;
-use crate::common::time;
 use crate::failover::role_memory::Outcome;
-use crate::failover::silence::with_later_leader;
-use crate::failover::successor::{Cause, Refusal, is_epoch_ending};
-use crate::failover::times::ROUND_TRIP_MS_MAX;
-use crate::guards::divergence::MISMATCHES_IN_A_ROW;
 use crate::peer::config_writer::ConfigWriter;
 use crate::proto::{ServerId, Zxid};
 use crate::server::state::zookeeper_server::ZooKeeperServer;
@@ -44,19 +36,15 @@ pub(super) struct LeadLoop<'a> {
     leader: &'a Leader,
     acceptor: &'a mut LearnerCnxAcceptor,
     server: &'a ZooKeeperServer,
-    /// The zxid before the first one of the epoch.
-    start: Zxid,
     writer: &'a ConfigWriter,
-    ask_voters: &'a dyn Fn(),
     next_half_tick: Instant,
     is_full_tick: bool,
     /// The ticks in a row in which a proposal has waited for removed members.
     stuck_ticks: i32,
-    log_lag: LogLag,
-    /// When the followers could last have replaced this leader quickly.
-    replaceable_ms: ElapsedMs,
     pending: PendingReports,
-    hand_over: Option<RunningHandOver>,
+    hand_over: HandOverSlot,
+    /// `None` with `failover=java`.
+    failover: Option<LeadFailover<'a>>,
 }
 
 impl<'a> LeadLoop<'a> {
@@ -72,16 +60,13 @@ impl<'a> LeadLoop<'a> {
             leader,
             acceptor,
             server,
-            start,
             writer,
-            ask_voters,
             next_half_tick: in_half_a_tick(leader),
             is_full_tick: false,
             stuck_ticks: 0,
-            log_lag: LogLag::default(),
-            replaceable_ms: time::elapsed_ms(),
             pending: PendingReports::new(),
-            hand_over: None,
+            hand_over: HandOverSlot::default(),
+            failover: LeadFailover::new(leader, start, ask_voters),
         }
     }
 
@@ -89,7 +74,7 @@ impl<'a> LeadLoop<'a> {
         apply_config(self.leader, self.acceptor, self.writer);
         loop {
             if let Break(end) = self.step(events) {
-                if let Some(hand_over) = self.hand_over.filter(|_| end.1 != Outcome::Lost) {
+                if let Some(hand_over) = self.hand_over.0.filter(|_| end.1 != Outcome::Lost) {
                     hand_over.answer_requesters(Ok(()));
                 }
                 return end;
@@ -98,19 +83,10 @@ impl<'a> LeadLoop<'a> {
     }
 
     fn step(&mut self, events: &Receiver<LeaderEvent>) -> ControlFlow<End> {
-        let advance =
-            |it: &mut RunningHandOver| Some((it.cause, it.advance(self.leader, self.server)?));
-        match self.hand_over.as_mut().and_then(advance) {
-            Some((cause, Ok(successor))) => {
-                // A reconfiguration that was in flight may have named another leader.
-                events.try_iter().try_for_each(|event| self.on_event(event))?;
-                return Break(hand_over::finish(self.leader, self.server, (cause, successor)));
-            }
-            Some((_, Err(refusal))) => {
-                crate::client_line!(Warn, "This server goes on leading: {refusal}");
-                self.hand_over.take().into_iter().for_each(|it| it.answer_requesters(Err(refusal)));
-            }
-            None => {}
+        if let Some(done) = self.hand_over.advance(self.leader, self.server) {
+            // A reconfiguration that was in flight may have named another leader.
+            events.try_iter().try_for_each(|event| self.on_event(event))?;
+            return Break(hand_over::finish(self.leader, self.server, done));
         }
         self.pending.poll(self.leader);
         match self.await_event(events) {
@@ -124,7 +100,7 @@ impl<'a> LeadLoop<'a> {
     fn await_event(&self, events: &Receiver<LeaderEvent>) -> Option<LeaderEvent> {
         let (timer, no_changes) = (self.next_half_tick.min(self.pending.next), never());
         let (changes, step_ends) =
-            self.hand_over.as_ref().map_or((&no_changes, timer), RunningHandOver::wakes);
+            self.hand_over.0.as_ref().map_or((&no_changes, timer), RunningHandOver::wakes);
         select_biased! {
             recv(events) -> event => Some(event.unwrap_or_else(|_| unreachable!("the leader has a sender"))),
             recv(changes) -> _ => None,
@@ -136,11 +112,14 @@ impl<'a> LeadLoop<'a> {
         let leader = self.leader;
         match event {
             LeaderEvent::End(why) => return elect(why),
-            LeaderEvent::Suspended => return self.on_suspended(),
-            LeaderEvent::HandOver(cause, requester) => match self.hand_over_for(cause) {
-                Ok(hand_over) => hand_over.requesters.push(requester),
-                Err(refusal) => _ = requester.send(Err(refusal)), // Perhaps nobody waits any more.
+            LeaderEvent::Suspended => match self.failover.as_ref().and_then(|it| it.on_suspended())
+            {
+                Some(sid) => return elect(format!("server {sid} has a later leader")),
+                None => return require_quorum(leader),
             },
+            LeaderEvent::HandOver(cause, requester) => {
+                self.hand_over.request(leader, cause, requester)
+            }
             LeaderEvent::Reconfigured { activated, designated_leader, zxid } => {
                 if let Some(next) =
                     leader.peer().after_reconfig(&activated, designated_leader, zxid)
@@ -156,35 +135,13 @@ impl<'a> LeadLoop<'a> {
         Continue(())
     }
 
-    /// Its clients wait, so it looks for evidence that it was replaced.
-    fn on_suspended(&self) -> ControlFlow<End> {
-        let peer = self.leader.peer();
-        let since_ms = time::elapsed_ms() + -peer.times().lease_ms();
-        let own = peer.state().current_vote();
-        if let Some(sid) = with_later_leader(&own, &peer.voter_reports(), since_ms) {
-            return elect(format!("server {sid} has a later leader"));
-        }
-        (self.ask_voters)();
-        require_quorum(self.leader)
-    }
-
-    /// A server that stops waits for a hand-over that is running, whatever its cause.
-    fn hand_over_for(&mut self, cause: Cause) -> Result<&mut RunningHandOver, Refusal> {
-        if self.hand_over.is_some() && cause != Cause::Stop {
-            return Err(Refusal::HandingOver);
-        }
-        let running = self.hand_over.take();
-        let hand_over = running.map_or_else(|| RunningHandOver::begin(self.leader, cause), Ok)?;
-        Ok(self.hand_over.insert(hand_over))
-    }
-
     fn on_half_tick(&mut self) -> ControlFlow<End> {
         let leader = self.leader;
         self.next_half_tick = in_half_a_tick(leader);
         if !self.server.is_running() {
             return elect("Unexpected internal error");
         }
-        if contradicts_itself(leader) {
+        if leader.tree_poll.contradicts_itself() {
             return elect("the digests of its transactions are not those of its tree");
         }
         if self.is_full_tick {
@@ -192,35 +149,10 @@ impl<'a> LeadLoop<'a> {
         }
         self.is_full_tick = !self.is_full_tick;
         leader.ping_learners();
-        leader.note_quorum_heard();
-        if leader.is_suspended() {
-            log::warn!(
-                "No quorum answers, and this leader may have been replaced: its clients wait"
-            );
-        }
-        if self.hand_over.is_none() && leader.peer().abilities().hands_over {
-            prepare_failover(leader);
-            self.check_holds();
-            let synced = self.server.stats().last_synced_zxid().max(self.start);
-            let log_lag_ms = self.log_lag.measure(leader.broadcast.last_proposed(), synced);
-            let mut causes = self.due_causes(log_lag_ms);
-            self.hand_over = causes.find_map(|it| RunningHandOver::begin(leader, it).ok());
+        if let Some(failover) = &mut self.failover {
+            failover.on_half_tick(self.server, &mut self.hand_over);
         }
         Continue(())
-    }
-
-    /// Without a quick failover a hold is of little use, and reconnections would wait for followers.
-    fn check_holds(&mut self) {
-        let (leader, peer, now_ms) = (self.leader, self.leader.peer(), time::elapsed_ms());
-        // If each quorum has this server, they wait for nobody anyway.
-        let others = peer.membership().quorum().has_quorum_without(&BTreeSet::from([peer.my_id()]));
-        let is_needed = || {
-            if !others || heartbeat::can_be_replaced_quickly(leader, |_| true) {
-                self.replaceable_ms = now_ms;
-            }
-            now_ms - self.replaceable_ms >= peer.times().quick_failover_ms()
-        };
-        leader.learners.check_leader_needed(is_needed, peer.metrics());
     }
 
     fn on_full_tick(&mut self) -> ControlFlow<End> {
@@ -234,45 +166,6 @@ impl<'a> LeadLoop<'a> {
             return elect("proposals wait for servers that a reconfiguration has removed");
         }
         require_quorum(leader)
-    }
-
-    /// Why the leader should try to hand over by itself, the most urgent cause first.
-    fn due_causes(&self, log_lag_ms: u64) -> impl Iterator<Item = Cause> + use<> {
-        let (peer, now_ms) = (self.leader.peer(), time::elapsed_ms());
-        let sync_timeout_ms = i64::try_from(peer.sync_timeout_ms()).unwrap_or(i64::MAX);
-        // An idle follower may be heard only every half tick.
-        let healthy_ms = (sync_timeout_ms / 4).max(peer.tick_time_ms().into());
-        let is_healthy = |link: &LearnerLink| link.is_healthy(now_ms, healthy_ms);
-        // Its clients notice nothing while the followers commit, but the log's queue grows.
-        let is_stuck = log_lag_ms > peer.sync_timeout_ms()
-            && heartbeat::can_be_replaced_quickly(self.leader, is_healthy)
-            && self.leader.learners.all().iter().all(|it| it.failover().lock().hands_over());
-        let promised = peer.roles().promised_epoch();
-        let keeps_one_out = promised > Some(self.start.epoch())
-            && self.leader.sessions.uptime_ms() > sync_timeout_ms;
-        let causes = [
-            (Cause::StuckLog, is_stuck),
-            (Cause::EpochEnds, is_epoch_ending(self.start, self.leader.broadcast.last_proposed())),
-            (Cause::LaterEpoch, keeps_one_out),
-            (Cause::Priority, peer.roles().may_hand_over_by_priority(now_ms)),
-        ];
-        causes.into_iter().filter_map(|(cause, is_due)| is_due.then_some(cause))
-    }
-}
-
-/// Takes the measurements that a failover and the expiry after one depend on.
-fn prepare_failover(leader: &Leader) {
-    let (peer, mut links) = (leader.peer(), leader.learners.all());
-    links.retain(|link| link.failover().lock().is_serving);
-    peer.measure_disk();
-    let followers = links.iter().filter(|link| link.is_participant());
-    if let Some(ms) = followers.filter_map(|link| link.round_trips().current.get_ms()).max() {
-        peer.roles().delays.round_trip_ms = ms.min(ROUND_TRIP_MS_MAX);
-    }
-    leader.sessions.check_locks();
-    if let Some(replaced) = leader.replaced.lock().as_mut() {
-        let serving = links.iter().map(|link| link.sid()).chain([peer.my_id()]).collect();
-        replaced.note_serving(&serving, time::elapsed_ms());
     }
 }
 
@@ -317,7 +210,7 @@ impl PendingReports {
 fn apply_config(leader: &Leader, acceptor: &mut LearnerCnxAcceptor, writer: &ConfigWriter) {
     writer.write_members();
     let membership = leader.peer().membership();
-    leader.learners.retain_voters(|sid| membership.is_voter(sid), leader.peer().metrics());
+    leader.holds.retain_voters(|sid| membership.is_voter(sid));
     leader.peer().reconfiguration().rebind_ports();
     move_listeners(leader, acceptor);
 }
@@ -326,17 +219,6 @@ fn move_listeners(leader: &Leader, acceptor: &mut LearnerCnxAcceptor) {
     if let Some(me) = leader.peer().membership().me() {
         acceptor.move_to(&me.addr);
     }
-}
-
-/// Whether the tree contradicts the digests of its own transactions. Other members may have the
-/// right tree.
-fn contradicts_itself(leader: &Leader) -> bool {
-    let peer = leader.peer();
-    let mismatches = leader.db().tree().mismatches_in_a_row();
-    mismatches >= MISMATCHES_IN_A_ROW
-        && peer.abilities().compares_trees
-        && peer.settings().learner.digest_repair_enabled
-        && peer.divergence().lock().steps_down(time::elapsed_ms())
 }
 
 /// Checks that the servers that answer in time are a quorum, or that the oracle lets one of two

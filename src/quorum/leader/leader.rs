@@ -12,27 +12,25 @@ use crossbeam_channel::Sender;
 
 use super::broadcast::{Broadcast, LeaderEvent, SyncFrom};
 use super::epoch_gate::EpochGate;
+use super::failover::failover_state::Change;
+use super::failover::holds::Holds;
+use super::failover::leader::LeaderFailover;
 use super::guards::duplicate_sids;
 use super::guards::tree_poll::TreePoll;
 use super::learner_link::{LAG_BYTES_MAX, LearnerLink};
 use super::learner_master::{
-    EpochMaster, LearnerError, LearnerMaster, SessionMaster, SyncBegin, SyncMaster,
+    EpochMaster, LearnerError, LearnerMaster, SessionMaster, SyncBegin, SyncMaster, SyncTxns,
 };
 use super::learner_sessions::LearnerSessions;
-use super::learner_sync_throttler::{LearnerSyncThrottler, SyncType};
 use super::learners::Learners;
-use super::txn_log_source::TxnLogSource;
+use super::sync_source::SyncSource;
 use crate::chain::commit_processor::CommitProcessor;
 use crate::client_line;
 use crate::common::millis::ElapsedMs;
-use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
-use crate::failover::expiry::ReplacedLeader;
-use crate::failover::lease::{Confirmed, Lease};
 use crate::guards::ack_connections::AckStatus;
 use crate::guards::divergence::{TreeDigest, TreeVote};
 use crate::guards::unconfirmed_syncs::NumberedSync;
-use crate::metrics::ServerMetrics;
 use crate::peer::quorum_peer::QuorumPeer;
 use crate::proto::{ServerId, Zxid};
 use crate::server::state::zk_database::ZkDatabase;
@@ -41,8 +39,6 @@ use crate::session::leader_session_tracker::LeaderSessionTracker;
 use crate::storage::quorum_database::QuorumDatabase;
 use crate::tree::SnapshotWalk;
 use crate::zab::epoch::StateSummary;
-use crate::zab::sync_plan::{SyncOptions, SyncPacket};
-use zabkeeper_store::session::Owner;
 
 /// The reason to leave a learner that acknowledges what it cannot have. Nothing that it says is worth
 /// more, and its server may be waiting for another connection to take over.
@@ -59,19 +55,14 @@ pub struct Leader {
     /// Proposals, acknowledgements, commits.
     pub broadcast: Broadcast,
     /// The connected learners.
-    pub learners: Learners,
+    pub learners: Arc<Learners>,
     /// The sessions of the learners' clients.
     pub sessions: LearnerSessions,
-    pub(super) lease: Mutex<Lease>,
-    pub(super) elected_ms: ElapsedMs,
-    /// The last leader, if it was replaced for its silence.
-    pub(super) replaced: Mutex<Option<ReplacedLeader>>,
-    tree_poll: TreePoll,
-    txn_log_source: TxnLogSource,
-    /// Servers that must be synchronised with a snapshot next time.
-    snapshot_required: Mutex<BTreeSet<ServerId>>,
-    diff_throttler: Arc<LearnerSyncThrottler>,
-    snap_throttler: Arc<LearnerSyncThrottler>,
+    pub(super) holds: Arc<Holds>,
+    /// `None` with `failover=java`.
+    pub(super) failover: Option<LeaderFailover>,
+    pub(super) tree_poll: TreePoll,
+    source: Arc<SyncSource>,
     tick: AtomicI32,
     /// See [`Leader::quorum_heard_ms`]. Only the leading thread writes it.
     quorum_heard_ms: AtomicI64,
@@ -85,27 +76,21 @@ impl Leader {
     pub fn new(
         peer: &Arc<QuorumPeer>,
         database: &QuorumDatabase,
-        txn_log_source: TxnLogSource,
         summary: StateSummary,
         has_changed_tree: bool,
         events: Sender<LeaderEvent>,
     ) -> Arc<Leader> {
-        let (db, live) = (&database.db, peer.live_settings());
-        let throttler = LearnerSyncThrottler::new;
+        let (db, learners) = (&database.db, Arc::default());
+        let holds = Arc::new(Holds::new(peer, &learners));
         Arc::new(Leader {
             epoch: EpochGate::new(peer, summary),
             broadcast: Broadcast::new(peer, db, database.last_txn_zxid(), events),
-            learners: Learners::default(),
-            // The slot is told under this lock, so that an older end cannot replace a newer one.
-            lease: Mutex::new(Rank::Inbox, Lease::default()),
-            elected_ms: time::elapsed_ms(),
-            replaced: Mutex::new(Rank::Leaf, None),
+            failover: LeaderFailover::new(peer, &learners, &holds),
+            learners,
+            holds,
             sessions: LearnerSessions::new(peer.metrics(), peer.times().hold_ms > 0),
             tree_poll: TreePoll::new(peer, db, has_changed_tree),
-            txn_log_source,
-            snapshot_required: Mutex::new(Rank::Leaf, BTreeSet::new()),
-            diff_throttler: throttler(SyncType::Diff, &live.max_concurrent_diff_syncs),
-            snap_throttler: throttler(SyncType::Snap, &live.max_concurrent_snap_syncs),
+            source: SyncSource::new(peer, database),
             tick: AtomicI32::new(0),
             quorum_heard_ms: AtomicI64::new(time::elapsed_ms().0),
             reconfig_probe: AtomicU64::new(0),
@@ -146,7 +131,7 @@ impl Leader {
             let missing = oldest.as_ref().filter(|(_, acks)| !acks.contains(&link.sid()));
             link.misses(missing.filter(|_| has_to_ack).map(|(zxid, _)| *zxid), now_ms);
             if !link.is_healthy(now_ms, self.peer.tick_time_ms().into()) {
-                link.failover().lock().healthy_since_ms = now_ms;
+                link.note(Change::Unhealthy);
             }
             if link.lags_too_much() {
                 client_line!(
@@ -181,7 +166,7 @@ impl Leader {
         tracker: &Arc<LeaderSessionTracker>,
         commit_processor: Arc<CommitProcessor>,
     ) {
-        self.peer.divergence().lock().serves();
+        self.peer.history_accepted();
         self.broadcast.start_committing(commit_processor);
         let leader = Arc::clone(self);
         let confirm = move |confirmed| {
@@ -207,66 +192,16 @@ impl Leader {
         !self.is_suspended() && self.has_heard_quorum(&followers, time::elapsed_ms() + -within_ms)
     }
 
-    /// Counts the answers to heartbeats, and sets the time from which clients get no answers.
-    pub(super) fn renew_lease(&self) {
-        let (peer, now_ms, links) = (&self.peer, time::elapsed_ms(), self.learners.followers());
-        let voters =
-            links.iter().filter_map(|it| Some((it.sid(), it.failover().lock().confirmed(now_ms)?)));
-        let own = (peer.my_id(), Confirmed { heartbeat_ms: now_ms, heard_ms: now_ms });
-        let mut lease = self.lease.lock();
-        lease.renew(&Vec::from_iter(voters.chain([own])), peer.membership().quorum());
-        peer.server_slot().suspend_at(lease.end_ms(peer.times().lease_ms()));
-    }
-
     /// Whether its lease has ended.
     pub fn is_suspended(&self) -> bool {
-        let length_ms = self.peer.times().lease_ms();
-        self.lease.lock().end_ms(length_ms).is_some_and(|end_ms| time::elapsed_ms() >= end_ms)
+        self.failover.as_ref().is_some_and(LeaderFailover::is_suspended)
     }
 
-    /// Called when moves of sessions have been proposed. Answers them, or asks the followers first.
+    /// Called when moves of sessions have been proposed.
     pub fn moves_proposed(&self) {
-        let Some(tracker) = self.sessions.tracker() else { return };
-        let probe = self.learners.next_link_id();
-        tracker.moves_sent(self.broadcast.last_proposed(), probe);
-        self.answer_moves();
-        if tracker.has_unanswered_moves() {
-            let mut links = self.learners.followers();
-            links.retain(|link| link.failover().lock().is_serving);
-            links.iter().for_each(|link| link.ask(probe, self.peer.metrics()));
+        if let (Some(failover), Some(tracker)) = (&self.failover, self.sessions.tracker()) {
+            failover.moves_proposed(&tracker, self.broadcast.last_proposed());
         }
-    }
-
-    /// Answers the moves that no later leader can miss unnoticed: each quorum has a member that has received
-    /// them, or knows that it may not hold clients.
-    fn answer_moves(&self) {
-        let Some(tracker) = self.sessions.tracker().filter(|it| it.has_unanswered_moves()) else {
-            return;
-        };
-        // A voter may get the permission to hold before a later move. That one gets a call of its own.
-        let later_probe = self.learners.next_link_id();
-        let followers = Vec::from_iter(self.learners.followers().iter().filter_map(|link| {
-            let (state, answered) = (link.failover().lock(), link.sid_probe().answered());
-            let covered = if answered >= state.may_hold_until_probe { u64::MAX } else { answered };
-            state.is_serving.then(|| (link.sid(), Owner::Learner(link.id()), covered))
-        }));
-        let (membership, oracle) = (self.peer.membership(), self.peer.oracle().says());
-        let mut covered_anyway = self.learners.absent_without_hold();
-        covered_anyway.insert(self.peer.my_id());
-        tracker.deliver_moves(|owner, probe| {
-            if probe > later_probe {
-                return false;
-            }
-            // The client's own member gets the answer after the proposal.
-            let have =
-                followers.iter().filter(|(_, link, covered)| *link == owner || *covered >= probe);
-            let sids: BTreeSet<_> =
-                have.map(|(sid, ..)| *sid).chain(covered_anyway.iter().copied()).collect();
-            match membership.committed().has_oracle() {
-                true => membership.quorum().has_quorum(&sids, oracle),
-                false => !membership.quorum().has_quorum_without(&sids),
-            }
-        });
     }
 
     /// When a quorum was last heard.
@@ -303,7 +238,7 @@ impl LearnerMaster for Leader {
 
     fn has_staying_quorum(&self) -> bool {
         let stays = |link: &&Arc<LearnerLink>| {
-            link.has_history() && !link.is_closed() && !link.failover().lock().traits.is_stopping
+            link.has_history() && !link.is_closed() && !link.failover().traits.is_stopping
         };
         let followers = self.broadcast.forwarding_followers();
         let mut staying: BTreeSet<ServerId> =
@@ -314,6 +249,10 @@ impl LearnerMaster for Leader {
 
     fn learners(&self) -> &Learners {
         &self.learners
+    }
+
+    fn holds(&self) -> &Holds {
+        &self.holds
     }
 
     fn epochs(&self) -> &dyn EpochMaster {
@@ -383,12 +322,14 @@ impl LearnerMaster for Leader {
         self.answer_moves();
     }
 
-    fn voter_cannot_hold(&self) {
-        self.answer_moves();
+    fn answer_moves(&self) {
+        if let (Some(failover), Some(tracker)) = (&self.failover, self.sessions.tracker()) {
+            failover.answer_moves(&tracker);
+        }
     }
 
     fn heartbeat_answered(&self) {
-        self.renew_lease();
+        self.failover.iter().for_each(LeaderFailover::renew_lease);
     }
 
     fn remove_learner_handler(&self, link: &LearnerLink) {
@@ -397,6 +338,7 @@ impl LearnerMaster for Leader {
         }
         self.broadcast.stop_forwarding(link);
         self.learners.remove(link);
+        self.holds.note_gone(link);
     }
 
     fn current_tick(&self) -> i32 {
@@ -405,44 +347,28 @@ impl LearnerMaster for Leader {
 }
 
 impl SyncMaster for Leader {
-    fn metrics(&self) -> &ServerMetrics {
-        self.peer.metrics()
-    }
-
-    fn zk_database(&self) -> &ZkDatabase {
-        &self.db
+    fn source(&self) -> &SyncSource {
+        &self.source
     }
 
     fn begin_sync(&self, link: &Arc<LearnerLink>, peer: Zxid) -> Result<SyncBegin, LearnerError> {
-        let is_required = self.snapshot_required.lock().remove(&link.sid());
-        let options = SyncOptions {
-            force_snapshot: self.peer.settings().leader.force_snapshot_sync || is_required,
-            is_txn_log_sync_enabled: self.txn_log_source.is_enabled(),
-        };
+        let options = self.source.take_options(link.sid());
         if duplicate_sids::resolve(&self.peer, &self.broadcast, &self.learners, link)? {
             self.tree_poll.forget(link.sid());
         }
-        self.broadcast.to_learners().begin_sync(link, peer, options, || self.tree_poll.digest())
+        Ok(self.broadcast.to_learners().begin_sync(link, peer, options, || self.tree_poll.digest()))
     }
 
     fn begin_snapshot(&self, link: &Arc<LearnerLink>) -> SnapshotWalk {
         self.broadcast.to_learners().begin_snapshot(link)
     }
 
-    fn join_forwarding(&self, link: &Arc<LearnerLink>, last: Zxid) -> Option<Vec<SyncPacket>> {
+    fn join_forwarding(&self, link: &Arc<LearnerLink>, last: Zxid) -> Option<SyncTxns> {
         self.broadcast.to_learners().join_forwarding(link, last, || self.tree_poll.digest())
     }
 
     fn last_committed(&self) -> Zxid {
         self.broadcast.last_committed()
-    }
-
-    fn txn_log_source(&self) -> &TxnLogSource {
-        &self.txn_log_source
-    }
-
-    fn require_snapshot(&self, sid: ServerId) {
-        self.snapshot_required.lock().insert(sid);
     }
 
     fn tree_digest(&self) -> Option<TreeDigest> {
@@ -457,13 +383,5 @@ impl SyncMaster for Leader {
             self.end(why);
         }
         verdict.is_confirmed
-    }
-
-    fn diff_throttler(&self) -> &Arc<LearnerSyncThrottler> {
-        &self.diff_throttler
-    }
-
-    fn snap_throttler(&self) -> &Arc<LearnerSyncThrottler> {
-        &self.snap_throttler
     }
 }

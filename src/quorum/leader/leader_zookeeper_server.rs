@@ -26,7 +26,6 @@ use crate::chain::txn_logger::TxnLogger;
 use crate::common::millis::ElapsedMs;
 use crate::common::thread::ServerListener;
 use crate::common::time;
-use crate::failover::expiry::{SessionHome, expires_at_ms};
 use crate::failover::successor::Cause;
 use crate::metrics::{Gauges, MetricValue};
 use crate::peer::quorum_peer::QuorumPeer;
@@ -169,7 +168,7 @@ impl ServerRole for LeaderRole {
     }
 
     fn await_delayed_expiries(&self) {
-        if !self.peer().abilities().hands_over {
+        if self.leader.failover.is_none() {
             return;
         }
         let mut ids = self.leader.sessions.lock_holders();
@@ -183,7 +182,7 @@ impl ServerRole for LeaderRole {
     }
 
     fn prepare_stop(&self) {
-        if self.peer().abilities().hands_over
+        if self.leader.failover.is_some()
             && let Err(why) = hand_over::request(&self.leader, Cause::Stop)
         {
             log::info!("Stopping without a successor: {why}");
@@ -262,33 +261,11 @@ impl SessionExpirer for LeaderExpirer {
     }
 
     fn listens_after_stalls(&self) -> bool {
-        self.leader.peer().abilities().hands_over
+        self.leader.failover.is_some()
     }
 
     fn grace_ms(&self, session: &Session) -> i64 {
-        let peer = self.leader.peer();
-        // A learner answers a PING every half tick.
-        let since_ms = time::elapsed_ms() + -i64::from(peer.tick_time_ms());
-        let may_be_holding = |link: &LearnerLink| {
-            let answered = link.sid_probe().answered();
-            link.last_heard_ms() < since_ms && link.failover().lock().may_hold(answered)
-        };
-        let home = match session.owner() {
-            _ if !peer.abilities().hands_over => SessionHome::Serving,
-            Owner::Me => SessionHome::Serving,
-            Owner::Unclaimed => {
-                SessionHome::Unknown(self.leader.elected_ms, self.leader.replaced.lock().clone())
-            }
-            owner @ Owner::Learner(_) => match self.leader.learners.owner(owner) {
-                Some(link) if !may_be_holding(&link) => SessionHome::Serving,
-                None if self.leader.learners.has_ended_without_hold(owner) => SessionHome::Serving,
-                _ => SessionHome::Lost,
-            },
-        };
-        let deadline_ms = session.deadline_ms();
-        let end_ms = expires_at_ms(home, deadline_ms, session.timeout_ms(), peer.times().hold_ms);
-        // The tracker has to ask again at its next tick, because the end may come closer.
-        (end_ms.min(time::elapsed_ms() + 1) - deadline_ms).max(0)
+        self.leader.failover.as_ref().map_or(0, |it| it.grace_ms(session))
     }
 }
 

@@ -25,33 +25,29 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::failover::hand_over_steps::stop_timeout;
+use super::failover::failover_state::Change;
+use super::failover::learner_handler::HandlerFailover;
 use super::guards::duplicate_sid_probe::is_probe;
 use super::learner_link::LearnerLink;
 use super::learner_master::{LearnerError, LearnerMaster, malformed};
-use super::learner_sync_throttler::SyncSlot;
+use super::learner_sync_throttler::{SyncSlot, SyncType};
 use super::out_packet::OutPacket;
-use super::sync_follower::{SyncKind, sync_follower};
+use super::sync_follower::sync_follower;
 use crate::common::config::LearnerType;
 use crate::common::net::wire::Wire;
 use crate::common::thread::{self, OwnedThread};
 use crate::common::time;
 use crate::guards::divergence::TreeVote;
 use crate::jute::{Input, Limits};
-use crate::links::extensions::{Extension, LearnerTraits};
 use crate::links::link_security::after;
 use crate::links::packet_stream::{PacketReader, PacketRef, PacketType, PacketWriter, link_limits};
 use crate::peer::peer_state::ZabState;
 use crate::proto::{Epoch, ServerId, SessionId, Zxid};
 use crate::zab::epoch::StateSummary;
-use crate::zab::proposals::LearnerAcks;
+use crate::zab::learner_sync::PROTOCOL_VERSION;
 
-/// From this version on learners receive the epoch before they report their state.
-const PROTOCOL_VERSION: i32 = 0x10000;
 /// The limit on packets before the introduction. No more than 40 bytes are useful.
 const INTRODUCTION_LIMITS: Limits = Limits { buffer_bytes_max: 1024 };
-/// Each failed election adds one. No learner may use up the epochs.
-const EPOCHS_AHEAD_MAX: i64 = 1000;
 /// The number of acknowledgements that may wait until they count.
 const WAITING_ACKS_MAX: usize = 1 << 20;
 
@@ -61,6 +57,8 @@ pub(super) struct LearnerHandler {
     link: Arc<LearnerLink>,
     wire: Wire,
     sender: Option<OwnedThread>,
+    /// `None` with `failover=java`.
+    failover: Option<HandlerFailover>,
 }
 
 /// Runs even after a panic, so that nobody counts on this learner any more.
@@ -85,7 +83,6 @@ struct Introduction {
     version: i32,
     accepted: Zxid,
     config_version: Zxid,
-    traits: LearnerTraits,
 }
 
 impl LearnerHandler {
@@ -95,7 +92,8 @@ impl LearnerHandler {
         link: Arc<LearnerLink>,
         wire: Wire,
     ) -> LearnerHandler {
-        LearnerHandler { master, link, wire, sender: None }
+        let failover = HandlerFailover::new(&master, &link);
+        LearnerHandler { master, link, wire, sender: None, failover }
     }
 
     /// Runs the thread `LearnerHandler-`*addr*.
@@ -121,6 +119,7 @@ impl LearnerHandler {
         }
     }
 
+    /// `LearnerHandler.run`.
     fn serve(&mut self) -> Result<(), LearnerError> {
         let peer = self.master.peer();
         let timeout = Duration::from_millis(peer.init_timeout_ms().max(1));
@@ -137,9 +136,7 @@ impl LearnerHandler {
         }
         let learner = self.introduce(&mut reader, after(timeout))?;
         let (new_leader, peer_last) = self.agree_on_epoch(&learner, &mut reader, &mut writer)?;
-        if self.master.learners().note_synchronising(&self.link) {
-            self.master.voter_cannot_hold();
-        }
+        self.failover.iter().for_each(HandlerFailover::on_epoch_acked);
         reader.set_limits(link_limits(self.limits()));
         self.wire.set_read_timeout(Some(timeout))?;
         // A snapshot may take long, but the learner must accept each piece in time.
@@ -149,32 +146,15 @@ impl LearnerHandler {
         self.send_new_leader(&learner, new_leader, &mut writer)?;
         self.wire.set_write_timeout(Some(Duration::from_millis(self.write_timeout_ms())))?;
         self.start_sending_packets()?;
-        let mut acks = LearnerAcks::default();
-        self.await_new_leader_ack(new_leader, &mut acks, &mut reader)?;
+        let early_acks = self.await_new_leader_ack(new_leader, &mut reader)?;
         self.synced(kind, slot)?;
         self.master.epochs().wait_for_startup()?;
-        self.keep_stopping_learner();
-        if learner.traits.hold_ms.is_some() {
-            self.master.learners().tell_hold_times(&self.link);
-        }
+        self.failover.iter().for_each(|it| it.before_up_to_date(&self.wire));
         log::debug!("Sending UPTODATE message to {}", learner.sid);
         let packet = PacketType::UpToDate.packet(Zxid::NONE, None);
         self.link.send(OutPacket::Other(packet), self.master.peer().metrics());
-        let mut state = self.link.failover().lock();
-        state.is_serving = true;
-        state.healthy_since_ms = time::elapsed_ms();
-        drop(state);
-        self.read_packets(acks.new_leader_acked(), &mut reader)
-    }
-
-    /// A leader that has handed over on its way out ends once it has UPTODATE. That waits for the other
-    /// followers: without it they are no quorum yet, and Java's join only a leader that a quorum follows.
-    fn keep_stopping_learner(&self) {
-        let is_stopping = self.link.failover().lock().traits.is_stopping;
-        if is_stopping {
-            let may_go = || self.link.is_closed() || self.master.has_staying_quorum();
-            self.master.peer().progress().wait_until(stop_timeout(self.master.peer()), may_go);
-        }
+        self.link.note(Change::Serving);
+        self.read_packets(early_acks, &mut reader)
     }
 
     /// Lets the learner prove who it is, if servers authenticate.
@@ -221,37 +201,23 @@ impl LearnerHandler {
             version: 1,
             accepted: packet.zxid,
             config_version: Zxid(0),
-            traits: LearnerTraits::default(),
         };
-        match &packet.data {
-            None => learner.sid = self.master.learners().next_follower_counter(),
-            Some(data) => {
-                // 8, 12 or 20 bytes, depending on the learner's version. Ours add up to 20.
-                let mut input = Input::unbounded(data);
-                if let Ok(sid) = input.read_i64() {
-                    learner.sid = ServerId(sid);
-                    if let Ok(version) = input.read_i32() {
-                        learner.version = version;
-                        if let Ok(config_version) = input.read_i64().map(Zxid) {
-                            let reconfiguration = self.master.peer().reconfiguration();
-                            if !membership.may_lead(config_version)
-                                && !reconfiguration.disregards(config_version)
-                            {
-                                self.let_others_lead(learner.sid);
-                                return Err(LearnerError::Protocol(
-                                    "Follower is ahead of the leader (has a later activated \
-                                     configuration)"
-                                        .to_owned(),
-                                ));
-                            }
-                            learner.config_version = config_version;
-                            if self.master.peer().abilities().hands_over {
-                                learner.traits = LearnerTraits::decode(input.rest());
-                            }
-                        }
-                    }
-                }
+        // 0, 8, 12 or 20 bytes, depending on the learner's version. Our learners append more.
+        let data = packet.data.as_deref().unwrap_or_default();
+        let field = |at: usize| Input::unbounded(data.get(at..).unwrap_or_default());
+        learner.sid = match packet.data {
+            None => self.master.learners().next_follower_counter(),
+            Some(_) => field(0).read_i64().map_or(learner.sid, ServerId),
+        };
+        learner.version = field(8).read_i32().unwrap_or(learner.version);
+        if let Ok(config_version) = field(12).read_i64().map(Zxid) {
+            let reconfiguration = self.master.peer().reconfiguration();
+            if !membership.may_lead(config_version) && !reconfiguration.disregards(config_version) {
+                self.let_others_lead(learner.sid);
+                let why = "Follower is ahead of the leader (has a later activated configuration)";
+                return Err(LearnerError::Protocol(why.to_owned()));
             }
+            learner.config_version = config_version;
         }
         if learner.sid == self.master.peer().my_id() {
             // Its acknowledgements would count as our own.
@@ -269,16 +235,9 @@ impl LearnerHandler {
                 membership.committed().version()
             ),
         }
-        self.link.failover().lock().traits = learner.traits;
         self.master.epochs().learner(learner.sid, learner_type, learner.config_version);
         self.link.set_learner(learner.sid, learner_type);
-        if learner_type == LearnerType::Participant && membership.is_voter(learner.sid) {
-            self.master.learners().note_voter(
-                learner.sid,
-                learner.traits,
-                self.master.peer().metrics(),
-            );
-        }
+        self.failover.iter().for_each(|it| it.on_info(field(20).rest()));
         Ok(learner)
     }
 
@@ -296,7 +255,7 @@ impl LearnerHandler {
                 "A reconfiguration has changed the members, and this server does not know them. It lets \
                  others lead. Set reconfigEnabled=true as on server {voter}, and restart it"
             );
-            peer.divergence().lock().abstains();
+            peer.abstains();
         }
     }
 
@@ -307,9 +266,15 @@ impl LearnerHandler {
         reader: &mut PacketReader<Wire>,
         writer: &mut PacketWriter<Wire>,
     ) -> Result<(Zxid, Zxid), LearnerError> {
-        let epoch = self.master.epochs().epoch_to_propose(learner.sid, learner.accepted.epoch())?;
-        if learner.accepted.epoch() > epoch {
-            self.note_later_epoch(learner, epoch);
+        let (sid, promised) = (learner.sid, learner.accepted.epoch());
+        let epoch = self.master.epochs().get_epoch_to_propose(sid, promised)?;
+        if promised > epoch {
+            self.failover.iter().for_each(|it| it.on_later_epoch(promised, epoch));
+            crate::client_line!(
+                Warn,
+                "Server {sid} has promised the epoch {promised}, and cannot join the epoch {epoch}. It \
+                 joins after changes of the leader have raised the epoch"
+            );
         }
         let new_leader = Zxid::new(epoch, 0);
         let summary = if learner.version < PROTOCOL_VERSION {
@@ -336,25 +301,6 @@ impl LearnerHandler {
         };
         self.master.epochs().wait_for_epoch_ack(learner.sid, summary)?;
         Ok((new_leader, summary.last_zxid))
-    }
-
-    /// Called for a learner that will refuse `epoch`. If a later one has begun there, its data are not
-    /// known to be this ensemble's.
-    fn note_later_epoch(&self, learner: &Introduction, epoch: Epoch) {
-        let (sid, promised) = (learner.sid, learner.accepted.epoch());
-        let peer = self.master.peer();
-        let never_began = learner.traits.current_epoch.is_some_and(|current| current <= epoch);
-        if never_began
-            && promised.0 - epoch.0 <= EPOCHS_AHEAD_MAX
-            && peer.membership().is_member(sid)
-        {
-            peer.roles().note_promised_epoch(promised);
-        }
-        crate::client_line!(
-            Warn,
-            "Server {sid} has promised the epoch {promised}, and cannot join the epoch {epoch}. It joins \
-             after changes of the leader have raised the epoch"
-        );
     }
 
     fn send_new_leader(
@@ -389,12 +335,14 @@ impl LearnerHandler {
         Ok(())
     }
 
+    /// Returns the ACKs of proposals that came before it (ZOOKEEPER-4685). They may count only now, because
+    /// the history before those proposals was perhaps not on the learner's disk.
     fn await_new_leader_ack(
         &self,
         new_leader: Zxid,
-        acks: &mut LearnerAcks,
         reader: &mut PacketReader<Wire>,
-    ) -> Result<(), LearnerError> {
+    ) -> Result<Vec<Zxid>, LearnerError> {
+        let mut early = Vec::new();
         loop {
             let packet = reader.read_packet()?;
             let zxid = packet.zxid;
@@ -402,7 +350,7 @@ impl LearnerHandler {
                 Some(PacketType::Ack)
                     if zxid.counter() != 0 && zxid.epoch() == new_leader.epoch() =>
                 {
-                    acks.counts(zxid);
+                    early.extend((early.len() < WAITING_ACKS_MAX).then_some(zxid));
                 }
                 // Learners of 3.6 to 3.8.3, 3.9.0 and 3.9.1 pass the history to their logging
                 // thread. That thread acknowledges it like proposals, perhaps before the learner
@@ -411,7 +359,8 @@ impl LearnerHandler {
                     if zxid.counter() != 0 && zxid.epoch() < new_leader.epoch() => {}
                 Some(PacketType::Ack) => {
                     log::debug!("Received NEWLEADER-ACK message from {}", self.link.sid());
-                    return self.master.epochs().wait_for_new_leader_ack(self.link.sid(), zxid);
+                    self.master.epochs().wait_for_new_leader_ack(self.link.sid(), zxid)?;
+                    return Ok(early);
                 }
                 Some(PacketType::TreeAgrees) => {
                     self.master.histories().tree_compared(&self.link, TreeVote::Agrees);
@@ -440,21 +389,15 @@ impl LearnerHandler {
     }
 
     /// Called at the end of the synchronisation.
-    fn synced(&self, kind: SyncKind, slot: SyncSlot) -> io::Result<()> {
+    fn synced(&self, kind: SyncType, slot: SyncSlot) -> io::Result<()> {
         self.link.start_sync_limit_check();
-        self.master.peer().limit_retransmission_pauses(&self.wire);
         drop(slot);
-        let metrics = self.master.peer().metrics();
-        match kind {
-            SyncKind::Snap => {
-                let in_progress = self.master.histories().snap_throttler().sync_in_progress();
-                metrics.inflight_snap_count.add(in_progress.into());
-            }
-            SyncKind::Diff => {
-                let in_progress = self.master.histories().diff_throttler().sync_in_progress();
-                metrics.inflight_diff_count.add(in_progress.into());
-            }
-        }
+        let (metrics, source) = (self.master.peer().metrics(), self.master.histories().source());
+        let (count, throttler) = match kind {
+            SyncType::Snap => (&metrics.inflight_snap_count, &source.snap_throttler),
+            SyncType::Diff => (&metrics.inflight_diff_count, &source.diff_throttler),
+        };
+        count.add(throttler.sync_in_progress().into());
         let timeout = Duration::from_millis(self.master.peer().sync_timeout_ms().max(1));
         self.wire.set_read_timeout(Some(timeout))
     }
@@ -546,31 +489,7 @@ impl LearnerHandler {
             Some(PacketType::TreeDiffers) => {
                 self.master.histories().tree_compared(&self.link, TreeVote::Differs);
             }
-            _ => self.take_extension(&packet)?,
-        }
-        Ok(())
-    }
-
-    fn take_extension(&self, packet: &PacketRef<'_>) -> Result<(), LearnerError> {
-        let (data, now_ms) = (packet.data.unwrap_or_default(), time::elapsed_ms());
-        match Extension::decode(packet.packet_type, packet.zxid, data).map_err(malformed)? {
-            Some(Extension::KeptSessions(claims)) => {
-                self.master.sessions().claim_sessions(&self.link, claims);
-            }
-            Some(Extension::Paused { is_stopping }) => {
-                let mut state = self.link.failover().lock();
-                (state.is_paused, state.traits.is_stopping) = (true, is_stopping);
-            }
-            Some(Extension::Reached(sid)) if self.master.peer().membership().is_voter(sid) => {
-                self.link.failover().lock().reached.insert(sid);
-            }
-            Some(Extension::HeartbeatAck(ack)) if (0..=now_ms.0).contains(&ack.sent_ms.0) => {
-                if ack.heard_after_ms == 0 {
-                    self.link.round_trips().current.add(now_ms - ack.sent_ms);
-                }
-                self.link.failover().lock().last_ack = Some(ack);
-                self.master.heartbeat_answered();
-            }
+            _ if self.failover.as_ref().map_or(Ok(false), |it| it.on_packet(&packet))? => {}
             _ => {
                 crate::client_line!(Warn, "unexpected quorum packet, type: {}", packet.packet_type)
             }

@@ -18,7 +18,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 
-use super::failover::failover_state::FailoverState;
+use super::failover::failover_state::{Change, FailoverState};
 use super::guards::duplicate_sid_probe::DuplicateSidProbe;
 use super::out_packet::OutPacket;
 use super::round_trips::RoundTrips;
@@ -30,6 +30,7 @@ use crate::common::net::send_queue::{Outgoing, SendQueue, Sent};
 use crate::common::net::wire::Wire;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
+use crate::guards::ack_connections::AckSource;
 use crate::guards::divergence::TreeVote;
 use crate::links::extensions::Extension;
 use crate::links::message_tracker::MessageTracker;
@@ -38,7 +39,6 @@ use crate::metrics::ServerMetrics;
 use crate::proto::{ServerId, TxnLogEntry, Zxid};
 use crate::server::report::ObserverReport;
 use crate::zab::answers_in_order::AnswersInOrder;
-use crate::zab::proposals::AckSource;
 use crate::zab::sync_limit_check::SyncLimitCheck;
 
 /// The time that packets wait is measured once per this many packets.
@@ -247,9 +247,13 @@ impl LearnerLink {
         &self.round_trips
     }
 
-    /// Its part in a change of leader.
-    pub fn failover(&self) -> &Mutex<FailoverState> {
-        &self.failover
+    /// A copy of what is known of its part in a change of leader.
+    pub fn failover(&self) -> FailoverState {
+        self.failover.lock().clone()
+    }
+
+    pub(crate) fn note(&self, change: Change) {
+        self.failover.lock().apply(change);
     }
 
     /// Notes the result of its comparison of trees.

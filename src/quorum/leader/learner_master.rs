@@ -6,20 +6,19 @@
 
 use std::sync::Arc;
 
+use super::failover::holds::Holds;
 use super::learner_link::LearnerLink;
-use super::learner_sync_throttler::{LearnerSyncThrottler, SyncThrottleError};
+use super::learner_sync_throttler::SyncThrottleError;
 use super::learners::Learners;
-use super::txn_log_source::TxnLogSource;
+use super::sync_source::SyncSource;
 use crate::common::config::LearnerType;
 use crate::guards::divergence::{TreeDigest, TreeVote};
 use crate::jute::{JuteError, Limits};
-use crate::metrics::ServerMetrics;
 use crate::peer::quorum_peer::QuorumPeer;
-use crate::proto::{Epoch, ServerId, SessionId, Zxid};
-use crate::server::state::zk_database::ZkDatabase;
+use crate::proto::{Epoch, ServerId, SessionId, TxnLogEntry, Zxid};
 use crate::tree::SnapshotWalk;
 use crate::zab::epoch::{EpochError, StateSummary};
-use crate::zab::sync_plan::{SnapReason, SyncPacket, SyncPackets};
+use crate::zab::sync_plan::{SnapReason, SyncStart};
 
 /// The reason why a learner's connection ends.
 #[derive(Debug, thiserror::Error)]
@@ -30,6 +29,9 @@ pub enum LearnerError {
     /// The learner may not follow.
     #[error("{0}")]
     Epoch(#[from] EpochError),
+    /// The leader was restored from a backup, and so many voters were not that it can get no quorum.
+    #[error("too few voters were restored together with this server")]
+    RestoredAlone,
     /// Too many synchronisations are in progress.
     #[error("{0}")]
     Throttled(#[from] SyncThrottleError),
@@ -52,11 +54,19 @@ pub(crate) fn malformed(error: JuteError) -> LearnerError {
     LearnerError::Protocol(format!("malformed packet: {error}"))
 }
 
+/// Committed transactions from memory. The link's queue has everything that follows.
+pub(crate) struct SyncTxns {
+    pub(crate) entries: Vec<Arc<TxnLogEntry>>,
+    /// The learner's last zxid afterwards.
+    pub(crate) last: Zxid,
+    /// The digest of the leader's tree at this moment.
+    pub(crate) tree: Option<TreeDigest>,
+}
+
 /// The way to bring a learner up to date.
 pub(crate) enum SyncBegin {
-    /// DIFF or TRUNC with its transactions, and the digest of the leader's tree at this moment. The
-    /// link's queue has everything that follows.
-    Packets(SyncPackets, Option<TreeDigest>),
+    /// DIFF or TRUNC.
+    Packets(SyncStart, SyncTxns),
     /// Read the log first, then ask [`SyncMaster::join_forwarding`].
     TxnLog,
     /// Send this snapshot. The link's queue has everything that follows.
@@ -81,6 +91,9 @@ pub(crate) trait LearnerMaster: Send + Sync {
 
     /// The connected learners.
     fn learners(&self) -> &Learners;
+
+    /// How long they may hold their clients.
+    fn holds(&self) -> &Holds;
 
     /// Agrees with learners on the epoch.
     fn epochs(&self) -> &dyn EpochMaster;
@@ -111,8 +124,8 @@ pub(crate) trait LearnerMaster: Send + Sync {
     /// Called when a learner has answered a probe of [`LearnerLink::ask`].
     fn answered(&self, _link: &LearnerLink) {}
 
-    /// Called when a voter that synchronises is known to hold no clients.
-    fn voter_cannot_hold(&self) {}
+    /// Answers the moves of sessions that need not wait any longer.
+    fn answer_moves(&self) {}
 
     /// Called when a learner has answered a heartbeat.
     fn heartbeat_answered(&self) {}
@@ -134,8 +147,11 @@ pub(crate) trait EpochMaster {
     fn learner(&self, _sid: ServerId, _learner_type: LearnerType, _config_version: Zxid) {}
 
     /// Waits until a quorum has connected. Returns the new epoch.
-    fn epoch_to_propose(&self, sid: ServerId, accepted_epoch: Epoch)
-    -> Result<Epoch, LearnerError>;
+    fn get_epoch_to_propose(
+        &self,
+        sid: ServerId,
+        accepted_epoch: Epoch,
+    ) -> Result<Epoch, LearnerError>;
 
     /// Waits until a quorum has promised the epoch.
     fn wait_for_epoch_ack(&self, sid: ServerId, summary: StateSummary) -> Result<(), LearnerError>;
@@ -149,11 +165,7 @@ pub(crate) trait EpochMaster {
 
 /// Brings learners up to date.
 pub(crate) trait SyncMaster {
-    /// Metrics.
-    fn metrics(&self) -> &ServerMetrics;
-
-    /// The tree and the sessions.
-    fn zk_database(&self) -> &ZkDatabase;
+    fn source(&self) -> &SyncSource;
 
     /// Chooses the way to bring a learner with the last zxid `peer` up to date. Unless the log has
     /// to be read, the learner becomes a receiver of everything that follows, at the same moment.
@@ -165,16 +177,10 @@ pub(crate) trait SyncMaster {
     /// Called when the learner has everything up to `last`. Makes it a receiver of everything that
     /// follows, and returns the transactions in between. `None` if more has to be read from the log
     /// first.
-    fn join_forwarding(&self, link: &Arc<LearnerLink>, last: Zxid) -> Option<Vec<SyncPacket>>;
+    fn join_forwarding(&self, link: &Arc<LearnerLink>, last: Zxid) -> Option<SyncTxns>;
 
     /// The last transaction that is certainly committed.
     fn last_committed(&self) -> Zxid;
-
-    /// The transaction log on disk.
-    fn txn_log_source(&self) -> &TxnLogSource;
-
-    /// Makes the next synchronisation of this learner a snapshot, because the last one met a hole.
-    fn require_snapshot(&self, sid: ServerId);
 
     /// The current digest for learners to compare their trees with.
     fn tree_digest(&self) -> Option<TreeDigest>;
@@ -182,12 +188,6 @@ pub(crate) trait SyncMaster {
     /// Called when this learner has compared its tree with the leader's. Returns whether a quorum
     /// has the leader's tree.
     fn tree_compared(&self, link: &LearnerLink, vote: TreeVote) -> bool;
-
-    /// Limits simultaneous DIFF and TRUNC synchronisations.
-    fn diff_throttler(&self) -> &Arc<LearnerSyncThrottler>;
-
-    /// Limits simultaneous snapshots.
-    fn snap_throttler(&self) -> &Arc<LearnerSyncThrottler>;
 }
 
 /// Handles the sessions of the learners' clients.

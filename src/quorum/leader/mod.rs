@@ -23,6 +23,7 @@ pub(super) mod out_packet;
 mod proposal_request_processor;
 mod round_trips;
 mod sync_follower;
+pub(super) mod sync_source;
 #[cfg(test)]
 mod tests;
 mod to_be_applied_request_processor;

@@ -10,30 +10,22 @@ use std::io;
 use std::sync::Arc;
 
 use super::learner_link::LearnerLink;
-use super::learner_master::{LearnerError, SyncBegin, SyncMaster};
-use super::learner_sync_throttler::SyncSlot;
+use super::learner_master::{LearnerError, SyncBegin, SyncMaster, SyncTxns};
+use super::learner_sync_throttler::{SyncSlot, SyncType};
 use crate::common::net::wire::Wire;
+use crate::guards::divergence::TreeDigest;
 use crate::jute::OutputExt;
-use crate::links::extensions::encode_tree_digest;
+use crate::links::extensions::Extension;
 use crate::links::packet_stream::{PacketType, PacketWriter};
 use crate::proto::{TxnLogEntry, Zxid};
 use crate::tree::SnapshotWalk;
-use crate::zab::sync_plan::{LogStep, SyncPacket, SyncStart, TxnLogSync};
+use crate::zab::sync_plan::{LogStep, SyncStart, TxnLogSync};
 
 /// The signature after a snapshot.
 const SIGNATURE: &str = "BenWasHere";
 /// How often to read the log again while commits outrun it. With a pause in between this is enough
 /// for any disk. After that the learner is dropped and comes again.
 const LOG_PASSES_MAX: u32 = 200;
-
-/// The kind of a finished synchronisation.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum SyncKind {
-    /// DIFF or TRUNC.
-    Diff,
-    /// SNAP.
-    Snap,
-}
 
 type Writer = PacketWriter<Wire>;
 
@@ -44,50 +36,55 @@ pub(super) fn sync_follower(
     link: &Arc<LearnerLink>,
     peer: Zxid,
     writer: &mut Writer,
-) -> Result<(SyncKind, SyncSlot), LearnerError> {
+) -> Result<(SyncType, SyncSlot), LearnerError> {
     let is_essential = link.is_participant();
     let begin_diff = || -> Result<SyncSlot, LearnerError> {
-        let slot = master.diff_throttler().begin_sync(is_essential)?;
-        let metrics = master.metrics();
-        metrics.inflight_diff_count.add(master.diff_throttler().sync_in_progress().into());
+        let slot = master.source().diff_throttler.begin_sync(is_essential)?;
+        let metrics = master.source().peer.metrics();
+        metrics.inflight_diff_count.add(master.source().diff_throttler.sync_in_progress().into());
         metrics.diff_count.increment();
         Ok(slot)
     };
     match master.begin_sync(link, peer)? {
-        SyncBegin::Packets(packets, tree) => {
+        SyncBegin::Packets(start, txns) => {
             let slot = begin_diff()?;
-            packets.packets(tree).try_for_each(|packet| write_packet(&packet, link, writer))?;
-            Ok((SyncKind::Diff, slot))
+            write_start(start, link, writer)?;
+            write_txns(&txns, writer)?;
+            Ok((SyncType::Diff, slot))
         }
         SyncBegin::TxnLog => {
             let slot = begin_diff()?;
             if sync_from_log(master, link, peer, writer)? {
-                return Ok((SyncKind::Diff, slot));
+                return Ok((SyncType::Diff, slot));
             }
             drop(slot);
             let walk = master.begin_snapshot(link);
             let slot = write_snapshot(master, link, peer, walk, writer)?;
-            Ok((SyncKind::Snap, slot))
+            Ok((SyncType::Snap, slot))
         }
         SyncBegin::Snapshot(walk, reason) => {
             log::debug!("A snapshot for {}: {reason:?}", link.sid());
             let slot = write_snapshot(master, link, peer, walk, writer)?;
-            Ok((SyncKind::Snap, slot))
+            Ok((SyncType::Snap, slot))
         }
     }
 }
 
-fn write_packet(packet: &SyncPacket, link: &LearnerLink, writer: &mut Writer) -> io::Result<()> {
-    match packet {
-        SyncPacket::Start(start) => write_start(*start, link, writer),
-        SyncPacket::Proposal(entry) => {
-            writer.write(PacketType::Proposal, entry.zxid(), Some(entry.bytes()))
-        }
-        SyncPacket::Commit(zxid) => writer.write(PacketType::Commit, *zxid, None),
-        SyncPacket::TreeDigest(tree) => {
-            writer.write(PacketType::TreeDigest, tree.zxid, Some(&encode_tree_digest(tree)))
-        }
+/// The digest goes where the learner has the same history as the leader's tree.
+fn write_txns(SyncTxns { entries, last, tree }: &SyncTxns, writer: &mut Writer) -> io::Result<()> {
+    let mut rest = entries.iter();
+    if let Some(tree) = tree
+        && let Some(count) = tree.position(entries, *last)
+    {
+        rest.by_ref().take(count).try_for_each(|entry| write_txn(entry, writer))?;
+        write_digest(*tree, writer)?;
     }
+    rest.try_for_each(|entry| write_txn(entry, writer))
+}
+
+fn write_digest(tree: TreeDigest, writer: &mut Writer) -> io::Result<()> {
+    let packet = Extension::TreeDigest(tree).packet();
+    writer.write(PacketType::TreeDigest, packet.zxid, packet.data.as_deref())
 }
 
 fn write_start(start: SyncStart, link: &LearnerLink, writer: &mut Writer) -> io::Result<()> {
@@ -112,7 +109,7 @@ fn sync_from_log(
     peer: Zxid,
     writer: &mut Writer,
 ) -> Result<bool, LearnerError> {
-    let (source, tree_bytes) = (master.txn_log_source(), master.zk_database().snapshot_bytes());
+    let (source, tree_bytes) = (&master.source().txn_log, master.source().db.snapshot_bytes());
     match source.is_worth_sending(peer, master.last_committed(), tree_bytes) {
         Ok(true) => {}
         Ok(false) => return Ok(false),
@@ -128,7 +125,7 @@ fn sync_from_log(
             return Ok(false);
         }
     };
-    let mut sync = TxnLogSync::new(peer).with_snapshots(snapshots);
+    let mut sync = TxnLogSync::new(peer, snapshots);
     for pass in 0..LOG_PASSES_MAX {
         if link.is_closed() {
             return Err(LearnerError::Stopped);
@@ -138,7 +135,7 @@ fn sync_from_log(
             return Ok(false);
         }
         if let Some(rest) = master.join_forwarding(link, sync.last()) {
-            rest.iter().try_for_each(|packet| write_packet(packet, link, writer))?;
+            write_txns(&rest, writer)?;
             return Ok(true);
         }
         if sync.last() == before && pass > 0 {
@@ -146,7 +143,19 @@ fn sync_from_log(
             std::thread::park_timeout(std::time::Duration::from_millis(10));
         }
     }
-    master.require_snapshot(link.sid());
+    abandon_log(master, link, &sync)
+}
+
+/// If a part of the log has been sent, only the learner's next connection can get a snapshot.
+fn abandon_log(
+    master: &dyn SyncMaster,
+    link: &LearnerLink,
+    sync: &TxnLogSync,
+) -> Result<bool, LearnerError> {
+    if !sync.has_started() {
+        return Ok(false);
+    }
+    master.source().require_snapshot(link.sid());
     Err(LearnerError::History(sync.last()))
 }
 
@@ -160,16 +169,11 @@ fn read_pass(
     let is_continued = sync.has_started();
     let from = sync.last();
     let committed = master.last_committed();
-    let mut records = match master.txn_log_source().read(from) {
+    let mut records = match master.source().txn_log.read(from) {
         Ok(records) => records,
-        Err(error) if !is_continued => {
-            crate::client_line!(Error, "Unable to read txnlog from disk: {error}");
-            return Ok(false);
-        }
         Err(error) => {
             crate::client_line!(Error, "Unable to read txnlog from disk: {error}");
-            master.require_snapshot(link.sid());
-            return Err(LearnerError::History(from));
+            return abandon_log(master, link, sync);
         }
     };
     loop {
@@ -178,11 +182,7 @@ fn read_pass(
             Ok(None) => break,
             Err(error) => {
                 crate::client_line!(Error, "Txnlog cannot be used for sid {}: {error}", link.sid());
-                if !sync.has_started() {
-                    return Ok(false);
-                }
-                master.require_snapshot(link.sid());
-                return Err(LearnerError::History(sync.last()));
+                return abandon_log(master, link, sync);
             }
         };
         let zxid = entry.zxid();
@@ -210,8 +210,7 @@ fn read_pass(
             }
             Err(reason) => {
                 crate::client_line!(Error, "Txnlog after {} has a hole: {reason:?}", sync.last());
-                master.require_snapshot(link.sid());
-                return Err(LearnerError::History(sync.last()));
+                return abandon_log(master, link, sync);
             }
         }
     }
@@ -227,9 +226,9 @@ fn write_snapshot(
     writer: &mut Writer,
 ) -> Result<SyncSlot, LearnerError> {
     let is_essential = link.is_participant();
-    let slot = master.snap_throttler().begin_sync(is_essential)?;
-    let metrics = master.metrics();
-    let in_progress = master.snap_throttler().sync_in_progress();
+    let slot = master.source().snap_throttler.begin_sync(is_essential)?;
+    let metrics = master.source().peer.metrics();
+    let in_progress = master.source().snap_throttler.sync_in_progress();
     metrics.inflight_snap_count.add(in_progress.into());
     let zxid = walk.zxid();
     writer.write(PacketType::Snap, zxid, None)?;
@@ -240,7 +239,7 @@ fn write_snapshot(
         if is_essential { "exempt" } else { "not exempt" }
     );
     metrics.snap_count.increment();
-    let db = master.zk_database();
+    let db = &master.source().db;
     let out = writer.buffer();
     let sessions = db.sessions();
     out.put_count(sessions.len());
@@ -264,7 +263,7 @@ fn write_snapshot(
             // An epoch has begun, and nothing else has happened.
             tree.zxid = zxid;
         }
-        write_packet(&SyncPacket::TreeDigest(tree), link, writer)?;
+        write_digest(tree, writer)?;
     }
     writer.flush()?;
     Ok(slot)

@@ -551,10 +551,10 @@ fn a_leader_whose_tree_no_quorum_has_lets_another_lead() {
         first.expect(PacketType::UpToDate);
         first
     });
-    assert!(peer.divergence().lock().is_candidate());
+    assert!(peer.divergence().is_candidate());
     let _second = voting(&leading, 2, PacketType::TreeDiffers);
     leading.end();
-    assert!(!peer.divergence().lock().is_candidate());
+    assert!(!peer.divergence().is_candidate());
 }
 
 #[test]
@@ -564,7 +564,7 @@ fn a_leader_that_does_not_know_the_members_lets_another_lead() {
         let mut follower = leading.connect();
         follower.introduce_with(PacketType::FollowerInfo, sid, 0, members);
         follower.expect_end();
-        assert_eq!(leading.peer.divergence().lock().is_candidate(), is_candidate);
+        assert_eq!(leading.peer.divergence().is_candidate(), is_candidate);
     };
     check(9, 0x1_0000_0005, true);
     check(1, 0x1_0000_0005, false);

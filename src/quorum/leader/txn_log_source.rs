@@ -27,7 +27,7 @@ const SHORT_DIFF_TXNS_MAX: u64 = 10_000;
 const SHORT_DIFF_BYTES_MAX: u64 = 500 << 20;
 
 /// Reads committed transactions from the log on disk, for learners.
-pub struct TxnLogSource {
+pub(crate) struct TxnLogSource {
     disk: Arc<dyn Disk>,
     log_dir: PathBuf,
     index: LogIndex,
@@ -38,7 +38,7 @@ pub struct TxnLogSource {
 impl TxnLogSource {
     /// The log of `files`. A negative `snapshot_size_factor` means that it is never used, and 0 that
     /// there is no limit. Above 1 the default is used. All that is as in Java.
-    pub fn new(files: &FileTxnSnapLog, snapshot_size_factor: f64) -> TxnLogSource {
+    pub(crate) fn new(files: &FileTxnSnapLog, snapshot_size_factor: f64) -> TxnLogSource {
         let is_valid = snapshot_size_factor <= 1.0;
         let snapshot_size_factor =
             if is_valid { snapshot_size_factor } else { DEFAULT_SNAPSHOT_SIZE_FACTOR };
@@ -52,7 +52,7 @@ impl TxnLogSource {
     }
 
     /// Whether the log may be used (`isTxnLogSyncEnabled`).
-    pub fn is_enabled(&self) -> bool {
+    pub(crate) fn is_enabled(&self) -> bool {
         self.snapshot_size_factor >= 0.0
     }
 
@@ -61,7 +61,7 @@ impl TxnLogSource {
     ///
     /// A hole must be found here, before the DIFF begins. Later it ends the connection, and a new
     /// leader that needs this learner for its quorum would fail in the same way in each epoch.
-    pub fn is_worth_sending(
+    pub(crate) fn is_worth_sending(
         &self,
         peer: Zxid,
         committed: Zxid,
@@ -73,7 +73,7 @@ impl TxnLogSource {
             return Ok(false);
         }
         let limit = if self.snapshot_size_factor <= 0.0 { u64::MAX } else { limit };
-        let mut trial = TxnLogSync::new(peer).with_snapshots(self.snapshots()?);
+        let mut trial = TxnLogSync::new(peer, self.snapshots()?);
         let (mut txns, mut size) = (0, 0);
         while let Some(entry) = records.next()?.filter(|entry| entry.zxid() <= committed) {
             if let Err(reason) = trial.record(entry.zxid(), committed) {
@@ -93,20 +93,20 @@ impl TxnLogSource {
 
     /// The transactions from `zxid` on, and some before it. So the first one is after `zxid` only if
     /// the log does not go back so far.
-    pub fn read(&self, zxid: Zxid) -> Result<TxnLogRecords, PersistenceError> {
+    pub(crate) fn read(&self, zxid: Zxid) -> Result<TxnLogRecords, PersistenceError> {
         let mut entries = TxnLogIterator::near(&self.disk, &self.log_dir, zxid, &self.index)?;
         Ok(TxnLogRecords { first: entries.next_of_history()?, entries })
     }
 
     /// The zxids in the names of the snapshots, unordered. Includes unreadable ones.
-    pub fn snapshots(&self) -> Result<Vec<Zxid>, PersistenceError> {
+    pub(crate) fn snapshots(&self) -> Result<Vec<Zxid>, PersistenceError> {
         let files = self.snap.find_n_recent_snapshots(usize::MAX)?;
         Ok(files.into_iter().map(|file| file.zxid).collect())
     }
 }
 
 /// The transactions of the log in order.
-pub struct TxnLogRecords {
+pub(crate) struct TxnLogRecords {
     first: Option<TxnLogEntry>,
     entries: TxnLogIterator,
 }
@@ -114,7 +114,7 @@ pub struct TxnLogRecords {
 impl TxnLogRecords {
     /// The next transaction; `None` at the end. Fails if a transaction is missing before the next
     /// one, or may be.
-    pub fn next(&mut self) -> Result<Option<TxnLogEntry>, PersistenceError> {
+    pub(crate) fn next(&mut self) -> Result<Option<TxnLogEntry>, PersistenceError> {
         match self.first.take() {
             Some(first) => Ok(Some(first)),
             None => self.entries.next_of_history(),

@@ -4,7 +4,6 @@
 use std::sync::Arc;
 
 use crate::jute::{Buffer, Input, JuteError};
-use crate::links::extensions::decode_tree_digest;
 use crate::links::packet_stream::PacketType;
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{ServerId, SessionId, TxnLogEntry};
@@ -40,7 +39,6 @@ pub fn decode(packet: QuorumPacket) -> Result<LeaderPacket, JuteError> {
             // Compat: a single byte is not a configuration either (`syncWithLeader`).
             config: packet.data.filter(|text| text.len() > 1),
         },
-        PacketType::TreeDigest => LeaderPacket::TreeDigest(decode_tree_digest(zxid, input.rest())?),
         PacketType::UpToDate => LeaderPacket::UpToDate,
         PacketType::Ping => LeaderPacket::Ping(zxid),
         PacketType::Revalidate => LeaderPacket::Revalidate {

@@ -8,30 +8,29 @@
 //! An error of the leader ends only the connection, also if the log cannot be cut as it asks.
 
 mod dial;
-mod failover;
 
 use std::io;
+use std::ops::ControlFlow::{self, Break, Continue};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::failover::quorum_loss_watch::QuorumLossWatch;
-use super::failover::silence_watch::SilenceWatch;
+use super::failover::LearnerFailover;
 use super::guards::tree_check::{ToLeader, TreeCheck, TreeDiffers};
 use super::leader_link::{LeaderLink, LearnerSender};
 use super::leader_packet;
 use super::leader_queries::LeaderStep;
 use super::learner_zookeeper_server::LearnerZooKeeperServer;
+use super::observer_master::ObserverMaster;
 use crate::chain::txn_logger::LogLag;
 use crate::common::config::QuorumServer;
 use crate::common::log::rate_logger::RateLogger;
-use crate::common::millis::{ElapsedMs, WallMs};
+use crate::common::millis::WallMs;
 use crate::common::net::wire::Wire;
 use crate::common::sync::stop_signal::StopHook;
-use crate::common::thread::StoppableThread;
 use crate::common::time;
 use crate::election::FastLeaderElection;
-use crate::failover::hold_times::HoldTimes;
 use crate::failover::role_memory::Outcome;
+use crate::guards::learner_sync::SyncGuards;
 use crate::jute::{Jute, JuteError};
 use crate::leader::guards::duplicate_sid_probe::is_probe;
 use crate::links::extensions::Extension;
@@ -50,10 +49,8 @@ use crate::server::state::count_writes::CountWrites;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::storage::quorum_database::{DatabaseError, QuorumDatabase};
 use crate::verifier::QuorumVerifier;
-use crate::zab::epoch::StateSummary;
 use crate::zab::learner_sync::{
-    LeaderPacket, LearnerAction, LearnerKind, LearnerStart, LearnerSync, LearnerSyncError,
-    PROTOCOL_VERSION,
+    LeaderPacket, LearnerAction, LearnerKind, LearnerSync, LearnerSyncError, PROTOCOL_VERSION,
 };
 
 /// The number of packets to handle together.
@@ -77,7 +74,7 @@ enum FollowError {
     /// A packet is not allowed at this point.
     #[error("{0}")]
     Protocol(#[from] LearnerSyncError),
-    /// The log cannot be cut as the leader asks. See `quorum::zab::history_cut`.
+    /// The log cannot be cut as the leader asks. See `guards::history_cut`.
     #[error(
         "{0}: the files here do not reach back so far. They stay as they are until this server has a \
          snapshot from its leader, for which it asks next"
@@ -141,31 +138,23 @@ pub(super) fn learn(
         db: Arc::clone(&database.db),
         tree_check: TreeCheck::new(peer, kind, &database.db),
         writer: None,
-        phase: Phase::Synchronizing(Box::new(database)),
+        phase: Phase::Joining(Box::new(database)),
         tree_is_ahead: false,
         connected: None,
         is_synced: false,
-        heard_ms: time::elapsed_ms(),
-        silence: SilenceWatch::new(peer, election),
+        failover: LearnerFailover::new(peer, election, kind),
         log_lag: LogLag::default(),
-        hold_times: None,
         new_role_at: None,
         outcome: Outcome::Abandoned,
-        port_checks: Vec::new(),
-        pausing: None,
         notes: RateLogger::default(),
     };
-    let outcome = learner.run(master);
-    if let Err(error) = &outcome {
+    let result = learner.follow_leader(master);
+    if let Err(error) = &result {
         let what = if kind == LearnerKind::Follower { "following" } else { "observing" };
         log::warn!("Exception when {what} the leader: {error}");
     }
-    if let Some(replaced) = learner.silence.replaced.take() {
-        // That leader can expire no session any more, so the hold counts from now.
-        (learner.outcome, learner.heard_ms) = (Outcome::LeaderSilent(replaced), time::elapsed_ms());
-    }
-    let (next, ended) = (learner.outcome.clone(), learner.end());
-    match outcome {
+    let ended = learner.shutdown();
+    match result {
         Err(FollowError::Disk(error)) => Err(error.into()),
         // A quorum has connected to this leader, and none of its members was restored.
         Err(FollowError::Protocol(LearnerSyncError::EpochTooLow { epoch, .. }))
@@ -173,7 +162,7 @@ pub(super) fn learn(
         {
             Err(restored_alone(peer))
         }
-        _ => Ok((ended?, next)),
+        _ => Ok(ended?),
     }
 }
 
@@ -189,25 +178,19 @@ struct Learner<'a> {
     tree_is_ahead: bool,
     connected: Option<Connected>,
     is_synced: bool,
-    /// When the last packet of the leader was read, other than a heartbeat.
-    heard_ms: ElapsedMs,
-    silence: SilenceWatch<'a>,
+    /// `None` with `failover=java`.
+    failover: Option<LearnerFailover<'a>>,
     log_lag: LogLag,
-    /// `None` under a leader that logs no moves of sessions, such as Java's.
-    hold_times: Option<HoldTimes>,
     /// The reconfiguration that ends this role.
     new_role_at: Option<Zxid>,
     /// It stays decided if the role then ends with an error.
     outcome: Outcome,
-    /// The threads of a hand-over.
-    port_checks: Vec<StoppableThread>,
-    pausing: Option<StoppableThread>,
     /// Limits log lines about ignored packets, which may be many.
     notes: RateLogger,
 }
 
 enum Phase {
-    Synchronizing(Box<QuorumDatabase>),
+    Joining(Box<QuorumDatabase>),
     Serving(Box<LearnerZooKeeperServer>),
     /// Only during the change from one to the other.
     Changing,
@@ -223,6 +206,15 @@ struct Connected {
     since: Instant,
 }
 
+/// The leader's packets, and the rules that handle them.
+struct Stream {
+    reader: PacketReader<Wire>,
+    core: LearnerSync,
+    guards: SyncGuards,
+    /// What the rules have decided, until it is carried out.
+    actions: Vec<LearnerAction>,
+}
+
 impl Connected {
     fn to_leader(&self) -> ToLeader<'_> {
         (self.leader.id, &self.link)
@@ -230,73 +222,15 @@ impl Connected {
 }
 
 impl Learner<'_> {
-    fn run(&mut self, master: Option<QuorumServer>) -> Result<(), FollowError> {
+    /// `Follower.followLeader` and `Observer.observeLeader`.
+    fn follow_leader(&mut self, master: Option<QuorumServer>) -> Result<(), FollowError> {
         self.peer.set_zab_state(ZabState::Discovery);
-        let id = self.peer.state().current_vote().id;
-        let membership = self.peer.membership();
-        let voters = membership.configurations().map(|one| one.all_members().get(&id));
-        let leader = voters.into_iter().flatten().next().cloned().ok_or_else(|| {
-            log::warn!("Couldn't find the leader with id = {id}");
-            FollowError::NoLeader
-        })?;
-        // It needs a quorum before it sends any history.
-        let mut quorum_watch = QuorumLossWatch::listen(self.peer);
+        let leader = self.find_leader()?;
         let started = Instant::now();
-        let (mut reader, mut core, first) =
-            self.reach(&master.unwrap_or(leader), &mut quorum_watch)?;
-        let (mut quorum_watch, mut first) = (Some(quorum_watch), Some(first));
-        let mut actions = Vec::new();
-        while self.peer.is_running() {
-            let was_acknowledged = core.has_acknowledged();
-            let packet = first.take().map_or_else(|| self.next_packet(&mut reader), Ok)?;
-            let now_ms = time::elapsed_ms();
-            if packet.packet_type != PacketType::Heartbeat.as_i32() {
-                self.heard_ms = now_ms;
-            }
-            let outcome = read_batch(packet, &mut reader, &mut core, &mut actions);
-            if core.has_leader_quorum() {
-                drop(quorum_watch.take());
-            }
-            if core.has_refused_history() {
-                // The leader would send the same again.
-                self.peer.divergence().lock().history_refused();
-            }
-            // Carry out the actions from before the invalid packet.
-            self.carry_out(&core, &mut actions, &mut reader)?;
-            if let Some(zxid) = self.new_role_at {
-                log::info!("The configuration {zxid} gives this server another role or leader");
-                if let Some(server) = self.serving() {
-                    // Java's servers leave at once, so the client that asked mostly gets no answer.
-                    server.await_replies(zxid, LAST_REPLIES_TIMEOUT);
-                }
-                return Ok(());
-            }
-            if let Some(writer) = &self.writer {
-                self.peer.reconfiguration().rebind_ports();
-                if self.peer.reconfiguration().are_files_outdated() {
-                    writer.write_members();
-                }
-                if self.tree_check.take_copy_confirmed() {
-                    writer.confirm_copied_tree();
-                }
-            }
-            if let Some(extension) = outcome?
-                && self.on_extension(extension, reader.get_ref(), now_ms)?.is_break()
-            {
-                return Ok(());
-            }
-            self.acknowledge_heartbeat(now_ms);
-            // The history, and what an observer gets from a follower, may be from a Java leader.
-            if self.kind == LearnerKind::Follower && self.is_serving() {
-                let leader = self.connected.as_ref().ok_or(FollowError::NoLeader)?.to_leader();
-                self.tree_check.check_transactions(&core, leader)?;
-            }
-            if !was_acknowledged && core.has_acknowledged() {
-                // The leader sends a PING every half tick from now on.
-                self.set_timeout(&reader, self.peer.live_settings().sync_limit.int())?;
-                self.peer.limit_retransmission_pauses(reader.get_ref());
-            }
-            if core.is_serving() && !self.is_synced {
+        let (mut stream, mut packet) = self.register_with_leader(&master.unwrap_or(leader))?;
+        // `syncWithLeader` until UPTODATE, and then `processPacket`.
+        while self.peer.is_running() && self.process_packets(packet, &mut stream)?.is_continue() {
+            if stream.core.is_serving() && !self.is_synced {
                 self.is_synced = true;
                 self.report_held_sessions();
                 self.peer.set_zab_state(ZabState::Broadcast);
@@ -307,47 +241,112 @@ impl Learner<'_> {
                     LearnerKind::Observer { .. } => metrics.observer_sync_time.add(millis),
                 }
             }
+            packet = self.read_packet(&mut stream)?;
         }
         Ok(())
     }
 
-    /// Waits for a packet, as long as the leader may be silent.
-    fn next_packet(
-        &mut self,
-        reader: &mut PacketReader<Wire>,
-    ) -> Result<QuorumPacket, FollowError> {
-        loop {
-            match reader.read_packet() {
-                Ok(packet) => return Ok(packet),
-                Err(error) => self.silence.outlast(reader, error)?,
-            }
+    fn find_leader(&self) -> Result<QuorumServer, FollowError> {
+        let (id, membership) = (self.peer.state().current_vote().id, self.peer.membership());
+        let voters = membership.configurations().map(|one| one.all_members().get(&id));
+        voters.into_iter().flatten().next().cloned().ok_or_else(|| {
+            log::warn!("Couldn't find the leader with id = {id}");
+            FollowError::NoLeader
+        })
+    }
+
+    fn read_packet(&mut self, stream: &mut Stream) -> io::Result<QuorumPacket> {
+        match &mut self.failover {
+            Some(failover) => failover.read(&mut stream.reader),
+            None => stream.reader.read_packet(),
         }
     }
 
-    /// The learner's position, according to its disk.
-    fn start(&self) -> LearnerStart {
-        let (last_logged_zxid, must_write_snapshot) = match &self.phase {
-            Phase::Synchronizing(database) => (
-                database.last_logged_zxid(),
-                database.snap_log.should_force_write_initial_snapshot(),
-            ),
-            _ => (Zxid::NONE, false),
-        };
-        let vote = self.peer.state().current_vote();
-        let current_epoch = self.peer.epochs().current_epoch();
-        let leader = match vote.is_designated() {
-            // It has everything that was committed.
-            true => StateSummary { current_epoch, last_zxid: last_logged_zxid },
-            false => StateSummary { current_epoch: vote.peer_epoch, last_zxid: vote.zxid },
-        };
-        LearnerStart {
-            kind: self.kind,
-            accepted_epoch: self.peer.epochs().accepted_epoch(),
-            current_epoch,
-            last_logged_zxid,
-            must_write_snapshot,
-            wants_snapshot: self.peer.divergence().lock().wants_snapshot(),
-            leader,
+    /// Handles a packet and those that have arrived with it. `Break` if the role ends.
+    fn process_packets(
+        &mut self,
+        first: QuorumPacket,
+        stream: &mut Stream,
+    ) -> Result<ControlFlow<()>, FollowError> {
+        let was_acknowledged = stream.core.has_acknowledged();
+        let extension = read_batch(first, stream);
+        if let Some(failover) = self.failover.as_mut().filter(|_| stream.core.has_leader_quorum()) {
+            failover.quorum_watch = None;
+        }
+        if stream.guards.has_refused_history {
+            self.peer.history_refused();
+        }
+        // The actions from before an invalid packet are carried out too.
+        self.carry_out(stream)?;
+        if let Some(zxid) = self.new_role_at {
+            log::info!("The configuration {zxid} gives this server another role or leader");
+            if let Some(serving) = self.serving() {
+                // Java's servers leave at once, so the client that asked mostly gets no answer.
+                serving.server().await_replies(zxid, LAST_REPLIES_TIMEOUT);
+            }
+            return Ok(Break(()));
+        }
+        if let Some(writer) = &self.writer {
+            self.peer.reconfiguration().rebind_ports();
+            if self.peer.reconfiguration().are_files_outdated() {
+                writer.write_members();
+            }
+        }
+        if let Some(outcome) = self.run_additions(extension?, stream)? {
+            self.outcome = outcome;
+            return Ok(Break(()));
+        }
+        if !was_acknowledged && stream.core.has_acknowledged() {
+            // The leader sends a PING every half tick from now on.
+            self.set_timeout(&stream.reader, self.peer.live_settings().sync_limit.int())?;
+            if self.failover.is_some() {
+                self.peer.limit_retransmission_pauses(stream.reader.get_ref());
+            }
+        }
+        Ok(Continue(()))
+    }
+
+    /// Calls the guards and the quick failover after a batch, which may have ended with one of their packets.
+    /// Returns the outcome if the role ends.
+    fn run_additions(
+        &mut self,
+        extension: Option<Extension>,
+        stream: &Stream,
+    ) -> Result<Option<Outcome>, FollowError> {
+        let Stream { reader, core, guards, .. } = stream;
+        let leader = self.connected.as_ref().ok_or(FollowError::NoLeader)?.to_leader();
+        let server = if let Phase::Serving(it) = &mut self.phase { Some(&mut **it) } else { None };
+        match (extension, &mut self.failover) {
+            (Some(Extension::TreeDigest(_)), _) if !self.peer.has_guards() => {}
+            (Some(Extension::TreeDigest(digest)), _) => {
+                self.tree_check.compare(guards, core.has_acknowledged(), digest, leader)?;
+                self.pass_on_confirmation();
+            }
+            (Some(extension), Some(failover)) => {
+                if let Some(outcome) = failover.on_extension(extension, server, reader.get_ref())? {
+                    return Ok(Some(outcome));
+                }
+            }
+            (Some(_), None) => self.notes.rate_limit_log("Unknown packet type", None),
+            (None, _) => {}
+        }
+        if let (Phase::Serving(server), Some(writer)) = (&self.phase, &self.writer) {
+            if self.tree_check.take_copy_confirmed() {
+                writer.confirm_copied_tree();
+            }
+            self.failover.iter_mut().for_each(|it| it.acknowledge_heartbeat(server));
+            // The history, and what an observer gets from a follower, may be from a Java leader.
+            if self.kind == LearnerKind::Follower {
+                self.tree_check.check_transactions(guards, leader)?;
+            }
+        }
+        Ok(None)
+    }
+
+    /// Tells the observers of this server if a quorum has its tree.
+    fn pass_on_confirmation(&self) {
+        if let Some(observers) = self.observers().filter(|_| self.tree_check.is_confirmed()) {
+            observers.tree_confirmed();
         }
     }
 
@@ -358,16 +357,11 @@ impl Learner<'_> {
         reader.get_ref().set_write_timeout(timeout)
     }
 
-    /// Carries out the core's actions in order, and empties `actions`. Combines actions where that
+    /// Carries out the core's actions in order. Combines actions where that
     /// makes no visible difference.
-    fn carry_out(
-        &mut self,
-        core: &LearnerSync,
-        actions: &mut Vec<LearnerAction>,
-        reader: &mut PacketReader<Wire>,
-    ) -> Result<(), FollowError> {
+    fn carry_out(&mut self, stream: &mut Stream) -> Result<(), FollowError> {
         let (mut to_apply, mut to_log, mut to_commit) = (Vec::new(), Vec::new(), Vec::new());
-        for action in actions.drain(..) {
+        for action in stream.actions.drain(..) {
             match action {
                 // Neither is durable before an Fsync, so their order may change.
                 LearnerAction::Log(entry) => self.database().snap_log.append(&entry)?,
@@ -389,20 +383,9 @@ impl Learner<'_> {
                     to_commit.push(LeaderStep::Commit(entry));
                 }
                 LearnerAction::CommitSync => to_commit.extend(self.server().next_sync()),
-                LearnerAction::CompareTree(_) if !self.peer.abilities().compares_trees => {}
-                LearnerAction::CompareTree(digest) => {
-                    self.apply(&mut to_apply);
-                    let leader = self.connected.as_ref().ok_or(FollowError::NoLeader)?.to_leader();
-                    self.tree_check.compare(core, digest, leader)?;
-                    if self.tree_check.is_confirmed()
-                        && let Some(server) = self.serving()
-                    {
-                        server.tree_confirmed();
-                    }
-                }
                 other => {
                     self.apply(&mut to_apply);
-                    self.carry_out_one(other, reader)?;
+                    self.carry_out_one(other, &mut stream.reader)?;
                     if self.new_role_at.is_some() && !self.is_serving() {
                         break; // Compat: such a learner acknowledges no UPTODATE.
                     }
@@ -414,7 +397,7 @@ impl Learner<'_> {
             self.count_proposals(&to_log);
             self.server().log(&to_log);
             if self.kind == (LearnerKind::Observer { has_log: true }) {
-                let synced = self.server().last_synced_zxid();
+                let synced = self.server().server().stats().last_synced_zxid();
                 let lag_ms = self.log_lag.measure(last.zxid(), synced);
                 if lag_ms > self.peer.sync_timeout_ms() {
                     return Err(FollowError::LogLags(lag_ms));
@@ -450,20 +433,20 @@ impl Learner<'_> {
                 self.peer.state().set_sync_mode(SyncMode::Diff);
             }
             LearnerAction::Truncate(zxid) => {
-                self.peer.roles().loses_log();
+                self.peer.note_log_lost();
                 log::warn!("Truncating log to get in sync with the leader {zxid}");
                 self.peer.state().set_sync_mode(SyncMode::Trunc);
                 self.truncate(zxid)?;
             }
             LearnerAction::LoadSnapshot(zxid) => {
-                self.peer.roles().loses_log();
+                self.peer.note_log_lost();
                 log::info!("Getting a snapshot from leader {zxid}");
                 self.peer.state().set_sync_mode(SyncMode::Snap);
                 self.tree_is_ahead = true;
                 self.database().deserialize_snapshot(reader, zxid)?;
             }
             LearnerAction::LoadNothing => {
-                self.peer.roles().loses_log();
+                self.peer.note_log_lost();
                 log::info!("Getting the whole history from the leader");
                 self.tree_is_ahead = true;
                 self.database().start_from_nothing()?;
@@ -521,7 +504,6 @@ impl Learner<'_> {
             LearnerAction::Note(note) => self.notes.rate_limit_log(note, None),
             LearnerAction::Log(_)
             | LearnerAction::Apply(_)
-            | LearnerAction::CompareTree(_)
             | LearnerAction::LogProposal(_)
             | LearnerAction::Commit(_)
             | LearnerAction::CommitSync => unreachable!("`carry_out` combines {action:?}"),
@@ -566,9 +548,10 @@ impl Learner<'_> {
             // Otherwise the SyncThread does it, because this thread has to answer pings.
             self.peer.sync_activated_config()?;
         }
-        if let (Some(leader), Some(zxid), Some(server)) = (designated_leader, zxid, self.serving())
+        if let (Some(leader), Some(zxid), Some(observers)) =
+            (designated_leader, zxid, self.observers())
         {
-            server.config_activated(zxid, leader);
+            observers.config_activated(zxid, leader);
         }
         let Some(activated) = activated else { return Ok(()) };
         if let (Some(leader), Some(zxid)) = (designated_leader, zxid)
@@ -624,7 +607,7 @@ impl Learner<'_> {
                     return Err(FollowError::Forgotten(zxid));
                 }
             }
-            self.peer.divergence().lock().history_refused();
+            self.peer.history_refused();
         }
         cut?;
         self.peer.reconfiguration().log_cut(zxid);
@@ -642,7 +625,7 @@ impl Learner<'_> {
             LearnerKind::Observer { .. } => PacketType::ObserverInfo,
         };
         let mut data = info.to_bytes();
-        self.traits().encode(&mut data);
+        self.failover.iter().for_each(|it| it.traits().encode(&mut data));
         self.connected().link.send(&[kind.packet(zxid, Some(data.into()))]);
     }
 
@@ -681,26 +664,23 @@ impl Learner<'_> {
         self.writer = Some(ConfigWriter::start(self.peer)?);
         let connected = self.connected();
         let (leader, link) = (connected.leader.id, Arc::clone(&connected.link));
-        let Phase::Synchronizing(database) = std::mem::replace(&mut self.phase, Phase::Changing)
-        else {
+        let Phase::Joining(database) = std::mem::replace(&mut self.phase, Phase::Changing) else {
             unreachable!("StartServing comes once");
         };
-        self.peer.divergence().lock().serves();
+        self.peer.history_accepted();
         database.show_config();
         database.db.tree_mut().begin_comparing();
-        let times = self.hold_times;
+        let times = self.failover.as_ref().and_then(|it| it.hold_times);
         client_hold::role_begins(self.peer, epoch, times);
         match LearnerZooKeeperServer::start(self.peer, self.kind, leader, &link, times, *database) {
             Ok(server) => {
-                if self.tree_check.is_confirmed() {
-                    server.tree_confirmed();
-                }
                 self.phase = Phase::Serving(Box::new(server));
+                self.pass_on_confirmation();
             }
             Err((error, database)) => {
                 // If the log is lost, the process ends.
                 if let Some(database) = database {
-                    self.phase = Phase::Synchronizing(database);
+                    self.phase = Phase::Joining(database);
                 }
                 return Err(error.into());
             }
@@ -724,7 +704,7 @@ impl Learner<'_> {
         let mut data = Vec::new();
         // A probe may come with each sync, which is too often to look at all sessions.
         if !is_probe(zxid) {
-            self.server().ping_observers();
+            self.observers().inspect(|it| it.ping());
             data = self.server().active_sessions();
         }
         self.connected().link.send(&[PacketType::Ping.packet(zxid, Some(data.into()))]);
@@ -750,7 +730,7 @@ impl Learner<'_> {
 
     /// For the actions before `StartServing`.
     fn database(&mut self) -> &mut QuorumDatabase {
-        let Phase::Synchronizing(database) = &mut self.phase else {
+        let Phase::Joining(database) = &mut self.phase else {
             unreachable!("an action of the synchronisation has come after StartServing");
         };
         database
@@ -763,8 +743,12 @@ impl Learner<'_> {
     fn serving(&self) -> Option<&LearnerZooKeeperServer> {
         match &self.phase {
             Phase::Serving(server) => Some(server),
-            Phase::Synchronizing(_) | Phase::Changing => None,
+            Phase::Joining(_) | Phase::Changing => None,
         }
+    }
+
+    fn observers(&self) -> Option<&ObserverMaster> {
+        self.serving()?.observers()
     }
 
     /// For the actions after `StartServing`.
@@ -776,9 +760,9 @@ impl Learner<'_> {
         self.connected.as_ref().unwrap_or_else(|| unreachable!("the role begins by connecting"))
     }
 
-    /// Close the socket first, so that no later step waits for the leader.
-    fn end(mut self) -> Result<QuorumDatabase, PersistenceError> {
-        (self.port_checks, self.pausing) = Default::default();
+    /// Closes the socket first, so that no later step waits for the leader.
+    fn shutdown(mut self) -> Result<(QuorumDatabase, Outcome), PersistenceError> {
+        let hold = self.failover.take().map(|it| it.end(&mut self.outcome));
         if let Some(connected) = &self.connected {
             let started = Instant::now();
             connected.link.close();
@@ -799,7 +783,7 @@ impl Learner<'_> {
             if self.kind == LearnerKind::Follower { "Follower" } else { "Observer" }
         );
         let database = match std::mem::replace(&mut self.phase, Phase::Changing) {
-            Phase::Synchronizing(mut database) => {
+            Phase::Joining(mut database) => {
                 if self.tree_is_ahead {
                     database.reload()?;
                 }
@@ -807,15 +791,15 @@ impl Learner<'_> {
                 *database
             }
             Phase::Serving(server) => {
-                let times = self.hold_times.unwrap_or_default();
-                server.shutdown(times, client_hold::role_ends(self.peer, times, self.heard_ms))?
+                let (times, heard_ms) = hold.unwrap_or_default();
+                server.shutdown(times, client_hold::role_ends(self.peer, times, heard_ms))?
             }
             Phase::Changing => {
                 let why = "the server of the role did not start".to_owned();
                 return Err(PersistenceError::Poisoned(why));
             }
         };
-        Ok(database)
+        Ok((database, self.outcome))
     }
 }
 
@@ -825,18 +809,20 @@ fn age_ms(entry: &TxnLogEntry, now_ms: WallMs) -> i64 {
 }
 
 /// Handles a packet and all that have arrived after it. A snapshot ends the batch, because its data
-/// follows on the stream. So does a packet about a change of leader, which is returned.
+/// follows on the stream. So does a packet that Java does not have, which is returned.
 fn read_batch(
     mut packet: QuorumPacket,
-    reader: &mut PacketReader<Wire>,
-    core: &mut LearnerSync,
-    actions: &mut Vec<LearnerAction>,
+    Stream { reader, core, guards, actions }: &mut Stream,
 ) -> Result<Option<Extension>, FollowError> {
     let mut count = 1;
     loop {
         let data = packet.data.as_deref().unwrap_or_default();
-        if let Some(step) = Extension::decode(packet.packet_type, packet.zxid, data)? {
-            return Ok(Some(step));
+        match Extension::decode(packet.packet_type, packet.zxid, data)? {
+            Some(Extension::TreeDigest(digest)) => {
+                return Ok(guards.on_digest(core, digest, actions)?.map(Extension::TreeDigest));
+            }
+            Some(extension) => return Ok(Some(extension)),
+            None => {}
         }
         let decoded = leader_packet::decode(packet)?;
         let ends_batch = matches!(decoded, LeaderPacket::Snap(_) | LeaderPacket::UpToDate);
@@ -846,7 +832,7 @@ fn read_batch(
             LeaderPacket::UpToDate => log::info!("Learner received UPTODATE message"),
             _ => {}
         }
-        core.on_packet(decoded, actions)?;
+        guards.on_packet(core, decoded, actions)?;
         if ends_batch || count == BATCH_MAX {
             return Ok(None);
         }

@@ -209,7 +209,7 @@ impl ServerRole for LearnerRole {
         let voters = membership.committed().voting_members();
         let Some(sid) = master_named(name, voters, port) else { return false };
         log::info!("An operator makes this observer follow server {sid}");
-        self.peer.learner_masters().lock().prescribe(sid);
+        self.peer.prescribe_learner_master(sid);
         // The role ends, and the next one begins with that server.
         self.queries.link().close();
         true

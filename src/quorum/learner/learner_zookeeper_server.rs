@@ -9,9 +9,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 
-use super::failover::hand_over;
 use super::follower_request_processor::FollowerRequestProcessor;
 use super::leader_link::LeaderLink;
 use super::leader_queries::{LeaderQueries, LeaderStep};
@@ -20,11 +18,9 @@ use super::observer_master::{self, ObserverMaster, RunningObserverMaster};
 use super::send_ack_request_processor;
 use crate::chain::commit_processor::{Commit, CommitProcessor};
 use crate::chain::txn_logger::TxnLogger;
-use crate::common::millis::ElapsedMs;
-use crate::common::thread::StoppableThread;
 use crate::failover::hold_times::HoldTimes;
 use crate::jute::OutputExt;
-use crate::links::extensions::{Extension, Heartbeat};
+use crate::links::extensions::Extension;
 use crate::peer::quorum_peer::QuorumPeer;
 use crate::persistence::PersistenceError;
 use crate::proto::{ServerId, SessionId, TxnLogEntry, Zxid};
@@ -144,11 +140,6 @@ impl LearnerZooKeeperServer {
         }
     }
 
-    /// The last transaction that is durable here.
-    pub fn last_synced_zxid(&self) -> Zxid {
-        self.running.server().stats().last_synced_zxid()
-    }
-
     /// Makes reads of the proposal's paths wait briefly for its commit.
     pub fn note_proposal(&self, entry: &TxnLogEntry) {
         self.role.proposed_paths.note(entry);
@@ -179,88 +170,26 @@ impl LearnerZooKeeperServer {
         requester.map(LeaderStep::Answer)
     }
 
-    /// Called when the configuration of the reconfiguration `zxid` is in effect, before its commit.
-    /// Observers then get both in one packet.
-    pub fn config_activated(&self, zxid: Zxid, designated_leader: ServerId) {
-        if let Some(running) = &self.observer_master {
-            running.master().config_activated(zxid, designated_leader);
-        }
-    }
-
-    /// Called when the leader has said that a quorum has its tree, which is also this server's.
-    pub fn tree_confirmed(&self) {
-        if let Some(running) = &self.observer_master {
-            running.master().tree_confirmed();
-        }
-    }
-
-    /// Called when the leader pings this server, which then pings its observers.
-    pub fn ping_observers(&self) {
-        if let Some(running) = &self.observer_master {
-            running.master().ping();
-        }
-    }
-
     /// Handles the leader's answer about a session.
     pub fn revalidated(&self, id: SessionId, moved_at: Option<Zxid>) {
         self.role.revalidated(self.running.server(), id, moved_at);
     }
 
-    /// See [`hand_over::pause`].
-    pub(super) fn pause(
-        &mut self,
-        peer: &Arc<QuorumPeer>,
-        times: HoldTimes,
-        timeout_ms: i64,
-    ) -> io::Result<StoppableThread> {
-        // An observer that hears of the next leader first would join this role as it ends, and
-        // then close the connections that it holds.
-        if let Some(running) = &mut self.observer_master {
-            running.stop_accepting();
-        }
-        let observers = self.observer_master.as_ref().map(RunningObserverMaster::master);
-        hand_over::pause(
-            peer,
-            self.running.server(),
-            observers,
-            self.queries.link(),
-            times,
-            timeout_ms,
-        )
+    pub(super) fn server(&self) -> &Arc<ZooKeeperServer> {
+        self.running.server()
     }
 
-    /// Called when the leader allows other holds than before.
-    pub(super) fn pass_on_hold_times(&self, times: HoldTimes) {
-        if let Some(running) = &self.observer_master {
-            running.master().allow_hold_in_hand_overs(times);
-        }
+    pub(super) fn link(&self) -> &Arc<LeaderLink> {
+        self.queries.link()
     }
 
-    /// Passes a heartbeat on to the observers, so that they stop answering when this server does.
-    pub(super) fn pass_on_heartbeat(&self, beat: Heartbeat, sent_ms: ElapsedMs) {
-        let beat = Extension::Heartbeat(Some(Heartbeat { sent_ms, may_replace: false, ..beat }));
-        for link in self.observer_master.iter().flat_map(|it| it.master().learners.all()) {
-            if link.failover().lock().gets_heartbeats() {
-                link.tell(&beat, self.running.server().metrics());
-            }
-        }
+    /// The part that serves observers, if there is one.
+    pub(super) fn observers(&self) -> Option<&ObserverMaster> {
+        self.observer_master.as_ref().map(RunningObserverMaster::master)
     }
 
-    /// Whether all of them would.
-    pub(super) fn can_observers_suspend(&self) -> bool {
-        self.observer_master.iter().all(|it| it.master().learners.can_all_suspend())
-    }
-
-    /// Tells the observers who leads next.
-    pub(super) fn name_leader(&self, next: ServerId, last: Zxid) {
-        if let Some(running) = &self.observer_master {
-            running.master().learners.name_leader((next, false), last, &running.master().peer);
-        }
-    }
-
-    /// See [`ZooKeeperServer::await_replies`].
-    pub fn await_replies(&self, zxid: Zxid, timeout: Duration) {
-        self.running.server().await_replies(zxid, timeout);
+    pub(super) fn stop_accepting_observers(&mut self) {
+        self.observer_master.iter_mut().for_each(RunningObserverMaster::stop_accepting);
     }
 
     /// Shuts down the server: all commits are applied, and all proposals are on the disk. Close the
@@ -277,7 +206,7 @@ impl LearnerZooKeeperServer {
         self.running.hold_clients(hold);
         if let Some(running) = &self.observer_master {
             // The leader loses this server, so it extends the sessions of its observers too.
-            running.master().learners.allow_hold(times, self.running.server().metrics());
+            running.master().holds.allow(times);
         }
         drop(self.observer_master);
         let died = || PersistenceError::Poisoned("the thread that logs has died".to_owned());

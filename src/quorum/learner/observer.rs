@@ -6,7 +6,6 @@
 //! With `observerMasterPort` it follows one of the followers instead of the leader.
 //! [`learner_masters`](crate::zab::learner_masters) chooses it.
 
-use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
 use super::learner;
@@ -30,7 +29,7 @@ pub fn observe(
     let kind = LearnerKind::Observer { has_log: peer.is_sync_enabled() };
     let result = learner::learn(peer, election, kind, master, database);
     if peer.state().zab_state() == ZabState::Broadcast {
-        peer.learner_masters().lock().served();
+        peer.learner_master_has_served();
     }
     result
 }
@@ -42,9 +41,7 @@ fn find_learner_master(peer: &QuorumPeer) -> Option<QuorumServer> {
     let voters = membership.committed().voting_members();
     let (mut follower, mut waits) = (None, true);
     if let Some(port) = peer.settings().observer_master_port {
-        let (leader, random) = (peer.state().current_vote().id, RandomState::new());
-        let rank = |sid| random.hash_one(sid);
-        let choice = peer.learner_masters().lock().choose(voters.keys().copied(), leader, rank);
+        let choice = peer.choose_learner_master(voters.keys().copied());
         waits = choice.waits;
         follower = choice.follower.and_then(|sid| voters.get(&sid)).map(|server| QuorumServer {
             addr: at_port(server.addr.all_addresses(), port),

@@ -20,7 +20,7 @@
 //!   with them. Java has an option for that (`follower.skipLearnerRequestToNextProcessor`).
 //! - NEWLEADER has the active configuration. A pending one may still be lost.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -32,13 +32,13 @@ use crate::common::net::net_utils::{HostPort, MultipleAddresses};
 use crate::common::sync::{Condvar, Mutex, Rank};
 use crate::common::time;
 use crate::failover::hold_times::HoldTimes;
+use crate::leader::failover::holds::Holds;
 use crate::leader::guards::tree_poll::tell_confirmed;
 use crate::leader::learner_cnx_acceptor::{LearnerCnxAcceptor, bind_at};
 use crate::leader::learner_link::LearnerLink;
-use crate::leader::learner_sync_throttler::{LearnerSyncThrottler, SyncType};
 use crate::leader::learners::Learners;
 use crate::leader::out_packet::OutPacket;
-use crate::leader::txn_log_source::TxnLogSource;
+use crate::leader::sync_source::SyncSource;
 use crate::links::packet_stream::PacketType;
 use crate::peer::quorum_peer::QuorumPeer;
 use crate::proto::{ServerId, TxnLogEntry, Zxid};
@@ -61,8 +61,7 @@ pub(super) struct State {
     pub(super) observing: Arc<Vec<Arc<LearnerLink>>>,
     /// Reconfigurations that are about to be committed, with the leaders of their configurations.
     activations: BTreeMap<Zxid, ServerId>,
-    /// Servers that must be synchronised with a snapshot next time.
-    pub(super) snapshot_required: BTreeSet<ServerId>,
+    pub(super) source: Arc<SyncSource>,
     pub(super) is_over: bool,
 }
 
@@ -73,13 +72,12 @@ pub(super) struct ObserverMaster {
     pub(super) db: Arc<ZkDatabase>,
     pub(super) queries: Arc<LeaderQueries>,
     pub(super) tracker: Arc<LearnerSessionTracker>,
-    pub(super) learners: Learners,
+    pub(super) learners: Arc<Learners>,
+    pub(super) holds: Holds,
     pub(super) state: Mutex<State>,
     /// Wakes observers that wait for a commit.
     pub(super) has_committed: Condvar,
-    pub(super) txn_log_source: TxnLogSource,
-    pub(super) diff_throttler: Arc<LearnerSyncThrottler>,
-    pub(super) snap_throttler: Arc<LearnerSyncThrottler>,
+    pub(super) source: Arc<SyncSource>,
     /// Whether a quorum has this follower's tree. Only set, and read for each observer.
     pub(super) is_tree_confirmed: AtomicBool,
     size_limit: usize,
@@ -93,7 +91,7 @@ impl ObserverMaster {
         queries: &Arc<LeaderQueries>,
         tracker: &Arc<LearnerSessionTracker>,
     ) -> Arc<ObserverMaster> {
-        let (settings, live) = (peer.settings(), peer.live_settings());
+        let (settings, source) = (peer.settings(), SyncSource::new(peer, database));
         let size_limit = usize::try_from(settings.learner.observer_master_size_limit).unwrap_or(0);
         let state = State {
             informs: RetainedInforms::new(
@@ -103,23 +101,19 @@ impl ObserverMaster {
             ),
             observing: Arc::default(),
             activations: BTreeMap::new(),
-            snapshot_required: BTreeSet::new(),
+            source: Arc::clone(&source),
             is_over: false,
         };
-        let throttler = LearnerSyncThrottler::new;
+        let learners = Arc::default();
         Arc::new(ObserverMaster {
             db: Arc::clone(&database.db),
             queries: Arc::clone(queries),
             tracker: Arc::clone(tracker),
-            learners: Learners::default(),
+            holds: Holds::new(peer, &learners),
+            learners,
             state: Mutex::new(Rank::LeaderState, state),
             has_committed: Condvar::new(),
-            txn_log_source: TxnLogSource::new(
-                &database.snap_log,
-                peer.config().storage.snapshot_size_factor,
-            ),
-            diff_throttler: throttler(SyncType::Diff, &live.max_concurrent_diff_syncs),
-            snap_throttler: throttler(SyncType::Snap, &live.max_concurrent_snap_syncs),
+            source,
             is_tree_confirmed: AtomicBool::new(false),
             size_limit,
             peer: Arc::clone(peer),
@@ -135,7 +129,7 @@ impl ObserverMaster {
     /// Passes on what the leader allows for a hand-over. An observer that loses only this follower may
     /// not hold its clients: the leader would not notice that, and so not extend their sessions.
     pub(super) fn allow_hold_in_hand_overs(&self, times: HoldTimes) {
-        self.learners.allow_hold(HoldTimes { failure_ms: 0, ..times }, self.peer.metrics());
+        self.holds.allow(HoldTimes { failure_ms: 0, ..times });
     }
 
     /// Called before the commit of the reconfiguration `zxid`, when its configuration is in effect

@@ -11,27 +11,26 @@ use crate::client_line;
 use crate::common::config::LearnerType;
 use crate::guards::divergence::{TreeDigest, TreeVote};
 use crate::jute::{Input, Limits};
+use crate::leader::failover::holds::Holds;
 use crate::leader::forwarding::{Forwarding, Receivers};
 use crate::leader::guards::tree_poll::tell_confirmed;
 use crate::leader::learner_link::LearnerLink;
 use crate::leader::learner_master::{
-    EpochMaster, LearnerError, LearnerMaster, SessionMaster, SyncBegin, SyncMaster, malformed,
+    EpochMaster, LearnerError, LearnerMaster, SessionMaster, SyncBegin, SyncMaster, SyncTxns,
+    malformed,
 };
-use crate::leader::learner_sync_throttler::LearnerSyncThrottler;
 use crate::leader::learners::Learners;
 use crate::leader::out_packet::OutPacket;
-use crate::leader::txn_log_source::TxnLogSource;
+use crate::leader::sync_source::SyncSource;
 use crate::links::extensions::Extension;
 use crate::links::packet_stream::{PacketRef, PacketType, request_packets};
-use crate::metrics::ServerMetrics;
 use crate::peer::quorum_peer::QuorumPeer;
 use crate::proto::{Epoch, OpCode, ServerId, SessionId, Zxid};
 use crate::server::state::committed_log::CommittedLog;
-use crate::server::state::zk_database::ZkDatabase;
 use crate::tree::SnapshotWalk;
 use crate::zab::epoch::StateSummary;
 use crate::zab::pending_queries::Requester;
-use crate::zab::sync_plan::{LeaderHistory, SyncOptions, SyncPacket};
+use crate::zab::sync_plan::LeaderHistory;
 use zabkeeper_store::session::SessionTracker;
 
 impl LearnerMaster for ObserverMaster {
@@ -45,6 +44,10 @@ impl LearnerMaster for ObserverMaster {
 
     fn learners(&self) -> &Learners {
         &self.learners
+    }
+
+    fn holds(&self) -> &Holds {
+        &self.holds
     }
 
     fn epochs(&self) -> &dyn EpochMaster {
@@ -82,6 +85,7 @@ impl LearnerMaster for ObserverMaster {
         Arc::make_mut(&mut state.observing).retain(|other| other.id() != link.id());
         drop(state);
         self.learners.remove(link);
+        self.holds.note_gone(link);
     }
 
     /// Only a leader counts ticks. Observers that are silent end by the timeout of their connection.
@@ -92,7 +96,11 @@ impl LearnerMaster for ObserverMaster {
 
 /// The epoch has long begun.
 impl EpochMaster for ObserverMaster {
-    fn epoch_to_propose(&self, _sid: ServerId, _accepted: Epoch) -> Result<Epoch, LearnerError> {
+    fn get_epoch_to_propose(
+        &self,
+        _sid: ServerId,
+        _accepted: Epoch,
+    ) -> Result<Epoch, LearnerError> {
         Ok(self.peer.epochs().current_epoch())
     }
 
@@ -129,28 +137,20 @@ impl EpochMaster for ObserverMaster {
 }
 
 impl SyncMaster for ObserverMaster {
-    fn metrics(&self) -> &ServerMetrics {
-        self.peer.metrics()
-    }
-
-    fn zk_database(&self) -> &ZkDatabase {
-        &self.db
+    fn source(&self) -> &SyncSource {
+        &self.source
     }
 
     fn begin_sync(&self, link: &Arc<LearnerLink>, peer: Zxid) -> Result<SyncBegin, LearnerError> {
-        let is_required = self.state.lock().snapshot_required.remove(&link.sid());
-        let options = SyncOptions {
-            force_snapshot: self.peer.settings().leader.force_snapshot_sync || is_required,
-            is_txn_log_sync_enabled: self.txn_log_source.is_enabled(),
-        };
-        self.to_observers().begin_sync(link, peer, options, || self.tree_digest())
+        let options = self.source.take_options(link.sid());
+        Ok(self.to_observers().begin_sync(link, peer, options, || self.tree_digest()))
     }
 
     fn begin_snapshot(&self, link: &Arc<LearnerLink>) -> SnapshotWalk {
         self.to_observers().begin_snapshot(link)
     }
 
-    fn join_forwarding(&self, link: &Arc<LearnerLink>, last: Zxid) -> Option<Vec<SyncPacket>> {
+    fn join_forwarding(&self, link: &Arc<LearnerLink>, last: Zxid) -> Option<SyncTxns> {
         self.to_observers().join_forwarding(link, last, || self.tree_digest())
     }
 
@@ -158,16 +158,8 @@ impl SyncMaster for ObserverMaster {
         self.state.lock().informs.last().max(self.db.last_processed_zxid())
     }
 
-    fn txn_log_source(&self) -> &TxnLogSource {
-        &self.txn_log_source
-    }
-
-    fn require_snapshot(&self, sid: ServerId) {
-        self.state.lock().snapshot_required.insert(sid);
-    }
-
     fn tree_digest(&self) -> Option<TreeDigest> {
-        let now = self.db.tree().digest_now().filter(|_| self.peer.abilities().compares_trees)?;
+        let now = self.db.tree().digest_now().filter(|_| self.peer.has_guards())?;
         Some(TreeDigest {
             zxid: now.zxid,
             version: now.digest_version,
@@ -188,14 +180,6 @@ impl SyncMaster for ObserverMaster {
             tell_confirmed(link, self.peer.metrics());
         }
         is_confirmed
-    }
-
-    fn diff_throttler(&self) -> &Arc<LearnerSyncThrottler> {
-        &self.diff_throttler
-    }
-
-    fn snap_throttler(&self) -> &Arc<LearnerSyncThrottler> {
-        &self.snap_throttler
     }
 }
 
@@ -261,14 +245,14 @@ impl Receivers for State {
         &'a self,
         committed: &'a CommittedLog,
         last_processed: Zxid,
-    ) -> Option<LeaderHistory<'a>> {
-        Some(self.informs.history(committed.proposals(), last_processed))
+    ) -> LeaderHistory<'a> {
+        self.informs.history(committed.proposals(), last_processed)
     }
 
     fn start_forwarding(&mut self, link: &Arc<LearnerLink>, last_seen: Zxid) {
         let Some(later) = self.informs.after(last_seen) else {
             // It cannot happen. The observer comes back, and nothing is missing in a snapshot.
-            self.snapshot_required.insert(link.sid());
+            self.source.require_snapshot(link.sid());
             return link.close();
         };
         // The link's own thread, which starts later, will send them.

@@ -6,7 +6,7 @@ use super::leader_link::LeaderLink;
 use crate::chain::txn_logger::SyncedTxn;
 use crate::common::time;
 use crate::metrics::ServerMetrics;
-use crate::zab::learner_sync::{LearnerAction, LearnerKind, LearnerSync};
+use crate::zab::learner_sync::LearnerKind;
 
 /// Called by the SyncThread with transactions that have become durable. An observer acknowledges
 /// nothing.
@@ -16,11 +16,7 @@ pub(super) fn process(
     metrics: &ServerMetrics,
     txns: &[SyncedTxn],
 ) {
-    let acks = txns.iter().filter_map(|txn| match LearnerSync::on_logged(kind, txn.zxid) {
-        Some(LearnerAction::SendAck(zxid)) => Some(zxid),
-        _ => None,
-    });
-    if acks.clone().next().is_none() {
+    if kind != LearnerKind::Follower || txns.is_empty() {
         return;
     }
     let wall_ms = time::wall_ms();
@@ -29,5 +25,5 @@ pub(super) fn process(
     metrics
         .proposal_ack_creation_latency
         .add_all(latencies_ms.filter(|latency_ms| *latency_ms >= 0));
-    link.send_acks(acks);
+    link.send_acks(txns.iter().map(|txn| txn.zxid));
 }

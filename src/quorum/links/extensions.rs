@@ -92,9 +92,12 @@ pub struct HeartbeatAck {
     pub can_suspend: bool,
 }
 
-/// The packets about a change of leader.
+/// The packets that Java does not have. All but the first belong to the quick failover.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Extension {
+    /// From a leader: the digest that its tree has at the learner's present position. After a snapshot, the
+    /// digest after that transaction.
+    TreeDigest(TreeDigest),
     /// From a leader: try to connect to these voters.
     TryPorts(Vec<ServerId>),
     /// The answer for each one that it has reached.
@@ -128,6 +131,12 @@ impl Extension {
         let input = &mut Input::unbounded(data);
         let Some(packet_type) = PacketType::from_i32(packet_type) else { return Ok(None) };
         Ok(Some(match packet_type {
+            PacketType::TreeDigest => Self::TreeDigest(TreeDigest {
+                zxid,
+                version: input.read_i32()?,
+                digest: input.read_i64()? as u64,
+                is_confirmed: input.read_bool()?,
+            }),
             PacketType::TryPorts => {
                 Self::TryPorts(read_all(input, |it| it.read_i64().map(ServerId))?)
             }
@@ -170,6 +179,13 @@ impl Extension {
     pub fn packet(&self) -> QuorumPacket {
         let (mut out, mut zxid) = (Vec::new(), Zxid::NONE);
         let packet_type = match self {
+            Self::TreeDigest(tree) => {
+                zxid = tree.zxid;
+                out.put_i32(tree.version);
+                out.put_i64(tree.digest as i64);
+                out.put_bool(tree.is_confirmed);
+                PacketType::TreeDigest
+            }
             Self::TryPorts(sids) => {
                 sids.iter().for_each(|sid| out.put_i64(sid.0));
                 PacketType::TryPorts
@@ -223,21 +239,6 @@ impl Extension {
         };
         packet_type.packet(zxid, Some(out.into()))
     }
-}
-
-/// The data of the packet `TreeDigest`.
-pub fn encode_tree_digest(tree: &TreeDigest) -> Vec<u8> {
-    let mut data = Vec::with_capacity(13);
-    data.put_i32(tree.version);
-    data.put_i64(tree.digest as i64);
-    data.put_bool(tree.is_confirmed);
-    data
-}
-
-pub fn decode_tree_digest(zxid: Zxid, data: &[u8]) -> Result<TreeDigest, JuteError> {
-    let mut input = Input::unbounded(data);
-    let (version, digest) = (input.read_i32()?, input.read_i64()? as u64);
-    Ok(TreeDigest { zxid, version, digest, is_confirmed: input.read_bool()? })
 }
 
 fn read_all<T>(

@@ -14,28 +14,19 @@ use super::failover::pauses::Pauses;
 use super::failover::quorum_port::EarlyListeners;
 use super::peer_events::PeerEvents;
 use super::peer_state::{PeerState, ZabState};
-use crate::abilities::Abilities;
 use crate::auth::QuorumAuth;
-use crate::common::config::{
-    ClientAuth, LeaderPriority, LearnerType, QuorumSettings, ServerConfig,
-};
-use crate::common::millis::ElapsedMs;
+use crate::common::config::{LearnerType, QuorumSettings, ServerConfig};
 use crate::common::net::net_utils::{HostPort, MultipleAddresses};
-use crate::common::net::resolver::{Origin, Resolver};
-use crate::common::net::retransmission;
-use crate::common::net::wire::Wire;
 use crate::common::sync::change_signal::ChangeSignal;
 use crate::common::sync::stop_signal::StopSignal;
-use crate::common::sync::{Mutex, MutexGuard, Rank};
+use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::ServerListener;
 use crate::common::time;
-use crate::election::{ElectionPeer, ElectionSettings};
+use crate::election::ElectionSettings;
 use crate::failover::role_memory::{Outcome, RoleMemory};
-use crate::failover::silence::{VoterReport, VoterReports};
-use crate::failover::times::Times;
+use crate::failover::silence::VoterReports;
 use crate::guards::divergence::DivergenceState;
-use crate::guards::election::EMPTY_VOTER_ASK_MS;
-use crate::guards::known_histories::{KnownHistories, VoterHistory};
+use crate::guards::known_histories::KnownHistories;
 use crate::links::link_security::LinkSecurity;
 use crate::membership::config_files::ConfigFiles;
 use crate::membership::oracle::Oracle;
@@ -44,7 +35,7 @@ use crate::membership::{CurrentMembership, verifier_options};
 use crate::metrics::ServerMetrics;
 use crate::persistence::real_disk::RealDisk;
 use crate::persistence::{FileSnap, PersistenceError, VERSION_DIR};
-use crate::proto::{Epoch, ServerId, Zxid};
+use crate::proto::{ServerId, Zxid};
 use crate::server::cnxn::client_ports::ClientPorts;
 use crate::server::cnxn::server_slot::ServerSlot;
 use crate::server::live_settings::LiveQuorumSettings;
@@ -53,9 +44,9 @@ use crate::server::state::zk_database::ZkDatabase;
 use crate::server::state::zookeeper_server::{CurrentServer, Parts, ZooKeeperServer};
 use crate::storage::epoch_files::EpochFiles;
 use crate::storage::quorum_database::QuorumDatabase;
-use crate::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
+use crate::verifier::QuorumVerifier;
 use crate::zab::election_replies::LookingVoter;
-use crate::zab::learner_masters::LearnerMasters;
+use crate::zab::learner_masters::{LearnerMasters, MasterChoice};
 use crate::zab::{Membership, ServerState, Vote};
 use zabkeeper_store::auth::{AclPolicy, AuthenticationHelper};
 use zabkeeper_store::session::SessionTracker;
@@ -99,28 +90,28 @@ pub struct QuorumPeer {
     config: Arc<ServerConfig>,
     settings: QuorumSettings,
     live: LiveQuorumSettings,
-    election_settings: ElectionSettings,
+    pub(super) election_settings: ElectionSettings,
     membership: CurrentMembership,
     reconfiguration: Reconfiguration,
     oracle: Oracle,
     state: PeerState,
-    history: PeerEvents,
+    pub(super) events: PeerEvents,
     epochs: EpochFiles,
     /// Whether this server's tree matches the ensemble's, as far as is known.
-    divergence: Mutex<DivergenceState>,
+    pub(super) divergence: Mutex<DivergenceState>,
     /// The servers that this one may observe, from one role to the next.
     learner_masters: Mutex<LearnerMasters>,
     /// The leader's callback for voters that look for another leader.
-    on_looking_voter: Mutex<Option<OnLookingVoter>>,
-    voter_reports: Mutex<VoterReports>,
-    known_histories: Mutex<KnownHistories>,
-    pauses: Mutex<Pauses>,
-    roles: Mutex<RoleMemory>,
+    pub(super) on_looking_voter: Mutex<Option<OnLookingVoter>>,
+    pub(super) voter_reports: Mutex<VoterReports>,
+    pub(super) known_histories: Mutex<KnownHistories>,
+    pub(super) pauses: Mutex<Pauses>,
+    pub(super) memory: Mutex<RoleMemory>,
     early_listeners: EarlyListeners,
     metrics: Arc<ServerMetrics>,
     listener: Arc<dyn ServerListener>,
     server_slot: Arc<ServerSlot>,
-    current_server: Arc<CurrentServer>,
+    pub(super) current_server: Arc<CurrentServer>,
     acl_policy: AclPolicy,
     auth_helper: AuthenticationHelper,
     quorum_auth: Option<QuorumAuth>,
@@ -156,7 +147,7 @@ impl QuorumPeer {
             live: LiveQuorumSettings::new(&settings),
             settings,
             state: PeerState::new(vote),
-            history: PeerEvents::default(),
+            events: PeerEvents::default(),
             epochs: parts.epochs,
             divergence: Mutex::new(Rank::Leaf, DivergenceState::default()),
             learner_masters: Mutex::new(Rank::Leaf, LearnerMasters::default()),
@@ -164,7 +155,7 @@ impl QuorumPeer {
             voter_reports: Mutex::new(Rank::Leaf, VoterReports::new()),
             known_histories: Mutex::new(Rank::Leaf, KnownHistories::default()),
             pauses: Mutex::new(Rank::Leaf, Pauses::default()),
-            roles: Mutex::new(Rank::Leaf, RoleMemory::default()),
+            memory: Mutex::new(Rank::Leaf, RoleMemory::default()),
             early_listeners: EarlyListeners::new(),
             metrics: parts.metrics,
             listener: parts.listener,
@@ -191,10 +182,6 @@ impl QuorumPeer {
     /// The settings of a member.
     pub fn settings(&self) -> &QuorumSettings {
         &self.settings
-    }
-
-    pub fn abilities(&self) -> Abilities {
-        Abilities::of(&self.settings)
     }
 
     /// The settings that operators can change.
@@ -226,18 +213,6 @@ impl QuorumPeer {
     /// `syncLimit` in ms: for a learner to answer.
     pub fn sync_timeout_ms(&self) -> u64 {
         self.ticks_ms(self.live.sync_limit.int())
-    }
-
-    /// Lets a connection between a leader and a synced learner recover within `syncLimit`. With heartbeats,
-    /// TCP's backoff starts sooner than with Java, and so its last attempt before that limit comes sooner.
-    pub fn limit_retransmission_pauses(&self, wire: &Wire) {
-        if self.abilities().hands_over
-            && let Err(error) = retransmission::limit_pauses(wire, self.sync_timeout_ms())
-        {
-            log::info!(
-                "The pauses between TCP retransmissions are not limited, which needs Linux 6.15: {error}"
-            );
-        }
     }
 
     /// Whether this server writes logs and snapshots. Only observers without `syncEnabled` do not.
@@ -320,14 +295,6 @@ impl QuorumPeer {
         Outcome::Designated { leader, by_operator }
     }
 
-    /// `leader.priority`, or the lowest while this server is stopping or does not stand for election.
-    pub fn leader_priority(&self) -> LeaderPriority {
-        match self.server_slot.is_stopping() || self.divergence.lock().has_abstained() {
-            true => LeaderPriority::LastResort,
-            false => self.settings.maintenance.leader_priority,
-        }
-    }
-
     /// The logins for authentication between servers, if that is on.
     pub fn auth(&self) -> Option<&QuorumAuth> {
         self.quorum_auth.as_ref()
@@ -354,7 +321,7 @@ impl QuorumPeer {
             // A reconfiguration can change the leader without an election.
             let since_ms = self.state.unavailable_since_ms().unwrap_or_else(time::elapsed_ms);
             let (leader, epoch) = (self.state.current_vote().id, self.epochs.current_epoch());
-            self.history.begins_to_serve(leader, epoch, since_ms);
+            self.events.begins_to_serve(leader, epoch, since_ms);
             *self.known_histories.lock() = KnownHistories::default();
             self.server_slot.set_notice(None);
         }
@@ -380,52 +347,34 @@ impl QuorumPeer {
         is_done()
     }
 
-    /// The last elections, and the connections to the other members.
-    pub fn history(&self) -> &PeerEvents {
-        &self.history
-    }
-
     /// The epochs on disk.
     pub fn epochs(&self) -> &EpochFiles {
         &self.epochs
-    }
-
-    /// Whether this server's tree matches the ensemble's, and the consequences.
-    pub fn divergence(&self) -> &Mutex<DivergenceState> {
-        &self.divergence
-    }
-
-    /// The servers that this one may observe.
-    pub fn learner_masters(&self) -> &Mutex<LearnerMasters> {
-        &self.learner_masters
-    }
-
-    /// See [`Pauses::note_running`].
-    pub(crate) fn note_running(&self) -> ElapsedMs {
-        self.pauses.lock().note_running(time::elapsed_ms())
-    }
-
-    /// What each voter has last said at the election port.
-    pub fn voter_reports(&self) -> VoterReports {
-        self.voter_reports.lock().clone()
-    }
-
-    /// What votes have shown of the other voters' data.
-    pub(crate) fn other_histories(&self) -> Vec<VoterHistory> {
-        if !self.abilities().remembers_histories {
-            return Vec::new();
-        }
-        // A voter has `syncLimit` to answer a question.
-        let limit_ms = (self.sync_timeout_ms() + EMPTY_VOTER_ASK_MS).cast_signed();
-        self.known_histories
-            .lock()
-            .of_other_voters(&self.membership(), time::elapsed_ms() + -limit_ms)
     }
 
     /// Called before each election.
     pub(crate) fn start_election(&self) {
         self.state.start_election();
         self.known_histories.lock().look(time::elapsed_ms());
+    }
+
+    /// See [`LearnerMasters::choose`].
+    pub(crate) fn choose_learner_master(
+        &self,
+        voters: impl Iterator<Item = ServerId>,
+    ) -> MasterChoice {
+        let (leader, random) = (self.state.current_vote().id, RandomState::new());
+        self.learner_masters.lock().choose(voters, leader, |sid| random.hash_one(sid))
+    }
+
+    /// Called after this observer has served under the chosen one.
+    pub(crate) fn learner_master_has_served(&self) {
+        self.learner_masters.lock().served();
+    }
+
+    /// Called when an operator has named the next one.
+    pub(crate) fn prescribe_learner_master(&self, sid: ServerId) {
+        self.learner_masters.lock().prescribe(sid);
     }
 
     /// Sets the callback for voters that look for a leader while this server does not. A leader
@@ -448,38 +397,6 @@ impl QuorumPeer {
     /// ends.
     pub fn server_slot(&self) -> &Arc<ServerSlot> {
         &self.server_slot
-    }
-
-    /// What passes from role to role. Take no other lock while you have it.
-    pub(crate) fn roles(&self) -> MutexGuard<'_, RoleMemory> {
-        self.roles.lock()
-    }
-
-    /// The times of a change of leader, by the latest measurements. The silence time is 0 if
-    /// `syncLimit` is shorter.
-    pub(crate) fn times(&self) -> Times {
-        let (settings, roles) = (&self.settings.maintenance, self.roles());
-        let silence_ms = i64::from(settings.silence_time_ms);
-        Times {
-            silence_ms: if silence_ms.unsigned_abs() < self.sync_timeout_ms() {
-                silence_ms
-            } else {
-                0
-            },
-            hold_ms: settings.hold_time_ms.into(),
-            delays: roles.delays,
-            given_up: roles.given_up(),
-        }
-    }
-
-    /// Measures this server's disk. Returns the time of an fsync, and the age of the one in flight.
-    pub(crate) fn measure_disk(&self) -> (i64, i64) {
-        let server = self.current_server.get();
-        let fsync_ms = server.as_ref().and_then(|it| it.stats().expected_sync_ms());
-        let unfinished_ms = server.map_or(0, |it| it.stages().log.busy_ms(time::elapsed_ms()));
-        let delays = &mut self.roles().delays;
-        delays.fsync_ms = fsync_ms.unwrap_or(delays.fsync_ms);
-        (delays.fsync_ms, unfinished_ms)
     }
 
     /// Where this server listens for these addresses of its own.
@@ -539,139 +456,5 @@ impl QuorumPeer {
     /// Whether the server is running. False after the start of its shutdown.
     pub fn is_running(&self) -> bool {
         !self.shutdown.is_stopped()
-    }
-}
-
-impl ElectionPeer for QuorumPeer {
-    fn link_security(&self) -> &LinkSecurity {
-        &self.link_security
-    }
-
-    fn my_id(&self) -> ServerId {
-        self.settings.server_id
-    }
-
-    fn election_settings(&self) -> &ElectionSettings {
-        &self.election_settings
-    }
-
-    fn verifier_options(&self) -> VerifierOptions {
-        verifier_options(&self.settings)
-    }
-
-    fn membership(&self) -> Arc<Membership> {
-        self.membership.load()
-    }
-
-    fn auth(&self) -> Option<&QuorumAuth> {
-        QuorumPeer::auth(self)
-    }
-
-    fn are_peers_authenticated(&self) -> bool {
-        let settings = &self.settings;
-        let needs_certificate = settings.ssl_quorum
-            && !settings.port_unification
-            && settings.tls.client_auth == ClientAuth::Need;
-        needs_certificate || self.quorum_auth.as_ref().is_some_and(QuorumAuth::is_required)
-    }
-
-    fn oracle_says(&self) -> OracleSays {
-        self.oracle.says()
-    }
-
-    fn server_state(&self) -> ServerState {
-        self.state.server_state()
-    }
-
-    fn set_server_state(&self, state: ServerState) {
-        self.state.set_server_state(state);
-    }
-
-    fn current_vote(&self) -> Vote {
-        self.state.current_vote()
-    }
-
-    fn set_current_vote(&self, vote: Vote) {
-        self.state.set_current_vote(vote);
-    }
-
-    fn abilities(&self) -> Abilities {
-        QuorumPeer::abilities(self)
-    }
-
-    fn vouches_for(&self, config: &QuorumVerifier) -> bool {
-        self.abilities().marks_committed_configs
-            && config.version() <= self.epochs.activated_config().version()
-    }
-
-    fn on_config(&self, config: &Arc<QuorumVerifier>) -> bool {
-        self.reconfiguration.activate(config).is_some_and(|it| it.has_other_members())
-    }
-
-    fn report_voter(&self, sid: ServerId, report: VoterReport) {
-        self.voter_reports.lock().insert(sid, report);
-        let membership = QuorumPeer::membership(self);
-        // Its election may have yet to begin, and will count this vote.
-        let is_looking = self.state.server_state() == ServerState::Looking;
-        let mut known = self.known_histories.lock();
-        if is_looking {
-            known.look(report.at_ms);
-        }
-        known.hear(&membership, sid, &report.vote, report.at_ms);
-    }
-
-    fn report_stopped(&self, sid: ServerId) {
-        if QuorumPeer::membership(self).is_voter(sid) {
-            let was_heard = self.voter_reports.lock().contains_key(&sid);
-            self.known_histories.lock().refused(sid, was_heard);
-        }
-    }
-
-    fn awaited_histories(&self) -> Vec<VoterHistory> {
-        if self.epochs.current_epoch() == Epoch(0) { self.other_histories() } else { Vec::new() }
-    }
-
-    fn report_awaited_voter(&self, empty: ServerId, awaited: Option<VoterHistory>) {
-        let text = awaited.map(|why| {
-            format!("Server {empty} has no data, and does not count for a quorum, because {why}")
-        });
-        self.server_slot.set_notice(text.inspect(|text| crate::client_line!(Warn, "{text}")));
-    }
-
-    fn expect_followers(&self, may_lead: bool) {
-        match QuorumPeer::membership(self).me().filter(|_| may_lead) {
-            Some(me) => self.early_listeners.open(self.local_addresses(&me.addr)),
-            None => self.early_listeners.close(),
-        }
-    }
-
-    fn report_isolated(&self) {
-        self.server_slot.close_held();
-    }
-
-    fn report_link(&self, sid: ServerId, is_open: bool) {
-        let membership = QuorumPeer::membership(self);
-        self.history.link_changed(sid, is_open, |sid| membership.is_member(sid));
-        // It may lead one day, when DNS is down. If it has called us, nothing else looks up its name.
-        for address in
-            membership.server(sid).iter().filter(|_| is_open).flat_map(|it| it.addr.all_addresses())
-        {
-            drop(Resolver::system().look_up(address, Origin::Configured));
-        }
-    }
-
-    fn report_looking_voter(&self, voter: LookingVoter) {
-        let hook = self.on_looking_voter.lock().clone();
-        if let Some(hook) = hook {
-            hook(voter);
-        }
-    }
-
-    fn is_running(&self) -> bool {
-        QuorumPeer::is_running(self)
-    }
-
-    fn listener(&self) -> &Arc<dyn ServerListener> {
-        &self.listener
     }
 }

@@ -158,7 +158,7 @@ fn run(
             committed = Some(database.db.last_processed_zxid());
         }
         if !has_log && peer.is_sync_enabled() {
-            // The same, before its log is asked for the members.
+            // A promoted observer reloads from disk before it reads the logged members.
             database.reload()?;
             has_log = true;
         }
@@ -166,11 +166,12 @@ fn run(
         let last_logged_zxid = database.fast_forward()?;
         peer.reconfiguration().forget_unlogged(last_logged_zxid);
         peer.take_logged_config(&database);
-        if !peer.divergence().lock().is_candidate() {
-            // The start of an empty epoch of its own would put it ahead of each other leader.
+        if !peer.divergence().is_candidate() {
+            // This server lets others lead. If its last zxid stayed the start of its own empty epoch, it
+            // would count as ahead of them.
             database.set_last_processed_zxid(database.last_txn_zxid());
         }
-        let next = peer.roles().after(leader, outcome, time::elapsed_ms());
+        let next = peer.memory.lock().after(leader, outcome, time::elapsed_ms());
         let next_state = state_for(peer, next);
         peer.state().set_server_state(next_state);
         peer.state().log();
@@ -251,23 +252,23 @@ fn election_start(
     database: &QuorumDatabase,
     committed: Option<Zxid>,
 ) -> ElectionStart {
-    let is_candidate = peer.divergence().lock().stands_for_election();
+    let is_candidate = peer.divergence.lock().stands_for_election();
     let (last_logged_zxid, current_epoch) = match is_candidate {
         true => (database.last_logged_zxid(), peer.epochs().current_epoch()),
         false => (Zxid(0), Epoch(0)),
     };
     let is_last_resort = peer.settings().maintenance.leader_priority == LeaderPriority::LastResort;
-    let mut roles = peer.roles();
-    let (yields, silent) = roles.elects();
+    let mut memory = peer.memory.lock();
+    let (yields, silent) = memory.elects();
     let learner_type = peer.membership().learner_type();
     ElectionStart {
         own: OwnHistory { learner_type, last_logged_zxid, current_epoch },
         silent,
         committed: committed.map(|zxid| database.last_txn_up_to(zxid)),
-        has_served: roles.has_served(),
+        has_served: memory.has_served(),
         yields: yields || is_last_resort || peer.server_slot().is_stopping(),
         // Members without data must not displace the only one that has some.
-        avoids: if current_epoch > Epoch(0) { roles.unreached() } else { Default::default() },
+        avoids: if current_epoch > Epoch(0) { memory.unreached() } else { Default::default() },
     }
 }
 

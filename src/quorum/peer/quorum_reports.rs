@@ -86,7 +86,7 @@ impl QuorumPeer {
         // Java has no such gauge, so it appears only after the first difference.
         let peer: Weak<QuorumPeer> = Arc::downgrade(self);
         self.metrics().gauges.register("tree_differences", move || {
-            let differences = peer.upgrade()?.divergence().lock().differences();
+            let differences = peer.upgrade()?.divergence().differences();
             (differences > 0).then_some(MetricValue::Integer(differences))
         });
     }
@@ -114,7 +114,7 @@ impl EnsembleMember for QuorumPeer {
             phase: self.state().zab_state().to_string(),
             leader: unavailable_since_ms.is_none().then(|| self.state().current_vote().id),
             unavailable_since_ms,
-            history: self.history().report(),
+            history: self.events.report(),
             certificate: self.link_security().first_to_expire(),
         }
     }

@@ -1,37 +1,28 @@
-//! The start of an epoch: `Leader.getEpochToPropose`, `waitForEpochAck`, `waitForNewLeaderAck`.
+//! The start of an epoch: `Leader.getEpochToPropose`, `waitForEpochAck` and `waitForNewLeaderAck`.
 //!
-//! 1. A quorum has sent FOLLOWERINFO. The new epoch is above all accepted ones, and not below the
-//!    version of the configuration. The leader writes it to `acceptedEpoch` before it tells anybody.
+//! 1. A quorum has sent FOLLOWERINFO. The new epoch is above all accepted ones. The leader writes it to
+//!    `acceptedEpoch` before it tells anybody.
 //! 2. A quorum has sent ACKEPOCH, and none of its members is ahead of the leader. The election is
 //!    over, `currentEpoch` is written, and histories are synchronised.
 //! 3. A quorum has acknowledged NEWLEADER. The leader may serve.
 //!
-//! Nothing waits here: the driver asks again after each change.
+//! Java's methods block. These only count, and the threads wait in `leader/epoch_gate.rs`.
 //!
-//! While a reconfiguration is pending, each step needs quorums of both configurations. In Java one of
-//! the active configuration is enough for the first two. But perhaps the pending one is in effect
-//! elsewhere, because this leader has missed the commit. Then its members may have started the same
-//! epoch, and have transactions that a synchronisation with this leader would cut off.
-//!
-//! A member of the pending configuration alone cannot lead yet, nor can a voter without weight in
-//! the active one. So if it has more proposals than everybody else, and these cannot be committed,
-//! they must not keep it from following.
-//!
-//! A leader whose data were just restored from a backup wins every election, by its epoch. So it counts
-//! only voters that were restored with it; empty ones only if no voter at all has other data. Otherwise
-//! one member would take all back.
-//!
-//! Other deliberate differences: an accepted epoch without a successor is refused, where Java would count
-//! on into negative zxids. The accepted epoch of a server outside the configuration does not raise
-//! the new epoch. An acknowledgement of another epoch's NEWLEADER ends the connection; Java keeps a
-//! learner that has not accepted this epoch.
+//! Differences from Java:
+//! - While a reconfiguration is pending, each step needs quorums of both configurations. Java needs only
+//!   the active one for the first two. But if this leader has missed the commit, the new members may have
+//!   started the same epoch, and have transactions that a synchronisation would cut off.
+//! - A follower that cannot lead yet may be ahead of the leader; see `may_cut`.
+//! - The new epoch is not below the version of the configuration. A server outside the configuration does
+//!   not raise it, and an accepted epoch that would make zxids negative is refused.
+//! - The acknowledgement of NEWLEADER counts only while its learner is connected. One of another epoch
+//!   ends the connection.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::joint::JointQuorum;
 use crate::common::config::LearnerType;
-use crate::guards::known_histories::{VoterHistory, history_end};
 use crate::proto::{Epoch, ServerId, Zxid};
 use crate::verifier::OracleSays;
 
@@ -81,9 +72,6 @@ pub enum EpochError {
         /// The end of the leader's history.
         leader: StateSummary,
     },
-    /// The leader was restored from a backup, and so many voters were not that it can get no quorum.
-    #[error("too few voters were restored together with this server")]
-    RestoredAlone,
     /// There is no epoch after this one.
     #[error("Accepted epoch 0x{0:x} is too large to be followed by another epoch")]
     EpochTooLarge(Epoch),
@@ -106,39 +94,24 @@ enum Choice {
 
 /// The start of a leader's epoch.
 pub struct EpochNegotiation {
-    my_id: ServerId,
-    quorum: Arc<JointQuorum>,
+    pub(crate) my_id: ServerId,
+    pub(crate) quorum: Arc<JointQuorum>,
     /// The servers that have the pending configuration in effect already.
     ahead_in_config: BTreeSet<ServerId>,
     /// The servers that observe so far. They keep no promises, and perhaps no log, even if the pending
     /// configuration gives them a vote.
     observing: BTreeSet<ServerId>,
     /// The leader's own history.
-    summary: StateSummary,
+    pub(crate) summary: StateSummary,
     /// The epoch to propose, as known so far.
     epoch: Epoch,
     choice: Choice,
     /// The voters that have reported their accepted epoch (`connectingFollowers`).
     connecting: BTreeSet<ServerId>,
     /// The voters that have promised the epoch (`electingFollowers`).
-    electing: BTreeSet<ServerId>,
-    /// The voters that look for a leader in a later round, and have not connected since.
-    left: BTreeSet<ServerId>,
+    pub(crate) electing: BTreeSet<ServerId>,
     /// The number of connections of each voter that has introduced itself.
-    connections: BTreeMap<ServerId, usize>,
-    /// The voters that have looked for a leader or lost their connection, and have not connected since.
-    astray: BTreeSet<ServerId>,
-    /// Whether the leader's history ends with a restore from a backup.
-    is_restored: bool,
-    /// The voters of such a leader that were not restored with it, and whether they have data.
-    not_restored: BTreeMap<ServerId, bool>,
-    /// The voters that have promised the epoch without any data.
-    empty: BTreeSet<ServerId>,
-    /// The voters that may have more history than the leader. Until they have promised the epoch, empty
-    /// voters do not count.
-    longer_histories: Vec<VoterHistory>,
-    /// Whether a voter was refused because it has more history.
-    has_better_candidate: bool,
+    pub(crate) connections: BTreeMap<ServerId, usize>,
     is_election_finished: bool,
     /// The servers that have the leader's history (`newLeaderProposal`).
     new_leader: BTreeSet<ServerId>,
@@ -166,53 +139,15 @@ impl EpochNegotiation {
             choice: Choice::Open,
             connecting: BTreeSet::new(),
             electing: BTreeSet::new(),
-            left: BTreeSet::new(),
             connections: BTreeMap::new(),
-            astray: BTreeSet::new(),
-            is_restored: false,
-            not_restored: BTreeMap::new(),
-            empty: BTreeSet::new(),
-            longer_histories: Vec::new(),
-            has_better_candidate: false,
             is_election_finished: false,
             new_leader: BTreeSet::new(),
             has_quorum_formed: false,
         }
     }
 
-    /// Says whether the leader's data were restored from a backup, and no quorum has had them since.
-    #[must_use]
-    pub fn with_restored(self, is_restored: bool) -> EpochNegotiation {
-        EpochNegotiation { is_restored, ..self }
-    }
-
-    /// Whether the leader was restored from a backup, and `sid` was not restored with it.
-    pub fn is_not_restored(&self, sid: ServerId) -> bool {
-        self.not_restored.contains_key(&sid)
-    }
-
-    /// Notes what the other voters may have. That can finish the election.
-    pub fn set_histories(&mut self, mut histories: Vec<VoterHistory>, oracle: OracleSays) {
-        let StateSummary { current_epoch, last_zxid } = self.summary;
-        histories.retain(|it| it.end > history_end(current_epoch, last_zxid));
-        self.longer_histories = histories;
-        self.count_promises(oracle);
-    }
-
-    /// If `sid` does not count because it has no data: the voter that it waits for.
-    pub fn awaited_by(&self, sid: ServerId) -> Option<VoterHistory> {
-        let awaited = self.longer_histories.iter().find(|it| !self.electing.contains(&it.sid));
-        awaited.copied().filter(|_| self.empty.contains(&sid))
-    }
-
-    /// Whether the epoch can never begin because too few voters were restored.
-    pub fn is_restored_alone(&self) -> bool {
-        self.not_restored.values().any(|has_data| *has_data)
-            && !self.quorum.has_quorum_without(&self.not_restored.keys().copied().collect())
-    }
-
     /// Notes how `sid` introduces itself, and the version of the configuration that it has in
-    /// effect. Call it before [`follower_info`](Self::follower_info), and
+    /// effect. Call it before [`get_epoch_to_propose`](Self::get_epoch_to_propose), and
     /// [`learner_gone`](Self::learner_gone) when this connection ends.
     pub fn learner(&mut self, sid: ServerId, learner_type: LearnerType, config_version: Zxid) {
         self.ahead_in_config.remove(&sid);
@@ -221,8 +156,6 @@ impl EpochNegotiation {
             return;
         }
         *self.connections.entry(sid).or_default() += 1;
-        self.astray.remove(&sid);
-        self.left.remove(&sid);
         if config_version > self.quorum.committed().version() {
             self.ahead_in_config.insert(sid);
         }
@@ -237,7 +170,6 @@ impl EpochNegotiation {
         *count -= 1;
         if *count == 0 {
             self.connections.remove(&sid);
-            self.astray.insert(sid);
             // It may follow another leader by now. A leader that begins without a quorum could commit
             // nothing, but would answer reads until it notices.
             self.new_leader.remove(&sid);
@@ -245,14 +177,13 @@ impl EpochNegotiation {
     }
 
     /// Handles FOLLOWERINFO, OBSERVERINFO, or the leader itself: the last accepted epoch of `sid`
-    /// is `accepted_epoch` (`getEpochToPropose`).
-    pub fn follower_info(
+    /// is `accepted_epoch`.
+    pub fn get_epoch_to_propose(
         &mut self,
         sid: ServerId,
         accepted_epoch: Epoch,
         oracle: OracleSays,
     ) -> Result<EpochProgress, EpochError> {
-        self.left.remove(&sid);
         match self.choice {
             Choice::Decided => return Ok(EpochProgress::Decided(self.epoch)),
             Choice::BeingWritten => return Ok(EpochProgress::Waiting),
@@ -286,90 +217,28 @@ impl EpochNegotiation {
         (self.choice == Choice::Decided).then_some(self.epoch)
     }
 
-    /// Handles ACKEPOCH of `sid`, or the leader's own state. Returns true if the election is over
-    /// (`waitForEpochAck`).
-    pub fn epoch_ack(
+    /// Handles ACKEPOCH of `sid`, or the leader's own state. Call
+    /// [`count_epoch_acks`](Self::count_epoch_acks) afterwards.
+    pub fn wait_for_epoch_ack(
         &mut self,
         sid: ServerId,
         summary: StateSummary,
-        oracle: OracleSays,
-    ) -> Result<bool, EpochError> {
-        if self.is_election_finished {
-            return Ok(true);
-        }
-        let has_data = summary.current_epoch > Epoch(0) || summary.last_zxid > Zxid(0);
-        let epoch = summary.current_epoch.max(summary.last_zxid.epoch());
-        self.not_restored.remove(&sid);
-        if self.is_restored && epoch < self.summary.current_epoch && self.counts(sid) {
-            self.not_restored.insert(sid, has_data);
-        }
-        if summary.current_epoch != Epoch(-1) {
+    ) -> Result<(), EpochError> {
+        if !self.is_election_finished && summary.current_epoch != Epoch(-1) {
             if summary.is_more_recent_than(&self.summary) && !self.may_cut(sid, summary) {
-                self.has_better_candidate = true;
                 return Err(EpochError::AheadOfLeader { leader: self.summary });
             }
             if summary.last_zxid != Zxid::NONE && self.counts(sid) {
                 self.electing.insert(sid);
-                self.empty.extend((!has_data).then_some(sid));
             }
         }
-        self.count_promises(oracle);
-        Ok(self.is_election_finished)
+        Ok(())
     }
 
-    fn count_promises(&mut self, oracle: OracleSays) {
-        let mut counting = self.electing.clone();
-        counting.retain(|sid| self.awaited_by(*sid).is_none());
-        let is_restored_or_empty = |sid: &ServerId| {
-            self.electing.contains(sid) && self.not_restored.get(sid) != Some(&true)
-        };
-        if !self.quorum.has_all_voters(is_restored_or_empty) {
-            counting.retain(|sid| !self.not_restored.contains_key(sid));
-        }
-        self.is_election_finished |= self.has_leader_and_quorum(&counting, oracle);
-    }
-
-    /// Called when `sid` looks for a leader in a later round than the one that elected this leader.
-    /// Returns false if the epoch can never begin: a server in a later round chooses a leader from
-    /// an earlier one only if a quorum follows it, and without the voters that have left there is
-    /// none.
-    #[must_use]
-    pub fn voter_left(&mut self, sid: ServerId) -> bool {
-        // With an oracle's permission one follower is enough, whatever its round.
-        let has_oracle = self.quorum.committed().has_oracle();
-        if self.has_quorum_formed || sid == self.my_id || has_oracle {
-            return true;
-        }
-        self.left.insert(sid);
-        self.astray.insert(sid);
-        self.quorum.has_quorum_without(&self.left)
-    }
-
-    /// Called when `sid` looks for a leader, in whatever round. A voter that has restarted begins with
-    /// the first one.
-    pub fn voter_is_looking(&mut self, sid: ServerId) {
-        // The notification may have been sent before the connection began.
-        let is_connected = self.connections.contains_key(&sid);
-        if sid != self.my_id && self.quorum.is_voter(sid) && !is_connected {
-            self.astray.insert(sid);
-        }
-    }
-
-    /// Whether there is evidence that an election would do better than waiting for `initLimit`: a voter
-    /// has more history, or one is elsewhere and those that are connected are no quorum.
-    pub fn cannot_reach_quorum(&self) -> bool {
-        if self.has_better_candidate && !self.is_election_finished {
-            return true;
-        }
-        // With an oracle's permission one follower is enough, or none.
-        let has_oracle = self.quorum.committed().has_oracle();
-        if self.has_quorum_formed || self.astray.is_empty() || has_oracle {
-            return false;
-        }
-        let is_here = |sid: &&ServerId| self.counts(**sid) && !self.left.contains(sid);
-        let connected = self.connections.keys().filter(is_here).copied();
-        let here: BTreeSet<ServerId> = connected.chain([self.my_id]).collect();
-        !self.quorum.has_quorum(&here, OracleSays::Nothing)
+    /// Finishes the election if a quorum has promised the epoch. In Java nobody is `excluded`.
+    pub fn count_epoch_acks(&mut self, excluded: &BTreeSet<ServerId>, oracle: OracleSays) {
+        self.is_election_finished |=
+            self.has_leader_and_quorum(&(&self.electing - excluded), oracle);
     }
 
     /// Whether a quorum has promised the epoch.
@@ -382,9 +251,8 @@ impl EpochNegotiation {
         Zxid::new(self.epoch, 0)
     }
 
-    /// Handles the acknowledgement of NEWLEADER. Returns true if a quorum has acknowledged it
-    /// (`waitForNewLeaderAck`).
-    pub fn new_leader_ack(
+    /// Handles the acknowledgement of NEWLEADER. Returns true if a quorum has acknowledged it.
+    pub fn wait_for_new_leader_ack(
         &mut self,
         sid: ServerId,
         zxid: Zxid,
@@ -406,25 +274,19 @@ impl EpochNegotiation {
         self.has_quorum_formed
     }
 
-    /// Whether `sids` would be a quorum if all had acknowledged. If so, `initLimit` is too short.
-    pub fn would_have_quorum(&self, sids: &BTreeSet<ServerId>) -> bool {
-        self.quorum.has_quorum(sids, OracleSays::Nothing)
-    }
-
     /// The servers that have acknowledged NEWLEADER, as text.
     pub fn new_leader_acks(&self) -> String {
         self.quorum.ack_sets(&self.new_leader)
     }
 
-    fn counts(&self, sid: ServerId) -> bool {
+    pub(crate) fn counts(&self, sid: ServerId) -> bool {
         self.quorum.is_voter(sid) && !self.observing.contains(&sid)
     }
 
-    /// Whether `sid` may lose what it has beyond this leader's history. Its vote counts in the pending
-    /// configuration alone, and it has not put that in effect. So its last proposals needed a
-    /// quorum of the active configuration as well, and the voters of that one are not ahead of this
-    /// leader. But if a later leader has given it this history, that one may have had another
-    /// quorum.
+    /// Whether `sid` may lose what it has beyond this leader's history. That holds for a server that gets
+    /// its vote only with the pending configuration, and has not activated it. Its last proposals also needed
+    /// a quorum of the active configuration, whose voters lack them, so they were not committed. It cannot
+    /// lead either, so refusing it could leave the ensemble without any leader.
     fn may_cut(&self, sid: ServerId, summary: StateSummary) -> bool {
         self.quorum.is_joiner(sid)
             && !self.ahead_in_config.contains(&sid)
@@ -449,6 +311,20 @@ mod tests {
         StateSummary { current_epoch: Epoch(current_epoch), last_zxid: Zxid(zxid) }
     }
 
+    impl EpochNegotiation {
+        /// Returns whether the election is finished.
+        fn epoch_ack(
+            &mut self,
+            sid: ServerId,
+            summary: StateSummary,
+            oracle: OracleSays,
+        ) -> Result<bool, EpochError> {
+            self.wait_for_epoch_ack(sid, summary)?;
+            self.count_epoch_acks(&BTreeSet::new(), oracle);
+            Ok(self.is_election_finished())
+        }
+    }
+
     fn negotiation() -> EpochNegotiation {
         let quorum = JointQuorum::new(observers_and_voters(&[4], &[1, 2, 3]));
         EpochNegotiation::new(ME, summary(5, 0x5_0000_0007), Arc::new(quorum))
@@ -458,39 +334,48 @@ mod tests {
     fn the_epoch_is_one_above_all_accepted_ones() {
         use EpochProgress::*;
         let mut core = negotiation();
-        assert_eq!(core.follower_info(ME, Epoch(5), Nothing), Ok(Waiting));
+        assert_eq!(core.get_epoch_to_propose(ME, Epoch(5), Nothing), Ok(Waiting));
         assert_eq!(
-            core.follower_info(ServerId(4), Epoch(7), Nothing),
+            core.get_epoch_to_propose(ServerId(4), Epoch(7), Nothing),
             Ok(Waiting),
             "observers count for the epoch"
         );
         assert_eq!(
-            core.follower_info(ServerId(9), Epoch(99), Nothing),
+            core.get_epoch_to_propose(ServerId(9), Epoch(99), Nothing),
             Ok(Waiting),
             "non-members do not"
         );
         assert_eq!(core.epoch(), None);
         assert_eq!(
-            core.follower_info(ServerId(1), Epoch(6), Nothing),
+            core.get_epoch_to_propose(ServerId(1), Epoch(6), Nothing),
             Ok(WriteAcceptedEpoch(Epoch(8)))
         );
         assert_eq!(
-            core.follower_info(ServerId(2), Epoch(50), Nothing),
+            core.get_epoch_to_propose(ServerId(2), Epoch(50), Nothing),
             Ok(Waiting),
             "it is being written"
         );
         assert_eq!(core.accepted_epoch_written(), Epoch(8));
-        assert_eq!(core.follower_info(ServerId(2), Epoch(50), Nothing), Ok(Decided(Epoch(8))));
+        assert_eq!(
+            core.get_epoch_to_propose(ServerId(2), Epoch(50), Nothing),
+            Ok(Decided(Epoch(8)))
+        );
         assert_eq!(core.new_leader_zxid(), Zxid(0x8_0000_0000));
     }
 
     #[test]
     fn a_quorum_without_the_leader_decides_nothing() {
         let mut core = negotiation();
-        assert_eq!(core.follower_info(ServerId(1), Epoch(5), Nothing), Ok(EpochProgress::Waiting));
-        assert_eq!(core.follower_info(ServerId(2), Epoch(5), Nothing), Ok(EpochProgress::Waiting));
         assert_eq!(
-            core.follower_info(ME, Epoch(5), Nothing),
+            core.get_epoch_to_propose(ServerId(1), Epoch(5), Nothing),
+            Ok(EpochProgress::Waiting)
+        );
+        assert_eq!(
+            core.get_epoch_to_propose(ServerId(2), Epoch(5), Nothing),
+            Ok(EpochProgress::Waiting)
+        );
+        assert_eq!(
+            core.get_epoch_to_propose(ME, Epoch(5), Nothing),
             Ok(EpochProgress::WriteAcceptedEpoch(Epoch(6)))
         );
     }
@@ -499,11 +384,11 @@ mod tests {
     fn an_epoch_without_successor_is_refused() {
         let mut core = negotiation();
         let check = |result, epoch| assert_eq!(result, Err(EpochError::EpochTooLarge(epoch)));
-        check(core.follower_info(ServerId(1), EPOCH_MAX, Nothing), EPOCH_MAX);
-        check(core.follower_info(ServerId(1), Epoch(i64::MAX), Nothing), Epoch(i64::MAX));
-        assert_eq!(core.follower_info(ME, Epoch(5), Nothing), Ok(EpochProgress::Waiting));
+        check(core.get_epoch_to_propose(ServerId(1), EPOCH_MAX, Nothing), EPOCH_MAX);
+        check(core.get_epoch_to_propose(ServerId(1), Epoch(i64::MAX), Nothing), Epoch(i64::MAX));
+        assert_eq!(core.get_epoch_to_propose(ME, Epoch(5), Nothing), Ok(EpochProgress::Waiting));
         assert_eq!(
-            core.follower_info(ServerId(2), Epoch(-1), Nothing),
+            core.get_epoch_to_propose(ServerId(2), Epoch(-1), Nothing),
             Ok(EpochProgress::WriteAcceptedEpoch(Epoch(6)))
         );
     }
@@ -532,127 +417,51 @@ mod tests {
     #[test]
     fn a_quorum_takes_over_the_history_of_this_epoch() {
         let mut core = negotiation();
-        core.follower_info(ME, Epoch(5), Nothing).unwrap();
-        core.follower_info(ServerId(1), Epoch(5), Nothing).unwrap();
+        core.get_epoch_to_propose(ME, Epoch(5), Nothing).unwrap();
+        core.get_epoch_to_propose(ServerId(1), Epoch(5), Nothing).unwrap();
         core.accepted_epoch_written();
         let zxid = core.new_leader_zxid();
-        assert_eq!(core.new_leader_ack(ME, zxid, Nothing), Ok(false));
+        assert_eq!(core.wait_for_new_leader_ack(ME, zxid, Nothing), Ok(false));
         let other = Zxid(0x5_0000_0000);
         assert_eq!(
-            core.new_leader_ack(ServerId(1), other, Nothing),
+            core.wait_for_new_leader_ack(ServerId(1), other, Nothing),
             Err(EpochError::OtherEpoch { current: zxid, received: other })
         );
-        assert_eq!(core.new_leader_ack(ServerId(4), zxid, Nothing), Ok(false), "an observer");
-        assert!(core.would_have_quorum(&[ME, ServerId(1)].into()));
-        assert_eq!(core.new_leader_ack(ServerId(2), zxid, Nothing), Ok(true));
+        assert_eq!(
+            core.wait_for_new_leader_ack(ServerId(4), zxid, Nothing),
+            Ok(false),
+            "an observer"
+        );
+        assert_eq!(core.wait_for_new_leader_ack(ServerId(2), zxid, Nothing), Ok(true));
         assert_eq!(core.new_leader_acks().to_string(), "[2, 3]");
-    }
-
-    #[test]
-    fn a_leader_that_a_quorum_has_left_gives_up() {
-        let mut core = EpochNegotiation::new(ME, summary(0, 0), Arc::new(joint(&[1, 2, 3, 4, 5])));
-        core.follower_info(ME, Epoch(0), Nothing).unwrap();
-        core.follower_info(ServerId(1), Epoch(0), Nothing).unwrap();
-        assert!(core.voter_left(ServerId(1)));
-        assert!(core.voter_left(ServerId(2)), "3, 4 and 5 may still be a quorum");
-        assert!(core.voter_left(ServerId(2)));
-        assert!(core.voter_left(ME), "what is heard of this server is old");
-        core.follower_info(ServerId(1), Epoch(0), Nothing).unwrap();
-        assert!(core.voter_left(ServerId(4)), "1 is back");
-        assert!(!core.voter_left(ServerId(5)));
-        let mut core = negotiation();
-        core.follower_info(ME, Epoch(5), Nothing).unwrap();
-        core.follower_info(ServerId(1), Epoch(5), Nothing).unwrap();
-        core.accepted_epoch_written();
-        assert!(core.voter_left(ServerId(4)), "an observer");
-        assert!(core.voter_left(ServerId(2)), "the other two are a quorum");
-        let zxid = core.new_leader_zxid();
-        core.new_leader_ack(ME, zxid, Nothing).unwrap();
-        core.new_leader_ack(ServerId(1), zxid, Nothing).unwrap();
-        assert!(core.voter_left(ServerId(1)), "it serves: those that answer are counted each tick");
-    }
-
-    #[test]
-    fn a_leader_whose_only_follower_goes_cannot_reach_a_quorum_until_that_is_back() {
-        let follower = |core: &mut EpochNegotiation, sid| {
-            core.learner(ServerId(sid), LearnerType::Participant, Zxid(0));
-            core.follower_info(ServerId(sid), Epoch(0), Nothing).unwrap();
-        };
-        let mut core = EpochNegotiation::new(ME, summary(0, 0), Arc::new(joint(&[1, 2, 3])));
-        core.follower_info(ME, Epoch(0), Nothing).unwrap();
-        assert!(!core.cannot_reach_quorum(), "nobody had the time to connect");
-        core.voter_is_looking(ME);
-        core.voter_is_looking(ServerId(9));
-        assert!(!core.cannot_reach_quorum(), "neither can follow");
-        core.voter_is_looking(ServerId(1));
-        assert!(core.cannot_reach_quorum(), "it has restarted, and nothing is known of 2");
-        follower(&mut core, 1);
-        assert!(!core.cannot_reach_quorum());
-        core.voter_is_looking(ServerId(1));
-        core.voter_is_looking(ServerId(2));
-        assert!(!core.cannot_reach_quorum(), "old news, and one that is not needed");
-        // It comes back before its old connection ends.
-        follower(&mut core, 1);
-        core.learner_gone(ServerId(1));
-        assert!(!core.cannot_reach_quorum());
-        core.learner_gone(ServerId(1));
-        core.learner_gone(ServerId(1));
-        assert!(core.cannot_reach_quorum(), "the epoch is chosen, and nobody will promise it");
-        follower(&mut core, 2);
-        assert!(!core.cannot_reach_quorum());
-        assert!(core.voter_left(ServerId(2)), "1 may come back");
-        assert!(core.cannot_reach_quorum(), "although the connection has not ended yet");
-        follower(&mut core, 1);
-        core.accepted_epoch_written();
-        let zxid = core.new_leader_zxid();
-        core.new_leader_ack(ME, zxid, Nothing).unwrap();
-        core.new_leader_ack(ServerId(1), zxid, Nothing).unwrap();
-        core.learner_gone(ServerId(1));
-        assert!(!core.cannot_reach_quorum(), "it serves: those that answer are counted each tick");
     }
 
     #[test]
     fn a_follower_that_has_gone_does_not_let_the_leader_begin() {
         let follower = |core: &mut EpochNegotiation, sid| {
             core.learner(ServerId(sid), LearnerType::Participant, Zxid(0));
-            core.follower_info(ServerId(sid), Epoch(0), Nothing).unwrap();
+            core.get_epoch_to_propose(ServerId(sid), Epoch(0), Nothing).unwrap();
         };
         let mut core = EpochNegotiation::new(ME, summary(0, 0), Arc::new(joint(&[1, 2, 3, 4, 5])));
-        core.follower_info(ME, Epoch(0), Nothing).unwrap();
+        core.get_epoch_to_propose(ME, Epoch(0), Nothing).unwrap();
         follower(&mut core, 1);
         follower(&mut core, 2);
         core.accepted_epoch_written();
         let zxid = core.new_leader_zxid();
-        core.new_leader_ack(ME, zxid, Nothing).unwrap();
-        core.new_leader_ack(ServerId(1), zxid, Nothing).unwrap();
+        core.wait_for_new_leader_ack(ME, zxid, Nothing).unwrap();
+        core.wait_for_new_leader_ack(ServerId(1), zxid, Nothing).unwrap();
         core.learner_gone(ServerId(1));
-        assert!(!core.new_leader_ack(ServerId(2), zxid, Nothing).unwrap());
+        assert!(!core.wait_for_new_leader_ack(ServerId(2), zxid, Nothing).unwrap());
         core.learner(ServerId(1), LearnerType::Participant, Zxid(0));
-        assert!(core.new_leader_ack(ServerId(1), zxid, Nothing).unwrap());
-    }
-
-    #[test]
-    fn a_single_voter_keeps_its_quorum_and_observers_do_not_matter() {
-        let mut core = EpochNegotiation::new(ME, summary(0, 0), Arc::new(joint(&[3])));
-        core.learner(ServerId(4), LearnerType::Observer, Zxid(0));
-        core.learner_gone(ServerId(4));
-        assert!(!core.cannot_reach_quorum());
-        let mut core = EpochNegotiation::new(ME, summary(0, 0), Arc::new(joint(&[1, 2, 3, 4, 5])));
-        let follower = |core: &mut EpochNegotiation, sid| {
-            core.learner(ServerId(sid), LearnerType::Participant, Zxid(0));
-        };
-        core.voter_is_looking(ServerId(5));
-        follower(&mut core, 1);
-        assert!(core.cannot_reach_quorum());
-        follower(&mut core, 5);
-        assert!(!core.cannot_reach_quorum());
+        assert!(core.wait_for_new_leader_ack(ServerId(1), zxid, Nothing).unwrap());
     }
 
     #[test]
     fn a_pending_configuration_needs_its_quorum_at_each_step() {
         let quorum = joint(&[1, 2, 3]).with_last_seen(&voters(&[3, 4, 5], Zxid(1)));
         let mut core = EpochNegotiation::new(ME, summary(0, 0), Arc::new(quorum));
-        let mut connect = |sid| core.follower_info(ServerId(sid), Epoch(sid), Nothing).unwrap();
+        let mut connect =
+            |sid| core.get_epoch_to_propose(ServerId(sid), Epoch(sid), Nothing).unwrap();
         assert_eq!(connect(3), EpochProgress::Waiting);
         assert_eq!(connect(1), EpochProgress::Waiting);
         assert_eq!(connect(5), EpochProgress::WriteAcceptedEpoch(Epoch(6)));
@@ -660,7 +469,7 @@ mod tests {
         let mut promise = |sid| core.epoch_ack(ServerId(sid), summary(0, 0), Nothing).unwrap();
         assert_eq!([promise(3), promise(2), promise(4)], [false, false, true]);
         let zxid = core.new_leader_zxid();
-        let mut accept = |sid| core.new_leader_ack(ServerId(sid), zxid, Nothing).unwrap();
+        let mut accept = |sid| core.wait_for_new_leader_ack(ServerId(sid), zxid, Nothing).unwrap();
         assert_eq!([accept(3), accept(1), accept(5)], [false, false, true]);
     }
 
@@ -668,10 +477,10 @@ mod tests {
     fn an_observer_does_not_count_although_the_pending_configuration_gives_it_a_vote() {
         let quorum = joint(&[3]).with_last_seen(&voters(&[3, 4], Zxid(1)));
         let mut core = EpochNegotiation::new(ME, summary(0, 0), Arc::new(quorum));
-        core.follower_info(ME, Epoch(0), Nothing).unwrap();
+        core.get_epoch_to_propose(ME, Epoch(0), Nothing).unwrap();
         let mut connect = |learner_type| {
             core.learner(ServerId(4), learner_type, Zxid(0));
-            core.follower_info(ServerId(4), Epoch(0), Nothing).unwrap()
+            core.get_epoch_to_propose(ServerId(4), Epoch(0), Nothing).unwrap()
         };
         assert_eq!(connect(LearnerType::Observer), EpochProgress::Waiting);
         let decided = EpochProgress::WriteAcceptedEpoch(Epoch(1));

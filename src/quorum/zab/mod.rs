@@ -1,7 +1,7 @@
-//! The decisions of the ensemble: pure state machines without clock, thread, socket or file.
+//! The port's rules: Java's election and Zab as pure state machines, without clock, thread, socket or file.
 //!
-//! They may use only `proto`, a few values of `common`, and the verifiers. `tests/tidy.rs` has the
-//! list.
+//! They import nothing from the guards or the quick failover, which `tests/tidy` checks. Where a rule
+//! itself differs from Java's, the head of its file says so.
 
 pub mod answers_in_order;
 pub mod commit_matcher;

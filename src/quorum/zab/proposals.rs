@@ -25,7 +25,6 @@ use std::sync::Arc;
 
 use super::joint::JointQuorum;
 use crate::common::net::net_utils::MultipleAddresses;
-use crate::guards::ack_connections::{AckConnections, AckStatus};
 use crate::proto::{ServerId, Txn, TxnLogEntry, Zxid};
 use crate::verifier::OracleSays;
 
@@ -92,35 +91,6 @@ pub enum ProposeError {
     Reconfiguration(Zxid),
 }
 
-/// The result of an acknowledgement.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AckKind {
-    /// It counts.
-    Counted,
-    /// It does not count: the proposal is already committed, it is the acknowledgement of UPTODATE,
-    /// or it came over an older connection.
-    Ignored,
-    /// The transaction was never proposed. No correct learner says this: Java's acknowledge NEWLEADER and
-    /// UPTODATE with the zxid of NEWLEADER, and otherwise what they have logged.
-    Future,
-}
-
-/// The source of an acknowledgement.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct AckSource {
-    /// The server.
-    pub sid: ServerId,
-    /// Its connection; numbers are never used twice.
-    pub connection: u64,
-}
-
-impl AckSource {
-    /// The leader itself, which needs no connection.
-    pub const fn leader(sid: ServerId) -> AckSource {
-        AckSource { sid, connection: 0 }
-    }
-}
-
 /// A proposal in flight.
 struct Proposal {
     entry: Arc<TxnLogEntry>,
@@ -152,8 +122,6 @@ pub struct Proposals<S> {
     to_be_applied: VecDeque<Arc<TxnLogEntry>>,
     /// Waiting syncs, by the proposal whose commit they wait for.
     pending_syncs: BTreeMap<Zxid, Vec<S>>,
-    /// Only acknowledgements over the connections of these count.
-    ack_connections: AckConnections,
     my_id: ServerId,
     /// The leader's own addresses for learners.
     addresses: MultipleAddresses,
@@ -176,7 +144,6 @@ impl<S> Proposals<S> {
             spare_acks: Vec::new(),
             to_be_applied: VecDeque::new(),
             pending_syncs: BTreeMap::new(),
-            ack_connections: AckConnections::default(),
             my_id: ServerId::NONE,
             addresses: MultipleAddresses::default(),
             reconfig_rule: None,
@@ -271,29 +238,18 @@ impl<S> Proposals<S> {
         Ok(())
     }
 
-    /// Called when `from` has the proposal `zxid` on its disk. Appends commits to `actions`.
-    #[cfg(test)]
-    pub fn ack(
-        &mut self,
-        from: AckSource,
-        zxid: Zxid,
-        oracle: OracleSays,
-        actions: &mut Vec<ProposalAction<S>>,
-    ) -> AckKind {
-        let kind = self.note_ack(from, zxid);
-        self.commit_what_can(oracle, actions);
-        kind
-    }
-
     /// An uncommitted proposal.
     pub fn outstanding(&self, zxid: Zxid) -> Option<&Arc<TxnLogEntry>> {
         self.proposal(zxid).map(|proposal| &proposal.entry)
     }
 
     fn proposal(&self, zxid: Zxid) -> Option<&Proposal> {
+        self.outstanding.get(self.index_of(zxid)?)
+    }
+
+    fn index_of(&self, zxid: Zxid) -> Option<usize> {
         let first = self.last_committed.0.checked_add(1)?;
-        let index = usize::try_from(zxid.0.checked_sub(first)?).ok()?;
-        self.outstanding.get(index)
+        usize::try_from(zxid.0.checked_sub(first)?).ok()
     }
 
     /// The quorums that the uncommitted reconfiguration needs, and the servers that have it on their
@@ -304,29 +260,23 @@ impl<S> Proposals<S> {
         Some((Arc::clone(rule), proposal.acks.iter().copied().collect()))
     }
 
-    /// Handles several acknowledgements of a server. Returns the number of those that were never
-    /// proposed.
-    pub fn ack_all(
+    /// Called when `sid` has these proposals on its disk. Appends the commits to `actions`.
+    pub fn process_acks(
         &mut self,
-        from: AckSource,
+        sid: ServerId,
         zxids: &[Zxid],
         oracle: OracleSays,
         actions: &mut Vec<ProposalAction<S>>,
-    ) -> usize {
-        let future =
-            zxids.iter().filter(|zxid| self.note_ack(from, **zxid) == AckKind::Future).count();
-        self.commit_what_can(oracle, actions);
-        future
-    }
-
-    /// Checks the outstanding proposals for quorums again, because the oracle's answer may have
-    /// changed (`revalidateOutstandingProp`).
-    pub fn revalidate_outstanding(
-        &mut self,
-        oracle: OracleSays,
-        actions: &mut Vec<ProposalAction<S>>,
     ) {
-        self.commit_what_can(oracle, actions);
+        for zxid in zxids {
+            // Others are committed already, or acknowledge UPTODATE.
+            if let Some(proposal) = self.index_of(*zxid).and_then(|it| self.outstanding.get_mut(it))
+                && !proposal.acks.contains(&sid)
+            {
+                proposal.acks.push(sid);
+            }
+        }
+        self.try_to_commit(oracle, actions);
     }
 
     /// Handles the sync of a learner, which waits for all proposals so far. Answers at once, or
@@ -352,25 +302,10 @@ impl<S> Proposals<S> {
     }
 
     /// Returns the packets for a learner whose history ends with `last_seen`. From then on it
-    /// receives everything that follows. Call it under the same lock as `propose` and `ack`,
+    /// receives everything that follows. Call it under the same lock as `propose` and `process_acks`,
     /// together with adding the learner to the receivers (ZOOKEEPER-3104). Observers receive only
     /// commits.
-    ///
-    /// Earlier acknowledgements of the server beyond `last_seen` no longer count: it will cut off
-    /// those transactions and acknowledge them again. Nor do later ones over an earlier connection.
-    /// Otherwise a transaction could be committed right after a copy of it was removed. Nothing of this
-    /// is necessary if the server has another [ACK connection](Self::ack_connections).
-    pub fn start_forwarding(
-        &mut self,
-        to: AckSource,
-        last_seen: Zxid,
-        is_participant: bool,
-    ) -> Vec<Forward> {
-        if self.ack_connections.starts(to.sid, to.connection) {
-            for proposal in self.outstanding.iter_mut().filter(|p| p.entry.zxid() > last_seen) {
-                proposal.acks.retain(|sid| *sid != to.sid);
-            }
-        }
+    pub fn start_forwarding(&self, last_seen: Zxid, is_participant: bool) -> Vec<Forward> {
         let mut forwards = Vec::new();
         for entry in self.to_be_applied.iter().filter(|entry| entry.zxid() > last_seen) {
             forwards.push(Forward::Proposal(Arc::clone(entry)));
@@ -384,35 +319,11 @@ impl<S> Proposals<S> {
         forwards
     }
 
-    /// Called when a connection has ended. Earlier acknowledgements over it still count.
-    pub fn stop_forwarding(&mut self, to: AckSource) {
-        self.ack_connections.ends(to.sid, to.connection);
-    }
-
-    /// Called when a connection has all of its history, until its acknowledgements count: see
-    /// [`AckConnections::follows`]. The learner has acknowledged `last_ack`.
-    ///
-    /// When this becomes the server's ACK connection, what came over others counts no more,
-    /// because the server may have cut that off. Everything outstanding was sent to this one too.
-    pub fn follows(
-        &mut self,
-        from: AckSource,
-        answered: u64,
-        duplicate: u64,
-        last_ack: Option<Zxid>,
-    ) -> AckStatus {
-        let has_acked = last_ack.is_some_and(|last| last > self.last_committed);
-        if !self.outstanding.is_empty() && !has_acked {
-            return AckStatus::Silent;
+    /// Stops counting what `sid` has acknowledged after `last_kept`. Java never does.
+    pub(crate) fn forget_acks(&mut self, sid: ServerId, last_kept: Zxid) {
+        for proposal in self.outstanding.iter_mut().filter(|it| it.entry.zxid() > last_kept) {
+            proposal.acks.retain(|other| *other != sid);
         }
-        let counted_before = self.counts_acks(from);
-        let status = self.ack_connections.follows(from.sid, from.connection, answered, duplicate);
-        if status == AckStatus::Counts && !counted_before {
-            for proposal in &mut self.outstanding {
-                proposal.acks.retain(|sid| *sid != from.sid);
-            }
-        }
-        status
     }
 
     /// The oldest outstanding proposal, and the servers that have it on their disks.
@@ -420,36 +331,8 @@ impl<S> Proposals<S> {
         self.outstanding.front().map(|proposal| (proposal.entry.zxid(), &*proposal.acks))
     }
 
-    /// The connections whose ACKs count.
-    pub fn ack_connections(&mut self) -> &mut AckConnections {
-        &mut self.ack_connections
-    }
-
-    fn counts_acks(&self, from: AckSource) -> bool {
-        from == AckSource::leader(from.sid)
-            || self.ack_connections.is_ack_connection(from.sid, from.connection)
-    }
-
-    fn note_ack(&mut self, from: AckSource, zxid: Zxid) -> AckKind {
-        if zxid > self.last_proposed {
-            return AckKind::Future;
-        }
-        // The acknowledgement of UPTODATE has the zxid of NEWLEADER.
-        if zxid.counter() == 0 || zxid <= self.last_committed || !self.counts_acks(from) {
-            return AckKind::Ignored;
-        }
-        let first = self.last_committed.0.saturating_add(1);
-        let index = zxid.0.checked_sub(first).and_then(|index| usize::try_from(index).ok());
-        let Some(proposal) = index.and_then(|index| self.outstanding.get_mut(index)) else {
-            return AckKind::Ignored;
-        };
-        if !proposal.acks.contains(&from.sid) {
-            proposal.acks.push(from.sid);
-        }
-        AckKind::Counted
-    }
-
-    fn commit_what_can(&mut self, oracle: OracleSays, actions: &mut Vec<ProposalAction<S>>) {
+    /// Commits the oldest proposals, as far as they have their quorums.
+    pub fn try_to_commit(&mut self, oracle: OracleSays, actions: &mut Vec<ProposalAction<S>>) {
         while self.handed_over_to.is_none()
             && self.can_commit_oldest(oracle)
             && let Some(proposal) = self.outstanding.pop_front()
@@ -517,38 +400,6 @@ impl<S> Proposals<S> {
     }
 }
 
-/// Decides which acknowledgements of a connection count.
-///
-/// A learner may acknowledge a proposal before NEWLEADER (ZOOKEEPER-4685). At that moment the
-/// proposal is on its disk, but perhaps not everything before it. So the acknowledgement is kept,
-/// and counts when the learner has accepted the history.
-#[derive(Debug, Default)]
-pub struct LearnerAcks {
-    has_acked_new_leader: bool,
-    early: Vec<Zxid>,
-}
-
-/// The limit on early acknowledgements. Only a faulty learner sends more.
-const EARLY_ACKS_MAX: usize = 1 << 20;
-
-impl LearnerAcks {
-    /// Handles the acknowledgement of a proposal. Returns true if it counts now. If there are too
-    /// many early ones, the rest is dropped; not counting them is always safe.
-    pub fn counts(&mut self, zxid: Zxid) -> bool {
-        if !self.has_acked_new_leader && self.early.len() < EARLY_ACKS_MAX {
-            self.early.push(zxid);
-        }
-        self.has_acked_new_leader
-    }
-
-    /// Called when the learner has accepted the history. Returns the acknowledgements that count
-    /// now.
-    pub fn new_leader_acked(&mut self) -> Vec<Zxid> {
-        self.has_acked_new_leader = true;
-        std::mem::take(&mut self.early)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -566,16 +417,13 @@ mod tests {
         Arc::new(JointQuorum::new(observers_and_voters(&[4], &[1, 2, 3])))
     }
 
-    /// Creates this number of proposals, with servers 1 to 5 as followers.
+    /// Creates this number of proposals.
     fn proposals(count: i64) -> Proposals<u32> {
         following(Zxid(START), count)
     }
 
     fn following(start: Zxid, count: i64) -> Proposals<u32> {
         let mut core = Proposals::new(start);
-        for sid in 1..=5 {
-            assert_eq!(core.start_forwarding(from(sid), start, sid != 4), []);
-        }
         for counter in 1..=count {
             core.propose(entry(start.0 + counter), &rule()).unwrap();
         }
@@ -593,13 +441,9 @@ mod tests {
         actions.iter().map(number).collect()
     }
 
-    fn from(sid: i64) -> AckSource {
-        AckSource { sid: ServerId(sid), connection: 7 }
-    }
-
     fn ack(core: &mut Proposals<u32>, sid: i64, counter: i64) -> Vec<i64> {
         let mut actions = Vec::new();
-        core.ack(from(sid), Zxid(START + counter), Nothing, &mut actions);
+        core.process_acks(ServerId(sid), &[Zxid(START + counter)], Nothing, &mut actions);
         texts(&actions)
     }
 
@@ -619,24 +463,10 @@ mod tests {
     #[test]
     fn strange_acknowledgements_change_nothing() {
         let mut core = proposals(2);
-        let mut actions = Vec::new();
-        let mut check = |zxid: i64, kind| {
-            assert_eq!(core.ack(from(1), Zxid(zxid), Nothing, &mut actions), kind, "{zxid:x}");
-        };
-        check(START, AckKind::Ignored);
-        check(START + 1, AckKind::Counted);
-        check(START + 3, AckKind::Future);
-        check(i64::MAX, AckKind::Future);
-        check(i64::MIN + 1, AckKind::Ignored);
-        check(-1, AckKind::Ignored);
-        check(0x4_0000_0001, AckKind::Ignored);
-        check(0x6_0000_0001, AckKind::Future);
-        check(0x6_0000_0000, AckKind::Future);
-        let impostor = AckSource { sid: ServerId(1), connection: 8 };
-        let kind = core.ack(impostor, Zxid(i64::MAX), Nothing, &mut Vec::new());
-        assert_eq!(kind, AckKind::Future, "also over a connection that does not count");
-        assert_eq!(ack(&mut core, 2, 1), [1]);
-        assert_eq!(core.ack(from(3), Zxid(START + 1), Nothing, &mut Vec::new()), AckKind::Ignored);
+        let strange = [START, START + 3, i64::MAX, i64::MIN + 1, -1, 0x4_0000_0001, 0x6_0000_0001];
+        core.process_acks(ServerId(1), &strange.map(Zxid), Nothing, &mut Vec::new());
+        assert!(core.outstanding.iter().all(|it| it.acks.is_empty()));
+        assert_eq!([1, 2, 3].map(|sid| ack(&mut core, sid, 1).len()), [0, 1, 0]);
     }
 
     #[test]
@@ -644,8 +474,8 @@ mod tests {
         let mut core = proposals(3);
         let zxids: Vec<Zxid> = (1..=4).map(|counter| Zxid(START + counter)).collect();
         let mut actions = Vec::new();
-        assert_eq!(core.ack_all(from(1), &zxids, Nothing, &mut actions), 1);
-        assert_eq!(core.ack_all(from(2), &zxids[..2], Nothing, &mut actions), 0);
+        core.process_acks(ServerId(1), &zxids, Nothing, &mut actions);
+        core.process_acks(ServerId(2), &zxids[..2], Nothing, &mut actions);
         assert_eq!(texts(&actions), [1, 2]);
     }
 
@@ -691,8 +521,8 @@ mod tests {
             assert_eq!(core.propose(entry(zxid), &rule()), Err(ProposeError::RolledOver));
         }
         let mut actions = Vec::new();
-        core.ack(from(1), Zxid(0x5_ffff_fffe), Nothing, &mut actions);
-        core.ack(from(2), Zxid(0x5_ffff_fffe), Nothing, &mut actions);
+        core.process_acks(ServerId(1), &[Zxid(0x5_ffff_fffe)], Nothing, &mut actions);
+        core.process_acks(ServerId(2), &[Zxid(0x5_ffff_fffe)], Nothing, &mut actions);
         assert_eq!(actions.len(), 1);
     }
 
@@ -705,7 +535,7 @@ mod tests {
         }
         let check = |core: &mut Proposals<u32>, last_seen: i64, participant, expected: &[i64]| {
             let numbers: Vec<i64> = core
-                .start_forwarding(from(4), Zxid(START + last_seen), participant)
+                .start_forwarding(Zxid(START + last_seen), participant)
                 .iter()
                 .map(|forward| match forward {
                     Forward::Proposal(entry) => entry.zxid().counter(),
@@ -723,54 +553,6 @@ mod tests {
         core.applied(Zxid(START + 2));
         check(&mut core, 2, true, &[3, 4]);
         check(&mut core, 2, false, &[]);
-    }
-
-    #[test]
-    fn what_a_learner_cuts_off_must_be_acknowledged_again() {
-        let mut core = proposals(3);
-        for counter in 1..=3 {
-            assert_eq!(ack(&mut core, 1, counter), NOTHING);
-        }
-        let again = AckSource { sid: ServerId(1), connection: 8 };
-        assert_eq!(core.start_forwarding(again, Zxid(START + 1), true).len(), 2);
-        assert_eq!(ack(&mut core, 2, 1), [1], "this one it kept");
-        assert_eq!(ack(&mut core, 2, 2), NOTHING);
-        assert_eq!(ack(&mut core, 1, 2), NOTHING, "still on its way over the earlier connection");
-        let mut actions = Vec::new();
-        assert_eq!(core.ack(again, Zxid(START + 2), Nothing, &mut actions), AckKind::Counted);
-        assert_eq!(texts(&actions), [2]);
-    }
-
-    #[test]
-    fn a_connection_that_has_ended_acknowledges_nothing_more() {
-        let mut core = proposals(2);
-        assert_eq!(ack(&mut core, 1, 1), NOTHING);
-        core.stop_forwarding(AckSource { sid: ServerId(1), connection: 6 });
-        assert_eq!(ack(&mut core, 1, 2), NOTHING, "an earlier one has ended: this one counts");
-        core.stop_forwarding(from(1));
-        core.stop_forwarding(from(2));
-        assert_eq!(ack(&mut core, 2, 1), NOTHING);
-        assert_eq!(ack(&mut core, 3, 2), NOTHING);
-        assert_eq!(ack(&mut core, 3, 1), [1, 2], "what server 1 said before it left");
-    }
-
-    #[test]
-    fn another_connection_takes_over_with_what_it_has_acknowledged() {
-        let mut core = proposals(2);
-        let extra = AckSource { sid: ServerId(1), connection: 8 };
-        assert_eq!(core.follows(from(1), 0, 0, Some(Zxid(START + 2))), AckStatus::Counts);
-        assert_eq!(ack(&mut core, 1, 2), NOTHING);
-        let last = Some(Zxid(START + 1));
-        assert_eq!(core.follows(extra, 0, 0, last), AckStatus::Extra);
-        core.stop_forwarding(from(1));
-        assert_eq!(core.follows(extra, 0, 0, None), AckStatus::Silent);
-        assert_eq!(core.follows(extra, 0, 0, Some(Zxid(START))), AckStatus::Silent);
-        assert_eq!(core.follows(extra, 0, 0, last), AckStatus::Counts);
-        assert_eq!(core.oldest_outstanding(), Some((Zxid(START + 1), &[][..])));
-        let mut actions = Vec::new();
-        core.ack(extra, Zxid(START + 1), Nothing, &mut actions);
-        assert_eq!(ack(&mut core, 2, 1), [1]);
-        assert_eq!(ack(&mut core, 2, 2), NOTHING, "the server may have cut it off");
     }
 
     #[test]
@@ -797,23 +579,13 @@ mod tests {
         let two = Arc::new(JointQuorum::new(Arc::new(two.unwrap())));
         let mut core: Proposals<u32> = Proposals::new(Zxid(START));
         core.propose(entry(START + 1), &two).unwrap();
-        let me = AckSource::leader(ServerId(1));
+        let me = ServerId(1);
         let mut actions = Vec::new();
-        assert_eq!(core.ack(me, Zxid(START + 1), Stop, &mut actions), AckKind::Counted);
-        core.revalidate_outstanding(Nothing, &mut actions);
+        core.process_acks(me, &[Zxid(START + 1)], Stop, &mut actions);
+        core.try_to_commit(Nothing, &mut actions);
         assert_eq!(texts(&actions), NOTHING);
-        core.revalidate_outstanding(GoOn, &mut actions);
+        core.try_to_commit(GoOn, &mut actions);
         assert_eq!(texts(&actions), [1]);
-    }
-
-    #[test]
-    fn early_acknowledgements_count_once_the_history_is_taken_over() {
-        let mut acks = LearnerAcks::default();
-        assert!(!acks.counts(Zxid(START + 1)));
-        assert!(!acks.counts(Zxid(START + 2)));
-        assert_eq!(acks.new_leader_acked(), [Zxid(START + 1), Zxid(START + 2)]);
-        assert!(acks.counts(Zxid(START + 3)));
-        assert_eq!(acks.new_leader_acked(), []);
     }
 
     proptest! {
@@ -836,7 +608,7 @@ mod tests {
                     acks.insert(sid);
                 }
                 let mut actions = Vec::new();
-                core.ack(from(sid), Zxid(START + counter), Nothing, &mut actions);
+                core.process_acks(ServerId(sid), &[Zxid(START + counter)], Nothing, &mut actions);
                 committed.extend(texts(&actions));
             }
             let prefix = model.iter().take_while(|acks| acks.len() >= 2).count() as i64;

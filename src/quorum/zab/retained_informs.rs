@@ -111,7 +111,7 @@ fn packet_bytes(entry: &TxnLogEntry) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::zab::sync_plan::{SyncOptions, SyncPlan, SyncStart, plan};
+    use crate::zab::sync_plan::{SyncOptions, SyncPlan, SyncStart, sync_follower};
     use crate::zab::testing::entry;
 
     const START: i64 = 5 << 32;
@@ -142,7 +142,7 @@ mod tests {
         let counters = |entries: Vec<&Arc<TxnLogEntry>>| -> Vec<i64> {
             entries.iter().map(|entry| entry.zxid().counter()).collect()
         };
-        let found = match plan(Zxid(peer), &history, options) {
+        let found = match sync_follower(Zxid(peer), &history, options) {
             SyncPlan::Packets(packets) => {
                 let later = informs.after(packets.last).unwrap().collect();
                 let sent = counters(packets.entries.iter().collect());

@@ -30,7 +30,6 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::guards::divergence::TreeDigest;
 use crate::proto::{TxnLogEntry, Zxid};
 
 /// The leader's history at one moment.
@@ -64,19 +63,6 @@ pub enum SyncStart {
     Trunc(Zxid),
 }
 
-/// One packet of a synchronisation.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum SyncPacket {
-    /// DIFF or TRUNC.
-    Start(SyncStart),
-    /// PROPOSAL.
-    Proposal(Arc<TxnLogEntry>),
-    /// COMMIT.
-    Commit(Zxid),
-    /// The digest of the leader's tree at a point where the learner's must be equal.
-    TreeDigest(TreeDigest),
-}
-
 /// The packets of a synchronisation from memory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SyncPackets {
@@ -86,44 +72,6 @@ pub struct SyncPackets {
     pub entries: Vec<Arc<TxnLogEntry>>,
     /// The learner's last zxid afterwards. Forwarding starts after it.
     pub last: Zxid,
-}
-
-impl SyncPackets {
-    /// All packets in order. `tree` is the digest of the leader's tree when this was planned.
-    pub fn packets(&self, tree: Option<TreeDigest>) -> impl Iterator<Item = SyncPacket> + '_ {
-        std::iter::once(SyncPacket::Start(self.start)).chain(txns(&self.entries, self.last, tree))
-    }
-}
-
-/// PROPOSAL and COMMIT of each. The digest of the leader's `tree` follows the last transaction that
-/// is in that tree, unless the learner is ahead of it from the start. The learner ends with `last`.
-pub fn txns(
-    entries: &[Arc<TxnLogEntry>],
-    last: Zxid,
-    tree: Option<TreeDigest>,
-) -> impl Iterator<Item = SyncPacket> + '_ {
-    let applied = |tree: TreeDigest| entries.iter().take_while(move |e| e.zxid() <= tree.zxid);
-    let is_same = |tree: &TreeDigest| match (applied(*tree).last(), entries.first()) {
-        (Some(entry), _) => is_content_of(entry.zxid(), tree.zxid),
-        (None, Some(first)) => first.zxid().follows(tree.zxid),
-        (None, None) => is_content_of(last, tree.zxid),
-    };
-    let tree = tree.filter(is_same);
-    let (before, after) = entries.split_at(tree.map_or(0, |tree| applied(tree).count()));
-    before
-        .iter()
-        .flat_map(txn)
-        .chain(tree.map(SyncPacket::TreeDigest))
-        .chain(after.iter().flat_map(txn))
-}
-
-fn txn(entry: &Arc<TxnLogEntry>) -> [SyncPacket; 2] {
-    [SyncPacket::Proposal(Arc::clone(entry)), SyncPacket::Commit(entry.zxid())]
-}
-
-/// Whether a history that ends with `last` gives the tree that the leader had at `tree`.
-fn is_content_of(last: Zxid, tree: Zxid) -> bool {
-    last == tree || (begins_epoch(tree) && last < tree)
 }
 
 /// The reason why the learner needs a snapshot.
@@ -151,45 +99,43 @@ pub enum SyncPlan {
     Snapshot(SnapReason),
 }
 
-/// Makes the plan. `peer` is the last transaction in the learner's log.
-pub fn plan(peer: Zxid, history: &LeaderHistory<'_>, options: SyncOptions) -> SyncPlan {
-    let nothing_but = |start, last| SyncPlan::Packets(SyncPackets { start, entries: vec![], last });
-    // A learner that is ahead of the tree may hold a copy of committed transactions that no
-    // snapshot has yet. It would cut them off before it has the snapshot on its disk.
+/// Makes the plan, with Java's cases in Java's order. `peer` is `peerLastZxid`.
+pub fn sync_follower(peer: Zxid, history: &LeaderHistory<'_>, options: SyncOptions) -> SyncPlan {
+    let (min, max) = (history.min(), history.max());
     if options.force_snapshot && peer <= history.last_processed {
-        return SyncPlan::Snapshot(SnapReason::Forced);
-    }
-    if peer == history.last_processed {
-        return nothing_but(SyncStart::Diff(peer), peer);
-    }
-    if history.is_at_base(peer) && history.begins_after_base() {
-        // Memory has no earlier transactions, but the learner has all of them.
-        let entries: Vec<_> = history.entries().cloned().collect();
-        if is_contiguous(peer, &entries) {
-            let last = entries.last().map_or(peer, |entry| entry.zxid());
-            let start = SyncStart::Diff(last);
-            return SyncPlan::Packets(SyncPackets { start, entries, last });
+        // A learner that is ahead of the tree may hold a copy of committed transactions that no
+        // snapshot has yet. It would cut them off before it has the snapshot on its disk.
+        SyncPlan::Snapshot(SnapReason::Forced)
+    } else if peer == history.last_processed {
+        send(peer, SyncStart::Diff(peer), Vec::new())
+    } else if let Some(entries) = history.whole_epoch_after(peer) {
+        // Not in Java.
+        send(peer, SyncStart::Diff(entries.last().map_or(peer, |it| it.zxid())), entries)
+    } else if peer > max && !begins_epoch(peer) {
+        match is_cut(peer, max) {
+            true => send(peer, SyncStart::Trunc(max), Vec::new()),
+            false => SyncPlan::Snapshot(SnapReason::OtherEpoch),
         }
+    } else if min <= peer && peer <= max {
+        queue_committed_proposals(peer, history).unwrap_or_else(SyncPlan::Snapshot)
+    } else if peer < min && options.is_txn_log_sync_enabled && history.knows_its_last_txn() {
+        SyncPlan::TxnLog
+    } else {
+        SyncPlan::Snapshot(SnapReason::TooOld)
     }
-    let min = history.min();
-    let max = history.max();
-    if peer > max && !begins_epoch(peer) {
-        return if is_cut(peer, max) {
-            nothing_but(SyncStart::Trunc(max), max)
-        } else {
-            SyncPlan::Snapshot(SnapReason::OtherEpoch)
-        };
+}
+
+fn send(peer: Zxid, start: SyncStart, entries: Vec<Arc<TxnLogEntry>>) -> SyncPlan {
+    let mut last = peer;
+    if let SyncStart::Trunc(kept) = start {
+        assert!(kept < peer && is_cut(peer, kept), "a learner at {peer} cannot go back to {kept}");
+        last = kept;
     }
-    if min <= peer && peer <= max {
-        return match from_memory(peer, history) {
-            Ok(packets) => SyncPlan::Packets(packets),
-            Err(reason) => SyncPlan::Snapshot(reason),
-        };
+    for zxid in entries.iter().map(|entry| entry.zxid()) {
+        assert!(zxid > last, "a learner that has {last} would get {zxid} again");
+        last = zxid;
     }
-    if peer < min && options.is_txn_log_sync_enabled && history.knows_its_last_txn() {
-        return SyncPlan::TxnLog;
-    }
-    SyncPlan::Snapshot(SnapReason::TooOld)
+    SyncPlan::Packets(SyncPackets { start, entries, last })
 }
 
 impl LeaderHistory<'_> {
@@ -198,6 +144,12 @@ impl LeaderHistory<'_> {
         let last = self.committed.back().map_or(Zxid(i64::MIN), |entry| entry.zxid());
         let later = self.to_be_applied.iter().filter(move |entry| entry.zxid() > last);
         self.committed.iter().chain(later)
+    }
+
+    /// All transactions of the leader's epoch, if memory has exactly those and the learner all others.
+    fn whole_epoch_after(&self, peer: Zxid) -> Option<Vec<Arc<TxnLogEntry>>> {
+        let fits = self.is_at_base(peer) && self.begins_after_base();
+        fits.then(|| Vec::from_iter(self.entries().cloned())).filter(|it| is_contiguous(peer, it))
     }
 
     /// Whether a learner has just the history that the leader's epoch began with. The start of an
@@ -216,7 +168,8 @@ impl LeaderHistory<'_> {
         })
     }
 
-    /// Without that nothing shows whether the log is complete. A server that has started from a snapshot
+    /// Without the zxid of the last transaction, nothing shows whether the log is complete.
+    /// A server that has started from a snapshot
     /// of an epoch's start does not know.
     fn knows_its_last_txn(&self) -> bool {
         !begins_epoch(self.max()) || (self.base != Zxid::NONE && !begins_epoch(self.base))
@@ -246,42 +199,20 @@ impl LeaderHistory<'_> {
     }
 }
 
-fn from_memory(peer: Zxid, history: &LeaderHistory<'_>) -> Result<SyncPackets, SnapReason> {
-    let max = history.max();
-    let mut previous = None;
-    let mut entries = history.entries().skip_while(|entry| {
-        let is_before = entry.zxid() < peer;
-        if is_before {
-            previous = Some(entry.zxid());
-        }
-        is_before
-    });
-    let first = entries.next();
-    let mut rest: Vec<_> = entries.cloned().collect();
-    let (start, base) = match first {
-        Some(first) if first.zxid() == peer => (SyncStart::Diff(max), peer),
-        first => {
-            rest.splice(0..0, first.cloned());
-            let start =
-                start_at_unknown(peer, previous, rest.first().map(|entry| entry.zxid()), max)?;
-            (start, previous.unwrap_or(peer))
-        }
+fn queue_committed_proposals(
+    peer: Zxid,
+    history: &LeaderHistory<'_>,
+) -> Result<SyncPlan, SnapReason> {
+    let shared = history.entries().map(|it| it.zxid()).take_while(|zxid| *zxid <= peer).last();
+    let rest = Vec::from_iter(history.entries().skip_while(|it| it.zxid() <= peer).cloned());
+    let start = match shared == Some(peer) {
+        true => SyncStart::Diff(history.max()),
+        false => start_at_unknown(peer, shared, rest.first().map(|it| it.zxid()), history.max())?,
     };
-    if !is_contiguous(base, &rest) {
+    if !is_contiguous(shared.unwrap_or(peer), &rest) {
         return Err(SnapReason::Gap);
     }
-    let last = rest.last().map_or(start.zxid_kept(peer), |entry| entry.zxid());
-    Ok(SyncPackets { start, entries: rest, last })
-}
-
-impl SyncStart {
-    /// The last transaction that a learner at `peer` keeps.
-    fn zxid_kept(self, peer: Zxid) -> Zxid {
-        match self {
-            SyncStart::Diff(_) => peer,
-            SyncStart::Trunc(zxid) => zxid,
-        }
-    }
+    Ok(send(peer, start, rest))
 }
 
 /// The first packet if `peer` is not in the history, but lies between `previous` and `next`.
@@ -354,16 +285,10 @@ pub enum LogStep {
 }
 
 impl TxnLogSync {
-    /// Creates the state for a learner whose log ends with `peer`.
-    pub fn new(peer: Zxid) -> TxnLogSync {
-        TxnLogSync { peer, snapshots: vec![], previous: None, has_started: false, last: peer }
-    }
-
-    /// Sets the zxids in the names of the snapshots beside the log. Each is a committed
+    /// Creates the state for a learner whose log ends with `peer`. Each of the `snapshots` is a committed
     /// transaction, or the start of an epoch.
-    #[must_use]
-    pub fn with_snapshots(self, snapshots: Vec<Zxid>) -> TxnLogSync {
-        TxnLogSync { snapshots, ..self }
+    pub fn new(peer: Zxid, snapshots: Vec<Zxid>) -> TxnLogSync {
+        TxnLogSync { peer, snapshots, previous: None, has_started: false, last: peer }
     }
 
     /// Handles the next record. `max` is the last committed transaction, for the DIFF packet. After

@@ -1,7 +1,7 @@
 //! Servers that behave like Java's, in one of six ensembles without an operator's procedure.
 //!
 //! They are the product with `-DlikeJava`, which only a build with the feature `testing` reads
-//! (`quorum::abilities`). Such a server elects as Java does, marks no configuration as
+//! (`QuorumPeer::has_guards`). Such a server elects as Java does, marks no configuration as
 //! committed, and neither sends nor answers the packets that compare trees. As a leader it waits
 //! `initLimit` for followers, names a pending configuration in NEWLEADER, and may put runs of wrong
 //! digests into its transactions. This module removes the files that Java would not leave.

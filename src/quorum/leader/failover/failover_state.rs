@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::common::millis::ElapsedMs;
+use crate::common::time;
 use crate::failover::lease::Confirmed;
 use crate::links::extensions::{HeartbeatAck, LearnerTraits};
 use crate::proto::ServerId;
@@ -27,7 +28,40 @@ pub struct FailoverState {
     pub is_paused: bool,
 }
 
+/// The ways in which that state changes.
+pub(crate) enum Change {
+    Introduced(LearnerTraits),
+    GetsHoldTimes,
+    MayHoldUntil(u64),
+    Serving,
+    Unhealthy,
+    HeartbeatAck(HeartbeatAck),
+    TriesPorts,
+    Reached(ServerId),
+    ReachedByLeader,
+    Paused { is_stopping: bool },
+}
+
 impl FailoverState {
+    pub(crate) fn apply(&mut self, change: Change) {
+        match change {
+            Change::Introduced(traits) => self.traits = traits,
+            Change::GetsHoldTimes => self.gets_hold_times = true,
+            Change::MayHoldUntil(probe) => self.may_hold_until_probe = probe,
+            Change::Serving => {
+                (self.is_serving, self.healthy_since_ms) = (true, time::elapsed_ms())
+            }
+            Change::Unhealthy => self.healthy_since_ms = time::elapsed_ms(),
+            Change::HeartbeatAck(ack) => self.last_ack = Some(ack),
+            Change::TriesPorts => (self.reached, self.is_reached_by_leader) = Default::default(),
+            Change::Reached(sid) => _ = self.reached.insert(sid),
+            Change::ReachedByLeader => self.is_reached_by_leader = true,
+            Change::Paused { is_stopping } => {
+                (self.is_paused, self.traits.is_stopping) = (true, is_stopping)
+            }
+        }
+    }
+
     /// Whether it takes part in a hand-over now.
     pub fn hands_over(&self) -> bool {
         self.is_serving && self.traits.priority.is_some()

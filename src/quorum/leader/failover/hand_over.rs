@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 
-use super::hand_over_steps::{FLUSH_TIMEOUT, Pause, STOP_TIMEOUT_MIN, stop_timeout};
+use super::failover_state::Change;
+use super::hand_over_steps::{FLUSH_TIMEOUT, Paused, STOP_TIMEOUT_MIN, stop_timeout};
 use super::heartbeat;
 use crate::common::config::LeaderPriority;
 use crate::common::millis::ElapsedMs;
@@ -82,7 +83,7 @@ pub(crate) struct RunningHandOver {
     /// The successor has to answer this probe.
     probe: u64,
     port_checks: Vec<StoppableThread>,
-    pause: Option<Pause>,
+    pause: Option<Paused>,
     changes: Subscription,
     /// They hear when the next leader is known.
     pub(crate) requesters: Vec<Sender<Result<(), Refusal>>>,
@@ -95,7 +96,7 @@ impl RunningHandOver {
             with_progress(leader, probe, false, |progress| HandOver::begin(cause, progress))?;
         log::info!("Handing over the leadership: {}", describe(cause));
         if cause == Cause::Priority {
-            leader.peer().roles().hands_over_by_priority(time::elapsed_ms());
+            leader.peer().note_hand_over_by_priority();
         }
         let changes = leader.peer().progress().subscribe();
         Ok(RunningHandOver {
@@ -138,11 +139,11 @@ impl RunningHandOver {
                 // The root cannot be deleted, so the result is an error transaction.
                 HandOverAction::MakeTransaction => server.post_delete_request("/"),
                 HandOverAction::Pause => {
-                    let hold_ms = leader.learners.hold_times().hand_over_ms;
+                    let hold_ms = leader.holds.times().hand_over_ms;
                     let timeout_ms = times(leader).pause_ms(self.cause == Cause::Stop);
                     let learners = leader.learners.pause(timeout_ms, peer.metrics());
                     let is_holding = client_hold::pause(peer, hold_ms, leader.quorum_heard_ms());
-                    self.pause = Some(Pause { learners, is_holding });
+                    self.pause = Some(Paused { learners, is_holding });
                 }
                 HandOverAction::StopProposing => leader.broadcast.stop_proposing(),
                 HandOverAction::Finish(successor) => return Some(Ok(successor)),
@@ -153,20 +154,17 @@ impl RunningHandOver {
     /// Lets this server and its followers connect to the possible successors.
     fn try_ports(&self, leader: &Leader) -> Vec<StoppableThread> {
         let (peer, mut links) = (leader.peer(), leader.learners.followers());
-        links.retain(|link| link.failover().lock().is_serving);
+        links.retain(|link| link.failover().is_serving);
         let mut candidates = links.clone();
-        candidates.retain(|link| link.failover().lock().hands_over());
+        candidates.retain(|link| link.failover().hands_over());
         if let Cause::Operator(Some(sid)) = self.cause {
             candidates.retain(|link| link.sid() == sid);
         }
         let sids = Vec::from_iter(candidates.iter().map(|link| link.sid()));
         for link in &links {
-            let mut state = link.failover().lock();
-            (state.reached, state.is_reached_by_leader) = Default::default();
-            let tries_ports = state.traits.vouches_for_moves.is_some();
-            drop(state);
+            link.note(Change::TriesPorts);
             link.ask(self.probe, peer.metrics());
-            if tries_ports {
+            if link.failover().traits.vouches_for_moves.is_some() {
                 link.tell(&Extension::TryPorts(sids.clone()), peer.metrics());
             }
         }
@@ -174,10 +172,10 @@ impl RunningHandOver {
             return Vec::new(); // The next quorum has to do without this server.
         }
         let (progress, membership) = (peer.progress().clone(), peer.membership());
-        let timeout = Duration::from_millis(peer.times().connect_ms().unsigned_abs());
+        let timeout = peer.connect_timeout();
         try_ports(sids.iter().filter_map(|sid| membership.server(*sid)), timeout, move |sid| {
             for link in candidates.iter().filter(|link| link.sid() == sid) {
-                link.failover().lock().is_reached_by_leader = true;
+                link.note(Change::ReachedByLeader);
             }
             progress.notify();
         })
@@ -210,7 +208,7 @@ pub(crate) fn finish(
 
 /// Sends the last packets to the learners before they lose their leader.
 pub(crate) fn release_learners(leader: &Leader, timeout: Duration) {
-    let hold_ms = leader.learners.hold_times().failure_ms;
+    let hold_ms = leader.holds.times().failure_ms;
     client_hold::pause(leader.peer(), hold_ms, leader.quorum_heard_ms());
     let learners = leader.learners.all();
     learners.iter().for_each(|link| link.close_after_flush());
@@ -255,10 +253,10 @@ fn times(leader: &Leader) -> Times {
 /// Whether `candidate` has answered the probe, and a quorum has connected to it. A server that cannot be
 /// asked to try counts if it answers.
 fn is_reached(leader: &Leader, candidate: &LearnerLink, probe: u64) -> bool {
-    let (peer, sid, state) = (leader.peer(), candidate.sid(), candidate.failover().lock().clone());
+    let (peer, sid, state) = (leader.peer(), candidate.sid(), candidate.failover());
     let mut links = leader.learners.followers();
     links.retain(|link| {
-        let state = link.failover().lock();
+        let state = link.failover();
         let was_asked = link.sid() != sid && state.traits.vouches_for_moves.is_some();
         link.sid_probe().answered() >= probe && (!was_asked || state.reached.contains(&sid))
     });
@@ -274,7 +272,7 @@ fn followers(leader: &Leader, probe: u64) -> Vec<Follower> {
     let has_paused = leader.broadcast.has_stopped_proposing();
     let (peer, now_ms) = (leader.peer(), time::elapsed_ms());
     let settled = |priority: LeaderPriority, sid, healthy_since_ms: ElapsedMs| {
-        let losses = peer.roles().losses(sid);
+        let losses = peer.memory().losses(sid);
         let needed_ms = settle_time_ms(peer.settings().maintenance.settle_time_ms, losses);
         match losses {
             _ if now_ms - healthy_since_ms >= needed_ms => priority,
@@ -285,7 +283,7 @@ fn followers(leader: &Leader, probe: u64) -> Vec<Follower> {
     };
     let links = leader.broadcast.forwarding_followers();
     let following = links.iter().filter_map(|link| {
-        let state = link.failover().lock().clone();
+        let state = link.failover();
         // A leader that was replaced without noticing gets no answers, and so names nobody.
         let is_silent = has_paused && state.hands_over() && !state.is_paused;
         let follows = state.is_serving && link.is_synced(tick) && !link.sid_probe().is_extra();

@@ -30,18 +30,18 @@ pub(crate) struct PausingLearners(Vec<Arc<LearnerLink>>);
 impl PausingLearners {
     /// Whether all have answered PAUSED, or are gone.
     pub(crate) fn are_paused(&self) -> bool {
-        self.0.iter().all(|link| link.is_closed() || link.failover().lock().is_paused)
+        self.0.iter().all(|link| link.is_closed() || link.failover().is_paused)
     }
 }
 
 /// A member that has stopped taking requests, and has told its learners to do so.
-pub(crate) struct Pause {
+pub(crate) struct Paused {
     pub(crate) learners: PausingLearners,
     /// Whether it holds its own clients. If not, they lose their connections, and nothing waits for them.
     pub(crate) is_holding: bool,
 }
 
-impl Pause {
+impl Paused {
     /// Whether all requests that it and its learners have taken are answered.
     pub(crate) fn is_done(&self, peer: &QuorumPeer, server: &ZooKeeperServer) -> bool {
         let is_idle = || {
@@ -70,7 +70,7 @@ impl Learners {
     ) {
         let mut told =
             self.send_to_ours(&Extension::NextLeader { next, last, by_operator }, peer.metrics());
-        told.retain(|link| link.failover().lock().is_paused);
+        told.retain(|link| link.failover().is_paused);
         // Closing a socket with a late ACK in it resets the connection, and may drop this packet.
         let round_trip = Duration::from_millis(peer.times().delays.round_trip_ms.unsigned_abs());
         peer.progress()
@@ -79,7 +79,7 @@ impl Learners {
 
     fn send_to_ours(&self, packet: &Extension, metrics: &ServerMetrics) -> Vec<Arc<LearnerLink>> {
         let mut links = self.all();
-        links.retain(|link| link.failover().lock().hands_over());
+        links.retain(|link| link.failover().hands_over());
         links.iter().for_each(|link| link.tell(packet, metrics));
         links
     }

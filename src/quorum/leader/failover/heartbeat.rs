@@ -6,6 +6,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::leader::LeaderFailover;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::thread::{self, StoppableThread};
 use crate::common::time;
@@ -56,12 +57,14 @@ pub(crate) fn start(leader: &Arc<Leader>) -> io::Result<Option<StoppableThread>>
     let leader = Arc::clone(leader);
     let body = move |stop: &StopSignal| {
         let mut last_obstacle = None;
-        while !stop.wait_for(interval) {
+        while let Some(failover) = &leader.failover
+            && !stop.wait_for(interval)
+        {
             // A leader whose main loop hangs has to fall silent, as Java's does.
             let idle_ms = time::elapsed_ms() - leader.quorum_noted_ms();
             if idle_ms.unsigned_abs() <= leader.peer().sync_timeout_ms() {
                 let obstacle = obstacle(&leader);
-                beat(&leader, obstacle.is_none());
+                beat(&leader, failover, obstacle.is_none());
                 if last_obstacle.replace(obstacle) != Some(obstacle) {
                     report(&leader, obstacle);
                 }
@@ -81,11 +84,11 @@ fn report(leader: &Leader, obstacle: Option<Obstacle>) {
 fn obstacle(leader: &Leader) -> Option<Obstacle> {
     let (now_ms, silence_ms) = (time::elapsed_ms(), leader.peer().times().silence_ms);
     let answers = |link: &LearnerLink| {
-        link.failover().lock().confirmed(now_ms).is_some_and(|it| now_ms - it.heard_ms < silence_ms)
+        link.failover().confirmed(now_ms).is_some_and(|it| now_ms - it.heard_ms < silence_ms)
     };
     if silence_ms == 0 {
         Some(Obstacle::Settings)
-    } else if !leader.learners.can_all_suspend() {
+    } else if !leader.holds.can_all_suspend() {
         Some(Obstacle::NoHeartbeats)
     } else if !can_be_replaced_quickly(leader, answers) {
         Some(Obstacle::NoQuorum)
@@ -98,19 +101,19 @@ fn obstacle(leader: &Leader) -> Option<Obstacle> {
     }
 }
 
-fn beat(leader: &Leader, may_replace: bool) {
+fn beat(leader: &Leader, failover: &LeaderFailover, may_replace: bool) {
     let (peer, sent_ms) = (leader.peer(), time::elapsed_ms());
     let silence_ms = peer.times().silence_ms;
     if may_replace {
-        leader.lease.lock().permit(sent_ms);
+        failover.permit(sent_ms);
     }
-    leader.renew_lease();
+    failover.renew_lease();
     let is_suspended = leader.is_suspended();
     if is_suspended {
         leader.broadcast.tell(LeaderEvent::Suspended);
     }
     let mut links = leader.learners.all();
-    links.retain(|link| link.failover().lock().gets_heartbeats());
+    links.retain(|link| link.failover().gets_heartbeats());
     let members = Vec::from_iter(links.iter().map(|link| link.sid()).chain([peer.my_id()]));
     for link in &links {
         let both = BTreeSet::from([peer.my_id(), link.sid()]);
@@ -141,7 +144,7 @@ pub(crate) fn can_be_replaced_quickly(
 
 /// Whether a failover would take long for this learner. An fsync that hangs is not measured yet.
 fn is_slow(leader: &Leader, link: &LearnerLink) -> bool {
-    let unfinished_ms = link.failover().lock().last_ack.map_or(0, |it| it.unfinished_ms);
+    let unfinished_ms = link.failover().last_ack.map_or(0, |it| it.unfinished_ms);
     delays(leader, link).failover_ms().max(unfinished_ms)
         > leader.peer().times().quick_failover_ms()
 }
@@ -151,6 +154,6 @@ pub(crate) fn delays(leader: &Leader, link: &LearnerLink) -> Delays {
     let own = leader.peer().times().delays;
     Delays {
         round_trip_ms: link.round_trips().current.get_ms().unwrap_or(own.round_trip_ms),
-        fsync_ms: link.failover().lock().last_ack.map_or(own.fsync_ms, |it| it.fsync_ms),
+        fsync_ms: link.failover().last_ack.map_or(own.fsync_ms, |it| it.fsync_ms),
     }
 }

@@ -4,16 +4,12 @@
 use std::sync::Arc;
 
 use crate::common::sync::{Mutex, Rank};
-use crate::common::time;
-use crate::guards::divergence::{TreeDigest, TreeVote, TreeVotes};
+use crate::guards::divergence::{MISMATCHES_IN_A_ROW, TreeDigest, TreeVote, TreeVotes};
 use crate::leader::learner_link::LearnerLink;
 use crate::leader::learners::Learners;
-use crate::leader::out_packet::OutPacket;
-use crate::links::extensions::encode_tree_digest;
-use crate::links::packet_stream::PacketType;
+use crate::links::extensions::Extension;
 use crate::metrics::ServerMetrics;
 use crate::peer::quorum_peer::QuorumPeer;
-use crate::proto::quorum::QuorumPacket;
 use crate::proto::{ServerId, Zxid};
 use crate::server::state::zk_database::ZkDatabase;
 
@@ -52,6 +48,14 @@ impl TreePoll {
         self.votes.lock().forget(sid);
     }
 
+    /// Whether the tree contradicts the digests of its own transactions. Other members may have the
+    /// right tree.
+    pub(crate) fn contradicts_itself(&self) -> bool {
+        let (peer, mismatches) = (&self.peer, self.db.tree().mismatches_in_a_row());
+        let repairs = peer.has_guards() && peer.settings().learner.digest_repair_enabled;
+        mismatches >= MISMATCHES_IN_A_ROW && repairs && peer.steps_down()
+    }
+
     fn is_confirmed(&self, votes: &TreeVotes) -> bool {
         let (my_id, is_copied) = (self.peer.my_id(), self.peer.epochs().is_tree_copied());
         votes.is_confirmed(my_id, is_copied, self.peer.membership().quorum())
@@ -59,7 +63,7 @@ impl TreePoll {
 
     /// The current digest for learners to compare their trees with.
     pub(crate) fn digest(&self) -> Option<TreeDigest> {
-        let now = self.db.tree().digest_now().filter(|_| self.peer.abilities().compares_trees)?;
+        let now = self.db.tree().digest_now().filter(|_| self.peer.has_guards())?;
         Some(TreeDigest {
             zxid: now.zxid,
             version: match self.has_changed_tree {
@@ -102,8 +106,7 @@ impl TreePoll {
                 tell_confirmed(link, self.peer.metrics());
             }
         }
-        let steps_down =
-            is_outvoted && self.peer.divergence().lock().steps_down(time::elapsed_ms());
+        let steps_down = is_outvoted && self.peer.steps_down();
         TreeVerdict { is_confirmed, steps_down }
     }
 }
@@ -115,19 +118,12 @@ pub(crate) fn tell_confirmed(link: &LearnerLink, metrics: &ServerMetrics) {
         Some(TreeVote::Differs) => link.close(),
         // A copy gets its vote back, and an observer master tells its observers.
         Some(TreeVote::Agrees | TreeVote::Copied) => {
-            link.send(OutPacket::Other(confirmation()), metrics);
+            link.tell(&Extension::TreeDigest(CONFIRMATION), metrics);
         }
         None => {}
     }
 }
 
 /// It carries no digest to compare.
-fn confirmation() -> QuorumPacket {
-    let tree = TreeDigest {
-        zxid: Zxid(0),
-        version: TreeDigest::NOT_COMPARED,
-        digest: 0,
-        is_confirmed: true,
-    };
-    PacketType::TreeDigest.packet(Zxid(0), Some(encode_tree_digest(&tree).into()))
-}
+const CONFIRMATION: TreeDigest =
+    TreeDigest { zxid: Zxid(0), version: TreeDigest::NOT_COMPARED, digest: 0, is_confirmed: true };

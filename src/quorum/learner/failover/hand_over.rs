@@ -7,13 +7,11 @@ use std::time::Duration;
 use crate::common::thread::{self, StoppableThread};
 use crate::common::time;
 use crate::failover::hold_times::HoldTimes;
-use crate::leader::failover::hand_over_steps::Pause;
-use crate::learner::leader_link::LeaderLink;
-use crate::learner::observer_master::ObserverMaster;
+use crate::leader::failover::hand_over_steps::Paused;
+use crate::learner::learner_zookeeper_server::LearnerZooKeeperServer;
 use crate::links::extensions::Extension;
 use crate::peer::failover::client_hold;
 use crate::peer::quorum_peer::QuorumPeer;
-use crate::server::state::zookeeper_server::ZooKeeperServer;
 
 /// This server takes no clients until its role ends, so that has to come.
 const NEXT_LEADER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -22,16 +20,18 @@ const NEXT_LEADER_TIMEOUT: Duration = Duration::from_secs(2);
 /// anything in flight. That takes a thread, because the caller has to read the last commits.
 pub(crate) fn pause(
     peer: &Arc<QuorumPeer>,
-    server: &Arc<ZooKeeperServer>,
-    observers: Option<&ObserverMaster>,
-    link: &Arc<LeaderLink>,
+    server: &mut LearnerZooKeeperServer,
     times: HoldTimes,
     timeout_ms: i64,
 ) -> io::Result<StoppableThread> {
+    // An observer that hears of the next leader first would join this role as it ends, and
+    // then close the connections that it holds.
+    server.stop_accepting_observers();
+    let (observers, link, server) = (server.observers(), server.link(), server.server());
     let learners =
         observers.map_or_else(Default::default, |it| it.learners.pause(timeout_ms, peer.metrics()));
     let is_holding = client_hold::pause(peer, times.hand_over_ms, time::elapsed_ms());
-    let pause = Pause { learners, is_holding };
+    let pause = Paused { learners, is_holding };
     let (peer, server, link) = (Arc::clone(peer), Arc::clone(server), Arc::clone(link));
     StoppableThread::spawn("HandOver", thread::STACK_BYTES, move |stop| {
         let timeout = Duration::from_millis(timeout_ms.unsigned_abs().min(peer.sync_timeout_ms()));

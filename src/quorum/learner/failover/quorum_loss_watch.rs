@@ -21,18 +21,17 @@ pub(crate) struct QuorumLossWatch {
 }
 
 impl QuorumLossWatch {
-    /// Begins to listen. Call it when the election is over.
-    pub(crate) fn listen(peer: &Arc<QuorumPeer>) -> QuorumLossWatch {
-        let give_up = StopSignal::default();
+    /// Begins to listen. Call it when the election is over. It stops `give_up` when the leader cannot
+    /// reach a quorum, or this server shuts down.
+    pub(crate) fn listen(peer: &Arc<QuorumPeer>, give_up: StopSignal) -> QuorumLossWatch {
         let (lost, quorum) = (give_up.clone(), Arc::clone(peer.membership().quorum()));
         // The voters that look for another leader. They return only to one with a quorum.
         let left = Mutex::new(Rank::Leaf, BTreeSet::<ServerId>::new());
         let vote = peer.state().current_vote();
         let winner = (!vote.is_designated()).then_some(vote.id);
-        let is_quick = peer.abilities().elects_quickly;
         peer.set_on_looking_voter(Some(Arc::new(move |voter| {
             // With an oracle's permission one follower is enough.
-            if !is_quick || !voter.has_left || quorum.committed().has_oracle() {
+            if !voter.has_left || quorum.committed().has_oracle() {
                 return;
             }
             let mut left = left.lock();
@@ -49,11 +48,6 @@ impl QuorumLossWatch {
         let ending = give_up.clone();
         let hooks = vec![peer.shutdown().on_stop(move || ending.stop())];
         QuorumLossWatch { peer: Arc::clone(peer), give_up, hooks }
-    }
-
-    /// Stopped when the leader cannot reach a quorum, or this server shuts down.
-    pub(crate) fn give_up(&self) -> &StopSignal {
-        &self.give_up
     }
 
     /// Closes this link when the leader cannot reach a quorum, perhaps at once.

@@ -9,7 +9,7 @@ use crate::common::net::wire::Wire;
 use crate::common::time;
 use crate::election::FastLeaderElection;
 use crate::failover::expiry::ReplacedLeader;
-use crate::failover::silence::SilentLeader;
+use crate::failover::silence::Asking;
 use crate::failover::times::{ASK_INTERVAL_MS, Times};
 use crate::links::extensions::{Heartbeat, HeartbeatAck};
 use crate::links::packet_stream::PacketReader;
@@ -45,7 +45,7 @@ impl<'a> SilenceWatch<'a> {
     ) -> io::Result<()> {
         let peer = self.peer;
         (self.last, self.next_ack_ms) = (Some((beat.clone(), now_ms)), now_ms);
-        peer.roles().delays.round_trip_ms = beat.round_trip_ms;
+        peer.note_round_trip(beat.round_trip_ms);
         peer.server_slot().suspend_at(beat.suspends.then_some(now_ms));
         let limit_ms = Some(beat.silence_ms.max(peer.times().silence_ms))
             .filter(|ms| beat.may_replace && ms.unsigned_abs() < peer.sync_timeout_ms());
@@ -88,7 +88,7 @@ impl<'a> SilenceWatch<'a> {
         let (peer, since_ms) = (self.peer, time::elapsed_ms() + -silence_ms);
         let until_ms = since_ms + i64::try_from(peer.sync_timeout_ms()).unwrap_or(i32::MAX.into());
         let times = Times { silence_ms, ..peer.times() };
-        let (mut leader, mut ask_at_ms) = (SilentLeader::new(times, since_ms), since_ms);
+        let (mut leader, mut ask_at_ms) = (Asking::new(times, since_ms), since_ms);
         reader.get_ref().set_read_timeout(Some(POLL_INTERVAL))?;
         // Read first: after a pause of the whole machine the leader's next heartbeat is due.
         while let Err(error) = reader.await_bytes() {

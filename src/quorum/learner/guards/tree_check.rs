@@ -3,15 +3,15 @@
 
 use std::sync::Arc;
 
-use crate::common::time;
 use crate::guards::divergence::{DivergenceAction, MISMATCHES_IN_A_ROW, TreeDigest};
+use crate::guards::learner_sync::SyncGuards;
 use crate::learner::leader_link::LeaderLink;
 use crate::links::packet_stream::PacketType;
 use crate::peer::quorum_peer::QuorumPeer;
 use crate::proto::{ServerId, Zxid};
 use crate::server::state::zk_database::ZkDatabase;
 use crate::tree::ZxidDigest;
-use crate::zab::learner_sync::{LearnerKind, LearnerSync};
+use crate::zab::learner_sync::LearnerKind;
 
 /// The learner has to leave its leader, and come back for a snapshot. The details are logged.
 #[derive(Debug, thiserror::Error)]
@@ -70,14 +70,15 @@ impl TreeCheck {
     /// Called when the leader has sent the digest of its tree.
     pub(crate) fn compare(
         &mut self,
-        core: &LearnerSync,
+        guards: &SyncGuards,
+        has_acknowledged: bool,
         told: TreeDigest,
         leader: ToLeader<'_>,
     ) -> Result<(), TreeDiffers> {
         let TreeDigest { zxid, version: digest_version, digest, is_confirmed } = told;
         self.is_leader_confirmed |= is_confirmed;
         if digest_version == TreeDigest::NOT_COMPARED {
-            self.is_copy_confirmed |= is_confirmed && !self.has_differed && core.has_acknowledged();
+            self.is_copy_confirmed |= is_confirmed && !self.has_differed && has_acknowledged;
             return Ok(());
         }
         let mut tree = self.db.tree_mut();
@@ -87,7 +88,7 @@ impl TreeCheck {
         if is_same {
             let is_known =
                 |now: ZxidDigest| (now.digest_version, now.digest) == (digest_version, digest);
-            if !core.is_own_tree() {
+            if !guards.is_own_tree {
                 vote(leader, PacketType::TreeCopied);
             } else if now.is_some_and(is_known) {
                 if is_confirmed {
@@ -100,7 +101,7 @@ impl TreeCheck {
         }
         self.peer.metrics().digest_mismatches_count.increment();
         let what = format!("after {zxid} its digest is {own:#x}, the leader's {digest:#x}");
-        self.differs(core, is_confirmed, &what, leader)
+        self.differs(guards, is_confirmed, &what, leader)
     }
 
     /// Detects a run of wrong digests in the transactions of a follower's leader. Only a leader
@@ -108,39 +109,35 @@ impl TreeCheck {
     /// each other, so one wrong prediction makes a row for as long as writes are in flight.
     pub(crate) fn check_transactions(
         &mut self,
-        core: &LearnerSync,
+        guards: &SyncGuards,
         leader: ToLeader<'_>,
     ) -> Result<(), TreeDiffers> {
         let mismatches = self.peer.metrics().digest_mismatches_count.get();
-        if self.has_differed || mismatches == self.mismatches || !core.is_told_digest() {
+        if self.has_differed || mismatches == self.mismatches || !guards.is_told_digest {
             return Ok(());
         }
         self.mismatches = mismatches;
         let tree = self.db.tree();
         let (in_a_row, zxid) = (tree.mismatches_in_a_row(), tree.last_processed_zxid());
         drop(tree);
-        if in_a_row < MISMATCHES_IN_A_ROW || !self.peer.abilities().compares_trees {
+        if in_a_row < MISMATCHES_IN_A_ROW || !self.peer.has_guards() {
             return Ok(());
         }
         let what =
             format!("up to {zxid} the digests of {in_a_row} transactions in a row are wrong");
         // The leader's tree may be the one that has changed since a quorum confirmed it.
-        self.differs(core, false, &what, leader)
+        self.differs(guards, false, &what, leader)
     }
 
     fn differs(
         &mut self,
-        core: &LearnerSync,
+        guards: &SyncGuards,
         is_confirmed: bool,
         what: &str,
         leader: ToLeader<'_>,
     ) -> Result<(), TreeDiffers> {
         self.has_differed = true;
-        let action = self.peer.divergence().lock().tree_differs(
-            self.peer.settings().learner.digest_repair_enabled,
-            is_confirmed,
-            time::elapsed_ms(),
-        );
+        let action = self.peer.tree_differs(is_confirmed);
         let head = format!(
             "The tree of this server differs from that of the leader, {}: {what}",
             leader.0
@@ -159,7 +156,7 @@ impl TreeCheck {
                 );
                 // A tree copied from a leader proves nothing. An observer's answer does not count
                 // anyway, and only lets it hear of a confirmation.
-                let is_own = core.is_own_tree() && !self.peer.epochs().is_tree_copied();
+                let is_own = guards.is_own_tree && !self.peer.epochs().is_tree_copied();
                 if is_own || self.kind != LearnerKind::Follower {
                     vote(leader, PacketType::TreeDiffers);
                 }

@@ -1,85 +1,77 @@
 //! A learner's way to its leader, up to the leader's first packet.
 
-use std::io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
 use std::net::Shutdown;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::{Connected, FollowError, Learner};
+use super::{Connected, FollowError, Learner, Stream};
 use crate::common::config::QuorumServer;
 use crate::common::net::wire::Wire;
 use crate::failover::role_memory::Outcome;
-use crate::failover::times::Times;
-use crate::learner::failover::quorum_loss_watch::QuorumLossWatch;
+use crate::guards::learner_sync::SyncGuards;
 use crate::learner::leader_connector::{ConnectSettings, connect_to_leader};
 use crate::learner::leader_link::LeaderLink;
 use crate::links::message_tracker::MessageTracker;
 use crate::links::packet_stream::{PacketReader, link_limits};
 use crate::proto::quorum::QuorumPacket;
-use crate::zab::learner_sync::{LearnerKind, LearnerSync};
-
-/// The pauses after connections that end before the leader's first packet. A proxy accepts them although
-/// the leader does not listen yet.
-const REDIAL_PAUSES_MS: [u64; 8] = [4, 8, 16, 32, 64, 128, 256, 256];
+use crate::zab::learner_sync::{LearnerStart, LearnerSync};
 
 impl Learner<'_> {
-    /// Connects and introduces this server, and waits until the leader begins to answer.
-    pub(super) fn reach(
+    /// `connectToLeader`, and `registerWithLeader` up to the leader's first packet.
+    pub(super) fn register_with_leader(
         &mut self,
         leader: &QuorumServer,
-        quorum_watch: &mut QuorumLossWatch,
-    ) -> Result<(PacketReader<Wire>, LearnerSync, QuorumPacket), FollowError> {
-        let (peer, is_quick) = (self.peer, self.peer.abilities().elects_quickly);
-        let mut pauses = REDIAL_PAUSES_MS.into_iter().filter(|_| is_quick);
-        let started = Instant::now();
+    ) -> Result<(Stream, QuorumPacket), FollowError> {
+        let mut attempt = 0;
         loop {
-            let error = match self.introduce(leader, quorum_watch) {
+            let error = match self.introduce(leader) {
                 Err(FollowError::Io(error)) => error,
                 reached => {
                     self.outcome = Outcome::Lost;
-                    let is_ahead = self.start().is_ahead_of_leader();
-                    peer.divergence().lock().leader_elected(is_ahead);
+                    self.peer.leader_elected(self.is_ahead_of_leader());
                     return reached;
                 }
             };
-            let is_closed = matches!(error.kind(), UnexpectedEof | ConnectionReset | BrokenPipe);
-            let give_up = quorum_watch.give_up();
-            if let Some(pause_ms) = pauses.next().filter(|_| is_closed)
-                && !give_up.wait_for(Duration::from_millis(pause_ms))
-            {
-                self.connected.take().inspect(|connected| connected.link.close());
-                continue;
+            let Some(failover) = &self.failover else { return Err(error.into()) };
+            if !failover.redials(attempt, &error) {
+                if failover.is_leader_unreachable(self.connected.is_some()) {
+                    self.outcome = Outcome::LeaderUnreachable;
+                }
+                return Err(error.into());
             }
-            // The first follower that gives up ends the wait of the others.
-            let long = Duration::from_millis(Times::default().connect_ms().unsigned_abs() / 2);
-            let has_tried =
-                !give_up.is_stopped() || (self.connected.is_none() && started.elapsed() > long);
-            if self.kind == LearnerKind::Follower && is_quick && has_tried {
-                self.outcome = Outcome::LeaderUnreachable;
-            }
-            return Err(error.into());
+            self.connected.take().inspect(|connected| connected.link.close());
+            attempt += 1;
         }
     }
 
-    fn introduce(
-        &mut self,
-        leader: &QuorumServer,
-        quorum_watch: &mut QuorumLossWatch,
-    ) -> Result<(PacketReader<Wire>, LearnerSync, QuorumPacket), FollowError> {
-        let mut reader = self.connect(leader.clone(), quorum_watch)?;
-        quorum_watch.connected(&self.connected().link);
+    fn introduce(&mut self, leader: &QuorumServer) -> Result<(Stream, QuorumPacket), FollowError> {
+        let reader = self.connect(leader.clone())?;
+        let start = LearnerStart {
+            kind: self.kind,
+            accepted_epoch: self.peer.epochs().accepted_epoch(),
+            current_epoch: self.peer.epochs().current_epoch(),
+            last_logged_zxid: self.database().last_logged_zxid(),
+            must_write_snapshot: self.database().snap_log.should_force_write_initial_snapshot(),
+        };
         let mut actions = Vec::new();
-        let core = LearnerSync::new(self.start(), &mut actions);
-        self.carry_out(&core, &mut actions, &mut reader)?;
-        let first = reader.read_packet()?;
-        Ok((reader, core, first))
+        let core = LearnerSync::new(start, &mut actions);
+        let wants_snapshot = self.peer.divergence().wants_snapshot();
+        let guards = SyncGuards::new(wants_snapshot, self.is_ahead_of_leader());
+        let mut stream = Stream { reader, core, guards, actions };
+        self.carry_out(&mut stream)?;
+        let first = self.read_packet(&mut stream)?;
+        Ok((stream, first))
     }
 
-    fn connect(
-        &mut self,
-        leader: QuorumServer,
-        quorum_watch: &QuorumLossWatch,
-    ) -> Result<PacketReader<Wire>, FollowError> {
+    /// Whether the leader was elected without this server, and lacks some of its history. A designated leader
+    /// has everything that was committed.
+    fn is_ahead_of_leader(&mut self) -> bool {
+        let vote = self.peer.state().current_vote();
+        let own = (self.peer.epochs().current_epoch(), self.database().last_logged_zxid());
+        !vote.is_designated() && own > (vote.peer_epoch, vote.zxid)
+    }
+
+    fn connect(&mut self, leader: QuorumServer) -> Result<PacketReader<Wire>, FollowError> {
         let (peer, settings) = (self.peer, self.peer.settings());
         let limit = match settings.connect_to_learner_master_limit {
             limit if limit > 0 => limit,
@@ -91,12 +83,12 @@ impl Learner<'_> {
             retry_delay: Duration::from_millis(u64::from(delay_ms.unsigned_abs())),
             nodelay: settings.learner.nodelay,
         };
-        let mut timeout = connect.timeout;
-        if self.kind == LearnerKind::Follower && peer.abilities().elects_quickly {
-            timeout = timeout.min(Duration::from_millis(peer.times().connect_ms().unsigned_abs()));
-        }
+        let (timeout, give_up) = match &self.failover {
+            Some(failover) => (failover.connect_timeout(connect.timeout), &failover.give_up),
+            None => (connect.timeout, peer.shutdown()),
+        };
         let dial = ConnectSettings { timeout, ..connect };
-        let (wire, host) = connect_to_leader(&leader.addr, &dial, quorum_watch.give_up())?;
+        let (wire, host) = connect_to_leader(&leader.addr, &dial, give_up)?;
         {
             let closing = wire.clone();
             let _hook = peer.shutdown().on_stop(move || {
@@ -122,6 +114,9 @@ impl Learner<'_> {
             settings.learner.async_sending,
             peer.listener(),
         )?;
+        if let Some(watch) = self.failover.as_mut().and_then(|it| it.quorum_watch.as_mut()) {
+            watch.connected(&link);
+        }
         self.connected =
             Some(Connected { leader, link, _sender: sender, _hook: hook, since: Instant::now() });
         Ok(reader)

@@ -39,7 +39,7 @@ pub(crate) fn role_ends(
     times: HoldTimes,
     heard_ms: ElapsedMs,
 ) -> Option<HoldLimits> {
-    peer.roles().stops_serving(times);
+    peer.memory.lock().stops_serving(times);
     // The next role waits for this disk, and other members may serve sooner.
     let (_, unfinished_ms) = peer.measure_disk();
     if unfinished_ms > peer.times().quick_failover_ms() {
@@ -56,7 +56,7 @@ pub(crate) fn role_ends(
 /// Called before a role serves. `times` is `None` unless its leader logs the moves of sessions.
 pub(crate) fn role_begins(peer: &QuorumPeer, epoch: Epoch, times: Option<HoldTimes>) {
     let is_leader = peer.server_state() == ServerState::Leading;
-    if !peer.roles().serves(epoch, is_leader, times) {
+    if !peer.memory.lock().serves(epoch, is_leader, times) {
         peer.server_slot().close_held();
     }
 }

@@ -2,4 +2,5 @@
 
 pub(crate) mod client_hold;
 pub(crate) mod pauses;
+mod quorum_peer;
 pub(crate) mod quorum_port;

@@ -3,10 +3,12 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::guards::learner_sync::SyncGuards;
 use crate::proto::txn::{ErrorTxn, TxnHeader};
-use crate::proto::{OpCode, Txn};
+use crate::proto::{OpCode, SessionId, Txn};
 use crate::zab::testing::{reconfig, voters};
 
+mod guards;
 mod reconfig_scenarios;
 
 /// A transaction. `tag` distinguishes histories that use the same zxids.
@@ -28,8 +30,6 @@ fn start(kind: LearnerKind, last: Zxid) -> LearnerStart {
         current_epoch: Epoch(4),
         last_logged_zxid: last,
         must_write_snapshot: false,
-        wants_snapshot: false,
-        leader: StateSummary { current_epoch: Epoch(4), last_zxid: Zxid::new(Epoch(4), 9) },
     }
 }
 
@@ -70,12 +70,6 @@ fn packet(token: &str) -> LeaderPacket {
                 Arc::from(voters(&[1, 2, 3], version).to_string().into_bytes())
             }),
         },
-        "tree" => LeaderPacket::TreeDigest(TreeDigest {
-            zxid,
-            version: 2,
-            digest: 7,
-            is_confirmed: false,
-        }),
         "upto" => LeaderPacket::UpToDate,
         "ping" => LeaderPacket::Ping(zxid),
         "sync" => LeaderPacket::Sync,
@@ -102,7 +96,6 @@ fn show(action: &LearnerAction) -> String {
         LearnerAction::Log(entry) => format!("Log{}", show_zxid(entry.zxid())),
         LearnerAction::Fsync => "Fsync".to_owned(),
         LearnerAction::Apply(entry) => format!("Apply{}", show_zxid(entry.zxid())),
-        LearnerAction::CompareTree(digest) => format!("Compare{}", show_zxid(digest.zxid)),
         LearnerAction::WriteSnapshot => "Snapshot".to_owned(),
         LearnerAction::ReplaceFiles => "Replace".to_owned(),
         LearnerAction::WriteCurrentEpoch(epoch) => format!("Current{epoch}"),
@@ -215,7 +208,7 @@ fn a_truncation_comes_before_everything_and_is_logged_like_a_diff() {
         FOLLOWER,
         (4, 9),
         "trunc4.7 p4.8 c4.8 new5 upto",
-        format!(" | Truncate4.7 | Log4.8 Apply4.8 | {NEW_DIFF} | {SERVE}"),
+        format!("Truncate4.7 |  | Log4.8 Apply4.8 | {NEW_DIFF} | {SERVE}"),
     );
 }
 
@@ -233,91 +226,6 @@ fn zookeeper_1653_the_epoch_is_written_before_the_first_transaction_of_it() {
         trace_from(start, packets),
         "Accepted5 AckEpoch2.7:2 |  |  | Log2.8 Apply2.8 |  | Fsync Current3 Log3.1 Apply3.1 |  | \
          Log3.2 Apply3.2 |  | Fsync Current5 Log5.1 Apply5.1 | Fsync Ack5.0"
-    );
-}
-
-/// The log of a Java leader may have a hole, and the learner's last transaction may be in there.
-#[test]
-fn a_cut_before_a_hole_is_refused_and_changes_nothing() {
-    for (trunc, next) in [("trunc4.3", "p4.9"), ("trunc3.3", "p4.9"), ("trunc3.3", "i4.9")] {
-        let last = Zxid::new(Epoch(4), 7);
-        let mut learner = LearnerSync::new(start(FOLLOWER, last), &mut Vec::new());
-        let mut actions = Vec::new();
-        learner.on_packet(packet("info5"), &mut Vec::new()).unwrap();
-        // A PING and a repeated transaction do not tell where the history goes on.
-        for token in [trunc, "ping", "p3.3"] {
-            learner.on_packet(packet(token), &mut actions).unwrap();
-        }
-        let error = learner.on_packet(packet(next), &mut actions).unwrap_err();
-        assert!(matches!(error, LearnerSyncError::Gap { .. }), "{error}");
-        assert!(learner.has_refused_history());
-        let changes_nothing = |action: &LearnerAction| matches!(action, LearnerAction::Note(_));
-        assert!(actions.iter().all(changes_nothing), "{actions:?}");
-    }
-    check_sync(FOLLOWER, (5, 3), "trunc4.7 new5", format!(" | Truncate4.7 {NEW_DIFF}"));
-}
-
-/// A learner at (4, 7) that has refused a history. Its leader was elected with `leader`.
-fn refused(leader: (i64, i64)) -> LearnerStart {
-    let leader = StateSummary {
-        current_epoch: Epoch(leader.0),
-        last_zxid: Zxid::new(Epoch(leader.0), leader.1),
-    };
-    LearnerStart { wants_snapshot: true, leader, ..start(FOLLOWER, Zxid::new(Epoch(4), 7)) }
-}
-
-#[test]
-fn a_refused_history_is_followed_by_a_snapshot() {
-    let mut learner = LearnerSync::new(start(FOLLOWER, Zxid::new(Epoch(4), 7)), &mut Vec::new());
-    for (token, is_good) in [("info5", true), ("diff4.9", true), ("p4.9", false)] {
-        assert!(!learner.has_refused_history());
-        assert_eq!(learner.on_packet(packet(token), &mut Vec::new()).is_ok(), is_good);
-    }
-    assert!(learner.has_refused_history());
-    assert_eq!(
-        trace_from(refused((4, 9)), "info5 snap4.9 new5"),
-        "Accepted5 AckEpoch0.0:4 | Load4.9 | Replace Current5 Ack5.0"
-    );
-}
-
-#[test]
-fn a_lagging_leader_is_told_so_by_a_learner_that_wants_a_snapshot() {
-    for leader in [(4, 6), (3, 9)] {
-        assert_eq!(trace_from(refused(leader), "info5"), "Accepted5 AckEpoch4.7:4");
-        // This answer does not count, so it cannot help to elect anybody.
-        assert_eq!(trace_from(refused(leader), "info4"), "AckEpoch0.0:-1");
-    }
-    for leader in [(4, 7), (5, 0)] {
-        assert_eq!(trace_from(refused(leader), "info5"), "Accepted5 AckEpoch0.0:4");
-    }
-}
-
-#[test]
-fn a_whole_history_takes_the_place_of_the_snapshot_that_was_asked_for() {
-    assert_eq!(
-        trace_from(refused((5, 0)), "info5 diff5.1 p5.1 c5.1 new5"),
-        "Accepted5 AckEpoch0.0:4 | LoadNothing |  | Apply5.1 | Replace Current5 Ack5.0"
-    );
-    let trace = trace_from(refused((5, 0)), "info5 trunc4.3");
-    assert!(trace.ends_with("! unexpected TRUNC while waiting for DIFF, TRUNC or SNAP"), "{trace}");
-}
-
-#[test]
-fn trees_are_compared_where_both_have_the_same_history() {
-    check_sync(
-        FOLLOWER,
-        (4, 7),
-        "diff4.9 p4.8 c4.8 tree4.8 p4.9 c4.9 new5 tree4.9",
-        format!(" |  | Log4.8 Apply4.8 | Compare4.8 |  | Log4.9 Apply4.9 | {NEW_DIFF} | Note"),
-    );
-    // At the start of the leader's epoch its tree is that of the last transaction before.
-    check_sync(FOLLOWER, (4, 7), "diff4.7 tree5.0", " | Compare4.7");
-    check_sync(FOLLOWER, (4, 9), "trunc4.7 tree5.0", " | Truncate4.7 Compare4.7");
-    // A snapshot has parts of transactions that came while it was sent.
-    check_sync(FOLLOWER, (4, 2), "snap4.7 tree4.9", "Load4.7 | Compare4.9");
-    assert_eq!(
-        trace_from(refused((5, 0)), "info5 diff5.1 p5.1 c5.1 tree5.1"),
-        "Accepted5 AckEpoch0.0:4 | LoadNothing |  | Apply5.1 | Compare5.1"
     );
 }
 
@@ -445,9 +353,6 @@ fn observers_log_what_they_are_informed_of() {
              Commit5.1 | LogProposal5.2 Commit5.2"
         ),
     );
-    assert_eq!(LearnerSync::on_logged(OBSERVER, txn(5, 1, 0).zxid()), None);
-    let ack = Some(LearnerAction::SendAck(Zxid::new(Epoch(5), 1)));
-    assert_eq!(LearnerSync::on_logged(FOLLOWER, txn(5, 1, 0).zxid()), ack);
 }
 
 #[test]
@@ -760,8 +665,6 @@ impl Scenario {
             current_epoch: before.current_epoch,
             last_logged_zxid: old.last().unwrap().0,
             must_write_snapshot: false,
-            wants_snapshot: false,
-            leader: StateSummary { current_epoch: Epoch(0), last_zxid: Zxid(0) },
         };
         let mut learner = LearnerSync::new(start, &mut actions);
         let mut model = ModelLearner {
@@ -771,8 +674,9 @@ impl Scenario {
             acks: Vec::new(),
             is_serving: false,
         };
+        let mut guards = SyncGuards::default();
         for packet in self.packets() {
-            learner.on_packet(packet, &mut actions).unwrap();
+            guards.on_packet(&mut learner, packet, &mut actions).unwrap();
             for action in actions.drain(..) {
                 if matches!(action, LearnerAction::LogProposal(_) | LearnerAction::Commit(_)) {
                     assert!(model.is_serving);
@@ -788,8 +692,8 @@ impl Scenario {
                 if let LearnerAction::LogProposal(entry) = &action {
                     // Like the logging thread: flush, then acknowledge.
                     model.carry_out(&LearnerAction::Fsync);
-                    if let Some(ack) = LearnerSync::on_logged(self.kind, entry.zxid()) {
-                        model.carry_out(&ack);
+                    if self.kind == FOLLOWER {
+                        model.carry_out(&LearnerAction::SendAck(entry.zxid()));
                     }
                     self.check_recovery(&before, &model.disk.power_cut(0), &model.acks);
                 }

@@ -142,10 +142,7 @@ impl Leader {
         let id = ServerId(id.parse().unwrap());
         let membership = Membership::new(id, config(members, Zxid(1)));
         let me: &QuorumServer = membership.me().unwrap();
-        let mut proposals = Proposals::new(Zxid(START)).with_leader(id, me.addr.clone());
-        for sid in (1..=9).map(ServerId).filter(|sid| *sid != id) {
-            proposals.start_forwarding(AckSource { sid, connection: 7 }, Zxid(START), true);
-        }
+        let proposals = Proposals::new(Zxid(START)).with_leader(id, me.addr.clone());
         Leader { proposals, membership }
     }
 
@@ -161,11 +158,9 @@ impl Leader {
     }
 
     fn ack(&mut self, sid: ServerId, counters: &[i64]) -> String {
-        let is_leader = sid == self.membership.my_id();
-        let from = AckSource { sid, connection: if is_leader { 0 } else { 7 } };
         let zxids: Vec<Zxid> = counters.iter().map(|counter| Zxid(START + counter)).collect();
         let mut actions = Vec::new();
-        self.proposals.ack_all(from, &zxids, OracleSays::Nothing, &mut actions);
+        self.proposals.process_acks(sid, &zxids, OracleSays::Nothing, &mut actions);
         let texts = actions.iter().map(|action| match action {
             ProposalAction::Commit(entry) => entry.zxid().counter().to_string(),
             ProposalAction::CommitReconfig { entry, designated_leader } => {

@@ -1,6 +1,7 @@
 //! The cases of `syncFollower`, as tables.
 
 use super::*;
+use crate::guards::divergence::TreeDigest;
 use crate::proto::Epoch;
 use crate::zab::testing::entry;
 
@@ -32,15 +33,8 @@ fn text(plan: &SyncPlan) -> String {
         SyncPlan::TxnLog => "LOG".to_owned(),
         SyncPlan::Snapshot(reason) => format!("SNAP {reason:?}"),
         SyncPlan::Packets(packets) => {
-            let mut tokens = Vec::new();
-            for packet in packets.packets(None) {
-                match packet {
-                    SyncPacket::Start(start) => tokens.push(start_text(start)),
-                    SyncPacket::Proposal(entry) => tokens.push(format!("P{}", short(entry.zxid()))),
-                    SyncPacket::Commit(zxid) => tokens.push(format!("C{}", short(zxid))),
-                    SyncPacket::TreeDigest(tree) => tokens.push(format!("T{}", short(tree.zxid))),
-                }
-            }
+            let mut tokens = vec![start_text(packets.start)];
+            tokens.extend(packets.entries.iter().map(|it| format!("P{0} C{0}", short(it.zxid()))));
             format!("{} | {}", tokens.join(" "), short(packets.last))
         }
     }
@@ -51,13 +45,10 @@ fn the_digest_of_the_tree_goes_where_the_learner_has_the_same_history() {
     let check = |zxids: &str, last: &str, tree: &str, expected: &str| {
         let entries: Vec<_> = entries(zxids).into();
         let tree = TreeDigest { zxid: zxid(tree), version: 2, digest: 1, is_confirmed: false };
-        let tokens: Vec<String> = txns(&entries, zxid(last), Some(tree))
-            .filter_map(|packet| match packet {
-                SyncPacket::Proposal(entry) => Some(short(entry.zxid())),
-                SyncPacket::TreeDigest(_) => Some("T".to_owned()),
-                SyncPacket::Start(_) | SyncPacket::Commit(_) => None,
-            })
-            .collect();
+        let mut tokens = Vec::from_iter(zxids.split_whitespace());
+        if let Some(at) = tree.position(&entries, zxid(last)) {
+            tokens.insert(at, "T");
+        }
         assert_eq!(tokens.join(" "), expected, "{zxids}, tree at {}", short(tree.zxid));
     };
     check("5:3 5:4 5:5", "5:5", "5:5", "5:3 5:4 5:5 T");
@@ -96,7 +87,7 @@ fn check_based(
         committed: &committed,
         to_be_applied: &to_be_applied,
     };
-    assert_eq!(text(&plan(zxid(peer), &history, OPTIONS)), expected, "peer {peer}");
+    assert_eq!(text(&sync_follower(zxid(peer), &history, OPTIONS)), expected, "peer {peer}");
 }
 
 #[track_caller]
@@ -106,7 +97,7 @@ fn check(committed: &str, peer: &str, expected: &str) {
 }
 
 #[test]
-fn within_the_committed_log() {
+fn a_learner_within_the_committed_log_gets_a_diff_from_memory() {
     let log = "5:3 5:4 5:5";
     check(log, "5:5", "DIFF 5:5 | 5:5");
     check(log, "5:4", "DIFF 5:5 P5:5 C5:5 | 5:5");
@@ -132,7 +123,7 @@ fn beyond_the_committed_log_only_the_same_epoch_is_cut() {
 }
 
 #[test]
-fn over_the_border_of_an_epoch() {
+fn a_diff_may_cross_the_start_of_an_epoch_and_a_trunc_may_not() {
     let log = "5:3 5:4 6:1 6:2";
     check(log, "5:4", "DIFF 6:2 P6:1 C6:1 P6:2 C6:2 | 6:2");
     check(log, "6:0", "DIFF 6:2 P6:1 C6:1 P6:2 C6:2 | 6:2");
@@ -173,7 +164,7 @@ fn what_is_committed_but_not_applied_counts() {
 }
 
 #[test]
-fn without_a_committed_log() {
+fn without_a_committed_log_the_last_processed_zxid_stands_for_it() {
     check_all("5:9", "", "", "5:9", "DIFF 5:9 | 5:9");
     check_all("5:9", "", "", "5:8", "LOG");
     check_all("5:9", "", "", "5:12", "TRUNC 5:9 | 5:9");
@@ -183,7 +174,7 @@ fn without_a_committed_log() {
 }
 
 #[test]
-fn where_the_leaders_epoch_began() {
+fn a_learner_that_ends_where_the_epoch_began_needs_no_snapshot() {
     check_based("5:9", "7:0", "", "", "5:9", "DIFF 5:9 | 5:9");
     check_based("5:9", "7:0", "", "7:1", "5:9", "DIFF 7:1 P7:1 C7:1 | 7:1");
     check_based("5:9", "7:2", "7:1 7:2", "", "5:9", "DIFF 7:2 P7:1 C7:1 P7:2 C7:2 | 7:2");
@@ -195,7 +186,7 @@ fn where_the_leaders_epoch_began() {
 }
 
 #[test]
-fn flags() {
+fn settings_can_force_a_snapshot() {
     let committed = entries("5:3 5:4");
     let none = VecDeque::new();
     let history = LeaderHistory {
@@ -205,13 +196,13 @@ fn flags() {
         to_be_applied: &none,
     };
     let forced = SyncOptions { force_snapshot: true, ..OPTIONS };
-    assert_eq!(text(&plan(zxid("5:4"), &history, forced)), "SNAP Forced");
+    assert_eq!(text(&sync_follower(zxid("5:4"), &history, forced)), "SNAP Forced");
     // It keeps its copy of committed transactions that are not yet in the tree.
     let committing = LeaderHistory { to_be_applied: &entries("5:5 5:6"), ..history };
-    assert!(text(&plan(zxid("5:6"), &committing, forced)).starts_with("DIFF"));
+    assert!(text(&sync_follower(zxid("5:6"), &committing, forced)).starts_with("DIFF"));
     let without_log = SyncOptions { is_txn_log_sync_enabled: false, ..OPTIONS };
-    assert_eq!(text(&plan(zxid("5:1"), &history, without_log)), "SNAP TooOld");
-    assert_eq!(text(&plan(Zxid::NONE, &history, without_log)), "SNAP TooOld");
+    assert_eq!(text(&sync_follower(zxid("5:1"), &history, without_log)), "SNAP TooOld");
+    assert_eq!(text(&sync_follower(Zxid::NONE, &history, without_log)), "SNAP TooOld");
 }
 
 #[track_caller]
@@ -222,7 +213,7 @@ fn check_log(peer: &str, records: &str, expected: &str) {
 #[track_caller]
 fn check_log_with(snapshots: &[&str], peer: &str, records: &str, expected: &str) {
     let snapshots = snapshots.iter().map(|snapshot| zxid(snapshot)).collect();
-    let mut sync = TxnLogSync::new(zxid(peer)).with_snapshots(snapshots);
+    let mut sync = TxnLogSync::new(zxid(peer), snapshots);
     let mut tokens = Vec::new();
     for record in records.split_whitespace() {
         match sync.record(zxid(record), zxid("9:9")) {
@@ -243,7 +234,7 @@ fn check_log_with(snapshots: &[&str], peer: &str, records: &str, expected: &str)
 }
 
 #[test]
-fn from_the_transaction_log() {
+fn the_transaction_log_is_sent_only_if_it_continues_the_learners_history() {
     check_log("5:2", "5:1 5:2 5:3 6:1", "DIFF 9:9 5:3 6:1 | 6:1");
     check_log("5:2", "5:2 5:3", "DIFF 9:9 5:3 | 5:3");
     check_log("5:2", "5:3 5:4", "TooOld | 5:2");

@@ -41,7 +41,7 @@ follower: diff pr5.1 new5+4.3 upto ca5.1
 
 # A configuration that was lost with its leader gives way to an older one.
 follower: trunc4.5 new5+4.3 upto
-  | Truncate4.5 SeeUnlogged4.3 Fsync Current5 Ack5.0 | Activate4.3 Ack5.0 Serve5
+  Truncate4.5 | SeeUnlogged4.3 Fsync Current5 Ack5.0 | Activate4.3 Ack5.0 Serve5
 
 # Each reconfiguration proves that the one before it is committed.
 follower: diff pr4.8 c4.8 pr4.9 c4.9

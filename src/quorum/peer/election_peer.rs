@@ -1,0 +1,148 @@
+//! A member as its elections see it.
+
+use std::sync::Arc;
+
+use super::quorum_peer::QuorumPeer;
+use crate::auth::QuorumAuth;
+use crate::common::config::ClientAuth;
+use crate::common::net::resolver::{Origin, Resolver};
+use crate::common::thread::ServerListener;
+use crate::election::{ElectionPeer, ElectionSettings};
+use crate::failover::silence::VoterReport;
+use crate::guards::known_histories::VoterHistory;
+use crate::links::link_security::LinkSecurity;
+use crate::membership::verifier_options;
+use crate::proto::{Epoch, ServerId};
+use crate::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
+use crate::zab::election_replies::LookingVoter;
+use crate::zab::{Membership, ServerState, Vote};
+
+impl ElectionPeer for QuorumPeer {
+    fn link_security(&self) -> &LinkSecurity {
+        QuorumPeer::link_security(self)
+    }
+
+    fn my_id(&self) -> ServerId {
+        self.settings().server_id
+    }
+
+    fn election_settings(&self) -> &ElectionSettings {
+        &self.election_settings
+    }
+
+    fn verifier_options(&self) -> VerifierOptions {
+        verifier_options(self.settings())
+    }
+
+    fn membership(&self) -> Arc<Membership> {
+        QuorumPeer::membership(self)
+    }
+
+    fn auth(&self) -> Option<&QuorumAuth> {
+        QuorumPeer::auth(self)
+    }
+
+    fn are_peers_authenticated(&self) -> bool {
+        let settings = self.settings();
+        let needs_certificate = settings.ssl_quorum
+            && !settings.port_unification
+            && settings.tls.client_auth == ClientAuth::Need;
+        needs_certificate || self.auth().is_some_and(QuorumAuth::is_required)
+    }
+
+    fn oracle_says(&self) -> OracleSays {
+        self.oracle().says()
+    }
+
+    fn server_state(&self) -> ServerState {
+        self.state().server_state()
+    }
+
+    fn set_server_state(&self, state: ServerState) {
+        self.state().set_server_state(state);
+    }
+
+    fn current_vote(&self) -> Vote {
+        self.state().current_vote()
+    }
+
+    fn set_current_vote(&self, vote: Vote) {
+        self.state().set_current_vote(vote);
+    }
+
+    fn has_quick_failover(&self) -> bool {
+        QuorumPeer::has_quick_failover(self)
+    }
+
+    fn vouches_for(&self, config: &QuorumVerifier) -> bool {
+        self.has_guards() && config.version() <= self.epochs().activated_config().version()
+    }
+
+    fn on_config(&self, config: &Arc<QuorumVerifier>) -> bool {
+        self.reconfiguration().activate(config).is_some_and(|it| it.has_other_members())
+    }
+
+    fn report_voter(&self, sid: ServerId, report: VoterReport) {
+        self.voter_reports.lock().insert(sid, report);
+        let membership = QuorumPeer::membership(self);
+        // Its election may have yet to begin, and will count this vote.
+        let is_looking = self.state().server_state() == ServerState::Looking;
+        let mut known = self.known_histories.lock();
+        if is_looking {
+            known.look(report.at_ms);
+        }
+        known.hear(&membership, sid, &report.vote, report.at_ms);
+    }
+
+    fn report_stopped(&self, sid: ServerId) {
+        if QuorumPeer::membership(self).is_voter(sid) {
+            let was_heard = self.voter_reports.lock().contains_key(&sid);
+            self.known_histories.lock().refused(sid, was_heard);
+        }
+    }
+
+    fn awaited_histories(&self) -> Vec<VoterHistory> {
+        if self.epochs().current_epoch() == Epoch(0) { self.other_histories() } else { Vec::new() }
+    }
+
+    fn report_awaited_voter(&self, empty: ServerId, awaited: Option<VoterHistory>) {
+        QuorumPeer::report_awaited_voter(self, empty, awaited);
+    }
+
+    fn expect_followers(&self, may_lead: bool) {
+        match QuorumPeer::membership(self).me().filter(|_| may_lead) {
+            Some(me) => self.early_listeners().open(self.local_addresses(&me.addr)),
+            None => self.early_listeners().close(),
+        }
+    }
+
+    fn report_isolated(&self) {
+        self.server_slot().close_held();
+    }
+
+    fn report_link(&self, sid: ServerId, is_open: bool) {
+        let membership = QuorumPeer::membership(self);
+        self.events.link_changed(sid, is_open, |sid| membership.is_member(sid));
+        // It may lead one day, when DNS is down. If it has called us, nothing else looks up its name.
+        for address in
+            membership.server(sid).iter().filter(|_| is_open).flat_map(|it| it.addr.all_addresses())
+        {
+            drop(Resolver::system().look_up(address, Origin::Configured));
+        }
+    }
+
+    fn report_looking_voter(&self, voter: LookingVoter) {
+        let hook = self.on_looking_voter.lock().clone();
+        if let Some(hook) = hook {
+            hook(voter);
+        }
+    }
+
+    fn is_running(&self) -> bool {
+        QuorumPeer::is_running(self)
+    }
+
+    fn listener(&self) -> &Arc<dyn ServerListener> {
+        QuorumPeer::listener(self)
+    }
+}

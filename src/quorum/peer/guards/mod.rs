@@ -1,0 +1,3 @@
+//! The parts of the [guards](crate::guards) that last from one role to the next.
+
+mod quorum_peer;
