@@ -15,57 +15,16 @@ use crate::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
 use crate::zab::election_replies::LookingVoter;
 use crate::zab::{Membership, ServerState, Vote};
 
-/// Settings of elections and of the connections they use.
-#[derive(Debug, Clone)]
-pub struct ElectionSettings {
-    /// `fastleader.minNotificationInterval`: the first timeout for notifications.
-    pub min_notification_interval_ms: i32,
-    /// `fastleader.maxNotificationInterval`: the timeout doubles up to this.
-    pub max_notification_interval_ms: i32,
-    /// `cnxTimeout`: the timeout for connecting to a server.
-    pub cnx_timeout_ms: i32,
-    /// The timeout for the first message of a connection: `quorumCnxnTimeoutMs`, or `tickTime *
-    /// syncLimit` if that is not positive.
-    pub socket_timeout_ms: i32,
-    /// `quorumListenOnAllIPs`.
-    pub quorum_listen_on_all_ips: bool,
-    /// `quorum.cnxn.threads.size`: the number of simultaneous attempts to connect.
-    pub quorum_cnxn_threads_size: i32,
-    /// `electionPortBindRetry`: the number of attempts to bind, 0 for no limit.
-    pub election_port_bind_retry: i32,
-    /// `tcpKeepAlive`. With several addresses it is always on, so that a broken one is noticed.
-    pub tcp_keep_alive: bool,
-    /// `multiAddress.enabled`: whether the first message of a connection names all addresses.
-    pub multi_address_enabled: bool,
-}
-
-impl ElectionSettings {
-    /// The part of a member's settings that elections need.
-    pub fn new(settings: &QuorumSettings, tick_time_ms: i32) -> ElectionSettings {
-        let by_ticks = tick_time_ms.saturating_mul(settings.sync_limit);
-        ElectionSettings {
-            min_notification_interval_ms: settings.cnx.min_notification_interval_ms,
-            max_notification_interval_ms: settings.cnx.max_notification_interval_ms,
-            cnx_timeout_ms: settings.cnx.cnx_timeout_ms,
-            socket_timeout_ms: Some(settings.cnx.quorum_cnxn_timeout_ms)
-                .filter(|timeout| *timeout > 0)
-                .unwrap_or(by_ticks),
-            quorum_listen_on_all_ips: settings.quorum_listen_on_all_ips,
-            quorum_cnxn_threads_size: settings.quorum_cnxn_threads_size,
-            election_port_bind_retry: settings.cnx.election_port_bind_retry,
-            tcp_keep_alive: settings.cnx.tcp_keep_alive,
-            multi_address_enabled: settings.multi_address_enabled,
-        }
-    }
-}
-
 /// The electing server. The election's threads call these methods. They may not block for long, nor
 /// call back into the election.
 pub trait ElectionPeer: Send + Sync {
     /// This server.
     fn my_id(&self) -> ServerId;
     /// The settings, which do not change.
-    fn election_settings(&self) -> &ElectionSettings;
+    fn settings(&self) -> &QuorumSettings;
+
+    /// The timeout for the first message of a connection.
+    fn socket_timeout_ms(&self) -> i32;
     /// The settings for reading a configuration from a notification.
     fn verifier_options(&self) -> VerifierOptions;
     /// The current membership of the ensemble.
@@ -75,9 +34,7 @@ pub trait ElectionPeer: Send + Sync {
         Resolver::system()
     }
     /// The logins for authentication between servers, if that is on.
-    fn auth(&self) -> Option<&QuorumAuth> {
-        None
-    }
+    fn auth(&self) -> Option<&QuorumAuth>;
     /// Whether every server that connects has to prove who it is, by SASL or by its certificate.
     fn are_peers_authenticated(&self) -> bool {
         false
@@ -102,22 +59,14 @@ pub trait ElectionPeer: Send + Sync {
     }
     /// Whether this server knows that the configuration was committed. It may have it from files that
     /// another program has written.
-    fn vouches_for(&self, config: &QuorumVerifier) -> bool {
-        let _ = config;
-        false
-    }
+    fn vouches_for(&self, config: &QuorumVerifier) -> bool;
     /// Called during an election when other servers have a newer configuration that is in effect.
     /// Returns true if it was adopted and has other members. Then the running `look_for_leader`
     /// returns `None`, and the peer starts a new election.
-    fn on_config(&self, config: &Arc<QuorumVerifier>) -> bool {
-        let _ = config;
-        false
-    }
+    fn on_config(&self, config: &Arc<QuorumVerifier>) -> bool;
     /// Called outside an election when a voter looks for a leader (Java: `Leader.reportLookingSid`,
     /// which lets a leader without followers give up early).
-    fn report_looking_voter(&self, voter: LookingVoter) {
-        let _ = voter;
-    }
+    fn report_looking_voter(&self, voter: LookingVoter);
     /// Called with each notification of a voter.
     fn report_voter(&self, _sid: ServerId, _report: VoterReport) {}
     /// Called when a server refuses connections.

@@ -108,11 +108,11 @@ impl FastLeaderElection {
     ///
     /// Errors: the system refuses threads or file descriptors.
     pub fn start(peer: Arc<dyn ElectionPeer>) -> io::Result<Self> {
-        let settings = peer.election_settings();
+        let settings = peer.settings();
         let rounds = Rounds::new(
             peer.my_id(),
-            settings.min_notification_interval_ms,
-            settings.max_notification_interval_ms,
+            settings.cnx.min_notification_interval_ms,
+            settings.cnx.max_notification_interval_ms,
         );
         let published = rounds.get_vote();
         let core = ElectionCore::new(rounds, peer.has_quick_failover());

@@ -58,7 +58,7 @@ pub(super) struct ListenerHandler {
 impl ListenerHandler {
     /// Runs until the stop signal.
     pub(super) fn accept_connections(&self, listener: &TcpListener) {
-        let timeout_ms = self.connections.peer().election_settings().socket_timeout_ms;
+        let timeout_ms = self.connections.peer().socket_timeout_ms();
         let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or_default().max(1));
         let mut pending: VecDeque<Pending> = VecDeque::new();
         loop {

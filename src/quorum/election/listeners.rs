@@ -102,7 +102,7 @@ impl Listeners {
     /// Returns the addresses without a listener.
     fn expect(&self, connections: &Arc<dyn Connections>) -> Vec<HostPort> {
         let membership = connections.peer().membership();
-        let on_all_ips = connections.peer().election_settings().quorum_listen_on_all_ips;
+        let on_all_ips = connections.peer().settings().quorum_listen_on_all_ips;
         let mut guard = self.0.lock();
         let state = &mut *guard;
         if let Some(me) = membership.home() {
@@ -173,7 +173,7 @@ impl Listeners {
     /// The body of a listener's thread.
     fn run(&self, handler: &ListenerHandler, mut first: Option<io::Result<TcpListener>>) {
         let peer = Arc::clone(handler.connections.peer());
-        let retries_max = peer.election_settings().election_port_bind_retry.max(0);
+        let retries_max = peer.settings().cnx.election_port_bind_retry.max(0);
         let mut failures = 0;
         loop {
             // Look the name up each time, because the address may have changed (ZOOKEEPER-3991).

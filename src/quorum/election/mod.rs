@@ -16,5 +16,5 @@ mod quorum_cnx_manager;
 mod recv_worker;
 mod send_worker;
 
-pub use election_peer::{ElectionPeer, ElectionSettings};
+pub use election_peer::ElectionPeer;
 pub use fast_leader_election::FastLeaderElection;

@@ -331,7 +331,7 @@ impl QuorumCnxManager {
             crate::client_line!(Warn, "Invalid server id: {sid}");
             return;
         }
-        let threads_max = self.peer.election_settings().quorum_cnxn_threads_size.max(1);
+        let threads_max = self.peer.settings().quorum_cnxn_threads_size.max(1);
         let is_known = self.is_known(sid);
         let attempt = {
             let mut state = self.state.lock();
@@ -431,7 +431,7 @@ impl QuorumCnxManager {
     }
 
     fn initiate_connection(self: &Arc<Self>, sid: ServerId, addresses: &PeerAddresses) -> Attempt {
-        let timeout_ms = self.peer.election_settings().cnx_timeout_ms;
+        let timeout_ms = self.peer.settings().cnx.cnx_timeout_ms;
         let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(5000).max(1));
         let (mut is_refused, mut is_broken) = (true, false);
         let has_moved = addresses.has_announced_another_port();
@@ -491,7 +491,7 @@ impl QuorumCnxManager {
         is_accepted: bool,
         exchange: impl FnOnce(Duration) -> io::Result<()>,
     ) -> io::Result<()> {
-        let timeout_ms = self.peer.election_settings().socket_timeout_ms;
+        let timeout_ms = self.peer.socket_timeout_ms();
         let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or_default().max(1));
         self.handshakes.run(wire, is_accepted, timeout, exchange)
     }
@@ -525,7 +525,7 @@ impl QuorumCnxManager {
     /// Sends the first message. Only the server with the larger id keeps the connections that it
     /// opens. The other one connects just to announce itself.
     fn start_connection(self: &Arc<Self>, wire: Wire, sid: ServerId, host: &str) -> Attempt {
-        let settings = self.peer.election_settings();
+        let settings = self.peer.settings();
         let election_addr = self.listeners.own_addresses();
         let hello = InitialMessage { sid: self.my_id, election_addr };
         let sent = self
@@ -610,12 +610,12 @@ impl QuorumCnxManager {
     }
 
     fn set_options(&self, socket: &impl AsFd) -> io::Result<()> {
-        let (socket, settings) = (SockRef::from(socket), self.peer.election_settings());
-        let timeout_ms = u64::try_from(settings.cnx_timeout_ms).unwrap_or(5000).max(1);
+        let (socket, settings) = (SockRef::from(socket), self.peer.settings());
+        let timeout_ms = u64::try_from(settings.cnx.cnx_timeout_ms).unwrap_or(5000).max(1);
         let timeout = Duration::from_millis(timeout_ms);
         socket.set_tcp_nodelay(true)?;
         socket.set_tcp_user_timeout(Some(timeout))?;
-        if !settings.tcp_keep_alive && !settings.multi_address_enabled {
+        if !settings.cnx.tcp_keep_alive && !settings.multi_address_enabled {
             return Ok(());
         }
         let probes = TcpKeepalive::new().with_time(timeout).with_interval(KEEPALIVE_INTERVAL);

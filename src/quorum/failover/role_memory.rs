@@ -81,7 +81,8 @@ pub struct RoleMemory {
     /// How often a role under each voter has ended in an election.
     losses: BTreeMap<ServerId, u32>,
     is_operators_choice: bool,
-    promised_epoch: Option<Epoch>,
+    /// The latest epoch that keeps a voter from joining. The next epoch of this server is a later one.
+    pub promised_epoch: Option<Epoch>,
 }
 
 impl RoleMemory {
@@ -163,8 +164,8 @@ impl RoleMemory {
         self.served.is_some()
     }
 
-    /// Whether this server was allowed to hold clients when it lost its leader. That leader has then
-    /// counted it for no move of a session that is missing from its log.
+    /// Whether this server was allowed to hold clients when it lost its leader. If so, its log has each move
+    /// of a session for which that leader has counted on it.
     pub fn vouches_for_moves(&self) -> bool {
         self.since.hold.is_some()
     }
@@ -209,11 +210,6 @@ impl RoleMemory {
     /// Called for a voter that cannot join, because it has promised this epoch.
     pub fn note_promised_epoch(&mut self, epoch: Epoch) {
         self.promised_epoch = self.promised_epoch.max(Some(epoch));
-    }
-
-    /// The latest of these. The next epoch of this server is a later one.
-    pub fn promised_epoch(&self) -> Option<Epoch> {
-        self.promised_epoch
     }
 }
 

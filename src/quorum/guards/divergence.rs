@@ -84,23 +84,20 @@ pub enum DivergenceAction {
 /// A member's knowledge about its tree, which lasts from one role to the next.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct DivergenceState {
-    wants_snapshot: bool,
+    /// Whether this server should ask for a snapshot when it becomes a learner.
+    pub wants_snapshot: bool,
     abstentions: u32,
-    has_abstained: bool,
+    /// Whether it did not stand in the last election.
+    pub has_abstained: bool,
     /// Whether the last leader lacked some of this server's history.
     was_ahead_of_leader: bool,
     repaired_ms: Option<ElapsedMs>,
     stepped_down_ms: Option<ElapsedMs>,
     /// The number of times that the tree was found to differ.
-    differences: i64,
+    pub differences: i64,
 }
 
 impl DivergenceState {
-    /// Whether this server should ask for a snapshot when it becomes a learner.
-    pub fn wants_snapshot(&self) -> bool {
-        self.wants_snapshot
-    }
-
     /// Called when a leader's history does not continue this one.
     pub fn history_refused(&mut self) {
         self.wants_snapshot = true;
@@ -109,11 +106,6 @@ impl DivergenceState {
     /// Called when the server leads or follows, so that it no longer needs a snapshot.
     pub fn history_accepted(&mut self) {
         self.wants_snapshot = false;
-    }
-
-    /// The number of times that the tree was found to differ.
-    pub fn differences(&self) -> i64 {
-        self.differences
     }
 
     /// Called when the leader's tree has another digest after the same history. `is_confirmed` says
@@ -177,11 +169,6 @@ impl DivergenceState {
         self.has_abstained = !self.is_candidate();
         self.abstentions = self.abstentions.saturating_sub(1);
         !self.has_abstained
-    }
-
-    /// Whether it did not stand in the last election.
-    pub fn has_abstained(&self) -> bool {
-        self.has_abstained
     }
 }
 
@@ -261,11 +248,11 @@ mod tests {
             divergence.tree_differs(true, true, ElapsedMs(0)),
             DivergenceAction::TakeSnapshot
         );
-        assert!(divergence.wants_snapshot());
+        assert!(divergence.wants_snapshot);
         divergence.history_accepted();
         let again = divergence.tree_differs(true, true, ElapsedMs(REPAIR_INTERVAL_MS - 1));
         assert!(matches!(again, DivergenceAction::LogOnly(_)));
-        assert!(!divergence.wants_snapshot());
+        assert!(!divergence.wants_snapshot);
         assert_eq!(
             divergence.tree_differs(true, true, ElapsedMs(REPAIR_INTERVAL_MS)),
             DivergenceAction::TakeSnapshot
@@ -279,8 +266,8 @@ mod tests {
             assert_eq!(divergence.tree_differs(true, false, ElapsedMs(0)), DivergenceAction::Tell);
         }
         assert_eq!(divergence.tree_differs(false, true, ElapsedMs(0)), NOT_ENABLED);
-        assert!(!divergence.wants_snapshot());
-        assert_eq!(divergence.differences(), 6);
+        assert!(!divergence.wants_snapshot);
+        assert_eq!(divergence.differences, 6);
     }
 
     #[test]

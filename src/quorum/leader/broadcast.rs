@@ -304,7 +304,7 @@ impl Broadcast {
         }
         let followers = Arc::clone(forwarding);
         drop(state);
-        followers.iter().for_each(|link| link.flush(self.peer.metrics()));
+        followers.iter().for_each(|link| link.flush());
         let mut sizes = entries.iter().take(proposed).map(|entry| entry.bytes().len());
         for size in
             [sizes.clone().min(), sizes.clone().max(), sizes.next_back()].into_iter().flatten()
@@ -384,7 +384,7 @@ impl Broadcast {
         let mut followers = Vec::clone(forwarding);
         followers.retain(|link| ack_connections.is_following(link.sid(), link.id()));
         drop(state);
-        followers.iter().for_each(|link| link.ask(probe, self.peer.metrics()));
+        followers.iter().for_each(|link| link.ask(probe));
     }
 
     /// Checks again for quorums, with the help of the oracle.
@@ -437,7 +437,7 @@ impl Broadcast {
         let (followers, observers) = (Arc::clone(&state.forwarding), Arc::clone(&state.observing));
         drop(state);
         for link in followers.iter().chain(observers.iter()).chain(&to_flush) {
-            link.flush(metrics);
+            link.flush();
         }
         to_run.into_iter().for_each(|confirmed| confirmed());
     }
@@ -513,8 +513,8 @@ impl Broadcast {
     // Learners come and go.
 
     /// Brings new learners up to date, and makes them receivers.
-    pub(super) fn to_learners(&self) -> Forwarding<'_, State> {
-        Forwarding { db: &self.db, receivers: &self.state }
+    pub(super) fn to_learners(&self) -> Forwarding<'_> {
+        Forwarding::new(&self.db, &self.state)
     }
 
     /// The ACK connection of the server of `link`, unless somebody has answered there since

@@ -43,7 +43,7 @@ impl Ensemble for Leader {
         asked.retain(|link| {
             // One that still owes the last answer is not worth another wait.
             let owes = link.id() < last && link.sid_probe().owes(last);
-            link.ask(probe, self.peer().metrics());
+            link.ask(probe);
             !owes
         });
         let is_done = |it: &Arc<LearnerLink>| it.is_closed() || it.sid_probe().answered() >= probe;

@@ -84,8 +84,9 @@ impl EpochGate {
         let deadline = self.deadline();
         self.waiting_since_ms.store(time::elapsed_ms().0, Ordering::Relaxed);
         let accepted = self.peer.epochs().accepted_epoch();
-        let accepted = self.peer.memory().promised_epoch().map_or(accepted, |it| it.max(accepted));
-        let mut state = self.follower_info(self.peer.my_id(), accepted)?;
+        let accepted = self.peer.memory().promised_epoch.map_or(accepted, |it| it.max(accepted));
+        self.follower_info(self.peer.my_id(), accepted)?;
+        let mut state = self.state.lock();
         if let GateState { failover: Some(joining), core, .. } = &mut *state {
             joining.on_listening(core, &self.peer);
         }
@@ -163,19 +164,15 @@ impl EpochGate {
     }
 
     /// Notes that `sid` has accepted this epoch last, and whether a new one has to be written.
-    fn follower_info(
-        &self,
-        sid: ServerId,
-        accepted_epoch: Epoch,
-    ) -> Result<MutexGuard<'_, GateState>, LearnerError> {
+    fn follower_info(&self, sid: ServerId, accepted: Epoch) -> Result<(), LearnerError> {
         let oracle = self.peer.oracle().says();
         let mut state = self.state.lock();
-        let progress = state.core.get_epoch_to_propose(sid, accepted_epoch, oracle)?;
+        let progress = state.core.get_epoch_to_propose(sid, accepted, oracle)?;
         if let EpochProgress::WriteAcceptedEpoch(epoch) = progress {
             state.to_write = Some(epoch);
             self.has_changed.notify_all();
         }
-        Ok(state)
+        Ok(())
     }
 
     fn wait(
@@ -225,7 +222,8 @@ impl EpochMaster for EpochGate {
         accepted_epoch: Epoch,
     ) -> Result<Epoch, LearnerError> {
         let deadline = self.deadline();
-        let mut state = self.follower_info(sid, accepted_epoch)?;
+        self.follower_info(sid, accepted_epoch)?;
+        let mut state = self.state.lock();
         loop {
             if let Some(epoch) = state.core.epoch() {
                 return Ok(epoch);

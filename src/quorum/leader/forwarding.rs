@@ -8,14 +8,34 @@
 use std::sync::Arc;
 
 use super::learner_link::LearnerLink;
-use super::learner_master::{SyncBegin, SyncTxns};
 use crate::common::sync::Mutex;
 use crate::guards::divergence::TreeDigest;
-use crate::proto::Zxid;
+use crate::proto::{TxnLogEntry, Zxid};
 use crate::server::state::committed_log::CommittedLog;
 use crate::server::state::zk_database::ZkDatabase;
 use crate::tree::SnapshotWalk;
-use crate::zab::sync_plan::{LeaderHistory, SyncOptions, SyncPackets, SyncPlan, sync_follower};
+use crate::zab::sync_plan::{
+    LeaderHistory, SnapReason, SyncOptions, SyncPackets, SyncPlan, SyncStart, sync_follower,
+};
+
+/// Committed transactions from memory. The link's queue has everything that follows.
+pub(crate) struct SyncTxns {
+    pub(crate) entries: Vec<Arc<TxnLogEntry>>,
+    /// The learner's last zxid afterwards.
+    pub(crate) last: Zxid,
+    /// The digest of the leader's tree at this moment.
+    pub(crate) tree: Option<TreeDigest>,
+}
+
+/// The way to bring a learner up to date.
+pub(crate) enum SyncBegin {
+    /// DIFF or TRUNC.
+    Packets(SyncStart, SyncTxns),
+    /// Read the log first, then ask [`Forwarding::join_forwarding`].
+    TxnLog,
+    /// Send this snapshot. The link's queue has everything that follows.
+    Snapshot(SnapshotWalk, SnapReason),
+}
 
 /// The state that every new proposal, commit or learner changes: the history, and the learners that
 /// receive the rest of it. The lock of rank 30 guards it.
@@ -32,15 +52,18 @@ pub(crate) trait Receivers {
 }
 
 /// A database with the receivers of its changes.
-pub(crate) struct Forwarding<'a, R> {
-    /// The tree and the committed log.
-    pub db: &'a ZkDatabase,
-    pub receivers: &'a Mutex<R>,
+pub(crate) struct Forwarding<'a> {
+    db: &'a ZkDatabase,
+    receivers: &'a Mutex<dyn Receivers>,
 }
 
-impl<R: Receivers> Forwarding<'_, R> {
-    /// See [`SyncMaster::begin_sync`](super::learner_master::SyncMaster::begin_sync); `digest` is that
-    /// of the tree at that moment.
+impl<'a> Forwarding<'a> {
+    pub(crate) fn new(db: &'a ZkDatabase, receivers: &'a Mutex<dyn Receivers>) -> Self {
+        Forwarding { db, receivers }
+    }
+
+    /// Chooses the way to bring a learner with the last zxid `peer` up to date. Unless the log has
+    /// to be read, the learner becomes a receiver of everything that follows, at the same moment.
     pub(crate) fn begin_sync(
         &self,
         link: &Arc<LearnerLink>,
@@ -61,7 +84,7 @@ impl<R: Receivers> Forwarding<'_, R> {
             }
             SyncPlan::TxnLog => SyncBegin::TxnLog,
             SyncPlan::Snapshot(reason) => {
-                SyncBegin::Snapshot(self.begin_walk(&mut receivers, link), reason)
+                SyncBegin::Snapshot(self.begin_walk(&mut *receivers, link), reason)
             }
         };
         drop(receivers);
@@ -78,16 +101,18 @@ impl<R: Receivers> Forwarding<'_, R> {
     /// Begins a snapshot, and queues everything that follows it for the learner.
     pub(crate) fn begin_snapshot(&self, link: &Arc<LearnerLink>) -> SnapshotWalk {
         let _committed = self.db.committed_log().read();
-        self.begin_walk(&mut self.receivers.lock(), link)
+        self.begin_walk(&mut *self.receivers.lock(), link)
     }
 
-    fn begin_walk(&self, receivers: &mut R, link: &Arc<LearnerLink>) -> SnapshotWalk {
+    fn begin_walk(&self, receivers: &mut dyn Receivers, link: &Arc<LearnerLink>) -> SnapshotWalk {
         let walk = self.db.tree().begin_walk();
         receivers.start_forwarding(link, walk.zxid());
         walk
     }
 
-    /// See [`SyncMaster::join_forwarding`](super::learner_master::SyncMaster::join_forwarding).
+    /// Called when the learner has everything up to `last`. Makes it a receiver of everything that
+    /// follows, and returns the transactions in between. `None` if more has to be read from the log
+    /// first.
     pub(crate) fn join_forwarding(
         &self,
         link: &Arc<LearnerLink>,

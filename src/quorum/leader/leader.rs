@@ -15,12 +15,11 @@ use super::epoch_gate::EpochGate;
 use super::failover::failover_state::Change;
 use super::failover::holds::Holds;
 use super::failover::leader::LeaderFailover;
+use super::forwarding::Forwarding;
 use super::guards::duplicate_sids;
 use super::guards::tree_poll::TreePoll;
 use super::learner_link::{LAG_BYTES_MAX, LearnerLink};
-use super::learner_master::{
-    EpochMaster, LearnerError, LearnerMaster, SessionMaster, SyncBegin, SyncMaster, SyncTxns,
-};
+use super::learner_master::{EpochMaster, LearnerError, LearnerMaster, SessionMaster, SyncMaster};
 use super::learner_sessions::LearnerSessions;
 use super::learners::Learners;
 use super::sync_source::SyncSource;
@@ -37,7 +36,6 @@ use crate::server::state::zk_database::ZkDatabase;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::session::leader_session_tracker::LeaderSessionTracker;
 use crate::storage::quorum_database::QuorumDatabase;
-use crate::tree::SnapshotWalk;
 use crate::zab::epoch::StateSummary;
 
 /// The reason to leave a learner that acknowledges what it cannot have. Nothing that it says is worth
@@ -81,14 +79,14 @@ impl Leader {
         events: Sender<LeaderEvent>,
     ) -> Arc<Leader> {
         let (db, learners) = (&database.db, Arc::default());
-        let holds = Arc::new(Holds::new(peer, &learners));
+        let holds = Arc::new(Holds::new(&learners));
         Arc::new(Leader {
             epoch: EpochGate::new(peer, summary),
             broadcast: Broadcast::new(peer, db, database.last_txn_zxid(), events),
             failover: LeaderFailover::new(peer, &learners, &holds),
             learners,
             holds,
-            sessions: LearnerSessions::new(peer.metrics(), peer.times().hold_ms > 0),
+            sessions: LearnerSessions::new(peer.times().hold_ms > 0),
             tree_poll: TreePoll::new(peer, db, has_changed_tree),
             source: SyncSource::new(peer, database),
             tick: AtomicI32::new(0),
@@ -143,7 +141,7 @@ impl Leader {
                 );
                 link.close();
             } else {
-                link.ping(last_proposed, now_ms, sync_timeout_ms, self.peer.metrics());
+                link.ping(last_proposed, now_ms, sync_timeout_ms);
             }
         }
     }
@@ -259,10 +257,6 @@ impl LearnerMaster for Leader {
         &self.epoch
     }
 
-    fn histories(&self) -> &dyn SyncMaster {
-        self
-    }
-
     fn sessions(&self) -> &dyn SessionMaster {
         &self.sessions
     }
@@ -305,7 +299,7 @@ impl LearnerMaster for Leader {
                 return Ok(true);
             }
             AckStatus::Unproven if link.sid_probe().needs_probe() => {
-                link.ask(self.learners.next_link_id(), self.peer.metrics());
+                link.ask(self.learners.next_link_id());
             }
             AckStatus::Unproven | AckStatus::Extra | AckStatus::Silent => {}
         }
@@ -351,20 +345,15 @@ impl SyncMaster for Leader {
         &self.source
     }
 
-    fn begin_sync(&self, link: &Arc<LearnerLink>, peer: Zxid) -> Result<SyncBegin, LearnerError> {
-        let options = self.source.take_options(link.sid());
+    fn admit(&self, link: &Arc<LearnerLink>) -> Result<(), LearnerError> {
         if duplicate_sids::resolve(&self.peer, &self.broadcast, &self.learners, link)? {
             self.tree_poll.forget(link.sid());
         }
-        Ok(self.broadcast.to_learners().begin_sync(link, peer, options, || self.tree_poll.digest()))
+        Ok(())
     }
 
-    fn begin_snapshot(&self, link: &Arc<LearnerLink>) -> SnapshotWalk {
-        self.broadcast.to_learners().begin_snapshot(link)
-    }
-
-    fn join_forwarding(&self, link: &Arc<LearnerLink>, last: Zxid) -> Option<SyncTxns> {
-        self.broadcast.to_learners().join_forwarding(link, last, || self.tree_poll.digest())
+    fn forwarding(&self) -> Forwarding<'_> {
+        self.broadcast.to_learners()
     }
 
     fn last_committed(&self) -> Zxid {

@@ -270,8 +270,9 @@ impl Shared {
         self.master.epochs().connected();
         wire.set_nodelay(peer.settings().leader.nodelay)?;
         let learners = self.master.learners();
-        let messages = MessageTracker::new(&peer.settings().messages);
-        let link = LearnerLink::new(learners.next_link_id(), remote, wire.clone(), messages);
+        let (id, messages) =
+            (learners.next_link_id(), MessageTracker::new(&peer.settings().messages));
+        let link = LearnerLink::new(id, remote, wire.clone(), messages, Arc::clone(peer.metrics()));
         learners.add(&link);
         let mut handler = LearnerHandler::new(Arc::clone(&self.master), Arc::clone(&link), wire);
         let name = format!("LearnerHandler-{remote}");

@@ -141,8 +141,7 @@ impl LearnerHandler {
         self.wire.set_read_timeout(Some(timeout))?;
         // A snapshot may take long, but the learner must accept each piece in time.
         self.wire.set_write_timeout(Some(timeout))?;
-        let (kind, slot) =
-            sync_follower(self.master.histories(), &self.link, peer_last, &mut writer)?;
+        let (kind, slot) = sync_follower(&*self.master, &self.link, peer_last, &mut writer)?;
         self.send_new_leader(&learner, new_leader, &mut writer)?;
         self.wire.set_write_timeout(Some(Duration::from_millis(self.write_timeout_ms())))?;
         self.start_sending_packets()?;
@@ -152,7 +151,7 @@ impl LearnerHandler {
         self.failover.iter().for_each(|it| it.before_up_to_date(&self.wire));
         log::debug!("Sending UPTODATE message to {}", learner.sid);
         let packet = PacketType::UpToDate.packet(Zxid::NONE, None);
-        self.link.send(OutPacket::Other(packet), self.master.peer().metrics());
+        self.link.send(OutPacket::Other(packet));
         self.link.note(Change::Serving);
         self.read_packets(early_acks, &mut reader)
     }
@@ -328,7 +327,7 @@ impl LearnerHandler {
         let (link, peer) = (Arc::clone(&self.link), Arc::clone(self.master.peer()));
         let name = format!("Sender-{}", self.link.remote());
         let body = move || {
-            link.send_packets(peer.metrics());
+            link.send_packets();
             peer.progress().notify();
         };
         self.sender = Some(thread::spawn(name, thread::STACK_BYTES, body)?);
@@ -363,13 +362,13 @@ impl LearnerHandler {
                     return Ok(early);
                 }
                 Some(PacketType::TreeAgrees) => {
-                    self.master.histories().tree_compared(&self.link, TreeVote::Agrees);
+                    self.master.tree_compared(&self.link, TreeVote::Agrees);
                 }
                 Some(PacketType::TreeCopied) => {
-                    self.master.histories().tree_compared(&self.link, TreeVote::Copied);
+                    self.master.tree_compared(&self.link, TreeVote::Copied);
                 }
                 Some(PacketType::TreeDiffers) => {
-                    if self.master.histories().tree_compared(&self.link, TreeVote::Differs) {
+                    if self.master.tree_compared(&self.link, TreeVote::Differs) {
                         // A quorum has confirmed the tree since the learner got its digest. It
                         // comes back and takes the tree.
                         let why = "its tree is not that of the quorum".to_owned();
@@ -392,7 +391,7 @@ impl LearnerHandler {
     fn synced(&self, kind: SyncType, slot: SyncSlot) -> io::Result<()> {
         self.link.start_sync_limit_check();
         drop(slot);
-        let (metrics, source) = (self.master.peer().metrics(), self.master.histories().source());
+        let (metrics, source) = (self.master.peer().metrics(), self.master.source());
         let (count, throttler) = match kind {
             SyncType::Snap => (&metrics.inflight_snap_count, &source.snap_throttler),
             SyncType::Diff => (&metrics.inflight_diff_count, &source.diff_throttler),
@@ -487,7 +486,7 @@ impl LearnerHandler {
             // The leader's tree may have gone wrong, so hear the other voters before anything is
             // replaced.
             Some(PacketType::TreeDiffers) => {
-                self.master.histories().tree_compared(&self.link, TreeVote::Differs);
+                self.master.tree_compared(&self.link, TreeVote::Differs);
             }
             _ if self.failover.as_ref().map_or(Ok(false), |it| it.on_packet(&packet))? => {}
             _ => {

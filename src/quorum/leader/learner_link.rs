@@ -163,6 +163,7 @@ pub struct LearnerLink {
     established_ms: WallMs,
     counts: Counts,
     messages: Option<Arc<MessageTracker>>,
+    metrics: Arc<ServerMetrics>,
 }
 
 /// For the admin command `observers`.
@@ -178,12 +179,13 @@ struct Counts {
 }
 
 impl LearnerLink {
-    /// The link of a new connection, before its introduction. Notes in `messages` what it sends.
+    /// The link of a new connection, before its introduction.
     pub fn new(
         id: u64,
         remote: SocketAddr,
         wire: Wire,
         messages: Option<Arc<MessageTracker>>,
+        metrics: Arc<ServerMetrics>,
     ) -> Arc<LearnerLink> {
         Arc::new(LearnerLink {
             id,
@@ -203,6 +205,7 @@ impl LearnerLink {
             established_ms: time::wall_ms(),
             counts: Counts::default(),
             messages,
+            metrics,
         })
     }
 
@@ -268,9 +271,9 @@ impl LearnerLink {
 
     /// Asks whether the server is still there. Call it only after UPTODATE, because learners ignore
     /// earlier pings.
-    pub fn ask(&self, probe: u64, metrics: &ServerMetrics) {
+    pub fn ask(&self, probe: u64) {
         let zxid = self.sid_probe.ask(probe);
-        self.send(OutPacket::Other(PacketType::Ping.packet(zxid, None)), metrics);
+        self.send(OutPacket::Other(PacketType::Ping.packet(zxid, None)));
     }
 
     /// The source of its acknowledgements.
@@ -303,9 +306,9 @@ impl LearnerLink {
     }
 
     /// Sends the added packets, or leaves them to the sender's thread. Never waits for the learner.
-    pub fn flush(&self, metrics: &ServerMetrics) {
+    pub fn flush(&self) {
         self.packets.flush(|wire, batch| {
-            self.encode(batch, metrics);
+            self.encode(batch);
             // The sender's thread will meet an error again, and report it.
             batch
                 .bytes
@@ -315,14 +318,14 @@ impl LearnerLink {
     }
 
     /// Adds a packet and sends it.
-    pub fn send(&self, packet: OutPacket, metrics: &ServerMetrics) {
+    pub fn send(&self, packet: OutPacket) {
         self.queue([packet]);
-        self.flush(metrics);
+        self.flush();
     }
 
     /// Sends a packet of our own.
-    pub fn tell(&self, extension: &Extension, metrics: &ServerMetrics) {
-        self.send(OutPacket::Other(extension.packet()), metrics);
+    pub fn tell(&self, extension: &Extension) {
+        self.send(OutPacket::Other(extension.packet()));
     }
 
     /// Notes a request about a session, and returns its number for [`Self::answer`].
@@ -331,7 +334,7 @@ impl LearnerLink {
     }
 
     /// Sends the answer to a request, after those to all earlier ones.
-    pub fn answer(&self, request: u64, packet: OutPacket, metrics: &ServerMetrics) {
+    pub fn answer(&self, request: u64, packet: OutPacket) {
         if self.is_closed() {
             return;
         }
@@ -343,7 +346,7 @@ impl LearnerLink {
             queue.add(due);
         }
         drop(queue);
-        self.flush(metrics);
+        self.flush();
     }
 
     /// The approximate size of the packets that no thread has begun to send.
@@ -368,7 +371,7 @@ impl LearnerLink {
     }
 
     /// Encodes a batch's packets just before they leave.
-    fn encode(&self, batch: &mut Batch, metrics: &ServerMetrics) {
+    fn encode(&self, batch: &mut Batch) {
         let (packets, out) = (mem::take(&mut batch.packets), &mut batch.bytes);
         let now_ms = time::elapsed_ms();
         // Ignore the packets in between.
@@ -391,7 +394,7 @@ impl LearnerLink {
             packet.encode(out);
             if let OutPacket::Marker(since_ms) = packet {
                 let waited_ms = now_ms - since_ms;
-                metrics.learner_handler_qp_time_ms.add(&self.sid().to_string(), waited_ms);
+                self.metrics.learner_handler_qp_time_ms.add(&self.sid().to_string(), waited_ms);
             }
         }
         if let Some(messages) = &self.messages {
@@ -499,19 +502,13 @@ impl LearnerLink {
 
     /// Sends a ping with the last proposal's zxid. Ends the connection instead if the learner has
     /// not acknowledged a proposal for `sync_timeout_ms`.
-    pub fn ping(
-        &self,
-        last_proposed: Zxid,
-        now_ms: ElapsedMs,
-        sync_timeout_ms: i64,
-        metrics: &ServerMetrics,
-    ) {
+    pub fn ping(&self, last_proposed: Zxid, now_ms: ElapsedMs, sync_timeout_ms: i64) {
         if !self.has_sender.load(Ordering::Acquire) {
             return;
         }
         if self.sync_limit_check.lock().check(now_ms, sync_timeout_ms) {
             self.round_trips.sent(time::elapsed_ns());
-            self.send(OutPacket::Other(PacketType::Ping.packet(last_proposed, None)), metrics);
+            self.send(OutPacket::Other(PacketType::Ping.packet(last_proposed, None)));
         } else {
             client_line!(Warn, "Closing connection to peer due to transaction timeout.");
             self.close();
@@ -551,13 +548,13 @@ impl LearnerLink {
 
     /// Runs the thread `Sender-`*addr* (`sendPackets`): sends the packets that other threads leave
     /// to it, until the connection ends.
-    pub fn send_packets(&self, metrics: &ServerMetrics) {
+    pub fn send_packets(&self) {
         self.has_sender.store(true, Ordering::Release);
         let key = self.sid().to_string();
         self.packets.run(|wire, batch| {
             let count: usize = batch.packets.iter().map(OutPacket::count).sum();
-            metrics.learner_handler_qp_size.add(&key, count as i64);
-            self.encode(batch, metrics);
+            self.metrics.learner_handler_qp_size.add(&key, count as i64);
+            self.encode(batch);
             let Err(error) = batch.bytes.write_with(|slices| wire.send(slices)) else {
                 return Sent::All;
             };
@@ -585,47 +582,47 @@ mod tests {
 
     fn pair() -> (Arc<LearnerLink>, TcpStream) {
         let (wire, learner) = wire::testing::pair();
-        (LearnerLink::new(1, wire.peer_addr().unwrap(), wire, None), learner)
+        (LearnerLink::new(1, wire.peer_addr().unwrap(), wire, None, Arc::default()), learner)
     }
 
-    fn start(link: &Arc<LearnerLink>, metrics: &Arc<ServerMetrics>) -> thread::JoinHandle<()> {
+    fn start(link: &Arc<LearnerLink>) -> thread::JoinHandle<()> {
         let thread = {
-            let (link, metrics) = (Arc::clone(link), Arc::clone(metrics));
-            thread::spawn(move || link.send_packets(&metrics))
+            let link = Arc::clone(link);
+            thread::spawn(move || link.send_packets())
         };
         wait_until(|| link.has_sender.load(Ordering::Acquire));
         thread
     }
 
     /// Adds commits with these counters, in batches of many sizes.
-    fn add(link: &LearnerLink, metrics: &ServerMetrics, range: std::ops::Range<i64>) {
+    fn add(link: &LearnerLink, range: std::ops::Range<i64>) {
         let mut counters = range.peekable();
         let mut size = 0;
         while counters.peek().is_some() {
             size = (size + 7) % 40;
             link.queue(counters.by_ref().take(size + 1).map(|n| OutPacket::Commit(Zxid(n))));
-            link.flush(metrics);
+            link.flush();
         }
     }
 
     #[test]
     fn packets_leave_in_their_order_whoever_sends_them() {
-        let ((link, learner), metrics) = (pair(), Arc::new(ServerMetrics::default()));
-        add(&link, &metrics, 0..50);
-        let sender = start(&link, &metrics);
+        let (link, learner) = pair();
+        add(&link, 0..50);
+        let sender = start(&link);
         // Another thread flushes too. The order of adding still decides.
         let flusher = {
-            let (link, metrics) = (Arc::clone(&link), Arc::clone(&metrics));
+            let link = Arc::clone(&link);
             thread::spawn(move || {
                 while !link.is_closed() {
-                    link.flush(&metrics);
+                    link.flush();
                     thread::yield_now();
                 }
             })
         };
         let adder = {
-            let (link, metrics) = (Arc::clone(&link), Arc::clone(&metrics));
-            thread::spawn(move || add(&link, &metrics, 50..5_000))
+            let link = Arc::clone(&link);
+            thread::spawn(move || add(&link, 50..5_000))
         };
         let mut reader = PacketReader::new(learner, Limits::default());
         for n in 0..5_000 {
@@ -643,12 +640,12 @@ mod tests {
 
     #[test]
     fn a_learner_that_does_not_read_holds_up_the_thread_alone() {
-        let ((link, mut learner), metrics) = (pair(), Arc::new(ServerMetrics::default()));
-        let sender = start(&link, &metrics);
+        let (link, mut learner) = pair();
+        let sender = start(&link);
         let data: Arc<[u8]> = Arc::from(vec![7; 60_000]);
         for n in 0..500 {
             let packet = PacketType::Sync.packet(Zxid(n), Some(Arc::clone(&data)));
-            link.send(OutPacket::Other(packet), &metrics);
+            link.send(OutPacket::Other(packet));
         }
         link.close_after_flush();
         let mut all = Vec::new();
@@ -660,14 +657,14 @@ mod tests {
 
     #[test]
     fn long_transactions_arrive_whole_although_the_socket_takes_them_in_parts() {
-        let ((link, learner), metrics) = (pair(), Arc::new(ServerMetrics::default()));
-        let sender = start(&link, &metrics);
+        let (link, learner) = pair();
+        let sender = start(&link);
         let entry = |zxid: i64| {
             let data = Some(vec![zxid as u8; 3000 + 17 * zxid as usize].into());
             let txn = Txn::SetData(SetDataTxn { path: "/a".into(), data, version: 1 });
             Arc::new(TxnLogEntry::new(txn.header(SessionId(1), Zxid(zxid), 0), txn, None))
         };
-        (1..2000).for_each(|zxid| link.send(OutPacket::Proposal(entry(zxid)), &metrics));
+        (1..2000).for_each(|zxid| link.send(OutPacket::Proposal(entry(zxid))));
         link.close_after_flush();
         let mut reader = PacketReader::new(learner, Limits::default());
         for zxid in 1..2000 {
@@ -712,12 +709,12 @@ mod tests {
 
     #[test]
     fn closing_ends_the_thread_and_forgets_the_rest() {
-        let ((link, learner), metrics) = (pair(), Arc::new(ServerMetrics::default()));
-        let sender = start(&link, &metrics);
+        let (link, learner) = pair();
+        let sender = start(&link);
         link.close();
         link.close();
         sender.join().unwrap();
-        link.send(OutPacket::Commit(Zxid(1)), &metrics);
+        link.send(OutPacket::Commit(Zxid(1)));
         assert!(link.packets.lock().waiting.is_empty());
         drop(learner);
     }

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use super::failover::holds::Holds;
+use super::forwarding::Forwarding;
 use super::learner_link::LearnerLink;
 use super::learner_sync_throttler::SyncThrottleError;
 use super::learners::Learners;
@@ -15,10 +16,8 @@ use crate::common::config::LearnerType;
 use crate::guards::divergence::{TreeDigest, TreeVote};
 use crate::jute::{JuteError, Limits};
 use crate::peer::quorum_peer::QuorumPeer;
-use crate::proto::{Epoch, ServerId, SessionId, TxnLogEntry, Zxid};
-use crate::tree::SnapshotWalk;
+use crate::proto::{Epoch, ServerId, SessionId, Zxid};
 use crate::zab::epoch::{EpochError, StateSummary};
-use crate::zab::sync_plan::{SnapReason, SyncStart};
 
 /// The reason why a learner's connection ends.
 #[derive(Debug, thiserror::Error)]
@@ -54,28 +53,9 @@ pub(crate) fn malformed(error: JuteError) -> LearnerError {
     LearnerError::Protocol(format!("malformed packet: {error}"))
 }
 
-/// Committed transactions from memory. The link's queue has everything that follows.
-pub(crate) struct SyncTxns {
-    pub(crate) entries: Vec<Arc<TxnLogEntry>>,
-    /// The learner's last zxid afterwards.
-    pub(crate) last: Zxid,
-    /// The digest of the leader's tree at this moment.
-    pub(crate) tree: Option<TreeDigest>,
-}
-
-/// The way to bring a learner up to date.
-pub(crate) enum SyncBegin {
-    /// DIFF or TRUNC.
-    Packets(SyncStart, SyncTxns),
-    /// Read the log first, then ask [`SyncMaster::join_forwarding`].
-    TxnLog,
-    /// Send this snapshot. The link's queue has everything that follows.
-    Snapshot(SnapshotWalk, SnapReason),
-}
-
 /// A server that learners follow. Each part of a [`LearnerHandler`](super::learner_handler) takes
 /// the trait that it uses.
-pub(crate) trait LearnerMaster: Send + Sync {
+pub(crate) trait LearnerMaster: SyncMaster + Send + Sync {
     /// The member itself, with its settings, membership and metrics.
     fn peer(&self) -> &Arc<QuorumPeer>;
 
@@ -97,9 +77,6 @@ pub(crate) trait LearnerMaster: Send + Sync {
 
     /// Agrees with learners on the epoch.
     fn epochs(&self) -> &dyn EpochMaster;
-
-    /// Brings learners up to date.
-    fn histories(&self) -> &dyn SyncMaster;
 
     /// Handles the sessions of the learners' clients.
     fn sessions(&self) -> &dyn SessionMaster;
@@ -167,17 +144,12 @@ pub(crate) trait EpochMaster {
 pub(crate) trait SyncMaster {
     fn source(&self) -> &SyncSource;
 
-    /// Chooses the way to bring a learner with the last zxid `peer` up to date. Unless the log has
-    /// to be read, the learner becomes a receiver of everything that follows, at the same moment.
-    fn begin_sync(&self, link: &Arc<LearnerLink>, peer: Zxid) -> Result<SyncBegin, LearnerError>;
+    /// Called before a learner gets its history.
+    fn admit(&self, _link: &Arc<LearnerLink>) -> Result<(), LearnerError> {
+        Ok(())
+    }
 
-    /// Starts a snapshot instead, because the log cannot be used.
-    fn begin_snapshot(&self, link: &Arc<LearnerLink>) -> SnapshotWalk;
-
-    /// Called when the learner has everything up to `last`. Makes it a receiver of everything that
-    /// follows, and returns the transactions in between. `None` if more has to be read from the log
-    /// first.
-    fn join_forwarding(&self, link: &Arc<LearnerLink>, last: Zxid) -> Option<SyncTxns>;
+    fn forwarding(&self) -> Forwarding<'_>;
 
     /// The last transaction that is certainly committed.
     fn last_committed(&self) -> Zxid;

@@ -17,7 +17,6 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
 use crate::jute::Limits;
 use crate::links::packet_stream::request_packets;
-use crate::metrics::ServerMetrics;
 use crate::proto::{Id, SessionId, Zxid};
 use crate::server::request::Request;
 use crate::server::request_body::RequestBody;
@@ -70,7 +69,6 @@ impl Serving {
 
 /// Handles the sessions of the learners' clients.
 pub struct LearnerSessions {
-    metrics: Arc<ServerMetrics>,
     /// False with `leaderChange.holdTime=0`, with which no member holds connections.
     logs_moves: bool,
     has_unclaimed_lock: AtomicBool,
@@ -79,9 +77,8 @@ pub struct LearnerSessions {
 
 impl LearnerSessions {
     /// Starts without a server.
-    pub fn new(metrics: &Arc<ServerMetrics>, logs_moves: bool) -> LearnerSessions {
+    pub fn new(logs_moves: bool) -> LearnerSessions {
         LearnerSessions {
-            metrics: Arc::clone(metrics),
             logs_moves,
             has_unclaimed_lock: AtomicBool::new(false),
             serving: Mutex::new(Rank::Leaf, None),
@@ -183,11 +180,9 @@ impl SessionMaster for LearnerSessions {
 
     fn revalidate_session(&self, link: &Arc<LearnerLink>, session: SessionId, timeout_ms: i32) {
         let (link, owner) = (Arc::clone(link), Owner::Learner(link.id()));
-        let metrics = Arc::clone(&self.metrics);
         let request = link.asked();
-        let answer = move |moved_at| {
-            link.answer(request, OutPacket::revalidated(session, moved_at), &metrics)
-        };
+        let answer =
+            move |moved_at| link.answer(request, OutPacket::revalidated(session, moved_at));
         self.revalidate(session, timeout_ms, owner, Box::new(answer));
     }
 

@@ -9,8 +9,9 @@
 use std::io;
 use std::sync::Arc;
 
+use super::forwarding::{SyncBegin, SyncTxns};
 use super::learner_link::LearnerLink;
-use super::learner_master::{LearnerError, SyncBegin, SyncMaster, SyncTxns};
+use super::learner_master::{LearnerError, SyncMaster};
 use super::learner_sync_throttler::{SyncSlot, SyncType};
 use crate::common::net::wire::Wire;
 use crate::guards::divergence::TreeDigest;
@@ -45,7 +46,9 @@ pub(super) fn sync_follower(
         metrics.diff_count.increment();
         Ok(slot)
     };
-    match master.begin_sync(link, peer)? {
+    let options = master.source().take_options(link.sid());
+    master.admit(link)?;
+    match master.forwarding().begin_sync(link, peer, options, || master.tree_digest()) {
         SyncBegin::Packets(start, txns) => {
             let slot = begin_diff()?;
             write_start(start, link, writer)?;
@@ -58,7 +61,7 @@ pub(super) fn sync_follower(
                 return Ok((SyncType::Diff, slot));
             }
             drop(slot);
-            let walk = master.begin_snapshot(link);
+            let walk = master.forwarding().begin_snapshot(link);
             let slot = write_snapshot(master, link, peer, walk, writer)?;
             Ok((SyncType::Snap, slot))
         }
@@ -134,7 +137,9 @@ fn sync_from_log(
         if !read_pass(master, link, &mut sync, writer)? {
             return Ok(false);
         }
-        if let Some(rest) = master.join_forwarding(link, sync.last()) {
+        let joined =
+            master.forwarding().join_forwarding(link, sync.last(), || master.tree_digest());
+        if let Some(rest) = joined {
             write_txns(&rest, writer)?;
             return Ok(true);
         }

@@ -27,7 +27,7 @@ use crate::proto::{ServerId, Zxid};
 const KEEP_BYTES_MAX: usize = 512 << 10;
 
 /// The writing half of the connection. Closing it also ends the reading half.
-pub struct LeaderLink {
+pub(super) struct LeaderLink {
     packets: SendQueue<Packets>,
     messages: Option<Arc<MessageTracker>>,
 }
@@ -75,26 +75,26 @@ impl Outgoing for Packets {
 }
 
 /// The thread that may wait for the leader. It ends when the link is closed.
-pub struct LearnerSender {
+pub(super) struct LearnerSender {
     link: Arc<LeaderLink>,
     _thread: OwnedThread,
 }
 
 impl LeaderLink {
     /// Writes to `wire`, and notes in `messages` what it writes. Set the timeouts of `wire` before.
-    pub fn new(wire: Wire, messages: Option<Arc<MessageTracker>>) -> Arc<LeaderLink> {
+    pub(super) fn new(wire: Wire, messages: Option<Arc<MessageTracker>>) -> Arc<LeaderLink> {
         let packets = SendQueue::new(Rank::Inbox, wire, Packets::default());
         Arc::new(LeaderLink { packets, messages })
     }
 
     /// The last packets of this connection, if they are remembered.
-    pub fn messages(&self) -> Option<&Arc<MessageTracker>> {
+    pub(super) fn messages(&self) -> Option<&Arc<MessageTracker>> {
         self.messages.as_ref()
     }
 
     /// Starts a thread, named for this server, that sends what others leave to it, or with
     /// `is_async` everything. Call it before the first packet.
-    pub fn start_sending_thread(
+    pub(super) fn start_sending_thread(
         self: &Arc<Self>,
         server_id: ServerId,
         is_async: bool,
@@ -119,13 +119,13 @@ impl LeaderLink {
 
     /// Sends packets together. Never fails: an error closes the link, and the thread that reads
     /// from the leader notices that.
-    pub fn send(&self, packets: &[QuorumPacket]) {
+    pub(super) fn send(&self, packets: &[QuorumPacket]) {
         self.send_and_note(packets, || {});
     }
 
     /// Like [`Self::send`]. Calls `note` while no other packets can come in between, so that notes
     /// have the order of the packets. It must only work in memory.
-    pub fn send_and_note(&self, packets: &[QuorumPacket], note: impl FnOnce()) {
+    pub(super) fn send_and_note(&self, packets: &[QuorumPacket], note: impl FnOnce()) {
         self.append(|buffer| {
             packets.iter().for_each(|packet| packet.encode(buffer.tail()));
             note();
@@ -133,7 +133,7 @@ impl LeaderLink {
     }
 
     /// Like [`Self::send_and_note`], for whole packets that are encoded already.
-    pub fn send_encoded(&self, packets: &[u8], note: impl FnOnce()) {
+    pub(super) fn send_encoded(&self, packets: &[u8], note: impl FnOnce()) {
         self.append(|buffer| {
             buffer.tail().extend_from_slice(packets);
             note();
@@ -141,7 +141,7 @@ impl LeaderLink {
     }
 
     /// Sends an ACK for each zxid, because Java's leaders count them one by one.
-    pub fn send_acks(&self, zxids: impl IntoIterator<Item = Zxid>) {
+    pub(super) fn send_acks(&self, zxids: impl IntoIterator<Item = Zxid>) {
         self.append(|buffer| {
             let buffer = buffer.tail();
             for zxid in zxids {
@@ -187,12 +187,12 @@ impl LeaderLink {
     }
 
     /// Whether [`LeaderLink::close`] was called or the leader has gone.
-    pub fn is_closed(&self) -> bool {
+    pub(super) fn is_closed(&self) -> bool {
         self.packets.is_closed()
     }
 
     /// Ends reading and writing. Any thread may call this.
-    pub fn close(&self) {
+    pub(super) fn close(&self) {
         self.packets.close();
     }
 }

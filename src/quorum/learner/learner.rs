@@ -578,7 +578,7 @@ impl Learner<'_> {
         // The leader has sent everything that it applied while it wrote the snapshot.
         self.db.tree_mut().set_fuzzy(false);
         // The mark comes right before the copy takes effect. A copy without it would have a vote.
-        let is_copied = !self.tree_check.is_leader_confirmed();
+        let is_copied = !self.tree_check.is_leader_confirmed;
         if is_copied && self.database().snap_log.has_nothing_to_replace()? {
             self.epoch_written(self.peer.epochs().set_tree_copied(true))?;
         }

@@ -79,7 +79,7 @@ impl LearnerRole {
                 finish_session_init(server, &cnxn, id, session);
             }
             Some(Requester::Observer(link)) => {
-                link.send(OutPacket::revalidated(id, moved_at), self.peer.metrics());
+                link.send(OutPacket::revalidated(id, moved_at));
             }
             Some(Requester::Superseded) => {}
             None => crate::client_line!(Warn, "Missing session {id} for validation"),
@@ -165,7 +165,7 @@ impl ServerRole for LearnerRole {
         if let Some(master) = &self.observer_master {
             let timeout_ms = self.peer.times().pause_ms(true);
             let timeout = Duration::from_millis(timeout_ms.unsigned_abs());
-            let observers = master.learners.pause(timeout_ms, self.peer.metrics());
+            let observers = master.learners.pause(timeout_ms);
             self.peer.progress().wait_until(timeout, || observers.are_paused());
         }
     }

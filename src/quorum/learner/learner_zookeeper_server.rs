@@ -42,7 +42,7 @@ const CLAIMS_PER_PACKET: usize = 64;
 
 /// A learner's running server. [`LearnerZooKeeperServer::shutdown`] ends it and returns the
 /// database.
-pub struct LearnerZooKeeperServer {
+pub(super) struct LearnerZooKeeperServer {
     /// Serves observers, if this is a follower with an `observerMasterPort`.
     observer_master: Option<RunningObserverMaster>,
     running: RunningServer<LearnerChain>,
@@ -57,7 +57,7 @@ impl LearnerZooKeeperServer {
     ///
     /// Errors: the kernel refused a thread, or `observerMasterPort` cannot be bound. The error has the
     /// database, unless the log is lost.
-    pub fn start(
+    pub(super) fn start(
         peer: &Arc<QuorumPeer>,
         kind: LearnerKind,
         leader: ServerId,
@@ -124,7 +124,7 @@ impl LearnerZooKeeperServer {
     }
 
     /// The sessions that were active since the last call, as the data of a PING.
-    pub fn active_sessions(&self) -> Vec<u8> {
+    pub(super) fn active_sessions(&self) -> Vec<u8> {
         let mut data = Vec::new();
         for (id, timeout_ms) in self.tracker.snapshot() {
             data.put_i64(id.0);
@@ -134,19 +134,19 @@ impl LearnerZooKeeperServer {
     }
 
     /// Logs proposals in order (`logRequest`). A follower acknowledges them when they are durable.
-    pub fn log(&self, entries: &[Arc<TxnLogEntry>]) {
+    pub(super) fn log(&self, entries: &[Arc<TxnLogEntry>]) {
         if let Some(logger) = &self.running.chain().logger {
             logger.log(entries);
         }
     }
 
     /// Makes reads of the proposal's paths wait briefly for its commit.
-    pub fn note_proposal(&self, entry: &TxnLogEntry) {
+    pub(super) fn note_proposal(&self, entry: &TxnLogEntry) {
         self.role.proposed_paths.note(entry);
     }
 
     /// See [`CommitProcessor::saw_proposal`].
-    pub fn saw_proposal(&self, zxid: Zxid) {
+    pub(super) fn saw_proposal(&self, zxid: Zxid) {
         self.running.chain().commit_processor.saw_proposal(zxid);
     }
 
@@ -171,7 +171,7 @@ impl LearnerZooKeeperServer {
     }
 
     /// Handles the leader's answer about a session.
-    pub fn revalidated(&self, id: SessionId, moved_at: Option<Zxid>) {
+    pub(super) fn revalidated(&self, id: SessionId, moved_at: Option<Zxid>) {
         self.role.revalidated(self.running.server(), id, moved_at);
     }
 
@@ -197,7 +197,7 @@ impl LearnerZooKeeperServer {
     /// `times` is what the leader has allowed.
     ///
     /// Errors: the logging thread has died, which ends the process.
-    pub fn shutdown(
+    pub(super) fn shutdown(
         mut self,
         times: HoldTimes,
         hold: Option<HoldLimits>,

@@ -1,7 +1,7 @@
 //! The two roles that follow a leader: follower and observer (Java: `Learner` and its subclasses).
 //!
 //! [`learner`] drives the state machine of [`zab::learner_sync`](super::zab::learner_sync) on the
-//! peer's thread. While it serves, [`LearnerZooKeeperServer`] has the chain.
+//! peer's thread. While it serves, [`learner_zookeeper_server`] has the chain.
 
 mod failover;
 pub mod follower;
@@ -21,6 +21,3 @@ mod observer_master;
 mod observer_master_sync;
 mod proposed_paths;
 mod send_ack_request_processor;
-
-pub use leader_link::{LeaderLink, LearnerSender};
-pub use learner_zookeeper_server::LearnerZooKeeperServer;

@@ -109,7 +109,7 @@ impl ObserverMaster {
             db: Arc::clone(&database.db),
             queries: Arc::clone(queries),
             tracker: Arc::clone(tracker),
-            holds: Holds::new(peer, &learners),
+            holds: Holds::new(&learners),
             learners,
             state: Mutex::new(Rank::LeaderState, state),
             has_committed: Condvar::new(),
@@ -123,7 +123,7 @@ impl ObserverMaster {
     /// Called when the leader has said that a quorum has its tree, which is also this follower's.
     pub(super) fn tree_confirmed(&self) {
         self.is_tree_confirmed.store(true, Ordering::Relaxed);
-        self.learners.all().iter().for_each(|link| tell_confirmed(link, self.peer.metrics()));
+        self.learners.all().iter().for_each(|link| tell_confirmed(link));
     }
 
     /// Passes on what the leader allows for a hand-over. An observer that loses only this follower may
@@ -169,7 +169,7 @@ impl ObserverMaster {
         drop(state);
         self.has_committed.notify_all();
         let metrics = self.peer.metrics();
-        observing.iter().for_each(|link| link.flush(metrics));
+        observing.iter().for_each(|link| link.flush());
         metrics.om_commit_process_time_ms.add(time::elapsed_ms() - started_ms);
     }
 
@@ -199,7 +199,7 @@ impl ObserverMaster {
         };
         let sync_timeout_ms = i64::try_from(self.peer.sync_timeout_ms()).unwrap_or(i64::MAX);
         for link in observing.iter() {
-            link.ping(last, time::elapsed_ms(), sync_timeout_ms, self.peer.metrics());
+            link.ping(last, time::elapsed_ms(), sync_timeout_ms);
         }
     }
 

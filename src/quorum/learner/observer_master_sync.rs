@@ -16,8 +16,7 @@ use crate::leader::forwarding::{Forwarding, Receivers};
 use crate::leader::guards::tree_poll::tell_confirmed;
 use crate::leader::learner_link::LearnerLink;
 use crate::leader::learner_master::{
-    EpochMaster, LearnerError, LearnerMaster, SessionMaster, SyncBegin, SyncMaster, SyncTxns,
-    malformed,
+    EpochMaster, LearnerError, LearnerMaster, SessionMaster, SyncMaster, malformed,
 };
 use crate::leader::learners::Learners;
 use crate::leader::out_packet::OutPacket;
@@ -27,7 +26,6 @@ use crate::links::packet_stream::{PacketRef, PacketType, request_packets};
 use crate::peer::quorum_peer::QuorumPeer;
 use crate::proto::{Epoch, OpCode, ServerId, SessionId, Zxid};
 use crate::server::state::committed_log::CommittedLog;
-use crate::tree::SnapshotWalk;
 use crate::zab::epoch::StateSummary;
 use crate::zab::pending_queries::Requester;
 use crate::zab::sync_plan::LeaderHistory;
@@ -51,10 +49,6 @@ impl LearnerMaster for ObserverMaster {
     }
 
     fn epochs(&self) -> &dyn EpochMaster {
-        self
-    }
-
-    fn histories(&self) -> &dyn SyncMaster {
         self
     }
 
@@ -141,17 +135,8 @@ impl SyncMaster for ObserverMaster {
         &self.source
     }
 
-    fn begin_sync(&self, link: &Arc<LearnerLink>, peer: Zxid) -> Result<SyncBegin, LearnerError> {
-        let options = self.source.take_options(link.sid());
-        Ok(self.to_observers().begin_sync(link, peer, options, || self.tree_digest()))
-    }
-
-    fn begin_snapshot(&self, link: &Arc<LearnerLink>) -> SnapshotWalk {
-        self.to_observers().begin_snapshot(link)
-    }
-
-    fn join_forwarding(&self, link: &Arc<LearnerLink>, last: Zxid) -> Option<SyncTxns> {
-        self.to_observers().join_forwarding(link, last, || self.tree_digest())
+    fn forwarding(&self) -> Forwarding<'_> {
+        Forwarding::new(&self.db, &self.state)
     }
 
     fn last_committed(&self) -> Zxid {
@@ -177,7 +162,7 @@ impl SyncMaster for ObserverMaster {
         link.set_tree_vote(vote);
         let is_confirmed = self.is_tree_confirmed.load(Ordering::Relaxed);
         if is_confirmed {
-            tell_confirmed(link, self.peer.metrics());
+            tell_confirmed(link);
         }
         is_confirmed
     }
@@ -232,12 +217,6 @@ fn operation(packet: &PacketRef<'_>) -> Result<Option<OpCode>, LearnerError> {
     input.read_i64().map_err(malformed)?; // Session.
     input.read_i32().map_err(malformed)?; // Cxid.
     Ok(OpCode::from_i32(input.read_i32().map_err(malformed)?))
-}
-
-impl ObserverMaster {
-    fn to_observers(&self) -> Forwarding<'_, State> {
-        Forwarding { db: &self.db, receivers: &self.state }
-    }
 }
 
 impl Receivers for State {

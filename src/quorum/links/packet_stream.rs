@@ -21,10 +21,23 @@ use crate::jute::{Buffer, Input, Jute, JuteError, Limits, OutputExt};
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{Id, Zxid};
 
-/// The types of quorum packets (constants of `Leader`).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[repr(i32)]
-pub enum PacketType {
+macro_rules! packet_types {
+    ($($(#[$doc:meta])* $name:ident = $number:literal,)*) => {
+        /// The types of quorum packets (constants of `Leader`).
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[repr(i32)]
+        pub enum PacketType { $($(#[$doc])* $name = $number,)* }
+
+        impl PacketType {
+            /// The type of a number on the wire; `None` if it is unknown.
+            pub fn from_i32(value: i32) -> Option<PacketType> {
+                match value { $($number => Some(PacketType::$name),)* _ => None }
+            }
+        }
+    };
+}
+
+packet_types! {
     /// A learner forwards a request.
     Request = 1,
     /// The leader proposes a transaction.
@@ -86,52 +99,6 @@ pub enum PacketType {
 }
 
 impl PacketType {
-    const ALL: [PacketType; 19] = [
-        PacketType::Request,
-        PacketType::Proposal,
-        PacketType::Ack,
-        PacketType::Commit,
-        PacketType::Ping,
-        PacketType::Revalidate,
-        PacketType::Sync,
-        PacketType::Inform,
-        PacketType::CommitAndActivate,
-        PacketType::NewLeader,
-        PacketType::FollowerInfo,
-        PacketType::UpToDate,
-        PacketType::Diff,
-        PacketType::Trunc,
-        PacketType::Snap,
-        PacketType::ObserverInfo,
-        PacketType::LeaderInfo,
-        PacketType::AckEpoch,
-        PacketType::InformAndActivate,
-    ];
-
-    /// The type of a number on the wire; `None` if it is unknown.
-    pub fn from_i32(value: i32) -> Option<PacketType> {
-        let of_our_own = [
-            PacketType::TreeDigest,
-            PacketType::TreeDiffers,
-            PacketType::TreeAgrees,
-            PacketType::TreeCopied,
-            PacketType::Pause,
-            PacketType::Paused,
-            PacketType::NextLeader,
-            PacketType::HoldTimes,
-            PacketType::KeptSessions,
-            PacketType::Heartbeat,
-            PacketType::HeartbeatAck,
-            PacketType::TryPorts,
-            PacketType::Reached,
-        ];
-        if let Some(found) = of_our_own.into_iter().find(|kind| kind.as_i32() == value) {
-            return Some(found);
-        }
-        let index = usize::try_from(value.checked_sub(1)?).ok()?;
-        PacketType::ALL.get(index).copied()
-    }
-
     /// The number on the wire.
     pub fn as_i32(self) -> i32 {
         self as i32
@@ -632,9 +599,8 @@ mod tests {
 
     #[test]
     fn numbers_of_types_are_those_of_java() {
-        for (index, kind) in PacketType::ALL.into_iter().enumerate() {
-            assert_eq!(kind.as_i32(), index as i32 + 1);
-            assert_eq!(PacketType::from_i32(kind.as_i32()), Some(kind));
+        for number in (1..=19).chain(100..=112) {
+            assert_eq!(PacketType::from_i32(number).map(PacketType::as_i32), Some(number));
         }
         for unknown in [0, -1, 20, i32::MIN, i32::MAX] {
             assert_eq!(PacketType::from_i32(unknown), None);

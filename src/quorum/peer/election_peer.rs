@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use super::quorum_peer::QuorumPeer;
 use crate::auth::QuorumAuth;
-use crate::common::config::ClientAuth;
+use crate::common::config::{ClientAuth, QuorumSettings};
 use crate::common::net::resolver::{Origin, Resolver};
 use crate::common::thread::ServerListener;
-use crate::election::{ElectionPeer, ElectionSettings};
+use crate::election::ElectionPeer;
 use crate::failover::silence::VoterReport;
 use crate::guards::known_histories::VoterHistory;
 use crate::links::link_security::LinkSecurity;
@@ -26,8 +26,15 @@ impl ElectionPeer for QuorumPeer {
         self.settings().server_id
     }
 
-    fn election_settings(&self) -> &ElectionSettings {
-        &self.election_settings
+    fn settings(&self) -> &QuorumSettings {
+        QuorumPeer::settings(self)
+    }
+
+    fn socket_timeout_ms(&self) -> i32 {
+        match self.settings().cnx.quorum_cnxn_timeout_ms {
+            ..=0 => self.tick_time_ms().saturating_mul(self.settings().sync_limit),
+            timeout_ms => timeout_ms,
+        }
     }
 
     fn verifier_options(&self) -> VerifierOptions {

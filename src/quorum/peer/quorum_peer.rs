@@ -22,7 +22,6 @@ use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::ServerListener;
 use crate::common::time;
-use crate::election::ElectionSettings;
 use crate::failover::role_memory::{Outcome, RoleMemory};
 use crate::failover::silence::VoterReports;
 use crate::guards::divergence::DivergenceState;
@@ -90,7 +89,6 @@ pub struct QuorumPeer {
     config: Arc<ServerConfig>,
     settings: QuorumSettings,
     live: LiveQuorumSettings,
-    pub(super) election_settings: ElectionSettings,
     membership: CurrentMembership,
     reconfiguration: Reconfiguration,
     oracle: Oracle,
@@ -130,8 +128,6 @@ impl QuorumPeer {
             ConfigFiles::new(&settings.config_file, Arc::new(RealDisk)),
             parts.client_ports,
         );
-        let election_settings =
-            ElectionSettings::new(&settings, parts.config.sessions.tick_time_ms);
         let vote = Vote::looking(
             settings.server_id,
             parts.last_logged_zxid,
@@ -139,7 +135,6 @@ impl QuorumPeer {
             parts.epochs.current_epoch(),
         );
         Arc::new(QuorumPeer {
-            election_settings,
             membership: parts.membership,
             reconfiguration,
             oracle: Oracle::new(settings.oracle_path.clone()),

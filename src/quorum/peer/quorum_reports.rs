@@ -86,7 +86,7 @@ impl QuorumPeer {
         // Java has no such gauge, so it appears only after the first difference.
         let peer: Weak<QuorumPeer> = Arc::downgrade(self);
         self.metrics().gauges.register("tree_differences", move || {
-            let differences = peer.upgrade()?.divergence().differences();
+            let differences = peer.upgrade()?.divergence().differences;
             (differences > 0).then_some(MetricValue::Integer(differences))
         });
     }

@@ -167,7 +167,7 @@ impl LeaderSessionTracker {
     }
 
     fn local(&self) -> Option<&SessionTrackerImpl> {
-        self.upgradeable.local().map(|local| local.tracker())
+        self.upgradeable.local()
     }
 
     /// Whether this server created the session: its id is in the top byte.
@@ -296,7 +296,7 @@ impl SessionTracker for LeaderSessionTracker {
     }
 
     fn local_sessions(&self) -> Vec<SessionId> {
-        self.upgradeable.local().map(|local| local.local_sessions()).unwrap_or_default()
+        self.upgradeable.local().map(|local| local.global_sessions()).unwrap_or_default()
     }
 
     fn report(&self) -> SessionsReport {

@@ -139,7 +139,7 @@ impl LearnerSessionTracker {
 impl SessionTracker for LearnerSessionTracker {
     fn create_session(&self, timeout_ms: i32) -> Arc<Session> {
         if let Some(local) = self.upgradeable.local() {
-            return local.tracker().create_session(timeout_ms);
+            return local.create_session(timeout_ms);
         }
         loop {
             let id = SessionId(self.next_session_id.fetch_add(1, Ordering::Relaxed));
@@ -153,7 +153,7 @@ impl SessionTracker for LearnerSessionTracker {
     }
 
     fn session(&self, id: SessionId) -> Option<Arc<Session>> {
-        let local = self.upgradeable.local().and_then(|local| local.tracker().session(id));
+        let local = self.upgradeable.local().and_then(|local| local.session(id));
         if let Some(session) =
             local.or_else(|| self.upgradeable.upgrading_session(id)).or_else(|| self.held(id))
         {
@@ -177,7 +177,7 @@ impl SessionTracker for LearnerSessionTracker {
 
     fn touch_session(&self, id: SessionId, timeout_ms: i32) -> bool {
         if let Some(local) = self.upgradeable.local() {
-            if local.tracker().touch_session(id, timeout_ms) {
+            if local.touch_session(id, timeout_ms) {
                 return true;
             }
             if !self.is_global_session(id) && !self.upgradeable.is_upgrading_session(id) {
@@ -196,7 +196,7 @@ impl SessionTracker for LearnerSessionTracker {
     /// Accepts global sessions, because the leader checks them.
     fn check_session(&self, id: SessionId, owner: Owner) -> Result<(), Code> {
         let Some(local) = self.upgradeable.local() else { return Ok(()) };
-        match local.tracker().check_session(id, owner) {
+        match local.check_session(id, owner) {
             Err(Code::UnknownSession) if self.is_global_session(id) => Ok(()),
             Err(Code::UnknownSession) => Err(Code::SessionExpired),
             other => other,
@@ -210,7 +210,7 @@ impl SessionTracker for LearnerSessionTracker {
 
     fn set_owner(&self, id: SessionId, owner: Owner) -> Result<(), Code> {
         let Some(local) = self.upgradeable.local() else { return Ok(()) };
-        match local.tracker().set_owner(id, owner) {
+        match local.set_owner(id, owner) {
             Err(_) if self.is_global_session(id) => Ok(()),
             other => other,
         }
@@ -219,13 +219,13 @@ impl SessionTracker for LearnerSessionTracker {
     /// Does nothing for global sessions, because the leader closes them.
     fn set_session_closing(&self, id: SessionId) {
         if let Some(local) = self.upgradeable.local() {
-            local.tracker().set_session_closing(id);
+            local.set_session_closing(id);
         }
     }
 
     fn remove_session(&self, id: SessionId) {
         if let Some(local) = self.upgradeable.local() {
-            local.tracker().remove_session(id);
+            local.remove_session(id);
         }
         let upgrading = self.upgradeable.finished_upgrading(id);
         let held = self.held.lock().remove(&id).map(|held| held.session);
@@ -237,7 +237,7 @@ impl SessionTracker for LearnerSessionTracker {
     fn adopt_session(&self, session: &Arc<Session>, is_global: bool) -> bool {
         if !is_global {
             let local = self.upgradeable.local();
-            return local.is_some_and(|local| local.tracker().adopt(Arc::clone(session)));
+            return local.is_some_and(|local| local.adopt(Arc::clone(session)));
         }
         self.hold(Arc::clone(session));
         true
@@ -266,12 +266,12 @@ impl SessionTracker for LearnerSessionTracker {
     }
 
     fn local_sessions(&self) -> Vec<SessionId> {
-        self.upgradeable.local().map(|local| local.local_sessions()).unwrap_or_default()
+        self.upgradeable.local().map(|local| local.global_sessions()).unwrap_or_default()
     }
 
     fn report(&self) -> SessionsReport {
         SessionsReport {
-            local: self.upgradeable.local().map(|local| local.tracker().expiry_map()),
+            local: self.upgradeable.local().map(|local| local.expiry_map()),
             global: GlobalSessions::Followed(self.db.sessions().into_iter().collect()),
         }
     }

@@ -3,9 +3,7 @@
 
 pub mod leader_session_tracker;
 mod learner_session_tracker;
-mod local_session_tracker;
 mod upgradeable_session_tracker;
 
 pub use learner_session_tracker::LearnerSessionTracker;
-pub use local_session_tracker::LocalSessionTracker;
 pub use upgradeable_session_tracker::{UpgradeableSessionTracker, check_upgrade_session};

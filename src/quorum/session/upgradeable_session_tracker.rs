@@ -9,7 +9,6 @@ use std::collections::HashMap;
 use std::io;
 use std::sync::Arc;
 
-use super::LocalSessionTracker;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::ServerListener;
 use crate::common::time;
@@ -20,12 +19,15 @@ use crate::proto::{Code, CreateMode, SessionId, reads};
 use crate::server::request::Request;
 use crate::server::request_body::RequestBody;
 use zabkeeper_store::session::{
-    Session, SessionExpirer, SessionTrackerSettings, SessionTrackerThread,
+    Session, SessionExpirer, SessionTracker, SessionTrackerImpl, SessionTrackerSettings,
+    SessionTrackerThread,
 };
 
 /// The local part of a tracker. It does nothing while `localSessionsEnabled` is off.
 pub struct UpgradeableSessionTracker {
-    local: Option<LocalSessionTracker>,
+    /// The sessions that only this server knows (`LocalSessionTracker`). They cost the ensemble no write,
+    /// own no ephemeral znodes, and are in no file.
+    local: Option<Arc<SessionTrackerImpl>>,
     /// Sessions whose createSession is not committed yet: neither local nor global.
     upgrading: Mutex<HashMap<SessionId, Arc<Session>>>,
 }
@@ -39,7 +41,8 @@ impl UpgradeableSessionTracker {
         metrics: Arc<ServerMetrics>,
     ) -> Self {
         UpgradeableSessionTracker {
-            local: local_sessions_enabled.then(|| LocalSessionTracker::new(settings, metrics)),
+            local: local_sessions_enabled
+                .then(|| Arc::new(SessionTrackerImpl::new(settings, [], metrics))),
             upgrading: Mutex::new(Rank::Sessions, HashMap::new()),
         }
     }
@@ -54,14 +57,14 @@ impl UpgradeableSessionTracker {
     }
 
     /// The local sessions; `None` if they are off.
-    pub fn local(&self) -> Option<&LocalSessionTracker> {
-        self.local.as_ref()
+    pub fn local(&self) -> Option<&SessionTrackerImpl> {
+        self.local.as_deref()
     }
 
     /// Whether the session is a local one.
     #[must_use]
     pub fn is_local_session(&self, id: SessionId) -> bool {
-        self.local.as_ref().is_some_and(|local| local.is_local_session(id))
+        self.local.as_ref().is_some_and(|local| local.is_tracking_session(id))
     }
 
     /// Whether the session's upgrade is not committed yet.
@@ -201,7 +204,7 @@ mod tests {
     fn a_session_is_upgraded_once_and_keeps_its_identity() {
         let settings = SessionTrackerSettings { tick_time_ms: 100, server_id: ServerId(1) };
         let tracker = UpgradeableSessionTracker::new(true, settings, Arc::default());
-        let session = tracker.local().unwrap().tracker().create_session(5000);
+        let session = tracker.local().unwrap().create_session(5000);
         let id = session.id();
         assert!(tracker.is_local_session(id));
         let upgraded = tracker.upgrade_session(id).unwrap();
@@ -220,7 +223,7 @@ mod tests {
             );
             request.map(|request| request.map(|request| request.session_id))
         };
-        let other = tracker.local().unwrap().tracker().create_session(5000).id();
+        let other = tracker.local().unwrap().create_session(5000).id();
         assert_eq!(check(true, id), Ok(None));
         assert_eq!(check(false, other), Err(Code::EphemeralOnLocalSession));
         assert_eq!(check(true, other), Ok(Some(other)));

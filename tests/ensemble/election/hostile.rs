@@ -46,7 +46,7 @@ fn whoever_says_half_a_hello_is_dropped_in_time() {
     for settings in [QuorumSettings::default(), with_tls] {
         let network = Network::new();
         let mut peer = TestPeer::new(1, &network.config(&[1, 2], &[]));
-        peer.settings.socket_timeout_ms = 300;
+        peer.socket_timeout_ms = 300;
         peer.link_security = LinkSecurity::load(&settings).unwrap();
         let _node = Node::start(peer);
         for part in [0, 5, 8, 19, 21] {
@@ -204,7 +204,7 @@ fn attempts_to_reach_unknown_peers_leave_capacity_for_members() {
     let config = network.config(&[1, 2], &[]);
     let _nobody = listen_to_nobody(network, 9);
     let mut peer = TestPeer::new(2, &config);
-    peer.settings.cnx_timeout_ms = i32::MAX;
+    peer.settings.cnx.cnx_timeout_ms = i32::MAX;
     let two = Node::start(peer);
     for n in 0..40 {
         let stream = connect(network, 2);

@@ -26,7 +26,7 @@ use zabkeeper::common::thread::ServerListener;
 use zabkeeper::proto::{Epoch, ServerId, Zxid};
 use zabkeeper::quorum::auth::QuorumAuth;
 use zabkeeper::quorum::election::election_core::ElectionStart;
-use zabkeeper::quorum::election::{ElectionPeer, ElectionSettings, FastLeaderElection};
+use zabkeeper::quorum::election::{ElectionPeer, FastLeaderElection};
 use zabkeeper::quorum::links::link_security::LinkSecurity;
 use zabkeeper::quorum::verifier::{QuorumVerifier, VerifierOptions};
 use zabkeeper::quorum::zab::election::OwnHistory;
@@ -81,7 +81,8 @@ pub fn verifier(text: &str) -> QuorumVerifier {
 /// A server that does nothing but elect.
 pub struct TestPeer {
     my_id: ServerId,
-    settings: ElectionSettings,
+    settings: QuorumSettings,
+    socket_timeout_ms: i32,
     membership: Mutex<Arc<Membership>>,
     /// Stands in for DNS.
     resolver: Resolver,
@@ -117,7 +118,8 @@ impl TestPeer {
         let settings = QuorumSettings { sync_limit: 5, ..QuorumSettings::default() };
         TestPeer {
             my_id,
-            settings: ElectionSettings::new(&settings, 2000),
+            settings: settings.clone(),
+            socket_timeout_ms: 10_000,
             membership: Mutex::new(Arc::new(Membership::new(my_id, verifier(config)))),
             resolver: Resolver::system().clone(),
             auth: None,
@@ -164,7 +166,10 @@ impl ElectionPeer for TestPeer {
     fn my_id(&self) -> ServerId {
         self.my_id
     }
-    fn election_settings(&self) -> &ElectionSettings {
+    fn socket_timeout_ms(&self) -> i32 {
+        self.socket_timeout_ms
+    }
+    fn settings(&self) -> &QuorumSettings {
         &self.settings
     }
     fn verifier_options(&self) -> VerifierOptions {

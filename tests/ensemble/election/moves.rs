@@ -239,7 +239,7 @@ fn servers_whose_names_move_are_found_again() {
             let mut peer = TestPeer::new(sid, &config);
             peer.resolver = resolver.clone();
             // Its own name may not be known yet.
-            peer.settings.election_port_bind_retry = 0;
+            peer.settings.cnx.election_port_bind_retry = 0;
             Node::start(peer)
         };
         let nodes = [1, 2, 3].map(start);

@@ -173,7 +173,7 @@ fn a_server_that_cannot_bind_its_port_says_so_with_javas_code() {
     let network = Network::new();
     let taken = std::net::TcpListener::bind((network.host(1), ELECTION_PORT)).unwrap();
     let mut peer = TestPeer::new(1, &network.config(&[1, 2], &[]));
-    peer.settings.election_port_bind_retry = 1;
+    peer.settings.cnx.election_port_bind_retry = 1;
     let node = Node::start(peer);
     let critical_errors = Arc::clone(&node.peer.critical_errors);
     let death = wait_until(TIMEOUT, || critical_errors.0.lock().first().cloned()).unwrap();
@@ -187,7 +187,7 @@ fn a_port_that_becomes_free_is_taken() {
     let taken = std::net::TcpListener::bind((network.host(1), ELECTION_PORT)).unwrap();
     let config = network.config(&[1, 2], &[]);
     let mut peer = TestPeer::new(1, &config);
-    peer.settings.election_port_bind_retry = 0;
+    peer.settings.cnx.election_port_bind_retry = 0;
     let nodes = [Node::start(peer), Node::start(TestPeer::new(2, &config))];
     drop(taken);
     assert_eq!(leaders(&nodes), [2, 2]);
@@ -243,7 +243,7 @@ fn a_newer_configuration_is_offered_and_may_end_the_election() {
 fn a_missing_voter_is_dialled_before_the_next_notification_is_due() {
     let network = Network::new();
     let mut peer = TestPeer::new(3, &network.config(&[1, 2, 3], &[]));
-    peer.settings.min_notification_interval_ms = 60_000;
+    peer.settings.cnx.min_notification_interval_ms = 60_000;
     let node = Node::start(peer);
     let outcome = node.start_election();
     assert_eq!(outcome.wait_for(Duration::from_millis(500)), None);

@@ -68,9 +68,9 @@ fn a_server_that_asks_is_connected_to_after_the_attempt_in_progress() {
     let config = network.config(&[1, 2, 3], &[]);
     let _dead = listen_to_nobody(network, 1);
     let mut peer = TestPeer::new(2, &config);
-    peer.settings.cnx_timeout_ms = 1000;
+    peer.settings.cnx.cnx_timeout_ms = 1000;
     // No other notification makes it try again.
-    peer.settings.min_notification_interval_ms = 60_000;
+    peer.settings.cnx.min_notification_interval_ms = 60_000;
     let node = Node::start(peer);
     let _outcome = node.start_election();
     let elsewhere = listen(network, 8);
@@ -89,7 +89,7 @@ fn a_server_that_is_being_killed_is_tried_again_until_it_has_gone() {
         let listener = listen(network, dying);
         let mut peer = TestPeer::new(2, &network.config(&[1, 2, 3], &[]));
         // No other notification makes it try again.
-        peer.settings.min_notification_interval_ms = 60_000;
+        peer.settings.cnx.min_notification_interval_ms = 60_000;
         let node = Node::start(peer);
         let _outcome = node.start_election();
         for _ in 0..3 {

@@ -141,7 +141,7 @@ impl RunningHandOver {
                 HandOverAction::Pause => {
                     let hold_ms = leader.holds.times().hand_over_ms;
                     let timeout_ms = times(leader).pause_ms(self.cause == Cause::Stop);
-                    let learners = leader.learners.pause(timeout_ms, peer.metrics());
+                    let learners = leader.learners.pause(timeout_ms);
                     let is_holding = client_hold::pause(peer, hold_ms, leader.quorum_heard_ms());
                     self.pause = Some(Paused { learners, is_holding });
                 }
@@ -163,9 +163,9 @@ impl RunningHandOver {
         let sids = Vec::from_iter(candidates.iter().map(|link| link.sid()));
         for link in &links {
             link.note(Change::TriesPorts);
-            link.ask(self.probe, peer.metrics());
+            link.ask(self.probe);
             if link.failover().traits.vouches_for_moves.is_some() {
-                link.tell(&Extension::TryPorts(sids.clone()), peer.metrics());
+                link.tell(&Extension::TryPorts(sids.clone()));
             }
         }
         if matches!(self.cause, Cause::Stop | Cause::StuckLog) {

@@ -6,7 +6,6 @@ use std::time::Duration;
 use crate::leader::learner_link::LearnerLink;
 use crate::leader::learners::Learners;
 use crate::links::extensions::Extension;
-use crate::metrics::ServerMetrics;
 use crate::peer::quorum_peer::QuorumPeer;
 use crate::proto::{ServerId, Zxid};
 use crate::server::state::zookeeper_server::ZooKeeperServer;
@@ -55,10 +54,8 @@ impl Paused {
 
 impl Learners {
     /// Asks those learners to hold their clients that know how.
-    pub(crate) fn pause(&self, timeout_ms: i64, metrics: &ServerMetrics) -> PausingLearners {
-        PausingLearners(
-            self.send_to_ours(&Extension::Pause { timeout_ms: Some(timeout_ms) }, metrics),
-        )
+    pub(crate) fn pause(&self, timeout_ms: i64) -> PausingLearners {
+        PausingLearners(self.send_to_ours(&Extension::Pause { timeout_ms: Some(timeout_ms) }))
     }
 
     /// Tells them who leads next, and waits until they have left. `last` is the last proposal.
@@ -68,8 +65,7 @@ impl Learners {
         last: Zxid,
         peer: &QuorumPeer,
     ) {
-        let mut told =
-            self.send_to_ours(&Extension::NextLeader { next, last, by_operator }, peer.metrics());
+        let mut told = self.send_to_ours(&Extension::NextLeader { next, last, by_operator });
         told.retain(|link| link.failover().is_paused);
         // Closing a socket with a late ACK in it resets the connection, and may drop this packet.
         let round_trip = Duration::from_millis(peer.times().delays.round_trip_ms.unsigned_abs());
@@ -77,10 +73,10 @@ impl Learners {
             .wait_until(FLUSH_TIMEOUT + round_trip, || told.iter().all(|link| link.is_closed()));
     }
 
-    fn send_to_ours(&self, packet: &Extension, metrics: &ServerMetrics) -> Vec<Arc<LearnerLink>> {
+    fn send_to_ours(&self, packet: &Extension) -> Vec<Arc<LearnerLink>> {
         let mut links = self.all();
         links.retain(|link| link.failover().hands_over());
-        links.iter().for_each(|link| link.tell(packet, metrics));
+        links.iter().for_each(|link| link.tell(packet));
         links
     }
 }

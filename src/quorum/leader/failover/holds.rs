@@ -12,14 +12,11 @@ use crate::leader::learners::Learners;
 use crate::leader::out_packet::OutPacket;
 use crate::links::extensions::{Extension, LearnerTraits};
 use crate::links::packet_stream::PacketType;
-use crate::metrics::ServerMetrics;
-use crate::peer::quorum_peer::QuorumPeer;
 use crate::proto::ServerId;
 use zabkeeper_store::session::Owner;
 
 pub(crate) struct Holds {
     learners: Arc<Learners>,
-    metrics: Arc<ServerMetrics>,
     /// Taken before the queues of the links, so that the last packet has the last times.
     state: Mutex<State>,
     /// For each voter, the last connection that ended while it could not hold clients.
@@ -53,10 +50,9 @@ impl State {
 }
 
 impl Holds {
-    pub(crate) fn new(peer: &QuorumPeer, learners: &Arc<Learners>) -> Holds {
+    pub(crate) fn new(learners: &Arc<Learners>) -> Holds {
         Holds {
             learners: Arc::clone(learners),
-            metrics: Arc::clone(peer.metrics()),
             state: Mutex::new(Rank::LeaderState, State::default()),
             ended_without_hold: Mutex::new(Rank::Leaf, BTreeMap::new()),
         }
@@ -199,6 +195,6 @@ impl Holds {
         links.retain(|link| link.failover().gets_hold_times);
         links.iter().for_each(|link| self.queue_hold_times(&holds, link));
         drop(holds);
-        links.iter().for_each(|link| link.flush(&self.metrics));
+        links.iter().for_each(|link| link.flush());
     }
 }

@@ -103,7 +103,7 @@ impl<'a> LeadFailover<'a> {
         let is_stuck = log_lag_ms > peer.sync_timeout_ms()
             && heartbeat::can_be_replaced_quickly(self.leader, is_healthy)
             && self.leader.learners.all().iter().all(|it| it.failover().hands_over());
-        let promised = peer.memory().promised_epoch();
+        let promised = peer.memory().promised_epoch;
         let keeps_one_out = promised > Some(self.start.epoch())
             && self.leader.sessions.uptime_ms() > sync_timeout_ms;
         let causes = [

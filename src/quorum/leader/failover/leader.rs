@@ -105,7 +105,7 @@ impl LeaderFailover {
         if tracker.has_unanswered_moves() {
             let mut links = self.learners.followers();
             links.retain(|link| link.failover().is_serving);
-            links.iter().for_each(|link| link.ask(probe, self.peer.metrics()));
+            links.iter().for_each(|link| link.ask(probe));
         }
     }
 

@@ -44,7 +44,7 @@ pub(crate) fn resolve(
         let deadline = match asked {
             Some((asked, deadline)) if asked == id => deadline,
             _ => {
-                acking.ask(learners.next_link_id(), peer.metrics());
+                acking.ask(learners.next_link_id());
                 now + probe_timeout(peer, &acking)
             }
         };

@@ -8,7 +8,6 @@ use crate::guards::divergence::{MISMATCHES_IN_A_ROW, TreeDigest, TreeVote, TreeV
 use crate::leader::learner_link::LearnerLink;
 use crate::leader::learners::Learners;
 use crate::links::extensions::Extension;
-use crate::metrics::ServerMetrics;
 use crate::peer::quorum_peer::QuorumPeer;
 use crate::proto::{ServerId, Zxid};
 use crate::server::state::zk_database::ZkDatabase;
@@ -101,9 +100,9 @@ impl TreePoll {
         if is_confirmed && vote != TreeVote::Differs {
             if is_voter {
                 self.peer.epochs().confirm_copied_tree();
-                learners.all().iter().for_each(|link| tell_confirmed(link, self.peer.metrics()));
+                learners.all().iter().for_each(|link| tell_confirmed(link));
             } else {
-                tell_confirmed(link, self.peer.metrics());
+                tell_confirmed(link);
             }
         }
         let steps_down = is_outvoted && self.peer.steps_down();
@@ -112,13 +111,13 @@ impl TreePoll {
 }
 
 /// Tells a learner that has compared its tree that a quorum has its master's, once.
-pub(crate) fn tell_confirmed(link: &LearnerLink, metrics: &ServerMetrics) {
+pub(crate) fn tell_confirmed(link: &LearnerLink) {
     match link.take_tree_vote() {
         // It will reconnect and take the tree.
         Some(TreeVote::Differs) => link.close(),
         // A copy gets its vote back, and an observer master tells its observers.
         Some(TreeVote::Agrees | TreeVote::Copied) => {
-            link.tell(&Extension::TreeDigest(CONFIRMATION), metrics);
+            link.tell(&Extension::TreeDigest(CONFIRMATION));
         }
         None => {}
     }

@@ -28,8 +28,7 @@ pub(crate) fn pause(
     // then close the connections that it holds.
     server.stop_accepting_observers();
     let (observers, link, server) = (server.observers(), server.link(), server.server());
-    let learners =
-        observers.map_or_else(Default::default, |it| it.learners.pause(timeout_ms, peer.metrics()));
+    let learners = observers.map_or_else(Default::default, |it| it.learners.pause(timeout_ms));
     let is_holding = client_hold::pause(peer, times.hand_over_ms, time::elapsed_ms());
     let pause = Paused { learners, is_holding };
     let (peer, server, link) = (Arc::clone(peer), Arc::clone(server), Arc::clone(link));

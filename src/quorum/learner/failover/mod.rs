@@ -151,7 +151,7 @@ impl<'a> LearnerFailover<'a> {
                 let beat = Heartbeat { sent_ms: self.read_ms, may_replace: false, ..beat };
                 let links = server.observers().into_iter().flat_map(|it| it.learners.all());
                 for link in links.filter(|link| link.failover().gets_heartbeats()) {
-                    link.tell(&Extension::Heartbeat(Some(beat.clone())), peer.metrics());
+                    link.tell(&Extension::Heartbeat(Some(beat.clone())));
                 }
             }
             (Extension::TryPorts(sids), Some(server)) => {

@@ -28,7 +28,7 @@ pub(crate) struct TreeCheck {
     /// Whether a difference was found.
     has_differed: bool,
     /// Whether the leader has said that a quorum has its tree.
-    is_leader_confirmed: bool,
+    pub(crate) is_leader_confirmed: bool,
     /// Whether it has said so after the synchronisation, and `copiedTree` is still to be removed.
     is_copy_confirmed: bool,
 }
@@ -51,10 +51,6 @@ impl TreeCheck {
             is_leader_confirmed: false,
             is_copy_confirmed: false,
         }
-    }
-
-    pub(crate) fn is_leader_confirmed(&self) -> bool {
-        self.is_leader_confirmed
     }
 
     /// Whether a quorum has the leader's tree, and nothing says that this one is another.

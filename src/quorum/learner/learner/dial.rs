@@ -55,7 +55,7 @@ impl Learner<'_> {
         };
         let mut actions = Vec::new();
         let core = LearnerSync::new(start, &mut actions);
-        let wants_snapshot = self.peer.divergence().wants_snapshot();
+        let wants_snapshot = self.peer.divergence().wants_snapshot;
         let guards = SyncGuards::new(wants_snapshot, self.is_ahead_of_leader());
         let mut stream = Stream { reader, core, guards, actions };
         self.carry_out(&mut stream)?;

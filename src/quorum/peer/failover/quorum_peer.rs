@@ -49,7 +49,7 @@ impl QuorumPeer {
 
     /// `leader.priority`, or the lowest while this server is stopping or does not stand for election.
     pub fn leader_priority(&self) -> LeaderPriority {
-        match self.server_slot().is_stopping() || self.divergence.lock().has_abstained() {
+        match self.server_slot().is_stopping() || self.divergence.lock().has_abstained {
             true => LeaderPriority::LastResort,
             false => self.settings().maintenance.leader_priority,
         }
