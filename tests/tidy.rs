@@ -73,6 +73,8 @@ mod modules;
 mod mutants;
 #[path = "tidy/options.rs"]
 mod options;
+#[path = "tidy/quorum.rs"]
+mod quorum;
 
 struct Source {
     /// Relative to the package, with forward slashes.
@@ -621,18 +623,10 @@ const PURE: &[(&str, &[&str])] = &[
             "proto",
         ],
     ),
-    (
-        "src/quorum/zab/",
-        &[
-            "common::config",
-            "common::millis",
-            "common::net::net_utils::MultipleAddresses",
-            "common::hashing",
-            "jute::Buffer",
-            "proto",
-            "verifier",
-        ],
-    ),
+    ("src/quorum/zab/", QUORUM_RULES),
+    ("src/quorum/guards/", QUORUM_RULES),
+    ("src/quorum/failover/", QUORUM_RULES),
+    ("src/quorum/election/election_core", QUORUM_RULES),
     (
         "src/server/prep/",
         &[
@@ -654,6 +648,20 @@ const PURE: &[(&str, &[&str])] = &[
             "tree",
         ],
     ),
+];
+
+/// The floors in `modules.rs` order the three parts.
+const QUORUM_RULES: &[&str] = &[
+    "common::config",
+    "common::millis",
+    "common::net::net_utils::MultipleAddresses",
+    "common::hashing",
+    "jute::Buffer",
+    "proto",
+    "verifier",
+    "zab",
+    "guards",
+    "failover",
 ];
 
 /// The parts of the standard library that such code may use.
