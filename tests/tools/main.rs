@@ -31,4 +31,5 @@ mod support;
 mod temporary;
 mod terminal;
 mod tls;
+mod tour;
 mod transfer;

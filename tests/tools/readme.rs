@@ -31,7 +31,7 @@ fn consecutive_ports() -> (u16, [Port; 3]) {
 }
 
 /// Runs commands where `zabkeeper` is installed and `conf` has the sample. Returns their output.
-fn run(commands: &str) -> String {
+pub fn run(commands: &str) -> String {
     let home = TempDir::with_prefix("zabkeeper-readme-").unwrap();
     let (port, _reserved) = consecutive_ports();
     let port = port.to_string();
