@@ -4,13 +4,13 @@ use std::ffi::{c_char, c_int, c_uint, c_void};
 
 use libc::{AT_FDCWD, EINVAL, ENOSYS, ENXIO, S_IFDIR, S_IFREG};
 
+use super::sockets::{gather, receive_bytes, send_bytes};
 use super::{bytes, bytes_mut, is_ours, replace, text};
 use crate::kernel::descriptors::{Fd, Kind, eventfd_take};
 use crate::kernel::disk::{Disk, InodeId, View};
 use crate::kernel::files::{change, sync};
 use crate::kernel::scheduler::step;
 use crate::kernel::{SECOND, Sys, unsimulated, with};
-use crate::links::sockets::{gather, receive_bytes, send_bytes};
 
 const BLOCK_BYTES: u64 = 4096;
 
