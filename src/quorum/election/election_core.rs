@@ -1,5 +1,10 @@
 //! The only place where our additions meet Java's [election](crate::zab::election). They see each event
 //! first, and then Java's rules do. Like those, this has no clock, thread or socket.
+//!
+//! Each addition has its own file, except for these differences, which also hold with `failover=java`:
+//! - A server joins a later round even if the candidate of that vote does not count.
+//! - During the wait for a better vote, votes of the same round are recorded, and those of an earlier round
+//!   do not end the wait.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -31,7 +31,7 @@ impl MissingVoters {
     }
 
     /// Called when `sid` looks for a leader in a later round. It returns only to a leader that has a quorum.
-    /// So this returns false if the other voters are none.
+    /// So this returns false if the other voters are no quorum.
     #[must_use]
     pub(crate) fn left(&mut self, core: &EpochNegotiation, sid: ServerId) -> bool {
         if !needs_followers(core) || sid == core.my_id {

@@ -20,8 +20,8 @@ use crate::verifier::OracleSays;
 use crate::zab::election_replies::LookingVoter;
 use crate::zab::epoch::{EpochNegotiation, EpochProgress, StateSummary};
 
-/// Nothing signals that a voter has been silent for `syncLimit`, or that the quick failover has set a
-/// deadline. That is always further away than this.
+/// Waiting threads wake this often, to see whether a voter has been silent for `syncLimit`, and whether
+/// the quick failover has set a deadline.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A shorter wait of an empty voter is usual in a new ensemble.
 const EMPTY_VOTER_REPORT: Duration = Duration::from_millis(500);
@@ -167,6 +167,7 @@ impl EpochGate {
     fn follower_info(&self, sid: ServerId, accepted: Epoch) -> Result<(), LearnerError> {
         let oracle = self.peer.oracle().says();
         let mut state = self.state.lock();
+        state.failover.iter_mut().for_each(|it| it.voters.connected(sid));
         let progress = state.core.get_epoch_to_propose(sid, accepted, oracle)?;
         if let EpochProgress::WriteAcceptedEpoch(epoch) = progress {
             state.to_write = Some(epoch);

@@ -229,7 +229,7 @@ impl Learner<'_> {
         let started = Instant::now();
         let (mut stream, mut packet) = self.register_with_leader(&master.unwrap_or(leader))?;
         // `syncWithLeader` until UPTODATE, and then `processPacket`.
-        while self.peer.is_running() && self.process_packets(packet, &mut stream)?.is_continue() {
+        while self.process_packets(packet, &mut stream)?.is_continue() && self.peer.is_running() {
             if stream.core.is_serving() && !self.is_synced {
                 self.is_synced = true;
                 self.report_held_sessions();

@@ -122,7 +122,7 @@ fn run(
     roles: &Arc<dyn Roles>,
 ) -> Result<(), CriticalError> {
     log::debug!("Starting quorum peer");
-    let _pause_watch = super::failover::client_hold::watch_pauses(peer)?;
+    let _pause_watch = super::failover::client_hold::watch_pauses(peer).transpose()?;
     let mut has_log = peer.is_sync_enabled();
     // The last transaction that this process has served. After a start nothing tells what is committed.
     let mut committed = None;

@@ -7,6 +7,7 @@
 //! - The server's own vote counts at once, instead of coming back through the queues.
 //! - A server of weight 0 does not vote for itself. It can never lead, and in Java its own history can
 //!   keep it from voting for a server that can.
+//! - A server that only a pending configuration names has its weight from there. Java asks the active one.
 //! - A server joins a leader that a quorum of the active configuration follows. Java also wants a quorum
 //!   of a pending one, which the others may have dropped. The leader itself needs both in any case.
 //! - The vote of a server that is no voter is also ignored during the wait for a better vote.

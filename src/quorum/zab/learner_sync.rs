@@ -387,8 +387,7 @@ impl LearnerSync {
 
     /// After UPTODATE: whether the configuration from NEWLEADER, of this version, is committed. The
     /// whole history before the leader's epoch is. So is a version with counter 0, which a leader gives
-    /// to the members of the configuration files before
-    /// it serves.
+    /// to the members of the configuration files before it serves.
     fn is_committed(&self, version: Zxid) -> bool {
         version.counter() == 0 || version.epoch() < self.epoch || version <= self.last_committed
     }

@@ -9,7 +9,7 @@
 //! - A proposal that does not follow the last one is refused, so no zxid is ever used twice. Java
 //!   proposes the error of an undecodable request with a zxid that is in use, and the quorum hangs.
 //! - When the oldest proposal commits, later ones that already have a quorum commit too. Java waits
-//!   for one more acknowledgement of each.
+//!   for one more acknowledgement of each, except after a reconfiguration.
 //! - Proposals after a reconfiguration need the old quorum, too. But old members may leave as soon
 //!   as the reconfiguration is committed, and Java would then wait for them for ever. Here such a
 //!   proposal also commits when a later one, made after that, has its quorum in the new
@@ -269,7 +269,7 @@ impl<S> Proposals<S> {
         actions: &mut Vec<ProposalAction<S>>,
     ) {
         for zxid in zxids {
-            // Others are committed already, or acknowledge UPTODATE.
+            // A zxid that is not outstanding is committed already, or acknowledges UPTODATE.
             if let Some(proposal) = self.index_of(*zxid).and_then(|it| self.outstanding.get_mut(it))
                 && !proposal.acks.contains(&sid)
             {

@@ -19,8 +19,8 @@
 //! - A learner that ends where the leader's epoch began needs no snapshot, even if the leader
 //!   started from a snapshot alone and has no older transaction in memory.
 //! - TRUNC goes only to a transaction of the learner's own epoch. In an older epoch the learner may
-//!   have transactions that never were in the leader's history. Java does this beyond the committed
-//!   log.
+//!   have transactions that never were in the leader's history. Java has this rule only
+//!   within the committed log.
 //! - `forceSnapshotSync` does not make a learner give up transactions that the leader's tree lacks.
 //! - A hole in the history to send means SNAP (ZOOKEEPER-4925, ZOOKEEPER-2418). So does a hole in
 //!   the log that zxids do not show, because a new epoch begins after it, if a snapshot of that
@@ -146,7 +146,7 @@ impl LeaderHistory<'_> {
         self.committed.iter().chain(later)
     }
 
-    /// All transactions of the leader's epoch, if memory has exactly those and the learner all others.
+    /// The transactions of the leader's epoch, if the learner ends where that began and memory starts there.
     fn whole_epoch_after(&self, peer: Zxid) -> Option<Vec<Arc<TxnLogEntry>>> {
         let fits = self.is_at_base(peer) && self.begins_after_base();
         fits.then(|| Vec::from_iter(self.entries().cloned())).filter(|it| is_contiguous(peer, it))
@@ -168,9 +168,8 @@ impl LeaderHistory<'_> {
         })
     }
 
-    /// Without the zxid of the last transaction, nothing shows whether the log is complete.
-    /// A server that has started from a snapshot
-    /// of an epoch's start does not know.
+    /// Only that zxid shows whether the log is complete. A server that has started from a snapshot of an
+    /// epoch's start does not know it.
     fn knows_its_last_txn(&self) -> bool {
         !begins_epoch(self.max()) || (self.base != Zxid::NONE && !begins_epoch(self.base))
     }

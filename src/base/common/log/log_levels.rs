@@ -122,7 +122,13 @@ fn released_path(module: &str) -> String {
     if !module.starts_with("zabkeeper::quorum::") {
         return module.to_owned();
     }
-    GROUPS.iter().fold(module.to_owned(), |path, group| path.replace(&format!("::{group}::"), "::"))
+    match module {
+        "zabkeeper::quorum::links::sockets" => module.replace("links", "election"),
+        "zabkeeper::quorum::learner::failover" => module.replace("learner", "learner::learner"),
+        _ => GROUPS
+            .iter()
+            .fold(module.to_owned(), |path, it| path.replace(&format!("::{it}::"), "::")),
+    }
 }
 
 /// How precisely `name` names the logger of `module`; `None` if it does not.
@@ -235,6 +241,8 @@ mod tests {
     fn a_module_of_quorum_keeps_its_released_name() {
         for (name, module) in [
             ("quorum_peer_thread", "peer::quorum_peer_thread"),
+            ("election", "links::sockets"),
+            ("learner::learner", "learner::failover"),
             ("start_members", "storage::guards::start_members::origin"),
             ("leader::heartbeat", "leader::failover::heartbeat"),
             ("leader::failover", "leader::failover::heartbeat"),

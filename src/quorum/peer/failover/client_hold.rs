@@ -14,15 +14,15 @@ use crate::proto::Epoch;
 use crate::server::cnxn::hold::HoldLimits;
 use crate::zab::ServerState;
 
-/// Starts the thread that notices the [`pauses`] of this process.
-pub(crate) fn watch_pauses(peer: &Arc<QuorumPeer>) -> io::Result<StoppableThread> {
-    let peer = Arc::clone(peer);
-    StoppableThread::spawn("PauseWatch", thread::STACK_BYTES, move |stop| {
+/// Starts the thread that notices the [`pauses`] of this process; none with `failover=java`.
+pub(crate) fn watch_pauses(peer: &Arc<QuorumPeer>) -> Option<io::Result<StoppableThread>> {
+    let peer = peer.has_quick_failover().then(|| Arc::clone(peer))?;
+    Some(StoppableThread::spawn("PauseWatch", thread::STACK_BYTES, move |stop| {
         peer.note_running();
         while !stop.wait_for(pauses::INTERVAL) {
             peer.note_running();
         }
-    })
+    }))
 }
 
 /// Holds the clients for up to `hold_ms` while the present role ends in order: requests in flight are

@@ -13,7 +13,7 @@ impl QuorumPeer {
         !self.settings().is_like_java()
     }
 
-    /// A copy. The next methods change it, and are described there.
+    /// A copy. Each of the next six methods calls the method of [`DivergenceState`] with its name.
     pub(crate) fn divergence(&self) -> DivergenceState {
         *self.divergence.lock()
     }
