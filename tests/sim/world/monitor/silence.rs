@@ -23,7 +23,8 @@ pub struct EarlyFailover {
     /// The beginning of the earliest of their silences, and the end of the latest.
     pub silent_since: Nanos,
     pub left_at: Nanos,
-    /// When they became a quorum.
+    /// Those of them that have not come back, and since when these are a quorum.
+    away: BTreeSet<Sid>,
     replaced_at: Option<Nanos>,
 }
 
@@ -40,6 +41,9 @@ impl Silences {
     }
 
     pub fn on_log(&mut self, facts: &Facts, sid: Sid, line: &str) -> Verdict {
+        if line.ends_with("following - broadcast") {
+            self.on_return(facts, sid);
+        }
         let Some((_, rest)) = line.split_once(" has been silent for ") else { return Ok(()) };
         let role = facts.roles.latest(sid).unwrap();
         let (leader, link) = role.master.unwrap();
@@ -55,6 +59,7 @@ impl Silences {
             followers: BTreeSet::new(),
             silent_since,
             left_at: 0,
+            away: BTreeSet::new(),
             replaced_at: None,
         });
         failover.silent_since = failover.silent_since.min(silent_since);
@@ -71,10 +76,22 @@ impl Silences {
             "zk{sid} leaves, but {content:?} hear zk{leader}"
         );
         failover.followers.insert(sid);
-        if members.is_quorum(&failover.followers) {
+        failover.away.insert(sid);
+        if members.is_quorum(&failover.away) {
             failover.replaced_at.get_or_insert(facts.now);
         }
         Ok(())
+    }
+
+    /// Followers that elect nobody may join their old leader again. They have promised no later epoch.
+    fn on_return(&mut self, facts: &Facts, sid: Sid) {
+        let epoch = facts.roles.latest(sid).unwrap().epoch;
+        if let Some(failover) = self.by_epoch.get_mut(&epoch)
+            && failover.away.remove(&sid)
+        {
+            let members = facts.history.members_at(facts.disks.of(sid).end);
+            failover.replaced_at.take_if(|_| !members.is_quorum(&failover.away));
+        }
     }
 
     /// Once a quorum has left, the leader answers no new request, nor do the learners that hear it.
