@@ -3,9 +3,8 @@
 
 use std::sync::Arc;
 
-use rustix::fs::statvfs;
-
 use crate::common::config::{ServerConfig, TlsSettings};
+use crate::common::os::disk_space::DiskSpace;
 use crate::common::time;
 use crate::json::Json;
 use crate::persistence::VERSION_DIR;
@@ -38,12 +37,12 @@ impl Resources {
     ) {
         let mut dirs = vec![("dataDir", &config.data_dir), ("dataLogDir", &config.data_log_dir)];
         dirs.dedup_by_key(|(_, dir)| *dir);
-        let disks = dirs.into_iter().filter_map(|(name, dir)| Some((name, statvfs(dir).ok()?)));
+        let disks = dirs.into_iter().filter_map(|(name, dir)| Some((name, DiskSpace::at(dir)?)));
         json.key("disks").list(disks, |json, (name, disk)| {
             json.object(|json| {
                 json.key("name").text(name);
-                json.key("free_bytes").integer(disk.f_bavail.saturating_mul(disk.f_frsize));
-                json.key("total_bytes").integer(disk.f_blocks.saturating_mul(disk.f_frsize));
+                json.key("free_bytes").integer(disk.free_bytes);
+                json.key("total_bytes").integer(disk.total_bytes);
             });
         });
         let now = time::wall_ms();

@@ -10,6 +10,7 @@ use rustix::io::Errno;
 
 use super::finding::{Finding, error, note, warning};
 use crate::common::config::{Configuration, ServerConfig, TlsSettings, TlsSide};
+use crate::common::os::disk_space::DiskSpace;
 use crate::persistence::VERSION_DIR;
 use crate::persistence::file_names::{is_log_file_name, is_snapshot_file_name};
 use crate::proto::Zxid;
@@ -210,7 +211,7 @@ fn check_disk_space(name: &str, directory: &Path, server: &ServerConfig) -> Opti
     if disk.f_files > 0 && disk.f_favail == 0 {
         return Some(error(format!("{name}: the disk has no free inodes")));
     }
-    let free = disk.f_bavail.saturating_mul(disk.f_frsize);
+    let free = DiskSpace::of(&disk)?.free_bytes;
     let log = u64::try_from(server.storage.pre_alloc_size_kb).unwrap_or(0).saturating_mul(1024);
     let snapshot = fs::read_dir(directory)
         .into_iter()

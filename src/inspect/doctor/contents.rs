@@ -5,10 +5,9 @@ use std::fs::{self, Metadata};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::statvfs;
-
 use super::server_directories::{ServerDirectories, entries};
 use super::unread::{UnreadFiles, is_left_over};
+use crate::common::os::disk_space::DiskSpace;
 use crate::persistence::disk::Disk;
 use crate::persistence::file_names::{
     LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, ZxidFile, find_logs, sort_data_dir,
@@ -140,8 +139,7 @@ fn read_snapshot(disk: &dyn Disk, file: ZxidFile) -> SnapshotFile {
 /// exists.
 fn free_bytes(dir: &Path) -> Option<u64> {
     let dir = dir.ancestors().find(|dir| dir.exists())?;
-    let disk = statvfs(dir).ok()?;
-    Some(disk.f_bavail.saturating_mul(disk.f_frsize))
+    Some(DiskSpace::at(dir)?.free_bytes)
 }
 
 /// The files that the server's user cannot read, and the directories that it cannot change.

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use anyhow::ensure;
 
+use crate::common::os::disk_space::DiskSpace;
 use crate::common::os::memory;
 use crate::common::os::procfs::Process;
 
@@ -29,8 +30,8 @@ pub(super) fn yield_to_the_server() {
 
 /// Fails unless there is room for files of `bytes` in `dir`.
 pub(super) fn check_disk(dir: &Path, bytes: u64) -> anyhow::Result<()> {
-    let disk = rustix::fs::statvfs(dir)?;
-    let (needed, free) = ((bytes + RESERVE_BYTES) >> 20, (disk.f_bavail * disk.f_frsize) >> 20);
+    let free = DiskSpace::at(dir).map_or(u64::MAX, |disk| disk.free_bytes);
+    let (needed, free) = ((bytes + RESERVE_BYTES) >> 20, free >> 20);
     ensure!(
         needed <= free,
         "the copies need {needed} MiB of disk, and {free} MiB are free. Choose another --work-dir"

@@ -17,11 +17,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded, unbounded};
-use rustix::fs::statvfs;
 
 use super::open_snapshot::{NamedAfter, OpenSnapshot};
 use super::zk_database::ZkDatabase;
 use crate::common::config::{ServerConfig, StorageSettings};
+use crate::common::os::disk_space::DiskSpace;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread, ServerListener};
 use crate::metrics::ServerMetrics;
@@ -379,8 +379,7 @@ impl Job {
     fn check_space(&self) -> Result<(), PersistenceError> {
         let (dir, bytes) = (self.parts.snap.snap_dir(), self.parts.db.snapshot_bytes());
         let needed = bytes + bytes.min(LOG_SPACE_BYTES_MAX);
-        let free =
-            statvfs(dir).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
+        let free = DiskSpace::at(dir).map_or(u64::MAX, |disk| disk.free_bytes);
         if free >= needed || self.is_due.load(Ordering::Relaxed) {
             return Ok(());
         }

@@ -38,6 +38,7 @@ use rustix::io::{Errno, pwritev, retry_on_intr};
 use super::disk::LogFile;
 use super::sync_mark::{self, MARK_BYTES};
 use crate::common::gather_buffer::write_all;
+use crate::common::os::disk_space::DiskSpace;
 
 /// The space kept free after the position (`FilePadding`: "within 4KB of the known end").
 const NEAR_END_BYTES: u64 = 4096;
@@ -397,8 +398,8 @@ fn affordable_step(wanted: u64, needed: u64, free: u64) -> u64 {
 /// The space that is left for ordinary users on the disk of this file; without limit if the system
 /// does not tell.
 fn free_bytes(file: &File) -> u64 {
-    retry_on_intr(|| fstatvfs(file))
-        .map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+    let space = retry_on_intr(|| fstatvfs(file)).ok().and_then(|disk| DiskSpace::of(&disk));
+    space.map_or(u64::MAX, |space| space.free_bytes)
 }
 
 /// The file's length, and whether it still has a name in a directory.

@@ -4,6 +4,7 @@ pub mod allocator;
 pub mod atomic_file;
 mod cgroup;
 pub mod console;
+pub mod disk_space;
 pub mod exit_code;
 pub mod memory;
 pub mod priority;
