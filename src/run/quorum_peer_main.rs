@@ -23,6 +23,7 @@ use crate::common::config::{
     AuditSettings, ConfigError, Configuration, LoggingSettings, QuorumSettings, SystemProperties,
 };
 use crate::common::log::logging;
+use crate::common::os::allocator::refuse_huge_pages;
 use crate::common::os::console;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::krb5_conf;
@@ -95,6 +96,7 @@ fn initialize_and_run(args: impl IntoIterator<Item = String>) -> ExitCode {
         Ok(temporary) => temporary.map(Arc::new),
         Err((code, error)) => return console::fail(error, code),
     };
+    refuse_huge_pages();
     let system = &line.system;
     let args: Vec<_> = line.arguments.iter().filter(|arg| !arg.starts_with('-')).cloned().collect();
     let krb5_conf = krb5_conf::set_environment(system);

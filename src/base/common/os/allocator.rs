@@ -16,10 +16,13 @@ use rustix::mm::{Advice, madvise};
 /// jemalloc looks through a thread's cache after so many bytes of allocations, and frees what the thread
 /// has not needed. The default of 64 KiB is too little: a thread of the chain allocates that within a
 /// millisecond.
+///
+/// By default there are four arenas for each processor of the host, whatever a container's quota is,
+/// and each keeps freed memory of its own.
 #[expect(unsafe_code, reason = "jemalloc reads its options from a symbol of this name")]
 #[unsafe(export_name = "_rjem_malloc_conf")]
 static OPTIONS: Option<&'static c_char> = {
-    let options = c"tcache_gc_incr_bytes:1048576";
+    let options = c"tcache_gc_incr_bytes:1048576,narenas:8";
     // SAFETY: the text has at least one character, and jemalloc only reads it up to its NUL.
     Some(unsafe { &*options.as_ptr() })
 };
@@ -35,6 +38,13 @@ const DECAY: &CStr = c"arena.4096.decay";
 /// The number of free pieces to keep of each size: enough for the requests that a client sends at
 /// once. Longer pieces are rare.
 const LITTLE: &CStr = c"0-1024:8|1025-4194304:0";
+
+/// Turns transparent huge pages off for this process. With them, the first byte that is used in a
+/// region takes 2 MiB, or 512 MiB with pages of 64 KiB, and the kernel fills returned memory again.
+pub fn refuse_huge_pages() {
+    // Linux before 3.15 lacks the call, and the server then only takes more memory.
+    let _ = rustix::thread::disable_transparent_huge_pages(true);
+}
 
 /// Makes this thread's cache of freed memory small: up to 2 KiB, and a few pieces of the sizes that
 /// the thread uses.
