@@ -9,6 +9,7 @@ use signal_hook::iterator::Signals;
 use super::thread_dump::thread_dump;
 use crate::common::log::logging;
 use crate::common::os::procfs::Process;
+use crate::persistence::explain_bus_errors;
 use crate::server::audit::ZkAuditProvider;
 
 /// Handles signals from now on, instead of being ended by them. If a file grows beyond the
@@ -19,6 +20,7 @@ pub(super) fn take() -> io::Result<Signals> {
     if !is_ignored(SIGINT) {
         signals.push(SIGINT);
     }
+    explain_bus_errors()?;
     Signals::new(signals)
 }
 

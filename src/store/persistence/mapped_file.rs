@@ -2,12 +2,12 @@
 //! `FilePadding` and keeps its sizes. Java writes one zero byte at the new end instead, so its
 //! padding is a hole, and it notices a full disk late.
 //!
-//! - It calls `fallocate` first, so a full disk is an error here and never a SIGBUS in the copy
-//!   below.
+//! - It calls `fallocate` first, so a full disk is an error here and no SIGBUS in the copy below.
+//!   The exception is a file whose blocks a copy shares, on XFS: see [`bus_error`].
 //! - Java's padding takes no space. So a step takes a quarter of the free space at most, whatever
 //!   `preAllocSize` says, and leaves the rest to snapshots and others. If there is no space for
 //!   that either, it reserves space for the current batch.
-//! - It copies batches under a page into the map (the sync is the only system call), and writes
+//! - It copies batches under a page into the map, and writes
 //!   larger ones with `pwrite` or `pwritev`. Both see the same page cache. The map is faster for small batches, and
 //!   `pwrite` from a page on. `fdatasync` is as fast as `msync` of the range, and also reports errors
 //!   of earlier write-backs, so we use it.
@@ -33,8 +33,9 @@ use rustix::fs::{
     Advice, AtFlags, FallocateFlags, StatxFlags, fadvise, fallocate, fdatasync, fstatfs, fstatvfs,
     statx,
 };
-use rustix::io::{Errno, pwritev, retry_on_intr};
+use rustix::io::{Errno, pwrite, pwritev, retry_on_intr};
 
+use super::bus_error;
 use super::disk::LogFile;
 use super::sync_mark::{self, MARK_BYTES};
 use crate::common::gather_buffer::write_all;
@@ -243,19 +244,28 @@ impl MappedFile {
             let length = usize::try_from(length).map_err(io::Error::other)?;
             // SAFETY: The map is private to this struct and only ever written, as plain bytes, so
             // another process that writes the file cannot break an invariant of ours. Every block
-            // of the range is reserved and lies inside the file (`reserve`), so a write raises no
-            // SIGBUS unless somebody cuts the file from outside, which is a misuse of a live data
-            // directory.
+            // of the range is reserved and lies inside the file (`reserve`). If the kernel refuses a
+            // write all the same, its SIGBUS ends the process.
             let map = unsafe { MmapOptions::new().offset(start).len(length).map_mut(&self.file)? };
             // A fault then brings in one page. Without the hint syncs are only slower.
             let _ = map.advise(memmap2::Advice::Random);
             self.window = Some(Window { start, map });
         }
+        self.wait_while_frozen()?;
         #[expect(clippy::expect_used, reason = "it was just mapped")]
         let window = self.window.as_mut().expect("a window is mapped");
         let from = (self.position - window.start) as usize;
         #[expect(clippy::indexing_slicing, reason = "the window covers the reserved batch")]
-        copy_records(bytes, &mut window.map[from..from + bytes.len()]);
+        let target = &mut window.map[from..from + bytes.len()];
+        bus_error::while_copying(|| copy_records(bytes, target));
+        Ok(())
+    }
+
+    /// On a frozen file system, a store into the map waits in its page fault. Older kernels hold the
+    /// process's `mmap_lock` meanwhile, which soon stops all threads. An empty write waits without
+    /// that lock. A freeze stops writes before it stops faults, so it rarely slips in between.
+    fn wait_while_frozen(&self) -> io::Result<()> {
+        retry_on_intr(|| pwrite(&self.file, &[], self.position))?;
         Ok(())
     }
 }
@@ -420,7 +430,8 @@ fn size_and_name(file: &File) -> io::Result<(u64, bool)> {
     }
 }
 
-/// Whether a write to a reserved block never needs a new block on this file system.
+/// Whether a write to a reserved block needs no new block on this file system, unless a copy
+/// shares it.
 pub(super) fn writes_in_place(file: &File) -> bool {
     /// `f_type` of ext2 to ext4, XFS and tmpfs.
     const IN_PLACE: [u64; 3] = [0xef53, 0x5846_5342, 0x0102_1994];

@@ -7,6 +7,7 @@
 //! included, and Java can read the files at any instant.
 
 mod apply_txn;
+mod bus_error;
 pub mod disk;
 mod error;
 mod file_content;
@@ -48,6 +49,7 @@ mod trial_disk;
 mod txn_log_iterator;
 
 pub use apply_txn::{apply_txn, change_sessions};
+pub use bus_error::explain_bus_errors;
 pub use error::{PersistenceError, describe_position, packed_with};
 pub use file_content::FileContent;
 pub use file_snap::{
