@@ -49,6 +49,21 @@ ensure_interop_tools() { # TARGET_DIR
   return "$status"
 }
 
+# The tools with which tests/hosts makes file systems. Fails also if this machine cannot mount one.
+ensure_mounts() {
+  local dir status=0
+  if ! { unshare --mount true && losetup --find; } >/dev/null 2>&1; then
+    note "only root can mount images, and only with loop devices"
+    return 1
+  fi
+  { type -P mkfs.ext4 && type -P mkfs.xfs; } >/dev/null || apt_install e2fsprogs xfsprogs || return 1
+  dir="$(mktemp -d)"
+  truncate -s 512M "$dir/image" && mkfs.xfs -q "$dir/image" &&
+    unshare --mount mount -o loop "$dir/image" "$dir" || status=1
+  rm -r "$dir"
+  return "$status"
+}
+
 ensure_jmx_exporters() { # TARGET_DIR
   ensure_jmx_exporter "$1" 0.20.0 && ensure_jmx_exporter "$1" 1.0.1
 }
@@ -63,6 +78,7 @@ get_usual_tools() { # TARGET_DIR COMMITS
   usual_tool ALERTS "tests of the alerts in Prometheus" ensure_prometheus "$1"
   optional_tool NAMESPACES "tests with system calls that fail, disks that are full, or networks that are cut" \
     ensure_fault_tools
+  optional_tool MOUNTS "tests on ext4, XFS and ramfs" ensure_mounts
   for commit in $2; do
     if [ -n "${CI:-}" ] || git cat-file -e "$commit^{commit}" 2>/dev/null; then
       ensure_zabkeeper_release "$1" "$commit"
