@@ -6,8 +6,8 @@
 //! | `common.cfg` | the start of every `zoo.cfg` |
 //! | `super` | the credentials that may change the members |
 //! | `tls/`, `sasl/` | the CA, and the keys and logins of clients |
-//! | `relay/` | `routes`, `applied`, `pid`, `log` |
-//! | `ID/` | `zoo.cfg`, `data/`, `pid`, `log`, `hosts`, `key.pem` |
+//! | `relay/` | `routes`, `applied`, `pid`, `boot`, `log` |
+//! | `ID/` | `zoo.cfg`, `data/`, `pid`, `boot`, `log`, `hosts`, `key.pem` |
 
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, ErrorKind, Write};
@@ -259,6 +259,7 @@ pub(super) fn remove(path: impl AsRef<Path>) -> Result {
 
 fn write_with_mode(path: &Path, text: &str, mode: u32) -> io::Result<()> {
     let new = path.with_added_extension(format!("new.{}", std::process::id()));
+    let _ = fs::remove_file(&new); // A crashed command may have had the same id.
     let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(&new)?;
     let written = file.write_all(text.as_bytes()).and_then(|()| fs::rename(&new, path));
     if written.is_err() {

@@ -1,5 +1,6 @@
 //! The processes of a cluster. Each has a folder with its `log`, and a file `pid` with its id and its
 //! start time. The time tells it from a later process of that id, which never gets a signal.
+//! It counts from the boot, so the file `boot` says which one.
 
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};
@@ -33,12 +34,20 @@ pub(super) struct Process {
 /// The process of this folder, if it runs.
 pub(super) fn find(folder: &Path) -> Option<Process> {
     let text = fs::read_to_string(folder.join("pid")).ok()?;
+    // Earlier releases wrote no such file.
+    if fs::read_to_string(folder.join("boot")).is_ok_and(|boot| boot != boot_id()) {
+        return None;
+    }
     let (pid, started) = text.trim().split_once(' ')?;
     let pid = Pid::from_raw(pid.parse().ok().filter(|pid| *pid > 1)?)?;
     let stat = stat_of(pid).filter(|stat| started.parse() == Ok(stat.started))?;
     // The ports stay open until the last thread has ended.
     let has_ended = matches!(stat.state, 'Z' | 'X') && stat.threads <= 1;
     (!has_ended).then_some(Process { pid, is_paused: matches!(stat.state, 'T' | 't') })
+}
+
+fn boot_id() -> String {
+    procfs::text(&procfs::path("sys/kernel/random/boot_id"))
 }
 
 /// The binary that runs this command.
@@ -66,6 +75,7 @@ pub(super) fn spawn(folder: &Path, command: &Command) -> Result {
         .map_err(at(command.get_program()))?;
     let stat = stat_of(Pid::from_child(&child)).ok_or_else(|| failed("/proc is not mounted"));
     let written = stat.and_then(|stat| {
+        directory::write(folder.join("boot"), &boot_id())?;
         directory::write(folder.join("pid"), &format!("{} {}\n", child.id(), stat.started))
     });
     if written.is_err() {
@@ -103,7 +113,8 @@ pub(super) fn end(folder: &Path, how: Signal, timeout: Duration) -> Result {
         }
         sleep(POLL_INTERVAL);
     }
-    directory::remove(folder.join("pid"))
+    directory::remove(folder.join("pid"))?;
+    directory::remove(folder.join("boot"))
 }
 
 /// The last lines of the log in this folder, for a message.

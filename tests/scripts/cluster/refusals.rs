@@ -3,6 +3,8 @@
 use std::fs;
 use std::process::Command;
 
+use zabkeeper::common::os::procfs::Process;
+
 use super::{Cluster, WAIT, column, expect};
 
 #[test]
@@ -127,6 +129,22 @@ fn other_files_and_processes_are_left_alone() {
     other.kill().and_then(|()| other.wait()).unwrap();
     assert!(has_survived);
     assert_eq!(cluster.files(), Some(vec![(cluster.dir().join("notes"), Some("mine".into()))]));
+}
+
+#[test]
+fn a_process_with_the_id_and_start_time_of_an_earlier_boot_gets_no_signal() {
+    let cluster = Cluster::new();
+    cluster.run("start -n 1");
+    cluster.run("stop");
+    let mut other = Command::new("sleep").arg("600").spawn().unwrap();
+    let started = Process::with_id(other.id()).stat().unwrap().started;
+    fs::write(cluster.dir().join("1/pid"), format!("{} {started}\n", other.id())).unwrap();
+    fs::write(cluster.dir().join("1/boot"), "an earlier one\n").unwrap();
+    cluster.run("stop");
+    let has_survived = other.try_wait().unwrap().is_none();
+    other.kill().and_then(|()| other.wait()).unwrap();
+    assert!(has_survived);
+    cluster.run("start");
 }
 
 #[test]
