@@ -356,6 +356,7 @@ put_client_flags() {
 # Writes a file in one step, because a half configuration would stay for ever.
 make_file() { # FILE FUNCTION
   (umask 027 && "$2" >"$1.new") # It may hold passwords.
+  sync "$1.new"
   mv "$1.new" "$1"
 }
 
@@ -379,6 +380,7 @@ configure() {
       mapfile -t lines <"$config"
       put peerType "$ZOO_PEER_TYPE"
       printf '%s\n' "${lines[@]}" >"$config"
+      sync "$config"
       lines=()
     fi
     # A container that starts again finds the file that it has made.
@@ -392,8 +394,10 @@ configure() {
 }
 
 write_id() {
-  if [ ! -f "$ZOO_DATA_DIR/myid" ] || { is_confluent && [ -n "$id" ]; }; then
+  # A crash during this write leaves an empty file.
+  if [ ! -s "$ZOO_DATA_DIR/myid" ] || { is_confluent && [ -n "$id" ]; }; then
     echo "${id:-1}" >"$ZOO_DATA_DIR/myid"
+    sync "$ZOO_DATA_DIR/myid"
   elif [ -n "$id" ] && [ "$id" != "$(<"$ZOO_DATA_DIR/myid")" ]; then
     note "this is server $(<"$ZOO_DATA_DIR/myid") by $ZOO_DATA_DIR/myid, and not $id as the environment says"
   fi

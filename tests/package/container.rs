@@ -44,6 +44,19 @@ pub fn configure(stage: &str, variables: &[(&str, &str)]) -> (String, String, St
 }
 
 #[test]
+fn files_that_a_crash_has_left_empty_are_written_again() {
+    let home = TempDir::with_prefix("zabkeeper container ").unwrap();
+    for file in ["data/myid", "conf/zoo.cfg.new"].map(|name| home.path().join(name)) {
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(file, "").unwrap();
+    }
+    output(&mut entry_point(&home, "zabkeeper", &[("ZOO_MY_ID", "2")]));
+    let read = |name: &str| fs::read_to_string(home.path().join(name)).unwrap();
+    assert_eq!(read("data/myid"), "2\n");
+    assert!(read("conf/zoo.cfg").contains("tickTime"));
+}
+
+#[test]
 fn official_variables_give_the_official_configuration() {
     let (settings, id, logins) = configure("zabkeeper", &[]);
     let expected = "tickTime=2000\ninitLimit=5\nsyncLimit=2\nautopurge.snapRetainCount=3\n\

@@ -102,6 +102,7 @@ mkdir -p "$home"/{conf,data}
 [[ -e $home/data/myid ]] || { echo "$id" >"$home/myid.new" && sync "$home/myid.new" && mv "$home/myid.new" "$home/data/myid"; }
 choose_settings
 (umask 027 && echo "$settings" >"$previous.new")
+sync "$previous.new"
 mv "$previous.new" "$previous"
 applied=$(reloadable_lines "$settings")
 write_config "$applied" "$previous" /chart/servers
