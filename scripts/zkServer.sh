@@ -444,7 +444,9 @@ done
 case "$command" in
   version)
     require_binary || exit 1
-    exec "$ZABKEEPER_BIN" version 2>/dev/null
+    # Java's script prints one line. After a failure, the second call shows the loader's reason.
+    "$ZABKEEPER_BIN" version 2>/dev/null || exec "$ZABKEEPER_BIN" version
+    exit 0
     ;;
   start | start-foreground | stop | restart | status | print-cmd | check-config | rehearse) ;;
   *)
