@@ -117,7 +117,7 @@ macro_rules! functions {
                 let functions = $table::load().map_err(|error| {
                     format!(
                         "Kerberos needs the system's library, which cannot be loaded: {error}. On \
-                         Debian and Ubuntu: apt-get install libgssapi-krb5-2"
+                         Debian and Ubuntu: apt-get install libgssapi-krb5-2. On RHEL: yum install krb5-libs"
                     )
                 })?;
                 Ok(LOADED.get_or_init(|| functions))
@@ -219,6 +219,15 @@ functions! {
         text: *mut Buffer,
     ) -> u32;
     gss_release_buffer(minor: *mut u32, buffer: *mut Buffer) -> u32;
+}
+
+/// Whether the library is older than 1.18, which replaced the replay caches and this function of
+/// theirs. No call tells the version.
+pub(super) fn has_old_replay_caches() -> bool {
+    Functions::get().is_ok_and(|functions| {
+        // SAFETY: the symbol is only looked up, in the library and in those below it.
+        unsafe { functions._library.get::<*const ()>("krb5_rc_resolve_type\0") }.is_ok()
+    })
 }
 
 impl Functions {

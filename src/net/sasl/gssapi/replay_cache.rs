@@ -2,7 +2,7 @@
 //!
 //! The JDK keeps them in memory. The library's default is a file in `/var/tmp`, and it refuses all
 //! clients if it cannot write that: with a read-only root, or a full disk. So it gets a file in
-//! memory, unless the environment names another place.
+//! memory, unless the environment names another place, or the library is too old for that.
 
 use std::env;
 use std::ffi::{CStr, CString};
@@ -12,6 +12,7 @@ use std::sync::OnceLock;
 
 use rustix::fs::{MemfdFlags, Mode, OFlags, memfd_create, open};
 
+use super::library::has_old_replay_caches;
 use crate::common::os::procfs::Process;
 
 /// The replay cache of the process. All logins share it, so a token passes at one port only.
@@ -37,6 +38,12 @@ impl ReplayCache {
     fn choose() -> ReplayCache {
         if ["KRB5RCACHENAME", "KRB5RCACHETYPE"].iter().any(|name| env::var_os(name).is_some()) {
             return ReplayCache::default();
+        }
+        if has_old_replay_caches() {
+            let warning = "Kerberos before 1.18 cannot keep the replay cache in memory. All logins \
+                           fail unless /var/tmp can be written; KRB5RCACHEDIR names another place";
+            let warning = env::var_os("KRB5RCACHEDIR").is_none().then(|| warning.to_owned());
+            return ReplayCache { memory: None, warning };
         }
         let mut warning = None;
         if let Some(dir) = env::var_os("KRB5RCACHEDIR") {
