@@ -186,7 +186,7 @@ fn warn_of_ignored(command: &str, args: &[OsString]) {
 }
 
 fn print_version(args: Args) -> ExitCode {
-    const HELP: &str = "Prints the version, and on standard error the kind of build.\n\n\
+    const HELP: &str = "Prints the version, and on standard error the kind of build and any built-in OpenSSL.\n\n\
                         Usage: zabkeeper version\n\n\
                         Example:\n  zabkeeper version\n\nExit codes:\n  0  printed\n";
     let mut args = Vec::from_iter(args);
@@ -200,6 +200,9 @@ fn print_version(args: Args) -> ExitCode {
     let code = console::finish(&text, exit_code::ExitCode::ExecutionFinished);
     // Scripts take standard output apart, and compare it with the version of a running server.
     let _ = writeln!(io::stderr(), "Build: {}", env!("ZABKEEPER_BUILD")); // It may be closed.
+    if let Some(openssl) = zabkeeper::tls::built_in_openssl() {
+        let _ = writeln!(io::stderr(), "Built in: {openssl}");
+    }
     code.into()
 }
 

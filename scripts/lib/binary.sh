@@ -30,7 +30,7 @@ build_binary() ( # PROFILE
     # shellcheck source=scripts/lib/setup.sh
     . "$root/scripts/lib/setup.sh"
     ensure_compiler && ensure_rust && cd "$root" &&
-        with_progress compiling cargo build --profile "$1" --locked --bin zabkeeper >&2 &&
+        with_progress compiling cargo build --profile "$1" --locked --bin zabkeeper ${openssl_flag:+"$openssl_flag"} >&2 &&
         built_binary "$1"
 )
 
@@ -42,8 +42,9 @@ warn_if_outdated() { # BINARY PROFILE
     [[ -z ${CARGO_TARGET_DIR:-} || $1 == "$(built_binary "$2")" ]] || flag+=' --target-dir target'
     # The sources that build.rs watches, so that each build ends the warning. A tree may lack some.
     newer=$(find -H "$root"/{src,build.rs,Cargo.toml,Cargo.lock} -type f -newer "$1" -print -quit 2>/dev/null) || true
-    [[ -z $newer ]] ||
-        echo "Warning: the sources are newer than $1. For a new binary, run in $root: cargo build $flag" >&2
+    [[ -n $newer ]] || return 0
+    [[ $("$1" version 2>&1) != *'Built in: OpenSSL'* ]] || flag+=' --features vendored-openssl'
+    echo "Warning: the sources are newer than $1. For a new binary, run in $root: cargo build $flag" >&2
 }
 
 # Sets bin to the binary that the variables name, or else to that of this tree, which is built if it

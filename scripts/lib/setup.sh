@@ -84,11 +84,31 @@ apt_install() { # PACKAGE...
 }
 
 # A C compiler and make: rustc links with cc, and jemalloc is built from its source. OpenSSL 3 with
-# its headers, which pkg-config finds unless OPENSSL_DIR names them.
+# its headers, which pkg-config finds unless OPENSSL_DIR names them. If the system's is older,
+# openssl_flag is set to the argument with which cargo builds its own.
 ensure_compiler() {
   { type -P cc && type -P make; } >/dev/null || apt_install build-essential || return 1
-  [ -n "${OPENSSL_DIR:-}" ] || pkg-config --atleast-version=3 openssl 2>/dev/null ||
-    apt_install libssl-dev pkg-config
+  openssl_flag=
+  if [ -n "${OPENSSL_DIR:-}" ] || pkg-config --atleast-version=3 openssl 2>/dev/null; then
+    return 0
+  fi
+  has_old_openssl || apt_install libssl-dev pkg-config || return 1
+  if has_old_openssl; then
+    note "this system's OpenSSL is older than 3, so the binary gets its own"
+    # shellcheck disable=SC2034 # For the callers.
+    openssl_flag=--features=zabkeeper/vendored-openssl
+    ensure_perl
+  fi
+}
+
+# Without the headers, the program tells the version.
+has_old_openssl() {
+  [[ $(pkg-config --modversion openssl 2>/dev/null || openssl version 2>/dev/null) =~ ^(OpenSSL )?[01]\. ]]
+}
+
+# OpenSSL's build needs modules that a minimal Perl lacks. RHEL has them in perl-core.
+ensure_perl() {
+  perl -MFindBin -MIPC::Cmd -MTime::Piece -e 1 2>/dev/null || apt_install perl
 }
 
 conda_packages() { # DIRECTORY PACKAGE...

@@ -2,7 +2,7 @@
 # shellcheck shell=bash
 
 # --no-fail-fast: one run tells all that is broken.
-cargo_test() { cargo test --locked --no-fail-fast "$@" </dev/null; }
+cargo_test() { cargo test --locked --no-fail-fast ${openssl_flag:+"$openssl_flag"} "$@" </dev/null; }
 
 # The table with one line for each program.
 quick_table() { sed -E '/^(#|$)/d' tests/quick.txt | sed -z 's/\n  */ /g'; }

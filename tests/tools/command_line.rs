@@ -136,8 +136,12 @@ fn shells_complete_commands_and_options() {
 }
 
 /// What a command that succeeds writes to standard error.
-fn usual_stderr(line: &str) -> &'static str {
-    if line == "version" { concat!("Build: ", env!("ZABKEEPER_BUILD"), "\n") } else { "" }
+fn usual_stderr(line: &str) -> String {
+    if line != "version" {
+        return String::new();
+    }
+    let openssl = zabkeeper::tls::built_in_openssl().map(|name| format!("Built in: {name}\n"));
+    format!("Build: {}\n{}", env!("ZABKEEPER_BUILD"), openssl.unwrap_or_default())
 }
 
 #[test]
@@ -258,7 +262,7 @@ fn a_closed_pipe_changes_no_exit_code() {
     ] {
         let (whole, cut) = (run(dir.path(), line), run_into_closed_pipe(dir.path(), line));
         assert!(!whole.out.is_empty(), "{line}: {whole:?}");
-        assert_eq!((cut.code, cut.err.as_str()), (whole.code, usual_stderr(line)), "{line}");
+        assert_eq!((cut.code, cut.err.as_str()), (whole.code, &*usual_stderr(line)), "{line}");
     }
 }
 

@@ -48,6 +48,12 @@ pub(super) fn init() {
     LazyLock::force(&LEGACY);
 }
 
+/// The name and version of OpenSSL, if it is compiled into this binary.
+#[must_use]
+pub fn built_in_openssl() -> Option<&'static str> {
+    cfg!(feature = "vendored-openssl").then(openssl::version::version)
+}
+
 /// Whether RC2 and DES are available.
 pub(super) fn has_legacy_ciphers() -> bool {
     LEGACY.is_some()

@@ -38,3 +38,5 @@ pub mod test_certificates;
 mod trust_manager;
 mod uri_constraints;
 mod verifiers;
+
+pub use library::built_in_openssl;
