@@ -5,13 +5,14 @@ set -euo pipefail
 
 usage() {
     cat <<'USAGE'
-Usage: scripts/optimize.sh [--output FILE]
+Usage: scripts/optimize.sh [--portable] [--output FILE]
 
 Builds a binary that counts how often its code runs, loads it for a minute, and builds the release
 again with these counts. All together takes some ten minutes on two cores. scripts/package.sh --binary
 FILE makes packages of the result. Installs what is missing of a C compiler, Rust and its llvm-tools,
 unless ZABKEEPER_NO_INSTALL is set.
 
+  --portable       for the archive: the binary needs only glibc 2.17
   --output FILE    where the binary goes (default: target/optimized/zabkeeper)
 
 The counts differ a little from run to run, and so does the binary.
@@ -20,7 +21,7 @@ USAGE
 
 root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 target=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}")
-output=$target/optimized/zabkeeper
+output=$target/optimized/zabkeeper portable=''
 
 # shellcheck source=scripts/lib/bench-common.sh
 . "$root/scripts/lib/bench-common.sh"
@@ -28,10 +29,15 @@ output=$target/optimized/zabkeeper
 . "$root/scripts/lib/bench-servers.sh"
 # shellcheck source=scripts/lib/setup.sh
 . "$root/scripts/lib/setup.sh"
+# shellcheck source=scripts/lib/setup-releases.sh
+. "$root/scripts/lib/setup-releases.sh"
+# shellcheck source=scripts/lib/portable.sh
+. "$root/scripts/lib/portable.sh"
 
 while (($#)); do
     case $1 in
     --output) output=${2:?--output FILE} && output=$(realpath -m "$output") && shift ;;
+    --portable) portable=1 ;;
     *) other_option "$1" ;;
     esac
     shift
@@ -39,6 +45,10 @@ done
 
 ensure_compiler
 ensure_rust
+if [[ -n $portable ]]; then
+    ensure_zig "$target"
+    openssl_flag=--features=vendored-openssl
+fi
 profdata=$(find_profdata)
 host=$(rustc -vV | sed -n 's/^host: //p')
 
@@ -51,8 +61,11 @@ build() {
     say "building: $1"
     local flags=${RUSTFLAGS:-}
     flags=${flags:+${flags// /$'\x1f'}$'\x1f'}$2
-    (cd "$root" && CARGO_ENCODED_RUSTFLAGS=$flags with_progress compiling \
-        cargo build --profile dist --locked --bin zabkeeper --target "$host" --target-dir "$target/optimized/$1")
+    local command=(with_progress compiling cargo build --profile dist --locked --bin zabkeeper
+        --target "$host" ${openssl_flag:+"$openssl_flag"})
+    # Zig cannot link the binary that counts. With the same features, its functions have the same names.
+    [[ -z $portable || $1 != final ]] || command=(build_portable "$host")
+    (cd "$root" && CARGO_ENCODED_RUSTFLAGS=$flags "${command[@]}" --target-dir "$target/optimized/$1")
     bin=$target/optimized/$1/$host/dist/zabkeeper
 }
 
@@ -91,6 +104,7 @@ load_one_server
 load_three_servers
 "$profdata" merge --output "$counts.profdata" "$counts"
 build final "-Cprofile-use=$counts.profdata"
+[[ -z $portable ]] || check_portable "$bin"
 mkdir -p "$(dirname "$output")"
 cp "$bin" "$output"
 echo "$output"

@@ -1,10 +1,16 @@
 #!/usr/bin/env bash
 # Makes what people install: an archive with the layout of Apache ZooKeeper's, and the Debian packages
 # zookeeper and zookeeperd, which take the place of Debian's. docs/start/install.md describes both.
+# The archive's binary needs only glibc 2.17, and is built with Zig, which the script fetches with pip.
+# That of the Debian packages uses this system's libraries.
 #
-#   scripts/package.sh [--binary FILE] [--target arm64] [--output DIR] [--quick]
+#   scripts/package.sh [--binary FILE] [--only archive|debian] [--system-libraries] [--target arm64]
+#                      [--output DIR] [--quick]
 #
 # --binary FILE  package this binary instead of building one; installs no Rust
+# --only KIND    only the archive, or only the Debian packages: one build instead of two
+# --system-libraries
+#                the archive gets the binary of the Debian packages, as in the images
 # --target arm64 for that processor, on a Debian 12 with another; installs a cross compiler and qemu-user
 # --output DIR   where the packages go; target/package without it
 # --quick        hardly compress: for tests
@@ -26,24 +32,28 @@ target="${CARGO_TARGET_DIR:-$top/target}"
 . "$top/scripts/lib/setup-releases.sh"
 # shellcheck source=scripts/lib/setup-containers.sh
 . "$top/scripts/lib/setup-containers.sh"
+# shellcheck source=scripts/lib/portable.sh
+. "$top/scripts/lib/portable.sh"
 
 usage() { sed -n -E '2,/^set /{/^#/s/^# ?//p}' "$0"; }
 
-binary='' output="$target/package" quick='' processor=''
+given_binary='' only='' system_libraries='' output="$target/package" quick='' processor=''
 while [ "$#" -gt 0 ]; do
   case "$1" in
-    --binary | --output | --target)
+    --binary | --only | --output | --target)
       if [ "$#" -lt 2 ]; then
         echo "$1 needs a value" >&2
         exit 2
       fi
       case "$1" in
-        --binary) binary="$2" ;;
+        --binary) given_binary="$2" ;;
+        --only) only="$2" ;;
         --output) output="$2" ;;
         *) processor="${2,,}" ;;
       esac
       shift
       ;;
+    --system-libraries) system_libraries=1 ;;
     --quick) quick=1 ;;
     -h | --help)
       usage
@@ -56,6 +66,10 @@ while [ "$#" -gt 0 ]; do
   esac
   shift
 done
+if [[ ! $only =~ ^(archive|debian)?$ ]]; then
+  echo "--only $only: give archive or debian" >&2
+  exit 2
+fi
 
 # For another processor: its name for cargo, the prefix of its binutils, and what runs its programs.
 machine="$(uname -m)" triple='' binutils='' emulator=''
@@ -73,48 +87,50 @@ esac
 # By default jemalloc works only with the page size of the machine that builds it. arm64 has up to 64 KiB.
 export AARCH64_UNKNOWN_LINUX_GNU_JEMALLOC_SYS_WITH_LG_PAGE=16
 
-if [ -z "$binary" ]; then
+if [ -z "$given_binary" ]; then
   ensure_compiler
   ensure_rust
 else
   type -P strip >/dev/null || apt_install binutils
 fi
 [ -z "$triple" ] || ensure_arm64 "$(realpath -m "$target")"
-if [ -z "$binary" ]; then
-  [ -z "$triple" ] || ensure_rust_target "$triple"
-  (cd "$top" &&
-    with_progress compiling cargo build --profile dist --locked --bin zabkeeper ${triple:+--target "$triple"})
-  binary="$target/$triple/dist/zabkeeper"
-fi
+[[ -n $given_binary || -z $triple ]] || ensure_rust_target "$triple"
 mkdir -p "$output"
 output="$(cd "$output" && pwd -P)"
 stage="$(mktemp -d "$output/.stage.XXXXXX")"
 trap 'rm -rf "$stage"' EXIT
 
-# "Apache ZooKeeper, version 3.9.4-zabkeeper-0.2.0-g0123456789ab, built on …"
-full_version="$(${emulator:+"$emulator"} "$binary" version)"
-zookeeper_version="$(sed -E 's/.* ([0-9.]+)-zabkeeper-.*/\1/' <<<"$full_version")"
-build="$(sed -E 's/.*-zabkeeper-([^,]+),.*/\1/' <<<"$full_version")"
-version="$(sed -E 's/-g[0-9a-f]+(-dirty)?$//' <<<"$build")"
-name="zabkeeper-$version-linux-$machine"
+# Not exported, because cargo would compile the binary again.
 SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(git -C "$top" log -1 --format=%ct 2>/dev/null || date +%s)}"
-export SOURCE_DATE_EPOCH
+
+# Sets the versions and names from that binary, and stages its licences.
+use_binary() { # FILE
+  local full_version
+  binary="$1"
+  # "Apache ZooKeeper, version 3.9.4-zabkeeper-0.2.0-g0123456789ab, built on …"
+  full_version="$(${emulator:+"$emulator"} "$binary" version)"
+  zookeeper_version="$(sed -E 's/.* ([0-9.]+)-zabkeeper-.*/\1/' <<<"$full_version")"
+  build="$(sed -E 's/.*-zabkeeper-([^,]+),.*/\1/' <<<"$full_version")"
+  version="$(sed -E 's/-g[0-9a-f]+(-dirty)?$//' <<<"$build")"
+  name="zabkeeper-$version-linux-$machine"
+  third_party_licences >"$stage/LICENSE-THIRD-PARTY"
+}
 
 # The binary without its debug information, which is five times as long. With that file at the place that
 # docs/operate/logs.md names, backtraces and debuggers have names and lines again.
-make_binary() {
+make_binary() { # DEBUG_FILE
   if [ -n "$quick" ]; then
     "${binutils}strip" -o "$stage/zabkeeper" "$binary"
     return 0
   fi
-  "${binutils}objcopy" --only-keep-debug --compress-debug-sections=zlib "$binary" "$output/$name.debug"
-  chmod 644 "$output/$name.debug"
+  "${binutils}objcopy" --only-keep-debug --compress-debug-sections=zlib "$binary" "$output/$1"
+  chmod 644 "$output/$1"
   "${binutils}strip" -o "$stage/zabkeeper" "$binary"
 }
 
 # The licences of the crates inside the binary, and of the C sources in them. Equal texts are there once.
 third_party_licences() {
-  local crate source file hash names
+  local crate source file hash names features=''
   local -A texts=() users=()
   if ! find_rust; then
     if [ -n "${CI:-}" ]; then
@@ -125,6 +141,7 @@ third_party_licences() {
     echo "This package was made without Rust, and lacks the licences of the crates that Cargo.lock names."
     return 0
   fi
+  [[ $(other_libraries "$binary") == *libcrypto* ]] || features=vendored-openssl
   while read -r crate; do
     # A crate may be there from several registries.
     source="$(compgen -G "${CARGO_HOME:-$HOME/.cargo}/registry/src/*/$crate" | head -n 1)" || continue
@@ -137,14 +154,26 @@ third_party_licences() {
         *) users[$hash]+=" $crate" ;;
       esac
     done
-  done < <(cd "$top" && cargo tree --locked --package zabkeeper --edges normal --prefix none --format '{p}' |
-    sed -E 's/^([^ ]+) v([^ ]+).*/\1-\2/' | sort -u)
+  done < <(linked_crates "$features" | sed -E 's/^([^ ]+) v([^ ]+).*/\1-\2/' | sort -u)
   echo "zabkeeper contains the following software."
   while IFS=$'\t' read -r names hash; do
     printf '\n==%s\n\n' "$names"
     cat "${texts[$hash]}"
   done < <(for hash in "${!users[@]}"; do printf '%s\t%s\n' "${users[$hash]}" "$hash"; done | sort)
+  if [[ $(other_libraries "$binary") != *libgcc_s* ]]; then
+    ensure_zig "$(realpath -m "$target")"
+    printf '\n== %s\n\n%s\n' "Zig's runtime" "$(<"$zig_home/ziglang/LICENSE")" \
+      "LLVM's libunwind" "$(<"$zig_home/ziglang/lib/libunwind/LICENSE.TXT")"
+  fi
 }
+
+linked_crates() ( # FEATURES
+  local list=(cargo tree --locked --package zabkeeper --features "$1" --prefix none --format '{p}')
+  cd "$top"
+  "${list[@]}" --edges normal
+  # For cargo, the crate with OpenSSL's source only serves the build.
+  [ -z "$1" ] || "${list[@]}" --invert openssl-src --depth 0
+)
 
 install_scripts() { # DIRECTORY
   mkdir -p "$1"
@@ -216,16 +245,12 @@ make_archive() {
   install -m 644 "$top"/conf/* "$tree/conf"
   install -m 644 "$top"/{LICENSE,NOTICE} "$stage/LICENSE-THIRD-PARTY" "$tree"
   install_completions "$tree/share"
+  install -D -m 644 -t "$tree/share/systemd" "$top/packaging/archive/zookeeper.service"
   install_docs "$tree" docs bin
   if [ -n "$quick" ]; then compress=() suffix=.tar; fi
   tar --create "${compress[@]}" --file "$output/$name$suffix" --directory "$stage" --sort=name \
     --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" "$name"
   echo "$output/$name$suffix"
-}
-
-# The newest version of the C library whose functions the binary uses.
-needed_glibc() {
-  "${binutils}objdump" -T "$stage/zabkeeper" | sed -n -E 's/.*GLIBC_([0-9.]+).*/\1/p' | sort -V | tail -n 1
 }
 
 # "NAME <ADDRESS>" of whoever publishes the packages. The field must have an address, and the domain
@@ -277,12 +302,12 @@ Description: $4
 $5
 CONTROL
   [ -z "$quick" ] || compression=(-Zgzip -z1)
-  dpkg-deb --root-owner-group "${compression[@]}" --build "$tree" "$output" >/dev/null
+  SOURCE_DATE_EPOCH="$SOURCE_DATE_EPOCH" dpkg-deb --root-owner-group "${compression[@]}" --build "$tree" "$output" >/dev/null
   echo "$output/${package}_${deb_version#*:}_$deb_architecture.deb"
 }
 
 make_debian_packages() {
-  local deb_version deb_architecture files="$top/packaging/debian" tree="$stage/zookeeper"
+  local depends deb_version deb_architecture files="$top/packaging/debian" tree="$stage/zookeeper"
   # The epoch keeps apt from going back to Java's server when Debian has a newer one.
   # A tilde sorts 0.3.0-rc.1 before 0.3.0.
   deb_version="1:$zookeeper_version+zabkeeper${version//-/\~}"
@@ -304,7 +329,9 @@ make_debian_packages() {
   # zoo.cfg names pages by their old paths: if it changed, dpkg would stop to ask all who have edited theirs.
   install_docs "$tree/usr/share/doc/zookeeper" . /usr/share/zookeeper/bin
   gzip -9 -n <"$stage/LICENSE-THIRD-PARTY" >"$tree/usr/share/doc/zookeeper/LICENSE-THIRD-PARTY.gz"
-  make_package zookeeper "$tree" "adduser, libc6 (>= $(needed_glibc)), libgcc-s1, libssl3 | libssl3t64" \
+  depends="adduser, libc6 (>= $(needed_glibc "$binary")), libgcc-s1"
+  [[ $(other_libraries "$binary") != *libcrypto* ]] || depends+=", libssl3 | libssl3t64"
+  make_package zookeeper "$tree" "$depends" \
     "coordination service for distributed applications (zabkeeper)" \
     " ZooKeeper keeps configuration, names and locks of distributed applications.
  This is zabkeeper, a server with the protocol, files and configuration of
@@ -325,13 +352,48 @@ make_debian_packages() {
  This package starts the server at once and at each boot of the machine."
 }
 
-make_binary
-third_party_licences >"$stage/LICENSE-THIRD-PARTY"
-make_archive
-if type -P dpkg-deb >/dev/null; then
-  make_debian_packages
-  [ -n "${DEBEMAIL:-}" ] || echo "The Debian packages name no maintainer. To publish them, set DEBFULLNAME and DEBEMAIL." >&2
-else
-  echo "No Debian packages: this machine has no dpkg-deb." >&2
+report_needs() { # WHAT
+  local others
+  others="$(other_libraries "$binary")"
+  echo "The binary of $1 has $(($(stat -c %s "$stage/zabkeeper") / 1000000)) MB and needs" \
+    "glibc $(needed_glibc "$binary") or later, and ${others:-no other library}." >&2
+}
+
+build_with_system_libraries() (
+  cd "$top"
+  with_progress compiling cargo build --profile dist --locked --bin zabkeeper \
+    ${triple:+--target "$triple"} ${openssl_flag:+"$openssl_flag"}
+)
+
+if [[ -n $system_libraries && -z $given_binary ]]; then
+  build_with_system_libraries
+  given_binary="$target/$triple/dist/zabkeeper"
 fi
-echo "The binary has $(($(stat -c %s "$stage/zabkeeper") / 1000000)) MB and needs glibc $(needed_glibc) or later, and OpenSSL 3." >&2
+if [ "$only" != debian ]; then
+  if [ -z "$given_binary" ]; then
+    ensure_zig "$(realpath -m "$target")"
+    # In a directory of its own, or the two builds for arm64 would replace each other's files.
+    (cd "$top" && build_portable "$machine-unknown-linux-gnu" --target-dir "$target/portable")
+  fi
+  use_binary "${given_binary:-$target/portable/$machine-unknown-linux-gnu/dist/zabkeeper}"
+  [ -n "$given_binary" ] || check_portable "$binary"
+  make_binary "$name.debug"
+  make_archive
+  report_needs "the archive"
+fi
+[ "$only" != archive ] || exit 0
+
+if ! type -P dpkg-deb >/dev/null; then
+  echo "No Debian packages: this machine has no dpkg-deb." >&2
+  [ -z "$only" ]
+  exit
+fi
+[ -n "$given_binary" ] || build_with_system_libraries
+# A given binary is staged already if the archive has it.
+if [[ -z $given_binary || -n $only ]]; then
+  use_binary "${given_binary:-$target/$triple/dist/zabkeeper}"
+  make_binary "zookeeper-$version-debian-$machine.debug"
+fi
+make_debian_packages
+[ -n "${DEBEMAIL:-}" ] || echo "The Debian packages name no maintainer. To publish them, set DEBFULLNAME and DEBEMAIL." >&2
+report_needs "the Debian packages"

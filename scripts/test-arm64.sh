@@ -48,7 +48,9 @@ mkdir -p "$work/context/zabkeeper"
 tar -xzf "$work"/zabkeeper-*-linux-aarch64.tar.gz -C "$work/context/zabkeeper" --strip-components=1
 binary="$work/context/zabkeeper/bin/zabkeeper"
 [ "$(dpkg-deb --field "$work"/zookeeper_*_arm64.deb Architecture)" = arm64 ]
-dpkg-deb --fsys-tarfile "$work"/zookeeper_*_arm64.deb | tar -xO ./usr/bin/zabkeeper | cmp - "$binary"
+dpkg-deb --fsys-tarfile "$work"/zookeeper_*_arm64.deb | tar -xO ./usr/bin/zabkeeper >"$work/debian"
+chmod +x "$work/debian"
+qemu-aarch64 "$work/debian" version | grep -F zabkeeper-
 
 echo "== the formats"
 with_progress "building or testing" cargo test --locked --quiet --target aarch64-unknown-linux-gnu \

@@ -9,7 +9,8 @@ RUN apt-get update && apt-get install -y --no-install-recommends build-essential
 COPY . /source
 # The copy has no .git. For the commit in the version line: --build-arg ZABKEEPER_BUILD_COMMIT=$(git rev-parse HEAD)
 ARG ZABKEEPER_BUILD_COMMIT
-RUN /source/scripts/package.sh --output /packages \
+# With Debian's OpenSSL, which gets its fixes from apt.
+RUN /source/scripts/package.sh --only archive --system-libraries --output /packages \
     && mkdir /zabkeeper \
     && tar -xzf /packages/zabkeeper-*.tar.gz -C /zabkeeper --strip-components=1
 

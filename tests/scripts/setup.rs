@@ -286,3 +286,27 @@ fn a_long_step_reports_its_progress_and_keeps_its_exit_code() {
     let outcome = run(&dir, commands);
     assert_eq!((outcome.code, &*outcome.stdout), (7, "out\n"), "{outcome:?}");
 }
+
+#[test]
+fn only_a_system_with_an_old_openssl_builds_its_own() {
+    let dir = TempDir::new().unwrap();
+    let vendored = "--features=zabkeeper/vendored-openssl\n";
+    for (system, expected) in [
+        ("pkg-config() { true; }", "\n"),
+        ("pkg-config() { [ $1 = --modversion ] && echo 1.1.1w; }", vendored),
+        ("pkg-config() { false; }; openssl() { echo OpenSSL 1.0.2k-fips; }", vendored),
+        ("pkg-config() { false; }; openssl() { echo OpenSSL 3.0.1; }", "libssl-dev\n\n"),
+    ] {
+        let stand_ins = "unset OPENSSL_DIR; apt_install() { echo $1; }; perl() { true; }";
+        let commands = format!("{stand_ins}; {system}; ensure_compiler; echo $openssl_flag");
+        assert_eq!(run(&dir, &commands).stdout, expected, "{system}");
+    }
+}
+
+#[test]
+fn a_binary_with_the_systems_libraries_is_not_portable() {
+    let binary = env!("CARGO_BIN_EXE_zabkeeper");
+    let commands = format!(r#". "$SCRIPTS/lib/portable.sh"; check_portable {binary:?}"#);
+    let outcome = run(&TempDir::new().unwrap(), &commands);
+    assert!(outcome.code == 1 && outcome.stderr.contains("libgcc_s.so"), "{outcome:?}");
+}
