@@ -26,7 +26,7 @@ top="${script%/*/*}"
 # shellcheck source=scripts/lib/progress.sh
 . "$top/scripts/lib/progress.sh"
 
-usual=(checks packages tests java-releases images faults seeds mutants long-tls install)
+usual=(checks packages tests java-releases images hosts faults seeds mutants long-tls install)
 steps=("${usual[@]}" applications kubernetes arm64)
 declare -A purposes=(
   [checks]="formatting, lints, documentation and cargo deny"
@@ -34,6 +34,7 @@ declare -A purposes=(
   [tests]="scripts/test.sh --all, without what the next two steps run"
   [java-releases]="migrations from Java 3.4 to 3.10"
   [images]="the images and the service, with the archive's binary"
+  [hosts]="the archive's binary with glibc 2.17, in Debian 11, and on Debian 12's kernel"
   [faults]="compare faults, with the archive's binary"
   [seeds]="5,000 new seeds of the simulator, and the deeper search of elections"
   [mutants]="the deliberate bugs of the simulator and of the comparison"
@@ -66,6 +67,7 @@ run_step() { # STEP
       ;;
     java-releases) scripts/test-java-releases.sh ;;
     images) with_packaged_binary scripts/test-kubernetes.sh images systemd ;;
+    hosts) with_packaged_binary scripts/test-hosts.sh ;;
     faults) compare_faults ;;
     seeds)
       { ensure_compiler && ensure_rust; } || cannot_run "no C compiler or Rust"

@@ -29,7 +29,7 @@ const SET_UP: &str = r#"
     git init --quiet .
     install -D "$0/scripts/check-release.sh" scripts/check-release.sh
     install -D ../stand-in ../bin/cargo
-    for name in check package simulate {simulate,compare}-mutants test test-{java-releases,kubernetes,applications,arm64}; do
+    for name in check package simulate {simulate,compare}-mutants test test-{java-releases,kubernetes,hosts,applications,arm64}; do
         install ../stand-in scripts/$name.sh
     done
     install -D "$0/scripts/lib/progress.sh" scripts/lib/progress.sh
@@ -85,8 +85,8 @@ fn a_second_run_repeats_only_what_has_not_passed_for_this_commit() {
         return;
     }
     let project = Project::new();
-    let usual = "check.sh package.sh test.sh test-java-releases.sh test-kubernetes.sh zabkeeper \
-                 simulate.sh cargo simulate-mutants.sh compare-mutants.sh cargo cargo cargo";
+    let usual = "check.sh package.sh test.sh test-java-releases.sh test-kubernetes.sh test-hosts.sh \
+                 zabkeeper simulate.sh cargo simulate-mutants.sh compare-mutants.sh cargo cargo cargo";
     project.hook("test.sh", "echo 'failed: storage torn'; exit 101");
     project.check("", 1, &["FAILED tests", "failed: storage torn", "PASSED install"]);
     assert_eq!(project.calls(), usual);

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use zabkeeper::compare::launch::{Implementation, Setup};
 
-use crate::support::server::{Target, java_command, java_home};
+use crate::support::server::{REFERENCE_VERSION, Target, java_command, java_home};
 use crate::support::skip::skip_unless_required;
 
 /// A release that is on this machine.
@@ -26,6 +26,11 @@ impl Release {
         java_home()?; // For the libraries.
         let why = format!("no ZooKeeper {version}: scripts/test-java-releases.sh fetches it");
         Release::find(Target::Java, "zookeeper", version, &why)
+    }
+
+    /// The release that is ported. If it is missing, the calling test counts as skipped.
+    pub fn reference() -> Option<Release> {
+        Some(Release { target: Target::Java, version: REFERENCE_VERSION, dir: java_home()?.into() })
     }
 
     /// A release of zabkeeper. If it is missing, the calling test counts as skipped.

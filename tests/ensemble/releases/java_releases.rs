@@ -77,6 +77,15 @@ fn java_3_10_0_is_replaced_and_put_back_securely_under_load() {
     replace_and_put_back("3.10.0", secured(setup(), &certificates));
 }
 
+/// `scripts/test-hosts.sh` runs this with the archive's binary, among old libraries.
+#[test]
+#[ignore = "a long story: scripts/test.sh --all"]
+fn a_secured_java_ensemble_is_replaced_and_put_back_under_load() {
+    let Some(release) = Release::reference() else { return };
+    let certificates = Certificates::new("both");
+    replace_release_and_put_back(release, secured(setup(), &certificates));
+}
+
 /// A long tick, so that a starting JVM on a busy machine causes no election.
 fn setup() -> ClusterSetup {
     ClusterSetup::new(&[Java; 3]).tick(1000)
@@ -84,6 +93,10 @@ fn setup() -> ClusterSetup {
 
 fn replace_and_put_back(version: &'static str, setup: ClusterSetup) {
     let Some(release) = Release::java(version) else { return };
+    replace_release_and_put_back(release, setup);
+}
+
+fn replace_release_and_put_back(release: Release, setup: ClusterSetup) {
     let mut replacement = Replacement::start(setup, release);
     replacement.upgrade();
     replacement.downgrade();
