@@ -51,7 +51,7 @@ EOF
 
 rows_all=(get8 get1 mixed8 set8 set32 set8-1000 create8 create32 churn8 single set-half connect
     children watch idle-rss idle-sessions reconnect start-empty start-log start-snapshot rss-million snapshot-stall
-    tls-get8 tls-set8 tls-connect tls-idle tls-unfinished browse)
+    tls-get8 tls-set8 tls-connect tls-idle tls-unfinished browse large-host)
 
 root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 rows=${rows_all[*]}
@@ -301,6 +301,35 @@ measure_million() {
     rm -rf "$dir"
 }
 
+# Peak memory on this host, and on a simulated one with 128 processors and huge pages.
+measure_large_host() {
+    local kind=$1 dir=$work/large-host library=$work/preload.so host preload
+    wants large-host || return 0
+    if [[ ! -e $library ]] && ! { grep -qsv '\[never]' /sys/kernel/mm/transparent_hugepage/enabled &&
+        rustc --edition=2024 --crate-type=cdylib -O "$root/tests/hosts/preload.rs" -o "$library"; }; then
+        say "  left out: the row large-host, which needs rustc and transparent huge pages"
+        return 0
+    fi
+    for host in this large; do
+        preload=''
+        [[ $host == this ]] || preload=$library
+        LD_PRELOAD=$preload start_server "$kind" "$dir" 256m
+        first_read "$dir"
+        [[ -z $preload ]] || grep -qF "$preload" "/proc/$server_pid/maps" || die "cannot preload $preload"
+        bench set --sessions 600 --window 1 --count 1800
+        record large-host "600 clients, $host host" MiB less "$kind" "$(peak_mib)"
+        stop_server
+        LD_PRELOAD=$preload start_server "$kind" "$dir" $((1500 * ((million + 999999) / 1000000)))m
+        first_read "$dir"
+        bench create --count "$million" --keep
+        record large-host "$million nodes, $host host" MiB less "$kind" "$(peak_mib)"
+        stop_server
+        rm -rf "$dir"
+    done
+}
+
+peak_mib() { awk '/^VmHWM:/ { printf "%.1f", $2 / 1024 }' "/proc/$server_pid/status"; }
+
 # tls_bench ARG...: a run against the port with TLS.
 tls_bench() {
     local options=(--tls-trust-store "$work/trust.pem")
@@ -453,7 +482,7 @@ for ((pair = 1; pair <= pairs; pair++)); do
         measure_limits
     fi
     [[ $only == limit ]] && continue
-    for stage in measure_load measure_idle measure_million measure_tls measure_browse; do
+    for stage in measure_load measure_idle measure_million measure_large_host measure_tls measure_browse; do
         for kind in "${kinds[@]}"; do
             "$stage" "$kind"
         done
