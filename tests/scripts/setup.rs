@@ -309,4 +309,6 @@ fn a_binary_with_the_systems_libraries_is_not_portable() {
     let commands = format!(r#". "$SCRIPTS/lib/portable.sh"; check_portable {binary:?}"#);
     let outcome = run(&TempDir::new().unwrap(), &commands);
     assert!(outcome.code == 1 && outcome.stderr.contains("libgcc_s.so"), "{outcome:?}");
+    // No dependency may turn the built-in OpenSSL on, because only the system's gets its updates.
+    assert_eq!(outcome.stderr.contains("libcrypto.so"), !cfg!(feature = "vendored-openssl"));
 }
