@@ -9,7 +9,7 @@
 # kerberos   with Kerberos 1.14 in that root: logins of clients and members
 # debian-11  all of these in a Debian 11, and the archive's systemd unit
 # kernel     on Debian 12's kernel in qemu: an ensemble, frozen file systems, and memory with 32 processors
-# openssl    the unit tests of TLS, with the built-in OpenSSL
+# openssl    the unit tests of TLS, and the comparison of certificates with Java, with the built-in OpenSSL
 #
 # Example: ZABKEEPER=/opt/zabkeeper/bin/zabkeeper scripts/test-hosts.sh glibc kernel
 #
@@ -149,7 +149,9 @@ for stage in "${stages[@]}"; do
       test_guest
       ;;
     openssl)
-      ensure_perl || die "cannot get Perl"
+      { ensure_perl && ensure_java && ensure_zookeeper "$target"; } || die "cannot get Perl or Java"
+      unset ZABKEEPER_TEST_BINARY
+      run_tests --features vendored-openssl --test interop tls_setups::
       run_tests --package zabkeeper-net --features vendored-openssl --lib tls::
       ;;
   esac

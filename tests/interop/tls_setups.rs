@@ -27,6 +27,7 @@ use std::time::Instant;
 use zabkeeper::common::config::{Password, TlsSettings, TlsSide};
 use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::common::net::wire::Wire;
+use zabkeeper::tls::built_in_openssl;
 use zabkeeper::tls::context::TlsContext;
 use zabkeeper::tls::diagnosis::diagnose;
 
@@ -37,6 +38,15 @@ use crate::tls::Helper;
 
 const VERSIONS: [&str; 2] = ["TLSv1.3", "TLSv1.2"];
 const DEVIATIONS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/differences.md");
+/// OpenSSL 3.0 refuses these set-ups. The built-in one accepts them, as Java does.
+const VALID_WITH_BUILT_IN: [&str; 6] = [
+    "uri-colon",
+    "uri-user-with-password",
+    "common-name-of-service",
+    "common-name-underscore",
+    "common-names",
+    "root-dotted",
+];
 
 #[test]
 #[ignore = "a long story: scripts/test.sh --all"]
@@ -122,6 +132,12 @@ impl<'a> Setup<'a> {
             &*columns
         else {
             panic!("{line}")
+        };
+        let (verdict, reason) = match built_in_openssl() {
+            Some(_) if VALID_WITH_BUILT_IN.contains(&name) => ("valid", ""),
+            // It refuses most such URIs before our own check does.
+            Some(_) if reason == "forbid its URI" => (verdict, "forbid"),
+            _ => (verdict, reason),
         };
         let settings =
             |store: &str, password: &str, trust: &str, trust_password: &str| TlsSettings {
