@@ -42,10 +42,11 @@ const LINES_MAX: usize = 900;
 const TABLES: &[&str] = &[];
 
 /// The only files with unsafe code.
-const UNSAFE_ALLOWED: [&str; 9] = [
+const UNSAFE_ALLOWED: [&str; 10] = [
     "src/base/common/net/retransmission.rs",
     "src/base/common/os/allocator.rs",
     "src/base/common/os/priority.rs",
+    "src/store/persistence/bus_error.rs",
     "src/store/persistence/mapped_file.rs",
     "src/net/sasl/gssapi/library.rs",
     "src/net/tls/library.rs",

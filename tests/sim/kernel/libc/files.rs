@@ -77,6 +77,10 @@ replace! {
         with(|kernel| kernel.read_file(fd, Some(offset), bytes_mut(start, length))).map(|count| count as isize)
     };
     fn pwrite64(fd: Fd, start: *const c_void, length: usize, offset: usize) -> isize => {
+        // An empty write only waits for a frozen file system, which is not simulated.
+        if length == 0 {
+            return Ok(0);
+        }
         change(|kernel| kernel.write_file(fd, Some(offset), bytes(start, length))).map(|count| count as isize)
     };
     fn pwritev64(fd: Fd, parts: *const libc::iovec, count: c_int, offset: usize) -> isize => {
