@@ -173,16 +173,18 @@ is_running() { # PID
 # Whether a process is a server, ours or Java's. The pid file survives a crash of the machine, and
 # after the boot any program, or one of its threads, may have that number.
 is_server() { # PID
-  local word previous='' has_command='' is_found='' configs=() config directory
+  local word program='' has_command='' is_found='' configs=() config directory
   [[ "$1" =~ ^[1-9][0-9]*$ ]] && grep -qsx "Tgid:[[:space:]]*$1" "/proc/$1/status" || return 1
   while IFS= read -r -d '' word; do
-    if [ -n "$is_found" ]; then
-      [[ "$word" != /* ]] || configs+=("$word")
-    elif [[ "$word" == org.apache.zookeeper.server.*Main ]]; then
+    if [ -z "$program" ]; then
+      program="${word##*/}"
+    elif [[ -n "$is_found$has_command" && "$word" == /* ]]; then
+      configs+=("$word")
+    elif [[ "$program" == java* && "$word" == org.apache.zookeeper.server.*Main ]]; then
       is_found=1
     elif [ "$word" = server ]; then
       has_command=1
-      case "${previous##*/}" in
+      case "$program" in
         zabkeeper* | "$(basename -- "${ZABKEEPER_BIN:-${ZABKEEPER:-zabkeeper}}")") is_found=1 ;;
       esac
     elif [[ -n "$has_command" && "$word" == -Dzookeeper.log.* ]]; then
@@ -190,7 +192,6 @@ is_server() { # PID
     elif [[ "$word" == -Dzookeeper.log.file=zookeeper-*-server-* ]]; then
       is_found=1 # Java's script passes it to any main class.
     fi
-    previous="$word"
   done 2>/dev/null <"/proc/$1/cmdline"
   [ -n "$is_found" ] || return 1
   # Another server of this machine has the number in a pid file of its own, which is newer.

@@ -289,7 +289,9 @@ fn a_stale_pid_file_neither_hinders_a_start_nor_gets_another_process_signalled()
     let (operator, neighbour) = (Operator::new(), Operator::new());
     neighbour.expect(&["start"], 0, "Starting zookeeper ... STARTED\n");
     let mut daemon = Command::new("sh");
-    let mut daemon = daemon.args(["-s", "server"]).stdin(Stdio::piped()).spawn().unwrap();
+    // The arguments of a `grep` or `watch` may name a server.
+    daemon.args(["-s", "zabkeeper", "server", "org.apache.zookeeper.server.quorum.QuorumPeerMain"]);
+    let mut daemon = daemon.stdin(Stdio::piped()).spawn().unwrap();
     fs::create_dir(operator.path("data")).unwrap();
     let leave_behind = |pid: &str| {
         fs::write(operator.pid_file(), pid).unwrap();
