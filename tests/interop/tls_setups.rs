@@ -39,13 +39,12 @@ use crate::tls::Helper;
 const VERSIONS: [&str; 2] = ["TLSv1.3", "TLSv1.2"];
 const DEVIATIONS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/differences.md");
 /// OpenSSL 3.0 refuses these set-ups. The built-in one accepts them, as Java does.
-const VALID_WITH_BUILT_IN: [&str; 6] = [
+const VALID_WITH_BUILT_IN: [&str; 5] = [
     "uri-colon",
     "uri-user-with-password",
     "common-name-of-service",
     "common-name-underscore",
     "common-names",
-    "root-dotted",
 ];
 
 #[test]

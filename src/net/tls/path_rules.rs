@@ -35,7 +35,7 @@ pub(super) fn check(path: &[X509]) -> Result<(), Refusal> {
         let checked = check_key(certificate).and_then(|()| match depth < anchor {
             true => check_signature(&encoded[depth], &[])
                 .and_then(|()| check_extensions(&fields[depth]))
-                .and_then(|()| check_common_name(&fields[depth], &fields[depth + 1..anchor])),
+                .and_then(|()| check_common_name(&fields[depth], &fields[depth + 1..], depth)),
             false => Ok(()),
         });
         checked.map_err(|why| Refusal::Unfit(why).at(depth, certificate))?;
@@ -120,11 +120,12 @@ fn has_qualifiers(policies: &[u8]) -> bool {
 }
 
 /// A common name stands in for a missing host name or address, so name constraints hold for it.
-/// OpenSSL applies them only to the first certificate, and only to a host name with a dot.
-/// `issuers` lacks the trusted certificate: Java ignores its constraints, and lets in `CN=alice`.
+/// Java ignores those of the trusted certificate, the last of `issuers`, and lets in `CN=alice`.
+/// OpenSSL 3.0 applies them to a host name with a dot at depth 0. This does so with any OpenSSL.
 fn check_common_name(
     certificate: &PeerCertificate<'_>,
     issuers: &[PeerCertificate<'_>],
+    depth: usize,
 ) -> Result<(), String> {
     let Some(name) = common_name(certificate.subject) else { return Ok(()) };
     let is_label = |label: &str| {
@@ -141,7 +142,8 @@ fn check_common_name(
         return Ok(());
     }
     let allows = |issuer| is_permitted(issuer, tag, |base| covers(base, &bytes));
-    match issuers.iter().all(allows) {
+    let anchor_counts = depth == 0 && tag == DNS && name.contains('.') && !name.contains('*');
+    match issuers.iter().rev().skip(usize::from(!anchor_counts)).all(allows) {
         true => Ok(()),
         false => Err("the nameConstraints of a CA forbid its common name as a host".to_owned()),
     }
