@@ -33,7 +33,7 @@ declare -A purposes=(
   [packages]="the release build, the archive and the Debian packages"
   [tests]="scripts/test.sh --all, without what the next two steps run"
   [java-releases]="migrations from Java 3.4 to 3.10"
-  [images]="the images and the service, with the archive's binary"
+  [images]="the images and the service, with the Debian package's binary"
   [hosts]="the archive's binary with glibc 2.17, in Debian 11, and on Debian 12's kernel"
   [faults]="compare faults, with the archive's binary"
   [seeds]="5,000 new seeds of the simulator, and the deeper search of elections"
@@ -66,7 +66,10 @@ run_step() { # STEP
         --skip=the_images_and_the_service_run_in_containers
       ;;
     java-releases) scripts/test-java-releases.sh ;;
-    images) with_packaged_binary scripts/test-kubernetes.sh images systemd ;;
+    images)
+      use_debian_binary
+      with_packaged_binary scripts/test-kubernetes.sh images systemd
+      ;;
     hosts) with_packaged_binary scripts/test-hosts.sh ;;
     faults) compare_faults ;;
     seeds)
@@ -85,6 +88,7 @@ run_step() { # STEP
     install) install_from_git ;;
     applications) with_packaged_binary scripts/test-applications.sh ;;
     kubernetes)
+      use_debian_binary
       with_packaged_binary scripts/test-kubernetes.sh chart secured member_tls upgrades rendered \
         rollouts migration memory
       ;;
@@ -116,6 +120,15 @@ build_packages() {
 }
 
 need_packages() { has_passed packages || cannot_run "the step packages has not passed"; }
+
+# The images and the service use the system's libraries, unlike the archive.
+use_debian_binary() {
+  need_packages
+  type -P dpkg-deb >/dev/null || cannot_run "no dpkg-deb"
+  dpkg-deb --extract "$results"/package/zookeeper_*.deb "$results/unpacked/debian"
+  binary="$results/unpacked/debian/usr/bin/zabkeeper"
+  check_version "$binary"
+}
 
 with_packaged_binary() { # SCRIPT ARGUMENT...
   local status=0 last

@@ -11,12 +11,13 @@ use crate::Outcome;
 const STAND_IN: &str = r#"#!/bin/bash
 set -e
 name=${0##*/}
-[ "$1" = version ] || echo "$name" >>"$HOME/calls"
+[[ $1 == version || $name == dpkg-deb ]] || echo "$name" >>"$HOME/calls"
 [ ! -e "$HOME/$name.hook" ] || . "$HOME/$name.hook"
 case "$name $1" in
 "zabkeeper version") echo "3.9.4-zabkeeper-1.0.0-g$(git rev-parse --short=12 HEAD)$suffix, built" ;;
 "zabkeeper compare") echo "{\"cases\": [$cases]}" >"$4" && [ -z "$cases" ] ;;
 "cargo install") install -D "$0" "${!#}/bin/zabkeeper" ;;
+"dpkg-deb --extract") install -D "$0" "$3/usr/bin/zabkeeper" ;;
 "package.sh --output")
     install -D "$0" target/bin/zabkeeper
     install -D /dev/null "$2/zookeeper.deb"
@@ -29,6 +30,7 @@ const SET_UP: &str = r#"
     git init --quiet .
     install -D "$0/scripts/check-release.sh" scripts/check-release.sh
     install -D ../stand-in ../bin/cargo
+    install ../stand-in ../bin/dpkg-deb
     for name in check package simulate {simulate,compare}-mutants test test-{java-releases,kubernetes,hosts,applications,arm64}; do
         install ../stand-in scripts/$name.sh
     done
@@ -87,6 +89,8 @@ fn a_second_run_repeats_only_what_has_not_passed_for_this_commit() {
     let project = Project::new();
     let usual = "check.sh package.sh test.sh test-java-releases.sh test-kubernetes.sh test-hosts.sh \
                  zabkeeper simulate.sh cargo simulate-mutants.sh compare-mutants.sh cargo cargo cargo";
+    project.hook("test-kubernetes.sh", "[[ $ZABKEEPER == */debian/* ]]");
+    project.hook("test-hosts.sh", "[[ $ZABKEEPER == */unpacked/bin/* ]]");
     project.hook("test.sh", "echo 'failed: storage torn'; exit 101");
     project.check("", 1, &["FAILED tests", "failed: storage torn", "PASSED install"]);
     assert_eq!(project.calls(), usual);
