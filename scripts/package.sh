@@ -19,7 +19,7 @@
 # say that they have none. SOURCE_DATE_EPOCH as for all reproducible builds; without it the time of the
 # last commit counts.
 #
-# Example: scripts/package.sh --binary target/optimized/zabkeeper --output dist
+# Example: scripts/package.sh --only debian --binary target/optimized/zabkeeper --output dist
 set -euo pipefail
 # The same permissions and the same order of names, whoever builds.
 umask 022
@@ -376,7 +376,10 @@ if [ "$only" != debian ]; then
     (cd "$top" && build_portable "$machine-unknown-linux-gnu" --target-dir "$target/portable")
   fi
   use_binary "${given_binary:-$target/portable/$machine-unknown-linux-gnu/dist/zabkeeper}"
-  [ -n "$given_binary" ] || check_portable "$binary"
+  if [ -z "$system_libraries" ] && ! check_portable "$binary"; then
+    [ -n "$given_binary" ] || exit 1
+    echo "WARNING: this archive does not start on older systems. See scripts/optimize.sh --portable." >&2
+  fi
   make_binary "$name.debug"
   make_archive
   report_needs "the archive"
@@ -395,5 +398,7 @@ if [[ -z $given_binary || -n $only ]]; then
   make_binary "zookeeper-$version-debian-$machine.debug"
 fi
 make_debian_packages
+[[ $(other_libraries "$binary") == *libcrypto* ]] ||
+  echo "WARNING: these Debian packages have a built-in OpenSSL, which the system's updates do not fix." >&2
 [ -n "${DEBEMAIL:-}" ] || echo "The Debian packages name no maintainer. To publish them, set DEBFULLNAME and DEBEMAIL." >&2
 report_needs "the Debian packages"
