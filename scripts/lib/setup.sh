@@ -96,7 +96,7 @@ ensure_compiler() {
   if has_old_openssl; then
     note "this system's OpenSSL is older than 3, so the binary gets its own"
     # shellcheck disable=SC2034 # For the callers.
-    openssl_flag=--features=zabkeeper/vendored-openssl
+    openssl_flag=--features=vendored-openssl
     ensure_perl
   fi
 }

@@ -290,7 +290,7 @@ fn a_long_step_reports_its_progress_and_keeps_its_exit_code() {
 #[test]
 fn only_a_system_with_an_old_openssl_builds_its_own() {
     let dir = TempDir::new().unwrap();
-    let vendored = "--features=zabkeeper/vendored-openssl\n";
+    let vendored = "--features=vendored-openssl\n";
     for (system, expected) in [
         ("pkg-config() { true; }", "\n"),
         ("pkg-config() { [ $1 = --modversion ] && echo 1.1.1w; }", vendored),
