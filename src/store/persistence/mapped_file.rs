@@ -56,7 +56,7 @@ const STEP_BYTES_MIN: u64 = 64 << 10;
 /// The most zeros that one sync writes. A short log gets no more than its own length.
 const ZEROS_BYTES_MAX: u64 = 256 << 10;
 /// For larger batches, writing each block twice costs more than the journal.
-const ZEROS_BATCH_BYTES_MAX: u64 = 16 << 10;
+const ZEROS_BATCH_BYTES_MAX: u64 = 64 << 10;
 const PAGE_BYTES: u64 = 4096;
 /// How much of the file is mapped at once. Written pages count as resident memory meanwhile.
 const WINDOW_BYTES_MAX: u64 = 4 << 20;
