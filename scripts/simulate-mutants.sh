@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Does the simulator find deliberate bugs? See docs/internals/simulator.md. `--help` lists the options.
+# Does the simulator find deliberate bugs? See tests/sim/README.md. `--help` lists the options.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 # shellcheck source=scripts/lib/setup.sh

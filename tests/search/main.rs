@@ -1,5 +1,5 @@
 //! Searches all orders of events in the elections of three voters, up to the start of the next epoch.
-//! `docs/internals/testing.md` says what that covers.
+//! `tests/README.md` says what that covers.
 //!
 //! `voter` drives the shipped state machines, `ensemble` has the steps and the rules, and `search` visits
 //! the states.

@@ -1,5 +1,5 @@
 //! The simulator: whole servers and their clients in one process, one thread at a time, from a seed.
-//! `docs/internals/simulator.md` describes it, and `scripts/simulate.sh` runs it.
+//! `README.md` describes it, and `scripts/simulate.sh` runs it.
 //!
 //! - `kernel` is the operating system that they run on.
 //! - `world` sets up an ensemble, disturbs it, and checks it.
