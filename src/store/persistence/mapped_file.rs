@@ -510,9 +510,14 @@ mod tests {
         file.method = Method::Map;
         file.append(&[1; 16], 0).unwrap();
         // The second mark crosses into a new page.
-        for (end, zeroed_to) in
-            [(40_000, 0), (40_970, 81_920), (50_000, 81_920), (999_000, 81_920), (999_100, 1 << 20)]
-        {
+        for (end, zeroed_to) in [
+            (80_000, 0),
+            (81_930, 163_840),
+            (140_000, 163_840),
+            (170_000, 339_968),
+            (999_000, 339_968),
+            (999_100, 1 << 20),
+        ] {
             file.append(&vec![1; end - file.position() as usize], MARK_BYTES).unwrap();
             file.sync().unwrap();
             assert_eq!(file.zeroed_to, zeroed_to, "{end}");
