@@ -157,7 +157,7 @@ fn a_server_of_another_user_is_neither_started_twice_nor_taken_for_ended() {
     }
     let installation = Installation::new();
     let mut server = Command::new("sh");
-    server.args(["-s", "org.apache.zookeeper.server.quorum.QuorumPeerMain"]);
+    server.arg0("java").args(["-s", "org.apache.zookeeper.server.quorum.QuorumPeerMain"]);
     let mut server = server.stdin(std::process::Stdio::piped()).spawn().unwrap();
     let pid_file = installation.home.path().join("my data/zookeeper_server.pid");
     fs::write(&pid_file, server.id().to_string()).unwrap();
