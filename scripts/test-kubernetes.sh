@@ -15,8 +15,8 @@
 #
 # It covers these cases:
 #
-# - an installation, rolling upgrades, an upgrade from the chart of 0.2.1, and the refusal of unsafe
-#   upgrades,
+# - an installation, rolling upgrades, upgrades from the charts of 0.2.1 and 0.3.0, and the refusal
+#   of unsafe upgrades,
 # - the loss of the leader's pod, of all pods at once, and of a volume,
 # - growing from three members to five and back, and an observer,
 # - renewed certificates with SASL and backups, and TLS only between the members,

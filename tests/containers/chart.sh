@@ -11,11 +11,11 @@ in_pod() { kubectl exec "zk-$1" --container server -- "${@:2}"; }
 srvr() { in_pod "$1" zabkeeper four-letter-word 127.0.0.1 2181 srvr; }
 containers() { kubectl get pods --selector=app.kubernetes.io/component=server --output=jsonpath='{..containerID}'; }
 
-# The chart of the last release, in $WORK/old.
-old_chart() {
-  mkdir -p "$WORK/old"
-  git archive 4124d8ca "$chart" conf | tar -x -C "$WORK/old"
-  echo "$WORK/old/$chart"
+# Prints the path of an earlier release's chart.
+old_chart() { # COMMIT
+  mkdir -p "$WORK/$1"
+  git archive "$1" "$chart" conf | tar -x -C "$WORK/$1"
+  echo "$WORK/$1/$chart"
 }
 
 await_members() { # VOTERS [OBSERVERS]

@@ -117,13 +117,15 @@ END
   [[ $(grep '^  selector: {' <<<"$both" | sort -u | wc -l) == 2 ]]
 }
 
-# With --reuse-values the last release's defaults take the place of this one's.
+# With --reuse-values an earlier release's defaults take the place of this one's.
 check_reused_values() {
-  local options=(--is-upgrade --set "$1,superUser.secretName=a")
+  local release options=(--is-upgrade --set "$1,superUser.secretName=a")
   cp -a "$chart" "$WORK/reused"
-  cp "$(old_chart)/values.yaml" "$WORK/reused"
   helm template "$chart" "${options[@]}" >"$WORK/rendered.yaml"
-  helm template "$WORK/reused" "${options[@]}" | diff "$WORK/rendered.yaml" -
+  for release in 4124d8ca d5149d83; do
+    cp "$(old_chart "$release")/values.yaml" "$WORK/reused"
+    helm template "$WORK/reused" "${options[@]}" | diff "$WORK/rendered.yaml" -
+  done
 }
 
 check_rules() {
