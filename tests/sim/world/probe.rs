@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use zabkeeper::client::{ClientError, SessionCredentials, ZooKeeper, four_letter_word};
-use zabkeeper::proto::{Acl, CreateMode, Zxid};
+use zabkeeper::proto::{Acl, CreateMode, SessionId, Zxid};
 
 use super::ensemble::Ensemble;
 use super::members::Sid;
@@ -60,6 +60,14 @@ pub fn lock_holder(ensemble: &Ensemble, sid: Sid, timeout: Nanos) -> ZooKeeper {
         zk.create(&path, None, &Acl::open_unsafe(), CreateMode::Ephemeral).map(|_| zk)
     });
     holder.unwrap_or_else(|error| fail("progress", &format!("no lock at zk{sid}: {error}")))
+}
+
+/// Whether the znode of a [`lock_holder`] exists.
+pub fn has_lock(ensemble: &Ensemble, sid: Sid, holder: SessionId) -> bool {
+    let (server, wait) = (ensemble.servers[&sid].address(), progress::bound(&ensemble.settings));
+    in_session(server, duration(wait), |zk| zk.exists(&format!("/lock-{holder}"), false))
+        .unwrap_or_else(|error| fail("progress", &format!("no read at zk{sid}: {error}")))
+        .is_some()
 }
 
 /// Runs `work` in a session of its own.

@@ -6,6 +6,8 @@ mod measures;
 
 use std::collections::BTreeSet;
 
+use zabkeeper::proto::SessionId;
+
 pub use case::Case;
 use measures::{Measure, Run};
 
@@ -56,18 +58,10 @@ fn run(ensemble: &mut Ensemble, case: &Case, failover: JavaFailover) -> Run {
     drop(dying);
 
     let sick = case.strike(ensemble);
-    let (ended_at, bound) = (kernel::now(), progress::bound(&ensemble.settings));
-    // A leader without a quorum may decide on an expiry in vain.
-    let line = format!("Expiring session {dead},");
-    let last_expiry = || log::times_since(since, &line).first().map(|(_, at)| *at);
-    let is_over =
-        || last_expiry().is_some_and(|at| clients.are_served_since(at.max(ended_at + SECOND)));
-    if !ensemble.wait_until(bound, is_over) {
-        fail("progress", "after the faults a client is not served, or a dead one keeps its lock");
-    }
-    // A lock is free when a quorum has committed that, which the next write shows.
-    let (expired_at, leaders) = (last_expiry().unwrap(), log::leaders_since(since));
+    let expired_at = await_expiry(ensemble, &clients, dead, since);
+    let leaders = log::leaders_since(since);
     let records = clients.finish(ensemble);
+    // A lock is free when a quorum has committed that, which the next write shows.
     let writes = records.iter().filter(|it| it.writes).flat_map(|it| &it.answers);
     let next_write = writes.filter(|it| it.asked_at > expired_at).map(|it| it.at).min();
     let answers = records.iter().filter(|it| it.writes).flat_map(|it| &it.answers);
@@ -84,6 +78,32 @@ fn run(ensemble: &mut Ensemble, case: &Case, failover: JavaFailover) -> Run {
         has_new_leader: !leaders.is_empty(),
         tick: ensemble.settings.tick,
     }
+}
+
+/// Waits until the clients are served and the dead one has no lock. Returns when its session expired.
+fn await_expiry(
+    ensemble: &mut Ensemble,
+    clients: &SteadyClients,
+    dead: SessionId,
+    since: Nanos,
+) -> Nanos {
+    let (ended_at, bound) = (kernel::now(), progress::bound(&ensemble.settings));
+    let line = format!("Expiring session {dead},");
+    let last_expiry = || log::times_since(since, &line).first().map(|(_, at)| *at);
+    let is_over =
+        || last_expiry().is_some_and(|at| clients.are_served_since(at.max(ended_at + SECOND)));
+    if !ensemble.wait_until(bound, is_over) {
+        fail("progress", "after the faults a client is not served, or a dead one keeps its lock");
+    }
+    let expired_at = last_expiry().unwrap();
+    // A leader without a quorum may decide on an expiry that its successor never sees.
+    if let Some(&(leader, led_at)) = log::leaders_since(expired_at).first()
+        && probe::has_lock(ensemble, leader, dead)
+    {
+        count("expiries that the next leader had to repeat");
+        return await_expiry(ensemble, clients, dead, led_at);
+    }
+    last_expiry().unwrap()
 }
 
 /// Nothing remains of the last run.
