@@ -86,6 +86,11 @@ impl Case {
         self.timeout_ms * MILLISECOND
     }
 
+    /// That of each fault.
+    pub fn length(&self) -> Nanos {
+        self.length_ms * MILLISECOND
+    }
+
     /// Whether another member may do better than the leader. It cannot if all are equally sick.
     pub fn may_move_leader(&self) -> bool {
         match self.kind {
@@ -99,6 +104,11 @@ impl Case {
     /// Whether the leader cannot know that it still leads.
     pub fn cuts_leader_off(&self) -> bool {
         self.kind == Kind::Loss && self.target != Target::Follower && self.length_ms > SILENCE_MS
+    }
+
+    /// Whether the others cannot replace that leader either.
+    pub fn isolates_all(&self) -> bool {
+        self.cuts_leader_off() && self.target == Target::All
     }
 
     /// Returns the members that serve, the leader first.
@@ -132,7 +142,7 @@ impl Case {
 
     /// Returns after the last fault, with the members that had one.
     pub fn strike(&self, ensemble: &mut Ensemble) -> BTreeSet<Sid> {
-        let (length, mut sick) = (self.length_ms * MILLISECOND, BTreeSet::new());
+        let (length, mut sick) = (self.length(), BTreeSet::new());
         for round in 0..self.rounds {
             ensemble.wait(if round == 0 { self.delay_ms } else { self.pause_ms } * MILLISECOND);
             for sid in self.target.members(ensemble) {

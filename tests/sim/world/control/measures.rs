@@ -4,6 +4,7 @@
 //! in `docs/reference/differences.md`.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use super::case::Case;
 use crate::kernel::{MILLISECOND, Nanos};
@@ -16,6 +17,8 @@ pub struct Run {
     pub since: Nanos,
     /// The members that had a fault.
     pub sick: BTreeSet<Sid>,
+    /// The leader and the time of the fault, if no member could reach another.
+    pub isolated_leader: Option<(Sid, Range<Nanos>)>,
     /// From a client's death until another one could take its lock.
     pub dead_lock: Nanos,
     pub has_new_leader: bool,
@@ -88,7 +91,7 @@ impl Run {
         let is_other = |sid: &Sid| !self.sick.contains(sid);
         match measure {
             Measure::WriteGapMs => self.gap_ms(&self.answers(true), |_| true),
-            Measure::ReadGapMs => self.gap_ms(&self.answers(false), |_| true),
+            Measure::ReadGapMs => self.read_gap_ms(),
             Measure::ReaderWaitMs => self.reader_wait_ms(|_| true),
             Measure::ReaderWaitAtOthersMs => self.reader_wait_ms(is_other),
             Measure::StaleReadMs => self.stale_read_ms(),
@@ -120,6 +123,16 @@ impl Run {
         let pairs =
             answers.windows(2).filter(|pair| pair[1].at > self.since && counts(&pair[0].sid));
         pairs.map(|pair| pair[1].at - pair[0].at).fold(0, u64::max) / MILLISECOND
+    }
+
+    /// Reads wait on purpose at a leader that is cut off. Java's answers them for up to a tick after
+    /// its followers have stopped, so only the other members are compared.
+    fn read_gap_ms(&self) -> u64 {
+        let mut answers = self.answers(false);
+        if let Some((leader, fault)) = &self.isolated_leader {
+            answers.retain(|answer| answer.sid != *leader || !fault.contains(&answer.at));
+        }
+        self.gap_ms(&answers, |_| true)
     }
 
     fn reader_wait_ms(&self, counts: impl Fn(&Sid) -> bool) -> u64 {

@@ -58,6 +58,7 @@ fn run(ensemble: &mut Ensemble, case: &Case, failover: JavaFailover) -> Run {
     drop(dying);
 
     let sick = case.strike(ensemble);
+    let ended_at = kernel::now();
     let expired_at = await_expiry(ensemble, &clients, dead, since);
     let leaders = log::leaders_since(since);
     let records = clients.finish(ensemble);
@@ -74,6 +75,9 @@ fn run(ensemble: &mut Ensemble, case: &Case, failover: JavaFailover) -> Run {
         records,
         since,
         sick,
+        isolated_leader: case
+            .isolates_all()
+            .then(|| (serving[0], ended_at - case.length()..ended_at)),
         dead_lock: freed_at - since,
         has_new_leader: !leaders.is_empty(),
         tick: ensemble.settings.tick,
