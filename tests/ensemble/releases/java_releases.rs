@@ -188,7 +188,8 @@ fn java_3_10_0_is_rehearsed() {
 /// On a member, with a recording that has a watch event.
 fn rehearse(version: &'static str, setup: ClusterSetup) {
     let Some(release) = Release::java(version) else { return };
-    let mut cluster = prepare(setup, &release);
+    // The tests' servers have this as a flag, and the rehearsal fails if it would be lost.
+    let mut cluster = prepare(setup.conf("extendedTypesEnabled=true"), &release);
     start_with_leader_3(&mut cluster);
     let node = cluster.node(2);
     create(&mut node.session(), "/app", b"1");
