@@ -5,8 +5,8 @@
 //! server to server. Checked while it runs: every later read of a client sees its acknowledged
 //! writes. An unanswered write may count or not, but a write that was not sent never does. After a
 //! sync no read is older than any write that any client was acknowledged before the sync, unless
-//! leaders are paused or cut off. Checked afterwards: no acknowledged write is lost, and no session
-//! has expired.
+//! leaders are paused or cut off, or Java's leader answers. Checked afterwards: no acknowledged
+//! write is lost, and no session has expired.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant, SystemTime};
 
-use zabkeeper::client::{ClientError, SessionCredentials, ZooKeeper};
+use zabkeeper::client::{ClientError, SessionCredentials, ZooKeeper, four_letter_word};
 use zabkeeper::proto::{Acl, CreateMode, Zxid};
 
 use crate::harness::cluster::{Cluster, ELECTION_TIMEOUT};
@@ -144,6 +144,13 @@ fn number(client: &mut ZooKeeper, index: usize) -> Result<u64, ClientError> {
         Err(ClientError::Code(zabkeeper::proto::Code::NoNode)) => Ok(0),
         Err(error) => Err(error),
     }
+}
+
+/// Java's leader treats the `sync` of its own clients as a read, and may apply a write after a
+/// follower has acknowledged it to another client.
+fn is_java_leader(server: SocketAddr) -> bool {
+    four_letter_word(server, "srvr", ELECTION_TIMEOUT)
+        .is_ok_and(|answer| answer.contains("Mode: leader") && !answer.contains("zabkeeper"))
 }
 
 struct Writer<'a> {
@@ -285,7 +292,7 @@ impl<'a> Writer<'a> {
                 client.sync("/")?;
                 let found = number(client, other)?;
                 assert!(
-                    found >= wanted || !self.shared.is_sync_exact,
+                    found >= wanted || !self.shared.is_sync_exact || is_java_leader(self.server()),
                     "stale: {found} of writer {other} after {wanted}, at {}",
                     self.server()
                 );
