@@ -278,7 +278,7 @@ new_ca narrow narrow 'nameConstraints=critical,permitted;DNS:example.org'
 issue root-inside narrow "$CA\nsubjectAltName=DNS:a.example.org" && trust=narrow.crt setup root-inside valid
 trust=narrow.crt leaf root-outside narrow subjectAltName=DNS:a.other.org 'stricter:name constraints of a trusted' nameConstraints
 trust=narrow.crt subject=/CN=john.doe leaf root-dotted narrow '' 'stricter:name constraints of a trusted' nameConstraints
-for name in alice localhost '*.other.org' ::1; do
+for name in alice localhost '*.other.org' ::1 john-.doe john.doe-; do
   trust=narrow.crt subject=/CN=$name leaf "root-common-name-${name//[*:]/}" narrow '' valid
 done
 

@@ -142,7 +142,8 @@ fn check_common_name(
         return Ok(());
     }
     let allows = |issuer| is_permitted(issuer, tag, |base| covers(base, &bytes));
-    let anchor_counts = depth == 0 && tag == DNS && name.contains('.') && !name.contains('*');
+    let is_host = name.split('.').all(|label| !label.contains('*') && !label.ends_with('-'));
+    let anchor_counts = depth == 0 && tag == DNS && name.contains('.') && is_host;
     match issuers.iter().rev().skip(usize::from(!anchor_counts)).all(allows) {
         true => Ok(()),
         false => Err("the nameConstraints of a CA forbid its common name as a host".to_owned()),
