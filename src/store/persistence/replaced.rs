@@ -35,7 +35,7 @@
 //! - Nothing is touched unless the remaining files reach the cut. Java notices afterwards, and ends
 //!   the process (exit code 13).
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;
@@ -156,7 +156,6 @@ impl FileTxnSnapLog {
             return Ok(FileSnap::new(disk, self.snap_dir().to_owned(), self.snap_log().mode()));
         }
         disk.create_dir_all(&folder).at("create", &folder)?;
-        disk.sync_dir(self.snap_dir()).at("sync", self.snap_dir())?;
         for left in disk.list(&folder).at("list", &folder)? {
             let path = folder.join(left);
             disk.remove(&path).at("remove", &path)?;
@@ -196,8 +195,7 @@ impl FileTxnSnapLog {
         let Some(new) = sort_data_dir(disk, &folder, SNAPSHOT_FILE_PREFIX)?.pop() else {
             return Ok(());
         };
-        // The newest log must keep its length after a power failure. Older logs were synced before
-        // it began.
+        // The newest log must keep its length after a power failure.
         if let Some(newest) = sort_data_dir(disk, self.data_log_dir(), LOG_FILE_PREFIX)?.last() {
             disk.sync_file(&newest.path).at("sync", &newest.path)?;
         }
@@ -205,6 +203,10 @@ impl FileTxnSnapLog {
         let number = next_set_number(disk, self.data_log_dir(), self.snap_dir())?;
         lines.push(format!("{PLAN_SET_PREFIX}{number}"));
         lines.extend(self.in_place()?);
+        // Purged files are not listed, so they must not come back. This makes the folder durable too.
+        for dir in BTreeSet::from([self.snap_dir(), self.data_log_dir()]) {
+            disk.sync_dir(dir).at("sync", dir)?;
+        }
         let (path, temporary) = (folder.join(PLAN_FILE), folder.join("plan.tmp"));
         let write = || {
             let mut file = disk.create(&temporary)?;
@@ -245,11 +247,10 @@ impl FileTxnSnapLog {
         }
         let _lock = disk.lock_dir(self.snap_dir()).at("lock", self.snap_dir())?;
         let plan = read_text(disk, &path)?;
-        let listed: HashSet<&str> = plan.lines().collect();
         let name = plan.split(' ').next().unwrap_or_default();
         let (from, to) = (folder.join(name), self.snap_dir().join(name));
         let in_place = self.in_place()?;
-        let unlisted = in_place.iter().find(|line| !listed.contains(line.as_str()));
+        let unlisted = find_unlisted(&plan, &in_place);
         let zxid = zxid_from_name(name, SNAPSHOT_FILE_PREFIX);
         let (Some(zxid), None, true) = (zxid, unlisted, disk.exists(&from) || disk.exists(&to))
         else {
@@ -300,6 +301,23 @@ impl FileTxnSnapLog {
         }
         if last == zxid { Ok(()) } else { Err(PersistenceError::NothingToTruncate) }
     }
+}
+
+/// The first of these lines that shows a change since the plan was written.
+///
+/// A log gives up its padding without a sync, so a power failure may make it longer again. That is no
+/// change, because programs append only to the newest log, which is the plan's last line.
+fn find_unlisted<'a>(plan: &str, in_place: &'a [String]) -> Option<&'a String> {
+    fn log_and_length(line: &str) -> Option<(&str, u64)> {
+        let (name, length) = line.rsplit_once(' ').filter(|_| line.starts_with(LOG_FILE_PREFIX))?;
+        Some((name, length.parse().ok()?))
+    }
+    let listed: HashSet<_> = plan.lines().collect();
+    let older_logs: HashMap<_, _> = plan.lines().rev().skip(1).filter_map(log_and_length).collect();
+    let is_padded = |(name, length)| older_logs.get(name).is_some_and(|before| length > *before);
+    in_place.iter().find(|line| {
+        !listed.contains(line.as_str()) && !log_and_length(line).is_some_and(is_padded)
+    })
 }
 
 /// The result of a call for a listed file; `None` if that file has been removed since.
@@ -695,6 +713,45 @@ mod tests {
                     }
                 },
             );
+        }
+    }
+
+    #[test]
+    fn only_an_older_log_may_be_longer_than_in_the_plan() {
+        let plan = "snapshot.9 50\ncurrentEpoch 1\nsnapshot.0 50\nlog.1 50\nlog.6 50";
+        let is_change = |line: &str| find_unlisted(plan, &[line.to_owned()]).is_some();
+        assert!(!["log.1 50", "log.1 99", "log.6 50"].into_iter().any(is_change));
+        for line in ["log.1 49", "log.6 99", "log.2 99", "snapshot.0 99", "currentEpoch 2"] {
+            assert!(is_change(line), "{line}");
+        }
+    }
+
+    /// Neither the release of a log's padding nor a purge is synced.
+    #[test]
+    fn what_a_power_failure_brings_back_is_not_taken_for_another_programs_work() {
+        for purges in [false, true] {
+            let open = |disk: &SimDisk| {
+                let (disk, options) = (Arc::new(disk.clone()), SnapLogOptions::default());
+                FileTxnSnapLog::new(disk, Path::new("/log"), Path::new("/data"), options).unwrap()
+            };
+            let disk = SimDisk::default();
+            let mut store = fill(open(&disk), &[8]);
+            store.roll_log().unwrap();
+            store.append(&entry(10)).unwrap();
+            store.commit().unwrap();
+            let (replacement, tree) = (store.begin_replacement().unwrap(), FakeTree::with(1..=4));
+            replacement.serialize(Zxid(4), &Sessions::new(), &mut FakeSource::new(&tree)).unwrap();
+            let older = Path::new("/log/version-2/log.6");
+            if purges {
+                disk.sync_file(older).unwrap();
+                disk.remove(Path::new("/log/version-2/log.1")).unwrap();
+                disk.remove(Path::new("/data/version-2/snapshot.0")).unwrap();
+            }
+            store.write_plan().unwrap();
+            let after = disk.after_power_loss(Unsynced::Lost);
+            assert!(purges || after.read(older).unwrap().len() > disk.read(older).unwrap().len());
+            open(&after).resume_replacement().unwrap();
+            assert_eq!(names(&after, "/data/version-2"), ["snapshot.4"], "{purges}");
         }
     }
 
