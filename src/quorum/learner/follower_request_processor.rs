@@ -17,7 +17,7 @@ use crate::metrics::WriteStage;
 use crate::proto::OpCode;
 use crate::server::chain::request_processor::RequestProcessor;
 use crate::server::request::Request;
-use crate::server::state::intake::FirstStage;
+use crate::server::state::intake::{FirstStage, take_superseded};
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::zab::pending_queries::Requester;
 
@@ -40,28 +40,29 @@ impl FirstStage for FollowerRequestProcessor {
             count += i64::from(request.count());
         }
         let is_alone = self.server.intake().admission().in_process() <= count;
-        if !queue(&self.queries, &*self.next, requests) {
-            return;
-        }
+        let Some(superseded) = queue(&self.queries, &*self.next, requests) else { return };
+        self.server.intake().drop_all(superseded);
         // A lone request saves a switch of threads. Under load one `sendmsg` for many saves more.
         let link = self.queries.link();
         if is_alone { link.flush() } else { link.leave_to_thread() }
     }
 }
 
-/// Gives all requests to `next`, and queues those that wait for a commit for the leader. Returns
-/// whether there were any of these.
+/// Gives the requests to `next`, and queues those that wait for a commit for the leader. Returns `None`
+/// if there were none of these, and otherwise the requests that must be dropped instead.
 #[expect(clippy::vec_box, reason = "requests travel boxed")]
 fn queue(
     queries: &LeaderQueries,
     next: &dyn RequestProcessor,
     mut requests: Vec<Box<Request>>,
-) -> bool {
+) -> Option<Vec<Request>> {
+    let mut superseded = Vec::new();
     let is_forwarded = requests.iter().any(|request| request.needs_commit());
     if is_forwarded {
         // Both under the link's lock. So a request precedes its commit, and `next` has the leader's
         // order even if two threads submit for one session.
         queries.link().queue(|out| {
+            superseded = take_superseded(&mut requests);
             let mut syncs = Vec::new();
             for request in requests.iter_mut().filter(|request| request.needs_commit()) {
                 if request.body.op_code() == Some(OpCode::Sync) {
@@ -76,7 +77,7 @@ fn queue(
     }
     // Reads, or the link is closed: the end of the role then finds the requests unanswered.
     next.process_requests(&mut requests);
-    is_forwarded
+    is_forwarded.then_some(superseded)
 }
 
 /// Whether only the leader can decide it.
@@ -165,7 +166,7 @@ mod tests {
                 let (queries, next, link) = (&queries, &next, &link);
                 scope.spawn(move || {
                     for cxid in thread * 500..(thread + 1) * 500 {
-                        assert!(queue(queries, next, vec![write(cxid)]));
+                        assert!(queue(queries, next, vec![write(cxid)]).is_some());
                         if thread == 0 { link.leave_to_thread() } else { link.flush() }
                     }
                 });
@@ -184,7 +185,7 @@ mod tests {
     fn reads_and_requests_without_a_leader_reach_the_next_stage() {
         let (link, _sender, _leader) = pair(false);
         let (queries, next) = (LeaderQueries::new(&link), Next::default());
-        assert!(!queue(&queries, &next, vec![Box::new(request(RequestBody::Ping))]));
+        assert!(queue(&queries, &next, vec![Box::new(request(RequestBody::Ping))]).is_none());
         link.close();
         queue(&queries, &next, vec![write(1), write(2)]);
         assert_eq!(*next.0.lock().unwrap(), [0, 1, 2]);

@@ -20,6 +20,7 @@ use crate::prep::{PrepContext, PrepRequest, PrepState, TrackedSessions, prepare}
 use crate::proto::TxnLogEntry;
 use crate::request::Request;
 use crate::request_body::RequestBody;
+use crate::state::intake::take_superseded;
 use crate::state::zookeeper_server::ZooKeeperServer;
 
 /// The number of requests to take from the queue at once. [`GuardBudget`] decides how many of them
@@ -57,6 +58,10 @@ fn run(
         server.metrics().prep_processor_queue_size.add(requests.len() as i64 + 1);
         batch.push(request);
         batch.extend(requests.try_iter().take(BATCH_MAX - 1));
+        server.intake().drop_all(take_superseded(&mut batch));
+        if batch.is_empty() {
+            continue;
+        }
         if let Some(ensemble) = server.role().ensemble().filter(|_| state.options.reconfig_enabled)
             && batch.iter().any(|request| matches!(request.body, RequestBody::Reconfig(_)))
         {

@@ -163,7 +163,8 @@ impl CnxnTable {
     /// Binds the session to this connection (`addSession`), and closes any other connection of the
     /// session: if two reconnect at once, the earlier one is closed.
     pub fn add_session(&self, id: SessionId, cnxn: &Arc<ServerCnxn>) {
-        let earlier = self.by_session.lock().insert(id, Arc::clone(cnxn));
+        let earlier =
+            self.by_session.lock().insert(id, Arc::clone(cnxn)).inspect(|it| it.lose_session());
         if let Some(earlier) = earlier {
             earlier.set_stale();
             earlier.close();
@@ -172,7 +173,7 @@ impl CnxnTable {
 
     /// Closes the connection of a session (`closeSession`). Returns false if there is none.
     pub fn close_session(&self, id: SessionId) -> bool {
-        let cnxn = self.by_session.lock().remove(&id);
+        let cnxn = self.by_session.lock().remove(&id).inspect(|it| it.lose_session());
         match cnxn {
             Some(cnxn) => {
                 cnxn.set_stale();

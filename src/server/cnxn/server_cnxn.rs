@@ -84,6 +84,7 @@ pub struct ServerCnxn {
     is_stale: AtomicBool,
     /// Whether a request was dropped, so that all later ones must be dropped too.
     is_invalid: AtomicBool,
+    has_lost_session: AtomicBool,
     /// A copy of the outbox's flag. Each packet reads it, without the outbox's lock.
     is_established: AtomicBool,
     /// Whether it is in the list of connections that the applying thread will flush. Only that
@@ -121,6 +122,7 @@ impl ServerCnxn {
             packets_received: AtomicU64::new(0),
             is_stale: AtomicBool::new(false),
             is_invalid: AtomicBool::new(false),
+            has_lost_session: AtomicBool::new(false),
             is_established: AtomicBool::new(false),
             awaits_flush: AtomicBool::new(false),
             has_read_only: AtomicBool::new(true),
@@ -291,6 +293,16 @@ impl ServerCnxn {
         let is_first = !self.is_stale.swap(true, Ordering::SeqCst);
         self.gate.close();
         is_first
+    }
+
+    /// Whether its session has ended, or has gone to another connection.
+    pub fn has_lost_session(&self) -> bool {
+        self.has_lost_session.load(Ordering::Acquire)
+    }
+
+    /// Call it under the lock of the sessions' connections, so before the next one can send a request.
+    pub(super) fn lose_session(&self) {
+        self.has_lost_session.store(true, Ordering::Release);
     }
 
     /// Reads only what has arrived, and closes when all of that is answered.

@@ -15,6 +15,7 @@ use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
 use crate::metrics::ServerMetrics;
 use crate::request::Request;
+use crate::request_body::RequestBody;
 use crate::session::Session;
 use crate::throttle::request_throttler::{Admission, Arrival, Decision, Finished};
 
@@ -145,6 +146,18 @@ impl Intake {
         self.release_capacity(finished);
     }
 
+    /// Ends the requests from [`take_superseded`] without an answer.
+    pub fn drop_all(&self, requests: Vec<Request>) {
+        for request in requests {
+            if let Some(cnxn) = &request.cnxn {
+                // Before a later read can be answered.
+                cnxn.close();
+            }
+            self.metrics.stale_requests_dropped.increment();
+            self.request_finished(&request);
+        }
+    }
+
     /// See [`Admission::release_capacity`].
     pub fn release_capacity(&self, finished: Finished) {
         self.admission.release_capacity(finished);
@@ -173,6 +186,19 @@ impl Intake {
             self.admission.finish_one(cnxn.gate(), request.cxid, requests, bytes, finished);
         }
     }
+}
+
+/// Takes out the requests of connections that have lost their session. The first stage calls this where
+/// the order of requests is fixed.
+///
+/// Java has one queue for all. Here a request may wait on its connection's thread, while those of the
+/// session's next connection overtake it.
+pub fn take_superseded(requests: &mut Vec<Box<Request>>) -> Vec<Request> {
+    let is_superseded = |request: &mut Box<Request>| {
+        request.cnxn.as_ref().is_some_and(|cnxn| cnxn.has_lost_session())
+            && !matches!(request.body, RequestBody::CreateSession { .. })
+    };
+    requests.extract_if(.., is_superseded).map(|request| *request).collect()
 }
 
 fn arrival_of(request: &Request, session: &Session) -> Arrival {

@@ -161,3 +161,45 @@ fn a_follower_does_not_vouch_for_a_move_that_it_has_truncated() {
         assert!(try_create(&mut old, "/late", b"").is_err(), "{}", cluster.report());
     });
 }
+
+/// The writes of both connections wait for the one place in the chain, each on its own thread.
+fn check_reconnection_to_the_same_member(voters: [Target; 3], ids: &[usize]) {
+    let setup = without_timeouts(&voters)
+        .conf("request_throttle_max_requests=1")
+        .conf("request_throttle_stall_time=1")
+        .conf("request_throttle_drop_stale=false")
+        .conf("flushDelay=60");
+    if !setup.is_possible() {
+        return;
+    }
+    let mut cluster = Cluster::prepare(&setup);
+    start_with_leader_3(&mut cluster);
+    for &id in ids {
+        let mut old = Vec::from_iter((0..20).map(|_| cluster.node(id).session()));
+        let path = |name, index| format!("/{name}-{id}-{index}");
+        for (index, client) in old.iter_mut().enumerate() {
+            send_create(client, &path("old", index));
+        }
+        let mut new = Vec::from_iter(old.iter().map(|old| move_to(&cluster, id, old)));
+        std::thread::scope(|scope| {
+            for (index, client) in new.iter_mut().enumerate() {
+                scope.spawn(move || create(client, &path("new", index), b""));
+            }
+        });
+        for (index, client) in new.iter_mut().enumerate() {
+            let mut zxid = |name| Some(client.exists(&path(name, index), false).unwrap()?.czxid);
+            assert!(zxid("old") < zxid("new"), "client {index} of server {id}");
+        }
+    }
+}
+
+#[test]
+fn a_new_connection_overtakes_no_write_of_the_old_one() {
+    check_reconnection_to_the_same_member([Z; 3], &[1, 3]);
+}
+
+#[test]
+fn a_new_connection_overtakes_no_write_of_the_old_one_beside_java() {
+    check_reconnection_to_the_same_member([Z, J, J], &[1]);
+    check_reconnection_to_the_same_member([J, J, Z], &[3]);
+}
