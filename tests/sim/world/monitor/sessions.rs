@@ -267,12 +267,18 @@ impl Session {
             let is_kept = has_passed(start + held - 2 * facts.slack());
             require!(is_kept, "lock-margin", "zk{} held it for {:?}", last.server, duration(held));
         }
+        // After a handshake without an answer, the member with the old connection claims the session.
+        let has_stayed = last.accepted_at.is_none()
+            && facts.connections.of(id).any(|it| {
+                it.server != last.server && it.closed_by_server.is_none_or(|at| at > began_at)
+            });
         // Java's followers would have waited for the silent leader.
         if let Some(failover) = silences.by_epoch.get(&Epoch(role.epoch.0 - 1))
             && failover.followers.contains(&sid)
             && failover.leader == last.server
             && facts.roles.latest(last.server).is_some_and(|it| it.epoch < role.epoch)
             && !role.is_first
+            && !has_stayed
         {
             let left_at =
                 failover.silent_since + facts.settings.ticks(facts.settings.sync_limit - 1);
@@ -311,6 +317,7 @@ impl Session {
             let sync_limit = facts.settings.ticks(facts.settings.sync_limit);
             let earlier = silences.by_epoch.range(..role.epoch);
             start = earlier.map(|(_, it)| it.left_at + sync_limit).fold(start, Nanos::max);
+            start = start.max(silences.reported_until(leader));
             start += facts.hold_max(self.timeout) + ELECTION;
         }
         // Two reports, and the rounding to a tick.

@@ -33,6 +33,9 @@ pub struct Silences {
     /// The links on which a heartbeat has permitted an early failover.
     permitted: BTreeSet<SocketAddrV4>,
     pub by_epoch: BTreeMap<Epoch, EarlyFailover>,
+    /// What was left of a silent leader's `syncLimit` when each learner that is joining connected.
+    reported: BTreeMap<Sid, Nanos>,
+    reported_until: BTreeMap<Sid, Nanos>,
 }
 
 impl Silences {
@@ -40,7 +43,27 @@ impl Silences {
         self.permitted.insert(link);
     }
 
+    /// When that `syncLimit` ends for a new leader, which cannot know the age of its followers' reports.
+    pub fn reported_until(&self, leader: Sid) -> Nanos {
+        self.reported_until.get(&leader).copied().unwrap_or(0)
+    }
+
+    fn note_report(&mut self, facts: &Facts, sid: Sid, line: &str) {
+        if line.starts_with("Successfully connected to leader") {
+            let sync_limit = facts.settings.ticks(facts.settings.sync_limit);
+            let until =
+                self.by_epoch.values().map(|it| it.left_at + sync_limit).fold(0, Nanos::max);
+            self.reported.insert(sid, until.saturating_sub(facts.now));
+        } else if line.ends_with(" - broadcast") || line == "LOOKING" {
+            self.reported.remove(&sid);
+        } else if line.starts_with("Have quorum of supporters") {
+            let left = self.reported.values().copied().fold(0, Nanos::max);
+            self.reported_until.insert(sid, facts.now + left);
+        }
+    }
+
     pub fn on_log(&mut self, facts: &Facts, sid: Sid, line: &str) -> Verdict {
+        self.note_report(facts, sid, line);
         if line.ends_with("following - broadcast") {
             self.on_return(facts, sid);
         }
