@@ -52,9 +52,9 @@ pub const STARTED: &str = "started";
 pub const FAULTS_BEGIN: &str = "faults";
 
 const ROLES: [Role; 5] = [Role::Writer, Role::Writer, Role::Reader, Role::Holder, Role::Holder];
-/// Longer than `leaderChange.silenceTime`. A write may wait for two, and those must fit into the 4 s
+/// Longer than a leader's lease of 1.5 s. A write may wait for two, and those must fit into the 4 s
 /// after which a client gives up. Otherwise no ensemble recovers, and chance decides the verdict.
-const LAGGING_FSYNC: Duration = Duration::from_millis(1500);
+const LAGGING_FSYNC: Duration = Duration::from_millis(1700);
 const WARMUP: Duration = Duration::from_secs(2);
 /// The time in which an ensemble reacts to the end of a fault, or to a timeout.
 const REACTION: Duration = Duration::from_secs(2);
