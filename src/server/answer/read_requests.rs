@@ -1,6 +1,6 @@
 //! The reads of `FinalRequestProcessor`. Each operation has a function that takes a tree and a
 //! request, and returns an encoded body or a code. The thread that has received a read calls them if
-//! nothing of the session is in flight, otherwise the chain. Both hold the tree's read guard until
+//! nothing of the session is in flight, otherwise the chain. Both hold a guard of the tree until
 //! the reply is in the outbox.
 //!
 //! Reads do not validate paths: "" is the root, and a malformed path is a missing node. The session
