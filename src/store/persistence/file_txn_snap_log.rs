@@ -251,6 +251,7 @@ impl FileTxnSnapLog {
         check_restored(self.disk.as_ref(), &self.snap_dir)?;
         self.resume_replacement()?;
         self.snap_log.remove_temporary_files()?;
+        let durable = self.is_recovered.then(|| self.last_snapshot_info().map(|info| info.zxid));
         let start = Instant::now();
         let loaded = self.snap_log.deserialize(target, sessions)?;
         let snap_load_time = start.elapsed();
@@ -263,6 +264,10 @@ impl FileTxnSnapLog {
             return Ok(report);
         };
         let snapshot_zxid = loaded.info.zxid;
+        if durable.is_some_and(|zxid| zxid < Some(snapshot_zxid)) {
+            // Its writer has failed after the rename.
+            self.disk.sync_dir(&self.snap_dir).at("sync", &self.snap_dir)?;
+        }
         target.snapshot_loaded(snapshot_zxid, loaded.trailer.digest);
         let mut report = RestoreReport {
             snapshot: Some(loaded.info),

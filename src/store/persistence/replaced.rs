@@ -520,6 +520,22 @@ mod tests {
     }
 
     #[test]
+    fn what_is_loaded_after_a_failed_snapshot_survives_a_power_failure() {
+        for call in 0.. {
+            let (disk, mut tree) = (SimDisk::default(), FakeTree::default());
+            let mut store = open(&disk);
+            store.restore(&mut tree, &mut Sessions::new(), &mut |_| {}).unwrap();
+            disk.fail_at(disk.calls() + call);
+            if replace(&mut store, 20).is_ok() {
+                return assert!(call > 0);
+            }
+            store.restore(&mut tree, &mut Sessions::new(), &mut |_| {}).unwrap();
+            let found = recover(&disk.after_power_loss(Unsynced::Lost)).unwrap();
+            assert_eq!(found, tree.zxids, "call {call}");
+        }
+    }
+
+    #[test]
     fn replaced_files_stay_together_when_new_ones_come() {
         let (disk, mut store) = database(&[3]);
         let aside = || names(&disk, "/data/version-2/replaced");
