@@ -61,9 +61,13 @@ pub(crate) fn try_ports<'a>(
     let start = |server: &QuorumServer| {
         let (server, reached) = (server.clone(), reached.clone());
         let body = move |stop: &StopSignal| {
+            // Its descriptor ends with the thread. After a refused hand-over, `stop` lasts much longer.
+            let own_stop = StopSignal::default();
+            let forwarded = own_stop.clone();
+            let _hook = stop.on_stop(move || forwarded.stop());
             let answers = |addresses, may_refuse| {
                 let names = (Resolver::system(), Origin::Configured);
-                let mut connector = Connector::new(addresses, names, timeout, stop);
+                let mut connector = Connector::new(addresses, names, timeout, &own_stop);
                 let refuses = |(_, it): &(_, io::Error)| it.kind() == ErrorKind::ConnectionRefused;
                 connector.connect().is_some()
                     || (may_refuse && connector.failures().iter().any(refuses))
