@@ -29,7 +29,6 @@ use crate::server::state::committed_log::CommittedLog;
 use crate::zab::epoch::StateSummary;
 use crate::zab::pending_queries::Requester;
 use crate::zab::sync_plan::LeaderHistory;
-use zabkeeper_store::session::SessionTracker;
 
 impl LearnerMaster for ObserverMaster {
     fn peer(&self) -> &Arc<QuorumPeer> {
@@ -171,9 +170,7 @@ impl SyncMaster for ObserverMaster {
 impl SessionMaster for ObserverMaster {
     /// The leader hears of it with the next answer to a ping.
     fn touch(&self, session: SessionId, timeout_ms: i32) {
-        if self.tracker.is_global_session(session) {
-            self.tracker.touch_session(session, timeout_ms);
-        }
+        self.tracker.touch_for_observer(session, timeout_ms);
     }
 
     fn revalidate_session(&self, link: &Arc<LearnerLink>, session: SessionId, timeout_ms: i32) {

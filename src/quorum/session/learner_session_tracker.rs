@@ -43,6 +43,8 @@ struct UsedSession {
     reported_ms: ElapsedMs,
 }
 
+/// Bounds the memory, and the report to the leader, if an observer invents sessions.
+const HELD_WITH_UNKNOWN_MAX: usize = 10_000;
 /// Not a possible deadline.
 const NEVER_REPORTED: ElapsedMs = ElapsedMs(i64::MIN);
 
@@ -129,6 +131,19 @@ impl LearnerSessionTracker {
         session.set_timeout_ms(timeout_ms);
         session.touch(now_ms);
         session
+    }
+
+    /// Notes what an observer of this server reports. A client may have moved there before the upgrade
+    /// of its local session is committed. Java ignores that session, which then expires although it is active.
+    pub fn touch_for_observer(&self, id: SessionId, timeout_ms: i32) {
+        if self.is_global_session(id) {
+            self.touch_session(id, timeout_ms);
+        } else if self.is_local_sessions_enabled()
+            && !self.is_local_session(id)
+            && self.held.lock().len() < HELD_WITH_UNKNOWN_MAX
+        {
+            self.attach(id, timeout_ms);
+        }
     }
 
     fn held(&self, id: SessionId) -> Option<Arc<Session>> {

@@ -92,6 +92,26 @@ fn what_was_outstanding_while_the_follower_synchronised_reaches_its_observers() 
     });
 }
 
+/// Their upgrades from local sessions may be in flight.
+#[test]
+fn a_bounded_number_of_unknown_sessions_of_an_observer_is_reported() {
+    let (learner, port) = follower("localSessionsEnabled=true");
+    learner.play(|leader| {
+        synchronise_with_proposals(leader);
+        let (mut observer, mut active) = (observe(&port, 9, Zxid(0)).follow(), Vec::new());
+        for session in 1..=11_000 {
+            active.put_i64(session);
+            active.put_i32(600_000);
+        }
+        observer.send(PacketType::Ping, Zxid(0), Some(&active));
+        // The follower handles the observer's packets in order.
+        observer.revalidate(1);
+        assert!(is(&leader.receive(), PacketType::Revalidate));
+        leader.send(PacketType::Ping, EPOCH, 2);
+        assert_eq!(leader.expect(PacketType::Ping, EPOCH, 2).data.unwrap().len(), 12 * 10_000);
+    });
+}
+
 #[test]
 fn a_late_observer_gets_the_rest_and_one_that_is_ahead_waits() {
     let (learner, port) = follower("");
