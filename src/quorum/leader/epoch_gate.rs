@@ -225,6 +225,9 @@ impl EpochMaster for EpochGate {
         let deadline = self.deadline();
         self.follower_info(sid, accepted_epoch)?;
         let mut state = self.state.lock();
+        if !state.is_serving && state.failover.as_ref().is_some_and(|it| it.is_start_overdue) {
+            return Err(LearnerError::Timeout("the server to start"));
+        }
         loop {
             if let Some(epoch) = state.core.epoch() {
                 return Ok(epoch);
@@ -290,7 +293,10 @@ impl EpochMaster for EpochGate {
         let deadline = self.deadline();
         let mut state = self.state.lock();
         while !state.is_serving {
-            self.wait(&mut state, deadline, "the server to start")?;
+            if let Err(error) = self.wait(&mut state, deadline, "the server to start") {
+                state.failover.iter_mut().for_each(|it| it.is_start_overdue = true);
+                return Err(error);
+            }
         }
         Ok(())
     }

@@ -19,6 +19,9 @@ pub(crate) struct Joining {
     followers_due: Instant,
     /// Set while there is such evidence.
     pub(crate) give_up_at: Option<Instant>,
+    /// Whether a learner has waited `initLimit` for this server's start, as it does if the disk hangs.
+    /// Followers that came back one at a time would never be a quorum for another leader.
+    pub(crate) is_start_overdue: bool,
 }
 
 impl Joining {
@@ -29,6 +32,7 @@ impl Joining {
             was_reached: false,
             followers_due: Instant::now() + peer.connect_timeout(),
             give_up_at: None,
+            is_start_overdue: false,
         })
     }
 
