@@ -44,6 +44,8 @@ impl ServerListener for Ignore {
     }
 }
 
+mod stuck_disk;
+
 /// A leading server with the id 3, in an ensemble of three.
 struct Leading {
     peer: Arc<QuorumPeer>,
