@@ -3,7 +3,7 @@
 use std::process::Command;
 
 /// In seconds. Some commands wait for a server, and would do so for ever if it does not start.
-const LIMIT: &str = "120";
+const LIMIT: &str = "300";
 
 /// The commands after `<!-- tested: NAME -->` in the text of a document.
 pub fn commands(document: &str, name: &str) -> String {

@@ -134,13 +134,19 @@ pub fn kill_leader(cluster: &mut Cluster, load: &Load) {
 fn kill_leaders(setup: ClusterSetup) {
     check(setup.conf("messageTracker.Enabled=true"), |cluster, load| {
         (0..4).for_each(|_| kill_leader(cluster, load));
-        // Each of them has lost a leader.
         for id in [1, 2, 3] {
             let is_sent =
                 |line: &str| line.contains("sentBuffer to ") && line.ends_with("Type: ACK");
-            cluster.await_that("the last messages", || {
-                cluster.node(id).log().lines().any(is_sent).then_some(())
-            });
+            let has_sent = |cluster: &Cluster| cluster.node(id).log().lines().any(is_sent);
+            // It may not have caught up with those leaders, or have sent other packets last.
+            for _ in 0..4 {
+                if !has_sent(cluster) {
+                    cluster.await_serving(&[1, 2, 3]);
+                    load.await_progress(cluster, WRITES);
+                    kill_leader(cluster, load);
+                }
+            }
+            cluster.await_that("the last messages", || has_sent(cluster).then_some(()));
             cluster.node(id).await_log("timestamps for messages receivedBuffer from ");
         }
     });
