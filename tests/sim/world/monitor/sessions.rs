@@ -240,6 +240,12 @@ impl Session {
         let has_passed = |since: Nanos| facts.now + 2 * MILLISECOND >= since + self.timeout;
         let role =
             facts.roles.latest(sid).filter(|it| it.master.is_none() && !self.creations.is_empty());
+        // As in Java, a session that its client is closing is no longer touched, but may still expire.
+        if facts.connections.of(id).any(|it| it.has_sent_close)
+            && role.is_some_and(|role| self.closes.iter().any(|zxid| zxid.epoch() == role.epoch))
+        {
+            return Ok(());
+        }
         // A new leader restarts the timeouts. It is not known when a standalone server has done so.
         let began_at = role.filter(|it| it.epoch > Epoch(0)).map_or(0, |it| it.began_at);
         let heard_at = self.heard.get(&sid).copied().unwrap_or(0);
