@@ -149,13 +149,14 @@ impl Server {
         let mut message = [0; 4096];
         self.manager.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
         loop {
+            // First, because it may report and end right after a read has failed.
+            let has_ended = self.process.try_wait().unwrap();
             if let Ok(bytes) = self.manager.recv(&mut message) {
                 if String::from_utf8_lossy(&message[..bytes]).lines().any(|line| line == report) {
                     return;
                 }
                 continue;
             }
-            let has_ended = self.process.try_wait().unwrap();
             assert!(has_ended.is_none(), "the server has ended before {report}:\n{}", self.said());
             assert!(started.elapsed() < TIMEOUT, "no {report}:\n{}", self.said());
         }
