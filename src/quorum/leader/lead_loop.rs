@@ -144,6 +144,9 @@ impl<'a> LeadLoop<'a> {
         if leader.tree_poll.contradicts_itself() {
             return elect("the digests of its transactions are not those of its tree");
         }
+        if leader.tree_poll.take_confirmation() {
+            self.writer.confirm_copied_tree();
+        }
         if self.is_full_tick {
             self.on_full_tick()?;
         }

@@ -2,6 +2,7 @@
 //! [`divergence`](crate::guards::divergence) has the rule.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::common::sync::{Mutex, Rank};
 use crate::guards::divergence::{MISMATCHES_IN_A_ROW, TreeDigest, TreeVote, TreeVotes};
@@ -20,6 +21,7 @@ pub(crate) struct TreePoll {
     /// compare it.
     has_changed_tree: bool,
     votes: Mutex<TreeVotes>,
+    is_copy_confirmed: AtomicBool,
 }
 
 /// The consequences of a vote.
@@ -39,7 +41,13 @@ impl TreePoll {
         has_changed_tree: bool,
     ) -> TreePoll {
         let votes = Mutex::new(Rank::Leaf, TreeVotes::default());
-        TreePoll { peer: Arc::clone(peer), db: Arc::clone(db), has_changed_tree, votes }
+        TreePoll {
+            peer: Arc::clone(peer),
+            db: Arc::clone(db),
+            has_changed_tree,
+            votes,
+            is_copy_confirmed: AtomicBool::new(false),
+        }
     }
 
     /// Forgets the vote of `sid`, which has reconnected and may have another tree.
@@ -53,6 +61,12 @@ impl TreePoll {
         let (peer, mismatches) = (&self.peer, self.db.tree().mismatches_in_a_row());
         let repairs = peer.has_guards() && peer.settings().learner.digest_repair_enabled;
         mismatches >= MISMATCHES_IN_A_ROW && repairs && peer.steps_down()
+    }
+
+    /// Whether `copiedTree` is due to be removed. The thread that counts a vote must not do that: while it
+    /// waited for the disk, it would read no ACK of its learner.
+    pub(crate) fn take_confirmation(&self) -> bool {
+        self.is_copy_confirmed.swap(false, Ordering::Relaxed)
     }
 
     fn is_confirmed(&self, votes: &TreeVotes) -> bool {
@@ -99,7 +113,8 @@ impl TreePoll {
         drop(votes);
         if is_confirmed && vote != TreeVote::Differs {
             if is_voter {
-                self.peer.epochs().confirm_copied_tree();
+                self.is_copy_confirmed
+                    .store(self.peer.epochs().is_tree_copied(), Ordering::Relaxed);
                 learners.all().iter().for_each(|link| tell_confirmed(link));
             } else {
                 tell_confirmed(link);
