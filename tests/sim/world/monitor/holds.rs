@@ -43,7 +43,10 @@ impl Holds {
             let is_overtaken = later_writes.any(|(_, later)| facts.history.has(zxid, *later));
             // A leader that was replaced may still propose it, but cannot commit it.
             let is_late = sent_at > moved_at && zxid.epoch() >= facts.history.established;
-            if (is_overtaken || is_late) && shares_link_to_leader(facts, connection) {
+            let is_unknown =
+                is_late && !is_overtaken && went_to_replaced_java(facts, connection, next);
+            if is_unknown || ((is_overtaken || is_late) && shares_link_to_leader(facts, connection))
+            {
                 tally::skipped("no-write-after-move");
                 continue;
             }
@@ -73,6 +76,16 @@ fn shares_link_to_leader(facts: &Facts, connection: &Connection) -> bool {
         .filter(|it| it.server != connection.server);
     follower_of(connection.server)
         .is_some_and(|own| others.any(|it| follower_of(it.server) == Some(own)))
+}
+
+/// Java's leader needs no quorum to take a session. If it was replaced before the client's former
+/// connection began, the new leader never hears of that move.
+fn went_to_replaced_java(facts: &Facts, former: &Connection, next: &Connection) -> bool {
+    let roles = facts.roles.latest(former.server).zip(facts.roles.latest(next.server));
+    facts.settings.has_javas_timing()
+        && roles.is_some_and(|(new, old)| {
+            old.epoch < new.epoch && former.accepted_at > Some(new.began_at)
+        })
 }
 
 fn is_change(entry: &TxnLogEntry) -> bool {
