@@ -10,7 +10,7 @@ use super::connections::Connection;
 use super::facts::Facts;
 use super::{Verdict, require};
 use crate::kernel::{MILLISECOND, Nanos, duration};
-use crate::world::tally;
+use crate::world::{server, tally};
 
 /// A server does not notice a pause of this length.
 const UNNOTICED_PAUSE: Nanos = 500 * MILLISECOND;
@@ -82,10 +82,11 @@ fn shares_link_to_leader(facts: &Facts, connection: &Connection) -> bool {
 /// connection began, the new leader never hears of that move.
 fn went_to_replaced_java(facts: &Facts, former: &Connection, next: &Connection) -> bool {
     let roles = facts.roles.latest(former.server).zip(facts.roles.latest(next.server));
-    facts.settings.has_javas_timing()
-        && roles.is_some_and(|(new, old)| {
-            old.epoch < new.epoch && former.accepted_at > Some(new.began_at)
-        })
+    roles.is_some_and(|(new, old)| {
+        server::has_javas_timing(old.process)
+            && old.epoch < new.epoch
+            && former.accepted_at > Some(new.began_at)
+    })
 }
 
 fn is_change(entry: &TxnLogEntry) -> bool {

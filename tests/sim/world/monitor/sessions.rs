@@ -244,6 +244,7 @@ impl Session {
         if facts.connections.of(id).any(|it| it.has_sent_close)
             && role.is_some_and(|role| self.closes.iter().any(|zxid| zxid.epoch() == role.epoch))
         {
+            tally::skipped(NOT_EARLY);
             return Ok(());
         }
         // A new leader restarts the timeouts. It is not known when a standalone server has done so.
@@ -284,11 +285,14 @@ impl Session {
             && failover.leader == last.server
             && facts.roles.latest(last.server).is_some_and(|it| it.epoch < role.epoch)
             && !role.is_first
-            && !has_stayed
         {
             let left_at =
                 failover.silent_since + facts.settings.ticks(facts.settings.sync_limit - 1);
-            require!(has_passed(left_at), "lock-margin", "zk{} is still missing", last.server);
+            if has_stayed && !has_passed(left_at) {
+                tally::skipped("lock-margin");
+            } else {
+                require!(has_passed(left_at), "lock-margin", "zk{} is still missing", last.server);
+            }
         }
         Ok(())
     }
